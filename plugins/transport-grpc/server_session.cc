@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "grpc_text.h"
+#include "quorate/plugin/prefetch.h"
 
 namespace quorate::grpc {
 namespace {
@@ -10,7 +11,7 @@ namespace {
 using plugin::EndCause;
 using plugin::Status;
 
-constexpr size_t kMaxSpare = 256;    // call objects that are kept
+constexpr size_t kMaxSpare = 1024;   // call objects that are kept
 constexpr uint64_t kMaxText = 4096;  // bytes of a status text that are sent
 constexpr uint64_t kDrainWait =
     5'000'000'000;  // ns, for the answer to the ping between the two GOAWAYs: grpc-go's
@@ -56,7 +57,9 @@ uint64_t more_waiting(const plugin::TransportLimits& limits, const Options& opti
 // ---- ServerCall: what core asks for --------------------
 
 void ServerCall::write(plugin::View<plugin::Buffer> message) noexcept {
+  plugin::prefetch(this, sizeof *this);
   if (!open() || wants_shed || long_left_ != 0) return;
+  if (!started) static_cast<ServerSession*>(session)->prefetch_own();
   const uint64_t size = total_size(message);
   if (!admit_message(size)) return;
   out.push(message, size);
@@ -97,7 +100,9 @@ bool ServerCall::admit_message(uint64_t size) {
     finish(kGrpcResourceExhausted, {why.data(), why.size()}, {});
     return false;
   }
-  if (!started) start_response({});
+  if (started) return true;
+  start_response();
+  static_cast<ServerSession*>(session)->put_off_head(this);
   return true;
 }
 
@@ -106,7 +111,9 @@ void ServerCall::request(uint64_t messages) noexcept {
 }
 
 void ServerCall::headers(plugin::View<plugin::Header> metadata) noexcept {
-  if (open() && !started) start_response(metadata);
+  if (!open() || started) return;
+  start_response();
+  submit_head(metadata);
 }
 
 void ServerCall::finish(uint32_t code, plugin::ByteView why, plugin::View<plugin::Header> trailers) noexcept {
@@ -123,17 +130,19 @@ void ServerCall::finish(uint32_t code, plugin::ByteView why, plugin::View<plugin
   session->resume(this);
 }
 
-void ServerCall::start_response(plugin::View<plugin::Header> metadata) {
-  started = true;
+void ServerCall::start_response() {
+  started = has_body = true;
   session->set_in_work(this, false);
   session->set_request(this, 0);
+  session->want_flush();
+}
+
+void ServerCall::submit_head(plugin::View<plugin::Header> metadata) {
   HeaderList& list = session->scratch_headers();
   list.add_static(":status", "200");
   add_content_type(&list);
   list.add_metadata(metadata);
-  has_body = true;
   nghttp2_submit_response(session->http2(), stream_id, list.data(), list.size(), session->body_of(this));
-  session->want_flush();
 }
 
 void ServerCall::add_content_type(HeaderList* list) const {
@@ -228,6 +237,7 @@ ServerCall* Spare::take_call() {
   if (calls_.empty()) return new ServerCall;
   ServerCall* call = calls_.back();
   calls_.pop_back();
+  if (!calls_.empty()) plugin::prefetch(calls_.back(), sizeof *call);
   return call;
 }
 
@@ -269,7 +279,22 @@ ServerSession::ServerSession(plugin::Connection* connection, const Options& opti
       spare_(common.spare),
       intake_(common.unread.intake) {}
 
+void ServerSession::prefetch_own() const {
+  const auto* const begin = reinterpret_cast<const char*>(this);
+  const auto* const behind = reinterpret_cast<const char*>(&memory_ + 1);
+  plugin::prefetch(begin, static_cast<size_t>(reinterpret_cast<const char*>(&memory_) - begin));
+  plugin::prefetch(behind, static_cast<size_t>(begin + sizeof *this - behind));
+}
+
+void ServerSession::prefetch() const {
+  static thread_local const ServerSession* latest = nullptr;
+  if (std::exchange(latest, this) == this) return;
+  prefetch_own();
+  memory_.prefetch();
+}
+
 Status ServerSession::data(plugin::ByteView bytes) {
+  prefetch();
   if (!is_gated_) return SessionCore::data(bytes);
   if (!begin_reading()) return {};
   gate_.add(bytes);
@@ -299,7 +324,15 @@ Status ServerSession::passed() {
   return end_reading();
 }
 
+// Core answers hundreds of connections before any of them is flushed: nghttp2's state is fetched once where
+// it is not touched until then. Nothing else is submitted for a call that has bytes queued, but for a reset.
+void ServerSession::put_off_head(ServerCall* call) {
+  if (ServerCall* earlier = std::exchange(head_is_due_, call)) earlier->submit_head({});
+}
+
 Status ServerSession::flush() {
+  prefetch();
+  put_off_head(nullptr);
   Status status = SessionCore::flush();
   if (!is_gated_ || !status.ok() || closing()) return status;
   limit_unfinished();
@@ -389,6 +422,7 @@ Call* ServerSession::begin_call(int32_t stream_id) {
 }
 
 bool ServerSession::recycle(Call* call) {
+  if (head_is_due_ == call) head_is_due_ = nullptr;
   return call->only_reference() && spare_->keep(static_cast<ServerCall*>(call));
 }
 

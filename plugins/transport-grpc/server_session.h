@@ -58,7 +58,8 @@ class ServerCall final : public SharedCall<plugin::ServerWriter>, public plugin:
   };
   bool open() const { return session != nullptr && !ended && !finishing; }
   bool admit_message(uint64_t size);
-  void start_response(plugin::View<plugin::Header> metadata);
+  void start_response();
+  void submit_head(plugin::View<plugin::Header> metadata);
   void end_response(plugin::View<plugin::Header> trailers);
   void add_status(HeaderList* list) const;
   void add_content_type(HeaderList* list) const;
@@ -128,6 +129,10 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void drain_step() override;
   plugin::Status next_calls() override;
 
+  // It is about to be used, perhaps for the first time since a thousand others were.
+  void prefetch() const;
+  void prefetch_own() const;  // without what is nghttp2's
+  void put_off_head(ServerCall* call);
   void metadata_field(std::string_view name, std::string_view value);
   bool refused(ServerCall* call, const RequestHead& head);
   void hand_over(ServerCall* call, RequestHead* head);
@@ -141,8 +146,9 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void turn_away();
 
   plugin::CallHandler* handler_;
-  const bool is_gated_;      // other members may begin what they like
-  const uint64_t may_wait_;  // bytes of calls that have not begun, whatever others have
+  ServerCall* head_is_due_ = nullptr;  // its answer has begun, and nghttp2 does not know yet
+  const bool is_gated_;                // other members may begin what they like
+  const uint64_t may_wait_;            // bytes of calls that have not begun, whatever others have
   CallShare share_;
   WaitingShare waiting_;
   FrameGate gate_;

@@ -1,10 +1,7 @@
 #include "session.h"
 
-#include <sys/mman.h>
-
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <cstring>
 #include <memory>
 
@@ -57,22 +54,6 @@ nghttp2_option* make_option(const Options& options, bool server) {
   nghttp2_option_set_stream_reset_rate_limit(o, UINT64_MAX, UINT64_MAX);
   return o;
 }
-
-// nghttp2 keeps room for a whole frame with every session, and few fill it. Memory that others have used
-// before would count as if it were full: its pages are given back, and taken when something is written there.
-void* allocate(size_t size, void*) {
-  constexpr size_t kPage = 4096, kWholeFrame = 16u << 10;
-  void* const memory = std::malloc(size);
-  if (memory == nullptr || size < kWholeFrame) return memory;
-  const auto begin = reinterpret_cast<uintptr_t>(memory);
-  const uintptr_t first = (begin + kPage - 1) / kPage * kPage, end = (begin + size) / kPage * kPage;
-  madvise(reinterpret_cast<void*>(first), end - first, MADV_DONTNEED);
-  return memory;
-}
-
-nghttp2_mem memory_of_sessions = {nullptr, allocate, [](void* p, void*) { std::free(p); },
-                                  [](size_t n, size_t size, void*) { return std::calloc(n, size); },
-                                  [](void* p, size_t size, void*) { return std::realloc(p, size); }};
 
 }  // namespace
 
@@ -147,8 +128,9 @@ Status SessionCore::start() {
                                                                     nghttp2_option_del);
   nghttp2_session_callbacks* cb = callbacks();
   if (option == nullptr || cb == nullptr) return Status(Code::kRetryable, "transport-grpc: out of memory");
-  int rv = server_ ? nghttp2_session_server_new3(&http2_, cb, this, option.get(), &memory_of_sessions)
-                   : nghttp2_session_client_new3(&http2_, cb, this, option.get(), &memory_of_sessions);
+  nghttp2_mem allocator = memory_.allocator();
+  int rv = server_ ? nghttp2_session_server_new3(&http2_, cb, this, option.get(), &allocator)
+                   : nghttp2_session_client_new3(&http2_, cb, this, option.get(), &allocator);
   if (rv != 0) return failed("make a session", rv);
 
   nghttp2_settings_entry settings[6];

@@ -21,6 +21,7 @@
 #include "options.h"
 #include "quorate/plugin/transport.h"
 #include "quorate/plugin/transport_support.h"
+#include "session_memory.h"
 
 namespace quorate::grpc {
 
@@ -75,8 +76,9 @@ class SessionCore {
   void want_flush();
   nghttp2_session* http2() { return http2_; }
   HeaderList& scratch_headers() {
-    header_list_.clear();
-    return header_list_;
+    static thread_local HeaderList list;
+    list.clear();
+    return list;
   }
   const nghttp2_data_provider* body_of(Call* call);
   const plugin::TransportLimits& limits() const { return limits_; }
@@ -140,6 +142,7 @@ class SessionCore {
   const Options options_;
   const plugin::TransportLimits limits_;
   const bool server_;
+  SessionMemory memory_;  // of http2_
   nghttp2_session* http2_ = nullptr;
   Call* calls_ = nullptr;
   uint64_t call_count_ = 0;
@@ -200,7 +203,6 @@ class SessionCore {
 
   plugin::TokenBucket resets_;
   plugin::TokenBucket noise_;
-  HeaderList header_list_;
   FieldRules rules_;                 // of the header block being read; the server's side
   uint64_t header_bytes_ = 0;        // of it, as RFC 9113 6.5.2 counts
   Call* paused_ = nullptr;           // of the DATA frame being sent, if its body pauses with it
