@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "base/assert.h"
+#include "quorate/plugin/prefetch.h"
 
 namespace quorate::host {
 
@@ -45,6 +46,7 @@ constexpr int kProbeSeconds = 30;  // of silence before the kernel asks whether 
 constexpr std::string_view kOffer = "quorcall";
 constexpr size_t kOfferSize = kOffer.size() + 8;
 constexpr uint64_t kOfferTime = 60 * kSecond;
+constexpr size_t kSessionFront = 512;  // bytes
 constexpr size_t kMostOffers = 64;
 constexpr size_t kPiecesToKeep = 8;  // the same of what the helper sends
 constexpr size_t kQueueToKeep = 64;  // capacity of an empty queue that is worth keeping
@@ -357,6 +359,7 @@ void SocketConnection::on_ready(uint32_t events) noexcept {
 }
 
 void SocketConnection::read() {
+  plugin::prefetch(session_.get(), kSessionFront);  // arrives while the kernel reads
   uint64_t share = hub_->read_share(this);
   while (readable_ && !paused_ && !eof_ && reads()) {
     if (share == 0) return hub_->read_again(this);
@@ -489,6 +492,12 @@ void SocketConnection::end_of_turn() {
   if (state_ == State::kClosing && queued_ == 0) linger();
 }
 
+void SocketConnection::prefetch_parts() const {
+  plugin::prefetch(out_.data(), 1);
+  plugin::prefetch(job_.pieces.data(), 1);
+  if (wants_flush_) plugin::prefetch(session_.get(), kSessionFront);
+}
+
 void SocketConnection::flush_session() {
   if (!wants_flush_ || state_ != State::kOpen) return;
   wants_flush_ = false;
@@ -545,17 +554,14 @@ size_t SocketConnection::gather(iovec* pieces) const {
 void SocketConnection::write_out() {
   while (queued_ != 0 && !blocked_) {
     iovec pieces[kBuffersPerSend];
-    msghdr message{};
-    message.msg_iov = pieces;
-    message.msg_iovlen = gather(pieces);
-    ssize_t n = sendmsg(fd_, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+    const int64_t n = send_now(fd_, {pieces, gather(pieces)});
     if (n >= 0) {
       drop_sent(static_cast<uint64_t>(n));
-    } else if (errno == EAGAIN) {
+    } else if (n == -EAGAIN) {
       blocked_ = over_mark_ = true;
       count_unread();
-    } else if (errno != EINTR) {
-      return abort(socket_error("the connection failed", errno));
+    } else {
+      return abort(socket_error("the connection failed", static_cast<int>(-n)));
     }
   }
   maybe_writable();

@@ -119,6 +119,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
 
   // For the hub.
   void on_ready(uint32_t events) noexcept override;
+  void prefetch_parts() const;  // that the end of its turn will look at
   void end_of_turn();
   // The same, but what is to be sent is left to the helper. False: nothing was.
   bool end_of_turn_with(SendHelper* helper);

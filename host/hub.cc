@@ -3,8 +3,20 @@
 #include <system_error>
 
 #include "host/connection.h"
+#include "quorate/plugin/prefetch.h"
 
 namespace quorate::host {
+
+namespace {
+
+// For who goes through the list, and is at `i`.
+void prefetch_next(const std::vector<SocketConnection*>& list, size_t i, int step) {
+  const size_t next = i + step, after = next + step;  // wrap below 0
+  if (after < list.size()) plugin::prefetch(list[after], sizeof(SocketConnection));
+  if (next < list.size()) list[next]->prefetch_parts();
+}
+
+}  // namespace
 
 Hub::Hub(AsioExecutor* e, plugin::CallHandler* h, const NetOptions& o)
     : executor(e), handler(h), options(o), log(o.log), read_buffer(new uint8_t[kReadBuffer]) {}
@@ -26,16 +38,17 @@ void Hub::mark_dirty(SocketConnection* c) {
 
 void Hub::on_turn_end() noexcept {
   collect_sent();
+  while (!sending_.empty() && !helper_->tell_when_done(sending_.back()->job())) collect_sent();
+  const size_t awaited = sending_.size();
   // Sessions may wake each other; two that never stop must not keep the turn from ending.
   for (int round = 0; round < 8 && !dirty_.empty(); ++round) {
     working_.swap(dirty_);
     // Other members first: what they are told sets their disks to work, while clients are answered here.
     std::partition(working_.begin(), working_.end(), [](SocketConnection* c) { return c->to_peer(); });
     end_turn_of_working();
-    collect_sent();
   }
-  while (!sending_.empty() && !helper_->tell_when_done(sending_.back()->job())) collect_sent();
-  if (!dirty_.empty()) executor->again();
+  // What the helper was given just now it may send while the next turn reads.
+  if (!dirty_.empty() || sending_.size() > awaited) executor->again();
   if (removed_.empty()) return;
   // Those that are still in a list stay until they have had their turn.
   std::vector<SocketConnection*> keep;
@@ -53,7 +66,9 @@ void Hub::on_turn_end() noexcept {
 
 void Hub::end_turn_of_working() {
   const bool is_shared = working_.size() >= kWorthSharing && executor->is_busy() && has_helper();
-  for (SocketConnection* c : working_) {
+  for (size_t i = 0; i < working_.size(); ++i) {
+    SocketConnection* c = working_[i];
+    prefetch_next(working_, i, 1);
     c->is_dirty = false;
     if (!is_shared || c->to_peer()) {
       c->end_of_turn();
@@ -77,7 +92,10 @@ bool Hub::has_helper() {
 // From the end, since the helper comes from the front.
 void Hub::collect_sent() {
   if (sending_.empty()) return;
-  for (size_t i = sending_.size(); i-- != 0;) sending_[i]->is_sending = !sending_[i]->collect(helper_.get());
+  for (size_t i = sending_.size(); i-- != 0;) {
+    prefetch_next(sending_, i, -1);
+    sending_[i]->is_sending = !sending_[i]->collect(helper_.get());
+  }
   std::erase_if(sending_, [](SocketConnection* c) { return !c->is_sending; });
 }
 

@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "host/lanes.h"
 #include "host/timers.h"
+#include "quorate/plugin/prefetch.h"
 
 namespace quorate::host {
 namespace {
@@ -23,6 +24,7 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr int kEventsPerTurn = 256;
+constexpr size_t kWaiterSize = 512;  // bytes, roughly, of a connection
 constexpr uint32_t kTurnsWithoutAsio = 8;
 constexpr uint64_t kTimeWithoutAsio = 2'000'000;  // ns
 constexpr uint64_t kSoon = 1'000'000;             // ns
@@ -228,6 +230,7 @@ struct AsioExecutor::Impl final : public Readiness {
     set_is_ready = false;
     for (next_event = 0; next_event < event_count;) {
       epoll_event& e = events[next_event++];
+      if (next_event < event_count) plugin::prefetch(events[next_event].data.ptr, kWaiterSize);
       if (e.data.ptr != nullptr) static_cast<Readiness*>(e.data.ptr)->on_ready(e.events);
     }
     if (event_count == kEventsPerTurn) must_not_block = true;

@@ -8,14 +8,21 @@
 
 namespace quorate::host {
 
-void SendHelper::Job::run() {
+int64_t send_now(int fd, std::span<iovec> pieces) {
+  constexpr int kFlags = MSG_NOSIGNAL | MSG_DONTWAIT;
   msghdr message{};
   message.msg_iov = pieces.data();
   message.msg_iovlen = pieces.size();
-  do {
-    sent = sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+  ssize_t sent = 0;
+  do {  // most answers are one piece, for which the kernel need not fetch a list
+    sent = pieces.size() == 1 ? send(fd, pieces[0].iov_base, pieces[0].iov_len, kFlags)
+                              : sendmsg(fd, &message, kFlags);
   } while (sent < 0 && errno == EINTR);
-  if (sent < 0) sent = -errno;
+  return sent < 0 ? -errno : sent;
+}
+
+void SendHelper::Job::run() {
+  sent = send_now(fd, pieces);
   is_done.store(true);
 }
 

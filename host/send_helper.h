@@ -1,10 +1,10 @@
 // A second thread that sends. What a busy turn has to send is a good part of its work: inside sendmsg() the
 // kernel carries the bytes to the network card, or on the same machine all the way to their receiver.
 //
-//   loop:    give(a) .. give(z), then take_back(z), take_back(y) ..  until they meet
+//   loop:    give(a) .. give(z), its next turn, then take_back(z), take_back(y) ..  until they meet
 //   helper:  a, b ..
 //
-// So the loop never waits for it: what the helper has not begun when the loop has nothing else to do the loop
+// So the loop never waits for it: what the helper has not begun by the end of the next turn the loop
 // sends itself, and at most one job is still in the helper's hands then.
 #pragma once
 
@@ -14,14 +14,18 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <thread>
 #include <vector>
 
 namespace quorate::host {
 
+// [thread-safe] Does not block. Bytes that the socket took, or -errno.
+int64_t send_now(int fd, std::span<iovec> pieces);
+
 class SendHelper {
  public:
-  // One sendmsg() that does not block.
+  // One send_now().
   struct Job {
     int fd = -1;
     std::vector<iovec> pieces;  // lent until it is done
