@@ -82,13 +82,21 @@ class RandomAccess final : public rocksdb::FSRandomAccessFile {
 class Writable final : public rocksdb::FSWritableFile {
  public:
   // The first sync of a file syncs its entry in `entry_of` too, unless that is empty.
-  Writable(Ref<plugin::Files> files, Ref<plugin::File> file, std::string entry_of)
-      : files_(std::move(files)), file_(std::move(file)), entry_of_(std::move(entry_of)) {}
+  Writable(Ref<plugin::Files> files, Ref<plugin::File> file, std::string entry_of, bool direct)
+      : files_(std::move(files)), file_(std::move(file)), entry_of_(std::move(entry_of)), direct_(direct) {}
 
   using FSWritableFile::Append;
   IOStatus Append(const Slice& data, const IOOptions&, IODebugContext*) override {
     IOStatus s = to_rocks(file_->append({data.data(), data.size()}));
     if (s.ok()) size_ += data.size();
+    return s;
+  }
+  // RocksDB then writes whole pages from aligned memory, and cuts the last one's padding off.
+  bool use_direct_io() const override { return direct_; }
+  using FSWritableFile::PositionedAppend;
+  IOStatus PositionedAppend(const Slice& data, uint64_t offset, const IOOptions&, IODebugContext*) override {
+    IOStatus s = to_rocks(file_->write_at(offset, {data.data(), data.size()}));
+    if (s.ok()) size_ = offset + data.size();
     return s;
   }
   IOStatus Truncate(uint64_t size, const IOOptions&, IODebugContext*) override {
@@ -118,6 +126,7 @@ class Writable final : public rocksdb::FSWritableFile {
   const Ref<plugin::Files> files_;
   Ref<plugin::File> file_;
   std::string entry_of_;
+  const bool direct_;
   uint64_t size_ = 0;
 };
 
@@ -198,19 +207,20 @@ class HostFileSystem final : public rocksdb::FileSystem {
     if (s.ok()) *result = std::make_unique<RandomAccess>(std::move(file));
     return to_rocks(s);
   }
-  IOStatus NewWritableFile(const std::string& path, const FileOptions&,
+  IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
                            std::unique_ptr<rocksdb::FSWritableFile>* result, IODebugContext*) override {
     // A leftover of an earlier life under the same number is replaced, not appended to.
     constexpr uint32_t kFlags = plugin::kOpenWrite | plugin::kOpenCreate | plugin::kOpenTruncate;
     Ref<plugin::File> file;
-    plugin::Status s = files_->open(path.c_str(), kFlags, file.out());
+    const bool direct = options.use_direct_writes;
+    plugin::Status s = files_->open(path.c_str(), direct ? kFlags | plugin::kOpenDirect : kFlags, file.out());
     if (!s.ok()) return to_rocks(s);
     // RocksDB syncs the directory after it renamed CURRENT: the rename could be kept, and the new manifest's
     // own entry lost. Tables it does sync before it names them.
     const size_t slash = path.rfind('/');
     const bool manifest = path.compare(slash, 10, "/MANIFEST-") == 0;
-    *result =
-        std::make_unique<Writable>(files_, std::move(file), manifest ? path.substr(0, slash) : std::string());
+    *result = std::make_unique<Writable>(files_, std::move(file),
+                                         manifest ? path.substr(0, slash) : std::string(), direct);
     return IOStatus::OK();
   }
   IOStatus NewDirectory(const std::string& path, const IOOptions&,

@@ -55,6 +55,7 @@ rocksdb::DBOptions database_options(const Settings& settings, rocksdb::Env* env,
   o.create_if_missing = true;
   o.create_missing_column_families = true;
   o.atomic_flush = true;
+  o.use_direct_io_for_flush_and_compaction = settings.direct_writes;
   o.paranoid_checks = true;
   o.max_bgerror_resume_count = 0;
   o.avoid_flush_during_shutdown = true;  // close() decides
@@ -162,6 +163,7 @@ Status Settings::apply(plugin::View<plugin::Option> options) {
           .size("block_cache", &block_cache, 0, uint64_t{1} << 40)
           .size("block_size", &block_size, 1 << 10, 1 << 20)
           .size("file_size", &file_size, 1 << 20, 1 << 30)
+          .boolean("direct_writes", &direct_writes)
           .integer("open_files", &open_files, 16, 1 << 20)
           .choice("compression", &compression,
                   {kCompressionWords[0], kCompressionWords[1], kCompressionWords[2], kCompressionWords[3]})
@@ -177,6 +179,7 @@ Status RocksStore::open(const plugin::OpenInfo& info, const Settings& settings, 
   auto store = plugin::Ref<RocksStore>::adopt(new RocksStore(events, info.read_only != 0));
   store->env_ = rocksdb::NewCompositeEnv(make_host_file_system(files));
   store->settings_ = settings;
+  store->inflows_ = std::vector<Inflow>(info.keyspaces);
   rocksdb::DBOptions options = database_options(settings, store->env_.get(), log, store.get());
   if (Status s = check_directory(info, options); !s.ok()) return s;
   auto cache = rocksdb::NewLRUCache(settings.block_cache, 2);
@@ -271,6 +274,7 @@ Status RocksStore::fill(plugin::View<plugin::WriteOp> batch) {
         return plugin::unknown_write(op.kind);
     }
     if (!s.ok()) return to_plugin(s, "write");  // nothing was written yet: the handle stays good
+    inflows_[op.keyspace].bytes.fetch_add(1 + op.key.size + op.value.size, std::memory_order_relaxed);
   }
   return Status();
 }
@@ -289,7 +293,7 @@ Status RocksStore::flush() {
   std::lock_guard lock(flush_mutex_);
   const Mark mark = marks_.last_written();
   if (marks_.durable() >= mark) return Status();
-  tie_small_flush();
+  tie_small_flushes();
   rocksdb::FlushOptions options;
   options.wait = true;
   options.allow_write_stall = true;
@@ -301,19 +305,24 @@ Status RocksStore::flush() {
 }
 
 // Keys ascend, so the table of one flush lies behind all others, and RocksDB moves such tables down as they
-// are. For full memtables that is ideal: every record is written once. Of small flushes it would leave
-// thousands of tiny tables; an entry above all keys makes them overlap, so that they are merged into the last
-// table.
-void RocksStore::tie_small_flush() {
+// are. For full memtables that is ideal. Of a trickle it would leave thousands of tiny tables; an entry above
+// all keys makes them overlap, so that they are merged into the last table. It goes when the trickle ends, or
+// every large table would be merged, too.
+void RocksStore::tie_small_flushes() {
+  constexpr uint32_t kTrickle = 3;  // small flushes in a row
+  const Slice key(&kTie, 1);
   rocksdb::WriteBatch tie;
-  for (auto* family : database_->families) {
-    uint64_t size = 0;
-    uint64_t entries = 0;
-    bool known =
-        database_->db->GetIntProperty(family, rocksdb::DB::Properties::kCurSizeActiveMemTable, &size) &&
-        database_->db->GetIntProperty(family, rocksdb::DB::Properties::kNumEntriesActiveMemTable, &entries);
-    if (known && entries != 0 && size < settings_.memtable / 4)
-      (void)tie.Put(family, Slice(&kTie, 1), Slice());
+  for (size_t i = 0; i < inflows_.size(); ++i) {
+    Inflow& inflow = inflows_[i];
+    auto* family = database_->families[i];
+    const uint64_t bytes = inflow.bytes.exchange(0, std::memory_order_relaxed);
+    if (bytes >= settings_.memtable / 4) {
+      inflow.small_flushes = 0;
+      std::string nothing;
+      if (database_->db->Get({}, family, key, &nothing).ok()) (void)tie.Delete(family, key);
+    } else if (bytes != 0 && ++inflow.small_flushes >= kTrickle) {
+      (void)tie.Put(family, key, Slice());
+    }
   }
   if (tie.Count() == 0) return;
   rocksdb::WriteOptions options;

@@ -25,6 +25,7 @@ struct Settings {
   uint64_t compression = 0;  // a place in kCompressionWords
   uint64_t open_files = 512;
   uint64_t file_size = 16 << 20;
+  bool direct_writes = true;
   plugin::Status apply(plugin::View<plugin::Option> options);
 };
 
@@ -66,7 +67,7 @@ class RocksStore final : public plugin::Counted<plugin::Store> {
   plugin::Status flush();
   plugin::Status usable() const;  // ok, or why nothing may be written
   plugin::Status fill(plugin::View<plugin::WriteOp> batch);
-  void tie_small_flush();
+  void tie_small_flushes();
   void start_compactions();
 
   plugin::StorageEvents* const events_;
@@ -77,6 +78,11 @@ class RocksStore final : public plugin::Counted<plugin::Store> {
   plugin::Marks marks_;
   plugin::Poison poison_;
   std::mutex flush_mutex_;
+  struct Inflow {
+    std::atomic<uint64_t> bytes{0};  // written since the last flush()
+    uint64_t small_flushes = 0;      // in a row; under flush_mutex_
+  };
+  std::vector<Inflow> inflows_;       // of each keyspace
   bool compactions_started_ = false;  // of write()
   rocksdb::WriteBatch batch_;         // of write(), kept for its memory
 };

@@ -4,6 +4,7 @@
 
 #include "conformance/storage_harness.h"
 #include "support/fault_files.h"
+#include "support/process.h"
 
 namespace quorate::test {
 namespace {
@@ -291,6 +292,38 @@ TEST_P(StorageContract, AScanThatStopsEarlyReadsLittle) {
   ASSERT_TRUE(view->scan(scan, &first).ok());
   ASSERT_EQ(first.entries.size(), 1u);
   EXPECT_LT(files_->counters().bytes_read - before, 2 * kSize);
+}
+
+// Ascending keys, as core writes them: first few between two syncs, then many.
+TEST_P(StorageContract, ATrickleLeavesFewTablesAndAFloodIsNotMerged) {
+  if (GetParam() != "storage-rocksdb") GTEST_SKIP() << "of an engine whose files the adapter knows";
+  Subject subject(GetParam(), files_, "/data", {{"memtable", "2MiB"}});
+  ASSERT_TRUE(subject.open().ok());
+  struct Tables final : plugin::NameSink {
+    void name(plugin::ByteView n) noexcept override {
+      count += std::string_view(n.chars(), n.size).ends_with(".sst");
+    }
+    uint64_t count = 0;
+  };
+  plugin::Mark mark = 1000;
+  const auto write_and_sync = [&](uint64_t times, uint64_t size) {
+    for (uint64_t i = 0; i < times; ++i) {
+      const std::string key = std::to_string(++mark);
+      ASSERT_TRUE(
+          subject.write({{plugin::WriteKind::kPut, kRecords, key, std::string(size, 'v')}}, mark).ok());
+      ASSERT_TRUE(subject.store()->sync(mark).ok());
+    }
+  };
+  write_and_sync(100, 100);
+  EXPECT_TRUE(wait_until(Millis(10'000), [&] {
+    Tables tables;
+    return files_->list("/data", &tables).ok() && tables.count < 10;
+  }));
+
+  constexpr uint64_t kSyncs = 100, kSize = 600'000;
+  const uint64_t before = files_->counters().bytes_written;
+  write_and_sync(kSyncs, kSize);
+  EXPECT_LT(files_->counters().bytes_written - before, kSyncs * kSize * 3 / 2);
 }
 
 TEST_P(StorageContract, ViewsBesideWritesAndSyncs) {
