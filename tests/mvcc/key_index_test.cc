@@ -40,10 +40,10 @@ class IndexModel {
       auto& versions = model_[k];
       KeyVersion v = version(main_, live ? versions.back().create_main : main_);
       versions.push_back(v);
-      if (live)
-        index_.update(entry, v);
-      else
-        index_.put(k, v);
+      index_.put_after(k, [&](const KeyEntry* found) {
+        EXPECT_EQ(found, entry);
+        return v;
+      });
     } else {
       model_[k].push_back(version(main_, 0, true));
       index_.bury(entry, model_[k].back());
@@ -78,8 +78,9 @@ class IndexModel {
  private:
   std::string key() {
     uint64_t n = random_() % 700;
-    return (n % 2 == 0 ? "common/prefix/" : "") + std::to_string(n) +
-           (n % 50 == 0 ? std::string(n, 'z') : "");
+    // What a node's keys begin with fits into it, or just does, or does not.
+    const std::string prefixes[] = {"", "common/prefix/", std::string(31, 'p'), std::string(50, 'q')};
+    return prefixes[n % 4] + std::to_string(n) + (n % 50 == 0 ? std::string(n, 'z') : "");
   }
   void check_one(int64_t revision) {
     std::string a = key(), b = key();
@@ -210,7 +211,7 @@ TEST_F(MillionKeys, CountAtAnOldRevisionSkipsWhatHasNotChanged) {
   int64_t then = main;
   for (int64_t i = 0; i < 100'000; ++i) {
     KeyEntry* entry = index.find(name(static_cast<uint64_t>(i * 7)));
-    index.update(entry, version(++main, entry->create_main));
+    index.put(entry->key(), version(++main, entry->create_main));
   }
   int64_t start = cpu_ns();
   int64_t walked = 0;

@@ -78,37 +78,39 @@ int64_t ApplyImpl::count(const api::Interval& interval) const {
   return store_.index_.count(interval, revision());
 }
 
-plugin::ByteView ApplyImpl::write(const KeyValueView& kv, Revision revision, bool tombstone) {
-  size_t size = encoded_size(kv);
+plugin::ByteView ApplyImpl::write(const KeyValueView& kv, KeyVersion* v) {
+  const size_t size = encoded_size(kv);
   WriteBatch& batch = store_.writer_.batch();
-  uint8_t* bytes = batch.add_record(revision, tombstone, size);
-  encode(kv, bytes);
+  RecordCache::Room room;
+  if (!v->tombstone) room = store_.cache_.make_room(size + kChecksumSize);
+  if (room.bytes != nullptr)
+    batch.add_record(v->mod, size, room.bytes, std::move(room.slab));
+  else
+    room.bytes = batch.add_record(v->mod, v->tombstone, size);
+  encode(kv, room.bytes);
   batch.seal_record();
-  return {bytes, size};
+  const plugin::ByteView record(room.bytes, size);
+  v->record_size = static_cast<uint32_t>(size);
+  v->ref = room.ref != 0 || v->tombstone ? room.ref : store_.cache_.add(record);
+  return record;
 }
 
 std::optional<KeyVersion> ApplyImpl::put(std::string_view key, std::string_view value, int64_t lease) {
   check_writable();
-  KeyEntry* entry = store_.index_.find(key);
   std::optional<KeyVersion> previous;
-  if (entry != nullptr && (entry->live() || QUORATE_MUTANT(36))) previous = entry->newest();
-
   KeyVersion v;
-  v.mod = next_revision();
-  v.create_main = previous ? previous->create_main : v.mod.main;
-  v.version = previous ? previous->version + 1 : 1;
-  v.lease = lease;
-  plugin::ByteView record = write({key, value, v.create_main, v.mod.main, v.version, lease}, v.mod, false);
-  v.record_size = static_cast<uint32_t>(record.size);
-  v.ref = store_.cache_.add(record);
+  plugin::ByteView record;
+  KeyEntry* entry = store_.index_.put_after(key, [&](const KeyEntry* found) {
+    if (found != nullptr && (found->live() || QUORATE_MUTANT(36))) previous = found->newest();
+    v.mod = next_revision();
+    v.create_main = previous ? previous->create_main : v.mod.main;
+    v.version = previous ? previous->version + 1 : 1;
+    v.lease = lease;
+    record = write({key, value, v.create_main, v.mod.main, v.version, lease}, &v);
+    return v;
+  });
   chain(kPut, chars_of(record));
-
-  if (previous) {
-    store_.index_.update(entry, v);
-    store_.superseded(entry, v.mod.main);
-  } else {
-    store_.index_.put(key, v);
-  }
+  if (previous) store_.superseded(entry, v.mod.main);
   store_.logical_size_ += logical_record_size(v);
   if (!store_.collect_events_) return previous;
 
@@ -146,8 +148,7 @@ void ApplyImpl::bury(KeyEntry* entry) {
   KeyVersion v;
   v.mod = next_revision();
   v.tombstone = true;
-  plugin::ByteView record = write({entry->key(), {}, 0, 0, 0, 0}, v.mod, true);
-  v.record_size = static_cast<uint32_t>(record.size);
+  plugin::ByteView record = write({entry->key(), {}, 0, 0, 0, 0}, &v);
   chain(kDelete, chars_of(record));
   store_.index_.bury(entry, v);
   store_.superseded(entry, v.mod.main);

@@ -35,7 +35,8 @@ class ApplyImpl final : public Apply {
  private:
   Revision next_revision() { return {published_ + 1, next_sub_++}; }
   void check_writable() const;
-  plugin::ByteView write(const KeyValueView& kv, Revision revision, bool tombstone);
+  // The record of that version, for the engine and, unless it is a tombstone, the cache. Sets size and ref.
+  plugin::ByteView write(const KeyValueView& kv, KeyVersion* version);
   void bury(KeyEntry* entry);
   // What the entry did joins the state's hash, which is published with it: kind and bytes.
   void chain(uint32_t kind, std::string_view a, std::string_view b = {});

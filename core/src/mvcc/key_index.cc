@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "base/assert.h"
+#include "quorate/plugin/prefetch.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -52,8 +53,9 @@ KeyIndex::~KeyIndex() {
 
 uint32_t KeyIndex::head_of(std::string_view key, uint32_t skip) {
   uint32_t head = 0;
-  if (key.size() > skip) std::memcpy(&head, key.data() + skip, std::min<size_t>(4, key.size() - skip));
-  return __builtin_bswap32(head);
+  for (size_t i = skip; i < size_t{skip} + 4; ++i)
+    head = head << 8 | (i < key.size() ? static_cast<uint8_t>(key[i]) : 0);
+  return head;
 }
 
 // The first slot from `first` on whose key is not below `key`.
@@ -63,12 +65,13 @@ uint32_t KeyIndex::search(const Node& node, uint32_t first, std::string_view key
   const Heads& heads = node.heads;
   if (first >= node.size) return first;
   if (heads.skip != 0) {
-    int order = key.substr(0, heads.skip).compare(node.key(first).substr(0, heads.skip));
+    int order = key.substr(0, heads.skip).compare(shared_of(node, first));
     if (order != 0) return order < 0 ? first : node.size;
   }
   uint32_t head = head_of(key, heads.skip);
-  auto begin = heads.head.begin();
-  auto low = static_cast<uint32_t>(std::lower_bound(begin + first, begin + node.size, head) - begin);
+  // By counting, several at a time: a binary search guesses every other branch wrong.
+  uint32_t low = first;
+  for (uint32_t i = 0; i < kFanOut; ++i) low += (i >= first) & (i < node.size) & (heads.head[i] < head);
   auto high = low;
   while (high < node.size && heads.head[high] == head) ++high;
   while (low < high) {
@@ -94,6 +97,7 @@ void KeyIndex::compute_heads(Node* node, uint32_t first) {
   size_t same = 0;
   while (same < std::min(a.size(), b.size()) && a[same] == b[same]) ++same;
   node->heads.skip = static_cast<uint32_t>(same);
+  a.copy(node->heads.shared.data(), std::min(same, node->heads.shared.size()));
   for (uint32_t i = first; i < node->size; ++i) node->heads.head[i] = head_of(node->key(i), node->heads.skip);
 }
 template void KeyIndex::compute_heads(Leaf*, uint32_t);
@@ -103,9 +107,8 @@ template void KeyIndex::compute_heads(Inner*, uint32_t);
 void KeyIndex::add_head(Leaf* leaf, uint32_t slot) {
   uint32_t skip = leaf->heads.skip;
   std::string_view key = leaf->key(slot);
-  std::string_view other = leaf->key(slot == 0 ? leaf->size - 1 : 0);
-  if (leaf->size == 1 ||
-      ((slot == 0 || slot + 1 == leaf->size) && key.substr(0, skip) != other.substr(0, skip)))
+  const bool is_outer = slot == 0 || slot + 1 == leaf->size;
+  if (leaf->size == 1 || (is_outer && key.substr(0, skip) != shared_of(*leaf, slot == 0 ? 1 : 0)))
     return compute_heads(leaf, 0);
   leaf->heads.head[slot] = head_of(key, skip);
 }
@@ -121,15 +124,9 @@ uint32_t KeyIndex::entry_slot(const Leaf& leaf, std::string_view key, bool* foun
 }
 
 KeyEntry* KeyIndex::find(std::string_view key) const {
-  const void* node = root_;
-  for (uint32_t h = height_; h > 0; --h) {
-    const auto& inner = *static_cast<const Inner*>(node);
-    node = inner.child[child_slot(inner, key)];
-  }
-  const auto& leaf = *static_cast<const Leaf*>(node);
-  bool found = false;
-  uint32_t slot = entry_slot(leaf, key, &found);
-  return found ? leaf.entries[slot] : nullptr;
+  Path path;
+  descend(key, &path);
+  return path.found ? path.leaf->entries[path.slot] : nullptr;
 }
 
 KeyIndex::Position KeyIndex::lower_bound(std::string_view key) const {
@@ -154,6 +151,7 @@ void KeyIndex::descend(std::string_view key, Path* path) const {
     uint32_t slot = child_slot(*inner, key);
     path->steps[h - 1] = {inner, slot};
     node = inner->child[slot];
+    plugin::prefetch(node, h == 1 ? sizeof(Leaf) : offsetof(Inner, low));
   }
   path->leaf = static_cast<Leaf*>(node);
   path->slot = entry_slot(*path->leaf, key, &path->found);
@@ -187,7 +185,8 @@ KeyEntry* KeyIndex::put(Path& path, std::string_view key, const KeyVersion& v) {
   }
   KeyEntry* entry = path.leaf->entries[path.slot];
   bool was_live = entry->live();
-  update(entry, v);
+  push_old(entry);
+  entry->set_newest(v);
   if (was_live != entry->live()) {
     set_live(path.leaf, path.slot, entry->live());
     membership(path, entry->live() ? 1 : -1, v.mod.main);
@@ -208,11 +207,6 @@ KeyEntry* KeyIndex::Ascent::put(std::string_view key, const KeyVersion& v) {
   }
   is_there_ = path_.found || path_.leaf->size < kFanOut;  // else it is split now
   return index_.put(path_, key, v);
-}
-
-void KeyIndex::update(KeyEntry* entry, const KeyVersion& v) {
-  push_old(entry);
-  entry->set_newest(v);
 }
 
 void KeyIndex::bury(KeyEntry* entry, const KeyVersion& v) {
@@ -282,6 +276,7 @@ void KeyIndex::insert(Path& path, KeyEntry* entry) {
 
 KeyIndex::Split KeyIndex::split_leaf(Path& path) {
   Leaf* left = path.leaf;
+  for (const KeyEntry* entry : left->entries) plugin::prefetch(entry, sizeof *entry);
   Leaf* right = new_node<Leaf>();
   // Keys that only ever grow would leave every leaf half empty: give the last leaf's new neighbour one entry.
   uint32_t keep = path.slot == kFanOut && left->next == nullptr ? kFanOut - 1 : kFanOut / 2;
@@ -326,8 +321,10 @@ void KeyIndex::insert_child(Inner* node, uint32_t slot, void* child, Separator* 
   node->live[slot] = s.live;
   node->changed[slot] = s.changed;
   node->low[slot] = low;
+  open_gap(node->heads.head, slot, node->size);
   ++node->size;
-  compute_heads(node, 1);
+  if (slot <= 1 || slot + 1 == node->size) return compute_heads(node, 1);
+  node->heads.head[slot] = head_of(low->key(), node->heads.skip);  // between two others: it begins as they do
 }
 
 void KeyIndex::grow_root(const Split& split, uint32_t live_left, int64_t changed_left) {

@@ -36,8 +36,14 @@ class KeyIndex {
 
   // `v` becomes the newest version; what it replaces goes into the chain.
   KeyEntry* put(std::string_view key, const KeyVersion& v);
-  // The same for a live key that stays live: no node of the tree is touched.
-  void update(KeyEntry* entry, const KeyVersion& v);
+  // The same, in one search, for a version that depends on what is there: make(const KeyEntry*) is given what
+  // find() would answer, and returns it. REQUIRES of it: leave the index alone.
+  template <typename F>
+  KeyEntry* put_after(std::string_view key, F&& make) {
+    Path path;
+    descend(key, &path);
+    return put(path, key, make(path.found ? path.leaf->entries[path.slot] : nullptr));
+  }
   // REQUIRES: v.tombstone, and the entry is live.
   void bury(KeyEntry* entry, const KeyVersion& v);
 
@@ -105,8 +111,9 @@ class KeyIndex {
 
   // What a search looks at first.
   struct Heads {
-    uint32_t skip = 0;                   // all keys have the same so many bytes at their beginning
-    std::array<uint32_t, kFanOut> head;  // the next four, big-endian, zeros behind the end
+    uint32_t skip = 0;                     // all keys have the same so many bytes at their beginning
+    std::array<char, 32> shared;           // those bytes, where they are no more
+    std::array<uint32_t, kFanOut> head{};  // the next four, big-endian, zeros behind the end
   };
   struct Leaf {
     uint32_t size = 0;
@@ -183,6 +190,12 @@ class KeyIndex {
 
   // key_index.cc
   static uint32_t head_of(std::string_view key, uint32_t skip);
+  // What the node's keys begin with; `slot`: one of them.
+  template <typename Node>
+  static std::string_view shared_of(const Node& node, uint32_t slot) {
+    const Heads& heads = node.heads;
+    return {heads.skip <= heads.shared.size() ? heads.shared.data() : node.key(slot).data(), heads.skip};
+  }
   template <typename Node>
   static uint32_t search(const Node& node, uint32_t first, std::string_view key, bool* found);
   template <typename Node>

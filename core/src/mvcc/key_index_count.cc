@@ -96,7 +96,7 @@ std::string KeyIndex::verify_node(const void* node, uint32_t height, const std::
       if ((from != nullptr && e.key() < *from) || (to != nullptr && e.key() >= *to))
         return "a key outside of its node";
       if (leaf.heads.head[i] != head_of(e.key(), leaf.heads.skip) ||
-          e.key().substr(0, leaf.heads.skip) != leaf.key(0).substr(0, leaf.heads.skip))
+          e.key().substr(0, leaf.heads.skip) != shared_of(leaf, 0))
         return "a head";
       if (e.live() != ((leaf.live >> i & 1) != 0)) return "a live bit";
       for (uint32_t k = e.older == nullptr ? 0 : e.older->begin; e.older != nullptr && k < e.older->end;
@@ -113,7 +113,7 @@ std::string KeyIndex::verify_node(const void* node, uint32_t height, const std::
   if (inner.low[0] != nullptr) return "a bound of a first child";
   for (uint32_t i = 0; i < inner.size; ++i) {
     if (i > 0 && (inner.heads.head[i] != head_of(inner.key(i), inner.heads.skip) ||
-                  inner.key(i).substr(0, inner.heads.skip) != inner.key(1).substr(0, inner.heads.skip)))
+                  inner.key(i).substr(0, inner.heads.skip) != shared_of(inner, 1)))
       return "a head of a bound";
     std::string_view low = i == 0 ? std::string_view() : inner.low[i]->key();
     std::string_view high = i + 1 == inner.size ? std::string_view() : inner.low[i + 1]->key();

@@ -21,37 +21,49 @@ RecordCache::RecordCache(uint64_t budget_bytes)
     : budget_(budget_bytes),
       slab_size_(std::clamp(budget_bytes / kSlabsPerBudget / kPage * kPage, kPage, kMaxSlab)) {}
 
-RecordCache::~RecordCache() {
-  QUORATE_ASSERT(pins_ == 0, "a pin outlives the cache");
-  for (const Slab& slab : slabs_) unmap(slab);
-}
+RecordCache::~RecordCache() { QUORATE_ASSERT(pins_ == 0, "a pin outlives the cache"); }
 
-void RecordCache::unmap(const Slab& slab) { munmap(slab.memory, slab.size); }
+RecordCache::Slab::~Slab() { munmap(memory, size); }
+
+CacheRef RecordCache::Slab::take(uint64_t bytes) {
+  return number << kOffsetBits | std::exchange(used, used + bytes);
+}
 
 CacheRef RecordCache::add(plugin::ByteView record) {
-  if (!slabs_.empty() && buggify("mvcc: the cache forgets")) evict_oldest();
-  if (slabs_.empty() || used_ + record.size > slabs_.back().size) {
-    if (!open_slab(record.size)) return 0;
-  }
-  uint64_t offset = used_;
-  std::memcpy(slabs_.back().memory + offset, record.data, record.size);
-  used_ += record.size;
-  return (first_ + slabs_.size() - 1) << kOffsetBits | offset;
+  if (!open_slab(&adding_, record.size)) return 0;
+  std::memcpy(adding_->memory + adding_->used, record.data, record.size);
+  return adding_->take(record.size);
 }
 
-bool RecordCache::open_slab(uint64_t record_size) {
+RecordCache::Room RecordCache::make_room(uint64_t size) {
+  if (size > slab_size_ / 4 || !open_slab(&writing_, size)) return {};
+  if (writing_->number < first_) push(writing_);
+  uint8_t* const bytes = writing_->memory + writing_->used;
+  return {bytes, writing_->take(size), writing_};
+}
+
+// Sees to it that *open has room for the record.
+bool RecordCache::open_slab(SlabRef* open, uint64_t record_size) {
+  if (!slabs_.empty() && buggify("mvcc: the cache forgets")) evict_oldest();
+  if (*open != nullptr && (*open)->used + record_size <= (*open)->size) return true;
   uint64_t size = std::max(slab_size_, round_to_page(record_size));
   if (size > std::max(budget_ / 2, slab_size_) || size > budget_ || size > kOffsetMask) return false;
-  while (mapped_ + size > budget_) evict_oldest();
+  evict_for(size);
   // Populated: a slab is filled from its beginning to its end, and a fault per page costs more than the
   // copying.
   void* memory =
       mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
   if (memory == MAP_FAILED) return false;  // a smaller cache is slower, not wrong
-  slabs_.push_back({static_cast<uint8_t*>(memory), size});
-  mapped_ += size;
-  used_ = 0;
+  *open = std::make_shared<Slab>(static_cast<uint8_t*>(memory), size);
+  push(*open);
   return true;
+}
+
+void RecordCache::push(const SlabRef& slab) {
+  slab->number = first_ + slabs_.size();
+  slabs_.push_back(slab);
+  mapped_ += slab->size;
+  evict_for(0);
 }
 
 RecordCache::Moved RecordCache::take_over(RecordCache& other) {
@@ -62,37 +74,28 @@ RecordCache::Moved RecordCache::take_over(RecordCache& other) {
     return moved;
   }
   // Many small ones may come: none keeps room that nobody will fill.
-  Slab& last = other.slabs_.back();
-  const uint64_t kept = std::max(round_to_page(other.used_), kPage);
-  if (kept < last.size) {
-    unmap({last.memory + kept, last.size - kept});
-    other.mapped_ -= last.size - kept;
-    last.size = kept;
-  }
+  Slab& last = *other.slabs_.back();
+  const uint64_t kept = std::max(round_to_page(last.used), kPage);
+  if (kept < last.size) munmap(last.memory + kept, std::exchange(last.size, kept) - kept);
   moved.by_ = first_ + slabs_.size() - other.first_;
-  slabs_.insert(slabs_.end(), other.slabs_.begin(), other.slabs_.end());
-  mapped_ += std::exchange(other.mapped_, 0);
-  used_ = std::exchange(other.used_, 0);
   other.first_ += other.slabs_.size();
-  other.slabs_.clear();
-  while (mapped_ > budget_) evict_oldest();
+  other.mapped_ = 0;
+  other.adding_ = other.writing_ = nullptr;
+  for (const SlabRef& slab : std::exchange(other.slabs_, {})) push(slab);
   return moved;
 }
 
-void RecordCache::evict_oldest() {
-  Slab slab = slabs_.front();
-  slabs_.pop_front();
-  ++first_;
-  mapped_ -= slab.size;
-  if (pins_ == 0)
-    unmap(slab);
-  else
-    retired_.push_back(slab);
+void RecordCache::evict_for(uint64_t size) {
+  while (mapped_ + size > budget_) evict_oldest();
 }
 
-void RecordCache::drop_retired() {
-  for (const Slab& slab : retired_) unmap(slab);
-  retired_.clear();
+void RecordCache::evict_oldest() {
+  SlabRef slab = std::move(slabs_.front());
+  slabs_.pop_front();
+  ++first_;
+  mapped_ -= slab->size;
+  if (slab == adding_) adding_ = nullptr;
+  if (pins_ != 0) retired_.push_back(std::move(slab));
 }
 
 }  // namespace quorate::mvcc

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <vector>
 
 #include "mvcc/types.h"
@@ -14,7 +15,7 @@ namespace quorate::mvcc {
 // finds a record in the older half of the log adds it again (second chance): what is read stays. A CacheRef
 // is a slab's number and an offset: no overhead per record, and a reference into a slab that has gone is
 // recognised by its number. Nothing is lost by eviction: the engine, or the writer's kept batches, have every
-// record. [loop]. Views live until the next add(), or while a Pin does.
+// record. [loop]. Views live until the next record comes, or while a Pin does.
 class RecordCache {
  public:
   explicit RecordCache(uint64_t budget_bytes);
@@ -24,6 +25,14 @@ class RecordCache {
 
   // 0: not kept, because it is large for the budget.
   CacheRef add(plugin::ByteView record);
+  // Room for a new record, which the caller writes there and may go on using, so that the engine's writer
+  // needs no copy. Such records have slabs to themselves: who keeps those keeps little else.
+  struct Room {
+    uint8_t* bytes = nullptr;  // null: it is large for a slab; use add()
+    CacheRef ref = 0;
+    std::shared_ptr<const void> slab;  // keeps `bytes` beyond their eviction; may be let go of by any thread
+  };
+  Room make_room(uint64_t size);
   // Takes what the other one holds, as if it had been added here after all that is here; leaves it empty. The
   // answer says what the other's references have become.
   class Moved {
@@ -41,7 +50,7 @@ class RecordCache {
   // Null: gone. The caller knows the size.
   const uint8_t* find(CacheRef ref) const {
     uint64_t slab = (ref >> kOffsetBits) - first_;
-    return slab < slabs_.size() ? slabs_[slab].memory + (ref & kOffsetMask) : nullptr;
+    return slab < slabs_.size() ? slabs_[slab]->memory + (ref & kOffsetMask) : nullptr;
   }
   // Whether a record found here is worth adding again: it is in the older half, and slabs are about to go.
   bool aging(CacheRef ref) const {
@@ -55,7 +64,7 @@ class RecordCache {
    public:
     explicit Pin(RecordCache& cache) : cache_(cache) { ++cache_.pins_; }
     ~Pin() {
-      if (--cache_.pins_ == 0) cache_.drop_retired();
+      if (--cache_.pins_ == 0) cache_.retired_.clear();
     }
     Pin(const Pin&) = delete;
     Pin& operator=(const Pin&) = delete;
@@ -68,22 +77,31 @@ class RecordCache {
   static constexpr uint32_t kOffsetBits = 24;
   static constexpr uint64_t kOffsetMask = (1u << kOffsetBits) - 1;
   struct Slab {
-    uint8_t* memory = nullptr;
-    uint64_t size = 0;
-  };
+    Slab(uint8_t* mapped, uint64_t bytes) : memory(mapped), size(bytes) {}
+    ~Slab();
+    Slab(const Slab&) = delete;
+    CacheRef take(uint64_t bytes);
 
-  bool open_slab(uint64_t record_size);
+    uint8_t* const memory;
+    uint64_t size;
+    uint64_t used = 0;
+    uint64_t number = 0;
+  };
+  using SlabRef = std::shared_ptr<Slab>;
+
+  bool open_slab(SlabRef* open, uint64_t record_size);
+  void push(const SlabRef& slab);
+  void evict_for(uint64_t size);
   void evict_oldest();
-  void drop_retired();
-  static void unmap(const Slab& slab);
 
   uint64_t budget_;
   uint64_t slab_size_;
   uint64_t mapped_ = 0;
   uint64_t first_ = 1;  // number of slabs_[0]; 0 is no slab's, so that ref 0 is never found
-  uint64_t used_ = 0;   // of the last slab
-  std::deque<Slab> slabs_;
-  std::vector<Slab> retired_;
+  std::deque<SlabRef> slabs_;
+  SlabRef adding_;   // that add() fills; one of slabs_, or null
+  SlabRef writing_;  // that make_room() fills; when it is evicted half full, it comes back under a new number
+  std::vector<SlabRef> retired_;
   uint32_t pins_ = 0;
 };
 

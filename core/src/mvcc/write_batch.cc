@@ -13,12 +13,18 @@ constexpr uint64_t kChunk = 64u << 10;
 
 uint8_t* WriteBatch::allocate(size_t size) {
   if (size > chunk_left_) {
+    if (size >= kChunk) {  // by itself: what is left of the present chunk serves on
+      bytes_ += size;
+      payload_ += size;
+      return chunks_.emplace_back(std::make_unique_for_overwrite<uint8_t[]>(size)).get();
+    }
     // They grow with the batch: where little is written, hundreds of small ones are kept until the engine has
     // synced them.
-    const size_t chunk = std::max<size_t>(size, std::clamp(bytes_, kFirstChunk, kChunk));
+    const size_t chunk = std::max<size_t>(size, std::clamp(chunk_bytes_, kFirstChunk, kChunk));
     chunks_.push_back(std::make_unique_for_overwrite<uint8_t[]>(chunk));
     chunk_at_ = chunks_.back().get();
     chunk_left_ = chunk;
+    chunk_bytes_ += chunk;
     bytes_ += chunk;
   }
   uint8_t* memory = chunk_at_;
@@ -35,14 +41,26 @@ plugin::ByteView WriteBatch::copy(plugin::ByteView bytes) {
 }
 
 uint8_t* WriteBatch::add_record(Revision revision, bool tombstone, size_t size) {
+  uint8_t* data = allocate(size + kChecksumSize);
+  list_record(revision, tombstone, size, data);
+  return data;
+}
+
+void WriteBatch::add_record(Revision revision, size_t size, uint8_t* data,
+                            std::shared_ptr<const void> owner) {
+  if (owners_.empty() || owners_.back() != owner) owners_.push_back(std::move(owner));
+  bytes_ += size + kChecksumSize;
+  payload_ += size + kChecksumSize;
+  list_record(revision, false, size, data);
+}
+
+void WriteBatch::list_record(Revision revision, bool tombstone, size_t size, uint8_t* data) {
   RecordKey key(revision, tombstone);
   plugin::ByteView key_bytes = copy(key.view());
-  uint8_t* data = allocate(size + kChecksumSize);
   operations_.push_back({plugin::WriteKind::kPut, kRecordsKeyspace, key_bytes, {data, size + kChecksumSize}});
   QUORATE_ASSERT(records_.empty() || records_.back().revision < revision, "records come in revision order");
   records_.push_back({revision, data, static_cast<uint32_t>(size), tombstone});
   bytes_ += sizeof(plugin::WriteOp) + sizeof(Kept);
-  return data;
 }
 
 void WriteBatch::seal_record() {

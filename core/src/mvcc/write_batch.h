@@ -26,6 +26,8 @@ class WriteBatch {
   }
   // A record of `size` bytes; the caller fills them in before the next call, then calls seal_record().
   uint8_t* add_record(Revision revision, bool tombstone, size_t size);
+  // The same in memory that `owner` keeps: `size` bytes and kChecksumSize more.
+  void add_record(Revision revision, size_t size, uint8_t* data, std::shared_ptr<const void> owner);
   void seal_record();
   // One that was written before, and that the engine has lost.
   void rewrite_record(Revision revision, bool tombstone, plugin::ByteView record);
@@ -54,6 +56,7 @@ class WriteBatch {
 
  private:
   uint8_t* allocate(size_t size);
+  void list_record(Revision revision, bool tombstone, size_t size, uint8_t* data);
   plugin::ByteView copy(plugin::ByteView bytes);
 
   uint64_t number_;
@@ -62,6 +65,8 @@ class WriteBatch {
   std::vector<plugin::WriteOp> operations_;
   std::vector<Kept> records_;
   std::vector<std::unique_ptr<uint8_t[]>> chunks_;
+  uint64_t chunk_bytes_ = 0;                         // of all
+  std::vector<std::shared_ptr<const void>> owners_;  // of records that lie elsewhere
   uint8_t* chunk_at_ = nullptr;
   size_t chunk_left_ = 0;
 };
