@@ -20,21 +20,26 @@ class Readers : public Siege {
   void ask_without_reading(const std::string& method, const google::protobuf::Message& request,
                            uint32_t calls, uint32_t window, const std::function<void()>& meanwhile,
                            uint32_t connections = 1) {
-    const std::string bytes = message(request.SerializeAsString());
-    say_without_reading(method, bytes, calls, window, meanwhile, connections);
+    say_without_reading({calls_of(method, message(request.SerializeAsString()), calls, window)}, meanwhile,
+                        connections);
   }
-  // The same with any messages on each call.
-  void say_without_reading(const std::string& method, const std::string& messages, uint32_t calls,
-                           uint32_t window, const std::function<void()>& meanwhile, uint32_t connections) {
-    std::vector<std::unique_ptr<RawClient>> clients;
+  // All that a client sends which makes so many calls with these messages.
+  static std::string calls_of(const std::string& method, const std::string& messages, uint32_t calls,
+                              uint32_t window) {
     std::string bytes = client_hello() + frame(kSettings, 0, 0, std::string("\0\4", 2) + u32(window)) +
                         frame(kWindowUpdate, 0, 0, u32(1u << 30));
     for (uint32_t n = 0; n < calls; ++n)
       bytes += call_of(2 * n + 1, method) + data_frames(2 * n + 1, messages) +
                (!method.starts_with("Watch") ? frame(kData, kEndStream, 2 * n + 1) : "");
+    return bytes;
+  }
+  // Each connection sends one of `speeches`, in turn.
+  void say_without_reading(const std::vector<std::string>& speeches, const std::function<void()>& meanwhile,
+                           uint32_t connections) {
+    std::vector<std::unique_ptr<RawClient>> clients;
     for (uint32_t n = 0; n < connections; ++n) {
       clients.push_back(std::make_unique<RawClient>(server_->port(), 4096));
-      clients.back()->send(bytes);
+      clients.back()->send(speeches[n % speeches.size()]);
     }
     meanwhile();
   }
@@ -291,11 +296,16 @@ TEST_F(Readers, ACrowdThatReadsNothing) {
       {"a watch of large values, in fragments", "Watch/Watch", message(in_fragments.SerializeAsString()), 1},
       {"8000 keep-alives", "Lease/LeaseKeepAlive", keep_alives, 1}};
   const auto clients = static_cast<uint32_t>(count_of(500, 400));
-  for (const auto& [what, method, messages, calls] : questions) {
-    attack(std::to_string(clients) + " x " + what + ", never read: " + method, 32 * kMiB, [&] {
+  const auto crowd = [&](const std::string& name, const std::vector<std::string>& speeches) {
+    attack(std::to_string(clients) + " x " + name, 32 * kMiB, [&] {
       say_without_reading(
-          method, messages, calls, 65535, [this] { until_it_grows_no_more(); }, clients);
+          speeches, [this] { until_it_grows_no_more(); }, clients);
     });
+  };
+  std::vector<std::string> all;
+  for (const auto& [what, method, messages, calls] : questions) {
+    all.push_back(calls_of(method, messages, calls, 65535));
+    crowd(std::string(what) + ", never read: " + method, {all.back()});
   }
 }
 

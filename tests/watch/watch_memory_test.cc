@@ -159,8 +159,8 @@ TEST_F(WatchMemory, LongKeysOfACrowdHaveALimitOfTheirOwn) {
       }
     }
   }
-  EXPECT_GT(made, 70);
-  EXPECT_LT(made, 85) << "8 MiB of them";
+  EXPECT_GT(made, 35);
+  EXPECT_LT(made, 43) << "4 MiB of them";
   EXPECT_EQ(made + refused, 300);
   WatchClient other(rig_);
   other.create({.key = std::string(1000, 'k')});

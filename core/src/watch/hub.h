@@ -60,7 +60,7 @@ struct Options {
   // What one reading of it gives all of them together: beyond, each goes on from where it is.
   uint64_t history_events = 128u << 10;
   // What all clients together may watch with keys of more than a kilobyte: bytes beyond that one.
-  uint64_t long_keys_bytes = 8u << 20;
+  uint64_t long_keys_bytes = 4u << 20;
 };
 
 // An event as it goes into responses: the whole `events` field of a WatchResponse, encoded once. Or many of
