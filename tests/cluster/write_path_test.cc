@@ -47,5 +47,22 @@ TEST_F(WritePath, AWriteThroughAFollowerWaitsForNoTimer) {
   }
 }
 
+// Also a follower keeps what another one lacks: it may lead next.
+TEST_F(WritePath, WhatEveryMemberHasLeavesMemory) {
+  const size_t follower = (leader + 1) % 3, other = (leader + 2) % 3;
+  const auto write_6_mb = [&] {
+    for (int i = 0; i < 200; ++i) {
+      ASSERT_TRUE(put(leader, "key", std::string(30'000, 'v')));
+      rig.time.run_for(10 * kMillisecond);
+    }
+  };
+  write_6_mb();
+  for (size_t i = 0; i < 3; ++i) EXPECT_LT(server(i).raft().log().bytes(), 3'000'000u) << "member " << i;
+  const Index has = server(other).raft().durable_index();
+  rig.kill(other);
+  write_6_mb();
+  for (size_t i : {leader, follower}) EXPECT_LE(server(i).raft().log().base().index, has) << "member " << i;
+}
+
 }  // namespace
 }  // namespace quorate::test

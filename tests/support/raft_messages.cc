@@ -76,7 +76,7 @@ Message RandomMessages::make(bool honest) {
     case 6:
       return AppendResponse{term, flip(), index, Index(number()), Term(number())};
     case 7:
-      return Heartbeat{term, index, number()};
+      return Heartbeat{term, index, number(), Index(number())};
     case 8:
       return HeartbeatResponse{term, number(), random_() % 2 == 0};
     case 9:
@@ -127,7 +127,8 @@ struct Same {
            a.hint_index == b.hint_index && a.hint_term == b.hint_term;
   }
   bool operator()(const Heartbeat& a, const Heartbeat& b) const {
-    return a.term == b.term && a.commit == b.commit && a.read_sequence == b.read_sequence;
+    return a.held_by_all == b.held_by_all && a.term == b.term && a.commit == b.commit &&
+           a.read_sequence == b.read_sequence;
   }
   bool operator()(const HeartbeatResponse& a, const HeartbeatResponse& b) const {
     return a.term == b.term && a.read_sequence == b.read_sequence && a.declines == b.declines;

@@ -53,7 +53,9 @@ QUORATE_PEER_MESSAGE(5, AppendEntries) {
 QUORATE_PEER_MESSAGE(6, AppendResponse) {
   f(2, m.term), f(3, m.index), f(4, m.rejected), f(5, m.hint_index), f(6, m.hint_term);
 }
-QUORATE_PEER_MESSAGE(7, Heartbeat) { f(2, m.term), f(3, m.commit), f(4, m.read_sequence); }
+QUORATE_PEER_MESSAGE(7, Heartbeat) {
+  f(2, m.term), f(3, m.commit), f(4, m.read_sequence), f(5, m.held_by_all);
+}
 QUORATE_PEER_MESSAGE(8, HeartbeatResponse) { f(2, m.term), f(4, m.read_sequence), f(5, m.declines); }
 QUORATE_PEER_MESSAGE(9, ReadIndexRequest) { f(2, m.term), f(4, m.id); }
 QUORATE_PEER_MESSAGE(10, ReadIndexResponse) { f(2, m.term), f(3, m.index), f(4, m.id); }
@@ -264,6 +266,11 @@ void FrameWriter::add(const Message& message) {
 
 void FrameWriter::add_entries(const std::vector<raft::Entry>& entries) {
   entries_ += entries.size();
+  constexpr uint64_t kAround = 32;  // bytes of an entry beside its data, at most
+  uint64_t copied = 0;              // up to the first one that is shared
+  for (size_t i = 0; i < entries.size() && entries[i].data.size() <= kShareBytes; ++i)
+    copied += kAround + entries[i].data.size();
+  writer_.reserve(copied);
   for (const raft::Entry& e : entries) {
     writer_.message_header(kEntry, entry_size(e));
     writer_.varint_field(kEntryTerm, e.term.value);

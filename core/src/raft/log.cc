@@ -52,15 +52,12 @@ void RaftLog::reset(Position base) {
 
 std::vector<Entry> RaftLog::slice(Index from, Index to, uint64_t max_bytes) const {
   QUORATE_ASSERT(from > base_.index && from <= to && to <= last().index, "the slice is not in the log");
-  std::vector<Entry> out;
-  uint64_t bytes = 0;
-  for (Index i = from; i <= to; ++i) {
-    const Entry& entry = entries_[offset(i)];
-    bytes += entry.bytes();
-    if (!out.empty() && bytes > max_bytes) break;
-    out.push_back(entry);
-  }
-  return out;
+  const auto first = entries_.begin() + static_cast<ptrdiff_t>(offset(from));
+  const auto most = entries_.begin() + static_cast<ptrdiff_t>(offset(to) + 1);
+  auto end = first + 1;
+  for (uint64_t bytes = first->bytes(); end != most && bytes + end->bytes() <= max_bytes; ++end)
+    bytes += end->bytes();
+  return {first, end};
 }
 
 RaftLog::Position RaftLog::last_not_above(Index from, Term term) const {

@@ -80,6 +80,7 @@ struct Heartbeat {
   Term term;
   Index commit;  // never beyond what the leader knows the receiver to hold
   uint64_t read_sequence = 0;
+  Index held_by_all;  // see RaftCore::held_by_all()
 };
 struct HeartbeatResponse {
   Term term;

@@ -304,6 +304,9 @@ class RaftCore {
   bool is_leader() const { return role() == RoleKind::kLeader; }
   MemberId leader() const;
   Index commit_index() const { return commit_; }
+  // Every member had the log up to here, as of the latest heartbeat. Advice on what is worth keeping in
+  // memory: no promise rests on it, and it falls when a member is added or another one leads.
+  Index held_by_all() const { return held_by_all_; }
   Index durable_index() const { return durable_; }
   Index applied_index() const { return applied_; }
   Index released_index() const { return released_; }  // handed out in Ready::committed
@@ -417,6 +420,7 @@ class RaftCore {
   Term term_;
   MemberId vote_;
   std::variant<Follower, PreCandidate, Candidate, Leader> role_;
+  Index held_by_all_;
 
   // base <= applied <= released <= min(commit, durable); durable <= handed <= last
   Index commit_;

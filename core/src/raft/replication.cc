@@ -43,9 +43,11 @@ bool RaftCore::check_quorum(Leader& leader) {
 
 void RaftCore::broadcast_heartbeat(Leader& leader) {
   leader.heartbeat_elapsed = 0;
+  held_by_all_ = durable_;
+  for (const auto& [id, progress] : leader.members) held_by_all_ = std::min(held_by_all_, progress.match);
   for (auto& [id, progress] : leader.members) {
     const Index known = QUORATE_MUTANT(10) ? commit_ : std::min(commit_, progress.match);
-    send(id, Heartbeat{term_, known, leader.read_sequence});
+    send(id, Heartbeat{term_, known, leader.read_sequence, held_by_all_});
     // An offer may have been lost; the receiver knows one that it has.
     if (progress.snapshot) send(id, InstallSnapshot{term_, *progress.snapshot});
   }
@@ -228,6 +230,7 @@ void RaftCore::receive(MemberId from, Heartbeat& m) {
     return;
   }
   if (!accept_leader(from, m.term)) return;
+  held_by_all_ = m.held_by_all;
   if (m.commit > log_.last().index)
     ++counters_.beyond_log;
   else

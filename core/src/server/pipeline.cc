@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/buggify.h"
 #include "base/mutant.h"
+#include "quorate/plugin/prefetch.h"
 #include "server/change_log.h"
 
 namespace quorate::server {
@@ -21,11 +22,18 @@ constexpr uint64_t kMaxHandingOver = 16u << 20;
 constexpr uint64_t kHandOverPause = 10 * kMillisecond;  // after the leader turned out to be none
 // Until the other members are told of a commit that no append has carried meanwhile.
 constexpr uint64_t kTellCommitNs = 1 * kMillisecond;
-// Entries kept in memory behind the applied one, for members that were away: always, for one that is known to
-// need them, and for one that a snapshot is on its way to.
+// Entries kept in memory behind the applied one, for members that were away: always, while some member may
+// lack them, for one that is known to need them, and for one that a snapshot is on its way to.
+constexpr uint64_t kRecentBytes = 2u << 20;
 constexpr uint64_t kCatchUpBytes = 16u << 20;
 constexpr uint64_t kLaggingBytes = 64u << 20;
 constexpr uint64_t kSnapshotBytes = 256u << 20;
+
+// It has left the processor's cache while the disks wrote it.
+void prefetch(const raft::Entry& entry) {
+  constexpr uint64_t kFront = 512;
+  plugin::prefetch(entry.data.data(), std::min(entry.data.size(), kFront));
+}
 
 api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
 
@@ -470,11 +478,13 @@ void Pipeline::apply_committed() {
     }
     if (committed_.empty() || paused()) break;
     if (!lone() && buggify("server: entries are applied later", 500'000)) break;  // the next turn comes soon
-    raft::Entry entry = committed_.front();
+    const raft::Entry& next = committed_.front();
     Applier::Needs needs;
-    if (entry.type == raft::EntryType::kNormal) needs = parts_.applier->needs(entry.data);
+    if (next.type == raft::EntryType::kNormal) needs = parts_.applier->needs(next.data);
     if (!needs.records.empty() && !fetch(std::move(needs.records))) return;
+    const raft::Entry entry = std::move(committed_.front());
     committed_.pop_front();
+    if (!committed_.empty()) prefetch(committed_.front());
     apply(entry, needs.slices);
   }
   answer_reads();
@@ -581,7 +591,7 @@ void Pipeline::trim_log(Index applied) {
   if (lone()) return parts_.raft.compact(applied);
   const raft::RaftLog& log = parts_.raft.log();
   if (buggify("server: the log leaves memory early", 10'000)) return parts_.raft.compact(applied);
-  if (log.bytes() <= kCatchUpBytes) return;
+  if (log.bytes() <= kRecentBytes) return;
   Index needed = Index(UINT64_MAX);
   if (const raft::Leader* leader = parts_.raft.as_leader()) {
     for (const auto& [id, progress] : leader->members) {
@@ -591,9 +601,10 @@ void Pipeline::trim_log(Index applied) {
   uint64_t bytes = log.bytes();
   Index to = log.base().index;
   while (to < applied) {
-    const uint64_t limit = to + 1 > pinned_  ? kSnapshotBytes
-                           : to + 1 > needed ? kLaggingBytes
-                                             : kCatchUpBytes;
+    const uint64_t limit = to + 1 > pinned_                     ? kSnapshotBytes
+                           : to + 1 > needed                    ? kLaggingBytes
+                           : to + 1 > parts_.raft.held_by_all() ? kCatchUpBytes
+                                                                : kRecentBytes;
     if (bytes <= limit) break;
     ++to;
     bytes -= log.at(to).bytes();

@@ -108,7 +108,7 @@ void Server::call_began(Call& call) {
 }
 
 void Server::watch_deadline(Call& call) {
-  deadlines_.insert(call);
+  deadlines_.insert(deadlines_.end(), call);  // where nearly all belong
   arm_deadlines();
 }
 

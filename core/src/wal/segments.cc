@@ -92,7 +92,7 @@ Status SegmentDirectory::remove_spare(uint64_t number) const {
 Status SegmentDirectory::zeros(uint64_t sequence, uint64_t from, uint64_t to, bool always) const {
   Ref<File> file;
   if (Status s = files_->open(segment_path(sequence).c_str(), plugin::kOpenWrite, file.out()); !s) return s;
-  std::vector<uint8_t> found(kZeroBlock);
+  std::vector<uint8_t> found(always ? 0 : kZeroBlock);
   const std::vector<uint8_t> zeros(kZeroBlock);
   bool wrote = false;
   for (uint64_t at = from; at < to; at += kZeroBlock) {
