@@ -21,6 +21,26 @@ foreach(config RELEASE RELWITHDEBINFO MINSIZEREL)
 endforeach()
 
 add_compile_options(-Wall -Wextra -Wno-unused-parameter -Wno-missing-field-initializers -fno-omit-frame-pointer)
+# Nobody replaces our functions at load time. Unless told so, gcc inlines none of them in position-independent code.
+add_compile_options(-fno-semantic-interposition -fno-plt)
+
+# quorate_optimise_at_link(<target>...): inlining across files, for what a request passes through. Libraries get
+# ordinary code as well, with which each test links in a second.
+option(QUORATE_LTO "Link-time optimisation of the program and its transports (gcc only)" OFF)
+if(NOT CMAKE_CXX_COMPILER_ID STREQUAL GNU)
+  set(QUORATE_LTO OFF)
+endif()
+if(QUORATE_LTO)
+  add_link_options(-fno-lto)
+endif()
+function(quorate_optimise_at_link)
+  if(QUORATE_LTO)
+    foreach(target ${ARGN})
+      target_compile_options(${target} PRIVATE -flto -ffat-lto-objects)
+      target_link_options(${target} PRIVATE -flto=auto)
+    endforeach()
+  endif()
+endfunction()
 
 # A sanitizer's finding ends the process: a test that goes on after undefined behaviour proves nothing. What the
 # tests run with is QUORATE_TEST_ENVIRONMENT (see QuorateTest).
