@@ -357,7 +357,12 @@ void ServerSession::limit_waiting() {
 }
 
 void ServerSession::limit_unfinished() {
-  is_in_turn_ = intake_->holds(this, unfinished() + requests_, is_proven_, last_read_);
+  constexpr uint64_t kLittle = plugin::Intake::kLittle;
+  // Who has announced more than a little may as well wait before it has come: of a crowd that is megabytes.
+  const bool sends_much = current_ != nullptr && !current_->discarding && current_->in.knows_length() &&
+                          current_->in.announced() > kLittle;
+  const uint64_t bytes = std::max(unfinished() + requests_, sends_much ? kLittle + 1 : 0);
+  is_in_turn_ = intake_->holds(this, bytes, is_proven_, last_read_);
   pause_or_resume();
   if (!is_in_turn_) wake_for_calls(now_ + plugin::Intake::kPause);
 }

@@ -48,7 +48,10 @@ void* SessionMemory::allocate(size_t size) {
 void* SessionMemory::allocate_large(size_t size) {
   void* const block = std::malloc(size);
   if (block == nullptr) return nullptr;
-  if (large_count_ < large_.size()) large_[large_count_++] = {static_cast<std::byte*>(block), size};
+  if (large_count_ == 0) session_size_ = static_cast<uint32_t>(size);
+  const bool is_table = large_count_ != 0 && size < kWholeFrame;  // HPACK's are filled from their ends
+  if (large_count_ < large_.size())
+    large_[large_count_++] = static_cast<char*>(block) + (is_table ? size - 1 : 0);
   if (size < kWholeFrame) return block;
   const auto begin = reinterpret_cast<uintptr_t>(block);
   const uintptr_t first = (begin + kPage - 1) / kPage * kPage, end = (begin + size) / kPage * kPage;
@@ -84,10 +87,8 @@ size_t SessionMemory::cells_from(size_t first) const {
 }
 
 void SessionMemory::prefetch() const {
-  // HPACK's tables are filled from their ends, the frame from its beginning.
-  for (size_t i = 1; i < large_count_; ++i)
-    plugin::prefetch(large_[i].size() < kWholeFrame ? &large_[i].back() : large_[i].data(), 1);
-  plugin::prefetch(large_[0].data(), large_[0].size());
+  for (const void* place : large_) plugin::prefetch(place, 1);
+  plugin::prefetch(large_[0], session_size_);
   plugin::prefetch(cells_, sizeof cells_);
 }
 

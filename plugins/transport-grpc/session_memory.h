@@ -13,7 +13,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <span>
 
 namespace quorate::grpc {
 
@@ -42,10 +41,11 @@ class SessionMemory {
 
   uint64_t used_ = 0;  // a bit for each cell
   uint64_t last_ = 0;  // and for those with which a block ends
-  // The first large blocks: the session itself, then its tables. One that has moved is a wasted hint, no
-  // more.
-  std::array<std::span<const std::byte>, 5> large_;
-  size_t large_count_ = 0;
+  // Where the first large blocks are used: the session itself, then its tables. One that has moved is a
+  // wasted hint, no more.
+  std::array<const void*, 5> large_{};
+  uint32_t large_count_ = 0;
+  uint32_t session_size_ = 0;
   alignas(std::max_align_t) std::byte cells_[kCells * kCell];
 };
 

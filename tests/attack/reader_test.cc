@@ -302,11 +302,16 @@ TEST_F(Readers, ACrowdThatReadsNothing) {
           speeches, [this] { until_it_grows_no_more(); }, clients);
     });
   };
-  std::vector<std::string> all;
   for (const auto& [what, method, messages, calls] : questions) {
-    all.push_back(calls_of(method, messages, calls, 65535));
-    crowd(std::string(what) + ", never read: " + method, {all.back()});
+    crowd(std::string(what) + ", never read: " + method, {calls_of(method, messages, calls, 65535)});
   }
+  std::vector<std::string> long_keys;
+  for (char c = 'A'; c <= 'z'; ++c) {
+    api::WatchRequest request;
+    request.mutable_create_request()->set_key(std::string(1'000'000, c));
+    long_keys.push_back(calls_of("Watch/Watch", message(request.SerializeAsString()), 1, 65535));
+  }
+  crowd("a watch of a key of 1 MB", long_keys);
 }
 
 // Few of them begin at a time: those that are being looked for count as if they were not read.
