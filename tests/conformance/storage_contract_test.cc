@@ -297,7 +297,7 @@ TEST_P(StorageContract, AScanThatStopsEarlyReadsLittle) {
 // Ascending keys, as core writes them: first few between two syncs, then many.
 TEST_P(StorageContract, ATrickleLeavesFewTablesAndAFloodIsNotMerged) {
   if (GetParam() != "storage-rocksdb") GTEST_SKIP() << "of an engine whose files the adapter knows";
-  Subject subject(GetParam(), files_, "/data", {{"memtable", "2MiB"}});
+  Subject subject(GetParam(), files_, "/data", {{"memtable", "2MiB"}, {"direct_writes", "false"}});
   ASSERT_TRUE(subject.open().ok());
   struct Tables final : plugin::NameSink {
     void name(plugin::ByteView n) noexcept override {
