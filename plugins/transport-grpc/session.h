@@ -204,7 +204,8 @@ class SessionCore {
   plugin::TokenBucket resets_;
   plugin::TokenBucket noise_;
   FieldRules rules_;                 // of the header block being read; the server's side
-  uint64_t header_bytes_ = 0;        // of it, as RFC 9113 6.5.2 counts
+  uint32_t header_bytes_ = 0;        // of it, as RFC 9113 6.5.2 counts
+  uint32_t block_bytes_ = 0;         // and of its frames
   Call* paused_ = nullptr;           // of the DATA frame being sent, if its body pauses with it
   Call* last_grown_ = nullptr;       // what to shed when the budget is exceeded
   bool current_reset_ = false;       // the peer's RST_STREAM is being handled

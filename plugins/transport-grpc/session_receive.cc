@@ -80,11 +80,14 @@ Status SessionCore::end_reading() {
   return {};
 }
 
-// A header block that has begun must end in time: it can hold up everything behind it.
+// A header block that has begun must end in time: it can hold up everything behind it. Nor is one waited
+// for that is far over the limit: nghttp2 holds a field of up to 200 KB before it shows it (RFC 9113 10.5.1).
 void SessionCore::watch_headers() {
   bool inside = more_headers_ || (header_frame_ && fed_ < known_);
   if (!inside) {
     header_deadline_ = 0;
+  } else if (limits_.max_header_bytes != 0 && block_bytes_ / 3 > limits_.max_header_bytes / 2) {
+    goaway(NGHTTP2_ENHANCE_YOUR_CALM, "header_block_too_large");
   } else if (header_deadline_ == 0 && limits_.handshake_timeout_ns != 0) {
     header_deadline_ = now_ + limits_.handshake_timeout_ns;
     reschedule();
@@ -114,6 +117,7 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
   known_ += kFrameHeader + frame.length;
   current_reset_ = false;
   header_frame_ = frame.type == NGHTTP2_HEADERS || frame.type == NGHTTP2_CONTINUATION;
+  block_bytes_ = (more_headers_ ? block_bytes_ : 0) + static_cast<uint32_t>(frame.length);
   more_headers_ = header_frame_ && (frame.flags & NGHTTP2_FLAG_END_HEADERS) == 0;
   switch (frame.type) {
     case NGHTTP2_HEADERS:

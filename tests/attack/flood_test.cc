@@ -141,6 +141,24 @@ TEST_F(Attack, SlowLoris) {
   });
 }
 
+// Each stops in a field that it has announced with 60,000 bytes of Huffman's code: just where that is still
+// waited for, or shortly before its end.
+TEST_F(Attack, SlowLorisInALongField) {
+  for (const int frames : {2, 4}) {
+    std::string script = client_hello() + call_of(1, "KV/Put", 0) +
+                         frame(kContinuation, 0, 1, std::string("\0\1x\xff\xe1\xd3\3", 7));
+    for (int i = 0; i < frames; ++i) script += frame(kContinuation, 0, 1, std::string(12'000, '\0'));
+    attack("500 connections stop in a field after " + std::to_string(12 * frames) + " KB", kLimit, [&] {
+      std::vector<std::unique_ptr<RawClient>> all;
+      for (int i = 0; i < 500; ++i) {
+        all.push_back(std::make_unique<RawClient>(server_->port()));
+        all.back()->send(script);
+      }
+      EXPECT_EQ(all.back()->closed_within(Millis(frames == 2 ? 1000 : 5000)), frames == 4);
+    });
+  }
+}
+
 // ---- Frames that are cheap to send
 
 // Sends `piece` until `count` have arrived, on as many connections as that takes: the server ends them.
