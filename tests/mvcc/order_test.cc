@@ -2,7 +2,10 @@
 // for none of them.
 #include <gtest/gtest.h>
 
+#include <numeric>
+
 #include "mvcc/store_rig.h"
+#include "wire/primitive.h"
 
 namespace quorate::test {
 namespace {
@@ -99,6 +102,78 @@ TEST_F(ManyKeys, ATurnOfTheLoopHasLittleOfManyReads) {
   // time.
   EXPECT_GE(turns, 50 * 3 * (70'002 / 4096) / 4);
 }
+
+// 5,000 keys, of which a list has room for some hundreds; many are equal in each order.
+class Stretches : public testing::TestWithParam<mvcc::SortTarget> {
+ protected:
+  static constexpr int kKeys = 5000, kRevisions = 7;
+  static std::string key(int i) { return std::to_string(10'000 + i); }
+  static std::string value(int i) { return std::string(i % 3 * 20, 'v') + std::to_string(i * 7919 % 400); }
+  void SetUp() override {
+    rig_.options.order_bytes = 1;
+    ASSERT_TRUE(rig_.open().ok());
+    for (int revision = 0; revision < kRevisions; ++revision) {
+      rig_.store->apply(Index(revision + 1), Term(1), [&](mvcc::Apply& apply) {
+        for (int i = revision; i < kKeys; i += kRevisions) apply.put(key(i), value(i), 0);
+      });
+    }
+  }
+  static std::vector<std::string> expected(const mvcc::RangeQuery& query) {
+    const auto by = [&](int i) {
+      if (query.target == mvcc::SortTarget::kMod) return std::to_string(i % kRevisions);
+      return query.target == mvcc::SortTarget::kValue ? value(i) : key(i);
+    };
+    std::vector<int> all(kKeys);
+    std::iota(all.begin(), all.end(), 0);
+    std::stable_sort(all.begin(), all.end(), [&](int a, int b) {
+      return query.order == mvcc::SortOrder::kDescend ? by(b) < by(a) : by(a) < by(b);
+    });
+    std::vector<std::string> keys;
+    for (int i = 0; i < (query.limit == 0 ? kKeys : query.limit); ++i) keys.push_back(key(all[i]));
+    return keys;
+  }
+  // Each part twice, and between them the client rests until its list is given back.
+  std::vector<std::string> read(const mvcc::RangeQuery& query) {
+    const auto cursor = rig_.store->cursor(query);
+    mvcc::RangeTotals totals;
+    cursor->measure([&](const mvcc::RangeTotals& measured) { totals = measured; });
+    rig_.executor.run_until_idle();
+    EXPECT_EQ(totals.count, kKeys);
+    EXPECT_EQ(totals.more, query.limit != 0 && query.limit < kKeys);
+    std::vector<std::string> keys;
+    for (int part = 0; part < kKeys && std::ssize(keys) < totals.records; ++part) {
+      cursor->next(20'000, [](const mvcc::Fetched&) {});
+      rig_.executor.run_until_idle();
+      cursor->rest(true);
+      rig_.executor.advance(part % 2 * 2'000'000'000ull);
+      cursor->again([&](const mvcc::Fetched& fetched) {
+        for (const mvcc::Record& record : fetched.records) {
+          keys.emplace_back(mvcc::key_of(record));
+          totals.bytes -= wire::bytes_field_size(2, record.size);
+        }
+      });
+      rig_.executor.run_until_idle();
+    }
+    EXPECT_EQ(totals.bytes, 0u);
+    return keys;
+  }
+  StoreRig rig_;
+};
+
+TEST_P(Stretches, MakeOneOrder) {
+  for (const auto order : {mvcc::SortOrder::kAscend, mvcc::SortOrder::kDescend}) {
+    for (const int limit : {0, 1, 64, 65, 900, 3000, kKeys - 1, kKeys}) {
+      mvcc::RangeQuery query{api::Interval::all()};
+      query.target = GetParam();
+      query.order = order;
+      query.limit = limit;
+      EXPECT_EQ(read(query), expected(query)) << "limit " << limit << ", order " << static_cast<int>(order);
+    }
+  }
+}
+INSTANTIATE_TEST_SUITE_P(By, Stretches,
+                         testing::Values(mvcc::SortTarget::kKey, mvcc::SortTarget::kMod,
+                                         mvcc::SortTarget::kValue));
 
 }  // namespace
 }  // namespace quorate::test

@@ -31,6 +31,7 @@ class Scenario {
     rig_.options.sync_bytes = 20'000;
     rig_.options.sync_interval_ns = 300'000'000;
     rig_.options.scrub_interval_ns = 2'000'000;
+    rig_.options.order_bytes = seed % 3 == 0 ? 1u << 20 : 100 + seed * 37 % 400;
     rig_.options.load_run = 1 + seed * 7 % 100;
   }
 
@@ -207,9 +208,12 @@ class Scenario {
     uint64_t bytes_left;
     bool broken;
   };
-  void read_on(Reading& r) {
-    r.cursor->next(1 + draw(3000), [this, &r](const mvcc::Fetched& f) {
+  // One part in five is let go of and asked for again; `again`: it had so many records.
+  void read_on(Reading& r, size_t again = 0) {
+    auto got = [this, &r, again](const mvcc::Fetched& f) {
       if (f.error == ReadError::kNone && !f.records.empty()) {
+        EXPECT_TRUE(again == 0 || again == f.records.size());
+        if (chance(20)) return rig_.executor.post([this, &r, had = f.records.size()] { read_on(r, had); });
         for (const mvcc::Record& record : f.records) {
           r.so_far.records.push_back(text_of(record));
           r.bytes_left -= wire::bytes_field_size(2, record.size);
@@ -226,7 +230,8 @@ class Scenario {
       EXPECT_EQ(f.error, ReadError::kNone) << f.text;
       EXPECT_EQ(r.so_far, r.expected);
       EXPECT_EQ(r.bytes_left, 0u);
-    });
+    };
+    again != 0 ? r.cursor->again(got) : r.cursor->next(1 + draw(3000), got);
   }
 
   // The same question within an entry. Values are not sorted there.

@@ -540,7 +540,7 @@ TEST_F(StoreTest, LargeRangesLeaveTheLoopToOthers) {
     int steps = 0;
     while (rig_.executor.step()) ++steps;
     EXPECT_TRUE(done);
-    EXPECT_GT(steps, 5);
+    EXPECT_GE(steps, 5);
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/buggify.h"
 #include "wire/primitive.h"
 
@@ -12,7 +13,7 @@ constexpr size_t kLookSlice = 2048;        // index entries of one turn
 constexpr size_t kScanSlice = 4096;        // the same while it reads: a part of a long answer is one slice
 constexpr uint64_t kCountSlice = 2000;     // leaves of one turn
 constexpr size_t kSortOnLoop = 4096;       // more are sorted on a helper thread
-constexpr int64_t kFew = 64;               // of an order: the list has no more than are wanted
+constexpr int64_t kFew = 64;               // of an order: the list stays short
 constexpr size_t kAhead = 1024;            // keys that are kept when they were measured: fewer than a slice
 constexpr uint64_t kManyKeys = 64u << 10;  // in the index: one order of so many is made at a time
 constexpr uint64_t kValueBytes = 256u << 10;  // of records to be sorted by value: more, one at a time
@@ -128,7 +129,7 @@ void Cursor::look() {
   size_t seen = 0;
   bool enough = false, paused = false;
   store_.index_.scan(rest_, [&](KeyEntry& entry) {
-    if (seen++ == slice) {
+    if (seen++ == slice || list_.full()) {
       paused = true;
       resume_ = entry.key();
       return false;
@@ -142,6 +143,7 @@ void Cursor::look() {
     if (listed_ && !few_ && seats_ == 0 && !query_.count_only)
       return take_turn(store_.index_.entries() > kManyKeys ? turns_->all() : 1);
     rest_ = query_.interval.rest(resume_);
+    if (list_.full()) return sort();
     go_on([this] { look(); });
   } else if (enough && !is_measured_) {
     totals_.count = 0;
@@ -158,14 +160,9 @@ bool Cursor::consider(KeyEntry& entry) {
   if (!sees(entry, &found.version)) return true;
   if (!is_measured_) ++totals_.count;
   if (only_count_ || (plan_.filtered && !passes_filters(query_, found.version))) return true;
-  if (few_) {
-    keep_first({&entry, sort_key(query_.target, found.version)});
-    return true;
-  }
   if (listed_) {
-    if (plan_.scan_limit == 0 || list_.size() < plan_.scan_limit) {
-      list_.push_back({&entry, sort_key(query_.target, found.version)});
-      value_bytes_ += found.version.record_size;
+    if (plan_.scan_limit == 0 || static_cast<uint64_t>(listable_) < plan_.scan_limit) {
+      list(found);
       return true;
     }
   } else if (query_.limit <= 0 || totals_.records < query_.limit) {
@@ -188,6 +185,7 @@ void Cursor::count() {
 }
 
 void Cursor::looked() {
+  looked_at_all_ = true;
   if (listed_ && !query_.count_only) return sort();
   measured(ReadError::kNone, {});
 }
@@ -236,52 +234,52 @@ void Cursor::give_back_turn(uint32_t but) {
 }
 
 void Cursor::make_list() {
-  value_bytes_ = 0;
+  list_from_ = is_measured_ ? read_ : totals_.records;
+  const uint64_t wanted = query_.limit > 0 ? static_cast<uint64_t>(query_.limit - list_from_) : UINT64_MAX;
+  list_ = Stretch(behind_, wanted, list_room(), query_.target != SortTarget::kValue);
+  if (seats_ != 0) list_.reserve(store_.index_.entries());
+  value_bytes_ = listable_bytes_ = 0;
   listable_ = 0;
-  only_count_ = false;
+  only_count_ = looked_at_all_ = false;
   if (!is_measured_) totals_.count = 0;
   rest_ = query_.interval;
   look();
 }
 
-// The list is always in order. Equal ones stay in the order of keys.
-void Cursor::keep_first(Listed found) {
-  const bool descend = query_.order == SortOrder::kDescend;
-  const auto before = [descend](const Listed& a, const Listed& b) {
-    return descend ? b.key < a.key : a.key < b.key;
-  };
+// Each list is a pass over all keys. So that they are few, it grows with the store, and may take as much
+// memory as its client has read.
+size_t Cursor::list_room() const {
+  constexpr uint64_t kForEachKey = 4;                // bytes
+  constexpr uint64_t kByNumber = 24, kByValue = 52;  // bytes of an item while it is sorted
+  if (few_) return 2 * static_cast<size_t>(query_.limit);
+  const uint64_t bytes =
+      std::max({store_.options_.order_bytes, kForEachKey * store_.index_.entries(), read_bytes_});
+  return std::max<uint64_t>(2, bytes / (query_.target == SortTarget::kValue ? kByValue : kByNumber));
+}
+
+void Cursor::list(const FoundKey& found) {
   ++listable_;
-  if (query_.target == SortTarget::kKey) found.key = static_cast<int64_t>(listable_);
-  if (list_.size() == static_cast<size_t>(query_.limit)) {
-    if (!before(found, list_.back())) return;
-    list_.pop_back();
-  }
-  list_.insert(std::upper_bound(list_.begin(), list_.end(), found, before), found);
+  listable_bytes_ += wire::bytes_field_size(kReplyField, size_of(found));
+  value_bytes_ += found.version.record_size;
+  const int64_t number =
+      query_.target == SortTarget::kKey ? listable_ : sort_key(query_.target, found.version);
+  list_.offer({found.entry, query_.order == SortOrder::kDescend ? -number : number});
+  if (!few_ || !list_.full()) return;
+  list_.sort();
+  list_.trim();
 }
 
 void Cursor::sort() {
-  if (few_) return sorted();
+  list_.close();
   if (query_.target == SortTarget::kValue) return sort_values();
-  if (list_.size() <= kSortOnLoop) {
-    sort_list();
+  if (list_.items().size() <= kSortOnLoop) {
+    list_.sort();
     return sorted();
   }
   executor_->offload(
-      Lane::kBulk, [self = self()] { self->sort_list(); }, store_.guarded([self = self()] {
+      Lane::kBulk, [self = self()] { self->list_.sort(); }, store_.guarded([self = self()] {
         if (self->wanted()) self->sorted();
       }));
-}
-
-// Perhaps on a helper thread: touches nothing but the list. Equal ones stay in the order of keys.
-void Cursor::sort_list() {
-  const bool descend = query_.order == SortOrder::kDescend;
-  if (query_.target == SortTarget::kKey) {
-    if (descend) std::reverse(list_.begin(), list_.end());
-    return;
-  }
-  std::stable_sort(list_.begin(), list_.end(), [descend](const Listed& a, const Listed& b) {
-    return descend ? b.key < a.key : a.key < b.key;
-  });
 }
 
 void Cursor::sort_values() {
@@ -289,54 +287,64 @@ void Cursor::sort_values() {
   auto values = std::make_shared<ValueOrder>(&store_, position_, query_.order == SortOrder::kDescend,
                                              static_cast<uint64_t>(std::max<int64_t>(query_.limit, 0)),
                                              [this] { return wanted(); });
-  values->reserve(list_.size());
-  for (const Listed& listed : list_) values->add(listed.entry);
-  list_ = std::vector<Listed>();
+  values->reserve(list_.items().size());
+  for (const Stretch::Item& item : list_.items()) values->add(item.entry);
   values->start([self = self(), values = values.get()](ReadError error, const std::string& text) {
     self->values_sorted(*values, error, text);
   });
 }
 
 void Cursor::values_sorted(const ValueOrder& values, ReadError error, const std::string& text) {
-  if (store_.index_.entries() <= kManyKeys) give_back_turn(1);
-  if (error == ReadError::kNone) {
-    list_.reserve(values.size());
-    for (size_t i = 0; i < values.size(); ++i) list_.push_back({values[i], 0});
-    return sorted();
+  if (error != ReadError::kNone) {
+    drop_list();
+    return is_measured_ ? resolved(error, text) : measured(error, text);
   }
-  if (!is_measured_) return measured(error, text);
-  resolved(error, text);
+  for (size_t i = 0; i < values.size(); ++i) list_.items()[i].entry = values[i];
+  sorted();
 }
 
 void Cursor::sorted() {
-  size_t size = list_.size();
-  const bool cut = cut_to_limit(query_, &size);
-  const bool more = cut || listable_ > size;
-  if (cut) {
-    list_.resize(size);
-    list_.shrink_to_fit();
+  if (!looked_at_all_) {
+    list_.trim();
+    return go_on([this] { look(); });
   }
-  if (list_.size() <= kScanSlice && store_.index_.entries() <= kManyKeys) give_back_turn();
-  if (is_measured_) return serve();
-  totals_.more = more;
-  sized_ = 0;
-  size_list();
-}
-
-void Cursor::size_list() {
-  const size_t end = std::min(list_.size(), sized_ + kScanSlice);
-  for (; sized_ < end; ++sized_) {
-    FoundKey found{list_[sized_].entry, {}};
-    if (sees(*found.entry, &found.version)) add(found);
-  }
-  if (sized_ < list_.size()) return go_on([this] { size_list(); });
-  if (ahead_.size() == list_.size()) drop_list();
+  list_.finish();
+  QUORATE_ASSERT(!list_.items().empty() || list_from_ == 0, "an order goes on where it was left");
+  if (store_.index_.entries() <= kManyKeys) give_back_turn(list_.items().size() <= kScanSlice ? 0 : 1);
+  if (is_measured_) return list_.items().empty() ? gathered() : serve();
+  totals_.more = query_.limit > 0 && listable_ > query_.limit;
+  if (totals_.more || listable_ <= static_cast<int64_t>(kAhead)) return size_list();
+  // The size of all does not depend on their order.
+  totals_.records = listable_;
+  totals_.bytes = listable_bytes_;
   measured(ReadError::kNone, {});
 }
 
-// Here and elsewhere: {} would keep the memory.
+// Null: the list is of another stretch.
+const Stretch::Item* Cursor::listed_at(int64_t place) {
+  const auto at = static_cast<size_t>(place - list_from_);
+  return place >= list_from_ && at < list_.items().size() ? &list_.items()[at] : nullptr;
+}
+
+void Cursor::size_list() {
+  const int64_t records = totals_.more ? query_.limit : listable_;
+  for (size_t seen = 0; totals_.records < records; ++seen) {
+    if (seen == kScanSlice) return go_on([this] { size_list(); });
+    const Stretch::Item* item = listed_at(totals_.records);
+    if (item == nullptr) return make_list();
+    FoundKey found{item->entry, {}};
+    if (!sees(*found.entry, &found.version))
+      return measured(ReadError::kCorrupt, "a key that was found is gone");
+    add(found);
+    behind_ = *item;
+  }
+  behind_ = {};
+  if (ahead_.size() == static_cast<size_t>(records) || list_from_ != 0) drop_list();
+  measured(ReadError::kNone, {});
+}
+
 void Cursor::drop_list() {
-  list_ = std::vector<Listed>();
+  list_ = Stretch();
   give_back_turn();
 }
 
@@ -358,7 +366,8 @@ std::shared_ptr<RangeCursor> Cursor::beside(const RangeQuery& query, const Range
 
 void Cursor::next(uint64_t max_bytes, UniqueFunction<void(const Fetched&)> done) {
   part_limit_ = max_bytes;
-  part_bytes_ = 0;
+  read_bytes_ += std::exchange(part_bytes_, 0);
+  part_behind_ = behind_;
   items_.clear();
   if (wake(std::move(done))) serve();
 }
@@ -369,6 +378,7 @@ void Cursor::again(UniqueFunction<void(const Fetched&)> done) {
   // Many small ones, which were not kept: at one revision the same are found again.
   read_ -= part_records_;
   part_bytes_ = 0;
+  behind_ = part_behind_;
   resume_ = part_begin_;
   rest_ = query_.interval.rest(resume_);
   serve();
@@ -397,7 +407,6 @@ void Cursor::serve() {
   if (read_ == totals_.records) return gathered();
   if (!ahead_.empty()) return gather_ahead();
   if (!listed_) return gather_keys();
-  if (list_.empty()) return make_list();
   gather_listed();
 }
 
@@ -420,8 +429,11 @@ void Cursor::gather_ahead() {
 
 void Cursor::gather_listed() {
   while (read_ < totals_.records) {
-    FoundKey found{list_[static_cast<size_t>(read_)].entry, {}};
+    const Stretch::Item* item = listed_at(read_);
+    if (item == nullptr) return make_list();
+    FoundKey found{item->entry, {}};
     if (!sees(*found.entry, &found.version) || !gather(found)) break;
+    behind_ = *item;
   }
   gathered();
 }
@@ -521,9 +533,9 @@ void Cursor::rested() {
   timer_ = 0;
   if (resting_since_ns_ == 0 || !pin_.held()) return;
   const uint64_t now = executor_->clock().monotonic_ns();
-  if (now - resting_since_ns_ >= kListRests && !list_.empty()) drop_list();
+  if (now - resting_since_ns_ >= kListRests && !list_.items().empty()) drop_list();
   if (now - resting_since_ns_ >= kPinRests) return pin_.release();
-  const uint64_t due = resting_since_ns_ + (list_.empty() ? kPinRests : kListRests);
+  const uint64_t due = resting_since_ns_ + (list_.items().empty() ? kPinRests : kListRests);
   timer_ = executor_->at(due, store_.guarded([weak = weak_from_this()] {
     if (auto self = weak.lock()) static_cast<Cursor&>(*self).rested();
   }));

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "mvcc/read_op.h"
+#include "mvcc/stretch.h"
 #include "mvcc/value_order.h"
 #include "runtime/turns.h"
 
@@ -14,8 +15,8 @@ namespace quorate::mvcc {
 // measure(): look through the index → count (unless that saw all) → sort → sizes.
 // next():    gather keys → records.
 //
-// In the order of keys nothing is kept but a place in the index. Any other order is a list of entries, made
-// by measure() and, where it was given back, by next() again: at one revision it comes out the same.
+// In the order of keys nothing is kept but a place in the index. Of any other order there is a list of the
+// entries that come next, made whenever it has run out or was given back: at one revision it is one order.
 class Cursor final : public ReadOp, public RangeCursor {
  public:
   // `refused`: what measure() answers.
@@ -39,11 +40,6 @@ class Cursor final : public ReadOp, public RangeCursor {
   std::shared_ptr<Cursor> self() { return std::static_pointer_cast<Cursor>(shared_from_this()); }
 
  private:
-  struct Listed {
-    KeyEntry* entry;
-    int64_t key;  // to sort by; not of a value
-  };
-
   // A step in a later turn, unless nobody waits for it any more.
   template <typename F>
   void go_on(F step) {
@@ -59,15 +55,16 @@ class Cursor final : public ReadOp, public RangeCursor {
   void count();
   void looked();
   void add(const FoundKey& found);
-  void keep_first(Listed found);
   void measured(ReadError error, std::string text);
 
   void make_list();
+  size_t list_room() const;
+  void list(const FoundKey& found);
   void sort();
-  void sort_list();
   void sort_values();
   void values_sorted(const ValueOrder& values, ReadError error, const std::string& text);
   void sorted();
+  const Stretch::Item* listed_at(int64_t place);
   void size_list();
   void drop_list();
   void take_turn(uint32_t seats);
@@ -95,7 +92,7 @@ class Cursor final : public ReadOp, public RangeCursor {
   const ReadError refused_;
   const std::weak_ptr<bool> store_lives_;  // a store may be replaced while a client reads
   const bool listed_;                      // the order is not that of the keys
-  const bool few_;                         // and only its beginning is wanted: the list has no more
+  const bool few_;                         // and only its beginning is wanted: the list is short
   bool cancelled_ = false;
   UniqueFunction<bool()> wanted_;
 
@@ -108,19 +105,24 @@ class Cursor final : public ReadOp, public RangeCursor {
   UniqueFunction<void(const RangeTotals&)> on_measured_;
   std::vector<FoundKey> ahead_;  // all that was found, if that is little
 
-  std::vector<Listed> list_;
-  uint64_t listable_ = 0;  // with few_: how many could be in it
-  size_t sized_ = 0;
+  Stretch list_;
+  int64_t list_from_ = 0;        // the place of its first in the answer
+  Stretch::Item behind_;         // the last one that was measured, or read
+  int64_t listable_ = 0;         // so many are in the whole order,
+  uint64_t listable_bytes_ = 0;  // and take so much of an answer
+  bool looked_at_all_ = false;
   uint64_t value_bytes_ = 0;  // of the records that it reads
   const std::shared_ptr<Turns> turns_;
   uint32_t seats_ = 0;  // of the turns: 0 where the list does not outlast a turn of the loop, or is short
   uint64_t turn_since_ns_ = 0;
 
   // Reading.
-  int64_t read_ = 0;  // records
+  int64_t read_ = 0;         // records
+  uint64_t read_bytes_ = 0;  // before the last part
   uint64_t part_bytes_ = 0, part_limit_ = 0;
   int64_t part_records_ = 0;  // of the last part, and the first key of it
   std::string part_begin_;
+  Stretch::Item part_behind_;
   UniqueFunction<void(const Fetched&)> on_read_;
   uint64_t resting_since_ns_ = 0;  // 0: it is not
   Executor* const executor_;

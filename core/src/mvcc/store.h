@@ -86,8 +86,9 @@ struct Fetched {
 };
 
 // A Range whose records are read bit by bit, in the order of the answer, however many they are. In memory are
-// only those asked for last, and, where the order is not that of the keys, 16 bytes a key (40 while they are
-// sorted by value): such orders of many keys take turns. What it reads is held back from compaction.
+// only those asked for last, and, where the order is not that of the keys, a stretch of it
+// (StoreOptions::order_bytes, or 4 bytes a key of the store, or as much as was read): such orders of many
+// keys take turns. What it reads is held back from compaction.
 //
 // [loop] One question at a time; `done` may be called before the method returns, and is dropped with the
 // store. Letting go of the last reference ends it.
@@ -206,6 +207,7 @@ struct StoreOptions {
   uint64_t compaction_pause_ns = 10'000'000;  // between slices
   uint64_t load_run = 128u << 10;             // records, at most, that a start sorts at once
   uint64_t engine_range = 256u << 20;         // bytes, on average, that the engine compacts at once
+  uint64_t order_bytes = 4u << 20;            // to sort a range in
   uint64_t scrub_interval_ns = 0;  // the engine is compared with what it was given, bit by bit; 0: never
   bool is_volatile = false;        // the engine has kCapVolatile: batches are released once written
   bool beside_loop = false;        // open() runs on a helper thread while the loop goes on
