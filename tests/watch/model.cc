@@ -257,14 +257,14 @@ void ModelStream::expect_complete() {
     ASSERT_FALSE(watchers_.contains(id)) << "watch " << id << " is still there";
   cancelling_.clear();
   must_be_gone_.clear();
-  bool all_begun = !watchers_.empty();
+  bool all_begun = !watchers_.empty() && compacted_.empty();
   for (auto& [id, w] : watchers_) {
     ASSERT_FALSE(w.must_end) << "watch " << id << " should have been cancelled as compacted";
     if (const Change* c = owed_next(w))
       FAIL() << "watch " << id << " waits for " << c->key << " at " << c->revision << " of "
              << model_.revision;
     if (w.start <= model_.revision + 1) w.complete = std::max(w.complete, model_.revision);
-    all_begun = all_begun && w.start <= model_.revision + 1;
+    all_begun = all_begun && w.asked <= model_.revision;
   }
   const uint64_t before = progress;
   ask_progress();

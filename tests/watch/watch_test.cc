@@ -440,7 +440,7 @@ TEST_F(WatchTest, EventsStandForProgress) {
 
 TEST_F(WatchTest, NoProgressIsReportedThatIsNotTrue) {
   const int64_t current = revision();
-  create({.key = "a", .start_revision = current + 2, .progress_notify = true});
+  create({.key = "a", .start_revision = current + 1, .progress_notify = true});
   rig_.executor.advance(50 * kSecond);
   EXPECT_FALSE(client_->has_response()) << "it starts later";
   client_->ask_progress();

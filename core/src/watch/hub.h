@@ -56,7 +56,7 @@ struct Options {
   // So many looks at those events, by all watchers together, in so long: some ms of CPU.
   uint64_t recent_looks = 100'000;
   uint64_t recent_looks_ns = 50'000'000;
-  uint64_t history_bytes = 1u << 20;  // read at once for those further behind
+  uint64_t history_bytes = 256u << 10;  // read at once for those further behind
   // What one reading of it gives all of them together: beyond, each goes on from where it is.
   uint64_t history_events = 128u << 10;
   // What all clients together may watch with keys of more than a kilobyte: bytes beyond that one.
@@ -157,8 +157,10 @@ struct Watcher : ListHook, GroupHook, IdHook {
   bool scanning = false;    // takes part in the history scan that is under way,
   bool has_enough = false;  // but gets no more from it: `next` is where it goes on
   int64_t id = 0;
-  int64_t next = 0;  // the first revision it still needs
+  int64_t start = 0;  // the revision that it asked for: no progress is told before; 0: none
+  int64_t next = 0;   // the first revision it still needs
   Pending pending;
+  bool has_begun(int64_t revision) const { return start <= revision && next <= revision + 1; }
   bool synced() const { return !ListHook::is_linked(); }
 };
 

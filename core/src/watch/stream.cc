@@ -106,6 +106,7 @@ bool Stream::create(const api::WatchCreateRequest& r) {
     if (filter == api::WatchCreateRequest::FilterType::kNoDelete) w.wants_deletes = false;
   }
   const int64_t current = hub_.store_->revision();
+  w.start = r.start_revision;
   w.next = r.start_revision == 0 ? current + 1 : r.start_revision;
   if (QUORATE_MUTANT(47)) w.next = std::min(w.next, current + 1);
   hub_.add(w, interval);
@@ -160,8 +161,9 @@ void Stream::cancel(int64_t id) {
 void Stream::request_progress() {
   const int64_t current = hub_.store_->revision();
   if (watchers_.empty() || unsynced_ != 0 || blocked_) return;
+  if (compacted_ != nullptr && !compacted_->empty()) return;  // they are behind until they are cancelled
   for (const Watcher& w : watchers_) {
-    if (w.next > current + 1) return;
+    if (!w.has_begun(current)) return;
   }
   send_dirty();
   if (dirty_.empty() && unsynced_ == 0) respond({.watch_id = kNoId});
@@ -297,7 +299,7 @@ void Stream::progress_tick() {
     if (!w.progress) continue;
     any = true;
     const bool synced = w.synced() || QUORATE_MUTANT(46);
-    const bool begun = w.next <= current + 1 || QUORATE_MUTANT(45);
+    const bool begun = w.has_begun(current) || QUORATE_MUTANT(45);
     if (w.quiet && synced && begun && w.pending.empty() && !blocked_) idle.push_back(w.id);
     w.quiet = true;
   }
