@@ -1,5 +1,6 @@
 // Clients that ask for much and read nothing, and the price of an idle watch, in the whole process.
 #include <cstring>
+#include <fstream>
 
 #include "attack/siege.h"
 
@@ -58,14 +59,28 @@ class Readers : public Siege {
       return now - since >= Millis(1000);
     });
   }
-  // Of 1 KB each. REQUIRES: a multiple of a hundred.
-  void put_records(UnaryCaller& caller, const std::string& prefix, int count) {
+  // The same where that takes long, and no more memory: until its loop has had little to do for a while.
+  void until_it_works_no_more() {
+    constexpr Millis kWhile{500};
+    const auto worked = [path = "/proc/" + std::to_string(server_->process().pid()) + "/schedstat"] {
+      uint64_t running = 0, runnable = 0;  // ns
+      std::ifstream(path) >> running >> runnable;
+      return std::chrono::nanoseconds(running + runnable);
+    };
+    wait_until(Millis(15'000), [&] {
+      const auto before = worked();
+      std::this_thread::sleep_for(kWhile);
+      return worked() - before < kWhile / 5;
+    });
+  }
+  // REQUIRES: a multiple of a hundred.
+  void put_records(UnaryCaller& caller, const std::string& prefix, int count, size_t size = 1000) {
     for (int i = 0; i < count; i += 100) {
       api::TxnRequest txn;
       for (int k = i; k < i + 100; ++k) {
         api::PutRequest& put = *txn.add_success()->mutable_request_put();
         put.set_key(prefix + std::to_string(k));
-        put.set_value(std::string(1000, 'v'));
+        put.set_value(std::string(size, 'v'));
       }
       ASSERT_TRUE(caller.call("Txn", txn).status.ok());
     }
@@ -408,6 +423,45 @@ TEST_F(Readers, OrdersOfManyKeys) {
     ask_without_reading(
         "KV/Range", names, 300, 65535, [] { std::this_thread::sleep_for(Millis(3000)); }, 3);
   });
+}
+
+// Neither their order nor their deletion is in memory as a whole.
+TEST_F(Readers, OneAnswerOfVeryManyKeys) {
+  using Range = api::RangeRequest;
+  const auto keys = static_cast<int>(count_of(1'000'000, kMeasuresMemory ? 400'000 : 100'000));
+  const auto restart = [this] {  // what the writes have left would be freed within the measure
+    ASSERT_EQ(server_->stop(), 0);
+    ASSERT_TRUE(server_->start()) << server_->log();
+  };
+  const auto unread = [&](const std::string& what, const char* method, const auto& request) {
+    attack(std::to_string(keys) + " keys, never read: " + what, 8 * kMiB,
+           [&] { ask_without_reading(method, request, 1, INT32_MAX, [this] { until_it_works_no_more(); }); });
+  };
+  UnaryCaller caller(server_->connect());
+  ASSERT_NO_FATAL_FAILURE(put_records(caller, "k", keys, 50));
+  ASSERT_NO_FATAL_FAILURE(restart());
+  Range all;
+  all.set_key("k");
+  all.set_range_end("l");
+  all.set_sort_order(Range::DESCEND);
+  for (const auto target : {Range::KEY, Range::MOD, Range::VALUE}) {
+    all.set_sort_target(target);
+    unread("by " + Range::SortTarget_Name(target), "KV/Range", all);
+  }
+
+  api::DeleteRangeRequest remove;
+  remove.set_key("k");
+  remove.set_range_end("l");
+  const auto removed = UnaryCaller(server_->connect()).call("DeleteRange", remove);
+  ASSERT_TRUE(removed.status.ok()) << removed.status.error_message();
+  ASSERT_NO_FATAL_FAILURE(restart());
+  api::WatchRequest request;
+  api::WatchCreateRequest& watch = *request.mutable_create_request();
+  watch.set_key("k");
+  watch.set_range_end("l");
+  watch.set_prev_kv(true);
+  watch.set_start_revision(static_cast<api::DeleteRangeResponse&>(*removed.message).header().revision());
+  unread("their deletion", "Watch/Watch", request);
 }
 
 // Of a thousand calls of each client few begin until it reads, and nobody's requests come first because they

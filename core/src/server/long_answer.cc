@@ -18,7 +18,7 @@ void AnswerPlan::text(std::string_view bytes) {
 void AnswerPlan::records(uint32_t field, std::unique_ptr<AnswerRead> read) {
   const uint64_t bytes = read->bytes;
   if (bytes == 0) return;
-  parts_.push_back({outline_.size(), std::move(read), field, bytes});
+  parts_.push_back({static_cast<uint32_t>(outline_.size()), field, std::move(read)});
   size_ += bytes;
 }
 
@@ -27,30 +27,37 @@ void AnswerPlan::message(uint32_t field, AnswerPlan inner) {
   header.message_header(field, inner.size());
   text(header.view());
   for (Part& part : inner.parts_) {
-    part.text += outline_.size();
+    part.text += static_cast<uint32_t>(outline_.size());
     parts_.push_back(std::move(part));
   }
   outline_.append(inner.outline_);
   size_ += inner.size_;
 }
 
+void AnswerPlan::shrink() {
+  outline_.shrink_to_fit();
+  parts_.shrink_to_fit();
+}
+
 // ---- What the answers consist of
 // -------------------------------------------------------------------------------------
 
 AnswerRead::AnswerRead(const OpOutcome& op)
-    : key_size_(static_cast<uint32_t>(op.key.size())),
+    : keys_(std::make_unique<char[]>(op.key.size() + op.range_end.size())),
+      key_size_(op.key.size()),
+      end_size_(op.range_end.size()),
       order_(op.query.order),
       target_(op.query.target),
       keys_only_(op.query.keys_only),
       limit_(op.query.limit),
       before_(op.query.before) {
-  keys_.reserve(op.key.size() + op.range_end.size());
-  keys_.append(op.key).append(op.range_end);
+  static_assert(sizeof(AnswerRead) <= 64);
+  std::copy(op.range_end.begin(), op.range_end.end(), std::copy(op.key.begin(), op.key.end(), keys_.get()));
   if (op.query.has_bounds()) with_bounds_ = std::make_unique<mvcc::RangeQuery>(op.query);
 }
 
 mvcc::RangeQuery AnswerRead::question() const {
-  const std::string_view keys = keys_;
+  const std::string_view keys(keys_.get(), key_size_ + end_size_);
   const auto interval = api::Interval::of(keys.substr(0, key_size_), keys.substr(key_size_));
   mvcc::RangeQuery query{.interval = interval};
   if (with_bounds_ != nullptr) query = *with_bounds_;
@@ -238,6 +245,7 @@ void LongAnswer::begin() {
     plan_.text(header.view());
     size_t at = 0;
     lay_out(ops_, &at, &plan_);
+    plan_.shrink();
     ops_ = std::vector<AnswerOp>();
   }
   if (!call_->may_take_long(weakly([](LongAnswer& self) { self.begin(); }))) {
@@ -267,7 +275,8 @@ void LongAnswer::step() {
   for (; at_ < parts.size(); ++at_) {
     AnswerPlan::Part& part = parts[at_];
     send_text(part.text);
-    if (part.left != 0) return read(false);
+    if (read_ != part.read->bytes) return read(false);
+    read_ = 0;
     cursor_ = nullptr;
     part.read = nullptr;
   }
@@ -336,10 +345,10 @@ void LongAnswer::received(const mvcc::Fetched& fetched, bool again) {
   // says why.
   if (fetched.error != mvcc::ReadError::kNone) return call_->finish(to_error(fetched.error, fetched.text));
   const uint64_t size = encoded_size(fetched.records);
-  if (fetched.records.empty() || (!again && size > part.left))
+  if (fetched.records.empty() || (!again && size > part.read->bytes - read_))
     return call_->finish(api::untranslated("etcdserver: a large answer changed while it was sent"));
   if (!again) {
-    part.left -= size;
+    read_ += size;
     sent_ = 0;
   }
   if (!at_once_ && fetched.records.size() == 1) {
@@ -393,8 +402,7 @@ void LongAnswer::offer(const Lent& bytes) {
 
 bool LongAnswer::nearly_done() {
   const std::vector<AnswerPlan::Part>& parts = plan_.parts();
-  return std::all_of(parts.begin() + static_cast<ptrdiff_t>(at_), parts.end(),
-                     [](const AnswerPlan::Part& part) { return part.left == 0; });
+  return at_ + 1 == parts.size() && read_ == parts[at_].read->bytes;
 }
 
 void LongAnswer::wait_for_client() {

@@ -25,8 +25,8 @@ namespace quorate::server {
 
 class Server;
 
-// A range that an answer has records of, in 96 bytes: there may be hundreds in one answer, and hundreds of
-// answers that nobody reads.
+// A range that an answer has records of, in 64 bytes and its keys: there may be hundreds in one answer, and
+// hundreds of answers that nobody reads.
 class AnswerRead {
  public:
   // Of a cursor that is there already.
@@ -44,11 +44,11 @@ class AnswerRead {
   uint64_t bytes = 0;
 
  private:
-  std::string keys_;  // the key, and behind it range_end
-  uint32_t key_size_ = 0;
-  mvcc::SortOrder order_ = mvcc::SortOrder::kNone;
-  mvcc::SortTarget target_ = mvcc::SortTarget::kKey;
-  bool keys_only_ = false;
+  std::unique_ptr<char[]> keys_;                    // the key, and behind it range_end
+  uint64_t key_size_ : 28 = 0, end_size_ : 28 = 0;  // a request has at most 30 MiB
+  mvcc::SortOrder order_ : 3 = mvcc::SortOrder::kNone;
+  mvcc::SortTarget target_ : 4 = mvcc::SortTarget::kKey;
+  bool keys_only_ : 1 = false;
   int64_t limit_ = 0;
   mvcc::Revision before_;
   std::unique_ptr<mvcc::RangeQuery> with_bounds_;  // of revisions: few have them
@@ -67,15 +67,16 @@ struct AnswerOp {
 class AnswerPlan {
  public:
   struct Part {
-    size_t text = 0;                   // of the outline, up to here, comes before
-    std::unique_ptr<AnswerRead> read;  // these records
-    uint32_t field = 0;                // of each
-    uint64_t left = 0;                 // bytes
+    uint32_t text = 0;                 // of the outline, up to here, comes before
+    uint32_t field = 0;                // of each of
+    std::unique_ptr<AnswerRead> read;  // these records; null once they are sent
   };
   void text(std::string_view bytes);
   void records(uint32_t field, std::unique_ptr<AnswerRead> read);
   // A field that holds what `inner` describes.
   void message(uint32_t field, AnswerPlan inner);
+  // It is complete, and may be kept for long.
+  void shrink();
 
   uint64_t size() const { return size_; }
   const std::string& outline() const { return outline_; }  // all but the records
@@ -144,6 +145,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   std::shared_ptr<mvcc::RangeCursor> cursor_;  // of the read whose turn it is
   AnswerPlan plan_;
   size_t at_ = 0;         // part of the plan
+  uint64_t read_ = 0;     // bytes of its records
   size_t text_sent_ = 0;  // of its outline
   bool at_once_ = false;
   wire::Writer whole_;
