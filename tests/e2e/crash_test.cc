@@ -1,8 +1,8 @@
 // The server dies under its writers, again and again: whatever it acknowledged is there afterwards, nothing
 // else is, and no revision goes back.
 //
-//   QUORATE_ROUNDS   of the kill -9 loop, per engine (default 25 each; soak: 150 each; under a sanitizer a
-//   fifth of it) QUORATE_SEED     of one run
+//   QUORATE_ROUNDS   of the kill -9 loop, per engine (default 40; soak: 150; under a sanitizer a fifth)
+//   QUORATE_SEED     of one run
 #include <gtest/gtest.h>
 #include <signal.h>
 
@@ -35,7 +35,7 @@ constexpr uint64_t kSlowness = kSanitized ? 10 : 1;
 int rounds() {
   const std::string given = env_or("QUORATE_ROUNDS", "");
   if (!given.empty()) return std::stoi(given);
-  return static_cast<int>((env_or("QUORATE_SOAK", "").empty() ? 25 : 150) / (kSlowness == 1 ? 1 : 5));
+  return static_cast<int>((env_or("QUORATE_SOAK", "").empty() ? 40 : 150) / (kSlowness == 1 ? 1 : 5));
 }
 
 class KillLoop : public testing::TestWithParam<std::string> {};

@@ -95,9 +95,7 @@ int run_out_of_descriptors() {
   if (setrlimit(RLIMIT_NOFILE, &limit) != 0) return 1;
   Echo echo;
   auto transport = plugin::make<EchoTransport>(&echo);
-  LoopOptions loop_options;
-  loop_options.stall_ns = 0;  // no watchdog: a sanitizer does not like threads of a forked child
-  AsioExecutor loop(loop_options);
+  AsioExecutor loop(LoopOptions{});
   NetOptions net_options;
   net_options.max_connections = 1'000'000;  // so that only the system says no
   Net net(&loop, nullptr, net_options);
@@ -170,13 +168,9 @@ int run_out_of_descriptors() {
 }
 
 TEST_F(AbuseTest, OutOfDescriptorsAndBack) {
-  pid_t child = fork();
-  ASSERT_GE(child, 0);
-  if (child == 0) _exit(run_out_of_descriptors());
-  int status = 0;
-  ASSERT_EQ(waitpid(child, &status, 0), child);
-  ASSERT_TRUE(WIFEXITED(status));
-  EXPECT_EQ(WEXITSTATUS(status), 0) << "the number of the step that failed";
+  GTEST_FLAG_SET(death_test_style, "threadsafe");  // started anew: it makes threads, and this one has some
+  EXPECT_EXIT(_exit(run_out_of_descriptors()), testing::ExitedWithCode(0), "")
+      << "the code is the number of the step that failed";
 }
 
 TEST_F(AbuseTest, ListenSaysWhatIsWrong) {
