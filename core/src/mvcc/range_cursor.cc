@@ -235,7 +235,7 @@ void Cursor::give_back_turn(uint32_t but) {
 
 void Cursor::make_list() {
   list_from_ = is_measured_ ? read_ : totals_.records;
-  const uint64_t wanted = query_.limit > 0 ? static_cast<uint64_t>(query_.limit - list_from_) : UINT64_MAX;
+  const uint64_t wanted = query_.limit > 0 ? static_cast<uint64_t>(query_.limit - list_from_) : INT64_MAX;
   list_ = Stretch(behind_, wanted, list_room(), query_.target != SortTarget::kValue);
   if (seats_ != 0) list_.reserve(store_.index_.entries());
   value_bytes_ = listable_bytes_ = 0;
@@ -247,14 +247,19 @@ void Cursor::make_list() {
 }
 
 // Each list is a pass over all keys. So that they are few, it grows with the store, and may take as much
-// memory as its client has read.
+// memory as its client has read. By value a pass reads every record: there the rest comes in one, once the
+// client has taken more than a socket holds, or where the answer cannot begin without it.
 size_t Cursor::list_room() const {
   constexpr uint64_t kForEachKey = 4;                // bytes
   constexpr uint64_t kByNumber = 24, kByValue = 52;  // bytes of an item while it is sorted
+  constexpr uint64_t kInSocket = 5u << 20;
   if (few_) return 2 * static_cast<size_t>(query_.limit);
-  const uint64_t bytes =
-      std::max({store_.options_.order_bytes, kForEachKey * store_.index_.entries(), read_bytes_});
-  return std::max<uint64_t>(2, bytes / (query_.target == SortTarget::kValue ? kByValue : kByNumber));
+  const uint64_t keys = store_.index_.entries();
+  const uint64_t bytes = std::max(store_.options_.order_bytes, kForEachKey * keys);
+  if (query_.target != SortTarget::kValue)
+    return std::max<uint64_t>(2, std::max(bytes, read_bytes_) / kByNumber);
+  if (totals_.more) return std::max(bytes / kByValue, 2 * static_cast<uint64_t>(query_.limit));
+  return std::max<uint64_t>(2, read_bytes_ > kInSocket ? keys + 1 : bytes / kByValue);
 }
 
 void Cursor::list(const FoundKey& found) {
@@ -285,10 +290,11 @@ void Cursor::sort() {
 void Cursor::sort_values() {
   if (seats_ < turns_->all() && value_bytes_ > kValueBytes) return take_turn(turns_->all());
   auto values = std::make_shared<ValueOrder>(&store_, position_, query_.order == SortOrder::kDescend,
-                                             static_cast<uint64_t>(std::max<int64_t>(query_.limit, 0)),
+                                             static_cast<uint64_t>(list_from_) + list_.needed(looked_at_all_),
                                              [this] { return wanted(); });
   values->reserve(list_.items().size());
   for (const Stretch::Item& item : list_.items()) values->add(item.entry);
+  if (looked_at_all_) list_.items() = std::vector<Stretch::Item>();  // it may be long
   values->start([self = self(), values = values.get()](ReadError error, const std::string& text) {
     self->values_sorted(*values, error, text);
   });
@@ -299,6 +305,7 @@ void Cursor::values_sorted(const ValueOrder& values, ReadError error, const std:
     drop_list();
     return is_measured_ ? resolved(error, text) : measured(error, text);
   }
+  list_.items().resize(values.size());
   for (size_t i = 0; i < values.size(); ++i) list_.items()[i].entry = values[i];
   sorted();
 }
@@ -313,6 +320,8 @@ void Cursor::sorted() {
   if (store_.index_.entries() <= kManyKeys) give_back_turn(list_.items().size() <= kScanSlice ? 0 : 1);
   if (is_measured_) return list_.items().empty() ? gathered() : serve();
   totals_.more = query_.limit > 0 && listable_ > query_.limit;
+  if (totals_.more && query_.target == SortTarget::kValue && std::ssize(list_.items()) < query_.limit)
+    return make_list();  // now with room for all that it has to measure
   if (totals_.more || listable_ <= static_cast<int64_t>(kAhead)) return size_list();
   // The size of all does not depend on their order.
   totals_.records = listable_;

@@ -33,11 +33,15 @@ void Stretch::sort() {
   std::stable_sort(items_.begin(), items_.end(), [](Item a, Item b) { return a.number < b.number; });
 }
 
-void Stretch::trim() { keep(std::min<uint64_t>(wanted_, room_ / 2)); }
-
 // Where some were dropped, those that came later are not all that belong behind the kept ones.
+uint64_t Stretch::needed(bool to_finish) const {
+  return to_finish && kept_ == 0 ? wanted_ : std::min<uint64_t>(wanted_, room_ / 2);
+}
+
+void Stretch::trim() { keep(needed(false)); }
+
 void Stretch::finish() {
-  keep(kept_ != 0 ? kept_ : wanted_);
+  keep(needed(true));
   if (items_.size() < items_.capacity() / 4) items_.shrink_to_fit();
 }
 

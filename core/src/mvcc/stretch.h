@@ -36,6 +36,8 @@ class Stretch {
   void close();
   // By number. Touches nothing but its own memory.
   void sort();
+  // So many of those behind `behind` are kept by finish(), or by trim(): the others need not be in order.
+  uint64_t needed(bool to_finish) const;
   // Of sorted items: makes room for more, or leaves the result.
   void trim();
   void finish();
