@@ -297,6 +297,7 @@ Status ServerSession::data(plugin::ByteView bytes) {
   prefetch();
   if (!is_gated_) return SessionCore::data(bytes);
   if (!begin_reading()) return {};
+  heard(bytes.size);
   gate_.add(bytes);
   for (auto run = gate_.pass(&share_); !run.empty() && !closing(); run = gate_.pass(&share_)) {
     Status status = read(run);
@@ -362,7 +363,7 @@ void ServerSession::limit_unfinished() {
   const bool sends_much = current_ != nullptr && !current_->discarding && current_->in.knows_length() &&
                           current_->in.announced() > kLittle;
   const uint64_t bytes = std::max(unfinished() + requests_, sends_much ? kLittle + 1 : 0);
-  is_in_turn_ = intake_->holds(this, bytes, is_proven_, last_read_);
+  is_in_turn_ = intake_->holds(this, bytes, is_proven_);
   pause_or_resume();
   if (!is_in_turn_) wake_for_calls(now_ + plugin::Intake::kPause);
 }

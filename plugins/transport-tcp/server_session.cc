@@ -90,13 +90,14 @@ ServerSession::~ServerSession() {
 }
 
 Status ServerSession::data(plugin::ByteView bytes) {
+  heard(bytes.size);
   Status status = SessionCore::data(bytes);
   if (status.ok() && is_limited_) limit_unfinished();
   return status;
 }
 
 void ServerSession::limit_unfinished() {
-  set_in_turn(intake_->holds(this, unasked_ + held_by_reader_ + requests_, is_proven_, last_read_));
+  set_in_turn(intake_->holds(this, unasked_ + held_by_reader_ + requests_, is_proven_));
   if (is_in_turn_ || look_at_ != 0) return;
   look_at_ = now_ + plugin::Intake::kPause;
   reschedule();

@@ -393,6 +393,32 @@ TEST_F(Attack, ACrowdThatFinishesNoMessage) {
   }
 }
 
+// Each has begun a large put, and sends a byte of it now and then. New clients have etcdctl's five seconds.
+TEST_F(Attack, SlowLorisInLargeMessages) {
+  attack("slow-loris of 500 connections, in large puts", kLimit, [&] {
+    std::string begun = client_hello() + call_of(1, "KV/Put") +
+                        data_frames(1, std::string(1, '\0') + u32(1'500'000) + std::string(60'000, 'x'));
+    begun.resize(begun.size() - 10'000);
+    std::vector<std::unique_ptr<RawClient>> clients;
+    for (int i = 0; i < 500; ++i) {
+      clients.push_back(std::make_unique<RawClient>(server_->port()));
+      clients.back()->send(begun);
+    }
+    const std::jthread drips([&](std::stop_token stop) {
+      for (; !stop.stop_requested(); std::this_thread::sleep_for(Millis(300))) {
+        for (auto& client : clients) client->send("x", false, Millis(2));
+      }
+    });
+    for (auto& client : clients) ASSERT_TRUE(client->has_input(Millis(10'000)));
+    for (const size_t size : {20'000, 100'000, 300'000}) {
+      const auto answer =
+          UnaryCaller(server_->connect())
+              .call("Put", put_of("other", std::string(size, 'v')), {}, Millis(kSanitized ? 15'000 : 5000));
+      EXPECT_TRUE(answer.status.ok()) << size << ": " << answer.status.error_message();
+    }
+  });
+}
+
 // Calls that are refused at once, and nobody reads the refusals.
 TEST_F(Attack, RefusalsThatAreNotRead) {
   const uint64_t count = count_of(100'000, 20'000);

@@ -15,8 +15,7 @@ using plugin::Intake;
 constexpr uint64_t kSecond = 1'000'000'000;
 
 struct Client : Intake::Client {
-  Client(Intake* intake, uint64_t* now, bool is_proven = false)
-      : intake(*intake), now(*now), is_proven(is_proven) {}
+  Client(Intake* intake, bool is_proven = false) : intake(*intake), is_proven(is_proven) {}
   ~Client() { intake.leave(this); }
   void read_on() override { is_read = true; }
   void drop_unfinished() override {
@@ -24,29 +23,27 @@ struct Client : Intake::Client {
     bytes = 0;
     tell();
   }
-  void tell() { is_read = intake.holds(this, bytes, is_proven, heard); }
+  void tell() { is_read = intake.holds(this, bytes, is_proven); }
   void send(uint64_t more) {
     bytes += more;
-    heard = now;
+    heard(more);
     tell();
   }
   void finish() {
     bytes = 0;
-    heard = now;
     tell();
   }
 
   Intake& intake;
-  uint64_t& now;
   const bool is_proven;
-  uint64_t bytes = 0, heard = 0, dropped = 0;
+  uint64_t bytes = 0, dropped = 0;
   bool is_read = true;
 };
 
 class IntakeTest : public testing::Test {
  protected:
   Client& add(bool is_proven = false) {
-    clients_.push_back(std::make_unique<Client>(&intake_, &now_, is_proven));
+    clients_.push_back(std::make_unique<Client>(&intake_, is_proven));
     return *clients_.back();
   }
   void fill() {
@@ -107,6 +104,28 @@ TEST_F(IntakeTest, WhoIsSilentGivesWay) {
   EXPECT_EQ(waits.dropped, 0u);
 }
 
+TEST_F(IntakeTest, WhoComesAfterACrowdThatDripsDoesNotWaitForIt) {
+  for (int i = 0; i < 500; ++i) add().send(48'000);
+  for (uint32_t i = 0; i < 3 * Intake::kSilentLooks; ++i) {
+    for (const auto& client : clients_) {
+      if (client->is_read) client->send(100);
+    }
+    intake_.look(now_ += Intake::kPause);
+  }
+  EXPECT_EQ(clients_.back()->dropped, 1u) << "it overtook, and stalled";
+  ASSERT_FALSE(clients_[400]->is_read);
+  for (const bool is_proven : {false, true}) {
+    Client& late = add(is_proven);
+    late.send(1'500'000);
+    EXPECT_TRUE(late.is_read);
+    late.finish();
+  }
+  Client& greedy = add();
+  greedy.send(100'000);
+  greedy.send(Intake::kAll / 2);
+  EXPECT_FALSE(greedy.is_read);
+}
+
 TEST_F(IntakeTest, NobodyIsDroppedWhileNobodyWaits) {
   fill();
   for (int i = 0; i < 100; ++i) {
@@ -132,7 +151,7 @@ TEST_F(IntakeTest, EveryMessageComesAndMemoryIsBounded) {
       uint64_t all = 0;
       for (size_t i = 0; i < clients.size(); ++i) {
         if (clients[i] == nullptr || random() % 20'000 == 0) {
-          clients[i] = std::make_unique<Client>(&intake, &now_, random() % 2 == 0);
+          clients[i] = std::make_unique<Client>(&intake, random() % 2 == 0);
           left[i] = 0;
           is_dead[i] = false;
         }
@@ -161,7 +180,7 @@ TEST_F(IntakeTest, EveryMessageComesAndMemoryIsBounded) {
           is_dead[i] = random() % 500 == 0;
         }
       }
-      ASSERT_LT(all, Intake::kAll + 200 * (Intake::kLittle + (64 << 10)) + (2 << 20));
+      ASSERT_LT(all, Intake::kAll + 200 * (Intake::kLittle + (64 << 10)) + (4 << 20));
     }
   }
 }

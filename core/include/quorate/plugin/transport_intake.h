@@ -3,10 +3,12 @@
 // one that sends large requests at once, each of which is there until core has done what it asks for. All
 // together may hold kAll, and each a little in any case. Beyond that, who has more is read on in turn: one
 // client at a time, so that each message comes, while the others' bytes wait in their sockets. A client of
-// which nothing comes in its time loses the messages that it has begun. That time is counted in looks: a
-// process that stood still itself has heard nobody.
+// which too little comes in its time, the more the more wait, loses the messages that it has begun. That time
+// is counted in looks: a process that stood still itself has heard nobody.
 //
-// Those that have finished a call before have most of the turns.
+// Those that have finished a call before have most of the turns. A crowd that stalls takes minutes to be
+// found out one by one: so once a turn has been slow there is a second one, for whoever came last. If that
+// one stalls, too, it is kept for those who come after it.
 //
 // For transports to share among the sessions that they serve to clients.
 //
@@ -29,6 +31,8 @@ class Intake {
   static constexpr uint64_t kAtATime = 64u << 10;  // what may come of one client before it is counted
   static constexpr uint64_t kPause = 250'000'000;  // ns; how often those that wait should look()
   static constexpr uint32_t kSilentLooks = 8;
+  // Bytes that are no silence: so many for each that waits, at least kLittle, and at most so many.
+  static constexpr uint64_t kPaceForEach = 1u << 10, kMostPace = 256u << 10;
   // Complete requests count from this size on, and only while nothing but core is needed to be done with
   // them: their client is not heard meanwhile. Smaller ones are bounded by their number.
   static constexpr uint64_t kLargeRequest = 4u << 10;
@@ -39,6 +43,8 @@ class Intake {
     virtual void read_on() = 0;
     // Lets go of what does not come to its end, and says so with Intake::holds().
     virtual void drop_unfinished() = 0;
+    // So many bytes have come of it, whatever they are.
+    void heard(uint64_t bytes) { heard_ += bytes; }
 
    protected:
     ~Client() = default;
@@ -46,25 +52,28 @@ class Intake {
    private:
     friend class Intake;
     uint64_t bytes_ = 0;
-    uint64_t heard_ns_ = 0;
-    uint32_t looks_ = 0;  // since then
+    uint64_t ticket_ = 0;  // who came to hold more than a little later has a higher one
+    uint64_t heard_ = 0;   // bytes, in
+    uint32_t looks_ = 0;   // so many looks
     bool waits_ = false;
   };
 
-  // What the client holds now, and when something came of it. False: it is not to be read until read_on().
-  bool holds(Client* client, uint64_t bytes, bool has_proved_itself, uint64_t heard_ns) {
+  // What the client holds now. False: it is not to be read until read_on().
+  bool holds(Client* client, uint64_t bytes, bool has_proved_itself) {
     if (bytes == 0 && client->bytes_ == 0) return true;  // as nearly always
-    return weigh(client, bytes, has_proved_itself, heard_ns);
+    return weigh(client, bytes, has_proved_itself);
   }
   void leave(Client* client);
   // The time of those that are silent may be over.
   void look(uint64_t now_ns);
 
  private:
-  bool weigh(Client* client, uint64_t bytes, bool has_proved_itself, uint64_t heard_ns);
+  bool weigh(Client* client, uint64_t bytes, bool has_proved_itself);
   void count(Client* client, uint64_t bytes);
   void stop_waiting(Client* client);
   void go_on();
+  void let_last_overtake();
+  void read(Client* client);
 
   static constexpr uint64_t kOthersTurn = 4;  // every so many
 
@@ -72,20 +81,32 @@ class Intake {
   uint64_t turns_ = 1;
   uint64_t looked_ns_ = 0;
   Client* turn_ = nullptr;       // is read on, whatever all hold
+  uint32_t turn_looks_ = 0;      // that it has lasted
+  bool is_slow_ = false;         // a turn was, and some have waited ever since
+  Client* overtakes_ = nullptr;  // has the second turn, up to half of kAll
+  uint64_t tickets_ = 0;
+  uint64_t stalled_ticket_ = 0;  // of the last one that stalled in it
   std::set<Client*> read_;       // those with more than a little that are read
   std::deque<Client*> proven_;   // wait, and have finished a call before
   std::deque<Client*> strange_;  // wait, too
 };
 
-inline bool Intake::weigh(Client* client, uint64_t bytes, bool has_proved_itself, uint64_t heard_ns) {
+inline bool Intake::weigh(Client* client, uint64_t bytes, bool has_proved_itself) {
+  if (client->bytes_ <= kLittle) {
+    client->ticket_ = ++tickets_;
+    client->heard_ = client->looks_ = 0;
+  }
   count(client, bytes);
-  if (std::exchange(client->heard_ns_, heard_ns) != heard_ns) client->looks_ = 0;
   if (bytes <= kLittle) stop_waiting(client);  // core is done with what it had sent
-  const bool is_over = bytes > kLittle && all_ > kAll && client != turn_;
+  const bool is_over = bytes > (client == overtakes_ ? kAll / 2 : kLittle) && all_ > kAll && client != turn_;
   if (is_over && !client->waits_) {
     read_.erase(client);
     client->waits_ = true;
-    (has_proved_itself ? proven_ : strange_).push_back(client);
+    if (client == overtakes_) {
+      proven_.push_front(client);  // nobody overtakes until it is through
+    } else {
+      (has_proved_itself ? proven_ : strange_).push_back(client);
+    }
   }
   go_on();
   return !client->waits_;
@@ -109,6 +130,7 @@ inline void Intake::count(Client* client, uint64_t bytes) {
   if (bytes <= kLittle) {
     read_.erase(client);
     if (turn_ == client) turn_ = nullptr;
+    if (overtakes_ == client) overtakes_ = nullptr;
   } else if (!client->waits_) {
     read_.insert(client);
   }
@@ -119,27 +141,57 @@ inline void Intake::go_on() {
   while (turn_ == nullptr || room >= kAtATime) {
     const bool others = proven_.empty() || (turns_ % kOthersTurn == 0 && !strange_.empty());
     std::deque<Client*>& queue = others ? strange_ : proven_;
-    if (queue.empty()) return;
+    if (queue.empty()) {
+      is_slow_ = false;
+      return;
+    }
     ++turns_;
     Client* next = queue.front();
     queue.pop_front();
-    if (turn_ == nullptr) turn_ = next;
+    if (turn_ == nullptr) {
+      turn_ = next;
+      turn_looks_ = 0;
+    }
     room -= std::min(room, kAtATime);
-    next->waits_ = false;
-    next->looks_ = 0;
-    read_.insert(next);
-    next->read_on();
+    read(next);
   }
+  if (is_slow_ && overtakes_ == nullptr) let_last_overtake();
+}
+
+inline void Intake::let_last_overtake() {
+  for (const std::deque<Client*>* queue : {&proven_, &strange_}) {
+    for (Client* client : *queue) {
+      if (client->ticket_ > (overtakes_ == nullptr ? stalled_ticket_ : overtakes_->ticket_))
+        overtakes_ = client;
+    }
+  }
+  if (overtakes_ == nullptr) return;
+  stop_waiting(overtakes_);
+  read(overtakes_);
+}
+
+inline void Intake::read(Client* client) {
+  client->waits_ = false;
+  client->heard_ = client->looks_ = 0;
+  read_.insert(client);
+  client->read_on();
 }
 
 inline void Intake::look(uint64_t now_ns) {
-  if (now_ns - looked_ns_ < kPause || (proven_.empty() && strange_.empty())) return;
+  const uint64_t waiting = proven_.size() + strange_.size();
+  if (now_ns - looked_ns_ < kPause || waiting == 0) return;
   looked_ns_ = now_ns;
+  if (++turn_looks_ > kSilentLooks) is_slow_ = true;
+  const uint64_t pace = std::clamp(waiting * kPaceForEach, kLittle, kMostPace);
   std::vector<Client*> silent;
   for (Client* client : read_) {
-    if (++client->looks_ > kSilentLooks) silent.push_back(client);
+    if (client->heard_ >= pace) client->heard_ = client->looks_ = 0;
+    if (++client->looks_ <= kSilentLooks) continue;
+    client->looks_ = 0;
+    silent.push_back(client);
+    if (client == turn_) turn_ = nullptr;
+    if (client == overtakes_) stalled_ticket_ = std::exchange(overtakes_, nullptr)->ticket_;
   }
-  if (std::find(silent.begin(), silent.end(), turn_) != silent.end()) turn_ = nullptr;
   for (Client* client : silent) client->drop_unfinished();
   go_on();
 }
