@@ -329,6 +329,31 @@ TEST_F(Readers, ACrowdThatReadsNothing) {
   crowd("a watch of a key of 1 MB", long_keys);
 }
 
+TEST_F(Readers, ALeaderWithALargeValue) {
+  UnaryCaller caller(server_->connect());
+  const auto proclaim = [&] { put(caller, "e/1", std::string(1'000'000, 'v')); };
+  proclaim();
+  for (const std::string method : {"Leader", "Observe"}) {
+    const std::string asks =
+        client_hello() + headers(1, request({{":path", "/v3electionpb.Election/" + method}}), kEndHeaders) +
+        frame(kData, kEndStream, 1, message("\n\1e"));
+    attack("500 x a leader of 1 MB, never read: " + method, 32 * kMiB, [&] {
+      say_without_reading(
+          {asks}, [this] { until_it_grows_no_more(); }, 500);
+    });
+    if (method != "Observe") continue;
+    put(caller, "e/1", "small");
+    attack("the same, proclaimed while they listen", 32 * kMiB, [&] {
+      const auto meanwhile = [&] {
+        until_it_grows_no_more();
+        proclaim();
+        until_it_grows_no_more();
+      };
+      say_without_reading({asks}, meanwhile, 500);
+    });
+  }
+}
+
 // Few of them begin at a time: those that are being looked for count as if they were not read.
 TEST_F(Readers, ThousandsOfAnswersAtATime) {
   UnaryCaller caller(server_->connect());

@@ -98,10 +98,9 @@ TEST_F(Locks, QuestionsAboutALargeValueAreBounded) {
     calls.back()->send(api::LeaderRequest{.name = "e"});
   }
   rig_.executor.advance(kSecond);
-  EXPECT_GT(connection->peak_charge(), 1'000'000);
-  EXPECT_LT(connection->peak_charge(), 28 << 20);
+  EXPECT_LT(connection->peak_charge(), 1'000'000);
   EXPECT_EQ(connection->charged(), 0);
-  for (const auto& call : calls) EXPECT_TRUE(call->ended);
+  for (const auto& call : calls) EXPECT_TRUE(call->ok()) << call->text;
 }
 
 TEST_F(Locks, AClientsDeadlineEndsItsWaiting) {
@@ -155,6 +154,22 @@ TEST_F(Locks, ObserversHearOfEveryLeaderAndEveryWord) {
   EXPECT_TRUE(second->ok()) << second->text;
   EXPECT_EQ(heard(), "one uno two ");
   EXPECT_FALSE(observer->ended);
+}
+
+TEST_F(Locks, LargeWordsComeWhole) {
+  const auto word = [](size_t i) { return std::string(1'400'000 - i, static_cast<char>('a' + i)); };
+  ASSERT_TRUE(campaign(1, word(0))->ok());
+  const auto observer = rig_.call("/v3electionpb.Election/Observe", api::LeaderRequest{.name = "e"});
+  observer->stop_reading();
+  for (size_t i = 1; i < 6; ++i) ASSERT_TRUE(campaign(1, word(i))->ok());
+  observer->read_on();
+  const auto asked = rig_.call("/v3electionpb.Election/Leader", api::LeaderRequest{.name = "e"});
+  rig_.executor.advance(kSecond);
+  ASSERT_TRUE(asked->ok()) << asked->text;
+  EXPECT_TRUE(rig_.reply<api::LeaderResponse>(*asked).kv->value == word(5));
+  ASSERT_EQ(observer->messages.size(), 6u);
+  for (size_t i = 0; i < 6; ++i)
+    EXPECT_TRUE(rig_.reply<api::LeaderResponse>(*observer, i).kv->value == word(i)) << i;
 }
 
 TEST_F(Locks, AnObserverThatDoesNotReadCostsLittle) {

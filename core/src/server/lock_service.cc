@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "api/ranges.h"
+#include "server/leader_teller.h"
 #include "server/own_call.h"
 #include "server/server.h"
 
@@ -326,30 +327,47 @@ class Resign final : public Work<Resign> {
   const int64_t created_;
 };
 
-class AskLeader final : public Work<AskLeader> {
+// A call whose records a client is told as leaders. Letting go of it ends that call.
+class Telling final : public std::enable_shared_from_this<Telling> {
  public:
-  AskLeader(Server& server, plugin::Ref<UnaryCall> call, std::string_view name)
-      : Work(server, std::move(call)), prefix_(below(name)) {}
-  void start() {
-    then(MethodId::kKVRange, first_below(prefix_, api::prefix_end(prefix_), true), &AskLeader::done);
+  using Done = UniqueFunction<void(const api::RpcError&, bool has_told)>;
+  Telling(Call& call, LeaderTeller::Source source) : call_(call), teller_(call, source) {}
+  ~Telling() {
+    if (own_) own_->cancel();
   }
 
- private:
-  void done(const api::RangeResponse& r) {
-    if (r.kvs.empty()) return fail("election: no leader");
-    answer(api::LeaderResponse{.header = r.header, .kv = &r.kvs[0]});
+  // `done`: in a turn of its own, when the call has ended or its watch is over.
+  template <typename Request>
+  void start(Server& server, MethodId method, const Request& request, Done done) {
+    done_ = std::move(done);
+    const auto end = [weak = weak_from_this()](const api::RpcError& error) {
+      const auto self = weak.lock();
+      if (self && self->done_) std::exchange(self->done_, nullptr)(error, self->teller_.has_told());
+    };
+    auto pass = [this, end, executor = server.runtime().executor](const plugin::Buffer& bytes) {
+      if (teller_.is_over()) return;
+      teller_.pass(bytes);
+      if (teller_.is_over()) executor->post([end] { end({}); });
+    };
+    own_ = OwnCall::start(server, method, wire::encode_to_buffer(request), {std::move(pass), end},
+                          {call_.connection(), &call_.writer()});
   }
-  const std::string prefix_;
+  void on_writable() { own_->on_writable(); }
+
+ private:
+  Call& call_;
+  LeaderTeller teller_;
+  Done done_;
+  plugin::Ref<OwnCall> own_;
 };
 
 // Tells who leads, and what that one proclaims, as it changes.
 class ObserveCall final : public ServerStreamCall {
  public:
   using ServerStreamCall::ServerStreamCall;
-  ~ObserveCall() override { stop_watching(); }
 
   void on_writable() noexcept override {
-    if (watch_) watch_->on_writable();
+    if (telling_) telling_->on_writable();
   }
 
  private:
@@ -369,8 +387,11 @@ class ObserveCall final : public ServerStreamCall {
   }
   void look() {
     const plugin::Ref<Call> keep = plugin::Ref<Call>::share(this);
-    asked_ = ask<api::RangeResponse>(server(), MethodId::kKVRange, first_below(prefix_, prefix_end_, true),
-                                     connection(), [this, keep](const auto& error, const auto& response) {
+    api::RangeRequest first = first_below(prefix_, prefix_end_, true);
+    first.keys_only = true;
+    telling_ = nullptr;
+    asked_ = ask<api::RangeResponse>(server(), MethodId::kKVRange, first, connection(),
+                                     [this, keep](const auto& error, const auto& response) {
                                        if (ended()) return;
                                        if (!error.ok()) return finish(api::untranslated(error.text));
                                        found(response);
@@ -380,49 +401,35 @@ class ObserveCall final : public ServerStreamCall {
     const int64_t next = response.header->revision + 1;
     if (response.kvs.empty())
       return watch({.key = prefix_, .range_end = prefix_end_, .start_revision = next});
-    tell(*response.header, response.kvs[0]);
-    watch({.key = response.kvs[0].key, .start_revision = next});
-  }
-  void tell(const api::ResponseHeader& header, const api::KeyValue& kv) {
-    send(wire::encode_to_buffer(api::LeaderResponse{.header = &header, .kv = &kv}));
+    const std::string key(response.kvs[0].key);
+    telling_ = std::make_shared<Telling>(*this, LeaderTeller::Source::kRange);
+    telling_->start(server(), MethodId::kKVRange, api::RangeRequest{.key = key, .revision = next - 1},
+                    [this, key, next](const api::RpcError& error, bool has_told) {
+                      if (error.ok()) return watch({.key = key, .start_revision = next});
+                      if (!has_told && error.text == api::info(api::Error::kCompacted).text) return look();
+                      finish(api::untranslated(error.text));
+                    });
   }
 
-  // A leader's key, or all keys until there is a leader.
+  // A leader's key, or all keys until there is a leader: who came first is looked up then.
   void watch(const api::WatchCreateRequest& create) {
-    waits_ = !create.range_end.empty();
+    using Source = LeaderTeller::Source;
     api::WatchRequest request;
     request.set_create_request(&create);
-    watch_ = OwnCall::start(server(), MethodId::kWatch, wire::encode_to_buffer(request),
-                            {[this](const plugin::Buffer& message) { heard(message); },
-                             [this](const api::RpcError& error) { finish(api::untranslated(error.text)); }},
-                            {connection(), &writer()});
-  }
-  void heard(const plugin::Buffer& message) {
-    wire::Arena arena;
-    api::WatchResponse response;
-    (void)wire::decode(&response, {message.chars(), message.size()}, arena);
-    bool over = response.canceled;
-    for (const api::Event& event : response.events) {
-      // Whoever came first leads: who that is, is looked up.
-      over = waits_ || event.type == api::Event::EventType::kDelete;
-      if (over) break;
-      tell(*response.header, *event.kv);
-    }
-    if (!over) return;
-    stop_watching();
-    look();
-  }
-  void stop_watching() {
-    if (const auto watch = std::exchange(watch_, {})) watch->cancel();
+    telling_ = std::make_shared<Telling>(
+        *this, create.range_end.empty() ? Source::kWatchOfLeader : Source::kWatchOfAll);
+    telling_->start(server(), MethodId::kWatch, request, [this](const api::RpcError& error, bool) {
+      error.ok() ? look() : finish(api::untranslated(error.text));
+    });
   }
   void ended_now() override {
-    stop_watching();
+    telling_ = nullptr;
     if (const auto asked = std::exchange(asked_, {})) asked->cancel();
   }
 
   std::string prefix_, prefix_end_;
-  plugin::Ref<OwnCall> asked_, watch_;
-  bool waits_ = false;  // for a leader
+  plugin::Ref<OwnCall> asked_;
+  std::shared_ptr<Telling> telling_;
 };
 
 }  // namespace
@@ -466,7 +473,14 @@ void leader(Server& server, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::LeaderRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  start<AskLeader>(server, std::move(call), request.name);
+  const std::string prefix = below(request.name);
+  auto telling = std::make_shared<Telling>(*call, LeaderTeller::Source::kRange);
+  call->answer_slowly([telling] { telling->on_writable(); });
+  telling->start(server, MethodId::kKVRange, first_below(prefix, api::prefix_end(prefix), true),
+                 [call](const api::RpcError& error, bool has_told) {
+                   if (!error.ok()) return call->finish(api::untranslated(error.text));
+                   call->finish(has_told ? api::RpcError() : api::untranslated("election: no leader"));
+                 });
 }
 
 void resign(Server& server, plugin::Ref<UnaryCall> call) {

@@ -11,7 +11,7 @@ OwnCall::OwnCall(Executor* executor, Reader reader, const Client& client)
     : executor_(executor),
       reader_(std::make_shared<Reader>(std::move(reader))),
       connection_(plugin::Ref<plugin::Connection>::share(client.connection)),
-      slowed_by_(plugin::Ref<plugin::ServerWriter>::share(client.slowed_by)),
+      passed_to_(plugin::Ref<plugin::ServerWriter>::share(client.passed_to)),
       most_bytes_(client.most_bytes) {}
 
 plugin::Ref<OwnCall> OwnCall::start(Server& server, api::MethodId method, const plugin::Buffer& request,
@@ -32,6 +32,7 @@ plugin::Ref<OwnCall> OwnCall::start(Server& server, api::MethodId method, const 
 
 void OwnCall::write(plugin::View<plugin::Buffer> message) noexcept {
   if (reader_ == nullptr) return;
+  if (passed_to_) return piece(message);
   uint64_t size = 0;
   for (const plugin::Buffer& piece : message) size += piece.size();
   begin(size);
@@ -41,13 +42,14 @@ void OwnCall::write(plugin::View<plugin::Buffer> message) noexcept {
 
 void* OwnCall::query(const char* id) noexcept {
   // Where somebody pays for it, the answer waits until there is room for all of it.
-  const bool takes_parts = !connection_ || slowed_by_;
+  const bool takes_parts = passed_to_ ? passed_to_->query(id) != nullptr : !connection_;
   return takes_parts && std::strcmp(id, plugin::LongMessage::kId) == 0
              ? static_cast<plugin::LongMessage*>(this)
              : nullptr;
 }
 
 void OwnCall::begin(uint64_t size) noexcept {
+  if (passed_to_ || reader_ == nullptr) return;
   if (size > most_bytes_) {
     constexpr std::string_view kTooLarge =
         "etcdserver: the answer is too large to be passed on by another member; ask the leader";
@@ -60,6 +62,11 @@ void OwnCall::begin(uint64_t size) noexcept {
 }
 
 void OwnCall::piece(plugin::View<plugin::Buffer> bytes) noexcept {
+  if (passed_to_) {
+    for (const plugin::Buffer& piece : bytes) {
+      if (const auto reader = reader_) reader->message(piece);
+    }
+  }
   if (left_ == 0) return;
   for (const plugin::Buffer& piece : bytes) {
     const uint64_t size = std::min(left_, piece.size());
@@ -97,7 +104,7 @@ void OwnCall::on_writable() {
 
 // The call and this refer to each other until now.
 void OwnCall::let_go(plugin::EndCause cause) {
-  slowed_by_ = {};
+  passed_to_ = {};
   const plugin::Ref<plugin::StreamReader> asked = std::exchange(asked_, {});
   if (!asked) return;
   plugin::End end;

@@ -24,12 +24,13 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
     UniqueFunction<void(const plugin::Buffer& message)> message;
     UniqueFunction<void(const api::RpcError&)> end;
   };
-  // `connection` pays for the memory; `slowed_by`: what is sent waits while that one's client does not read.
+  // `connection` pays for the memory; `passed_to`: messages are not put together, since the reader hands them
+  // to that writer: it is given their pieces at once, and they wait while that one's client does not read.
   // Either may be null. A message of more than `most_bytes`
   // is not put together: the call ends with Unavailable.
   struct Client {
     plugin::Connection* connection = nullptr;
-    plugin::ServerWriter* slowed_by = nullptr;
+    plugin::ServerWriter* passed_to = nullptr;
     uint64_t most_bytes = UINT64_MAX;
   };
   static plugin::Ref<OwnCall> start(Server& server, api::MethodId method, const plugin::Buffer& request,
@@ -43,8 +44,10 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
   // ---- ServerWriter: for the call's own service
   void headers(plugin::View<plugin::Header>) noexcept override {}
   void write(plugin::View<plugin::Buffer> message) noexcept override;
-  uint64_t queued_bytes() noexcept override { return slowed_by_ ? slowed_by_->queued_bytes() : 0; }
-  void request(uint64_t) noexcept override {}
+  uint64_t queued_bytes() noexcept override { return passed_to_ ? passed_to_->queued_bytes() : 0; }
+  void request(uint64_t messages) noexcept override {
+    if (passed_to_ && messages == 0) passed_to_->request(0);
+  }
   void* query(const char* id) noexcept override;
   void begin(uint64_t size) noexcept override;
   void piece(plugin::View<plugin::Buffer> bytes) noexcept override;
@@ -63,7 +66,7 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
   Executor* executor_;
   std::shared_ptr<Reader> reader_;  // null: cancelled
   const plugin::Ref<plugin::Connection> connection_;
-  plugin::Ref<plugin::ServerWriter> slowed_by_;
+  plugin::Ref<plugin::ServerWriter> passed_to_;
   plugin::Ref<plugin::StreamReader> asked_;
   const uint64_t most_bytes_;
   plugin::Buffer long_;  // being put together
