@@ -70,6 +70,30 @@ TEST(LostLog, AFirstStartThatWasCutShortIsOne) {
   }
 }
 
+// Both have the same flags, and so the same ids.
+TEST(ForeignLog, IsRefused) {
+  NodeRig rig("rocksdb", 5);
+  const auto start = [&](const std::string& data, const std::string& log) {
+    rig.options.data_directory = "/data-" + data;
+    rig.options.wal_directory = "/log-" + log;
+    return rig.start();
+  };
+  for (const std::string node : {"a", "bb"}) {
+    ASSERT_TRUE(start(node, node).ok());
+    for (size_t i = 0; i < 5 * node.size(); ++i) rig.put("k", node);
+    ASSERT_TRUE(rig.stop().ok());
+  }
+  EXPECT_STREQ(
+      start("a", "bb").text(),
+      "the write-ahead log in /log-bb is another node's than /data-a/member/identity, whose log was in "
+      "/log-a: give the --data-dir and --wal-dir of one node, or restore both from one copy");
+  for (const std::string node : {"a", "bb"}) {
+    ASSERT_TRUE(start(node, node).ok());
+    EXPECT_EQ(rig.get("k"), node);
+    ASSERT_TRUE(rig.stop().ok());
+  }
+}
+
 TEST_F(NodeTest, KnowsItselfTheMomentItIsReady) {
   start();
   auto c = rig_.call("/etcdserverpb.Cluster/MemberList", api::MemberListRequest{.linearizable = true});

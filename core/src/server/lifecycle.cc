@@ -99,6 +99,10 @@ Status Server::open_existing() {
     if (s = repair_log(s, log); !s.ok()) return s;
     log = {};
     if (s = recover(&log); !s.ok()) return s;
+  } else if (s = check_own_log(*environment_.runtime.files, data_dir_.member_directory(),
+                               data_dir_.wal_directory(), log.metadata);
+             !s.ok()) {
+    return s;
   }
   say_end(log);
   mvcc::Recovered recovered;

@@ -92,6 +92,18 @@ Status put_engine_aside(FileSystem& files, const std::string& member_directory, 
   return files.rename(from.c_str(), to.c_str());
 }
 
+Status check_own_log(FileSystem& files, const std::string& member_directory, const std::string& wal_directory,
+                     const wal::Metadata& log) {
+  const std::string path = member_directory + "/" + std::string(kIdentity);
+  LogNote kept;
+  if (!read_note(files, path, &kept).ok() || kept.metadata.node_id == log.node_id) return {};
+  return Status(Code::kIncompatible,
+                "the write-ahead log in " + wal_directory + " is another node's than " + path +
+                    ", whose log was in " +
+                    (kept.log_directory.empty() ? member_directory + "/wal" : kept.log_directory) +
+                    ": give the --data-dir and --wal-dir of one node, or restore both from one copy");
+}
+
 Status put_aside(FileSystem& files, const std::string& member_directory, const std::string& wal_directory) {
   Status status;
   for (const std::string& name : list_names(files, member_directory, &status)) {

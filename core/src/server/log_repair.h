@@ -5,8 +5,8 @@
 // can still look at them.
 //
 // A log may be damaged where it says who wrote it, or be gone. So the same is kept in a record beside it,
-// which is written at each start and when the members change. It counts only where the log is silent: a copy
-// of another member's would be believed otherwise.
+// which is written at each start and when the members change. It is believed only where the log is silent:
+// it may be a copy of another member's.
 //
 // It may have promised more than anybody can read there, so it votes for nobody until it holds what the
 // leader of that time held (promises.h); kRelearns in the new log's metadata says so for as long.
@@ -48,6 +48,11 @@ inline constexpr std::string_view kIdentity = "identity";  // always
 plugin::Status write_note(FileSystem& files, const std::string& path, const LogNote& note);
 // not_found: there is none, or one that was not finished.
 plugin::Status read_note(FileSystem& files, const std::string& path, LogNote* out);
+
+// incompatible: the record in the member's directory is whole, and is of another log than the one that was
+// read. Its entries would be applied to a state that they do not follow.
+plugin::Status check_own_log(FileSystem& files, const std::string& member_directory,
+                             const std::string& wal_directory, const wal::Metadata& log);
 
 // Puts the log's segments and every engine's directory aside; what an attempt before has put there stays.
 plugin::Status put_aside(FileSystem& files, const std::string& member_directory,

@@ -6,6 +6,7 @@
 
 #include "mvcc/store.h"
 #include "server/data_dir.h"
+#include "server/log_repair.h"
 #include "server/members_record.h"
 #include "snapshot/receiver.h"
 #include "snapshot/source.h"
@@ -113,7 +114,9 @@ Status Migration::open_log() {
                                          " at offset " + std::to_string(log_.corruption->offset) + ": " +
                                          log_.corruption->what + "; nothing was changed");
   }
-  return status;
+  if (!status.ok()) return status;
+  return server::check_own_log(files, directory_.member_directory(), directory_.wal_directory(),
+                               log_.metadata);
 }
 
 Status Migration::open_store(const EngineChoice& engine, const std::string& directory, bool kept,
