@@ -1,9 +1,11 @@
 // etcd's YAML file, and the JSON of its log rotation: everything that needs yaml-cpp.
+#include <yaml-cpp/eventhandler.h>
 #include <yaml-cpp/yaml.h>
 
 #include <charconv>
 #include <cmath>
 #include <set>
+#include <sstream>
 
 #include "host/config.h"
 #include "host/config_file.h"
@@ -196,10 +198,39 @@ class Reader {
   std::set<std::string> maps_;
 };
 
+// YAML::Load passes over all that follows the first document, which also ends at what cannot begin a value,
+// such as a comma. There the parser finds empty documents for ever, and so does YAML::LoadAll.
+class NothingFollows final : public YAML::EventHandler {
+ public:
+  void OnDocumentStart(const YAML::Mark& mark) override {
+    ++documents_;
+    if (std::exchange(start_, mark.pos) == mark.pos)
+      throw YAML::ParserException(mark, "no value begins like this");
+  }
+  void OnScalar(const YAML::Mark& mark, const std::string&, YAML::anchor_t, const std::string&) override {
+    if (documents_ > 1) throw YAML::ParserException(mark, "more follows the end of the document");
+  }
+  void OnDocumentEnd() override {}
+  void OnNull(const YAML::Mark&, YAML::anchor_t) override {}
+  void OnAlias(const YAML::Mark&, YAML::anchor_t) override {}
+  void OnSequenceStart(const YAML::Mark&, const std::string&, YAML::anchor_t,
+                       YAML::EmitterStyle::value) override {}
+  void OnSequenceEnd() override {}
+  void OnMapStart(const YAML::Mark&, const std::string&, YAML::anchor_t, YAML::EmitterStyle::value) override {
+  }
+  void OnMapEnd() override {}
+
+ private:
+  int documents_ = 0, start_ = -1;
+};
+
 // yaml-cpp takes a quotation that the file does not end for one that ends with it, if there is a line break
 // at the end: what follows the quote would be part of the value. Without the line break it is an error.
 YAML::Node load(const std::string& text) {
-  (void)YAML::Load(text.substr(0, text.find_last_not_of(" \t\r\n") + 1));
+  std::istringstream trimmed(text.substr(0, text.find_last_not_of(" \t\r\n") + 1));
+  YAML::Parser parser(trimmed);
+  for (NothingFollows check; parser.HandleNextDocument(check);) {
+  }
   return YAML::Load(text);
 }
 

@@ -281,7 +281,7 @@ const std::vector<FlagRow> kFlags = {
 };
 
 const std::vector<RemovedFlag> kRemovedFlags = {
-    {"enable-v2", "the v2 API is served without a flag, or not at all"},
+    {"enable-v2", "leave it out: it was removed in etcd 3.6"},
     {"experimental-enable-v2v3", "it was removed in etcd 3.6"},
     {"proxy", "the v2 proxy was removed in etcd 3.6"},
     {"proxy-failure-wait", "the v2 proxy was removed in etcd 3.6"},

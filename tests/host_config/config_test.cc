@@ -493,6 +493,9 @@ TEST(Yaml, Errors) {
       {"- a\n", "f.yaml:1: is not a map of keys to values"},
       {"[a]: b\n", "f.yaml:1: a key is not a word"},
       {"name: \"a\nmax-txn-ops: 5\n\n", "f.yaml:2: is not YAML: illegal EOF in scalar"},
+      {"# c\n,name: a\n", "f.yaml:2: is not YAML: no value begins like this"},
+      {"name: a\n---\nfoo: b\n", "f.yaml:3: is not YAML: more follows the end of the document"},
+      {"---\nname: a\n---\n", ""},
       {"wal-dir: 'a\n", "f.yaml:1: is not YAML: illegal EOF in scalar"},
   };
   std::vector<Notice> notices;

@@ -137,7 +137,7 @@ INSTANTIATE_TEST_SUITE_P(
                  "",
                  "",
                  2,
-                 "--enable-v2: there is no such flag; the v2 API is served without a flag, or not at all"},
+                 "--enable-v2: there is no such flag; leave it out: it was removed in etcd 3.6"},
         LineCase{{"--experimental-corrupt-check-time=1s"},
                  "",
                  "",
