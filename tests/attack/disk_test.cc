@@ -163,9 +163,9 @@ fs::path newest_log(const Server& server) {
   return found;
 }
 
-// The last batch may never have been synced, so damage there may be taken for a torn write. Then what is
-// served is what was there before, and never anything else; otherwise file and offset are named.
-TEST(DamagedTail, IsCutOffOrNamed) {
+// One bit of the last batch is turned back, or, where a mark has sealed it already, refused: file and offset
+// are named, and nothing that was acknowledged is missing.
+TEST(DamagedTail, IsMendedOrRefused) {
   Server server(quorate());
   ASSERT_TRUE(server.start()) << server.log();
   const std::string last(400, 'Z');
@@ -182,7 +182,7 @@ TEST(DamagedTail, IsCutOffOrNamed) {
   // Everything as it is now, to begin each time with.
   const std::string copy = server.folder() + "/copy";
   fs::copy(server.data_dir(), copy, fs::copy_options::recursive);
-  int cut = 0, named = 0;
+  int mended = 0;
   for (const long from_value : {-60L, -30L, -10L, 0L, 200L, 399L, 402L}) {
     fs::remove_all(server.data_dir());
     fs::copy(copy, server.data_dir(), fs::copy_options::recursive);
@@ -194,20 +194,13 @@ TEST(DamagedTail, IsCutOffOrNamed) {
     SCOPED_TRACE("byte " + std::to_string(place) + " of " + log.string());
     if (server.start()) {
       UnaryCaller caller(server.connect());
-      const std::string now = get(caller, "k");
-      EXPECT_TRUE(now == "value19" || now == last) << now;
-      if (now != last) {
-        EXPECT_NE(server.log().find(log.filename().string() + " at offset"), std::string::npos)
-            << server.log();
-      }
-      ++cut;
+      EXPECT_EQ(get(caller, "k"), last);
+      ++mended;
       server.kill9();
-    } else {
-      EXPECT_NE(server.log().find(log.filename().string() + " at offset"), std::string::npos) << server.log();
-      ++named;
     }
+    EXPECT_NE(server.log().find(log.filename().string() + " at offset"), std::string::npos) << server.log();
   }
-  std::printf("damage in the tail: %d times cut off, %d times named\n", cut, named);
+  std::printf("damage in the tail: %d times mended\n", mended);
 }
 
 }  // namespace

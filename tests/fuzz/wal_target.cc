@@ -6,6 +6,7 @@
 // What is accepted is only what stands behind right checksums, reads the same after a power cut, and goes on.
 #include <gtest/gtest.h>
 
+#include <bit>
 #include <cstring>
 #include <set>
 
@@ -176,6 +177,15 @@ std::set<std::string> vouched_for(const std::vector<Bytes>& files) {
   return out;
 }
 
+// If that is one bit: recovery may have turned it back.
+void take_over_first_change(const std::string& recovered, Bytes* file) {
+  for (size_t at = 0; at < std::min(recovered.size(), file->size()); ++at) {
+    const auto change = static_cast<uint8_t>(recovered[at] ^ (*file)[at]);
+    if (std::has_single_bit(change)) (*file)[at] ^= change;
+    if (change != 0) return;
+  }
+}
+
 struct Answer {
   std::vector<std::string> texts;
   Metadata metadata;
@@ -212,6 +222,7 @@ void run(std::string_view input) {
     return;
   }
   const Answer first = answer_of(m);
+  take_over_first_change(m.files->get(kDirectory + segment_name(files.size())), &files.back());
   std::set<std::string> vouched = vouched_for(files);
   for (const std::string& t : first.texts)
     EXPECT_EQ(vouched.count(t), 1u) << "no right checksum vouches for " << t;

@@ -31,14 +31,11 @@ class WalDamage : public testing::Test {
     ASSERT_GE(segments_.size(), 3u);
   }
 
-  // Damage must never change what is read: the whole log, or an error; only the very last batch may be taken
-  // for torn.
-  void expect_safe(Machine* m, const std::string& what, bool last_batch) {
+  // Damage must never change what is read: the whole log, or an error.
+  void expect_safe(Machine* m, const std::string& what) {
     Status s = m->recover();
     if (s.ok()) {
-      if (m->texts() == whole_) return;
-      Texts shorter(whole_.begin(), whole_.end() - 1);
-      EXPECT_TRUE(last_batch && m->texts() == shorter) << what << ": another log was read";
+      EXPECT_TRUE(m->texts() == whole_) << what << ": another log was read";
       return;
     }
     EXPECT_EQ(s.code(), Code::kCorruption) << what << ": " << s.text();
@@ -48,10 +45,10 @@ class WalDamage : public testing::Test {
     for (size_t i = 0; i < m->recovered.entries.size(); ++i)
       EXPECT_EQ(text(m->recovered.entries[i]), whole_[i]);
   }
-  bool flip(const std::string& file, uint64_t offset, uint32_t bit, bool last_batch = false) {
+  bool flip(const std::string& file, uint64_t offset, uint32_t bit) {
     Machine m(m_.files->clone());
     m.files->flip_bit(file, offset, bit);
-    expect_safe(&m, file + " offset " + std::to_string(offset) + " bit " + std::to_string(bit), last_batch);
+    expect_safe(&m, file + " offset " + std::to_string(offset) + " bit " + std::to_string(bit));
     return m.wal == nullptr;
   }
   // Where the batches of a segment begin.
@@ -95,9 +92,35 @@ TEST_F(WalDamage, OneBitInTheMiddleIsCorruptionWithItsPlace) {
   }
 }
 
-TEST_F(WalDamage, OneBitInTheLastBatchIsATornTail) {
-  uint64_t at = batches(segments_.back()).back();
-  for (uint64_t bit = 0; bit < 100 * 8; ++bit) flip(segments_.back(), at + bit / 8, bit % 8, true);
+TEST_F(WalDamage, OneBitInTheLastBatchIsTurnedBack) {
+  const std::string& file = segments_.back();
+  const uint64_t at = batches(file).back();
+  for (uint64_t bit = 0; bit < 2 * kSector * 8; bit += bit < 100 * 8 ? 1 : 19) {
+    SCOPED_TRACE(bit);
+    Machine m(m_.files->clone());
+    m.files->flip_bit(file, at + bit / 8, bit % 8);
+    ASSERT_TRUE(m.recover().ok());
+    ASSERT_TRUE(m.texts() == whole_);
+    ASSERT_FALSE(m.recovered.torn_tail);
+    ASSERT_TRUE(m.files->get(file) == m_.files->get(file)) << "the next batch would make it corruption";
+  }
+}
+
+// A CRC does not see its own polynomial: with one bit more, this damage looks like that bit alone.
+TEST_F(WalDamage, WhatOnlyLooksLikeOneBitIsTorn) {
+  constexpr uint64_t kPolynomial = 0x105ec76f1;
+  const std::string& file = segments_.back();
+  const uint64_t at = batches(file).back();
+  for (uint32_t bit = 0; bit <= 32; ++bit) {
+    if ((kPolynomial >> bit & 1) != 0) m_.files->flip_bit(file, at + 200 + bit / 8, bit % 8);
+  }
+  m_.files->flip_bit(file, at + 300, 0);
+  const std::string bytes = m_.files->get(file).substr(at, 2 * kSector);
+  std::vector<uint8_t> batch(bytes.begin(), bytes.end());
+  ASSERT_EQ(mend_batch_payload(batch), 300u);
+  ASSERT_TRUE(m_.recover().ok());
+  EXPECT_TRUE(m_.recovered.torn_tail);
+  EXPECT_TRUE(m_.texts() == Texts(whole_.begin(), whole_.end() - 1));
 }
 
 TEST_F(WalDamage, OneBitInASegmentHeaderIsHealedByTheOtherCopy) {
@@ -146,9 +169,8 @@ TEST_F(WalDamage, RandomBits) {
   std::mt19937_64 random(7);
   for (int i = 0; i < 600; ++i) {
     auto& file = segments_[random() % segments_.size()];
-    std::vector<uint64_t> at = batches(segments_.back());
     uint64_t offset = random() % (64 << 10);
-    flip(file, offset, static_cast<uint32_t>(random() % 8), file == segments_.back() && offset >= at.back());
+    flip(file, offset, static_cast<uint32_t>(random() % 8));
   }
 }
 

@@ -292,14 +292,14 @@ TEST(Wal, AMarkSealsTheLastBatch) {
   uint64_t at = m.files->get(file).find("acknowledged");
   {
     Machine torn(m.files->clone());
-    torn.files->flip_bit(file, at, 0);
+    for (const int bit : {0, 1}) torn.files->flip_bit(file, at, bit);
     EXPECT_TRUE(torn.recover().ok()) << "without a mark it looks like a torn tail";
     EXPECT_TRUE(torn.recovered.torn_tail);
     EXPECT_EQ(torn.recovered.entries.size(), 0u);
   }
   for (uint64_t byte = 0; byte < kBatchFixed; ++byte) {
     Machine torn(m.files->clone());
-    torn.files->flip_bit(file, at / kSector * kSector + byte, static_cast<int>(byte % 8));
+    for (const int bit : {0, 5}) torn.files->flip_bit(file, at / kSector * kSector + byte, bit);
     EXPECT_TRUE(torn.recover().ok());
     EXPECT_TRUE(torn.recovered.torn_tail)
         << "damaged at byte " << byte << " of its header, and nobody was told";

@@ -1,6 +1,7 @@
 #include "wal/format.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstdio>
 #include <cstring>
 
@@ -22,7 +23,7 @@ constexpr uint64_t kCrcAt = 8, kVersionAt = 12, kSizeAt = 16, kCopyAt = 20, kSal
                    kSegmentBytesAt = 40, kFirstBatchAt = 48, kRecordBytesAt = 56;
 // Field offsets of a batch header.
 constexpr uint64_t kBatchCrcAt = 4, kBatchSaltAt = 8, kNumberAt = 16, kOffsetAt = 24, kFirstIndexAt = 32,
-                   kLengthAt = 40, kPayloadCrcAt = 44;
+                   kLengthAt = 40, kPayloadCrcAt = 44, kWitnessAt = 48;
 
 template <typename T>
 void store(uint8_t* at, T v) {
@@ -34,6 +35,24 @@ T load(const uint8_t* at) {
   for (size_t i = 0; i < sizeof v; ++i) v |= static_cast<T>(T{at[i]} << (8 * i));
   return v;
 }
+
+uint32_t payload_crc(std::span<const uint8_t> batch) {
+  return crc32c(batch.data() + kBatchFixed, batch.size() - kBatchFixed);
+}
+
+// A second checksum of the same bytes, which has nothing in common with a CRC.
+uint64_t witness(std::span<const uint8_t> batch) {
+  static_assert(std::endian::native == std::endian::little);
+  uint64_t sum = batch.size();
+  for (size_t at = kBatchFixed; at < batch.size(); at += sizeof sum) {
+    uint64_t word = 0;
+    std::memcpy(&word, batch.data() + at, sizeof word);
+    sum = (std::rotl(sum, 23) ^ word) * 0x9e3779b97f4a7c15;
+  }
+  return sum;
+}
+
+void flip(std::span<uint8_t> bytes, uint64_t bit) { bytes[bit / 8] ^= static_cast<uint8_t>(1u << bit % 8); }
 
 std::string numbered(const char* format, uint64_t number) {
   char name[64];
@@ -324,7 +343,8 @@ void finish_batch(std::vector<uint8_t>* batch, BatchHeader header) {
   store(at + kOffsetAt, header.offset);
   store(at + kFirstIndexAt, header.first_index.value);
   store(at + kLengthAt, header.length);
-  store(at + kPayloadCrcAt, crc32c(at + kBatchFixed, batch->size() - kBatchFixed));
+  store(at + kPayloadCrcAt, payload_crc(*batch));
+  store(at + kWitnessAt, witness(*batch));
   store(at + kBatchCrcAt, crc32c(at + kBatchSaltAt, kBatchFixed - kBatchSaltAt));
 }
 
@@ -346,6 +366,35 @@ bool was_batch_header(ByteView sector, uint64_t salt, uint64_t number) {
   if (sector.size < kBatchFixed) return false;
   return load<uint64_t>(sector.data + kBatchSaltAt) == salt ||
          load<uint64_t>(sector.data + kNumberAt) == number;
+}
+
+std::optional<uint64_t> mend_batch_header(std::span<uint8_t> batch, uint64_t salt) {
+  for (uint64_t bit = 0; bit < 8 * kBatchFixed; ++bit) {
+    flip(batch, bit);
+    if (BatchHeader header; decode_batch_header({batch.data(), batch.size()}, salt, &header)) return bit / 8;
+    flip(batch, bit);
+  }
+  return std::nullopt;
+}
+
+// A CRC is linear: what a bit changes of it depends on nothing but its distance from the end, and within
+// 2^31 - 1 bits no two change the same (Castagnoli, Braeuer and Herrmann, 1993).
+std::optional<uint64_t> mend_batch_payload(std::span<uint8_t> batch) {
+  constexpr uint32_t kPolynomial = 0x82f63b78;
+  const uint32_t difference = payload_crc(batch) ^ load<uint32_t>(batch.data() + kPayloadCrcAt);
+  uint32_t change = 1;
+  for (uint64_t bit = 8 * batch.size(); bit-- > 8 * kBatchFixed;) {
+    change = (change >> 1) ^ (change & 1) * kPolynomial;
+    if (change != difference) continue;
+    flip(batch, bit);
+    return bit / 8;
+  }
+  return std::nullopt;
+}
+
+bool is_as_written(std::span<const uint8_t> batch) {
+  return payload_crc(batch) == load<uint32_t>(batch.data() + kPayloadCrcAt) &&
+         witness(batch) == load<uint64_t>(batch.data() + kWitnessAt);
 }
 
 }  // namespace quorate::wal

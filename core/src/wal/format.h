@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -112,5 +113,12 @@ bool decode_batch_header(plugin::ByteView sector, uint64_t salt, BatchHeader* ou
 // Whether one was there, though it may be damaged: what a segment held before it was used again has another
 // salt and other numbers.
 bool was_batch_header(plugin::ByteView sector, uint64_t salt, uint64_t number);
+// Turns back one flipped bit of the header that `batch` begins with, and answers the offset of its byte.
+std::optional<uint64_t> mend_batch_header(std::span<uint8_t> batch, uint64_t salt);
+// The same behind a whole header; `batch` ends with its padding. The CRC says which bit it must be.
+std::optional<uint64_t> mend_batch_payload(std::span<uint8_t> batch);
+// Whether both checksums agree with what is behind the header. Of large batches that were torn, one in some
+// hundreds is one bit away from its CRC: only the second shows that a mended one is what was written.
+bool is_as_written(std::span<const uint8_t> batch);
 
 }  // namespace quorate::wal

@@ -161,7 +161,8 @@ class LogReader {
       if (bytes == 0) {
         if (!last) return wrong(path, at, "batch " + std::to_string(number) + " is missing or damaged");
         if (Status s = judge_tail(&reader, header, path, at, number); !s) return s;
-        break;
+        if (Status s = mend_tail(&reader, header, path, at, number, &bytes); !s) return s;
+        if (bytes == 0) break;
       }
       at += bytes;
       ++number;
@@ -192,18 +193,27 @@ class LogReader {
                     uint64_t number, uint64_t* bytes) {
     BatchHeader batch;
     ByteView raw;
-    uint64_t room = header.segment_bytes - std::min(at, header.segment_bytes);
-    if (room < kSector) return {};
+    if (at + kSector > header.segment_bytes) return {};
     if (Status s = reader->at(at, kSector, &raw); !s) return unreadable(path, at, s);
-    if (!decode_batch_header(raw, header.salt, &batch) || batch.number != number || batch.offset != at)
-      return {};
-    if (batch.padded_bytes() > std::min(room, batch_limit(header.segment_bytes))) return {};
+    if (!begins_batch(raw, header, at, number, &batch)) return {};
     if (Status s = reader->at(at, batch.padded_bytes(), &raw); !s) return unreadable(path, at, s);
     if (raw.size < batch.padded_bytes()) return {};
     const bool whole = crc32c(raw.data + kBatchFixed, raw.size - kBatchFixed) == batch.payload_crc;
     if (!whole && !QUORATE_MUTANT(23)) return {};
+    return take_batch(raw, batch, path, bytes);
+  }
+
+  static bool begins_batch(ByteView sector, const SegmentHeader& header, uint64_t at, uint64_t number,
+                           BatchHeader* batch) {
+    return decode_batch_header(sector, header.salt, batch) && batch->number == number &&
+           batch->offset == at &&
+           batch->padded_bytes() <= std::min(header.segment_bytes - at, batch_limit(header.segment_bytes));
+  }
+
+  Status take_batch(ByteView raw, const BatchHeader& batch, const std::string& path, uint64_t* bytes) {
     if (const char* error = replay({raw.data + kBatchFixed, batch.length}, batch.first_index))
-      return wrong(path, at, std::string("batch ") + std::to_string(number) + " holds " + error);
+      return wrong(path, batch.offset,
+                   std::string("batch ") + std::to_string(batch.number) + " holds " + error);
     tail_->sealed = batch.length == 0;
     *bytes = batch.padded_bytes();
     return {};
@@ -264,6 +274,28 @@ class LogReader {
                          std::to_string(batch.number) + " follows it");
     }
     return {};
+  }
+
+  // What looks torn, and is one bit away from what was written, may have been acknowledged: it counts
+  // (docs/adr/0010-one-bit-is-no-torn-write.md). *bytes stays 0 for any other.
+  Status mend_tail(Reader* reader, const SegmentHeader& header, const std::string& path, uint64_t at,
+                   uint64_t number, uint64_t* bytes) {
+    if (!recovered_->torn_tail || tail_->mended) return {};
+    ByteView raw;
+    if (Status s = reader->at(at, kSector, &raw); !s) return unreadable(path, at, s);
+    std::vector<uint8_t> copy(raw.data, raw.data + raw.size);
+    if (copy.size() < kSector) return {};
+    std::optional<uint64_t> place = mend_batch_header(copy, header.salt);
+    BatchHeader batch;
+    if (!begins_batch({copy.data(), copy.size()}, header, at, number, &batch)) return {};
+    if (Status s = reader->at(at, batch.padded_bytes(), &raw); !s) return unreadable(path, at, s);
+    if (raw.size < batch.padded_bytes()) return {};
+    copy.insert(copy.end(), raw.data + kSector, raw.data + raw.size);
+    if (!place) place = mend_batch_payload(copy);
+    if (!place || !is_as_written(copy)) return {};
+    recovered_->torn_tail.reset();
+    tail_->mended = {at + *place, copy[*place]};
+    return take_batch({copy.data(), copy.size()}, batch, path, bytes);
   }
 
   // What is to be kept must be there: everything between the start and the end of the log.

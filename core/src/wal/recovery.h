@@ -22,6 +22,12 @@ struct Tail {
   uint64_t next_batch = 1;
   bool sealed = false;  // a valid header stands behind the last batch that says something
   LogState state;
+  // A byte of the last batch in which a bit has flipped, as it was written and has to be again.
+  struct Mended {
+    uint64_t offset = 0;
+    uint8_t byte = 0;
+  };
+  std::optional<Mended> mended;
 };
 
 // not_found, corruption, incompatible, io; with the first problem in recovered->corruption where it has a

@@ -53,10 +53,17 @@ std::vector<uint64_t> usable_spares(const SegmentDirectory& directory, const std
 // What a killed process had written, but not synced, was read back from the page cache: it must become
 // durable before anything is answered from it. And what a dropped batch left behind is erased, so that it
 // never comes back.
-Status settle_tail(const SegmentDirectory& directory, const Tail& tail, Ref<File>* file) {
+Status settle_tail(const SegmentDirectory& directory, const Tail& tail, plugin::Log* log, Ref<File>* file) {
   uint64_t sequence = tail.header.sequence;
   std::string path = directory.segment_path(sequence);
   if (Status s = directory.files()->open(path.c_str(), plugin::kOpenWrite, file->out()); !s) return s;
+  if (tail.mended) {
+    if (Status s = (*file)->write_at(tail.mended->offset, {&tail.mended->byte, 1}); !s) return s;
+    const std::string text =
+        "a bit of the write-ahead log's last batch had flipped, and was turned back: " + path +
+        " at offset " + std::to_string(tail.mended->offset) + "; check the disk";
+    if (log != nullptr) log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
+  }
   if (Status s = directory.sync(file->get()); !s) return s;
   if (Status s = directory.sync_directory(); !s) return s;
   uint64_t end = std::min(tail.header.segment_bytes, tail.offset + batch_limit(tail.header.segment_bytes));
@@ -125,7 +132,7 @@ Status Wal::recover(const Runtime& runtime, const Options& options, Recovered* r
   if (Status s = directory.list(&segments, &spares); !s) return s;
   Tail tail;
   if (Status s = read_log(directory, segments, recovered, &tail); !s) return s;
-  if (Status s = settle_tail(directory, tail, &file); !s) return s;
+  if (Status s = settle_tail(directory, tail, runtime.log, &file); !s) return s;
   uint64_t next_spare = spares.empty() ? 1 : spares.back() + 1;
   spares = usable_spares(directory, spares, options.segment_bytes);
   out->reset(new Wal(std::make_shared<Writer>(runtime, options, std::move(lock), std::move(file),
