@@ -467,6 +467,45 @@ TEST_F(RepairTest, WhoIsRefusedDoesNotVoteYet) {
   EXPECT_EQ(get(other, "a"), "2") << last_text << rig.logs();
 }
 
+// A leader and one follower have committed a put, and the leader comes back without it (simulator, seed
+// 3974). The parameter says which follower has missed it: one of them is the first to campaign.
+class SetBackLeaderTest : public RepairTest, public testing::WithParamInterface<size_t> {
+ protected:
+  void SetUp() override {
+    start_all();
+    ASSERT_TRUE(put(0, "a", "1"));
+    rig.time.run_for(kSecond);
+    const size_t leader = rig.leader();
+    lacks = (leader + GetParam()) % 3;
+    has = 3 - leader - lacks;
+    const auto old = rig.member(leader).files->clone();
+    rig.kill(lacks);
+    ASSERT_TRUE(put(leader, "a", "2"));
+    rig.kill(leader);
+    old->power_cut(PowerCut::keep_all());
+    rig.set_disk(leader, old);
+    rig.time.run_for(kSecond / 2);
+    ASSERT_TRUE(rig.start(leader).ok());
+    ASSERT_TRUE(rig.start(lacks).ok());
+  }
+  size_t has = 0, lacks = 0;
+};
+INSTANTIATE_TEST_SUITE_P(Follower, SetBackLeaderTest, testing::Values(1, 2));
+
+TEST_P(SetBackLeaderTest, ElectsWhoHasWhatItCommitted) {
+  ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+  EXPECT_EQ(get(lacks, "a"), "2") << last_text << rig.logs();
+}
+
+// For all it knows it had never synced that entry: then two of three must go on.
+TEST_P(SetBackLeaderTest, DoesNotWaitForEver) {
+  rig.time.run_for(kSecond / 50);
+  rig.kill(has);
+  rig.time.run_for(3 * kSecond);
+  EXPECT_EQ(rig.leader(), rig.size()) << rig.logs();
+  EXPECT_TRUE(runs_until([&] { return rig.leader() != rig.size(); }, 6 * kSecond)) << rig.logs();
+}
+
 // It has been told what it has forgotten, and is killed before it has that again, with the only one who
 // knows.
 TEST_F(RepairTest, WhoWasSetBackKnowsThatAfterTheNextCrash) {

@@ -39,7 +39,9 @@ TEST(Hello, BothSurviveTheirEncoding) {
                   .known_term = Term(4),
                   .known_index = Index(9),
                   .term = Term(5),
-                  .had_leader = true};
+                  .had_leader = true,
+                  .led_term = Term(3),
+                  .led_index = Index(11)};
   Welcome read;
   ASSERT_TRUE(decode(encode(w), &read));
   EXPECT_EQ(read, w);

@@ -100,6 +100,8 @@ std::string encode(const Welcome& welcome) {
   out.varint_field(5, welcome.known_index.value);
   out.varint_field(6, welcome.term.value);
   out.varint_field(7, welcome.had_leader);
+  out.varint_field(8, welcome.led_term.value);
+  out.varint_field(9, welcome.led_index.value);
   return finish(out);
 }
 
@@ -119,6 +121,8 @@ bool decode(std::string_view bytes, Welcome* out) {
     if (fields.number() == 5) out->known_index = Index(fields.varint());
     if (fields.number() == 6) out->term = Term(fields.varint());
     if (fields.number() == 7) out->had_leader = fields.varint() != 0;
+    if (fields.number() == 8) out->led_term = Term(fields.varint());
+    if (fields.number() == 9) out->led_index = Index(fields.varint());
   }
   return fields.ok();
 }

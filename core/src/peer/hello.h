@@ -54,6 +54,9 @@ struct Welcome {
   Index known_index;
   Term term;                // its own: whoever has forgotten a vote learns that an earlier leader is over
   bool had_leader = false;  // since it started: there was a majority that it belongs to
+  // The last entry that it has of the time when the caller led; 0: none, or it cannot be elected.
+  Term led_term;
+  Index led_index;
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };
 

@@ -67,6 +67,7 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     auto at = remembered_.find(from);
     return at == remembered_.end() ? peer::Promised() : at->second;
   };
+  hooks.led = [this](MemberId from) { return led_by(from); };
   hooks.own_urls = [this] {
     const MemberInfo* self = parts_.membership.find(parts_.membership.self);
     return self == nullptr ? std::vector<std::string>() : self->peer_urls;
@@ -214,7 +215,8 @@ void Cluster::count_idle_ticks() {
 // the engine it can still answer reads, where nobody else leads.
 void Cluster::restrict_core(uint64_t now) {
   parts_.raft.restrict(promises_.may_vote(parts_.raft, now) && left_behind_since_ns_ == 0,
-                       !parts_.pipeline.paused() && !parts_.pipeline.log_full() && !parts_.raft.rebuilding(),
+                       !parts_.pipeline.paused() && !parts_.pipeline.log_full() &&
+                           !parts_.raft.rebuilding() && promises_.may_elect(parts_.raft.log().last(), now),
                        parts_.pipeline.out_of_space() || now < yields_until_ns_);
 }
 
@@ -337,13 +339,31 @@ void Cluster::on_message(MemberId from, raft::Message message) {
     if (m->term > known.term || (m->term == known.term && m->index > known.last_index))
       known = {m->term, m->index};
   }
+  if (const auto* m = std::get_if<raft::AppendEntries>(&message);
+      m != nullptr && m->term >= parts_.raft.term())
+    led_in_[from] = m->term;
   count_idle_ticks();
   restrict_core(now_ns());  // it may ask for a vote, or hand over the lead
-  // Raft sends them again. Heartbeats are answered: a leader without the third member would give up.
-  const bool too_early = promises_.listens() && (std::holds_alternative<raft::AppendEntries>(message) ||
-                                                 std::holds_alternative<raft::InstallSnapshot>(message));
-  if (!too_early) parts_.raft.step(from, std::move(message));
+  if (!has_to_wait(message)) parts_.raft.step(from, std::move(message));
   parts_.pipeline.schedule();
+}
+
+// Raft sends them again. Heartbeats are answered: a leader without the third member would give up.
+bool Cluster::has_to_wait(const raft::Message& message) const {
+  if (const auto* m = std::get_if<raft::PreVoteRequest>(&message))
+    return !promises_.may_elect({m->last_index, m->last_term}, now_ns());
+  if (const auto* m = std::get_if<raft::VoteRequest>(&message))
+    return !promises_.may_elect({m->last_index, m->last_term}, now_ns());
+  return promises_.listens() && (std::holds_alternative<raft::AppendEntries>(message) ||
+                                 std::holds_alternative<raft::InstallSnapshot>(message));
+}
+
+peer::Promised Cluster::led_by(MemberId member) const {
+  const auto at = led_in_.find(member);
+  if (at == led_in_.end() || !parts_.raft.config().voters.contains(parts_.raft.id())) return {};
+  const raft::RaftLog& log = parts_.raft.log();
+  const raft::RaftLog::Position last = log.last_not_above(log.last().index, at->second);
+  return {last.term, last.index};
 }
 
 // On the lane that its acknowledgements come by, none can have overtaken the Hello: who says less than it has
@@ -372,6 +392,11 @@ void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
     others_had_leader_ = true;
     left_behind_since_ns_ = 0;
   }
+  // Only what it lacks: else Raft's own rule is enough, and says no at once.
+  const raft::RaftLog::Position own = parts_.raft.log().last();
+  if (std::pair(own.term, own.index) < std::pair(welcome.led_term, welcome.led_index))
+    promises_.has_led({welcome.led_index, welcome.led_term}, now_ns(),
+                      parts_.options.election_ms * 1'000'000ull);
   promises_.heard(from, welcome.term);
   if (!promises_.owes()) return;
   count_idle_ticks();

@@ -114,6 +114,8 @@ class Cluster {
   uint32_t idle_ticks() const;
   void tick();
   void note_owed();
+  peer::Promised led_by(MemberId member) const;
+  bool has_to_wait(const raft::Message& message) const;
   void restrict_core(uint64_t now);
   void watch_leader(uint64_t now);
   void watch_disk(uint64_t now);
@@ -148,6 +150,7 @@ class Cluster {
   uint64_t yields_until_ns_ = 0;  // after it gave up the lead
   Promises promises_;
   std::map<MemberId, peer::Promised> remembered_;  // what others acknowledged to this member
+  std::map<MemberId, Term> led_in_;                // the latest in which they sent it entries
   Receipts receipts_;
   Term receipts_term_;
   std::vector<Transfer> transfers_;

@@ -9,6 +9,11 @@
 // A vote is a promise to the leaders before, too: to take nothing from them any more. Only the candidate
 // knows of it. So everybody says its term, and who has forgotten follows no leader of an earlier one.
 //
+// A leader acknowledges to nobody, and yet counts its own disk. Its followers say what they have of it; but
+// it sends before it syncs, so an honest disk may lack that, too, and its vote may be needed. So it votes,
+// but only as if it had those entries: for somebody who has them. That ends after a few elections, should all
+// who have them be gone.
+//
 // What is owed stands in the log's metadata until it is there again: a crash must not make a member forget
 // that it has forgotten.
 //
@@ -81,6 +86,16 @@ class Promises {
     owed_.last_index = std::max(owed_.last_index, known.last_index);
     return true;
   }
+  // A voter has entries up to there of the time when this member led.
+  void has_led(raft::RaftLog::Position last, uint64_t now_ns, uint64_t election_ns) {
+    if (!may_elect(last, now_ns)) return;
+    led_ = last;
+    led_until_ns_ = now_ns + kElections * election_ns;
+  }
+  // A candidate whose log ends there; it may be this member.
+  bool may_elect(raft::RaftLog::Position last, uint64_t now_ns) const {
+    return now_ns >= led_until_ns_ || std::pair(last.term, last.index) >= std::pair(led_.term, led_.index);
+  }
   // Everything is forgotten where the log was lost; until this says how much that was, nothing helps. What a
   // leader of now holds covers whatever was acknowledged before.
   void owe(const peer::Promised& everything) {
@@ -107,11 +122,14 @@ class Promises {
   }
 
   static constexpr std::string_view kOwes = "owes ";
+  static constexpr uint64_t kElections = 5;
 
   std::set<MemberId> unheard_;
   uint64_t heard_by_ns_ = 0;
   Term told_;
   peer::Promised owed_;
+  raft::RaftLog::Position led_;
+  uint64_t led_until_ns_ = 0;
   bool all_forgotten_ = false;
 };
 
