@@ -56,6 +56,7 @@ rocksdb::DBOptions database_options(const Settings& settings, rocksdb::Env* env,
   o.create_missing_column_families = true;
   o.atomic_flush = true;
   o.use_direct_io_for_flush_and_compaction = settings.direct_writes;
+  o.writable_file_max_buffer_size = 256 << 10;  // each table gets a new one, page fault by page fault
   o.paranoid_checks = true;
   o.max_bgerror_resume_count = 0;
   o.avoid_flush_during_shutdown = true;  // close() decides

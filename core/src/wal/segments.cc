@@ -18,6 +18,12 @@ class Names final : public plugin::NameSink {
   std::vector<std::string> all;
 };
 
+// Never written, so they take no memory: the system shows one page of zeros for all of them.
+plugin::ByteView zero_bytes(uint64_t n) {
+  static uint8_t zeros[std::max(kZeroBlock, kZeroFront)];
+  return {zeros, n};
+}
+
 bool is_zero(const std::vector<uint8_t>& bytes, uint64_t n) {
   return std::all_of(bytes.begin(), bytes.begin() + static_cast<std::ptrdiff_t>(n),
                      [](uint8_t b) { return b == 0; });
@@ -49,10 +55,7 @@ Status SegmentDirectory::make_spare(uint64_t number, uint64_t bytes) const {
   Status s = files_->open(path.c_str(), plugin::kOpenWrite | plugin::kOpenCreate, file.out());
   if (!s) return s;
   s = file->allocate(bytes);
-  if (s && zeros_) {
-    const std::vector<uint8_t> zeros(std::min(bytes, kZeroFront));
-    s = file->write_at(0, {zeros.data(), zeros.size()});
-  }
+  if (s && zeros_) s = file->write_at(0, zero_bytes(std::min(bytes, kZeroFront)));
   if (s) s = sync(file.get());
   if (s) return s;
   file.reset();
@@ -93,7 +96,6 @@ Status SegmentDirectory::zeros(uint64_t sequence, uint64_t from, uint64_t to, bo
   Ref<File> file;
   if (Status s = files_->open(segment_path(sequence).c_str(), plugin::kOpenWrite, file.out()); !s) return s;
   std::vector<uint8_t> found(always ? 0 : kZeroBlock);
-  const std::vector<uint8_t> zeros(kZeroBlock);
   bool wrote = false;
   for (uint64_t at = from; at < to; at += kZeroBlock) {
     uint64_t n = std::min(kZeroBlock, to - at);
@@ -102,7 +104,7 @@ Status SegmentDirectory::zeros(uint64_t sequence, uint64_t from, uint64_t to, bo
       if (Status s = file->read_at(at, found.data(), n, &got); !s) return s;
       if (is_zero(found, got)) continue;
     }
-    if (Status s = file->write_at(at, {zeros.data(), n}); !s) return s;
+    if (Status s = file->write_at(at, zero_bytes(n)); !s) return s;
     wrote = true;
   }
   return wrote ? sync(file.get()) : Status();
