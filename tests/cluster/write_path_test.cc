@@ -14,6 +14,40 @@ class WritePath : public RigTest {
     leader = rig.leader();
   }
   uint64_t applied(size_t i) { return server(i).raft().applied_index().value; }
+
+  // What the leader's turns did while 250 clients put forty values each, one after the other.
+  struct Turns {
+    uint64_t most_applied = 0;  // entries, in one of them
+    uint64_t proposing = 0;     // how many made its log longer
+  };
+  Turns serve_a_crowd(uint64_t turn_ns) {
+    constexpr int kClients = 250, kPuts = 40 * kClients;  // one connection may have 256 in work
+    rig.member(leader).machine->turn_ns = turn_ns;
+    int begun = 0, done = 0;
+    std::function<void()> next = [&] {
+      if (begun++ >= kPuts) return;
+      auto call = rig.client().call(rig.member(leader).client_url, "/etcdserverpb.KV/Put",
+                                    api::PutRequest{.key = "key", .value = "value"});
+      call->on_over = [&, call = call.get()] {
+        EXPECT_TRUE(call->ok()) << call->text;
+        ++done;
+        next();
+      };
+    };
+    for (int i = 0; i < kClients; ++i) next();
+    Turns turns;
+    uint64_t was_applied = applied(leader);
+    Index last = server(leader).raft().log().last().index;
+    EXPECT_TRUE(runs_until([&] {
+      turns.most_applied = std::max(turns.most_applied, applied(leader) - was_applied);
+      was_applied = applied(leader);
+      const Index now = server(leader).raft().log().last().index;
+      turns.proposing += std::exchange(last, now) != now;
+      return done == kPuts;
+    }));
+    return turns;
+  }
+
   size_t leader = 0;
 };
 
@@ -45,6 +79,17 @@ TEST_F(WritePath, AWriteThroughAFollowerWaitsForNoTimer) {
     ASSERT_TRUE(put(follower, "key", std::to_string(i)));
     EXPECT_LT(rig.time.now() - began, kMillisecond) << "write " << i;
   }
+}
+
+TEST_F(WritePath, ACrowdIsAnsweredInPartsAndComesBackInFewBatches) {
+  const Turns turns = serve_a_crowd(kMillisecond);
+  EXPECT_LE(turns.most_applied, 64u);
+  EXPECT_LE(turns.proposing, 110u);  // a batch for each part would make 157
+}
+
+// As beside long reads: with parts of the usual size a few thousand puts a second would be all.
+TEST_F(WritePath, ThePartsGrowWhereTurnsAreLong) {
+  EXPECT_GT(serve_a_crowd(30 * kMillisecond).most_applied, 128u);
 }
 
 // Also a follower keeps what another one lacks: it may lead next.

@@ -22,6 +22,11 @@ constexpr uint64_t kMaxHandingOver = 16u << 20;
 constexpr uint64_t kHandOverPause = 10 * kMillisecond;  // after the leader turned out to be none
 // Until the other members are told of a commit that no append has carried meanwhile.
 constexpr uint64_t kTellCommitNs = 1 * kMillisecond;
+// Answers that leave together; as many again for each kLongTurnNs that the loop spent since those before, so
+// that writers have their share beside long reads. Proposals that gather meanwhile, at most.
+constexpr uint64_t kAnswersAtOnce = 64;
+constexpr uint64_t kLongTurnNs = 8 * kMillisecond;
+constexpr size_t kMostGathered = 400;
 // Entries kept in memory behind the applied one, for members that were away: always, while some member may
 // lack them, for one that is known to need them, and for one that a snapshot is on its way to.
 constexpr uint64_t kRecentBytes = 2u << 20;
@@ -202,6 +207,8 @@ void Pipeline::expire_reads() {
 
 bool Pipeline::propose_queue() {
   if (queue_.empty() && hand_over_again_.empty()) return false;
+  // Who has just been answered comes back while the next ones are: they share one sync of every log.
+  if (others_first_ && !sliced_ && queue_.size() < kMostGathered) return false;
   // What was queued before this member led waits for room, or for a leader that has some.
   if (const raft::Leader* leader = parts_.raft.as_leader())
     return !leader->transfer_to && (lone() || !out_of_space()) && propose_own();
@@ -470,13 +477,20 @@ void Pipeline::apply_soon() {
   });
 }
 
-void Pipeline::apply_committed() {
+void Pipeline::apply_committed(uint64_t waited_ns) {
+  const uint64_t last_answer =
+      answered_ +
+      (buggify("server: answers leave one by one") ? 1 : kAnswersAtOnce * (1 + waited_ns / kLongTurnNs));
   while (fetching_ == 0 && !others_first_ && !stopped_) {
     if (sliced_) {
       apply_slice();
       continue;
     }
     if (committed_.empty() || paused()) break;
+    if (answered_ >= last_answer && !lone()) {
+      let_others_first();
+      break;
+    }
     if (!lone() && buggify("server: entries are applied later", 500'000)) break;  // the next turn comes soon
     const raft::Entry& next = committed_.front();
     Applier::Needs needs;
@@ -488,6 +502,17 @@ void Pipeline::apply_committed() {
     apply(entry, needs.slices);
   }
   answer_reads();
+}
+
+// Apply goes on in the next turn of the loop.
+void Pipeline::let_others_first() {
+  others_first_ = true;
+  parts_.runtime.executor->post([this, alive = std::weak_ptr<bool>(alive_), since = now_ns()] {
+    if (alive.expired()) return;
+    others_first_ = false;
+    apply_committed(now_ns() - since);
+    schedule();
+  });
 }
 
 // What is applied next is decided by records that are not in memory: apply waits for them, the loop does not.
@@ -539,18 +564,16 @@ void Pipeline::apply_slice() {
     parts_.slow.applied(done->began_ns, done->entry.data, done->outcome.error);
     return applied(done->entry, done->waiter, done->outcome);
   }
-  others_first_ = true;
-  parts_.runtime.executor->post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
-    others_first_ = false;
-    schedule();
-  });
+  let_others_first();
   if (progress == Applier::Progress::kRecords) fetch(parts_.applier->wanted());
 }
 
 void Pipeline::applied(const raft::Entry& entry, std::optional<Waiter>& waiter, Outcome& outcome) {
   log_change(*parts_.runtime.log, entry, outcome, *parts_.store);
-  if (waiter) (*waiter)(outcome);
+  if (waiter) {
+    ++answered_;
+    (*waiter)(outcome);
+  }
   parts_.raft.on_applied(entry.index);
   events_.on_applied(entry);
   trim_log(entry.index);

@@ -9,7 +9,8 @@
 // until its time is over; what may have had one never is.
 //
 // In a cluster the messages of a turn leave first; what is committed is applied, and clients are answered,
-// after that.
+// after that. Of a crowd a few dozen are answered in a turn, and what they ask next gathers until all have
+// been (docs/adr/0011-crowds-are-answered-in-parts.md).
 //
 // [loop] Nothing here blocks but the log's fsync, where that is cheaper than a helper thread: on a quick
 // disk, and not while leading others (docs/adr/0007-followers-sync-on-the-loop.md).
@@ -185,7 +186,9 @@ class Pipeline {
   void retry_later();
   void say(plugin::LogLevel level, std::string_view message);
   void apply_soon();
-  void apply_committed();
+  // `waited_ns`: for others, since it stopped.
+  void apply_committed(uint64_t waited_ns = 0);
+  void let_others_first();
   void tell_commit_soon();
   // Nobody else has to be told anything.
   bool lone() const;
@@ -210,7 +213,8 @@ class Pipeline {
   uint64_t fetches_ = 0;
   bool fetch_returns_ = false;
   std::unique_ptr<Sliced> sliced_;  // the entry that is being applied, if that takes several turns
-  bool others_first_ = false;       // its next slice is for a later one
+  bool others_first_ = false;       // what is applied next, a slice or an entry, is for a later turn
+  uint64_t answered_ = 0;           // requests of this member, by an apply
   std::deque<Pending> queue_;
   uint64_t queued_bytes_ = 0;
   std::deque<uint64_t> hand_over_again_;  // requests whose hand-over had no answer
