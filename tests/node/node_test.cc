@@ -617,10 +617,17 @@ void fill_one_disk(const std::string& engine, const std::string& part, const cha
   rig.executor.advance(120 * kSecond);
   EXPECT_TRUE(rig.fatal.empty()) << rig.fatal;
   EXPECT_EQ(rig.get("before7"), value) << "reads go on";
+  auto hashed = rig.call("/etcdserverpb.Maintenance/HashKV", api::HashKVRequest());
+  ASSERT_TRUE(hashed->ok()) << "reads go on: " << hashed->text;
+  const auto while_full = rig.reply<api::HashKVResponse>(*hashed);
+  EXPECT_TRUE(rig.call("/etcdserverpb.Maintenance/Hash", api::HashRequest())->ended);
   rig.files->set_part_quota("", 0);
   rig.executor.advance(30 * kSecond);
   EXPECT_GT(rig.put("after", "2"), 0) << "writing resumes without a restart";
   EXPECT_TRUE(log_says(rig, back));
+  hashed =
+      rig.call("/etcdserverpb.Maintenance/HashKV", api::HashKVRequest{.revision = while_full.hash_revision});
+  EXPECT_EQ(rig.reply<api::HashKVResponse>(*hashed).hash, while_full.hash);
   rig.executor.advance(30 * kSecond);
   for (const auto& [key, v] : acknowledged) ASSERT_EQ(rig.get(key), v) << key;
   rig.power_cut(PowerCut::random(9));

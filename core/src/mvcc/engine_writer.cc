@@ -286,17 +286,33 @@ void EngineWriter::on_written(Job& job) {
 }
 
 void EngineWriter::notify_written() {
-  while (!when_written_.empty() && when_written_.front().first <= written_number_) {
-    Task task = std::move(when_written_.front().second);
-    when_written_.pop_front();
-    task();
+  const auto is_due = [this](const Waiting& w) {
+    return w.batch <= written_number_ || (!w.waits_for_space && state_ == EngineState::kNoSpace);
+  };
+  while (!when_written_.empty()) {
+    // The batches ascend: but for want of space only the first can be due.
+    const auto end = state_ == EngineState::kNoSpace ? when_written_.end() : when_written_.begin() + 1;
+    const auto at = std::find_if(when_written_.begin(), end, is_due);
+    if (at == end) return;
+    Waiting waiting = std::move(*at);
+    when_written_.erase(at);
+    waiting.done(waiting.batch <= written_number_);
   }
 }
 
+void EngineWriter::await_written(bool waits_for_space, UniqueFunction<void(bool)> done) {
+  const uint64_t number = dirty_ ? filling_->number() : filling_->number() - 1;
+  when_written_.push_back({number, waits_for_space, std::move(done)});
+  if (number <= written_number_ || state_ == EngineState::kNoSpace)
+    runtime_.executor->post(guarded([this] { notify_written(); }));
+}
+
 void EngineWriter::when_written(Task done) {
-  uint64_t number = dirty_ ? filling_->number() : filling_->number() - 1;
-  when_written_.emplace_back(number, std::move(done));
-  if (number <= written_number_) runtime_.executor->post(guarded([this] { notify_written(); }));
+  await_written(true, [done = std::move(done)](bool) mutable { done(); });
+}
+
+void EngineWriter::when_written_or_full(UniqueFunction<void(bool)> done) {
+  await_written(false, std::move(done));
 }
 
 // ---- Syncing
@@ -407,6 +423,7 @@ void EngineWriter::fail(const plugin::Status& status) {
     std::string why = std::string(plugin::code_name(status.code())) + ": " + status.text();
     if (full) why += "; waiting for " + std::to_string(space_needed()) + " bytes of space in " + directory_;
     set_state(full ? EngineState::kNoSpace : EngineState::kRecovering, std::move(why));
+    if (full) runtime_.executor->post(guarded([this] { notify_written(); }));
   }
   retry_later();
 }

@@ -114,6 +114,8 @@ class EngineWriter {
   // ---- Progress.
   // Calls `done` once everything up to this moment is in the engine (not: synced).
   void when_written(Task done);
+  // The same, or with false once the engine has no space for it, which may last.
+  void when_written_or_full(UniqueFunction<void(bool written)> done);
   // Makes that happen soon.
   void flush();
 
@@ -167,6 +169,7 @@ class EngineWriter {
   void seal();
   void start_write();
   void on_written(Job& job);
+  void await_written(bool waits_for_space, UniqueFunction<void(bool written)> done);
   void arm_sync();
   void start_sync();
   void on_durable(uint64_t number);
@@ -218,7 +221,12 @@ class EngineWriter {
   bool reopening_ = false;
   uint32_t handles_ = 0;
   std::vector<UniqueFunction<void(Handle)>> waiting_;  // for the end of reopening
-  std::deque<std::pair<uint64_t, Task>> when_written_;
+  struct Waiting {
+    uint64_t batch = 0;
+    bool waits_for_space = true;
+    UniqueFunction<void(bool written)> done;
+  };
+  std::deque<Waiting> when_written_;
   EngineState state_ = EngineState::kHealthy;
   std::string why_;
   uint64_t disk_size_ = 0;

@@ -39,11 +39,12 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     has_turn_ = true;
     if (wanted_ && !wanted_()) return give_up();
     store_.writer_.flush();
-    store_.writer_.when_written([self = shared_from_this(), this] {
-      if (everything_)
-        read_engine();
-      else
-        walk(result_.revision);
+    store_.writer_.when_written_or_full([self = shared_from_this(), this](bool written) {
+      engine_lags_ = !written;
+      if (!everything_) return walk(result_.revision);
+      if (written) return read_engine();
+      finish(plugin::Status(plugin::Code::kNoSpace,
+                            "the engine does not hold everything: " + store_.writer_.why()));
     });
   }
 
@@ -180,8 +181,29 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
           handle_ = EngineWriter::Handle();
           if (!wanted) return give_up();
           if (again && ++tries_ < kMaxTries) return read_engine();
+          if (engine_lags_ && status_.ok() && damage_.ok() && !add_kept()) return start_over();
           finish(damage_.ok() ? status_ : damage_);
         }));
+  }
+
+  // What the engine had no space for. False: it has taken some of that since, which is kept no more.
+  bool add_kept() {
+    if (in_view_ >= result_.revision) return true;
+    if (store_.writer_.kept_from() > in_view_ + 1) return false;
+    store_.writer_.scan({in_view_ + 1, 0}, [this](const WriteBatch::Kept& kept) {
+      if (kept.revision.main > result_.revision) return false;
+      if (!counts(kept.revision, kept.tombstone)) return true;
+      add(RecordKey(kept.revision, kept.tombstone).view());
+      add(kept.record());
+      return true;
+    });
+    return true;
+  }
+  void start_over() {
+    auto anew = std::make_shared<HashOp>(&store_, everything_, std::move(done_), std::move(wanted_));
+    anew->result_ = result_;
+    anew->pin_ = std::move(pin_);
+    anew->begin();  // with the turn that this one has
   }
 
   // On a helper thread. After an expired view it goes on behind the last record.
@@ -194,6 +216,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       result_.hash = everything_ ? 0 : crc32c(kRecordsBucket.data(), kRecordsBucket.size());
       status = expect_all(view_.get());
     } else if (another) {
+      status = expect_all(view_.get());
       expected_.reset();  // two moments do not add up
     }
     uint32_t last = everything_ ? kKeyspaces : kRecordsKeyspace + 1;
@@ -219,6 +242,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     State state;
     bool fresh = false;
     plugin::Status status = EngineWriter::read_state(view, &state, &fresh);
+    in_view_ = state.revision;
     if (!everything_ && state.revision <= result_.revision && state.contents)
       expected_ = state.contents->records;
     return status;
@@ -260,6 +284,8 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   uint32_t keyspace_ = 0;
   uint32_t tries_ = 0;
   bool started_ = false;
+  bool engine_lags_ = false;  // for want of space
+  int64_t in_view_ = 0;       // the revision up to which the engine's view has all
   EngineWriter::Handle handle_;
   // Of a frozen state.
   UniqueFunction<void(const plugin::Status&, Store::Frozen)> frozen_done_;
