@@ -423,6 +423,22 @@ TEST_F(NodeTest, APhysicalCompactionMayTakeLongerThanOtherRequests) {
   EXPECT_TRUE(compacted->ok()) << compacted->text;
 }
 
+// As etcd 3.7.1 answers, to which a compaction at 0 is one.
+TEST_F(NodeTest, ATransactionReadsAtMinusOneOnlyBeforeTheFirstCompaction) {
+  start();
+  auto read_at_minus_one = [&](bool writes) {
+    const api::RangeRequest range{.key = "a", .revision = -1};
+    const api::PutRequest put{.key = "b"};
+    api::RequestOp ops[2];
+    ops[0].set_request_range(&range);
+    ops[1].set_request_put(&put);
+    return rig_.call("/etcdserverpb.KV/Txn", api::TxnRequest{.success = {ops, writes ? 2u : 1u}})->code;
+  };
+  for (bool writes : {false, true}) EXPECT_EQ(read_at_minus_one(writes), api::GrpcCode::kOk);
+  ASSERT_TRUE(rig_.call("/etcdserverpb.KV/Compact", api::CompactionRequest{.revision = 0})->ok());
+  for (bool writes : {false, true}) EXPECT_EQ(read_at_minus_one(writes), api::GrpcCode::kOutOfRange);
+}
+
 // As etcd 3.7.1 draws the line, with the same member id.
 TEST_F(NodeTest, TheLargestRequestIsEtcds) {
   start();

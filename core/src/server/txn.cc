@@ -81,7 +81,7 @@ std::optional<Error> Effects::check(const api::RangeRequest& r) const {
   if (r.revision > apply_.revision()) return Error::kFutureRev;
   // A store that was never compacted counts as compacted at -1, so that even absurd revisions get etcd's
   // answer.
-  if (r.revision < (compacted_ > 0 ? compacted_ : -1)) return Error::kCompacted;
+  if (r.revision < compacted_) return Error::kCompacted;
   return std::nullopt;
 }
 
