@@ -136,6 +136,18 @@ TEST_F(WalDamage, OneBitInASegmentHeaderIsHealedByTheOtherCopy) {
   }
 }
 
+TEST_F(WalDamage, ADamagedCopyOfASegmentHeaderIsNamed) {
+  const std::string& file = segments_.front();
+  for (uint64_t copy : {uint64_t{0}, batches(file).front() / 2}) {
+    Machine m(m_.files->clone());
+    m.files->flip_bit(file, copy + 24, 0);
+    ASSERT_TRUE(m.recover().ok());
+    ASSERT_EQ(m.recovered.damaged_copies.size(), 1u);
+    EXPECT_EQ(m.recovered.damaged_copies[0].file, file);
+    EXPECT_EQ(m.recovered.damaged_copies[0].offset, copy);
+  }
+}
+
 TEST_F(WalDamage, ALostPageOfASegmentHeaderIsHealedByTheOtherCopy) {
   for (auto& file : segments_) {
     for (uint64_t page : {0u, 1u}) {

@@ -394,6 +394,12 @@ Status Server::recover(wal::Recovered* log) {
                       ": " + c.what + "; nothing was changed. Restore the data directory from a copy, or " +
                       std::string(kReplaceMember));
   }
+  for (const wal::Place& copy : log->damaged_copies) {
+    const std::string text =
+        "a copy of a header of the write-ahead log is damaged, and the other one was used: " + copy.file +
+        " at offset " + std::to_string(copy.offset) + "; check the disk";
+    environment_.runtime.log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
+  }
   if (log->torn_tail) {
     const std::string text =
         "the write-ahead log's last batch was not whole and was cut off, as after a power cut in "

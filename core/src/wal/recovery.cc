@@ -103,6 +103,14 @@ class LogReader {
     if (reader.size() < out->segment_bytes) return wrong(path, reader.size(), "the file is cut short");
     if (out->data_start() > out->segment_bytes)
       return wrong(path, 0, "the header is larger than the segment");
+    for (uint32_t copy : {0u, 1u}) {
+      const uint64_t at = uint64_t{copy} * out->size;
+      ByteView bytes;
+      SegmentHeader same;
+      if (!reader.at(at, out->size, &bytes) ||
+          decode_segment_header(bytes, copy, &same) != HeaderCheck::kGood)
+        recovered_->damaged_copies.push_back({path, at});
+    }
     return {};
   }
 
@@ -265,8 +273,7 @@ class LogReader {
       ByteView raw;
       BatchHeader batch;
       if (Status s = reader->at(later, kSector, &raw); !s) return unreadable(path, later, s);
-      if (later == at && was_batch_header(raw, header.salt, number))
-        recovered_->torn_tail = TornTail{path, at};
+      if (later == at && was_batch_header(raw, header.salt, number)) recovered_->torn_tail = Place{path, at};
       if (!decode_batch_header(raw, header.salt, &batch) || batch.offset != later) continue;
       if (batch.number > number && !QUORATE_MUTANT(24))
         return wrong(path, at,

@@ -110,7 +110,7 @@ struct Corruption {
   std::string what;
 };
 
-struct TornTail {
+struct Place {
   std::string file;
   uint64_t offset = 0;
 };
@@ -125,7 +125,8 @@ struct Recovered {
   std::vector<raft::Entry>
       entries;  // start.index + 1 .. last.index; buffers share what was read, batch by batch
   uint64_t next_batch = 1;
-  std::optional<TornTail> torn_tail;  // a batch that was being written when the power failed was dropped
+  std::optional<Place> torn_tail;     // a batch that was being written when the power failed was dropped
+  std::vector<Place> damaged_copies;  // of segment headers; the other copy has served
   // Set exactly when recover() answers corruption or a read fails: everything above is then what stands
   // before it, good for reports and for repair from peers, not for voting. Where nothing does, metadata, hard
   // state and members are those of the newest header that is whole.
