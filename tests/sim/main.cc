@@ -73,6 +73,8 @@ int run_one(const Flags& flags) {
     text << std::ifstream(flags.plan).rdbuf();
     plan = from_text(text.str());
     if (!plan) return std::fprintf(stderr, "%s is no plan\n", flags.plan.c_str()), 2;
+  } else if (flags.seed.find_first_not_of("0123456789") != std::string::npos) {
+    return std::fprintf(stderr, "--seed: '%s' is no number\n", flags.seed.c_str()), 2;
   } else {
     plan = make_plan(std::strtoull(flags.seed.c_str(), nullptr, 10), flags.members);
   }

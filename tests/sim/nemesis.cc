@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sites.h"
+
 namespace quorate::sim {
 
 using test::ClusterRig;
@@ -454,6 +456,13 @@ void Nemesis::strike(const PlannedFault& f) {
       return partition(f, dice);
     case Fault::kLargeLost:
       return lose_large(f, dice);
+    case Fault::kReorder:
+    case Fault::kDuplicate: {
+      const char* site =
+          f.fault == Fault::kReorder ? "peer: a message is overtaken" : "peer: a message comes twice";
+      press_site(site, static_cast<uint32_t>(dice.between(50'000, 400'000)));
+      return after(f.for_ns, [site] { press_site(site, 0); });
+    }
     case Fault::kDepose:
       // About as long as the others need to notice, and to elect one of them.
       return depose(dice.between(1000, 3000) * kMillisecond, dice.between(2, 5));

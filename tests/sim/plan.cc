@@ -84,20 +84,38 @@ const char* name_of(Fault fault) {
                                     "old disk",
                                     "bit rot",
                                     "lies",
-                                    "large packets lost"};
+                                    "large packets lost",
+                                    "reorder",
+                                    "duplicate"};
   static_assert(std::size(kNames) == kFaults);
   return kNames[static_cast<size_t>(fault)];
 }
 
 namespace {
 
+// So many that a run which takes a minute more to heal still has one in ten seconds.
+constexpr size_t kLeastFaults = 12;
+
+void insert(Plan* plan, const PlannedFault& fault) {
+  const auto later = [](uint64_t when, const PlannedFault& f) { return when < f.at_ns; };
+  plan->faults.insert(std::upper_bound(plan->faults.begin(), plan->faults.end(), fault.at_ns, later), fault);
+}
+
+void draw_fault(Plan* plan, uint64_t at, Dice& dice) {
+  const auto fault = static_cast<Fault>(dice.below(static_cast<uint64_t>(Fault::kLargeLost)));
+  const uint64_t detail = dice.next();
+  const uint64_t length = lasts(fault, dice);
+  if (plan->members > 1 || !needs_peers(fault)) insert(plan, {at, length, fault, detail});
+}
+
 void draw_later_faults(Plan* plan) {
   Dice dice(plan->seed ^ 0x6c6172676573);
-  if (!dice.chance(250'000)) return;
-  const uint64_t at = dice.below(plan->length_ns);
-  const PlannedFault fault{at, dice.between(1, 30) * kSecond, Fault::kLargeLost, dice.next()};
-  const auto later = [](uint64_t when, const PlannedFault& f) { return when < f.at_ns; };
-  plan->faults.insert(std::upper_bound(plan->faults.begin(), plan->faults.end(), at, later), fault);
+  for (Fault fault : {Fault::kLargeLost, Fault::kReorder, Fault::kDuplicate}) {
+    if (plan->members == 1 || !dice.chance(250'000)) continue;
+    const uint64_t at = dice.below(plan->length_ns);
+    insert(plan, {at, dice.between(1, 30) * kSecond, fault, dice.next()});
+  }
+  while (plan->faults.size() < kLeastFaults) draw_fault(plan, dice.below(plan->length_ns), dice);
 }
 
 }  // namespace
@@ -111,7 +129,7 @@ Plan make_plan(uint64_t seed, size_t members) {
   plan.transport = dice.chance(700'000) ? "grpc" : "tcp";
   // Most acts fall into bursts: what happens together is what breaks things.
   for (uint64_t at = 0; at < plan.length_ns;) {
-    at += dice.chance(500'000) ? dice.below(3 * kMillisecond) : dice.below(260 * kMillisecond);
+    at += dice.chance(500'000) ? dice.below(3 * kMillisecond) : dice.below(225 * kMillisecond);
     uint64_t draw = dice.below(1000);
     uint32_t act = 0;
     while (draw >= kWeights[act]) draw -= kWeights[act++];
@@ -121,12 +139,9 @@ Plan make_plan(uint64_t seed, size_t members) {
   const uint64_t pause = dice.heavy(1500, 3) * kMillisecond;
   for (uint64_t at = dice.below(pause); at < plan.length_ns;
        at += dice.below(dice.chance(250'000) ? 300 * kMillisecond : 2 * pause)) {
-    const auto fault = static_cast<Fault>(dice.below(static_cast<uint64_t>(Fault::kLargeLost)));
-    const uint64_t detail = dice.next();
-    const uint64_t length = lasts(fault, dice);
-    if (plan.members > 1 || !needs_peers(fault)) plan.faults.push_back({at, length, fault, detail});
+    draw_fault(&plan, at, dice);
   }
-  if (plan.members > 1) draw_later_faults(&plan);
+  draw_later_faults(&plan);
   return plan;
 }
 

@@ -62,8 +62,10 @@ enum class Fault : uint32_t {
   kLies,      // an engine that reads wrong or forgets
   // Later than the others, and drawn beside them, so that no seed means another run than it did.
   kLargeLost,  // what is larger than a packet between members, however often it is sent
+  kReorder,    // messages of Raft are overtaken by later ones, by up to half a second
+  kDuplicate,  // or come again, so much later
 };
-constexpr uint32_t kFaults = 44;
+constexpr uint32_t kFaults = 46;
 const char* name_of(Fault fault);
 
 struct PlannedAct {

@@ -5,6 +5,7 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <numeric>
 #include <set>
 
 #include "check.h"
@@ -21,9 +22,9 @@ uint64_t number(const char* name, uint64_t otherwise) {
 
 constexpr uint64_t kSeeds = test::kSanitized ? 100 : 500;
 
-// Distribution of a run: 60 virtual seconds with 15 operations a second (32 % puts, 20 % transactions of up
+// Distribution of a run: 60 virtual seconds with 17 operations a second (32 % puts, 20 % transactions of up
 // to 4 operations, 25 % ranges, 8 % deletes, the rest compactions, leases, watches, alarms and hashes) and a
-// fault every 1.5 to 24 seconds; then everything is healed. Seven runs in ten have 3 members, two have 5, one
+// fault every 1.5 to 5 seconds; then everything is healed. Seven runs in ten have 3 members, two have 5, one
 // has 1. Every 100th seed runs twice and must do the same.
 TEST(Sim, NoSeedBreaksAPromise) {
   const uint64_t first = number("QUORATE_SEED", 1);
@@ -42,6 +43,9 @@ TEST(Sim, NoSeedBreaksAPromise) {
     ledger.add(f);
     auto [other, fresh] = traces.emplace(f.plan.seed, f.result.trace);
     EXPECT_EQ(other->second, f.result.trace) << "seed " << f.plan.seed << " is not always the same run";
+    const uint64_t faults = std::accumulate(f.result.faults.begin(), f.result.faults.end(), uint64_t{0});
+    EXPECT_GE(faults * 10 * kSecond, f.result.virtual_ns) << one_line(f);
+    EXPECT_GE(f.result.operations * kSecond, 10 * f.result.virtual_ns) << one_line(f);
     if (!f.result.violation.empty()) ADD_FAILURE() << explain(f, "build/sim", 0);
   });
   std::printf("%s", ledger.text().c_str());

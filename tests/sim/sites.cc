@@ -22,6 +22,7 @@ struct Site {
 
 uint64_t seed_of_run = 0;
 std::unordered_map<const char*, Site> sites;  // by the literal that names them
+std::map<std::string, uint32_t, std::less<>> pressed;
 
 Site begin(const char* name) {
   uint64_t hash = seed_of_run;
@@ -35,7 +36,9 @@ bool decide(const char* name, uint32_t per_million) {
   auto at = sites.find(name);
   if (at == sites.end()) at = sites.emplace(name, begin(name)).first;
   Site& site = at->second;
-  if (!site.on || !site.dice.chance(per_million)) return false;
+  const auto fault = pressed.find(name);
+  const bool is_pressed = fault != pressed.end();
+  if (!(site.on || is_pressed) || !site.dice.chance(is_pressed ? fault->second : per_million)) return false;
   ++site.happened;
   return true;
 }
@@ -46,6 +49,7 @@ Sites::Sites(uint64_t seed) {
   QUORATE_ASSERT(buggify_decides == nullptr, "one run at a time");
   seed_of_run = seed;
   sites.clear();
+  pressed.clear();
   buggify_decides = decide;
 }
 
@@ -59,6 +63,13 @@ Happened Sites::happened() const {
     if (site.happened != 0) all[name] += site.happened;
   }
   return all;
+}
+
+void press_site(const std::string& name, uint32_t per_million) {
+  if (per_million == 0)
+    pressed.erase(name);
+  else
+    pressed[name] = per_million;
 }
 
 std::vector<std::string> all_sites() {

@@ -25,6 +25,10 @@ class Sites {
   Happened happened() const;
 };
 
+// A fault that is one of the sites: it happens so often from now on, whether it is switched on or not; 0: as
+// before. REQUIRES: there are Sites.
+void press_site(const std::string& name, uint32_t per_million);
+
 // The names of all sites, read from the core's sources.
 std::vector<std::string> all_sites();
 

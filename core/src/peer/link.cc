@@ -378,9 +378,20 @@ bool Link::send(const raft::Message& message) {
   plugin::ClientWriter* writer = attempt_->messages();
   if (writer == nullptr || writer->queued_bytes() + frame_.size() > kMaxBacklog) return false;
   if (buggify("peer: a message is dropped", 10'000)) return false;
+  if (buggify("peer: a message comes twice", 10'000)) send_later(message);
+  if (buggify("peer: a message is overtaken", 10'000)) return send_later(message), true;
   if (frame_.full() || (!frame_.empty() && buggify("peer: a frame for one message"))) write_frame();
   frame_.add(message);
   return true;
+}
+
+// Raft bears it; a connection never does it, but one that was given up may still deliver beside the next.
+void Link::send_later(const raft::Message& message) {
+  const uint64_t at = runtime_.executor->clock().monotonic_ns() + random(kMillisecond << random(10));
+  runtime_.executor->at(at, [attempt = std::weak_ptr<Attempt>(attempt_), message] {
+    const auto same = attempt.lock();
+    if (same && same->link() != nullptr && same->link()->send(message)) same->link()->flush();
+  });
 }
 
 void Link::flush() {

@@ -75,6 +75,7 @@ class Link {
 
   void dial();
   void retry();
+  void send_later(const raft::Message& message);
   void write_frame();
   void check_later(uint64_t ns);
   void check_arrival();
