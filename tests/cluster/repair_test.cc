@@ -9,6 +9,7 @@ namespace {
 
 class RepairTest : public RigTest {
  protected:
+  using RigTest::RigTest;
   // Three members with some data, of which one that does not lead has stopped.
   size_t stop_one() {
     start_all();
@@ -54,6 +55,38 @@ TEST_F(RepairTest, ADamagedLogIsBegunAnew) {
   // In the middle of a batch that others stand behind.
   rig.member(one).files->flip_bit(wal_file(one), 16384 + 100, 3);
   heals(one);
+}
+
+class PairTest : public RepairTest {
+ protected:
+  PairTest() : RepairTest(2) {}
+  // Of a member that has been away for so long that the other one leads no more.
+  size_t damage_a_log() {
+    start_all();
+    for (int i = 0; i < 50; ++i) EXPECT_TRUE(put(i % 2, "k" + std::to_string(i), std::string(100, 'v')));
+    const size_t one = 1 - rig.leader();
+    rig.kill(one);
+    rig.time.run_for(4 * kSecond);
+    EXPECT_EQ(rig.leader(), rig.size());
+    rig.member(one).files->flip_bit(wal_file(one), 16384 + 100, 3);
+    return one;
+  }
+};
+
+TEST_F(PairTest, WhoHasLostItsLogElectsTheOther) {
+  const size_t one = damage_a_log();
+  ASSERT_TRUE(rig.start(one).ok());
+  ASSERT_TRUE(runs_until([&] { return rig.member(one).ready; }, 10 * kSecond)) << rig.logs();
+  for (int i = 0; i < 50; ++i)
+    EXPECT_EQ(get(one, "k" + std::to_string(i)), std::string(100, 'v')) << last_text;
+}
+
+TEST_F(PairTest, TwoThatHaveLostTheirLogsElectNobody) {
+  const size_t other = 1 - damage_a_log();
+  rig.kill(other);
+  rig.member(other).files->flip_bit(wal_file(other), 16384 + 100, 3);
+  rig.start_all();
+  EXPECT_FALSE(runs_until([&] { return rig.leader() != rig.size(); })) << rig.logs();
 }
 
 // What no longer says who wrote it.
@@ -465,6 +498,30 @@ TEST_F(RepairTest, WhoIsRefusedDoesNotVoteYet) {
             raft::VoteRequest{next, core.log().last().index, core.log().last().term, true});
   EXPECT_EQ(core.hard_state().vote, MemberId()) << rig.logs();
   EXPECT_EQ(get(other, "a"), "2") << last_text << rig.logs();
+}
+
+// The leader, to which it has acknowledged, is gone. The third member has missed the last put, and knows from
+// heartbeats what everybody had before.
+TEST_F(RepairTest, AFollowerNoticesThatAnotherWasSetBack) {
+  start_all();
+  ASSERT_TRUE(put(0, "a", "1"));
+  const size_t leader = rig.leader(), one = (leader + 1) % 3, third = (leader + 2) % 3;
+  const auto old = rig.member(one).files->clone();
+  ASSERT_TRUE(put(leader, "a", "2"));
+  rig.time.run_for(kSecond / 2);
+  rig.net.block(rig.member(leader).name, rig.member(third).name);
+  ASSERT_TRUE(put(leader, "a", "3"));
+  rig.power_cut(leader, PowerCut::keep_all());
+  rig.net.reset(rig.member(leader).name, rig.member(third).name);
+  rig.kill(one);
+  old->power_cut(PowerCut::keep_all());
+  rig.set_disk(one, old);
+  ASSERT_TRUE(rig.start(one).ok());
+  ASSERT_FALSE(runs_until([&] { return rig.leader() != rig.size(); })) << rig.logs();
+  rig.net.unblock_all();
+  ASSERT_TRUE(rig.start(leader).ok());
+  ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+  EXPECT_EQ(get(one, "a"), "3") << last_text;
 }
 
 // A leader and one follower have committed a put, and the leader comes back without it (simulator, seed

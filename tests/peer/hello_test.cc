@@ -41,7 +41,8 @@ TEST(Hello, BothSurviveTheirEncoding) {
                   .term = Term(5),
                   .had_leader = true,
                   .led_term = Term(3),
-                  .led_index = Index(11)};
+                  .led_index = Index(11),
+                  .has_everything = true};
   Welcome read;
   ASSERT_TRUE(decode(encode(w), &read));
   EXPECT_EQ(read, w);

@@ -102,6 +102,7 @@ std::string encode(const Welcome& welcome) {
   out.varint_field(7, welcome.had_leader);
   out.varint_field(8, welcome.led_term.value);
   out.varint_field(9, welcome.led_index.value);
+  out.varint_field(10, welcome.has_everything);
   return finish(out);
 }
 
@@ -123,6 +124,7 @@ bool decode(std::string_view bytes, Welcome* out) {
     if (fields.number() == 7) out->had_leader = fields.varint() != 0;
     if (fields.number() == 8) out->led_term = Term(fields.varint());
     if (fields.number() == 9) out->led_index = Index(fields.varint());
+    if (fields.number() == 10) out->has_everything = fields.varint() != 0;
   }
   return fields.ok();
 }

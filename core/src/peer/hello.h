@@ -57,6 +57,8 @@ struct Welcome {
   // The last entry that it has of the time when the caller led; 0: none, or it cannot be elected.
   Term led_term;
   Index led_index;
+  // It and the caller are the only voters, and it has forgotten nothing: it has whatever was committed.
+  bool has_everything = false;
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };
 

@@ -33,6 +33,7 @@ class Peers {
     std::function<Promised()> own_promises;
     std::function<Promised(MemberId)> remembered;
     std::function<Promised(MemberId)> led;               // Welcome::led_index; may be empty
+    std::function<bool(MemberId)> has_everything;        // as the Welcome says it; may be empty
     std::function<std::vector<std::string>()> own_urls;  // may be empty: nobody is told
     std::function<bool()> had_leader;                    // since the start
     // The node_id that the cluster knows of a member; empty: none yet. Whoever comes with another one is

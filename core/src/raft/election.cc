@@ -72,6 +72,14 @@ void RaftCore::peer_connection_lost(MemberId member) {
 
 bool RaftCore::promotable() const { return may_vote_ && may_campaign_ && config_.is_voter(options_.id); }
 
+bool RaftCore::is_pair_with(MemberId other) const {
+  if (config_.joint() || config_.voters.size() != 2) return false;
+  if (!config_.is_voter(options_.id) || !config_.is_voter(other)) return false;
+  for (Index i = commit_ + 1; i <= log_.last().index; ++i)
+    if (log_.at(i).type == EntryType::kConfChange) return false;
+  return true;
+}
+
 bool RaftCore::in_lease() const {
   if (!options_.check_quorum) return false;
   if (is_leader()) return true;
@@ -194,7 +202,7 @@ void RaftCore::receive(MemberId from, PreVoteRequest& m) {
   if (in_lease())
     ++counters_.in_lease;
   else
-    answer.granted = may_vote_ && m.term > term_ && current;
+    answer.granted = (may_vote_ || from == trusted_) && m.term > term_ && current;
   // There is no leader, and the sender cannot win against this log: it is this member's turn.
   if (!in_lease() && !current && role() == RoleKind::kFollower) {
     timer_ = std::min(timer_, 1u);
@@ -238,7 +246,8 @@ void RaftCore::receive(MemberId from, VoteRequest& m) {
     return;
   }
   const bool free = vote_ == from || (!vote_ && !leader()) || QUORATE_MUTANT(3);
-  if (!may_vote_ || !free || is_leader() || !log_is_current(m.last_index, m.last_term)) {
+  if (!(may_vote_ || from == trusted_) || !free || is_leader() ||
+      !log_is_current(m.last_index, m.last_term)) {
     send(from, VoteResponse{term_, false, commit_, *log_.term_at(commit_)});
     return;
   }

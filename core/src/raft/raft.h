@@ -285,6 +285,11 @@ class RaftCore {
   // reads only `yields`: it takes no lead that is handed over, and campaigns when the others have had their
   // chance.
   void restrict(bool may_vote, bool may_campaign, bool yields = false);
+  // Whatever this member has lost, `member` has: it gets a vote even while nobody else may. 0: nobody has.
+  void trust(MemberId member) { trusted_ = member; }
+  // This member and `other` are the only voters, and no change of that is in the log: so nothing was ever
+  // committed, and nobody elected, that this one does not know of.
+  bool is_pair_with(MemberId other) const;
   // There may be a leader of `term`: no earlier one is followed any more. For who may have voted for it, and
   // has forgotten that; to everybody else requests and answers say the term.
   void learn_term(Term term);
@@ -305,7 +310,7 @@ class RaftCore {
   MemberId leader() const;
   Index commit_index() const { return commit_; }
   // Every member had the log up to here, as of the latest heartbeat. Advice on what is worth keeping in
-  // memory: no promise rests on it, and it falls when a member is added or another one leads.
+  // memory; it falls when a member is added or another one leads.
   Index held_by_all() const { return held_by_all_; }
   Index durable_index() const { return durable_; }
   Index applied_index() const { return applied_; }
@@ -434,6 +439,7 @@ class RaftCore {
   bool leader_suspect_ = false;  // its connection is lost: its lease counts for nothing here
   MemberId last_leader_;         // for rank(), also after it is gone
   bool may_vote_ = true;
+  MemberId trusted_;
   bool may_campaign_ = true;
   bool yields_ = false;
   bool yielded_ = false;  // since a leader was heard: the others have had their chance

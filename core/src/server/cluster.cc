@@ -68,6 +68,9 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     return at == remembered_.end() ? peer::Promised() : at->second;
   };
   hooks.led = [this](MemberId from) { return led_by(from); };
+  hooks.has_everything = [this](MemberId from) {
+    return !promises_.owes() && parts_.raft.is_pair_with(from);
+  };
   hooks.own_urls = [this] {
     const MemberInfo* self = parts_.membership.find(parts_.membership.self);
     return self == nullptr ? std::vector<std::string>() : self->peer_urls;
@@ -163,6 +166,7 @@ void Cluster::begin() {
 
 void Cluster::members_changed() {
   if (stopped_) return;
+  members_since_ = parts_.raft.commit_index();
   if (peers_) {
     for (const auto& [id, info] : parts_.membership.members()) peers_->set(MemberId(id), info.peer_urls);
     for (const auto& [id, shared] : parts_.membership.removed()) peers_->remove(MemberId(id), shared);
@@ -214,6 +218,7 @@ void Cluster::count_idle_ticks() {
 // Who has no room in its log, is behind with applying or has lost its state leads nobody. Without room for
 // the engine it can still answer reads, where nobody else leads.
 void Cluster::restrict_core(uint64_t now) {
+  parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted_ : MemberId());
   parts_.raft.restrict(promises_.may_vote(parts_.raft, now) && left_behind_since_ns_ == 0,
                        !parts_.pipeline.paused() && !parts_.pipeline.log_full() &&
                            !parts_.raft.rebuilding() && promises_.may_elect(parts_.raft.log().last(), now),
@@ -334,11 +339,9 @@ void Cluster::flush() {
 }
 
 void Cluster::on_message(MemberId from, raft::Message message) {
-  if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected) {
-    peer::Promised& known = remembered_[from];
-    if (m->term > known.term || (m->term == known.term && m->index > known.last_index))
-      known = {m->term, m->index};
-  }
+  if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected)
+    remember(from, {m->term, m->index});
+  if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(from, *m);
   if (const auto* m = std::get_if<raft::AppendEntries>(&message);
       m != nullptr && m->term >= parts_.raft.term())
     led_in_[from] = m->term;
@@ -346,6 +349,23 @@ void Cluster::on_message(MemberId from, raft::Message message) {
   restrict_core(now_ns());  // it may ask for a vote, or hand over the lead
   if (!has_to_wait(message)) parts_.raft.step(from, std::move(message));
   parts_.pipeline.schedule();
+}
+
+void Cluster::remember(MemberId member, const peer::Promised& promised) {
+  peer::Promised& known = remembered_[member];
+  if (std::pair(promised.term, promised.last_index) > std::pair(known.term, known.last_index))
+    known = promised;
+}
+
+// What everybody has acknowledged to the leader outlives it so. A leader that has committed an entry of its
+// own behind the last change of members that is known here counts those same members. Its own disk is another
+// matter: see led_by().
+void Cluster::remember_of_all(MemberId leader, const raft::Heartbeat& heartbeat) {
+  const Index held = heartbeat.held_by_all;
+  if (held <= members_since_ || parts_.raft.log().term_at(held) != heartbeat.term) return;
+  for (const auto& [id, info] : parts_.membership.members()) {
+    if (id != parts_.membership.self && id != leader.value) remember(MemberId(id), {heartbeat.term, held});
+  }
 }
 
 // Raft sends them again. Heartbeats are answered: a leader without the third member would give up.
@@ -397,6 +417,7 @@ void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
   if (std::pair(own.term, own.index) < std::pair(welcome.led_term, welcome.led_index))
     promises_.has_led({welcome.led_index, welcome.led_term}, now_ns(),
                       parts_.options.election_ms * 1'000'000ull);
+  if (welcome.has_everything || from == trusted_) trusted_ = welcome.has_everything ? from : MemberId();
   promises_.heard(from, welcome.term);
   if (!promises_.owes()) return;
   count_idle_ticks();

@@ -114,6 +114,8 @@ class Cluster {
   uint32_t idle_ticks() const;
   void tick();
   void note_owed();
+  void remember(MemberId member, const peer::Promised& promised);
+  void remember_of_all(MemberId leader, const raft::Heartbeat& heartbeat);
   peer::Promised led_by(MemberId member) const;
   bool has_to_wait(const raft::Message& message) const;
   void restrict_core(uint64_t now);
@@ -149,8 +151,11 @@ class Cluster {
   uint64_t last_commit_ns_ = 0;   // when it was seen to move, or when nothing was left to commit
   uint64_t yields_until_ns_ = 0;  // after it gave up the lead
   Promises promises_;
-  std::map<MemberId, peer::Promised> remembered_;  // what others acknowledged to this member
-  std::map<MemberId, Term> led_in_;                // the latest in which they sent it entries
+  std::map<MemberId, peer::Promised>
+      remembered_;                   // what others acknowledged to this member, or to its leader
+  Index members_since_;              // no change of members that is applied stands behind it
+  MemberId trusted_;                 // has said that it has everything
+  std::map<MemberId, Term> led_in_;  // the latest in which they sent it entries
   Receipts receipts_;
   Term receipts_term_;
   std::vector<Transfer> transfers_;

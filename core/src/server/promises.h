@@ -2,9 +2,9 @@
 //
 // A disk that was set back (an old copy of a machine, a restored backup, syncs that lied) makes a member
 // forget entries that it has acknowledged and votes that it has cast; voting on, it could elect a leader that
-// lacks committed entries. So members remember what others acknowledged to them and say it when they meet
-// (peer/hello.h). Who finds that it has forgotten votes for nobody until it holds again what it promised, and
-// a leader of a term in which it cannot have voted otherwise is there.
+// lacks committed entries. So members remember what others acknowledged to them, or to their leader,
+// and say it when they meet (peer/hello.h). Who finds that it has forgotten votes for nobody until it holds
+// again what it promised, and a leader of a term in which it cannot have voted otherwise is there.
 //
 // A vote is a promise to the leaders before, too: to take nothing from them any more. Only the candidate
 // knows of it. So everybody says its term, and who has forgotten follows no leader of an earlier one.
@@ -13,6 +13,8 @@
 // it sends before it syncs, so an honest disk may lack that, too, and its vote may be needed. So it votes,
 // but only as if it had those entries: for somebody who has them. That ends after a few elections, should all
 // who have them be gone.
+//
+// Of two voters the other one has everything, and nobody leads without both: it gets a vote at any time.
 //
 // What is owed stands in the log's metadata until it is there again: a crash must not make a member forget
 // that it has forgotten.
