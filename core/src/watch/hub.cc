@@ -235,7 +235,7 @@ void Hub::offer(Watcher& w, const EventRef& event, const std::function<bool(Enco
   if (fits) return owe(w, event);
   if (QUORATE_MUTANT(49)) return;
   // A revision goes whole or not at all: what is pending of this one waits for history, too.
-  w.pending.take_back(event->revision);
+  if (!QUORATE_MUTANT(58)) w.pending.take_back(event->revision);
   w.next = event->revision;
   unsync(w);
   if (!w.stream->blocked_) schedule_catch_up();
