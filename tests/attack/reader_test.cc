@@ -88,43 +88,60 @@ class Readers : public Siege {
 };
 
 // A server for each kind: what the first one left would serve the second, and nothing would be measured.
-class ManyWatches : public Readers, public testing::WithParamInterface<bool> {};
+struct Watched {
+  size_t key_bytes;
+  bool prefixes;
+  bool all_fit;  // else the stream ends at the first that is too many
+};
+class ManyWatches : public Readers, public testing::WithParamInterface<Watched> {};
 
 TEST_P(ManyWatches, OnOneStream) {
-  const bool ranges = GetParam();
-  const uint64_t watches = count_of(100'000, ranges ? 100'000 : 25'000);
-  const std::string folder = "/registry/pods/team-00001/service-backend-production/";
-  const std::string name = std::to_string(watches) + " watches of " + (ranges ? "ranges" : "keys");
-  attack(name, watches * 1024, [&] {
+  constexpr uint64_t kWatches = 100'000;
+  const Watched watched = GetParam();
+  const auto key_of = [&](uint64_t i) {
+    return std::string(watched.key_bytes - 6, 'k') + std::to_string(kWatches + i);
+  };
+  const std::string name = "100000 watches of " + std::string(watched.prefixes ? "prefixes" : "keys") +
+                           " of " + std::to_string(watched.key_bytes) + " bytes";
+  attack(name, 32 * kMiB, [&] {
     auto channel = server_->connect();
     WatchStream stream(channel);
     const uint64_t before = footprint().memory;
     std::thread asks([&] {
-      for (uint64_t i = 0; i < watches; ++i) {
+      for (uint64_t i = 0; i < kWatches; ++i) {
         api::WatchRequest request;
-        const std::string key = folder + std::to_string(i);
+        std::string key = key_of(i);
         request.mutable_create_request()->set_key(key);
-        if (ranges) request.mutable_create_request()->set_range_end(key + "0");
+        ++key.back();
+        if (watched.prefixes) request.mutable_create_request()->set_range_end(key);
         if (!stream.send(request)) return;
       }
     });
     api::WatchResponse response;
     uint64_t made = 0;
-    while (made < watches && stream.next(&response) && response.created() && !response.canceled()) ++made;
+    while (made < kWatches && stream.next(&response) && response.created() && !response.canceled()) ++made;
     asks.join();
-    ASSERT_EQ(made, watches) << stream.finish().error_message();
-    const uint64_t each = grown_since(before) / watches;
+    if (!watched.all_fit) {
+      EXPECT_EQ(stream.finish().error_message(), "etcdserver: too many watches on one connection");
+      return;
+    }
+    ASSERT_EQ(made, kWatches) << stream.finish().error_message();
+    const uint64_t each = grown_since(before) / kWatches;
     std::printf("%s: %lu bytes each\n", name.c_str(), each);
-    EXPECT_LE(each, 1024u);
     EXPECT_GE(each, kMeasuresMemory ? 100u : 0u) << "nothing was measured";
     UnaryCaller caller(channel);
-    put(caller, folder + "17777", "1");
+    put(caller, key_of(17777), "1");
     ASSERT_TRUE(stream.next(&response));
     EXPECT_EQ(response.watch_id(), 17777);
   });
 }
-INSTANTIATE_TEST_SUITE_P(Of, ManyWatches, testing::Bool(),
-                         [](const auto& info) { return info.param ? "Ranges" : "Keys"; });
+INSTANTIATE_TEST_SUITE_P(Of, ManyWatches,
+                         testing::Values(Watched{96, false, true}, Watched{95, true, true},
+                                         Watched{160, false, false}, Watched{900, true, false}),
+                         [](const auto& info) {
+                           return (info.param.prefixes ? "Prefixes" : "Keys") +
+                                  std::to_string(info.param.key_bytes);
+                         });
 
 // Client libraries of Java and others, and Kubernetes, open a stream for each watch.
 TEST_F(Readers, AWatchWithAStreamOfItsOwn) {

@@ -35,9 +35,9 @@ EventRef pack(std::span<const EventRef> events, bool previous) {
 }
 
 // Of the bytes of a range those that most have not.
-uint64_t long_part(std::string_view begin, std::string_view end) {
+uint64_t long_part(uint64_t bytes) {
   constexpr uint64_t kUsual = 1024;
-  return std::max<uint64_t>(begin.size() + end.size(), kUsual) - kUsual;
+  return std::max(bytes, kUsual) - kUsual;
 }
 
 }  // namespace
@@ -86,31 +86,20 @@ Hub::~Hub() {
 // ---- The index
 // -------------------------------------------------------------------------------------------------------
 
-Group& Hub::group_of(const api::Interval& interval) {
-  std::string_view keys;
-  Group* group = nullptr;
-  if (interval.is_point()) {
-    auto at = points_.try_emplace(std::string(interval.begin())).first;
-    keys = at->first;
-    group = &at->second;
-  } else {
-    group = &ranges_.get(interval, &keys);
-  }
-  group->keys = keys.data();
-  group->begin_size = static_cast<uint32_t>(interval.begin().size());
-  group->end_size = static_cast<uint32_t>(keys.size()) - group->begin_size;
-  return *group;
+const Group& Hub::group_of(const api::Interval& interval) {
+  if (!interval.is_point()) return ranges_[KeyRange(interval)];
+  return *points_.emplace(KeyRange(interval)).first;
 }
 
 // A client's own limit is no help against a crowd, each of whom holds a little less.
-bool Hub::has_room_for(std::string_view key, std::string_view end) const {
-  const uint64_t more = long_part(key, end);
+bool Hub::has_room_for(const api::Interval& interval) const {
+  const uint64_t more = long_part(KeyRange::bytes_of(interval));
   return more == 0 || long_keys_bytes_ + more <= options_.long_keys_bytes;
 }
 
 void Hub::add(Watcher& watcher, const api::Interval& interval) {
-  Group& group = group_of(interval);
-  if (group.watchers.empty()) long_keys_bytes_ += long_part(group.begin(), group.end());
+  const Group& group = group_of(interval);
+  if (group.watchers.empty()) long_keys_bytes_ += long_part(group.keys.bytes());
   watcher.group = &group;
   group.watchers.push_back(watcher);
   if (++watcher_count_ > 1) return;
@@ -119,7 +108,7 @@ void Hub::add(Watcher& watcher, const api::Interval& interval) {
 }
 
 void Hub::remove(Watcher& watcher) {
-  Group& group = *watcher.group;
+  const Group& group = *watcher.group;
   group.watchers.erase(group.watchers.iterator_to(watcher));
   if (--watcher_count_ == 0) {
     store_->collect_events(false);
@@ -129,12 +118,9 @@ void Hub::remove(Watcher& watcher) {
   forget_old(runtime_.executor->clock().monotonic_ns());
   if (!watcher.synced()) sync(watcher);
   if (!group.watchers.empty()) return;
-  long_keys_bytes_ -= long_part(group.begin(), group.end());
-  // The bytes go with the group.
-  const std::string begin(group.begin()), end(group.end());
-  const api::Interval interval = api::Interval::of(begin, end);
-  if (!interval.is_point()) return ranges_.erase(interval);
-  points_.erase(begin);
+  long_keys_bytes_ -= long_part(group.keys.bytes());
+  if (!group.keys.is_point()) return ranges_.erase(group.keys);
+  points_.erase(points_.find(group));
   // A table keeps the size that it had once.
   constexpr size_t kLarge = 4096;
   if (points_.bucket_count() > kLarge && points_.size() < points_.bucket_count() / 8) points_.rehash(0);
@@ -156,8 +142,8 @@ void Hub::sync(Watcher& watcher) {
 template <typename Visit>
 void Hub::match(std::string_view key, Visit&& visit) {
   if (!points_.empty()) {
-    if (auto at = points_.find(std::string(key)); at != points_.end()) {
-      for (Watcher& w : at->second.watchers) visit(w);
+    if (auto at = points_.find(key); at != points_.end()) {
+      for (Watcher& w : at->watchers) visit(w);
     }
   }
   ranges_.find(key, [&](Group& group) {
@@ -172,7 +158,7 @@ void Hub::replace_store(mvcc::Store& store) {
   store_->collect_events(watcher_count_ != 0);
   forget_recent();
   give_up_scan();
-  auto resume = [&](Group& group) {
+  auto resume = [&](const Group& group) {
     for (Watcher& w : group.watchers) {
       if (w.stream->large_watcher_ == &w) w.stream->large_->read();
       if (!w.synced() || QUORATE_MUTANT(20)) continue;
@@ -181,7 +167,7 @@ void Hub::replace_store(mvcc::Store& store) {
       unsync(w);
     }
   };
-  for (auto& [key, group] : points_) resume(group);
+  for (const Group& group : points_) resume(group);
   ranges_.for_each(resume);
   schedule_round();
   schedule_catch_up();
@@ -371,14 +357,13 @@ void Hub::catch_up() {
 bool Hub::from_recent(Watcher& w) {
   const int64_t kept_from = recent_from_ - (QUORATE_MUTANT(43) ? 1 : 0);
   if (w.next < kept_from || buggify("watch: recent events are forgotten")) return false;
-  const api::Interval interval = api::Interval::of(w.group->begin(), w.group->end());
   auto begin = std::partition_point(recent_.begin(), recent_.end(),
                                     [&](const Recent& r) { return r.event->revision < w.next; });
   const auto behind = static_cast<uint64_t>(recent_.end() - begin);
   if (behind > looks_) return false;
   looks_ -= behind;
   auto wanted = [&](const Recent& r) {
-    return interval.contains(r.key) && (r.event->is_delete ? w.wants_deletes : w.wants_puts);
+    return w.group->keys.contains(r.key) && (r.event->is_delete ? w.wants_deletes : w.wants_puts);
   };
   if (w.previous) {
     for (auto at = begin; at != recent_.end(); ++at) {

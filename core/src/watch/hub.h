@@ -25,7 +25,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <unordered_set>
 #include <vector>
 
@@ -151,7 +150,7 @@ class Pending {
 // On the hub's list of unsynced watchers, or on none; on its group's; among those of its stream.
 struct Watcher : ListHook, GroupHook, IdHook {
   Stream* stream = nullptr;
-  Group* group = nullptr;
+  const Group* group = nullptr;
   bool wants_puts = true, wants_deletes = true, previous = false, fragment = false, progress = false;
   bool quiet = false;       // nothing was sent since the stream's last progress tick
   bool scanning = false;    // takes part in the history scan that is under way,
@@ -166,13 +165,11 @@ struct Watcher : ListHook, GroupHook, IdHook {
 
 // Watchers of the same keys.
 struct Group {
-  const char* keys = nullptr;  // begin and end, as clients give them: bytes of the hub's index
-  uint32_t begin_size = 0, end_size = 0;
-  boost::intrusive::list<Watcher, boost::intrusive::base_hook<GroupHook>,
-                         boost::intrusive::constant_time_size<false>>
+  explicit Group(KeyRange of) : keys(std::move(of)) {}
+  const KeyRange keys;
+  mutable boost::intrusive::list<Watcher, boost::intrusive::base_hook<GroupHook>,
+                                 boost::intrusive::constant_time_size<false>>
       watchers;
-  std::string_view begin() const { return {keys, begin_size}; }
-  std::string_view end() const { return {keys + begin_size, end_size}; }
 };
 
 // One client's Watch call. Made by Hub::open; destroying it ends its watches.
@@ -264,8 +261,8 @@ class Hub {
   using UnsyncedList = boost::intrusive::list<Watcher, boost::intrusive::base_hook<ListHook>,
                                               boost::intrusive::constant_time_size<false>>;
 
-  Group& group_of(const api::Interval& interval);
-  bool has_room_for(std::string_view key, std::string_view end) const;
+  const Group& group_of(const api::Interval& interval);
+  bool has_room_for(const api::Interval& interval) const;
   void add(Watcher& watcher, const api::Interval& interval);
   void remove(Watcher& watcher);
   void unsync(Watcher& watcher);
@@ -305,10 +302,16 @@ class Hub {
   HeaderFn header_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 
+  // The hash of a point's group, and whether two are the same; its key stands for it, too.
+  struct ByKey {
+    using is_transparent = void;
+    static std::string_view key(std::string_view key) { return key; }
+    static std::string_view key(const Group& group) { return group.keys.begin(); }
+    size_t operator()(const auto& a) const { return std::hash<std::string_view>()(key(a)); }
+    bool operator()(const auto& a, const auto& b) const { return key(a) == key(b); }
+  };
   BlockPool watcher_memory_, point_memory_;  // first: what is in them goes before
-  std::unordered_map<std::string, Group, std::hash<std::string>, std::equal_to<std::string>,
-                     PoolAllocator<std::pair<const std::string, Group>>>
-      points_{PoolAllocator<std::pair<const std::string, Group>>(&point_memory_)};
+  std::unordered_set<Group, ByKey, ByKey, PoolAllocator<Group>> points_{PoolAllocator<Group>(&point_memory_)};
   IntervalTree<Group> ranges_;
   uint64_t watcher_count_ = 0;
   uint64_t long_keys_bytes_ = 0;

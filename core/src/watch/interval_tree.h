@@ -1,177 +1,127 @@
 // Which of many key ranges hold a key: a treap over (begin, end) whose nodes know the furthest end below
 // them, so that a look-up visits the ranges it finds and a logarithmic number of others (Cormen et al.,
-// "Interval trees"). A range costs its bytes and 64 more, and its value.
+// "Interval trees"). A range costs its value and 24 bytes.
 //
 // Priorities come from a hash of the range, so the same ranges always make the same tree. [loop]
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <new>
-#include <string>
 #include <string_view>
 #include <utility>
 
-#include "api/ranges.h"
 #include "base/block_pool.h"
+#include "watch/key_range.h"
 
 namespace quorate::watch {
 
+// A Value is made of a KeyRange, and has that as its member `keys`. None of them is a point.
 template <typename Value>
 class IntervalTree {
  public:
-  // The value of exactly this range, made when absent. REQUIRES: not a point, not empty. *keys: the range's
-  // begin and, directly behind it, its end as requests have it ("\0": none); they live as long as the value.
-  Value& get(const api::Interval& range, std::string_view* keys) {
-    Node* found = nullptr;
-    insert(root_, Bounds::of(range), &found);
-    *keys = found->bounds.keys;
-    return found->value;
-  }
-  Value& operator[](const api::Interval& range) {
-    std::string_view keys;
-    return get(range, &keys);
-  }
-  void erase(const api::Interval& range) { erase(root_, Bounds::of(range)); }
+  IntervalTree() = default;
+  ~IntervalTree() { clear(root_); }
+  IntervalTree(const IntervalTree&) = delete;
+  IntervalTree& operator=(const IntervalTree&) = delete;
+
+  // The value of exactly this range, made when absent.
+  Value& operator[](KeyRange keys) { return insert(root_, keys)->value; }
+  // `keys` may be those of the value that goes.
+  void erase(const KeyRange& keys) { erase(root_, keys); }
   bool empty() const { return root_ == nullptr; }
   // Calls visit(value) for each range that holds `key`.
   template <typename Visit>
   void find(std::string_view key, Visit&& visit) {
-    find(root_.get(), key, visit);
+    find(root_, key, visit);
   }
   // Calls visit(value) for every range, in order.
   template <typename Visit>
   void for_each(Visit&& visit) {
-    for_each(root_.get(), visit);
+    for_each(root_, visit);
   }
 
  private:
-  struct Bounds {
-    std::string keys;  // begin and end
-    uint32_t begin_size = 0;
-    bool has_end = false;
-    static Bounds of(const api::Interval& r) {
-      Bounds b;
-      b.has_end = r.has_end();
-      b.begin_size = static_cast<uint32_t>(r.begin().size());
-      const std::string_view end = b.has_end ? r.end() : std::string_view("\0", 1);
-      b.keys.reserve(r.begin().size() + end.size());
-      b.keys.append(r.begin()).append(end);
-      return b;
-    }
-    std::string_view begin() const { return std::string_view(keys).substr(0, begin_size); }
-    std::string_view end() const { return std::string_view(keys).substr(begin_size); }
-    int compare_end(const Bounds& o) const {
-      if (!has_end || !o.has_end) return int{!has_end} - int{!o.has_end};
-      return end().compare(o.end());
-    }
-    int compare(const Bounds& o) const {
-      const int c = begin().compare(o.begin());
-      return c != 0 ? c : compare_end(o);
-    }
-  };
   struct Node {
-    Bounds bounds;
-    const Bounds* furthest = nullptr;  // whose end is the last of all in this subtree
-    Value value{};
-    std::unique_ptr<Node> left, right;
-    BlockPool* memory;
-    explicit Node(BlockPool* from) : memory(from) {}
-    static void operator delete(Node* node, std::destroying_delete_t) {
-      BlockPool* memory = node->memory;
-      node->~Node();
-      memory->give(node, sizeof(Node));
-    }
+    Value value;
+    const KeyRange* furthest = &value.keys;  // whose end is the last of all in this subtree
+    Node *left = nullptr, *right = nullptr;  // owned
   };
-  using Link = std::unique_ptr<Node>;
 
   static void update(Node& n) {
-    n.furthest = &n.bounds;
-    for (const Link* child : {&n.left, &n.right}) {
-      if (*child && (*child)->furthest->compare_end(*n.furthest) > 0) n.furthest = (*child)->furthest;
+    n.furthest = &n.value.keys;
+    for (const Node* child : {n.left, n.right}) {
+      if (child != nullptr && child->furthest->compare_end(*n.furthest) > 0) n.furthest = child->furthest;
     }
   }
-  static void rotate_right(Link& at) {
-    Link left = std::move(at->left);
-    at->left = std::move(left->right);
+  static void rotate_right(Node*& at) {
+    Node* const left = at->left;
+    at->left = std::exchange(left->right, at);
     update(*at);
-    left->right = std::move(at);
-    at = std::move(left);
-    update(*at);
+    update(*(at = left));
   }
-  static void rotate_left(Link& at) {
-    Link right = std::move(at->right);
-    at->right = std::move(right->left);
+  static void rotate_left(Node*& at) {
+    Node* const right = at->right;
+    at->right = std::exchange(right->left, at);
     update(*at);
-    right->left = std::move(at);
-    at = std::move(right);
+    update(*(at = right));
+  }
+  static bool is_above(const Node* a, const Node* b) { return a->value.keys.hash() > b->value.keys.hash(); }
+
+  Node* insert(Node*& at, KeyRange& keys) {
+    if (at == nullptr) return at = new (memory_.take(sizeof(Node))) Node{Value(std::move(keys))};
+    const int c = keys.compare(at->value.keys);
+    if (c == 0) return at;
+    Node*& child = c < 0 ? at->left : at->right;
+    Node* const found = insert(child, keys);
     update(*at);
+    if (child == found && is_above(child, at)) c < 0 ? rotate_right(at) : rotate_left(at);
+    return found;
   }
-  static uint64_t priority_of(const Bounds& b) {
-    uint64_t h = 1469598103934665603u;  // FNV-1a
-    auto add = [&h](std::string_view s) {
-      for (unsigned char c : s) h = (h ^ c) * 1099511628211u;
-      h = (h ^ 0x1ff) * 1099511628211u;
-    };
-    add(b.begin());
-    if (b.has_end) add(b.end());
-    h ^= h >> 31;
-    return h * 0x9e3779b97f4a7c15u;
-  }
-  void insert(Link& at, Bounds bounds, Node** found) {
-    if (!at) {
-      at.reset(new (memory_.take(sizeof(Node))) Node(&memory_));
-      at->bounds = std::move(bounds);
-      update(*at);
-      *found = at.get();
-      return;
-    }
-    const int c = bounds.compare(at->bounds);
-    if (c == 0) {
-      *found = at.get();
-      return;
-    }
-    Link& child = c < 0 ? at->left : at->right;
-    insert(child, std::move(bounds), found);
-    update(*at);
-    if (priority_of(child->bounds) > priority_of(at->bounds)) c < 0 ? rotate_right(at) : rotate_left(at);
-  }
-  void erase(Link& at, const Bounds& bounds) {
-    if (!at) return;
-    const int c = bounds.compare(at->bounds);
+  void erase(Node*& at, const KeyRange& keys) {
+    if (at == nullptr) return;
+    const int c = keys.compare(at->value.keys);
     if (c != 0) {
-      erase(c < 0 ? at->left : at->right, bounds);
-    } else if (!at->left || !at->right) {
-      at = std::move(at->left ? at->left : at->right);
-      return;  // the subtree that moved up is up to date
-    } else if (priority_of(at->left->bounds) > priority_of(at->right->bounds)) {
+      erase(c < 0 ? at->left : at->right, keys);
+    } else if (at->left == nullptr || at->right == nullptr) {
+      // The subtree that moves up is up to date.
+      return free(std::exchange(at, at->left != nullptr ? at->left : at->right));
+    } else if (is_above(at->left, at->right)) {
       rotate_right(at);
-      erase(at->right, bounds);
+      erase(at->right, keys);
     } else {
       rotate_left(at);
-      erase(at->left, bounds);
+      erase(at->left, keys);
     }
-    if (at) update(*at);
+    update(*at);
+  }
+  void free(Node* n) {
+    n->~Node();
+    memory_.give(n, sizeof(Node));
+  }
+  void clear(Node* n) {
+    if (n == nullptr) return;
+    clear(n->left);
+    clear(n->right);
+    free(n);
   }
   template <typename Visit>
   static void find(Node* n, std::string_view key, Visit& visit) {
-    if (n == nullptr || (n->furthest->has_end && n->furthest->end() <= key))
-      return;  // everything below ends before the key
-    find(n->left.get(), key, visit);
-    if (key < n->bounds.begin()) return;  // and so does everything to the right begin behind it
-    if (!n->bounds.has_end || key < n->bounds.end()) visit(n->value);
-    find(n->right.get(), key, visit);
+    if (n == nullptr || n->furthest->ends_before(key)) return;  // and so does everything below
+    find(n->left, key, visit);
+    if (key < n->value.keys.begin()) return;  // everything to the right begins behind it as well
+    if (!n->value.keys.ends_before(key)) visit(n->value);
+    find(n->right, key, visit);
   }
   template <typename Visit>
   static void for_each(Node* n, Visit& visit) {
     if (n == nullptr) return;
-    for_each(n->left.get(), visit);
+    for_each(n->left, visit);
     visit(n->value);
-    for_each(n->right.get(), visit);
+    for_each(n->right, visit);
   }
 
   BlockPool memory_;
-  Link root_;
+  Node* root_ = nullptr;
 };
 
 }  // namespace quorate::watch

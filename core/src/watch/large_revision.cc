@@ -51,9 +51,8 @@ void LargeRevision::on_history(mvcc::Store::History history) {
   if (history.error != mvcc::ReadError::kNone) return fail(history.error, history.text);
   bound_previous(history, kPartBytes);
   next_ = history.next;
-  const api::Interval interval = api::Interval::of(watcher_.group->begin(), watcher_.group->end());
   std::erase_if(history.events, [&](const mvcc::Event& event) {
-    return event.revision.main != revision_ || !interval.contains(event.key) ||
+    return event.revision.main != revision_ || !watcher_.group->keys.contains(event.key) ||
            !(event.is_delete ? watcher_.wants_deletes : watcher_.wants_puts);
   });
   if (!sending_) return measure(history);

@@ -1,5 +1,6 @@
 // One client's Watch call.
 #include <algorithm>
+#include <bit>
 
 #include "api/errors.h"
 #include "base/mutant.h"
@@ -14,16 +15,16 @@ constexpr int64_t kNoId = -1;
 constexpr std::string_view kDuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
 constexpr std::string_view kEmptyRange = "mvcc: watcher range is empty";
 constexpr std::string_view kLongKeys = "etcdserver: too many long keys are watched";
-// What a watcher is charged: each byte of its range, which the index holds up to three times, and a part
-// of what it takes else (420 bytes for a key, 590 for a range, measured as memory of the process). Idle
-// watches are what the service is for: one connection may have 100,000, which is more than it may hold of
-// anything else.
-constexpr int64_t kWatcherBytes = 96;
-constexpr int64_t kRangeCopies = 3;
-int64_t cost_of(std::string_view key, std::string_view range_end) {
-  return kWatcherBytes + kRangeCopies * static_cast<int64_t>(key.size() + range_end.size());
+// What a watcher is charged: what it takes where nobody else watches the same. That is itself, its group with
+// a place in the index, and the bytes of its keys, which an allocator gives in steps of 16 bytes or a
+// quarter.
+int64_t cost_of(uint64_t key_bytes) {
+  constexpr uint64_t kInIndex = 32;
+  const uint64_t step = std::max<uint64_t>(std::bit_floor(key_bytes) / 4, 16);
+  return static_cast<int64_t>(sizeof(Watcher) + sizeof(Group) + kInIndex +
+                              (key_bytes + step - 1) / step * step);
 }
-int64_t cost_of(const Group& group) { return cost_of(group.begin(), group.end()); }
+int64_t cost_of(const Group& group) { return cost_of(group.keys.bytes()); }
 constexpr int64_t kIdBytes = 48;  // of one that a compaction ended: less than it cost before
 
 // Room for a response's head without a second allocation: the longest header, and what the writer reserves
@@ -83,11 +84,11 @@ bool Stream::create(const api::WatchCreateRequest& r) {
     refuse(kDuplicateId);
     return true;
   }
-  if (!hub_.has_room_for(key, r.range_end)) {
+  if (!hub_.has_room_for(interval)) {
     refuse(kLongKeys);
     return true;
   }
-  const int64_t cost = cost_of(key, r.range_end);
+  const int64_t cost = cost_of(KeyRange::bytes_of(interval));
   if (!sink_.charge(cost)) {
     sink_.charge(-cost);  // a refused charge counts, too
     return false;
