@@ -7,6 +7,7 @@
 #include <random>
 #include <thread>
 
+#include "base/crc32c.h"
 #include "support/process_server/api_client.h"
 
 namespace quorate::test {
@@ -177,6 +178,36 @@ std::string ColdData::compare(api::KV::Stub& kv, uint64_t key) const {
   api::TxnResponse response;
   if (grpc::Status status = kv.Txn(&context, request, &response); !status.ok()) return failed("Txn", status);
   return response.succeeded() ? "" : "key " + std::to_string(key) + " compares as another value";
+}
+
+uint64_t ColdData::hash(const std::shared_ptr<grpc::Channel>& channel, std::string* error) const {
+  uint32_t expected = 0;
+  const auto add = [&](std::string_view bytes) { expected = crc32c(bytes.data(), bytes.size(), expected); };
+  const auto add_number = [&](uint64_t number) {
+    for (int shift = 56; shift >= 0; shift -= 8) add(std::string(1, static_cast<char>(number >> shift)));
+  };
+  add("key");
+  std::vector<int64_t> created(keys());
+  for (const Change& change : log_) {
+    for (uint64_t key = change.first; key < change.first + change.count; ++key) {
+      if (change.version == 1) created[key] = change.revision;
+      mvccpb::KeyValue record;
+      record.set_key(key_name(key));
+      record.set_create_revision(created[key]);
+      record.set_mod_revision(change.revision);
+      record.set_version(change.version);
+      record.set_value(value_of(key, change.version));
+      add_number(static_cast<uint64_t>(change.revision));
+      add("_");
+      add_number(key - change.first);
+      add(record.SerializeAsString());
+    }
+  }
+  const auto answer = UnaryCaller(channel).call("HashKV", api::HashKVRequest(), {}, Millis(600'000));
+  *error = failed("HashKV", answer.status);
+  if (error->empty() && static_cast<const api::HashKVResponse&>(*answer.message).hash() != expected)
+    *error = answer.message->ShortDebugString() + ", not " + std::to_string(expected);
+  return versions();
 }
 
 uint64_t ColdData::check_many(const std::shared_ptr<grpc::Channel>& channel, int clients, uint64_t count,

@@ -33,6 +33,9 @@ class ColdData {
   uint64_t watch(const std::shared_ptr<grpc::Channel>& channel, std::string* error);
   uint64_t check_many(const std::shared_ptr<grpc::Channel>& channel, int clients, uint64_t count,
                       std::string* error);
+  // The node's HashKV against etcd's rule, applied to what was written. REQUIRES: nothing else was, and
+  // nothing is compacted.
+  uint64_t hash(const std::shared_ptr<grpc::Channel>& channel, std::string* error) const;
   // At the current revision.
   uint64_t compact(etcdserverpb::KV::Stub& kv, std::string* error);
 

@@ -2,7 +2,7 @@
 // what was written, at every revision and after a restart, and the scripts that are compared with etcd pass
 // beside it.
 //
-//   QUORATE_COLD_MIB   of records (default 64; `./dev soak` runs this with 4096 and so with a cache of 64
+//   QUORATE_COLD_MIB   of records (default 16; `./dev soak` runs this with 4096 and so with a cache of 64
 //   MiB)
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -13,6 +13,7 @@
 #include <filesystem>
 #include <fstream>
 #include <random>
+#include <regex>
 
 #include "e2e/cold_data.h"
 #include "e2e/ctl_script.h"
@@ -122,7 +123,9 @@ class ColdReads : public testing::TestWithParam<std::string> {
   }
 
   void read_all_ways(const std::string& when);
-  void run_scripts(const std::string& when);
+  void run_scripts();
+  void run_script(const std::string& file);
+  void restart_with(const std::vector<std::string>& flags);
   std::string clear_script_keys(Frame* frame);
   void expect_little_memory(const std::string& when);
   void restart();
@@ -155,8 +158,8 @@ void ColdReads::read_all_ways(const std::string& when) {
   whole("a watch of the past", [&](std::string* error) { return data_.watch(channel_, error); });
 }
 
-// Removes what a script left behind, its keys and leases. The revision that is the next script's first lies
-// above whatever was compacted.
+// Removes what a script left behind, its keys, leases and learners. The revision that is the next script's
+// first lies above whatever was compacted.
 std::string ColdReads::clear_script_keys(Frame* frame) {
   UnaryCaller caller(channel_);
   std::string error;
@@ -165,50 +168,84 @@ std::string ColdReads::clear_script_keys(Frame* frame) {
     if (!answer.status.ok()) error = method + ": " + answer.status.error_message();
     return std::move(answer.message);
   };
-  const std::string first(1, '\1');
-  api::PutRequest put;
-  put.set_key(first);
-  for (int i = 0; i < 2; ++i) call("Put", put);
-  api::DeleteRangeRequest all;
-  all.set_key(first);
-  all.set_range_end(std::string(1, '\0'));
-  auto deleted = call("DeleteRange", all);
+  auto members = call("MemberList", api::MemberListRequest());
+  for (const auto& member : static_cast<api::MemberListResponse&>(*members).members()) {
+    api::MemberRemoveRequest remove;
+    remove.set_id(member.id());
+    if (member.islearner()) call("MemberRemove", remove);
+  }
   auto leases = call("LeaseLeases", api::LeaseLeasesRequest());
   for (const auto& lease : static_cast<api::LeaseLeasesResponse&>(*leases).leases()) {
     api::LeaseRevokeRequest revoke;
     revoke.set_id(lease.id());
     call("LeaseRevoke", revoke);
   }
+  // The second time nothing else goes: a watch from the script's first revision on would see that.
+  api::PutRequest put;
+  put.set_key(std::string(1, '\1'));
+  api::DeleteRangeRequest all;
+  all.set_key(put.key());
+  all.set_range_end(std::string(1, '\0'));
+  std::unique_ptr<google::protobuf::Message> deleted;
+  for (int i = 0; i < 2; ++i) {
+    call("Put", put);
+    deleted = call("DeleteRange", all);
+  }
   frame->base = static_cast<api::DeleteRangeResponse&>(*deleted).header().revision() - 1;
   return error;
 }
 
-void ColdReads::run_scripts(const std::string& when) {
-  Recording recorded = load_recording(testdata("recorded-3.7.1.txt"));
-  std::vector<std::string> files = {"kv.grpc", "txn.grpc", "lease.grpc", "watch.grpc"};
-  if (!etcdctl().empty() && etcdctl_is_34()) {
-    for (auto& [file, transcript] : load_recording(testdata("recorded-3.7.1-etcdctl-3.4.txt"))) {
-      std::erase_if(transcript, [](const Exchange& e) { return e.request.starts_with(kHashCommand); });
-      recorded[file] = transcript;
-      files.push_back(file);
+// A hash is of the whole store, and so is the quota: their numbers cannot be those of an empty one.
+// ColdData::hash checks one of everything.
+Transcript without_totals(Transcript transcript) {
+  static const std::regex kTotal(
+      R"((hash"?: ?|"Hash" : |ENDPOINT, |CLIENT-URL, |ENDPOINT\||dbSizeQuota: )\d+\b)");
+  for (Exchange& e : transcript) {
+    if (e.request.starts_with("HashKV") || e.request.starts_with("endpoint hashkv") || e.request == "Status")
+      e.answer = std::regex_replace(e.answer, kTotal, "$1#");
+  }
+  return transcript;
+}
+
+// Beside those for the quota and the cache.
+void ColdReads::restart_with(const std::vector<std::string>& flags) {
+  std::vector<std::string>& all = server_.setup().flags;
+  if (std::equal(all.begin() + 2, all.end(), flags.begin(), flags.end())) return;
+  all.resize(2);
+  all.insert(all.end(), flags.begin(), flags.end());
+  ASSERT_EQ(server_.stop(), 0) << server_.log();
+  ASSERT_TRUE(server_.start()) << server_.log();
+  connect();
+}
+
+void ColdReads::run_script(const std::string& file) {
+  const Script script = load_script(file);
+  ASSERT_NO_FATAL_FAILURE(restart_with(script.flags));
+  Frame frame;
+  ASSERT_EQ(clear_script_keys(&frame), "") << file;
+  const Transcript expected = without_totals(load_recording(recording_of(file)).at(file));
+  const Transcript got = without_totals(is_ctl(file) ? run_ctl_script(script, server_, frame)
+                                                     : run_grpc_script(script, server_, frame));
+  const std::vector<Difference> differences =
+      unexplained(load_explained(testdata("differences.txt")), "quorate", compare(file, expected, got));
+  EXPECT_TRUE(differences.empty()) << describe(differences, "etcd 3.7.1", "quorate");
+}
+
+// All that an empty node is compared by.
+void ColdReads::run_scripts() {
+  for (const std::string& file : all_scripts()) {
+    if (is_ctl(file) && (etcdctl().empty() || !etcdctl_is_34())) {
+      std::printf("not run: %s needs etcdctl 3.4\n", file.c_str());
+    } else {
+      ASSERT_NO_FATAL_FAILURE(run_script(file));
     }
   }
+  ASSERT_NO_FATAL_FAILURE(restart_with({}));
   Frame frame;
-  for (const std::string& file : files) {
-    ASSERT_EQ(clear_script_keys(&frame), "") << file;
-    const Script script = load_script(file);
-    const Transcript got = file.ends_with(".ctl") ? run_ctl_script(script, server_, frame)
-                                                  : run_grpc_script(script, server_, frame);
-    std::vector<Difference> differences = compare(file, recorded.at(file), got);
-    // Where there are gigabytes it takes longer than etcdctl waits.
-    if (megabytes() > 1024)
-      std::erase_if(differences, [](const Difference& d) { return d.request.starts_with("defrag"); });
-    EXPECT_TRUE(differences.empty()) << when << ": " << describe(differences, "etcd 3.7.1", "quorate");
-  }
   ASSERT_EQ(clear_script_keys(&frame), "");
   Player player(server_, kRecordedSeed, frame);
   ASSERT_TRUE(player.started());
-  EXPECT_EQ(play_recorded(player), "") << when;
+  EXPECT_EQ(play_recorded(player), "");
   ASSERT_EQ(clear_script_keys(&frame), "");
   data_.compacted_by_others(frame.base + 1);
 }
@@ -246,8 +283,8 @@ TEST_P(ColdReads, AreWhatWasWritten) {
   if (HasFatalFailure()) return;
   read_all_ways("after SIGKILL");
   if (HasFatalFailure()) return;
+  whole("HashKV", [&](std::string* error) { return data_.hash(channel_, error); });
   whole("compaction, old versions", [&](std::string* error) { return data_.compact(*kv_, error); });
-  if (megabytes() > 1024) run_scripts("compacted");
   if (HasFatalFailure()) return;
   expect_little_memory("after the compaction");
 
@@ -255,8 +292,11 @@ TEST_P(ColdReads, AreWhatWasWritten) {
   restart();
   if (HasFatalFailure()) return;
   read_all_ways("compacted");
-  run_scripts("restarted");
   expect_little_memory("after the restart");
+  run_scripts();
+  if (HasFatalFailure()) return;
+  whole("a paged scan, after the scripts", [&](std::string* error) { return data_.scan(*kv_, error); });
+  expect_little_memory("after the scripts");
   EXPECT_EQ(server_.stop(), 0) << server_.log();
 }
 

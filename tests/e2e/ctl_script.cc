@@ -12,14 +12,15 @@
 namespace quorate::test {
 namespace {
 
-// Adds `by` to each number but 0 that directly follows `key`.
+// Adds `by` to each number but 0 that directly follows `key`. What was before the first revision becomes -1.
 void shift_after(std::string* text, std::string_view key, int64_t by) {
   for (size_t at = text->find(key); at != text->npos; at = text->find(key, at)) {
     at += key.size();
     size_t end = at;
     while (end < text->size() && isdigit(static_cast<unsigned char>((*text)[end])) != 0) ++end;
     if (end == at || (*text)[at] == '0') continue;
-    text->replace(at, end - at, std::to_string(std::stoll(text->substr(at, end - at)) + by));
+    const int64_t shifted = std::stoll(text->substr(at, end - at)) + by;
+    text->replace(at, end - at, std::to_string(shifted > 0 ? shifted : -1));
   }
 }
 
@@ -50,6 +51,7 @@ class Runner {
   Runner(const Server& server, const Frame& frame)
       : server_(server),
         base_(frame.base),
+        patience_(frame.patience()),
         identity_(identity_of(server.connect())),
         normaliser_(server, identity_) {}
 
@@ -61,7 +63,7 @@ class Runner {
     if (verb == "stop") return end(rest, SIGINT);
     if (verb == "wait") return end(rest, 0);
     const Command command = command_of(line);
-    const Ended ended = quorate::test::run(command, kCallLimit);
+    const Ended ended = quorate::test::run(command, patience_);
     remember_lease(command, ended.out);
     return show(command, ended.code, ended.out, ended.err);
   }
@@ -80,6 +82,8 @@ class Runner {
     for (size_t i = 0; i < leases_.size(); ++i) replace_all(&line, "$L" + std::to_string(i + 1), leases_[i]);
     Command command;
     command.env = {"ETCDCTL_API=3"};
+    if (base_ != 0 && (line.starts_with("defrag") || line.starts_with("endpoint hashkv")))
+      command.env.push_back("ETCDCTL_COMMAND_TIMEOUT=" + std::to_string(patience_.count()) + "ms");
     if (const size_t at = line.find(" << "); at != line.npos) {
       command.input = line.substr(at + 4);
       replace_all(&command.input, "\\n", "\n");
@@ -160,6 +164,7 @@ class Runner {
 
   const Server& server_;
   const int64_t base_;
+  const Millis patience_;
   Identity identity_;
   Normaliser normaliser_;
   TempDir dir_;
@@ -173,10 +178,7 @@ class Runner {
 Transcript run_ctl_script(const Script& script, const Server& server, const Frame& frame) {
   Transcript transcript;
   Runner runner(server, frame);
-  for (const std::string& line : script.lines) {
-    if (frame.base != 0 && line.starts_with(kHashCommand)) continue;
-    transcript.push_back({line, runner.run(line)});
-  }
+  for (const std::string& line : script.lines) transcript.push_back({line, runner.run(line)});
   return transcript;
 }
 

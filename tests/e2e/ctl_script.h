@@ -15,11 +15,9 @@
 
 namespace quorate::test {
 
-constexpr std::string_view kHashCommand = "endpoint hashkv";
-
 // Standard output, the lines of standard error that start with "Error:", and the exit code, without what
 // differs from server to server or run to run. Against a server that was just started, or in what the frame
-// says of its store: then hashes are not asked for, and all keys are those from "\1" on.
+// says of its store: then all keys are those from "\1" on.
 Transcript run_ctl_script(const Script& script, const Server& server, const Frame& frame = {});
 
 }  // namespace quorate::test

@@ -6,7 +6,6 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <tuple>
 
 #include "e2e/ctl_script.h"
@@ -14,18 +13,6 @@
 
 namespace quorate::test {
 namespace {
-
-bool is_ctl(const std::string& file) { return file.ends_with(".ctl"); }
-
-std::vector<std::string> all_scripts() {
-  std::vector<std::string> files;
-  for (const auto& entry : std::filesystem::directory_iterator(testdata(""))) {
-    const std::string name = entry.path().filename();
-    if (name.ends_with(".grpc") || is_ctl(name)) files.push_back(name);
-  }
-  std::sort(files.begin(), files.end());
-  return files;
-}
 
 // ---- Transcripts
 // -----------------------------------------------------------------------------------------------------
@@ -44,10 +31,6 @@ const Transcript& transcript_of(const ServerKind& kind, const std::string& file,
   at->second = is_ctl(file) ? run_ctl_script(script, server) : run_grpc_script(script, server);
   EXPECT_TRUE(server.process().running()) << kind.label << " ended:\n" << server.log();
   return at->second;
-}
-
-std::string recording_of(const std::string& file) {
-  return testdata(is_ctl(file) ? "recorded-3.7.1-etcdctl-3.4.txt" : "recorded-3.7.1.txt");
 }
 
 const Transcript& recorded(const std::string& file) {

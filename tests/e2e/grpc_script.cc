@@ -129,7 +129,7 @@ class Runner {
     auto request = caller_.request_of(method);
     if (request == nullptr) throw std::runtime_error("the script calls an unknown method: " + method);
     parse_into(text, request.get());
-    auto result = caller_.call(method, *request, std::exchange(metadata_, {}));
+    auto result = caller_.call(method, *request, std::exchange(metadata_, {}), frame_.patience());
     if (auto* added = dynamic_cast<api::MemberAddResponse*>(result.message.get());
         added && result.status.ok())
       normaliser_.add_id(added_ = added->member().id(), "ADDED");

@@ -34,7 +34,7 @@ void for_each_field(pb::Message* message, const Visit& visit) {
 
 bool is_revision(const pb::FieldDescriptor* field) {
   return field->cpp_type() == pb::FieldDescriptor::CPPTYPE_INT64 && !field->is_repeated() &&
-         (field->name() == "revision" || field->name().ends_with("_revision"));
+         (field->name() == "revision" || field->name() == "rev" || field->name().ends_with("_revision"));
 }
 
 const std::string kZero(1, '\0'), kOne(1, '\1');
@@ -65,6 +65,9 @@ void Frame::into(pb::Message* request) const {
 
 void Frame::out_of(pb::Message* answer) const {
   if (base == 0) return;
+  if (auto* hash = dynamic_cast<etcdserverpb::HashKVResponse*>(answer);
+      hash && hash->compact_revision() <= base)
+    hash->set_compact_revision(-1);
   for_each_field(answer, [this](pb::Message* message, const pb::FieldDescriptor* field) {
     const pb::Reflection* r = message->GetReflection();
     if (is_revision(field)) {

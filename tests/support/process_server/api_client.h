@@ -25,6 +25,8 @@ constexpr Millis kCallLimit{30000};
 // over everything begin, becomes the one byte 1.
 struct Frame {
   int64_t base = 0;  // the script's revision 1 is base + 1; 0: the store is fresh
+  // For an answer: hashes and defragmentation go over all that is there.
+  Millis patience() const { return base == 0 ? kCallLimit : 20 * kCallLimit; }
   void into(google::protobuf::Message* request) const;
   void out_of(google::protobuf::Message* answer) const;
 };
