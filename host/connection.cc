@@ -30,7 +30,9 @@ constexpr size_t kBuffersPerSend = 64;
 constexpr uint64_t kUsualMessage = 2u << 20;  // what a client may send at most, where no limit is set
 constexpr uint64_t kMostCalls = 10'000;  // at a time on a connection, where no limit is set: transport-grpc's
 constexpr uint64_t kCallsGrow = 2u << 20;  // by trailers and the like, all of a connection
-constexpr uint64_t kMostKept = 64u << 20;  // for what a client asks to be kept: 100,000 watches of usual keys
+// For what a client asks to be kept: 100,000 watches of keys, or prefixes, of up to 95 bytes.
+constexpr uint64_t kMostKept = 27u << 20;
+constexpr uint64_t kMostKeptCalls = 100'000, kKeptCallsStep = 1000;
 constexpr uint64_t kQueuedForAll = 2u << 20, kLeastQueued = 4u << 10;
 constexpr uint64_t kLittleUnread = 4u << 10;  // what any client may have to read, whatever others have
 // A crowd of new clients may send what never comes to an end: a session looks at it in small pieces, and can
@@ -267,9 +269,11 @@ void SocketConnection::count_unread() {
   hub_->unread += now - std::exchange(unread_, now);
 }
 
-uint64_t SocketConnection::most_calls() const {
+// Calls that come and go may as well wait at the client; watches would wait for ever.
+uint64_t SocketConnection::most_calls() const noexcept {
   const uint32_t limit = options_->limits.max_concurrent_streams;
-  return limit == 0 || limit == UINT32_MAX ? kMostCalls : limit;
+  if (limit != 0 && limit != UINT32_MAX) return limit;
+  return kMostCalls + std::min<uint64_t>(kept_calls_, kMostKeptCalls) / kKeptCallsStep * kKeptCallsStep;
 }
 
 // Who allows a connection more calls than usual, or larger messages, allows the memory for them, too.
@@ -400,7 +404,7 @@ void SocketConnection::look_for_many_calls() {
   if (!is_full_) return;
   hub_->log.write(CauseLog::Cause::kMostCalls, now_ns(),
                   "a client has as many calls open as a connection may have: more wait", remote_,
-                  "if they stay open, as watches do, raise --max-concurrent-streams");
+                  "if they stay open, raise --max-concurrent-streams");
 }
 
 void SocketConnection::sniff(ByteView bytes) {

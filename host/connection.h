@@ -106,6 +106,8 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
     remembered_ -= bytes;
     hub_->remembered -= bytes;
   }
+  void keep_calls(int64_t calls) noexcept override { kept_calls_ += static_cast<uint32_t>(calls); }
+  uint64_t most_calls() const noexcept override;
   const plugin::ConnectionInfo& info() noexcept override { return info_; }
   uint64_t now_ns() noexcept override;
   void send(plugin::View<plugin::Buffer> bytes) noexcept override;
@@ -154,7 +156,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   }
   uint64_t much_unread() const;
   void count_unread();
-  uint64_t most_calls() const;
   uint64_t budget() const;
   void deliver(plugin::ByteView bytes);
   void look_for_many_calls();
@@ -203,6 +204,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   uint64_t kept_ = 0;    // of them: what no reading frees
   uint64_t unread_ = 0;  // counted in Hub::unread
   uint64_t remembered_ = 0;
+  uint32_t kept_calls_ = 0;
   uint64_t deadline_ = 0;  // what it means depends on the state; 0: none
   uint64_t timer_at_ = 0;
   TimerId timer_ = 0;

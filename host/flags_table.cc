@@ -83,7 +83,8 @@ const std::vector<FlagRow> kFlags = {
     {kMember, "max-request-bytes", kUnsigned, "1572864", kHonoured,
      "Bytes of one request, at most 31457280."},
     {kMember, "max-concurrent-streams", kUnsigned32, "4294967295", kHonoured,
-     "Calls at a time on one connection. 4294967295 leaves it to the transport: 10000 with gRPC."},
+     "Calls at a time on one connection. With 4294967295 watches do not count, up to 100000; of other calls "
+     "a gRPC client has 10000 under way, and more wait there."},
     {kMember, "grpc-keepalive-min-time", kDuration, "5s", kHonoured,
      "A client that pings more often is disconnected."},
     {kMember, "grpc-keepalive-interval", kDuration, "2h", kHonoured,

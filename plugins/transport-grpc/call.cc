@@ -7,7 +7,7 @@ void Call::reset_call() {
   in.reset();
   out.clear();
   credit = 1;
-  admitted = withheld = window = 0;
+  admitted = withheld = window = updates_due = 0;
   waits_for_room = false;
   headers_done = remote_closed = half_close_told = silent = asked = in_work = may_wait = discarding = false;
   started = finishing = deferred = has_body = body_pauses = above_mark = false;

@@ -47,6 +47,7 @@ struct Call {
   bool body_pauses =
       false;                // what it was given last was all that there was: has_body ends when that has left
   bool above_mark = false;  // on_writable is owed when the queue falls
+  uint8_t updates_due = 0;  // WINDOW_UPDATEs that are no noise: they answer what was written last
 
   bool ended = false;  // on_end was called, or there was never a reader
   bool in_deferred_list = false;

@@ -4,6 +4,7 @@
 
 #include "grpc_text.h"
 #include "quorate/plugin/prefetch.h"
+#include "quorate/plugin/transport_room.h"
 
 namespace quorate::grpc {
 namespace {
@@ -334,6 +335,7 @@ void ServerSession::put_off_head(ServerCall* call) {
 Status ServerSession::flush() {
   prefetch();
   put_off_head(nullptr);
+  if (open_calls() > most_calls_ / 2) allow_more_calls();
   Status status = SessionCore::flush();
   if (!is_gated_ || !status.ok() || closing()) return status;
   limit_unfinished();
@@ -342,6 +344,15 @@ Status ServerSession::flush() {
   limit_waiting();
   if (gate_.can_release()) wake_for_calls(now_ + (share_.has_room() ? 0 : kShareAgain));
   return status;
+}
+
+// The limit is never taken back: calls may be on their way (RFC 9113 5.1.2).
+void ServerSession::allow_more_calls() {
+  const plugin::Room* const room = room_of(connection_.get());
+  if (room == nullptr || room->most_calls() <= most_calls_ || http2_ == nullptr || closing()) return;
+  most_calls_ = static_cast<uint32_t>(room->most_calls());
+  const nghttp2_settings_entry setting{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, most_calls_};
+  nghttp2_submit_settings(http2_, NGHTTP2_FLAG_NONE, &setting, 1);
 }
 
 // Of a crowd that asks for more and more, who has too much that waits is read on when that has begun. But

@@ -138,6 +138,7 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void hand_over(ServerCall* call, RequestHead* head);
   plugin::Status let_in(CallShare* share);
   plugin::Status passed();
+  void allow_more_calls();
   void limit_waiting();
   void limit_unfinished();
   void pause_or_resume();

@@ -141,9 +141,8 @@ Status SessionCore::start() {
   if (options_.header_table_size != 4096) set(NGHTTP2_SETTINGS_HEADER_TABLE_SIZE, options_.header_table_size);
   // Clients let further calls wait until others have ended.
   const bool limited = limits_.max_concurrent_streams != 0 && limits_.max_concurrent_streams != 0xffffffff;
-  if (server_)
-    set(NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
-        limited ? limits_.max_concurrent_streams : options_.most_calls);
+  most_calls_ = limited ? limits_.max_concurrent_streams : options_.most_calls;
+  if (server_) set(NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, most_calls_);
   if (!server_) set(NGHTTP2_SETTINGS_ENABLE_PUSH, 0);
   // RFC 9218: without the old priority tree there is nothing in it to grow or to reorder.
   set(NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1);
@@ -317,6 +316,7 @@ void SessionCore::give_back() {
 // ---- For calls --------------------
 
 void SessionCore::written(Call* call) {
+  call->updates_due = 2;
   if (limits_.send_mark != 0 && call->out.bytes() > limits_.send_mark / 2) call->above_mark = true;
   account(call);
   charge_output(call);

@@ -146,6 +146,7 @@ class SessionCore {
   nghttp2_session* http2_ = nullptr;
   Call* calls_ = nullptr;
   uint64_t call_count_ = 0;
+  uint32_t most_calls_ = 0;   // as the client was told last
   bool draining_ = false;     // drain() was called
   bool drain_final_ = false;  // no new call can arrive
   uint64_t drain_deadline_ = 0;

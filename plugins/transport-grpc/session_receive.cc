@@ -139,9 +139,18 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
     case NGHTTP2_CONTINUATION:
       noise(10);
       break;
+    case NGHTTP2_WINDOW_UPDATE:
+      // gRPC's C core opens each stream's window as it reads: for all of them at once, however many they are.
+      if (Call* call = call_of(frame.stream_id); call != nullptr && call->updates_due != 0) {
+        --call->updates_due;
+        noise_.give(1);  // for the connection's, which may come with each
+      } else {
+        noise(1);
+      }
+      break;
     default:
       noise(1);
-      break;  // PING, PRIORITY, WINDOW_UPDATE and what nobody knows
+      break;  // PING, PRIORITY and what nobody knows
   }
   return 0;
 }

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <random>
 #include <set>
+#include <span>
 #include <thread>
 
 #include "e2e/raw_client.h"
@@ -197,8 +198,44 @@ TEST_F(Behaviour, ARangeStreamThatIsNotReadCostsLittle) {
   }
 }
 
-// Some client libraries open a stream for each watch. Who has very many of them raises the limit, and with it
-// what such a connection may make the server hold.
+// Some client libraries open a stream for each watch, and would wait for ever where there are too many.
+TEST_F(Behaviour, StreamsWithWatchesDoNotCountWhereNoLimitIsSet) {
+  start();
+  constexpr int kStreams = 45'000;
+  struct Stream {
+    grpc::ClientContext context;
+    std::unique_ptr<grpc::ClientAsyncReaderWriter<api::WatchRequest, api::WatchResponse>> call;
+    api::WatchResponse response;
+  };
+  grpc::CompletionQueue queue;
+  const auto stub = api::Watch::NewStub(server_->connect());
+  std::vector<Stream> streams(kStreams);
+  const auto all_answer = [&](int count) {
+    void* tag = nullptr;
+    bool ok = true;
+    const auto limit = std::chrono::system_clock::now() + kCallLimit;
+    while (count > 0 && queue.AsyncNext(&tag, &ok, limit) == grpc::CompletionQueue::GOT_EVENT && ok) --count;
+    return count == 0;
+  };
+  const api::WatchRequest create = watch_of("key");
+  constexpr int kAtOnce = 500;
+  for (auto some = streams.begin(); some != streams.end(); some += kAtOnce) {
+    for (Stream& s : std::span(some, kAtOnce)) s.call = stub->AsyncWatch(&s.context, &queue, &s);
+    ASSERT_TRUE(all_answer(kAtOnce)) << some - streams.begin();
+    for (Stream& s : std::span(some, kAtOnce)) s.call->Write(create, &s), s.call->Read(&s.response, &s);
+    ASSERT_TRUE(all_answer(2 * kAtOnce)) << some - streams.begin();
+  }
+  for (Stream& s : streams) s.call->Read(&s.response, &s);
+  ASSERT_TRUE(put("key", "value").ok());
+  ASSERT_TRUE(all_answer(kStreams));
+  for (Stream& s : streams) {
+    ASSERT_EQ(s.response.events_size(), 1);
+    s.context.TryCancel();
+  }
+  EXPECT_EQ(server_->log().find("raise --max-concurrent-streams"), std::string::npos);
+}
+
+// Who sets a limit has that one, and with it what such a connection may make the server hold.
 TEST_F(Behaviour, MoreStreamsThanUsualWhereTheOperatorAllowsThem) {
   start({"--max-concurrent-streams=30000"});
   ASSERT_TRUE(put("k", "the value").ok());

@@ -36,6 +36,8 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, public 
   void keep(int64_t bytes) noexcept override { kept_ += bytes; }
   bool remember(uint64_t) noexcept override { return true; }
   void forget(uint64_t) noexcept override {}
+  void keep_calls(int64_t) noexcept override {}
+  uint64_t most_calls() const noexcept override { return 0; }
   void close(plugin::CloseMode mode) noexcept override;
 
   // ---- The test's side

@@ -82,6 +82,8 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   void keep(int64_t bytes) noexcept override { kept_ += bytes; }
   bool remember(uint64_t) noexcept override { return true; }
   void forget(uint64_t) noexcept override {}
+  void keep_calls(int64_t) noexcept override {}
+  uint64_t most_calls() const noexcept override { return 0; }
   void close(plugin::CloseMode mode) noexcept override {
     if (closed_) return;
     if (mode == plugin::CloseMode::kAbort) return lose(Status(Code::kRetryable, "aborted"), true);

@@ -12,10 +12,6 @@ namespace {
 
 constexpr uint64_t kLargeRequest = plugin::Intake::kLargeRequest;
 
-plugin::Room* room_of(plugin::Connection* connection) {
-  return connection == nullptr ? nullptr : static_cast<plugin::Room*>(connection->query(plugin::Room::kId));
-}
-
 }  // namespace
 
 Call::Call(Server& server, const api::Method& method, const plugin::CallInfo& info,

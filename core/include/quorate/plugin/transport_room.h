@@ -3,6 +3,8 @@
 
 #include <cstdint>
 
+#include "quorate/plugin/transport.h"
+
 namespace quorate::plugin {
 
 // Whether the client may be given more to read. Core asks before it puts an answer together, and waits where
@@ -21,9 +23,19 @@ class Room {
   // count from then on, until forget(). Who has none may always; of a crowd nobody has a second.
   virtual bool remember(uint64_t bytes) noexcept = 0;
   virtual void forget(uint64_t bytes) noexcept = 0;
+  // So many more calls stay open for what is kept, as streams with watches do. Negative: they have ended.
+  virtual void keep_calls(int64_t calls) noexcept = 0;
+  // Calls that the client may have open now. Where TransportLimits has no limit it grows with those that are
+  // kept, and a transport that has named one to the client follows it.
+  virtual uint64_t most_calls() const noexcept = 0;
 
  protected:
   ~Room() = default;
 };
+
+// Null where there is no connection, or it has none.
+inline Room* room_of(Connection* connection) {
+  return connection == nullptr ? nullptr : static_cast<Room*>(connection->query(Room::kId));
+}
 
 }  // namespace quorate::plugin
