@@ -35,6 +35,8 @@ struct Call {
   bool remote_closed = false;  // END_STREAM came
   bool half_close_told = false;
   bool silent = false;      // neither a message nor the request's end has come
+  bool is_cut = false;      // a small message lacks its end, and counts as noise until that comes
+  bool asked = false;       // its request is there: the end, or all messages that core takes
   bool in_work = false;     // as `asked`, and no sign of the answer, or not all of a long one
   bool may_wait = false;    // core is done with what has come: the answer may need a later call
   bool discarding = false;  // what still arrives is of no use
@@ -55,12 +57,10 @@ struct Call {
   bool wants_writable = false;
   bool shed = false;        // over the budget: it holds nothing, and waits for its stream to close
   bool wants_shed = false;  // its answer went over the budget: dropped already, told by the flush
-  uint32_t request = 0;     // bytes of a large one, while core works on it
   SendQueue out;
   uint64_t accounted = 0;  // bytes this call adds to the session's charge
   uint64_t unasked = 0;    // of them: what the peer has sent
-  bool is_cut = false;     // a small message lacks its end, and counts as noise until that comes
-  bool asked = false;      // its request is there: the end, or all messages that core takes
+  uint32_t request = 0;    // bytes of a large one, while core works on it
 
   // The body of the outgoing stream may end: adds the trailers on the server's side. True: END_STREAM follows
   // with them, not with the data.

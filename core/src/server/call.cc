@@ -41,9 +41,15 @@ void Call::end() {
   ended_now();
   if (charged_ != 0 && connection_ != nullptr) connection_->charge(-static_cast<int64_t>(charged_));
   charged_ = 0;
+  if (stays_open_ && connection_ != nullptr) room_of(connection_)->keep_calls(-1);
   if (waits_ != nullptr && waits_->remembered != 0 && connection_ != nullptr)
     room_of(connection_)->forget(std::exchange(waits_->remembered, 0));
   server_.call_ended();
+}
+
+void Call::stay_open() {
+  plugin::Room* const room = room_of(connection_);
+  if (room != nullptr && !ended_ && !std::exchange(stays_open_, true)) room->keep_calls(1);
 }
 
 bool Call::keep_request() {

@@ -90,6 +90,8 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   void limit_time();
   // It counts no more; the client's does.
   void forget_limit();
+  // It is not going to end by itself, and leaves its place among the client's calls to another.
+  void stay_open();
   // What it keeps of its request.
   virtual uint64_t request_size() const { return 0; }
   // The client went away, or finish() was called. Last chance to let go of what the call holds.
@@ -122,6 +124,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   std::unique_ptr<Waits> waits_;
   bool deadline_is_ours_ = false;
   bool require_leader_ = false;
+  bool stays_open_ = false;  // as the connection's Room was told
   bool ended_ = false;
 };
 

@@ -98,18 +98,13 @@ class WatchCall final : public Call, public watch::StreamSink {
   }
   bool charge(int64_t bytes) override {
     if (!connection_) return true;
-    if (plugin::Room* room = room_of(connection_.get())) {
-      room->keep(bytes);
-      if (bytes > 0 && !std::exchange(is_kept_, true)) room->keep_calls(1);
-    }
+    if (plugin::Room* room = room_of(connection_.get())) room->keep(bytes);
+    if (bytes > 0) stay_open();
     return connection_->charge(bytes);
   }
 
  private:
-  void ended_now() override {
-    stream_.reset();
-    if (std::exchange(is_kept_, false)) room_of(connection_.get())->keep_calls(-1);
-  }
+  void ended_now() override { stream_.reset(); }
   // Who does not read the answers to its requests is not asked for more of them.
   void ask_for_more() {
     if (ended()) return;
@@ -120,7 +115,6 @@ class WatchCall final : public Call, public watch::StreamSink {
     }
   }
   static constexpr uint64_t kSendMark = 256u << 10;
-  bool is_kept_ = false;  // it has had a watch
   plugin::Ref<plugin::Connection> connection_;
   std::unique_ptr<watch::Stream> stream_;
   // What only a call needs whose client does not keep up, or is sent something very large.
