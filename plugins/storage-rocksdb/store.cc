@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "host_files.h"
+#include "memtable.h"
 #include "quorate/plugin/options.h"
 
 namespace quorate::rocks {
@@ -76,6 +77,7 @@ rocksdb::DBOptions database_options(const Settings& settings, rocksdb::Env* env,
 rocksdb::ColumnFamilyOptions family_options(const Settings& settings, std::shared_ptr<rocksdb::Cache> cache) {
   rocksdb::ColumnFamilyOptions o;
   o.write_buffer_size = settings.memtable;
+  o.memtable_factory = make_memtable_factory();
   o.arena_block_size = 256 << 10;
   o.compression = kCompressions[settings.compression];
   o.bottommost_compression = rocksdb::kDisableCompressionOption;
