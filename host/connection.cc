@@ -359,36 +359,54 @@ void SocketConnection::on_ready(uint32_t events) noexcept {
     getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size);
     abort(socket_error("the connection failed", error != 0 ? error : ECONNRESET));
   }
-  if (!reads_again) read();
+  if (!reads_again || ahead_.bytes != nullptr) read();
+}
+
+void SocketConnection::read_ahead(uint32_t events, std::span<uint8_t> room) noexcept {
+  if ((events & ~uint32_t{EPOLLOUT}) != EPOLLIN || state_ != State::kOpen) return;
+  if (!is_client_ || paused_ || eof_ || reads_again) return;
+  plugin::prefetch(session_.get(), kSessionFront);
+  ahead_ = receive(room.first(std::min(room.size(), ReadPace::kLeastShare)));
 }
 
 void SocketConnection::read() {
   plugin::prefetch(session_.get(), kSessionFront);  // arrives while the kernel reads
   uint64_t share = hub_->read_share(this);
+  if (const Received ahead = std::exchange(ahead_, {}); ahead.bytes != nullptr && reads())
+    share -= take(ahead);
   while (readable_ && !paused_ && !eof_ && reads()) {
     if (share == 0) return hub_->read_again(this);
-    const bool is_young = is_client_ && taken_ < kYoung;
-    const uint64_t most = std::min(share, is_young ? kYoungRead : Hub::kReadBuffer);
-    ssize_t n = recv(fd_, hub_->read_buffer.get(), most, 0);
-    if (n > 0) {
-      // A short read has emptied the socket; whatever comes later raises a new event.
-      if (static_cast<uint64_t>(n) < most && !end_expected_) readable_ = false;
-      share -= static_cast<uint64_t>(n);
-      if (is_young) taken_ += static_cast<uint32_t>(n);
-      if (!to_peer()) hub_->pace.took(static_cast<uint64_t>(n));
-      heard_ = true;
-      deliver({hub_->read_buffer.get(), static_cast<uint64_t>(n)});
-    } else if (n == 0) {
-      readable_ = false;
-      got_eof();
-    } else if (errno != EINTR) {
-      int error = errno;
-      readable_ = false;
-      if (error == EAGAIN) return;
-      if (state_ == State::kLingering) return close_socket();
-      abort(socket_error("the connection failed", error));
-    }
+    const uint64_t most = std::min(share, is_client_ && taken_ < kYoung ? kYoungRead : Hub::kReadBuffer);
+    share -= take(receive({hub_->read_buffer.get(), most}));
   }
+}
+
+SocketConnection::Received SocketConnection::receive(std::span<uint8_t> room) const {
+  const ssize_t n = recv(fd_, room.data(), room.size(), 0);
+  return {room.data(), static_cast<int32_t>(n < 0 ? -errno : n), n < std::ssize(room)};
+}
+
+// Returns how many bytes it was.
+uint64_t SocketConnection::take(const Received& received) {
+  if (received.size > 0) {
+    const auto size = static_cast<uint32_t>(received.size);
+    // A short read has emptied the socket; whatever comes later raises a new event.
+    if (received.is_short && !end_expected_) readable_ = false;
+    if (taken_ < kYoung) taken_ += size;
+    if (!to_peer()) hub_->pace.took(size);
+    heard_ = true;
+    deliver({received.bytes, size});
+    return size;
+  }
+  const int error = -received.size;
+  if (error == EINTR) return 0;
+  readable_ = false;
+  if (error == 0) {
+    got_eof();
+  } else if (error != EAGAIN) {
+    state_ == State::kLingering ? close_socket() : abort(socket_error("the connection failed", error));
+  }
+  return 0;
 }
 
 void SocketConnection::deliver(ByteView bytes) {

@@ -121,6 +121,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
 
   // For the hub.
   void on_ready(uint32_t events) noexcept override;
+  void read_ahead(uint32_t events, std::span<uint8_t> room) noexcept override;
   void prefetch_parts() const;  // that the end of its turn will look at
   void end_of_turn();
   // The same, but what is to be sent is left to the helper. False: nothing was.
@@ -157,6 +158,14 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   uint64_t much_unread() const;
   void count_unread();
   uint64_t budget() const;
+  // What one recv() gave.
+  struct Received {
+    const uint8_t* bytes = nullptr;  // null: there was none
+    int32_t size = 0;                // or -errno
+    bool is_short = false;
+  };
+  Received receive(std::span<uint8_t> room) const;
+  uint64_t take(const Received& received);
   void deliver(plugin::ByteView bytes);
   void look_for_many_calls();
   void sniff(plugin::ByteView bytes);
@@ -192,6 +201,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   bool heard_ = false;      // the peer has sent something
   bool is_full_ = false;    // of calls, as the log was told
 
+  Received ahead_;  // until on_ready
   plugin::Ref<plugin::Session> session_;
   std::vector<plugin::Buffer> out_;
   size_t out_begin_ = 0;  // buffers before it have been sent

@@ -24,7 +24,9 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr int kEventsPerTurn = 256;
-constexpr size_t kWaiterSize = 512;  // bytes, roughly, of a connection
+constexpr int kReadTogether = 32;
+constexpr size_t kReadAhead = 2u << 10;  // bytes, for each of them
+constexpr size_t kWaiterSize = 512;      // bytes, roughly, of a connection
 constexpr uint32_t kTurnsWithoutAsio = 8;
 constexpr uint64_t kTimeWithoutAsio = 2'000'000;  // ns
 constexpr uint64_t kSoon = 1'000'000;             // ns
@@ -229,12 +231,20 @@ struct AsioExecutor::Impl final : public Readiness {
     if (event_count == 0) event_count = epoll_wait(set.native_handle(), events, kEventsPerTurn, 0);
     set_is_ready = false;
     for (next_event = 0; next_event < event_count;) {
+      if (next_event % kReadTogether == 0 && event_count - next_event > 1) read_ahead();
       epoll_event& e = events[next_event++];
-      if (next_event < event_count) plugin::prefetch(events[next_event].data.ptr, kWaiterSize);
       if (e.data.ptr != nullptr) static_cast<Readiness*>(e.data.ptr)->on_ready(e.events);
     }
     if (event_count == kEventsPerTurn) must_not_block = true;
     event_count = 0;
+  }
+
+  void read_ahead() {
+    for (int i = next_event; i < std::min(event_count, next_event + kReadTogether); ++i) {
+      if (i + 1 < event_count) plugin::prefetch(events[i + 1].data.ptr, kWaiterSize);
+      if (auto* who = static_cast<Readiness*>(events[i].data.ptr))
+        who->read_ahead(events[i].events, std::span(rooms[i % kReadTogether]).first(kReadAhead));
+    }
   }
 
   void run_posted() {
@@ -302,6 +312,7 @@ struct AsioExecutor::Impl final : public Readiness {
   std::vector<Task> running;  // the batch that runs; kept for its capacity
   std::vector<TurnEnd*> turn_ends;
   epoll_event events[kEventsPerTurn];
+  uint8_t rooms[kReadTogether][kReadAhead + 64];  // not all in the same sets of the cache
   int event_count = 0;
   int next_event = 0;
   bool set_is_ready = false;

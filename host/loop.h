@@ -29,6 +29,10 @@ class Readiness {
   // [loop] `events` as epoll gives them. Edge-triggered: comes once per change, so read and write until
   // EAGAIN.
   virtual void on_ready(uint32_t events) noexcept = 0;
+  // [loop] Where many are ready, some of them are called with this, one after the other, and then each with
+  // on_ready, unless it is no longer watched: so the processor keeps the kernel's code for the first and ours
+  // for the second. `room` is its own until then. It may read, and must not call anybody.
+  virtual void read_ahead(uint32_t events, std::span<uint8_t> room) noexcept {}
 
  protected:
   ~Readiness() = default;

@@ -43,8 +43,9 @@ bool SendHelper::give(Job* job) {
   job->slot = slot % kSlots;
   job->is_done.store(false, std::memory_order_relaxed);
   place.store(job, std::memory_order_release);
-  given_.store(slot + 1, std::memory_order_release);
-  given_.notify_one();  // costs nothing while it is awake
+  given_.store(slot + 1);
+  // Once: until it gets a processor it still counts as waiting, and each time would be a system call.
+  if (sleeps_.load() && sleeps_.exchange(false)) given_.notify_one();
   return true;
 }
 
@@ -64,6 +65,7 @@ void SendHelper::work() {
   for (uint32_t next = 0; !stopping_.load(std::memory_order_relaxed);) {
     const uint32_t given = given_.load(std::memory_order_acquire);
     if (next == given) {
+      sleeps_.store(true);  // either give() sees this, or the wait sees what was given
       given_.wait(given);
       continue;
     }

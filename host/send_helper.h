@@ -56,7 +56,8 @@ class SendHelper {
 
   const std::function<void()> on_late_;
   std::array<std::atomic<Job*>, kSlots> slots_{};
-  std::atomic<uint32_t> given_ = 0;  // jobs so far; wraps
+  std::atomic<uint32_t> given_ = 0;   // jobs so far; wraps
+  std::atomic<bool> sleeps_ = false;  // and nobody has woken it
   std::atomic<bool> is_awaited_ = false;
   std::atomic<bool> stopping_ = false;
   std::thread thread_;  // last

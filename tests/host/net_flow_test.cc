@@ -1,6 +1,9 @@
 // Back-pressure, closing, order and re-entrancy of connections.
 #include <sys/ioctl.h>
 
+#include <algorithm>
+#include <map>
+
 #include "host/read_pace.h"
 #include "net_fixture.h"
 #include "quorate/plugin/transport_room.h"
@@ -242,6 +245,40 @@ TEST_F(FlowTest, APausedConnectionReadsNothingAndLosesNothing) {
     c.read(&got);
     return s->received == before + sent.size();
   }));
+}
+
+// Connections that are ready in the same turn are read from before the first of them is told.
+TEST_F(FlowTest, WhatIsReadAheadArrivesOnceAndInOrderOrNotAtAll) {
+  start();
+  const std::string bound = listen();
+  std::vector<Client> clients(70);
+  std::vector<EchoSession*> sessions;
+  std::map<EchoSession*, std::string> sent, heard;
+  for (Client& c : clients) {
+    c.connect(bound);
+    sessions.push_back(greet(&c));
+  }
+  // The first one that is told ends another, and pauses a third.
+  EchoSession *aborted = nullptr, *paused = nullptr;
+  echo.on_data = [&](EchoSession* me, plugin::ByteView bytes) {
+    heard[me].append(bytes.chars(), bytes.size);
+    if (aborted != nullptr) return Status();
+    const auto next = std::ranges::find(sessions, me) + 1;
+    (aborted = next[0])->connection->close(CloseMode::kAbort);
+    (paused = next[1])->connection->pause_read();
+    return Status();
+  };
+  for (size_t i = 0; i < clients.size(); ++i) {
+    std::string& text = sent[sessions[i]];
+    const size_t size = i % 2 == 0 ? 2015 + i : 1 + 100 * i;  // around what is read ahead, and far from it
+    while (text.size() < size) text += std::to_string(i * 10'000 + text.size());
+    text.resize(size);
+    ASSERT_EQ(clients[i].write(text), std::ssize(text));
+  }
+  ASSERT_TRUE(until([&] { return heard.size() >= clients.size() - 2 && echo.closed == 1; }));
+  paused->connection->resume_read();
+  sent.erase(aborted);
+  EXPECT_TRUE(until([&] { return heard == sent; }));
 }
 
 TEST_F(FlowTest, GracefulCloseWritesWhatIsQueuedAndThenEnds) {

@@ -64,6 +64,7 @@ class Connection : public Object {
   // Asks for one Session::on_flush at the end of this turn of the loop, so that everything of a turn is sent
   // at once.
   virtual void request_flush() noexcept = 0;
+  // From outside the session's own on_data: one more of them may come, with what was read already.
   virtual void pause_read() noexcept = 0;
   virtual void resume_read() noexcept = 0;
   // One Session::on_timer at or after that time; replaces the last; 0: none.
