@@ -379,7 +379,10 @@ bool Link::send(const raft::Message& message) {
   if (writer == nullptr || writer->queued_bytes() + frame_.size() > kMaxBacklog) return false;
   if (buggify("peer: a message is dropped", 10'000)) return false;
   if (buggify("peer: a message comes twice", 10'000)) send_later(message);
-  if (buggify("peer: a message is overtaken", 10'000)) return send_later(message), true;
+  if (buggify("peer: a message is overtaken", 10'000)) {
+    send_later(message);
+    return true;
+  }
   if (frame_.full() || (!frame_.empty() && buggify("peer: a frame for one message"))) write_frame();
   frame_.add(message);
   return true;

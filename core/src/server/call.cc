@@ -170,6 +170,13 @@ void UnaryCall::on_message(plugin::Buffer message) noexcept {
   server().dispatch(plugin::Ref<UnaryCall>::share(this));
 }
 
+void UnaryCall::on_outcome(Outcome& outcome) {
+  auto answer = std::move(answer_);
+  if (ended()) return;
+  if (outcome.error) return finish(*outcome.error);
+  answer(*this, outcome);
+}
+
 void UnaryCall::reply(plugin::Buffer message) {
   if (ended()) return;
   writer().write({&message, 1});

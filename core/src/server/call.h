@@ -129,6 +129,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
 };
 
 struct Answer;
+struct Outcome;
 
 // A unary call: dispatches its one message.
 class UnaryCall final : public Call {
@@ -155,6 +156,10 @@ class UnaryCall final : public Call {
   }
   // The request's bytes: what decoded views point into. Lives as long as the call.
   const plugin::Buffer& message() const { return message_; }
+  // Its request is proposed. An outcome that is an error ends the call; `answer` is given any other, unless
+  // the call has ended, and is let go of then.
+  void await_outcome(UniqueFunction<void(UnaryCall&, Outcome&)> answer) { answer_ = std::move(answer); }
+  void on_outcome(Outcome& outcome);
 
  private:
   void ended_now() override;
@@ -163,6 +168,7 @@ class UnaryCall final : public Call {
 
   plugin::Buffer message_;
   const Answer* response_ = nullptr;  // while it ends the call
+  UniqueFunction<void(UnaryCall&, Outcome&)> answer_;
   UniqueFunction<void()> more_;
   std::shared_ptr<void> work_;
   uint64_t began_ns_ = 0;

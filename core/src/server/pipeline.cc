@@ -88,12 +88,13 @@ std::optional<api::RpcError> Pipeline::refusal() const {
   return std::nullopt;
 }
 
-std::optional<api::RpcError> Pipeline::propose(plugin::Buffer entry, Waiter waiter, bool own_only) {
+std::optional<api::RpcError> Pipeline::propose(plugin::Buffer entry, Waiter waiter, bool own_only,
+                                               const Uses& uses) {
   if (auto error = refusal()) return error;
   if (own_only && !parts_.raft.is_leader()) return api::rpc_error(api::Error::kNotLeader);
   queued_bytes_ += entry.size();
   queue_.push_back({std::move(entry), std::move(waiter), now_ns() + parts_.patience_ns,
-                    own_only ? parts_.raft.term() : Term()});
+                    own_only ? parts_.raft.term() : Term(), uses});
   schedule();
   return std::nullopt;
 }

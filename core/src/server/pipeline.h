@@ -94,7 +94,8 @@ class Pipeline {
   // Queues a request for the log; `waiter` learns its outcome, once, unless the node stops before. An error
   // means that nothing was queued. `own_only`: it makes sense while this member leads, and is refused
   // otherwise.
-  std::optional<api::RpcError> propose(plugin::Buffer entry, Waiter waiter, bool own_only = false);
+  std::optional<api::RpcError> propose(plugin::Buffer entry, Waiter waiter, bool own_only = false,
+                                       const Uses& uses = {});
   // Why propose() would refuse now.
   std::optional<api::RpcError> refusal() const;
   // A membership change; the caller leads and has checked it. `waiter` learns its outcome as above.

@@ -155,13 +155,13 @@ void Server::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCa
         },
         *busy);
   }
+  call->await_outcome(std::move(answer));
   auto error = pipeline_->propose(encode_entry(kind, {request.chars(), request.size()}),
-                                  [call, answer = std::move(answer)](Outcome& outcome) mutable {
-                                    if (call->ended()) return;
-                                    if (outcome.error) return call->finish(*outcome.error);
-                                    answer(*call, outcome);
-                                  });
-  if (error) call->finish(*error);
+                                  [call](Outcome& outcome) { call->on_outcome(outcome); }, false,
+                                  {call.get(), &call->writer(), call->connection(), call->message().data()});
+  if (!error) return;
+  Outcome refused{.error = std::move(error)};
+  call->on_outcome(refused);
 }
 
 void Server::propose(EntryKind kind, plugin::Ref<UnaryCall> call,

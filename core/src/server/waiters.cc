@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "quorate/plugin/prefetch.h"
 
 namespace quorate::server {
 
@@ -46,6 +47,7 @@ std::optional<Waiter> Waiters::take(const raft::Entry& entry) {
       (own_.front().term == entry.term || QUORATE_MUTANT(55))) {
     Waiter waiter = std::move(own_.front().pending.waiter);
     own_.pop_front();
+    prefetch_next();
     return waiter;
   }
   if (handed_.empty()) return std::nullopt;
@@ -56,6 +58,15 @@ std::optional<Waiter> Waiters::take(const raft::Entry& entry) {
   Waiter waiter = std::move(at->second.pending.waiter);
   handed_.erase(at);
   return waiter;
+}
+
+void Waiters::prefetch_next() const {
+  constexpr size_t kFront = 256;  // bytes of an object
+  if (own_.size() > 2) plugin::prefetch(&own_[2], sizeof(Own));
+  if (own_.empty()) return;
+  for (const void* object : own_.front().pending.uses) {
+    if (object != nullptr) plugin::prefetch(object, kFront);
+  }
 }
 
 std::vector<Pending> Waiters::lost(Term applied) {

@@ -9,6 +9,7 @@
 // [loop]
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -24,12 +25,17 @@ namespace quorate::server {
 struct Outcome;
 using Waiter = UniqueFunction<void(Outcome&)>;
 
+// Where the objects begin that a waiter is going to use, or null. They leave the processor's cache while the
+// disks write, and each would be found only by way of the one before. Hints: they need not exist any more.
+using Uses = std::array<const void*, 4>;
+
 // A request on its way into the log.
 struct Pending {
   plugin::Buffer entry;  // without origin
   Waiter waiter;
   uint64_t expires_ns = 0;  // from then on it is not proposed (again); on the loop's clock
   Term only_in;             // not 0: for this leadership only
+  Uses uses{};
 };
 
 class Waiters {
@@ -77,6 +83,8 @@ class Waiters {
     Pending pending;
     bool again = false;
   };
+  void prefetch_next() const;
+
   const uint64_t self_;
   uint64_t next_;
   Term first_term_;
