@@ -138,7 +138,11 @@ class Run {
     options.plugins_file = config_.plugins_file;
     options.engine_options = plugin_config_.storage.request.options;
     NodeEvents events;
-    events.on_serving = [this] { net_->admit(); };
+    events.on_serving = [this] {
+      // A start sorts all keys and goes through the log: it frees more than a node that runs allocates again.
+      return_memory();
+      net_->admit();
+    };
     events.on_ready = [this] { on_ready(); };
     events.on_fatal = [this](const std::string& why) { on_fatal(why); };
     events.on_removed = [this] { on_removed(); };
@@ -187,8 +191,6 @@ class Run {
   }
 
   void on_ready() {
-    // A start sorts all keys and goes through the log: it frees more than a node that runs allocates again.
-    return_memory();
     say(LogLevel::kInfo, "ready to serve client requests");
     for (const std::string& address : insecure_)
       say(LogLevel::kInfo, "serving client traffic insecurely; this is strongly discouraged!",
