@@ -13,7 +13,6 @@
 #include <filesystem>
 #include <fstream>
 #include <random>
-#include <regex>
 
 #include "e2e/cold_data.h"
 #include "e2e/ctl_script.h"
@@ -198,11 +197,17 @@ std::string ColdReads::clear_script_keys(Frame* frame) {
 // A hash is of the whole store, and so is the quota: their numbers cannot be those of an empty one.
 // ColdData::hash checks one of everything.
 Transcript without_totals(Transcript transcript) {
-  static const std::regex kTotal(
-      R"((hash"?: ?|"Hash" : |ENDPOINT, |CLIENT-URL, |ENDPOINT\||dbSizeQuota: )\d+\b)");
   for (Exchange& e : transcript) {
-    if (e.request.starts_with("HashKV") || e.request.starts_with("endpoint hashkv") || e.request == "Status")
-      e.answer = std::regex_replace(e.answer, kTotal, "$1#");
+    if (!e.request.starts_with("HashKV") && !e.request.starts_with("endpoint hashkv") &&
+        e.request != "Status")
+      continue;
+    for (std::string_view before :
+         {"hash: ", "\"hash\":", "\"Hash\" : ", "ENDPOINT, ", "CLIENT-URL, ", "ENDPOINT|", "dbSizeQuota: "}) {
+      for (size_t at = 0; (at = e.answer.find(before, at)) != std::string::npos;) {
+        at += before.size();
+        e.answer.replace(at, e.answer.find_first_not_of("0123456789", at) - at, "#");
+      }
+    }
   }
   return transcript;
 }

@@ -126,7 +126,7 @@ TEST_F(WatchMemory, HistoryIsReadInBoundedPiecesWhateverItReplaced) {
 TEST_F(WatchMemory, LongKeysCountAgainstTheBudget) {
   start();
   auto connection = plugin::make<FakeConnection>();
-  connection->set_budget(8 * kMiB);
+  connection->set_budget(3 * kMiB);
   const std::string key(1 << 20, 'k'), end = key + "z";
   for (bool range : {false, true}) {
     WatchClient client(rig_, connection.get());
@@ -134,8 +134,7 @@ TEST_F(WatchMemory, LongKeysCountAgainstTheBudget) {
     for (; made < 100 && !client.call().ended; ++made) {
       client.create({.key = key, .range_end = range ? end : std::string()});
     }
-    EXPECT_GT(made, 1);
-    EXPECT_LE(made, 5);
+    EXPECT_EQ(made, 3);
     EXPECT_EQ(client.call().code, api::GrpcCode::kResourceExhausted);
     rig_.executor.run_until_idle();
     EXPECT_EQ(connection->charged(), 0);
