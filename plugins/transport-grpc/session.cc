@@ -496,6 +496,7 @@ void SessionCore::body_paused(Call* call) {
 
 int SessionCore::frame_sent(const nghttp2_frame& frame) {
   if (paused_ != nullptr) body_paused(std::exchange(paused_, nullptr));
+  sign_of_life_.sent();
   switch (frame.hd.type) {
     case NGHTTP2_DATA:
     case NGHTTP2_HEADERS:

@@ -241,6 +241,7 @@ class SessionCore {
   uint64_t calls_deadline_ = 0;
   uint64_t ping_deadline_ = 0;  // of the answer to our keep-alive ping
   uint64_t last_ping_received_ = 0;
+  plugin::SignOfLife sign_of_life_;
   bool ping_seen_ = false;
   bool forgive_pings_ = false;  // we sent headers or data since the last ping
   uint32_t ping_strikes_ = 0;

@@ -76,6 +76,7 @@ Status SessionCore::end_reading() {
   settle();
   watch_headers();
   set_first_window();
+  if (sign_of_life_.is_due(limits_, now_)) nghttp2_submit_ping(http2_, NGHTTP2_FLAG_NONE, kAlivePing);
   if (nghttp2_session_want_write(http2_) != 0 || nghttp2_session_want_read(http2_) == 0) want_flush();
   return {};
 }

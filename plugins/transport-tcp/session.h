@@ -103,6 +103,7 @@ class SessionCore {
   uint64_t requests_ = 0;        // of large messages that core works on
   uint64_t now_ = 0;             // at the latest entry
   uint64_t last_read_ = 0;
+  plugin::SignOfLife sign_of_life_;
   bool close_wanted_ = false;  // once everything is sent
 
  private:

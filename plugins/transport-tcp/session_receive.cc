@@ -34,6 +34,7 @@ Status SessionCore::data(plugin::ByteView bytes) {
     if (held_ > charged_ + kUnsettled) settle();
   }
   settle();
+  if (!closing() && sign_of_life_.is_due(limits_, now_)) control(Type::kPing, 0, kAlivePing);
   if (draining_) want_flush();
   return {};
 }

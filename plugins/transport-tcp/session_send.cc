@@ -44,6 +44,7 @@ void SessionCore::pull() {
     control_.clear();
     while (output.bytes() < room && !closing_ && !turns_.empty()) give_turn(turns_.front());
   }
+  if (output.bytes() != 0) sign_of_life_.sent();
   output.send(connection_.get());
 }
 

@@ -523,10 +523,12 @@ TEST_F(RepairTest, ASnapshotMayTakeItsTime) {
   rig.time.run_for(20 * kSecond);
   rig.kill(one);
   lose_engine(one);
-  rig.net.direction(rig.member(leader).name, rig.member(one).name).bytes_per_second = 130'000;
+  rig.net.direction(rig.member(leader).name, rig.member(one).name).bytes_per_second = 50'000;
   const uint64_t began = rig.time.now();
-  comes_back(60 * kSecond);
-  EXPECT_GT(rig.time.now() - began, 16 * kSecond) << "this is about a long one";
+  comes_back(200 * kSecond);
+  EXPECT_GT(rig.time.now() - began, 45 * kSecond) << "this is about a long one";
+  EXPECT_EQ(rig.logs().find("the Hello ended", rig.logs().rfind("fetching a snapshot")), std::string::npos)
+      << rig.logs();
 }
 
 TEST_F(RepairTest, ASnapshotComesFromWhoLeads) {

@@ -191,7 +191,18 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   // Chunks are under way together and arrive in order.
   void dispatch(Chunk chunk) {
     stuck_ |= chunk.bytes.size() > direction_->largest_chunk;
-    last_arrival_ = std::max(last_arrival_, other_->now_ns() + net_->delay(*direction_, chunk.bytes.size()));
+    const uint64_t pace = direction_->bytes_per_second;
+    const uint64_t arrival = other_->now_ns() + net_->delay(*direction_, chunk.bytes.size());
+    // On a slow way it trickles in.
+    constexpr size_t kPiece = 16 << 10;
+    size_t at = 0;
+    for (; pace != 0 && chunk.bytes.size() - at > kPiece; at += kPiece) {
+      const uint64_t behind = chunk.bytes.size() - at - kPiece;
+      last_arrival_ = std::max(last_arrival_, arrival - behind * 1'000'000'000 / pace);
+      wire_.push_back({{chunk.bytes.substr(at, kPiece)}, last_arrival_});
+    }
+    chunk.bytes.erase(0, at);
+    last_arrival_ = std::max(last_arrival_, arrival);
     wire_.push_back({std::move(chunk), last_arrival_});
   }
   // Waits at the other machine; one that is killed forgets it.

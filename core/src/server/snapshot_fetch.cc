@@ -16,6 +16,8 @@ using plugin::Status;
 
 constexpr uint64_t kMillisecond = 1'000'000;
 constexpr uint32_t kWindow = 4;  // chunks asked for or waiting to be written
+// Chunks that come together share the way: on a slow one none of them would be there in time.
+constexpr uint64_t kSlowAnswer = 2000 * kMillisecond;
 constexpr uint64_t kAnswerTime = 30'000 * kMillisecond;
 constexpr uint64_t kFirstPause = 100 * kMillisecond;
 constexpr uint64_t kLongestPause = 2000 * kMillisecond;
@@ -94,8 +96,8 @@ void SnapshotFetch::ask_more() {
                                                std::to_string(parts_.options.patience_ns / 1'000'000'000) +
                                                " seconds"));
   }
-  const uint64_t window = stream_ == 0 || buggify("snapshot: one chunk at a time") ? 1 : kWindow;
-  while (time >= not_before_ns_) {
+  const uint64_t window = stream_ == 0 || buggify("snapshot: one chunk at a time") || is_slow_ ? 1 : kWindow;
+  while (time >= not_before_ns_ && under_way_ < window) {
     const uint64_t ahead = next_ask_ - next_write_;
     if (!again_.empty()) {
       ask(again_.extract(again_.begin()).value());
@@ -122,14 +124,20 @@ void SnapshotFetch::arm(uint64_t at_ns) {
 void SnapshotFetch::ask(uint64_t number) {
   const std::string bytes =
       encode(snapshot::ChunkRequest{offer_.snapshot.index, offer_.snapshot.term, stream_, number});
-  parts_.hooks.call(offer_.from, peer::kSnapshotMethod, plugin::Buffer::copy_of({bytes.data(), bytes.size()}),
-                    now() + kAnswerTime,
-                    [weak = weak_from_this(), number](const api::RpcError& error, plugin::Buffer reply) {
-                      if (auto self = weak.lock()) self->answered(number, error, reply);
-                    });
+  ++under_way_;
+  parts_.hooks.call(
+      offer_.from, peer::kSnapshotMethod, plugin::Buffer::copy_of({bytes.data(), bytes.size()}),
+      now() + kAnswerTime,
+      [weak = weak_from_this(), number, since = now()](const api::RpcError& error, plugin::Buffer reply) {
+        if (auto self = weak.lock()) self->answered(number, since, error, reply);
+      });
 }
 
-void SnapshotFetch::answered(uint64_t number, const api::RpcError& error, const plugin::Buffer& reply) {
+void SnapshotFetch::answered(uint64_t number, uint64_t asked_ns, const api::RpcError& error,
+                             const plugin::Buffer& reply) {
+  --under_way_;
+  // The first chunk may be small, and says nothing of the way then.
+  if (const bool late = now() - asked_ns > kSlowAnswer; late || (error.ok() && number != 0)) is_slow_ = late;
   if (over_ || is_here_) return;
   if (error.grpc_code == api::GrpcCode::kOutOfRange) {
     // Asked ahead, past the end.

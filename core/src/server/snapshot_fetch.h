@@ -49,7 +49,7 @@ class SnapshotFetch : public std::enable_shared_from_this<SnapshotFetch> {
   plugin::Status prepare();
   void ask_more();
   void ask(uint64_t number);
-  void answered(uint64_t number, const api::RpcError& error, const plugin::Buffer& reply);
+  void answered(uint64_t number, uint64_t asked_ns, const api::RpcError& error, const plugin::Buffer& reply);
   const char* take(uint64_t number, const plugin::Buffer& reply);
   void write_next();
   plugin::Status check_head() const;
@@ -82,6 +82,8 @@ class SnapshotFetch : public std::enable_shared_from_this<SnapshotFetch> {
   std::map<uint64_t, plugin::Buffer> here_;  // and not written yet
   uint32_t damaged_ = 0;
   uint64_t pause_ns_ = 0;
+  uint64_t under_way_ = 0;      // questions
+  bool is_slow_ = true;         // the way, until a chunk has come soon
   uint64_t not_before_ns_ = 0;  // of the next question: pace, and pauses after failures
   uint64_t progress_ns_ = 0;
   TimerId timer_ = 0;

@@ -152,4 +152,23 @@ class SharedCall : public Interface, public Call {
   std::atomic<uint32_t> references_{1};
 };
 
+// Who sends much on a slow way hears nothing from a receiver that has nothing to say, and its own ping stands
+// behind what it has sent: it would give the connection up. So where pings are free, as between members, the
+// receiver pings.
+class SignOfLife {
+ public:
+  void sent() { has_sent_ = true; }
+  // Something has come. True: a ping is to be sent, whose answer does not matter.
+  bool is_due(const TransportLimits& limits, uint64_t now_ns) {
+    if (limits.keepalive_min_time_ns != 0 || limits.keepalive_interval_ns == 0 || now_ns < look_ns_)
+      return false;
+    look_ns_ = now_ns + limits.keepalive_interval_ns / 2;
+    return !std::exchange(has_sent_, false);
+  }
+
+ private:
+  uint64_t look_ns_ = 0;
+  bool has_sent_ = true;
+};
+
 }  // namespace quorate::plugin
