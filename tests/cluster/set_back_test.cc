@@ -4,37 +4,58 @@
 namespace quorate::test {
 namespace {
 
-class SetBackTest : public RigTest {};
+class SetBackTest : public RigTest {
+ protected:
+  // Until all have a first put, and know that of each other.
+  void SetUp() override {
+    start_all();
+    ASSERT_TRUE(put(0, "a", "1"));
+    rig.time.run_for(kSecond);
+    leader = rig.leader();
+    one = (leader + 1) % 3;
+    third = (leader + 2) % 3;
+  }
+  using Disk = plugin::Ref<FaultFiles>;
+  Disk copy_of(size_t i) { return rig.member(i).files->clone(); }
+  // REQUIRES: the member does not run.
+  void restore(size_t i, const Disk& old) {
+    old->power_cut(PowerCut::keep_all());
+    rig.set_disk(i, old);
+  }
+  void put_and_wait(std::string_view value) {
+    ASSERT_TRUE(put(leader, "a", value)) << last_text;
+    rig.time.run_for(3 * kSecond);
+  }
+  void kill_all() {
+    for (size_t i = 0; i < rig.size(); ++i) rig.kill(i);
+  }
+  bool elects() {
+    return runs_until([&] { return rig.leader() != rig.size(); });
+  }
+  size_t leader = 0, one = 0, third = 0;
+};
 
 // After a loss of power the one who remembers takes the new process for a second one at first.
 TEST_F(SetBackTest, WhoIsRefusedDoesNotVoteYet) {
-  start_all();
-  ASSERT_TRUE(put(0, "a", "1"));
-  rig.time.run_for(kSecond);
-  const size_t one = rig.leader(), other = (one + 1) % 3, dead = (one + 2) % 3;
-  const auto old = rig.member(one).files->clone();
-  rig.kill(dead);
-  ASSERT_TRUE(put(one, "a", "2"));
-  rig.power_cut(one, PowerCut::keep_all());
-  old->power_cut(PowerCut::keep_all());
-  rig.set_disk(one, old);
-  ASSERT_TRUE(rig.start(one).ok());
+  const Disk old = copy_of(leader);
+  rig.kill(third);
+  ASSERT_TRUE(put(leader, "a", "2"));
+  rig.power_cut(leader, PowerCut::keep_all());
+  restore(leader, old);
+  ASSERT_TRUE(rig.start(leader).ok());
   rig.time.run_for(kSecond + kSecond / 20);
-  raft::RaftCore& core = server(one).raft();
+  raft::RaftCore& core = server(leader).raft();
   const Term next = core.term() + 1;
-  core.step(MemberId(server(other).membership().self),
+  core.step(MemberId(server(one).membership().self),
             raft::VoteRequest{next, core.log().last().index, core.log().last().term, true});
   EXPECT_EQ(core.hard_state().vote, MemberId()) << rig.logs();
-  EXPECT_EQ(get(other, "a"), "2") << last_text << rig.logs();
+  EXPECT_EQ(get(one, "a"), "2") << last_text << rig.logs();
 }
 
 // The leader, to which it has acknowledged, is gone. The third member has missed the last put, and knows from
 // heartbeats what everybody had before.
 TEST_F(SetBackTest, AFollowerNoticesThatAnotherWasSetBack) {
-  start_all();
-  ASSERT_TRUE(put(0, "a", "1"));
-  const size_t leader = rig.leader(), one = (leader + 1) % 3, third = (leader + 2) % 3;
-  const auto old = rig.member(one).files->clone();
+  const Disk old = copy_of(one);
   ASSERT_TRUE(put(leader, "a", "2"));
   rig.time.run_for(kSecond / 2);
   rig.net.block(rig.member(leader).name, rig.member(third).name);
@@ -42,33 +63,90 @@ TEST_F(SetBackTest, AFollowerNoticesThatAnotherWasSetBack) {
   rig.power_cut(leader, PowerCut::keep_all());
   rig.net.reset(rig.member(leader).name, rig.member(third).name);
   rig.kill(one);
-  old->power_cut(PowerCut::keep_all());
-  rig.set_disk(one, old);
+  restore(one, old);
   ASSERT_TRUE(rig.start(one).ok());
-  ASSERT_FALSE(runs_until([&] { return rig.leader() != rig.size(); })) << rig.logs();
+  ASSERT_FALSE(elects()) << rig.logs();
   rig.net.unblock_all();
   ASSERT_TRUE(rig.start(leader).ok());
   ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
   EXPECT_EQ(get(one, "a"), "3") << last_text;
 }
 
+// The third member misses the last put, and the only other one who has that stays away at first.
+TEST_F(SetBackTest, ItIsNoticedAfterARestartOfAll) {
+  for (const bool of_leader : {false, true}) {
+    const size_t restored = of_leader ? leader : one, away = of_leader ? one : leader;
+    const Disk old = copy_of(restored);
+    put_and_wait("2");
+    rig.kill(third);
+    ASSERT_TRUE(put(leader, "a", "3"));
+    rig.kill(leader);
+    rig.kill(one);
+    restore(restored, old);
+    ASSERT_TRUE(rig.start(restored).ok() && rig.start(third).ok());
+    ASSERT_FALSE(elects()) << rig.logs();
+    EXPECT_TRUE(server(restored).cluster().promises().owes());
+    ASSERT_TRUE(rig.start(away).ok() && rig.run_until_ready()) << rig.logs();
+    EXPECT_EQ(get(restored, "a"), "3") << last_text;
+    leader = rig.leader();
+    one = (leader + 1) % 3;
+    third = (leader + 2) % 3;
+  }
+}
+
+// Two of them were set back, as the third knows. None of them is missing, so the latest copy is all there is.
+TEST_F(SetBackTest, CopiesOfDifferentTimesGoOnFromTheLatest) {
+  std::vector<Disk> copies;
+  for (size_t i = 0; i < rig.size(); ++i) {
+    put_and_wait("before copy " + std::to_string(i));
+    copies.push_back(copy_of(i));
+  }
+  put_and_wait("in no copy");
+  kill_all();
+  for (size_t i = 0; i < rig.size(); ++i) restore(i, copies[i]);
+  ASSERT_TRUE(rig.start(0).ok() && rig.start(2).ok());
+  ASSERT_FALSE(elects()) << "the one that is missing may have more\n" << rig.logs();
+  ASSERT_TRUE(rig.start(1).ok() && rig.run_until_ready()) << rig.logs();
+  for (size_t i = 0; i < rig.size(); ++i) EXPECT_EQ(get(i, "a", true), "before copy 2") << last_text;
+}
+
+// The cluster is restored and goes on, but for one member that keeps the disk of before: both histories have
+// the same terms and indexes.
+TEST_F(SetBackTest, NothingOfAnotherHistoryIsServed) {
+  const std::vector<Disk> copies = {copy_of(0), copy_of(1), copy_of(2)};
+  std::vector<Disk> others;
+  for (const char* value : {"forgotten", "kept"}) {
+    kill_all();
+    for (size_t i = 0; i < rig.size(); ++i) restore(i, copies[i]->clone());
+    start_all();
+    leader = rig.leader();
+    put_and_wait(value);
+    if (others.empty()) others = {copy_of(0), copy_of(1), copy_of(2)};
+  }
+  one = (leader + 1) % 3;
+  rig.kill(one);
+  restore(one, others[one]);
+  ASSERT_TRUE(rig.start(one).ok());
+  std::string value;
+  for (int tries = 0; tries < 10'000 && value.empty(); ++tries) value = get(one, "a", true);
+  EXPECT_EQ(value, "kept") << last_text << rig.logs();
+  EXPECT_NE(rig.logs().find("a majority of the members holds another state"), std::string::npos)
+      << rig.logs();
+}
+
 // A leader and one follower have committed a put, and the leader comes back without it (simulator, seed
 // 3974). The parameter says which follower has missed it: one of them is the first to campaign.
-class SetBackLeaderTest : public RigTest, public testing::WithParamInterface<size_t> {
+class SetBackLeaderTest : public SetBackTest, public testing::WithParamInterface<size_t> {
  protected:
   void SetUp() override {
-    start_all();
-    ASSERT_TRUE(put(0, "a", "1"));
-    rig.time.run_for(kSecond);
-    const size_t leader = rig.leader();
+    SetBackTest::SetUp();
     lacks = (leader + GetParam()) % 3;
     has = 3 - leader - lacks;
-    const auto old = rig.member(leader).files->clone();
+    const Disk old = copy_of(leader);
     rig.kill(lacks);
     ASSERT_TRUE(put(leader, "a", "2"));
     rig.kill(leader);
-    old->power_cut(PowerCut::keep_all());
-    rig.set_disk(leader, old);
+    restore(leader, old);
     rig.time.run_for(kSecond / 2);
     ASSERT_TRUE(rig.start(leader).ok());
     ASSERT_TRUE(rig.start(lacks).ok());
@@ -94,17 +172,12 @@ TEST_P(SetBackLeaderTest, DoesNotWaitForEver) {
 // It has been told what it has forgotten, and is killed before it has that again, with the only one who
 // knows.
 TEST_F(SetBackTest, WhoWasSetBackKnowsThatAfterTheNextCrash) {
-  start_all();
-  ASSERT_TRUE(put(0, "a", "1"));
-  rig.time.run_for(kSecond);
-  const size_t leader = rig.leader(), one = (leader + 1) % 3, dead = (leader + 2) % 3;
-  const auto old = rig.member(one).files->clone();
-  rig.kill(dead);
+  const Disk old = copy_of(one);
+  rig.kill(third);
   const std::string value(50'000, 'v');
   for (const char* key : {"b", "c", "d", "a"}) ASSERT_TRUE(put(leader, key, value)) << last_text;
   rig.power_cut(one, PowerCut::keep_all());
-  old->power_cut(PowerCut::keep_all());
-  rig.set_disk(one, old);
+  restore(one, old);
   auto& way = rig.net.direction(rig.member(leader).name, rig.member(one).name);
   way.bytes_per_second = 20'000;
   ASSERT_TRUE(rig.start(one).ok());
@@ -115,20 +188,17 @@ TEST_F(SetBackTest, WhoWasSetBackKnowsThatAfterTheNextCrash) {
   way.bytes_per_second = 0;
 
   ASSERT_TRUE(rig.start(one).ok());
-  ASSERT_TRUE(rig.start(dead).ok());
+  ASSERT_TRUE(rig.start(third).ok());
   rig.time.run_for(10 * kSecond);
   EXPECT_EQ(rig.leader(), rig.size()) << "two that do not know it all have elected one\n" << rig.logs();
   ASSERT_TRUE(rig.start(leader).ok());
-  EXPECT_EQ(get(dead, "a"), value) << last_text << rig.logs();
+  EXPECT_EQ(get(third, "a"), value) << last_text << rig.logs();
   EXPECT_TRUE(runs_until([&] { return !server(one).cluster().promises().owes(); }, 5 * kSecond))
       << rig.logs();
 }
 
 // It had acknowledged entries that only a minority ever had: a leader of a later term shows that.
 TEST_F(SetBackTest, WhatALaterLeaderLacksWasNeverCommitted) {
-  start_all();
-  ASSERT_TRUE(put(0, "a", "1"));
-  const size_t leader = rig.leader(), one = (leader + 1) % 3;
   raft::RaftCore& core = server(one).raft();
   server::Promises promises;
   const peer::Promised known{core.term(), Index(core.log().last().index.value + 1000)};

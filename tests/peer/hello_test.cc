@@ -42,7 +42,10 @@ TEST(Hello, BothSurviveTheirEncoding) {
                   .had_leader = true,
                   .led_term = Term(3),
                   .led_index = Index(11),
-                  .has_everything = true};
+                  .has_everything = true,
+                  .last_term = Term(4),
+                  .last_index = Index(12),
+                  .voters = UINT64_MAX};
   Welcome read;
   ASSERT_TRUE(decode(encode(w), &read));
   EXPECT_EQ(read, w);

@@ -103,6 +103,9 @@ std::string encode(const Welcome& welcome) {
   out.varint_field(8, welcome.led_term.value);
   out.varint_field(9, welcome.led_index.value);
   out.varint_field(10, welcome.has_everything);
+  out.varint_field(11, welcome.last_term.value);
+  out.varint_field(12, welcome.last_index.value);
+  out.varint_field(13, welcome.voters);
   return finish(out);
 }
 
@@ -125,6 +128,9 @@ bool decode(std::string_view bytes, Welcome* out) {
     if (fields.number() == 8) out->led_term = Term(fields.varint());
     if (fields.number() == 9) out->led_index = Index(fields.varint());
     if (fields.number() == 10) out->has_everything = fields.varint() != 0;
+    if (fields.number() == 11) out->last_term = Term(fields.varint());
+    if (fields.number() == 12) out->last_index = Index(fields.varint());
+    if (fields.number() == 13) out->voters = fields.varint();
   }
   return fields.ok();
 }

@@ -59,6 +59,10 @@ struct Welcome {
   Index led_index;
   // It and the caller are the only voters, and it has forgotten nothing: it has whatever was committed.
   bool has_everything = false;
+  // Where its log ends, and RaftCore::settled_voters(); that is 0, too, where it has lost its log.
+  Term last_term;
+  Index last_index;
+  uint64_t voters = 0;
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };
 

@@ -270,10 +270,7 @@ std::optional<api::RpcError> Peers::judge_hello(const Hello& hello, Welcome* wel
   welcome->known_index = known.last_index;
   welcome->term = hooks_.own_promises().term;
   welcome->had_leader = hooks_.had_leader && hooks_.had_leader();
-  const Promised led = hooks_.led ? hooks_.led(hello.from) : Promised();
-  welcome->led_term = led.term;
-  welcome->led_index = led.last_index;
-  welcome->has_everything = hooks_.has_everything && hooks_.has_everything(hello.from);
+  if (hooks_.tell_log) hooks_.tell_log(hello.from, welcome);
   if (hooks_.on_greeted) hooks_.on_greeted(hello.from, hello);
   meet(hello);
   return std::nullopt;

@@ -32,8 +32,8 @@ class Peers {
     // What this member has durably promised, for its Hellos; and what it remembers of another's promises.
     std::function<Promised()> own_promises;
     std::function<Promised(MemberId)> remembered;
-    std::function<Promised(MemberId)> led;               // Welcome::led_index; may be empty
-    std::function<bool(MemberId)> has_everything;        // as the Welcome says it; may be empty
+    // Fills in what a Welcome says of this member's log; may be empty.
+    std::function<void(MemberId, Welcome*)> tell_log;
     std::function<std::vector<std::string>()> own_urls;  // may be empty: nobody is told
     std::function<bool()> had_leader;                    // since the start
     // The node_id that the cluster knows of a member; empty: none yet. Whoever comes with another one is

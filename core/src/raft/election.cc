@@ -73,11 +73,17 @@ void RaftCore::peer_connection_lost(MemberId member) {
 bool RaftCore::promotable() const { return may_vote_ && may_campaign_ && config_.is_voter(options_.id); }
 
 bool RaftCore::is_pair_with(MemberId other) const {
-  if (config_.joint() || config_.voters.size() != 2) return false;
-  if (!config_.is_voter(options_.id) || !config_.is_voter(other)) return false;
+  return config_.voters.size() == 2 && config_.is_voter(options_.id) && config_.is_voter(other) &&
+         settled_voters() != 0;
+}
+
+uint64_t RaftCore::settled_voters() const {
+  if (config_.joint()) return 0;
   for (Index i = commit_ + 1; i <= log_.last().index; ++i)
-    if (log_.at(i).type == EntryType::kConfChange) return false;
-  return true;
+    if (log_.at(i).type == EntryType::kConfChange) return 0;
+  uint64_t number = 0;
+  for (MemberId id : config_.voters) number = (number ^ id.value) * 0x9e3779b97f4a7c15u + 1;
+  return number;
 }
 
 bool RaftCore::in_lease() const {

@@ -290,6 +290,8 @@ class RaftCore {
   // This member and `other` are the only voters, and no change of that is in the log: so nothing was ever
   // committed, and nobody elected, that this one does not know of.
   bool is_pair_with(MemberId other) const;
+  // A number that stands for the voters, the same in every member. 0: a change of them is in the log.
+  uint64_t settled_voters() const;
   // There may be a leader of `term`: no earlier one is followed any more. For who may have voted for it, and
   // has forgotten that; to everybody else requests and answers say the term.
   void learn_term(Term term);

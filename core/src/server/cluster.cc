@@ -28,6 +28,8 @@ constexpr uint64_t kStallPause = 30 * kSecond;
 constexpr uint64_t kCommitPatience = 10 * kSecond;
 constexpr uint64_t kSlowestWay = 64 << 10;
 
+constexpr uint64_t kNoteInterval = 1 * kSecond;  // for what is remembered of others: a sync each
+
 constexpr uint64_t kLongestElection = 60 * kSecond;  // longer without a leader: there will be none
 // So long somebody may still say that there was a leader, before this member ends as one that was left
 // behind.
@@ -46,6 +48,7 @@ struct Asking {
 };
 
 Cluster::Cluster(Parts parts, Hooks hooks) : parts_(std::move(parts)), hooks_(std::move(hooks)) {
+  remembered_.recall(parts_.note);
   if (parts_.dialer == nullptr) return;
   peers_ = std::make_unique<peer::Peers>(
       parts_.runtime, *parts_.dialer,
@@ -63,14 +66,8 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     return on_request(std::move(r), std::move(a));
   };
   hooks.own_promises = [this] { return peer::Promised{parts_.raft.term(), parts_.raft.durable_index()}; };
-  hooks.remembered = [this](MemberId from) {
-    auto at = remembered_.find(from);
-    return at == remembered_.end() ? peer::Promised() : at->second;
-  };
-  hooks.led = [this](MemberId from) { return led_by(from); };
-  hooks.has_everything = [this](MemberId from) {
-    return !promises_.owes() && parts_.raft.is_pair_with(from);
-  };
+  hooks.remembered = [this](MemberId from) { return remembered_.of(from); };
+  hooks.tell_log = [this](MemberId from, peer::Welcome* welcome) { tell_log(from, welcome); };
   hooks.own_urls = [this] {
     const MemberInfo* self = parts_.membership.find(parts_.membership.self);
     return self == nullptr ? std::vector<std::string>() : self->peer_urls;
@@ -154,7 +151,8 @@ void Cluster::begin() {
     if (id != parts_.membership.self) others.insert(MemberId(id));
   }
   promises_.expect(others, now_ns());
-  promises_.recall(parts_.owes);
+  promises_.recall(parts_.note);
+  noted_owed_ = promises_.owes();
   restrict_core(now_ns());  // before anybody can ask for a vote
   if (!parts_.options.early_first_election) return;
   // Nobody has been heard yet, so there is no reason to wait for a whole timeout of silence: a leader that is
@@ -167,6 +165,7 @@ void Cluster::begin() {
 void Cluster::members_changed() {
   if (stopped_) return;
   members_since_ = parts_.raft.commit_index();
+  for (const auto& [id, shared] : parts_.membership.removed()) remembered_.forget(MemberId(id));
   if (peers_) {
     for (const auto& [id, info] : parts_.membership.members()) peers_->set(MemberId(id), info.peer_urls);
     for (const auto& [id, shared] : parts_.membership.removed()) peers_->remove(MemberId(id), shared);
@@ -200,7 +199,7 @@ void Cluster::arm() {
 // Who leads or hears a leader, and has nothing to do, sleeps until the next heartbeat is due, or the end of
 // its patience: a hundred wake-ups a second would be most of what an idle member costs.
 uint32_t Cluster::idle_ticks() const {
-  const bool rests = parts_.owes.empty() && transfers_.empty() && parts_.pipeline.at_rest();
+  const bool rests = !noted_owed_ && transfers_.empty() && parts_.pipeline.at_rest();
   return rests ? std::min(parts_.raft.idle_ticks(), kMostIdleTicks) : 0;
 }
 
@@ -218,7 +217,8 @@ void Cluster::count_idle_ticks() {
 // Who has no room in its log, is behind with applying or has lost its state leads nobody. Without room for
 // the engine it can still answer reads, where nobody else leads.
 void Cluster::restrict_core(uint64_t now) {
-  parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted_ : MemberId());
+  const MemberId trusted = trusted_ ? trusted_ : promises_.has_what_is_left(parts_.raft);
+  parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted : MemberId());
   parts_.raft.restrict(promises_.may_vote(parts_.raft, now) && left_behind_since_ns_ == 0,
                        !parts_.pipeline.paused() && !parts_.pipeline.log_full() &&
                            !parts_.raft.rebuilding() && promises_.may_elect(parts_.raft.log().last(), now),
@@ -231,7 +231,7 @@ void Cluster::tick() {
   last_tick_ns_ = due > kMaxTicks ? now : last_tick_ns_ + due * kTickNs;
   for (uint64_t i = std::min(due, kMaxTicks); i > 0; --i) parts_.raft.tick();
   restrict_core(now);
-  if (!parts_.owes.empty() && !promises_.owes()) note_owed();
+  if (noted_owed_ ? !promises_.owes() : now >= note_due_ns_ && !parts_.pipeline.out_of_space()) take_note();
   parts_.pipeline.tick();
   parts_.pipeline.schedule();
   watch_leader(now);
@@ -340,8 +340,8 @@ void Cluster::flush() {
 
 void Cluster::on_message(MemberId from, raft::Message message) {
   if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected)
-    remember(from, {m->term, m->index});
-  if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(from, *m);
+    remembered_.add(from, {m->term, m->index});
+  if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(*m);
   if (const auto* m = std::get_if<raft::AppendEntries>(&message);
       m != nullptr && m->term >= parts_.raft.term())
     led_in_[from] = m->term;
@@ -351,20 +351,13 @@ void Cluster::on_message(MemberId from, raft::Message message) {
   parts_.pipeline.schedule();
 }
 
-void Cluster::remember(MemberId member, const peer::Promised& promised) {
-  peer::Promised& known = remembered_[member];
-  if (std::pair(promised.term, promised.last_index) > std::pair(known.term, known.last_index))
-    known = promised;
-}
-
 // What everybody has acknowledged to the leader outlives it so. A leader that has committed an entry of its
-// own behind the last change of members that is known here counts those same members. Its own disk is another
-// matter: see led_by().
-void Cluster::remember_of_all(MemberId leader, const raft::Heartbeat& heartbeat) {
+// own behind the last change of members that is known here counts those same members, and its own disk.
+void Cluster::remember_of_all(const raft::Heartbeat& heartbeat) {
   const Index held = heartbeat.held_by_all;
   if (held <= members_since_ || parts_.raft.log().term_at(held) != heartbeat.term) return;
   for (const auto& [id, info] : parts_.membership.members()) {
-    if (id != parts_.membership.self && id != leader.value) remember(MemberId(id), {heartbeat.term, held});
+    if (id != parts_.membership.self) remembered_.add(MemberId(id), {heartbeat.term, held});
   }
 }
 
@@ -372,8 +365,10 @@ void Cluster::remember_of_all(MemberId leader, const raft::Heartbeat& heartbeat)
 bool Cluster::has_to_wait(const raft::Message& message) const {
   if (const auto* m = std::get_if<raft::PreVoteRequest>(&message))
     return !promises_.may_elect({m->last_index, m->last_term}, now_ns());
-  if (const auto* m = std::get_if<raft::VoteRequest>(&message))
-    return !promises_.may_elect({m->last_index, m->last_term}, now_ns());
+  if (const auto* m = std::get_if<raft::VoteRequest>(&message)) {
+    const bool may_have_voted = promises_.owes() && m->term <= promises_.told();
+    return may_have_voted || !promises_.may_elect({m->last_index, m->last_term}, now_ns());
+  }
   return promises_.listens() && (std::holds_alternative<raft::AppendEntries>(message) ||
                                  std::holds_alternative<raft::InstallSnapshot>(message));
 }
@@ -384,6 +379,16 @@ peer::Promised Cluster::led_by(MemberId member) const {
   const raft::RaftLog& log = parts_.raft.log();
   const raft::RaftLog::Position last = log.last_not_above(log.last().index, at->second);
   return {last.term, last.index};
+}
+
+void Cluster::tell_log(MemberId member, peer::Welcome* welcome) const {
+  const peer::Promised led = led_by(member);
+  welcome->led_term = led.term;
+  welcome->led_index = led.last_index;
+  welcome->has_everything = !promises_.owes() && parts_.raft.is_pair_with(member);
+  welcome->last_term = parts_.raft.log().last().term;
+  welcome->last_index = parts_.raft.log().last().index;
+  welcome->voters = promises_.forgot_all() ? 0 : parts_.raft.settled_voters();
 }
 
 // On the lane that its acknowledgements come by, none can have overtaken the Hello: who says less than it has
@@ -406,7 +411,7 @@ void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
         "{\"remote-peer-id\":\"" + api::to_hex(from.value) +
             "\",\"remembered-index\":" + std::to_string(known.last_index.value) +
             ",\"own-index\":" + std::to_string(parts_.raft.log().last().index.value) + "}");
-    if (parts_.owes != kRelearns) note_owed();
+    take_note();
   }
   if (welcome.had_leader) {
     others_had_leader_ = true;
@@ -419,15 +424,22 @@ void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
                       parts_.options.election_ms * 1'000'000ull);
   if (welcome.has_everything || from == trusted_) trusted_ = welcome.has_everything ? from : MemberId();
   promises_.heard(from, welcome.term);
+  promises_.heard_of_log(from, welcome);
   if (!promises_.owes()) return;
   count_idle_ticks();
   parts_.raft.learn_term(promises_.told());
   parts_.pipeline.schedule();
 }
 
-void Cluster::note_owed() {
-  parts_.owes = promises_.note();
-  hooks_.on_owes(parts_.owes);
+// kRelearns stays, alone, until nothing is owed.
+void Cluster::take_note() {
+  note_due_ns_ = now_ns() + kNoteInterval;
+  if (parts_.note == kRelearns && promises_.owes()) return;
+  noted_owed_ = promises_.owes();
+  std::string note = promises_.note() + remembered_.note();
+  if (note == parts_.note) return;
+  parts_.note = std::move(note);
+  hooks_.on_note(parts_.note);
 }
 
 // A leader that is over does not know everything.

@@ -18,6 +18,7 @@
 #include "server/pipeline.h"
 #include "server/promises.h"
 #include "server/receipts.h"
+#include "server/remembered.h"
 
 namespace quorate::server {
 
@@ -36,7 +37,7 @@ class Cluster {
     Membership& membership;
     const NodeOptions& options;
     std::string node_id;  // of the log
-    std::string owes;     // Promises::note(), as the log has it
+    std::string note;     // of Promises and Remembered, as the log has it
   };
   using Answered = UniqueFunction<void(const LeaderAnswer&)>;
   struct Hooks {
@@ -46,7 +47,7 @@ class Cluster {
     std::function<bool(peer::Request&, peer::Answer&)> on_request;
     std::function<void()> on_removed;  // this member was removed from the cluster
     std::function<void(const std::string&)> on_fatal;
-    std::function<void(const std::string&)> on_owes;  // the log has to say another Promises::note()
+    std::function<void(const std::string&)> on_note;  // the log has to say another Parts::note
     std::function<void()> on_leaderless;  // for three election timeouts; once, until there is one again
   };
   Cluster(Parts parts, Hooks hooks);
@@ -82,6 +83,8 @@ class Cluster {
   // How much a member that relearns has to get back, as a leader says; see Promises::owe.
   void owe(const peer::Promised& everything);
   const Promises& promises() const { return promises_; }
+  // Has the log say what this member owes and remembers, where that is news. It does so by itself, too.
+  void take_note();
 
   // Hands leadership to `target`; `done` learns whether it leads now. False: not possible.
   bool transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done);
@@ -113,10 +116,9 @@ class Cluster {
   void arm();
   uint32_t idle_ticks() const;
   void tick();
-  void note_owed();
-  void remember(MemberId member, const peer::Promised& promised);
-  void remember_of_all(MemberId leader, const raft::Heartbeat& heartbeat);
+  void remember_of_all(const raft::Heartbeat& heartbeat);
   peer::Promised led_by(MemberId member) const;
+  void tell_log(MemberId member, peer::Welcome* welcome) const;
   bool has_to_wait(const raft::Message& message) const;
   void restrict_core(uint64_t now);
   void watch_leader(uint64_t now);
@@ -151,8 +153,9 @@ class Cluster {
   uint64_t last_commit_ns_ = 0;   // when it was seen to move, or when nothing was left to commit
   uint64_t yields_until_ns_ = 0;  // after it gave up the lead
   Promises promises_;
-  std::map<MemberId, peer::Promised>
-      remembered_;                   // what others acknowledged to this member, or to its leader
+  Remembered remembered_;
+  bool noted_owed_ = false;  // as the log has it
+  uint64_t note_due_ns_ = 0;
   Index members_since_;              // no change of members that is applied stands behind it
   MemberId trusted_;                 // has said that it has everything
   std::map<MemberId, Term> led_in_;  // the latest in which they sent it entries

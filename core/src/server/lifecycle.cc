@@ -720,7 +720,7 @@ Cluster::Hooks Server::cluster_hooks() {
   };
   hooks.on_removed = [this] { removed(); };
   hooks.on_fatal = [this](const std::string& why) { fatal(why); };
-  hooks.on_owes = [this](const std::string& note) { on_owes(note); };
+  hooks.on_note = [this](const std::string& note) { on_note(note); };
   hooks.on_leaderless = [this] { on_leaderless(); };
   return hooks;
 }
@@ -747,6 +747,7 @@ void Server::hand_over() {
 void Server::end_calls() {
   Executor& executor = *environment_.runtime.executor;
   stopping_ = true;
+  if (!joining_ && !failed_ && !cluster_->alone() && !pipeline_->out_of_space()) cluster_->take_note();
   // Streams and those who wait for their turn end now; other calls get their answer, for as long as that may
   // take.
   std::vector<plugin::Ref<Call>> streams;

@@ -16,6 +16,10 @@
 //
 // Of two voters the other one has everything, and nobody leads without both: it gets a vote at any time.
 //
+// Where every voter has said how far its log goes, nothing is gained by waiting: the longest of them has
+// whatever is left of what was committed (thesis 3.6.1), and gets a vote. So a cluster starts of which all
+// members are restored from copies of different times.
+//
 // What is owed stands in the log's metadata until it is there again: a crash must not make a member forget
 // that it has forgotten.
 //
@@ -29,6 +33,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -68,6 +73,26 @@ class Promises {
   void heard(MemberId member, Term term = Term()) {
     unheard_.erase(member);
     told_ = std::max(told_, term);
+  }
+  void heard_of_log(MemberId member, const peer::Welcome& welcome) {
+    logs_[member] = {{welcome.last_term, welcome.last_index}, welcome.voters};
+  }
+  // Who may have this member's vote although it was set back; 0: nobody. All must know the same voters: else
+  // there may be others, who have more.
+  MemberId has_what_is_left(const raft::RaftCore& core) const {
+    if (!owes() || all_forgotten_) return {};
+    const uint64_t voters = core.settled_voters();
+    MemberId best;
+    std::pair<Term, Index> most;
+    for (MemberId id : core.config().voters) {
+      if (id == core.id()) continue;
+      const auto at = logs_.find(id);
+      if (at == logs_.end() || voters == 0 || at->second.voters != voters) return {};
+      if (at->second.last <= most) continue;
+      best = id;
+      most = at->second.last;
+    }
+    return best;
   }
   // The member is there, and has still to answer: it will be asked again within a second and a bit.
   void will_say(MemberId member, uint64_t now_ns) {
@@ -126,6 +151,11 @@ class Promises {
   static constexpr std::string_view kOwes = "owes ";
   static constexpr uint64_t kElections = 5;
 
+  struct Log {
+    std::pair<Term, Index> last;
+    uint64_t voters = 0;
+  };
+  std::map<MemberId, Log> logs_;
   std::set<MemberId> unheard_;
   uint64_t heard_by_ns_ = 0;
   Term told_;

@@ -229,8 +229,8 @@ void Server::help(MemberId member, std::string_view log) {
   snapshots_->need(member, known);
 }
 
-// This member has found that it owes something, or has all of it again.
-void Server::on_owes(const std::string& note) {
+// This member has found that it owes something, or has all of it again, or knows more of the others.
+void Server::on_note(const std::string& note) {
   metadata_.config = note;
   wal::Batch batch;
   batch.metadata = metadata_;

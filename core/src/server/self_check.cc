@@ -9,6 +9,7 @@ namespace quorate::server {
 namespace {
 
 constexpr uint64_t kStride = 1024;
+constexpr uint64_t kMoment = 200'000'000;  // ns
 
 plugin::Buffer encode(Index index, std::optional<uint64_t> hash) {
   wire::Writer out(32);
@@ -49,10 +50,12 @@ void SelfCheck::reset() {
   sparse_.clear();
   previous_ = asked_ = Index();
   ++round_;
+  on_compared_ = nullptr;
   verdict_ = Verdict::kAgreed;
 }
 
 void SelfCheck::tick(uint64_t now_ns) {
+  if (on_compared_) return;
   if (now_ns < next_ns_ && !buggify("server: states are compared early")) return;
   next_ns_ = now_ns + kInterval;
   judge(true);
@@ -61,27 +64,60 @@ void SelfCheck::tick(uint64_t now_ns) {
   Index index = previous_;
   if (last - index > StateHashes::kKept / 2) index = Index(last.value / kStride * kStride);
   previous_ = last;
-  if (index && hash_at(index)) ask(index, now_ns);
+  if (index && hash_at(index)) ask(index, now_ns + kInterval);
 }
 
-void SelfCheck::ask(Index index, uint64_t now_ns) {
+void SelfCheck::compare_now(Index index, uint64_t state_hash, uint64_t now_ns, Task done) {
+  applied(index, state_hash);
+  on_compared_ = std::move(done);
+  next_ns_ = now_ns + kInterval;
+  previous_ = index;
+  ask(index, now_ns + kMoment);
+}
+
+void SelfCheck::ask(Index index, uint64_t deadline_ns) {
   const uint64_t round = ++round_;
   asked_ = index;
   own_ = *hash_at(index);
   answers_.clear();
-  for (MemberId member : hooks_.config().members()) {
-    if (member == self_) continue;
-    hooks_.call(member, peer::kStateHashMethod, encode(index, std::nullopt), now_ns + kInterval,
-                [this, alive = std::weak_ptr<bool>(alive_), round, member](const api::RpcError& error,
-                                                                           plugin::Buffer reply) {
-                  if (alive.expired() || round != round_ || !error.ok()) return;
-                  Index at;
-                  std::optional<uint64_t> hash;
-                  if (!decode(reply, &at, &hash) || at != asked_ || !hash) return;
-                  answers_[member] = *hash;
-                  judge(false);
-                });
+  const auto members = hooks_.config().members();
+  unanswered_ = members.size();
+  const auto answered = [this, alive = std::weak_ptr<bool>(alive_), round](MemberId member) {
+    return [this, alive, round, member](const api::RpcError& error, plugin::Buffer reply) {
+      if (!alive.expired() && round == round_) on_answer(member, error, reply);
+    };
+  };
+  for (MemberId member : members) {
+    if (member == self_) {
+      --unanswered_;
+    } else {
+      hooks_.call(member, peer::kStateHashMethod, encode(index, std::nullopt), deadline_ns, answered(member));
+    }
   }
+  if (round == round_) go_on_if_compared();
+}
+
+void SelfCheck::on_answer(MemberId member, const api::RpcError& error, const plugin::Buffer& reply) {
+  --unanswered_;
+  Index at;
+  std::optional<uint64_t> hash;
+  if (error.ok() && decode(reply, &at, &hash) && at == asked_ && hash) {
+    answers_[member] = *hash;
+    judge(false);
+  }
+  go_on_if_compared();
+}
+
+void SelfCheck::go_on_if_compared() {
+  if (!on_compared_) return;
+  const raft::MemberSet& voters = hooks_.config().voters;
+  size_t agree = voters.contains(self_);
+  for (const auto& [member, hash] : answers_) agree += hash == own_ && voters.contains(member);
+  if (asked_ && 2 * agree <= voters.size()) {
+    if (unanswered_ != 0) return;
+    judge(true);
+  }
+  if (on_compared_) std::exchange(on_compared_, nullptr)();
 }
 
 // Before the last answer only a majority settles anything.

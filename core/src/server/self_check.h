@@ -35,13 +35,18 @@ class SelfCheck {
   void applied(Index index, uint64_t state_hash);
   // To be called often; asks when it is time to.
   void tick(uint64_t now_ns);
+  // Compares the state as it is now, before anybody is served from it. `done` runs when a majority agrees, or
+  // after any other verdict was told, or when no more can be learned in a moment; not after a reset().
+  void compare_now(Index index, uint64_t state_hash, uint64_t now_ns, Task done);
   // A question of another member (peer::kStateHashMethod). `trusted`: this member's own state is.
   void on_request(const peer::Request& request, peer::Answer& answer, bool trusted) const;
   // The state machine is another from now on.
   void reset();
 
  private:
-  void ask(Index index, uint64_t now_ns);
+  void ask(Index index, uint64_t deadline_ns);
+  void on_answer(MemberId member, const api::RpcError& error, const plugin::Buffer& reply);
+  void go_on_if_compared();
   void judge(bool last);
   std::optional<uint64_t> hash_at(Index index) const;
 
@@ -57,6 +62,8 @@ class SelfCheck {
   Index asked_;  // 0: no round is under way
   uint64_t own_ = 0;
   std::map<MemberId, uint64_t> answers_;
+  size_t unanswered_ = 0;
+  Task on_compared_;  // of compare_now()
   Verdict verdict_ = Verdict::kAgreed;
 };
 

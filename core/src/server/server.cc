@@ -314,13 +314,24 @@ void Server::first_read(uint64_t attempt) {
   pipeline_->read_index([this, attempt](const std::optional<api::RpcError>& error) {
     if (stopping_ || failed_ || attempt != catching_up_) return;
     if (error) return first_read(attempt);
-    caught_up_ = reads_locally_ = true;
-    let_clients_in();
-    environment_.runtime.executor->cancel(std::exchange(early_timer_, 0));
-    answer_early_reads(std::nullopt);
-    if (publishing_ == 0) publish_self();
-    maybe_ready();
+    if (cluster_->alone()) return on_caught_up();
+    // Its log may be of another history that has the same terms and indexes. Equal hashes show that it is
+    // not.
+    pipeline_->when_applied(pipeline_->applied(), [this, attempt] {
+      self_check_->compare_now(pipeline_->applied(), store_->state_hash(), now_ns(), [this, attempt] {
+        if (!stopping_ && !failed_ && attempt == catching_up_) on_caught_up();
+      });
+    });
   });
+}
+
+void Server::on_caught_up() {
+  caught_up_ = reads_locally_ = true;
+  let_clients_in();
+  environment_.runtime.executor->cancel(std::exchange(early_timer_, 0));
+  answer_early_reads(std::nullopt);
+  if (publishing_ == 0) publish_self();
+  maybe_ready();
 }
 
 void Server::when_caught_up(Pipeline::ReadWaiter task) {

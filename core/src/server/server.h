@@ -173,6 +173,7 @@ class Server final : public Node {
   void arm_early_timer();
   void let_clients_in();
   void first_read(uint64_t attempt);
+  void on_caught_up();
   void answer_early_reads(const std::optional<api::RpcError>& error);
   void maybe_ready();
   void publish_self();
@@ -206,7 +207,7 @@ class Server final : public Node {
   void on_other_contents(Verdict verdict, const mvcc::Proof& own);
   void ask_for_snapshot();
   void help(MemberId member, std::string_view log);
-  void on_owes(const std::string& note);
+  void on_note(const std::string& note);
 
   const std::shared_ptr<Server> self_{this, [](Server*) {}};
   NodeEnvironment environment_;
