@@ -355,7 +355,7 @@ void Nemesis::destroy(const PlannedFault& f, Dice& dice) {
   if (victims_.empty()) return rot_alone(f);
   const size_t i = victims_[dice.below(victims_.size())];
   ClusterRig::Member& m = rig_->member(i);
-  if (operator_.concerns(i)) return;
+  if (operator_.concerns(i)) return spare(f.fault);
   switch (f.fault) {
     case Fault::kReplace:
       return operator_.replace(i);
@@ -367,9 +367,9 @@ void Nemesis::destroy(const PlannedFault& f, Dice& dice) {
       // Only others that have run on can remember what this one has forgotten, and only if they can say so
       // before it votes: nothing else happens at that time.
       return after(f.for_ns, [this, i, old = m.files->clone(), starts = starts_but(i)] {
-        if (operator_.concerns(i) || rig_->member(i).options.join_existing) return;
+        if (operator_.concerns(i) || rig_->member(i).options.join_existing) return spare(Fault::kOldDisk);
         if (under_way_ != 0 || starts_but(i) != starts || std::count(starts.begin(), starts.end(), 0u) != 0)
-          return;
+          return spare(Fault::kOldDisk);
         calm_until_ns_ = rig_->time.now() + 3 * kSecond;
         end(i, true, 0);
         old->power_cut(PowerCut::keep_all());
@@ -405,7 +405,7 @@ void Nemesis::strike(const PlannedFault& f) {
       return crash(f, dice);
     case Fault::kStop: {
       ClusterRig::Member& m = pick(dice);
-      if (!m.running()) return;
+      if (!m.running()) return spare(f.fault);
       draining_[m.number] = m.starts;
       m.machine->post([&m] { m.node->drain([&m] { m.fatal = kDrained; }); });
       return;
@@ -494,12 +494,14 @@ void Nemesis::heal() {
     for (const std::string& b : names) rig_->net.direction(a, b) = {};
   }
   rig_->net.unblock_all();
-  // A flipped bit in a message's length keeps its stream silent until so many bytes have come, which members
-  // do not notice and an idle cluster takes minutes for: damaged connections do not outlive the faults. Nor
-  // do those on which something was lost for good.
-  if (struck[static_cast<size_t>(Fault::kBitFlips)] + struck[static_cast<size_t>(Fault::kLargeLost)] != 0) {
-    for (const std::string& a : names) {
-      for (const std::string& b : names) rig_->net.reset(a, b);
+  // A flipped bit in a message's length keeps its stream silent until so many bytes have come. Members notice
+  // that; clients do not, so their connections do not outlive the faults. Nor do those on which something was
+  // lost for good.
+  const bool is_lost = struck[static_cast<size_t>(Fault::kLargeLost)] != 0;
+  const bool is_flipped = struck[static_cast<size_t>(Fault::kBitFlips)] != 0;
+  for (const std::string& a : names) {
+    for (const std::string& b : names) {
+      if (is_lost || (is_flipped && (a == "client" || b == "client"))) rig_->net.reset(a, b);
     }
   }
   for (size_t i = 0; i < rig_->size(); ++i) {

@@ -30,6 +30,8 @@ class Nemesis {
   std::string refusal;  // why a member did not start, the last time
 
  private:
+  // It has found nothing to strike, and does not count.
+  void spare(Fault fault) { --struck[static_cast<size_t>(fault)]; }
   using Undo = std::function<void()>;
   size_t one(test::Dice& dice);
   test::ClusterRig::Member& pick(test::Dice& dice) { return rig_->member(one(dice)); }
