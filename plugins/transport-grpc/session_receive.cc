@@ -53,6 +53,7 @@ bool SessionCore::begin_reading() {
 Status SessionCore::read(plugin::ByteView bytes) {
   // nghttp2 would take the words of another protocol for a frame that is too large, and part politely.
   constexpr uint64_t kTypeAt = 3;
+  sign_of_life_.heard(bytes.size);
   if (!server_ && fed_ == 0 && bytes.size > kTypeAt && bytes.data[kTypeAt] != NGHTTP2_SETTINGS)
     return Status(Code::kInvalid, "transport-grpc: the other side does not speak HTTP/2");
   for (uint64_t at = 0; at < bytes.size && !closing_; at += kSlice) {

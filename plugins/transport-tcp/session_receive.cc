@@ -21,6 +21,7 @@ Status SessionCore::data(plugin::ByteView bytes) {
   if (!open_ || closing()) return {};
   now_ = last_read_ = connection_->now_ns();
   ping_deadline_ = 0;  // whatever the peer sends shows that it lives
+  sign_of_life_.heard(bytes.size);
   if (!peer_ready_) {
     if (Status status = read_hello(&bytes); !status.ok() || !peer_ready_) return status;
   }

@@ -154,20 +154,24 @@ class SharedCall : public Interface, public Call {
 
 // Who sends much on a slow way hears nothing from a receiver that has nothing to say, and its own ping stands
 // behind what it has sent: it would give the connection up. So where pings are free, as between members, the
-// receiver pings.
+// receiver pings. But not for a little: that may be pings, which a frame with a damaged length swallows.
 class SignOfLife {
  public:
   void sent() { has_sent_ = true; }
+  void heard(uint64_t bytes) { heard_ += bytes; }
   // Something has come. True: a ping is to be sent, whose answer does not matter.
   bool is_due(const TransportLimits& limits, uint64_t now_ns) {
+    constexpr uint64_t kMuch = 4u << 10;  // bytes between two looks
     if (limits.keepalive_min_time_ns != 0 || limits.keepalive_interval_ns == 0 || now_ns < look_ns_)
       return false;
     look_ns_ = now_ns + limits.keepalive_interval_ns / 2;
-    return !std::exchange(has_sent_, false);
+    const bool is_much = std::exchange(heard_, 0) >= kMuch;
+    return !std::exchange(has_sent_, false) && is_much;
   }
 
  private:
   uint64_t look_ns_ = 0;
+  uint64_t heard_ = 0;
   bool has_sent_ = true;
 };
 
