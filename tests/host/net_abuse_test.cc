@@ -107,6 +107,14 @@ int run_out_of_descriptors() {
   std::vector<SocketAddress> to;
   if (!resolve(bound, false, &to).ok()) return 3;
 
+  // UBSan takes two descriptors for its first look at the objects of a type.
+  {
+    Client early(bound);
+    early.write("ECHO");
+    while (echo.live.empty()) loop.turn(true);
+  }
+  while (!echo.live.empty()) loop.turn(true);
+
   // Another process connects, since this one has no descriptors to spare.
   int go[2];
   if (pipe(go) != 0) return 4;
