@@ -31,8 +31,7 @@ SendHelper::SendHelper(std::function<void()> on_late)
 
 SendHelper::~SendHelper() {
   stopping_.store(true);
-  given_.fetch_add(1);
-  given_.notify_one();
+  wake();
   thread_.join();
 }
 
@@ -44,9 +43,13 @@ bool SendHelper::give(Job* job) {
   job->is_done.store(false, std::memory_order_relaxed);
   place.store(job, std::memory_order_release);
   given_.store(slot + 1);
-  // Once: until it gets a processor it still counts as waiting, and each time would be a system call.
-  if (sleeps_.load() && sleeps_.exchange(false)) given_.notify_one();
+  wake();
   return true;
+}
+
+// Once: until it gets a processor it still counts as waiting, and each time would be a system call.
+void SendHelper::wake() {
+  if (sleeps_.load() != 0 && sleeps_.exchange(0) != 0) sleeps_.notify_one();
 }
 
 bool SendHelper::take_back(Job* job) {
@@ -65,8 +68,8 @@ void SendHelper::work() {
   for (uint32_t next = 0; !stopping_.load(std::memory_order_relaxed);) {
     const uint32_t given = given_.load(std::memory_order_acquire);
     if (next == given) {
-      sleeps_.store(true);  // either give() sees this, or the wait sees what was given
-      given_.wait(given);
+      sleeps_.store(1);  // either wake() sees this, or the next line sees why it was called
+      if (given_.load() == given && !stopping_.load()) sleeps_.wait(1);
       continue;
     }
     if (given - next > kSlots) next = given - kSlots;

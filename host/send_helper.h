@@ -53,11 +53,12 @@ class SendHelper {
  private:
   static constexpr uint32_t kSlots = 1024;
   void work();
+  void wake();
 
   const std::function<void()> on_late_;
   std::array<std::atomic<Job*>, kSlots> slots_{};
   std::atomic<uint32_t> given_ = 0;   // jobs so far; wraps
-  std::atomic<bool> sleeps_ = false;  // and nobody has woken it
+  std::atomic<uint32_t> sleeps_ = 0;  // 1: it may, and nobody has woken it
   std::atomic<bool> is_awaited_ = false;
   std::atomic<bool> stopping_ = false;
   std::thread thread_;  // last
