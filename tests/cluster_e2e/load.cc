@@ -5,6 +5,7 @@
 
 #include "rpc.grpc.pb.h"
 #include "support/process_server/api_client.h"
+#include "support/sanitizer.h"
 
 namespace quorate::test {
 namespace api = etcdserverpb;
@@ -61,7 +62,10 @@ class Load::Client {
   }
 
  private:
-  void connect() { stub_ = api::KV::NewStub(connect_to(load_.endpoint(place_++))); }
+  // A member that is paused or cut off does not refuse: the client goes on to the next one soon.
+  void connect() {
+    stub_ = api::KV::NewStub(connect_to(load_.endpoint(place_++), {}, Millis(kSanitized ? 10'000 : 500)));
+  }
 
   grpc::Status do_something(Operation* o) {
     const uint64_t what = load_.options_.only_puts ? 0 : random_() % 100;

@@ -226,7 +226,8 @@ TEST_F(Behaviour, StreamsWithWatchesDoNotCountWhereNoLimitIsSet) {
     ASSERT_TRUE(all_answer(2 * kAtOnce)) << some - streams.begin();
   }
   for (Stream& s : streams) s.call->Read(&s.response, &s);
-  ASSERT_TRUE(put("key", "value").ok());
+  const grpc::Status status = put("key", "value");
+  ASSERT_TRUE(status.ok()) << status.error_message() << "\n" << server_->log();
   ASSERT_TRUE(all_answer(kStreams));
   for (Stream& s : streams) {
     ASSERT_EQ(s.response.events_size(), 1);

@@ -3,7 +3,6 @@
 #include <signal.h>
 
 #include "rpc.grpc.pb.h"
-#include "support/sanitizer.h"
 
 namespace quorate::test {
 
@@ -96,11 +95,11 @@ std::shared_ptr<grpc::Channel> Server::connect(grpc::ChannelArguments arguments)
   return connect_to(endpoint(), std::move(arguments));
 }
 
-std::shared_ptr<grpc::Channel> connect_to(const std::string& endpoint, grpc::ChannelArguments arguments) {
+std::shared_ptr<grpc::Channel> connect_to(const std::string& endpoint, grpc::ChannelArguments arguments,
+                                          Millis attempt) {
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt("grpc.initial_reconnect_backoff_ms", 50);
-  // How long an attempt may take, SETTINGS of the server included.
-  arguments.SetInt("grpc.min_reconnect_backoff_ms", kSanitized ? 10'000 : 500);
+  arguments.SetInt("grpc.min_reconnect_backoff_ms", static_cast<int>(attempt.count()));  // despite its name
   arguments.SetInt("grpc.max_reconnect_backoff_ms", 200);
   arguments.SetMaxReceiveMessageSize(-1);
   arguments.SetMaxSendMessageSize(-1);

@@ -75,8 +75,10 @@ class Server {
   std::unique_ptr<Process> process_;
 };
 
-// The same, to "127.0.0.1:port".
-std::shared_ptr<grpc::Channel> connect_to(const std::string& endpoint, grpc::ChannelArguments arguments = {});
+// The same, to "127.0.0.1:port". Calls fail if connecting takes longer than `attempt`, the server's SETTINGS
+// included. That is mostly the time of grpc++ itself, which may have the work of other channels to do first.
+std::shared_ptr<grpc::Channel> connect_to(const std::string& endpoint, grpc::ChannelArguments arguments = {},
+                                          Millis attempt = Millis(20'000));
 
 // The ids of the only member of a cluster and of the cluster, which differ from server to server.
 struct Identity {
