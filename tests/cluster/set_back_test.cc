@@ -29,6 +29,13 @@ class SetBackTest : public RigTest {
   void kill_all() {
     for (size_t i = 0; i < rig.size(); ++i) rig.kill(i);
   }
+  void cut_off(size_t i) {
+    for (const size_t other : {(i + 1) % 3, (i + 2) % 3}) {
+      rig.net.block(rig.member(i).name, rig.member(other).name);
+      rig.net.block(rig.member(other).name, rig.member(i).name);
+      rig.net.reset(rig.member(i).name, rig.member(other).name);
+    }
+  }
   bool elects() {
     return runs_until([&] { return rig.leader() != rig.size(); });
   }
@@ -132,6 +139,123 @@ TEST_F(SetBackTest, NothingOfAnotherHistoryIsServed) {
   EXPECT_EQ(value, "kept") << last_text << rig.logs();
   EXPECT_NE(rig.logs().find("a majority of the members holds another state"), std::string::npos)
       << rig.logs();
+}
+
+// An image of a disk comes back while the only one who knows more is away, and puts are lost. That one
+// returns, from a crash or from behind a partition, with more entries than the others have by now.
+class LossTest : public SetBackTest, public testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(Crashes, LossTest, testing::Bool());
+
+TEST_P(LossTest, WhoHasWhatTheClusterLostSaysSoAndDoesNotServeIt) {
+  rig.kill(third);
+  const Disk old = copy_of(one);
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(put(leader, "a", "lost"));
+  rig.time.run_for(2 * kSecond);
+  if (GetParam()) rig.kill(leader);
+  cut_off(leader);
+  rig.kill(one);
+  restore(one, old);
+  ASSERT_TRUE(rig.start(one).ok() && rig.start(third).ok());
+  rig.time.run_for(10 * kSecond);
+  ASSERT_TRUE(put(one, "b", "1")) << last_text << rig.logs();
+  rig.net.unblock_all();
+  ASSERT_TRUE(!GetParam() || rig.start(leader).ok());
+  ASSERT_TRUE(runs_until([&] {
+    return rig.logs().find("acknowledged writes may be lost") != std::string::npos;
+  })) << rig.logs();
+  EXPECT_EQ(get(leader, "a", true), "");
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(put(one, "b", "2"));
+  rig.time.run_for(5 * kSecond);
+  EXPECT_EQ(get(leader, "a"), "1") << last_text << rig.logs();
+}
+
+// Files that were copied, one by one, show that by themselves.
+class CopyTest : public SetBackTest {
+ protected:
+  static constexpr const char* kStamp = "/data/member/wal/stamp";
+  void restore_files(size_t i, const Disk& old) {
+    restore(i, old);
+    old->copy_in_place();
+  }
+  bool in_doubt(size_t i) { return server(i).cluster().promises().in_doubt(); }
+  // `third` leaves when the copy is made, and so knows no more than that. Nobody runs afterwards.
+  void lose_a_put() {
+    rig.kill(third);
+    const Disk old = copy_of(one);
+    ASSERT_TRUE(put(leader, "a", "2"));
+    rig.kill(leader);
+    rig.kill(one);
+    restore_files(one, old);
+  }
+};
+
+TEST_F(CopyTest, DoesNotVoteThoughNobodyRemembersMore) {
+  lose_a_put();
+  for (int starts = 0; starts < 2; ++starts) {
+    ASSERT_TRUE(rig.start(one).ok() && rig.start(third).ok());
+    ASSERT_FALSE(elects()) << rig.logs();
+    rig.kill(one);
+    rig.kill(third);
+  }
+  EXPECT_NE(rig.logs().find(std::string("delete ") + kStamp), std::string::npos) << rig.logs();
+  start_all();
+  EXPECT_EQ(get(one, "a"), "2") << last_text;
+}
+
+// The others have elected one with its vote, and written. The leader of before knows nothing of that.
+TEST_F(CopyTest, DoesNotFollowALeaderThatIsOver) {
+  const Disk old = copy_of(one);
+  rig.member(leader).machine->pause();
+  cut_off(leader);
+  ASSERT_TRUE(put(third, "a", "2")) << last_text;
+  rig.kill(third);
+  rig.kill(one);
+  restore_files(one, old);
+  ASSERT_TRUE(rig.start(one).ok());
+  rig.time.run_for(5 * kSecond);
+  rig.net.unblock_all();
+  rig.member(leader).machine->resume();
+  EXPECT_FALSE(put(leader, "b", "of another history"));
+  EXPECT_TRUE(in_doubt(one));
+  ASSERT_TRUE(rig.start(third).ok() && rig.run_until_ready()) << rig.logs();
+  EXPECT_EQ(get(one, "a"), "2") << last_text;
+}
+
+TEST_F(CopyTest, IsTheMembersOwnOnceItHasCaughtUp) {
+  lose_a_put();
+  start_all();
+  rig.time.run_for(kSecond);
+  kill_all();
+  ASSERT_TRUE(rig.start(one).ok() && rig.start(third).ok());
+  EXPECT_TRUE(elects()) << rig.logs();
+  EXPECT_EQ(get(third, "a"), "2") << last_text;
+}
+
+TEST_F(CopyTest, AnOperatorVouchesForFilesThatWereMoved) {
+  kill_all();
+  rig.member(one).files->copy_in_place();
+  ASSERT_TRUE(rig.start(one).ok() && rig.start(third).ok());
+  ASSERT_FALSE(elects()) << rig.logs();
+  rig.kill(one);
+  ASSERT_TRUE(rig.member(one).files->remove(kStamp).ok() && rig.start(one).ok());
+  EXPECT_TRUE(elects()) << rig.logs();
+}
+
+TEST_F(CopyTest, AllAreRestoredAndGoOnFromTheLatest) {
+  for (const bool alike : {true, false}) {
+    std::vector<Disk> copies;
+    for (size_t i = 0; i < rig.size(); ++i) {
+      if (!alike || i == 0) put_and_wait("before copy " + std::to_string(i));
+      copies.push_back(copy_of(i));
+    }
+    put_and_wait("in no copy");
+    kill_all();
+    for (size_t i = 0; i < rig.size(); ++i) restore_files(i, copies[i]);
+    start_all();
+    for (size_t i = 0; i < rig.size(); ++i)
+      EXPECT_EQ(get(i, "a"), alike ? "before copy 0" : "before copy 2") << last_text;
+    leader = rig.leader();
+  }
 }
 
 // A leader and one follower have committed a put, and the leader comes back without it (simulator, seed

@@ -75,7 +75,8 @@ std::vector<Layout> host_layouts() {
   return {
       {LAYOUT(FileStat),
        {FIELD(FileStat, struct_size), FIELD(FileStat, size), FIELD(FileStat, allocated),
-        FIELD(FileStat, modified_unix_ns), FIELD(FileStat, is_directory), FIELD(FileStat, mode)},
+        FIELD(FileStat, modified_unix_ns), FIELD(FileStat, is_directory), FIELD(FileStat, mode),
+        FIELD(FileStat, born_unix_ns)},
        {}},
       {LAYOUT(File),
        {},

@@ -351,6 +351,21 @@ void Nemesis::rot_alone(const PlannedFault& f) {
   });
 }
 
+// The copy shows as one, so nobody has to remember anything. A member that has not started yet has none.
+void Nemesis::restore_later(size_t i, uint64_t ns) {
+  ClusterRig::Member& m = rig_->member(i);
+  if (!m.files->exists("/data/member/wal/stamp")) return spare(Fault::kOldCopy);
+  after(ns, [this, i, &m, old = m.files->clone(), disk = m.files] {
+    if (operator_.concerns(i) || m.files.get() != disk.get()) return spare(Fault::kOldCopy);
+    end(i, true, 0);
+    old->power_cut(PowerCut::keep_all());
+    old->copy_in_place();
+    rig_->timeline.add("nemesis", "an old copy for " + m.name);
+    rig_->set_disk(i, old);
+    start_later(i, 10 * kMillisecond);
+  });
+}
+
 void Nemesis::destroy(const PlannedFault& f, Dice& dice) {
   if (victims_.empty()) return rot_alone(f);
   const size_t i = victims_[dice.below(victims_.size())];
@@ -377,6 +392,8 @@ void Nemesis::destroy(const PlannedFault& f, Dice& dice) {
         rig_->set_disk(i, old);
         start_later(i, 10 * kMillisecond);
       });
+    case Fault::kOldCopy:
+      return restore_later(i, f.for_ns);
     case Fault::kBitRot:
       rot(m, dice);
       if (dice.chance(300'000)) return;  // found out later
@@ -444,6 +461,7 @@ void Nemesis::strike(const PlannedFault& f) {
     case Fault::kReplace:
     case Fault::kLostDisk:
     case Fault::kOldDisk:
+    case Fault::kOldCopy:
     case Fault::kBitRot:
     case Fault::kLies:
       return destroy(f, dice);

@@ -48,6 +48,7 @@ class Nemesis {
   void partition(const PlannedFault& fault, test::Dice& dice);
   void flap(size_t a, size_t b, uint64_t period, uint64_t times);
   void depose(uint64_t period, uint64_t times);
+  void restore_later(size_t i, uint64_t ns);
   void destroy(const PlannedFault& fault, test::Dice& dice);
   void rot(test::ClusterRig::Member& member, test::Dice& dice);
   void rot_alone(const PlannedFault& fault);

@@ -86,7 +86,8 @@ const char* name_of(Fault fault) {
                                     "lies",
                                     "large packets lost",
                                     "reorder",
-                                    "duplicate"};
+                                    "duplicate",
+                                    "old copy"};
   static_assert(std::size(kNames) == kFaults);
   return kNames[static_cast<size_t>(fault)];
 }
@@ -116,6 +117,10 @@ void draw_later_faults(Plan* plan) {
     insert(plan, {at, dice.between(1, 30) * kSecond, fault, dice.next()});
   }
   while (plan->faults.size() < kLeastFaults) draw_fault(plan, dice.below(plan->length_ns), dice);
+  while (plan->members > 1 && dice.chance(400'000)) {
+    const uint64_t at = dice.below(plan->length_ns);
+    insert(plan, {at, dice.heavy(100, 8) * kMillisecond, Fault::kOldCopy, dice.next()});
+  }
 }
 
 }  // namespace

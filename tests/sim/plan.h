@@ -64,8 +64,9 @@ enum class Fault : uint32_t {
   kLargeLost,  // what is larger than a packet between members, however often it is sent
   kReorder,    // messages of Raft are overtaken by later ones, by up to half a second
   kDuplicate,  // or come again, so much later
+  kOldCopy,    // one of a minority is restored from a backup of its files, whatever else goes on
 };
-constexpr uint32_t kFaults = 46;
+constexpr uint32_t kFaults = 47;
 const char* name_of(Fault fault);
 
 struct PlannedAct {

@@ -86,13 +86,12 @@ struct Page {
 };
 
 struct FaultFiles::Inode {
-  uint64_t number = 0;
+  uint64_t number = 0, born = 0;
   bool directory = false;
   // A file.
   std::vector<Page> pages;
   std::vector<uint64_t> dirty_pages;
-  uint64_t size = 0;
-  uint64_t durable_size = 0;
+  uint64_t size = 0, durable_size = 0;
   bool locked = false;
   std::shared_ptr<uint64_t> used_pages;
   std::string last_path;  // for pending()
@@ -127,7 +126,7 @@ struct FaultFiles::Change {
 
 FaultFiles::InodePtr FaultFiles::new_inode(bool directory) {
   auto inode = std::make_shared<Inode>();
-  inode->number = next_inode_++;
+  inode->number = inode->born = next_inode_++;
   inode->directory = directory;
   inode->used_pages = used_pages_;
   inodes_[inode->number] = inode;
@@ -553,7 +552,7 @@ Status FaultFiles::stat(const char* path, FileStat* out) noexcept {
   out->size = place.inode->size;
   out->allocated = 0;
   for (const Page& p : place.inode->pages) out->allocated += p.claimed ? kPage : 0;
-  out->modified_unix_ns = 0;
+  out->born_unix_ns = place.inode->born;
   out->is_directory = place.inode->directory ? 1 : 0;
   out->mode = place.inode->directory ? 0700 : 0600;
   return {};
@@ -701,6 +700,7 @@ Ref<FaultFiles> FaultFiles::clone() {
   for (auto& inode : all) {
     auto twin = std::make_shared<Inode>();
     twin->number = inode->number;
+    twin->born = inode->born;
     twin->directory = inode->directory;
     twin->dirty_pages = inode->dirty_pages;
     twin->size = inode->size;
@@ -727,6 +727,11 @@ Ref<FaultFiles> FaultFiles::clone() {
   copy->part_ = part_;
   copy->part_quota_ = part_quota_;
   return copy;
+}
+
+void FaultFiles::copy_in_place() {
+  Lock lock(mutex_);
+  for (const InodePtr& inode : alive()) inode->born = next_inode_++;
 }
 
 // ---- Faults and convenience

@@ -142,6 +142,8 @@ class FaultFiles final : public plugin::Counted<plugin::Files> {
   // A copy of the whole machine, pending things included: to try every cut of one state. Handles, locks,
   // faults and counters are not copied.
   plugin::Ref<FaultFiles> clone();
+  // As if every file had been copied to where it is: each has another time of birth.
+  void copy_in_place();
 
   // ---- Faults
   // A sync that fails also drops what was pending in that file: the kernel calls such pages clean.

@@ -265,6 +265,13 @@ Status PosixFiles::list(const char* directory, plugin::NameSink* sink) noexcept 
   return error == 0 ? Status() : failure("list", directory, error);
 }
 
+// Apart from stat(2): some sandboxes forbid statx(2).
+static uint64_t birth_ns(const char* path) {
+  struct ::statx s {};
+  if (::statx(AT_FDCWD, path, 0, STATX_BTIME, &s) != 0 || (s.stx_mask & STATX_BTIME) == 0) return 0;
+  return static_cast<uint64_t>(s.stx_btime.tv_sec) * 1'000'000'000 + s.stx_btime.tv_nsec;
+}
+
 Status PosixFiles::stat(const char* path, FileStat* out) noexcept {
   struct ::stat s {};
   if (::stat(path, &s) != 0) return failure("stat", path, errno);
@@ -274,6 +281,7 @@ Status PosixFiles::stat(const char* path, FileStat* out) noexcept {
       static_cast<uint64_t>(s.st_mtim.tv_sec) * 1'000'000'000 + static_cast<uint64_t>(s.st_mtim.tv_nsec);
   out->is_directory = S_ISDIR(s.st_mode) ? 1 : 0;
   out->mode = s.st_mode & 07777;
+  if (out->struct_size > offsetof(FileStat, born_unix_ns)) out->born_unix_ns = birth_ns(path);
   return {};
 }
 

@@ -152,6 +152,7 @@ void Cluster::begin() {
   }
   promises_.expect(others, now_ns());
   promises_.recall(parts_.note);
+  if (parts_.copy && !QUORATE_MUTANT(59)) promises_.doubt();
   noted_owed_ = promises_.owes();
   restrict_core(now_ns());  // before anybody can ask for a vote
   if (!parts_.options.early_first_election) return;
@@ -217,8 +218,7 @@ void Cluster::count_idle_ticks() {
 // Who has no room in its log, is behind with applying or has lost its state leads nobody. Without room for
 // the engine it can still answer reads, where nobody else leads.
 void Cluster::restrict_core(uint64_t now) {
-  const MemberId trusted = trusted_ ? trusted_ : promises_.has_what_is_left(parts_.raft);
-  parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted : MemberId());
+  parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted_ : MemberId());
   parts_.raft.restrict(promises_.may_vote(parts_.raft, now) && left_behind_since_ns_ == 0,
                        !parts_.pipeline.paused() && !parts_.pipeline.log_full() &&
                            !parts_.raft.rebuilding() && promises_.may_elect(parts_.raft.log().last(), now),
@@ -230,6 +230,7 @@ void Cluster::tick() {
   const uint64_t due = (now - last_tick_ns_) / kTickNs;
   last_tick_ns_ = due > kMaxTicks ? now : last_tick_ns_ + due * kTickNs;
   for (uint64_t i = std::min(due, kMaxTicks); i > 0; --i) parts_.raft.tick();
+  if (promises_.in_doubt()) ask_how_much();
   restrict_core(now);
   if (noted_owed_ ? !promises_.owes() : now >= note_due_ns_ && !parts_.pipeline.out_of_space()) take_note();
   parts_.pipeline.tick();
@@ -246,6 +247,27 @@ void Cluster::tick() {
     transfers_.erase(transfers_.begin() + static_cast<ptrdiff_t>(i));
     done(false);
   }
+}
+
+// A copy finds out how much it may have forgotten.
+void Cluster::ask_how_much() {
+  if (const auto longest = promises_.longest(parts_.raft))
+    return settle({parts_.raft.term(), longest->index});
+  if (!parts_.raft.leader() || std::exchange(asks_how_much_, true)) return;
+  ask_leader({Question::kLogEnd, 0, {}}, now_ns() + kAskPatience, true, [this](const LeaderAnswer& answer) {
+    asks_how_much_ = false;
+    const Term term(static_cast<uint64_t>(answer.number));
+    if (answer.kind == LeaderAnswer::Kind::kDone && term >= parts_.raft.term()) settle({term, answer.index});
+  });
+}
+
+void Cluster::settle(const peer::Promised& most) {
+  if (stopped_ || !promises_.in_doubt()) return;
+  promises_.settle(most);
+  say(LogLevel::kInfo, "the other members have said how much the copy may lack; it catches up",
+      "{\"last-index\":" + std::to_string(most.last_index.value) +
+          ",\"own-index\":" + std::to_string(parts_.raft.log().last().index.value) + "}");
+  take_note();
 }
 
 void Cluster::watch_leader(uint64_t now) {
@@ -347,7 +369,9 @@ void Cluster::on_message(MemberId from, raft::Message message) {
     led_in_[from] = m->term;
   count_idle_ticks();
   restrict_core(now_ns());  // it may ask for a vote, or hand over the lead
+  const uint64_t conflicts = parts_.raft.counters().conflict_committed;
   if (!has_to_wait(message)) parts_.raft.step(from, std::move(message));
+  if (parts_.raft.counters().conflict_committed != conflicts) hooks_.on_contradicted();
   parts_.pipeline.schedule();
 }
 
@@ -425,6 +449,7 @@ void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
   if (welcome.has_everything || from == trusted_) trusted_ = welcome.has_everything ? from : MemberId();
   promises_.heard(from, welcome.term);
   promises_.heard_of_log(from, welcome);
+  if (welcome.has_everything) settle({welcome.term, welcome.last_index});
   if (!promises_.owes()) return;
   count_idle_ticks();
   parts_.raft.learn_term(promises_.told());

@@ -38,6 +38,7 @@ class Cluster {
     const NodeOptions& options;
     std::string node_id;  // of the log
     std::string note;     // of Promises and Remembered, as the log has it
+    bool copy = false;    // the log is one (stamp.h)
   };
   using Answered = UniqueFunction<void(const LeaderAnswer&)>;
   struct Hooks {
@@ -45,7 +46,8 @@ class Cluster {
     std::function<void(const AskCall&, Answered)> answer;
     // Calls of other members that are not of the raft core's and the leader's business. False: unknown.
     std::function<bool(peer::Request&, peer::Answer&)> on_request;
-    std::function<void()> on_removed;  // this member was removed from the cluster
+    std::function<void()> on_removed;       // this member was removed from the cluster
+    std::function<void()> on_contradicted;  // a leader has other entries than those committed here
     std::function<void(const std::string&)> on_fatal;
     std::function<void(const std::string&)> on_note;  // the log has to say another Parts::note
     std::function<void()> on_leaderless;  // for three election timeouts; once, until there is one again
@@ -121,6 +123,8 @@ class Cluster {
   void tell_log(MemberId member, peer::Welcome* welcome) const;
   bool has_to_wait(const raft::Message& message) const;
   void restrict_core(uint64_t now);
+  void ask_how_much();
+  void settle(const peer::Promised& most);
   void watch_leader(uint64_t now);
   void watch_disk(uint64_t now);
   void watch_commits(uint64_t now);
@@ -153,6 +157,7 @@ class Cluster {
   uint64_t last_commit_ns_ = 0;   // when it was seen to move, or when nothing was left to commit
   uint64_t yields_until_ns_ = 0;  // after it gave up the lead
   Promises promises_;
+  bool asks_how_much_ = false;
   Remembered remembered_;
   bool noted_owed_ = false;  // as the log has it
   uint64_t note_due_ns_ = 0;

@@ -47,6 +47,34 @@ Status remove_tree(FileSystem& files, const std::string& path, int depth) {
   return status.ok() ? files.remove(path.c_str()) : status;
 }
 
+Status read_file(FileSystem& files, const std::string& path, uint64_t most, std::string* out) {
+  plugin::FileStat stat;
+  if (Status s = files.stat(path.c_str(), &stat); !s.ok()) return s;
+  if (stat.size > most) return Status(Code::kCorruption, path + ": too large to be ours");
+  plugin::Ref<File> file;
+  if (Status s = files.open(path.c_str(), plugin::kOpenRead, file.out()); !s.ok()) return s;
+  out->resize(stat.size);
+  uint64_t got = 0;
+  if (Status s = file->read_at(0, out->data(), out->size(), &got); !s.ok()) return s;
+  out->resize(got);
+  return {};
+}
+
+Status replace_file(FileSystem& files, const std::string& path,
+                    const std::function<Status(const std::string& temporary, File&)>& fill) {
+  const std::string temporary = path + ".tmp";
+  (void)files.remove(temporary.c_str());  // of an attempt that a crash ended
+  plugin::Ref<File> file;
+  if (Status s = files.open(temporary.c_str(), plugin::kOpenWrite | plugin::kOpenCreate, file.out()); !s.ok())
+    return s;
+  Status written = fill(temporary, *file);
+  if (written.ok()) written = file->sync();
+  if (written.ok()) written = files.rename(temporary.c_str(), path.c_str());
+  if (written.ok()) return files.sync_dir(path.substr(0, path.rfind('/')).c_str());
+  (void)files.remove(temporary.c_str());
+  return written;
+}
+
 Status DataDir::open(FileSystem& files, const std::string& data, const std::string& wal) {
   files_ = &files;
   member_ = data + "/member";

@@ -2,12 +2,13 @@
 //
 //   <data>/member/lock                 held while a process uses the directory
 //   <data>/member/identity             who the member is, should the log not tell (log_repair.h)
-//   <data>/member/wal/                 the log (or --wal-dir)
+//   <data>/member/wal/                 the log (or --wal-dir), and its stamp (stamp.h)
 //   <data>/member/<engine>-<number>/   an engine's own files; the log's Base names the one in force
 //
 // Blocking; used before the loop runs and after it has ended.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -56,5 +57,11 @@ class DataDir {
 // Deletes a directory and what is below it, to a bounded depth.
 plugin::Status remove_tree(FileSystem& files, const std::string& path, int depth = 8);
 std::vector<std::string> list_names(FileSystem& files, const std::string& path, plugin::Status* status);
+
+// All of a small file. corruption: it has more than `most` bytes.
+plugin::Status read_file(FileSystem& files, const std::string& path, uint64_t most, std::string* out);
+// Makes a file under another name, has `fill` write it, and gives it this one. Durable when it returns.
+plugin::Status replace_file(FileSystem& files, const std::string& path,
+                            const std::function<plugin::Status(const std::string& temporary, File&)>& fill);
 
 }  // namespace quorate::server

@@ -30,6 +30,8 @@ enum class Question : uint32_t {
   // The id of a member that lost its state and wants a snapshot. The bytes: behind which index its log goes
   // on, in decimal; or kRelearns (log_repair.h) and where its new log ends: it has lost that, too.
   kSnapshot = 4,
+  // Answered when a majority has confirmed the leader; the number: its term, the index: its last.
+  kLogEnd = 5,
 };
 struct AskCall {
   Question question = Question::kRenewLease;

@@ -558,10 +558,11 @@ Status Server::assemble(wal::Recovered log, const mvcc::Recovered& recovered) {
                                                          .patience_ns = request_timeout_ns(),
                                                          .first_request = uint64_t{first_request} << 24},
                                          pipeline_events());
-  cluster_ =
-      std::make_unique<Cluster>(Cluster::Parts{runtime, environment_.dialer, *raft_, *pipeline_, *wal_,
-                                               membership_, options_, metadata_.node_id, metadata_.config},
-                                cluster_hooks());
+  look_at_stamp();
+  cluster_ = std::make_unique<Cluster>(
+      Cluster::Parts{runtime, environment_.dialer, *raft_, *pipeline_, *wal_, membership_, options_,
+                     metadata_.node_id, metadata_.config, copy_},
+      cluster_hooks());
   SnapshotsOptions snapshots{.engine = environment_.engine,
                              .engine_name = options_.engine_name,
                              .engine_options = options_.engine_options,
@@ -691,11 +692,9 @@ Cluster::Hooks Server::cluster_hooks() {
       return cluster::decide_change(*this, call, std::move(done));
     if (call.question == Question::kSnapshot) {
       help(MemberId(call.number), call.bytes);
-      return done({LeaderAnswer::Kind::kDone,
-                   {},
-                   static_cast<int64_t>(raft_->term().value),
-                   raft_->log().last().index});
+      return done(log_end());
     }
+    if (call.question == Question::kLogEnd) return confirm_log_end(std::move(done));
     leases::answer_for_leader(*this, call, std::move(done));
   };
   hooks.on_request = [this](peer::Request& request, peer::Answer& answer) {
@@ -719,6 +718,7 @@ Cluster::Hooks Server::cluster_hooks() {
     return true;
   };
   hooks.on_removed = [this] { removed(); };
+  hooks.on_contradicted = [this] { on_contradicted(); };
   hooks.on_fatal = [this](const std::string& why) { fatal(why); };
   hooks.on_note = [this](const std::string& note) { on_note(note); };
   hooks.on_leaderless = [this] { on_leaderless(); };

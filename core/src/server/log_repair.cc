@@ -9,7 +9,6 @@ namespace quorate::server {
 namespace {
 
 using plugin::Code;
-using plugin::Ref;
 using plugin::Status;
 
 constexpr uint64_t kMaxNote = 1u << 20;
@@ -58,29 +57,14 @@ bool decode(std::string_view bytes, LogNote* out) {
 }  // namespace
 
 Status write_note(FileSystem& files, const std::string& path, const LogNote& note) {
-  const std::string temporary = path + ".tmp", bytes = encode(note);
-  (void)files.remove(temporary.c_str());  // of an attempt that a crash ended
-  Ref<File> file;
-  if (Status s = files.open(temporary.c_str(), plugin::kOpenWrite | plugin::kOpenCreate, file.out()); !s.ok())
-    return s;
-  Status written = file->write_at(0, {bytes.data(), bytes.size()});
-  if (written.ok()) written = file->sync();
-  if (written.ok()) written = files.rename(temporary.c_str(), path.c_str());
-  if (written.ok()) return files.sync_dir(path.substr(0, path.rfind('/')).c_str());
-  (void)files.remove(temporary.c_str());
-  return written;
+  return replace_file(files, path, [bytes = encode(note)](const std::string&, File& file) {
+    return file.write_at(0, {bytes.data(), bytes.size()});
+  });
 }
 
 Status read_note(FileSystem& files, const std::string& path, LogNote* out) {
-  plugin::FileStat stat;
-  if (Status s = files.stat(path.c_str(), &stat); !s.ok()) return s;
-  if (stat.size > kMaxNote) return Status(Code::kCorruption, path + ": too large to be ours");
-  Ref<File> file;
-  if (Status s = files.open(path.c_str(), plugin::kOpenRead, file.out()); !s.ok()) return s;
-  std::string bytes(stat.size, '\0');
-  uint64_t got = 0;
-  if (Status s = file->read_at(0, bytes.data(), bytes.size(), &got); !s.ok()) return s;
-  bytes.resize(got);
+  std::string bytes;
+  if (Status s = read_file(files, path, kMaxNote, &bytes); !s.ok()) return s;
   return decode(bytes, out) ? Status() : Status(Code::kCorruption, path + " is damaged");
 }
 

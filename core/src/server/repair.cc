@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "server/members_record.h"
 #include "server/server.h"
+#include "server/stamp.h"
 
 namespace quorate::server {
 
@@ -142,6 +143,14 @@ void Server::rebuild(std::string_view why, Index index) {
   ask_for_snapshot();
 }
 
+// No fault that Raft allows for leads here.
+void Server::on_contradicted() {
+  rebuild(
+      "the leader lacks entries that this member knows to be committed: acknowledged writes may be lost. "
+      "Was the disk of another member set back, or were the others restored?",
+      pipeline_->applied());
+}
+
 // What is on this member's disk is not what was written there. Alone there is nothing better to be had: who
 // asks for a record that is damaged or missing is told, everything else is served.
 void Server::on_damage(const std::string& why) {
@@ -229,12 +238,51 @@ void Server::help(MemberId member, std::string_view log) {
   snapshots_->need(member, known);
 }
 
+LeaderAnswer Server::log_end() const {
+  return {
+      LeaderAnswer::Kind::kDone, {}, static_cast<int64_t>(raft_->term().value), raft_->log().last().index};
+}
+
+// Who asks may not vote, and so does not count among those who confirm a read.
+void Server::confirm_log_end(Cluster::Answered done) {
+  auto shared = std::make_shared<Cluster::Answered>(std::move(done));
+  pipeline_->read_index([this, shared](const std::optional<api::RpcError>& error) {
+    (*shared)(!error && raft_->is_leader() ? log_end()
+                                           : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+  });
+}
+
+// Who is alone has promised nobody anything, and who has lost its log knows already that it has forgotten.
+void Server::look_at_stamp() {
+  FileSystem& files = *environment_.runtime.files;
+  const std::string& directory = data_dir_.wal_directory();
+  copy_ = membership_.members().size() > 1 && metadata_.config != kRelearns && is_copy(files, directory);
+  if (!copy_) return (void)renew_stamp(files, directory);  // or the old one stays, which is true, too
+  const std::string text =
+      "the write-ahead log is a copy, and may be an old one: this member neither votes nor takes entries "
+      "until "
+      "a majority without it has a leader, or all voters run. If that cannot be, and the files were only "
+      "moved, "
+      "stop it, delete " +
+      stamp_path(directory) + " and start it again";
+  environment_.runtime.log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
+}
+
 // This member has found that it owes something, or has all of it again, or knows more of the others.
 void Server::on_note(const std::string& note) {
   metadata_.config = note;
   wal::Batch batch;
   batch.metadata = metadata_;
-  wal_->append(std::move(batch), [](const Status&, const wal::Appended&) {});
+  wal_->append(std::move(batch), [this, settled = copy_ && !cluster_->promises().in_doubt()](
+                                     const Status& status, const wal::Appended&) {
+    if (!settled || !status.ok() || stopping_ || !std::exchange(copy_, false)) return;
+    environment_.runtime.executor->offload(
+        Lane::kBulk,
+        [files = environment_.runtime.files, directory = data_dir_.wal_directory()] {
+          (void)renew_stamp(*files, directory);
+        },
+        [] {});
+  });
 }
 
 }  // namespace quorate::server

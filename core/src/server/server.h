@@ -203,10 +203,14 @@ class Server final : public Node {
   static bool served_when_corrupt(api::MethodId id);
   // This member's state cannot be trusted, or is not there.
   void rebuild(std::string_view why, Index index);
+  void on_contradicted();
   void on_damage(const std::string& why);
   void on_other_contents(Verdict verdict, const mvcc::Proof& own);
   void ask_for_snapshot();
   void help(MemberId member, std::string_view log);
+  LeaderAnswer log_end() const;
+  void confirm_log_end(Cluster::Answered done);
+  void look_at_stamp();
   void on_note(const std::string& note);
 
   const std::shared_ptr<Server> self_{this, [](Server*) {}};
@@ -240,6 +244,7 @@ class Server final : public Node {
   std::map<MemberId, uint64_t> helping_;  // with a snapshot; when they asked last
   TimerId repair_timer_ = 0;
   wal::Metadata metadata_;
+  bool copy_ = false;  // the log is one, and does not say yet what this member owes for that
   std::unique_ptr<watch::Hub> hub_;
   std::unique_ptr<Compactor> compactor_;
   DeadlineSet deadlines_;

@@ -30,7 +30,8 @@ struct FileStat {
   uint64_t allocated = 0;  // bytes on the disk
   uint64_t modified_unix_ns = 0;
   uint32_t is_directory = 0;
-  uint32_t mode = 0;  // permission bits
+  uint32_t mode = 0;          // permission bits
+  uint64_t born_unix_ns = 0;  // a rename keeps it, a copy does not; 0: the file system does not know
 };
 
 class File : public Object {
