@@ -102,7 +102,8 @@ Status ClientSessionImpl::open(const plugin::CallInfo& info, plugin::StreamReade
   if (info.deadline_ns != 0) {
     uint64_t now = connection_->now_ns();
     uint32_t size = format_timeout(info.deadline_ns > now ? info.deadline_ns - now : 1, timeout);
-    list.add("grpc-timeout", {timeout, size});
+    // In the table, one that was damaged on its way would fail every later call with the same timeout.
+    list.add_unindexed("grpc-timeout", {timeout, size});
   }
   list.add_metadata(info.metadata);
   auto call = plugin::Ref<ClientCall>::adopt(new ClientCall);

@@ -33,6 +33,11 @@ class HeaderList {
   void add_static(std::string_view name, std::string_view value);
   // Copied by nghttp2 when the list is submitted.
   void add(std::string_view name, std::string_view value);
+  // The same, and kept out of HPACK's table.
+  void add_unindexed(std::string_view name, std::string_view value) {
+    add(name, value);
+    fields_.back().flags |= NGHTTP2_NV_FLAG_NO_INDEX;
+  }
   // Copied at once.
   void add_owned(std::string_view name, std::string value);
   // Metadata of core's: "-bin" is encoded, reserved names are left out.

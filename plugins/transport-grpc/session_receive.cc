@@ -123,6 +123,12 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
   more_headers_ = header_frame_ && (frame.flags & NGHTTP2_FLAG_END_HEADERS) == 0;
   switch (frame.type) {
     case NGHTTP2_HEADERS:
+      // No trailers, so a new call, whose number must be the highest (RFC 9113 5.1.1). nghttp2 passes it over
+      // in silence, and the client would wait for ever.
+      if (server_ && (frame.flags & NGHTTP2_FLAG_END_STREAM) == 0 &&
+          frame.stream_id < nghttp2_session_get_last_proc_stream_id(http2_) &&
+          call_of(frame.stream_id) == nullptr)
+        goaway(NGHTTP2_PROTOCOL_ERROR, "stream_id_goes_back");
       break;
     case NGHTTP2_DATA:
       if (frame.length < kTinyData && (frame.flags & NGHTTP2_FLAG_END_STREAM) == 0) noise(1);

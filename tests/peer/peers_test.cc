@@ -488,6 +488,30 @@ TEST_F(PeersTest, ADamagedCallIsLostAndNeverMisunderstood) {
   EXPECT_NE(lines().find("an answer arrived damaged"), std::string::npos) << "no flip hit an answer";
 }
 
+// A flipped bit in HTTP/2's own bytes, a stream's number for one, may leave a connection that carries pings
+// and heartbeats, and never a call again (simulator, seed 1069520).
+TEST_F(PeersTest, CallsAreAnsweredAgainAfterAnyFlippedBit) {
+  pair();
+  members[2]->on_request = [](Request, Answer answer) {
+    answer({}, buffer("r"));
+    return true;
+  };
+  for (int round = 0; round < 3000; ++round) {
+    const auto answered = [&, bulk = round % 4 >= 2] {
+      auto ok = std::make_shared<bool>(false);
+      const auto call = bulk ? &Peers::call_bulk : &Peers::call;
+      (*members[1]->peers.*call)(MemberId(2), "/quorate.Peer/Echo", buffer("q"), executor.now() + kSecond / 2,
+                                 [ok](const RpcError& e, plugin::Buffer) { *ok = e.ok(); });
+      executor.advance(kSecond / 2);
+      return *ok;
+    };
+    net.flip_next(machine_of(1 + round % 2), machine_of(2 - round % 2));
+    (void)answered();
+    const uint64_t since = executor.now();
+    while (!answered()) ASSERT_LT(executor.now() - since, 11 * kSecond) << "round " << round;
+  }
+}
+
 TEST_F(PeersTest, TheBulkLaneIsThereWhileItIsOfUse) {
   pair();
   members[2]->on_request = [](Request r, Answer answer) {

@@ -199,6 +199,15 @@ TEST(Request, ACallThatBreaksLaterEnds) {
   EXPECT_FALSE(raw.connection->failed());
 }
 
+TEST(Request, ACallWithALowerNumberEndsTheConnection) {
+  RawServer raw;
+  raw.send(headers(7, request()) + headers(3, {{"x", "trailers of a call that is over"}}, kWhole));
+  EXPECT_EQ(raw.find(kGoaway), nullptr);
+  raw.send(headers(5, request()));
+  ASSERT_NE(raw.find(kGoaway), nullptr);
+  EXPECT_EQ(raw.find(kGoaway)->number(4), 1u) << "PROTOCOL_ERROR";
+}
+
 // A refused request is answered at once; more header blocks on it do not keep its stream busy.
 TEST(Request, BlocksAfterARefusal) {
   RawServer raw;

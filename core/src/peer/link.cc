@@ -27,7 +27,7 @@ constexpr uint64_t kGreetingTime = 5000 * kMillisecond;
 // have been on its way through the other side.
 constexpr uint64_t kCheckAfter = 2000 * kMillisecond;
 constexpr uint64_t kCheckAgain = 1000 * kMillisecond;
-constexpr uint64_t kCheckTime = 10'000 * kMillisecond;
+constexpr uint64_t kCheckTime = 8000 * kMillisecond;
 
 plugin::ByteView view(std::string_view s) { return {s.data(), s.size()}; }
 
@@ -152,6 +152,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
   void stuck() {
     fail(Status(Code::kCorruption, "what was sent did not arrive whole; the connection is closed"));
   }
+  void deaf() { fail(Status(Code::kCorruption, "no call is answered any more; the connection is closed")); }
   Link* link() const { return link_; }
 
  private:
@@ -255,7 +256,8 @@ class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
     // What the method answers, errors too, is in the message. Any other end says nothing for sure.
     api::RpcError error{api::GrpcCode::kUnavailable, "the connection to the other member was lost"};
     plugin::Buffer answer;
-    if (!message_.empty() && !open_answer(method_, message_, &error, &answer)) {
+    answered_ = !message_.empty();
+    if (answered_ && !open_answer(method_, message_, &error, &answer)) {
       error.text = "the answer of the other member arrived damaged";
       if (auto attempt = attempt_.lock()) attempt->damaged();
     } else if (message_.empty() && end.text.size != 0) {
@@ -268,6 +270,8 @@ class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
   void finish(const api::RpcError& error, plugin::Buffer answer) {
     if (!done_) return;
     if (timer_ != 0) executor_->cancel(std::exchange(timer_, 0));
+    const auto attempt = answered_ ? nullptr : attempt_.lock();
+    if (attempt && attempt->link() != nullptr) attempt->link()->on_unanswered();
     std::exchange(done_, nullptr)(error, std::move(answer));
   }
 
@@ -276,6 +280,7 @@ class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
   Executor* const executor_;
   Reply done_;
   plugin::Buffer message_;
+  bool answered_ = false;
   TimerId timer_ = 0;
 };
 
@@ -348,7 +353,7 @@ uint64_t Link::random(uint64_t bound) {
 void Link::opened(const Welcome& welcome) {
   open_ = true;
   failed_ = false;
-  sent_ = lacking_ = 0;
+  sent_ = lacking_ = unanswered_since_ns_ = 0;
   checking_ = false;
   runtime_.executor->cancel(std::exchange(check_timer_, 0));
   if (hooks_.on_open) hooks_.on_open(welcome);
@@ -421,9 +426,16 @@ void Link::check_later(uint64_t ns) {
   });
 }
 
+void Link::on_unanswered() {
+  if (open_ && !checking_) check_later(0);
+}
+
 void Link::check_arrival() {
-  if (attempt_->messages()->queued_bytes() != 0) return check_later(kCheckAgain);
-  call(kReceivedMethod, {}, runtime_.executor->clock().monotonic_ns() + kCheckTime,
+  plugin::ClientWriter* messages = attempt_->messages();
+  if (messages != nullptr && messages->queued_bytes() != 0) return check_later(kCheckAgain);
+  const uint64_t now = runtime_.executor->clock().monotonic_ns();
+  if (unanswered_since_ns_ == 0) unanswered_since_ns_ = now;
+  call(kReceivedMethod, {}, now + kCheckTime,
        [attempt = std::weak_ptr<Attempt>(attempt_), sent = sent_](const api::RpcError& error,
                                                                   plugin::Buffer reply) {
          auto same = attempt.lock();
@@ -434,7 +446,12 @@ void Link::check_arrival() {
 void Link::on_arrival(const api::RpcError& error, const plugin::Buffer& reply, uint64_t sent) {
   if (error.grpc_code == api::GrpcCode::kUnimplemented) return;  // an older version: not on this connection
   uint64_t arrived = 0;
-  if (!error.ok() || !decode_received(reply, &arrived)) return check_later(kCheckAgain);
+  if (!error.ok() || !decode_received(reply, &arrived)) {
+    // Behind entries a question may wait for long, and their lane needs no calls.
+    const bool late = runtime_.executor->clock().monotonic_ns() - unanswered_since_ns_ >= kCheckTime;
+    return late && lane_ != plugin::Lane::kAppend ? attempt_->deaf() : check_later(kCheckAgain);
+  }
+  unanswered_since_ns_ = 0;
   if (lacking_ != 0 && arrived < lacking_) return attempt_->stuck();
   lacking_ = arrived < sent ? sent : 0;
   checking_ = false;

@@ -10,6 +10,9 @@
 // back everything behind them while the connection seems to live. So the other side is asked now and then how
 // many frames it has got, once all of them have left here: a slow network delays the question, too.
 //
+// Other damage leaves a connection that carries frames and pings, and no call. So the same is asked after a
+// call that got no answer; where that gets none either, the connection is made anew.
+//
 // [loop] A link that is not open takes nothing: Raft's messages may be lost, and it sends again.
 #pragma once
 
@@ -78,6 +81,7 @@ class Link {
   void send_later(const raft::Message& message);
   void write_frame();
   void check_later(uint64_t ns);
+  void on_unanswered();
   void check_arrival();
   void on_arrival(const api::RpcError& error, const plugin::Buffer& reply, uint64_t sent);
   // From the attempt, the current one only.
@@ -104,6 +108,7 @@ class Link {
   FrameWriter frame_;
   uint64_t sent_ = 0;     // frames on this connection ...
   uint64_t lacking_ = 0;  // ... and how many of them had not all arrived when it was asked; 0: they had
+  uint64_t unanswered_since_ns_ = 0;  // of those questions; 0: the last one was answered
   TimerId check_timer_ = 0;
   bool checking_ = false;  // the timer is set, or the other side was asked
 };
