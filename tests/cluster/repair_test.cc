@@ -571,6 +571,12 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   auto status = ask<api::StatusResponse>(one, "/etcdserverpb.Maintenance/Status", api::StatusRequest{});
   ASSERT_FALSE(status.errors.empty());
   EXPECT_NE(status.errors[status.errors.size() - 1].find("alarm:CORRUPT"), std::string_view::npos);
+  const char* alarm = "/etcdserverpb.Maintenance/Alarm";
+  EXPECT_EQ(ask<api::AlarmResponse>(one, alarm, api::AlarmRequest()).alarms.size(), 1u);
+  (void)ask<api::AlarmResponse>(one, alarm,
+                                api::AlarmRequest{.action = api::AlarmRequest::AlarmAction::kDeactivate});
+  EXPECT_EQ(last_text, "etcdserver: corrupt cluster")
+      << "it cannot do that, and must not say that it has (simulator, seed 1072850)";
   EXPECT_EQ(get(other, "k1"), "v") << "the majority serves on: " << last_text;
   ASSERT_TRUE(runs_until([&] { return server(one).state_is_good(); }, 10 * kSecond)) << rig.logs();
   EXPECT_EQ(get(one, "k1"), "v") << last_text;

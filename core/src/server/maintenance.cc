@@ -51,10 +51,13 @@ void alarm(Server& server, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::AlarmRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  if (!server.state_is_good())
+  const bool lists = request.action == api::AlarmRequest::AlarmAction::kGet;
+  if (!server.state_is_good()) {
+    if (!lists) return call->finish(api::rpc_error(api::Error::kCorrupt));
     return answer_alarms(server, *call, server.store().revision(), own_alarms(server));
+  }
   // Needs no entry in the log, for which a full disk has no room.
-  if (request.action == api::AlarmRequest::AlarmAction::kGet) {
+  if (lists) {
     return server.read_barrier(std::move(call), [&server, type = request.alarm](UnaryCall& c) {
       answer_alarms(server, c, server.store().revision(), server.alarms().get(type));
     });
