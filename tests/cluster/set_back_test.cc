@@ -258,6 +258,24 @@ TEST_F(CopyTest, AllAreRestoredAndGoOnFromTheLatest) {
   }
 }
 
+class CopyAmongFiveTest : public RigTest {
+ protected:
+  CopyAmongFiveTest() : RigTest(5) {}
+};
+
+TEST_F(CopyAmongFiveTest, AMajorityWithoutItIsEnough) {
+  start_all();
+  const size_t leader = rig.leader(), copied = (leader + 1) % 5;
+  for (const size_t i : {copied, (leader + 2) % 5}) rig.kill(i);
+  rig.member(copied).files->copy_in_place();
+  ASSERT_TRUE(rig.start(copied).ok());
+  ASSERT_TRUE(put(leader, "a", "1"));
+  EXPECT_EQ(get(copied, "a"), "1") << last_text << rig.logs();
+  rig.time.run_for(kSecond);
+  rig.kill(leader);
+  EXPECT_TRUE(runs_until([&] { return rig.leader() != rig.size(); })) << "with its vote\n" << rig.logs();
+}
+
 // A leader and one follower have committed a put, and the leader comes back without it (simulator, seed
 // 3974). The parameter says which follower has missed it: one of them is the first to campaign.
 class SetBackLeaderTest : public SetBackTest, public testing::WithParamInterface<size_t> {

@@ -3,6 +3,9 @@
 #include <gtest/gtest.h>
 #include <signal.h>
 
+#include <filesystem>
+#include <fstream>
+
 #include "cluster_e2e/cluster.h"
 #include "cluster_e2e/load.h"
 #include "support/process_server/api_client.h"
@@ -128,6 +131,37 @@ TEST(Cluster, AMemberThatNobodyCanDialServesOn) {
   EXPECT_TRUE(load.progress(200)) << cluster.log();
   ASSERT_TRUE(cluster.restart(2)) << cluster.log();
   load.stop();
+  EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
+}
+
+// The third member leaves when the backup is made, and so remembers no more than that has. The parameter:
+// whether the directory is removed before, or its files are written over.
+class Backup : public testing::TestWithParam<bool> {};
+INSTANTIATE_TEST_SUITE_P(Removed, Backup, testing::Bool());
+
+TEST_P(Backup, AMemberThatIsRestoredElectsNobodyWhileWhoKnowsMoreIsAway) {
+  namespace fs = std::filesystem;
+  Cluster cluster(quorate(), std::vector<ServerSetup>(3));
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  const std::string data = cluster[1].data_dir(), backup = data + ".backup";
+  std::string born;
+  std::ifstream(data + "/member/wal/stamp") >> born;
+  if (born == "0") GTEST_SKIP() << "the file system of " << data << " knows no time of birth";
+  ASSERT_EQ(cluster[1].stop(), 0);
+  fs::copy(data, backup, fs::copy_options::recursive);
+  ASSERT_EQ(cluster[2].stop(), 0);
+  ASSERT_TRUE(cluster.restart(1)) << cluster.log();
+  Load load({cluster[0].endpoint()});
+  ASSERT_TRUE(load.progress(50)) << cluster.log();
+  load.stop();
+  for (size_t i : {0, 1}) cluster[i].kill9();
+
+  if (GetParam()) fs::remove_all(data);
+  fs::copy(backup, data, fs::copy_options::recursive | fs::copy_options::overwrite_existing);
+  for (size_t i : {1, 2}) cluster[i].launch();
+  EXPECT_FALSE(cluster[2].wait_ready(Millis(3000))) << cluster.log();
+  EXPECT_NE(cluster[1].log().find("the write-ahead log is a copy"), std::string::npos) << cluster[1].log();
+  ASSERT_TRUE(cluster.restart(0) && cluster[1].wait_ready() && cluster[2].wait_ready()) << cluster.log();
   EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
 }
 

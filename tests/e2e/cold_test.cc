@@ -292,6 +292,8 @@ TEST_P(ColdReads, AreWhatWasWritten) {
   whole("compaction, old versions", [&](std::string* error) { return data_.compact(*kv_, error); });
   if (HasFatalFailure()) return;
   expect_little_memory("after the compaction");
+  if (megabytes() > 1024) run_scripts();  // the short run has time for them once
+  if (HasFatalFailure()) return;
 
   EXPECT_EQ(server_.stop(), 0) << server_.log();
   restart();
