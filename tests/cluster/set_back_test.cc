@@ -221,6 +221,21 @@ TEST_F(CopyTest, DoesNotFollowALeaderThatIsOver) {
   EXPECT_EQ(get(one, "a"), "2") << last_text;
 }
 
+// Whenever its timer may end: with the vote of the one that is behind it would win (simulator, seed 1104056).
+TEST_F(CopyTest, NeverCampaignsWithLessThanTheLongestLog) {
+  lose_a_put();
+  rig.start_all();
+  ASSERT_TRUE(runs_until([&] { return in_doubt(one); }));
+  raft::RaftCore& core = server(one).raft();
+  const Index own = core.log().last().index;
+  ASSERT_TRUE(runs_until([&] {
+    if (core.log().last().index > own) return true;
+    core.campaign();
+    return false;
+  }));
+  EXPECT_EQ(core.counters().elections_started, 0u) << rig.logs();
+}
+
 TEST_F(CopyTest, IsTheMembersOwnOnceItHasCaughtUp) {
   lose_a_put();
   start_all();

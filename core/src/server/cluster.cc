@@ -219,7 +219,8 @@ void Cluster::count_idle_ticks() {
 // the engine it can still answer reads, where nobody else leads.
 void Cluster::restrict_core(uint64_t now) {
   parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted_ : MemberId());
-  parts_.raft.restrict(promises_.may_vote(parts_.raft, now) && left_behind_since_ns_ == 0,
+  const bool may_vote = promises_.may_vote(parts_.raft, now);  // first: it decides what may_elect() says
+  parts_.raft.restrict(may_vote && left_behind_since_ns_ == 0,
                        !parts_.pipeline.paused() && !parts_.pipeline.log_full() &&
                            !parts_.raft.rebuilding() && promises_.may_elect(parts_.raft.log().last(), now),
                        parts_.pipeline.out_of_space() || now < yields_until_ns_);

@@ -128,7 +128,7 @@ class Promises {
     led_ = last;
     led_until_ns_ = now_ns + kElections * election_ns;
   }
-  // A candidate whose log ends there; it may be this member.
+  // A candidate whose log ends there; it may be this member. As of the last may_vote().
   bool may_elect(Position last, uint64_t now_ns) const {
     if (longest_ && before(last, *longest_)) return false;
     return now_ns >= led_until_ns_ || !before(last, led_);
