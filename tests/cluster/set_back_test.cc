@@ -141,6 +141,27 @@ TEST_F(SetBackTest, NothingOfAnotherHistoryIsServed) {
       << rig.logs();
 }
 
+// All start at once, one with the state of another history. The two that agree hear of each other last.
+TEST_F(SetBackTest, TheMajorityServesThoughItsAnswerIsLate) {
+  const std::vector<Disk> copies = {copy_of(0), copy_of(1), copy_of(2)};
+  std::vector<Disk> kept, others;
+  for (std::vector<Disk>* disks : {&others, &kept}) {
+    kill_all();
+    for (size_t i = 0; i < rig.size(); ++i) restore(i, copies[i]->clone());
+    start_all();
+    leader = rig.leader();
+    put_and_wait(disks == &kept ? "kept" : "other");
+    *disks = {copy_of(0), copy_of(1), copy_of(2)};
+  }
+  kill_all();
+  for (size_t i = 0; i < rig.size(); ++i) restore(i, i == 2 ? others[i] : kept[i]);
+  ASSERT_TRUE(rig.start(0).ok() && rig.start(2).ok() && elects());
+  rig.time.run_for(kSecond / 2);
+  ASSERT_TRUE(rig.start(1).ok() && rig.run_until_ready()) << rig.logs();
+  for (size_t i = 0; i < rig.size(); ++i) EXPECT_EQ(get(i, "a"), "kept") << last_text;
+  EXPECT_EQ(rig.logs().find("no majority agrees"), std::string::npos) << rig.logs();
+}
+
 // An image of a disk comes back while the only one who knows more is away, and puts are lost. That one
 // returns, from a crash or from behind a partition, with more entries than the others have by now.
 class LossTest : public SetBackTest, public testing::WithParamInterface<bool> {};
@@ -200,6 +221,17 @@ TEST_F(CopyTest, DoesNotVoteThoughNobodyRemembersMore) {
   EXPECT_NE(rig.logs().find(std::string("delete ") + kStamp), std::string::npos) << rig.logs();
   start_all();
   EXPECT_EQ(get(one, "a"), "2") << last_text;
+}
+
+// Files that are written over keep their time of birth: the stamp must be another one by then.
+TEST_F(CopyTest, TheStampIsMadeAnewWhenTheLogGrowsAndOnlyThen) {
+  const auto stamp = [&] { return rig.member(one).files->get(kStamp); };
+  const std::string before = stamp();
+  rig.time.run_for(5 * kSecond);
+  EXPECT_EQ(stamp(), before);
+  ASSERT_TRUE(put(leader, "a", "2"));
+  rig.time.run_for(kSecond / 100);
+  EXPECT_NE(stamp(), before);
 }
 
 // The others have elected one with its vote, and written. The leader of before knows nothing of that.

@@ -674,7 +674,10 @@ Pipeline::Events Server::pipeline_events() {
   };
   events.send = [this](raft::Envelope envelope) { cluster_->send(std::move(envelope)); };
   events.begin = [this] { cluster_->count_idle_ticks(); };
-  events.flush = [this] { cluster_->flush(); };
+  events.flush = [this] {
+    cluster_->flush();
+    keep_stamp_young();
+  };
   events.has_clients = [this] { return !open_calls_.empty(); };
   events.hand_over = [this](MemberId leader, Term term, uint64_t first, std::vector<plugin::Buffer> entries,
                             HandedOver handed) {

@@ -275,14 +275,26 @@ void Server::on_note(const std::string& note) {
   batch.metadata = metadata_;
   wal_->append(std::move(batch), [this, settled = copy_ && !cluster_->promises().in_doubt()](
                                      const Status& status, const wal::Appended&) {
-    if (!settled || !status.ok() || stopping_ || !std::exchange(copy_, false)) return;
-    environment_.runtime.executor->offload(
-        Lane::kBulk,
-        [files = environment_.runtime.files, directory = data_dir_.wal_directory()] {
-          (void)renew_stamp(*files, directory);
-        },
-        [] {});
+    if (settled && status.ok()) copy_ = false;
   });
+}
+
+// A backup of a running member that is written over its files must not find its own stamp there. So it is
+// made anew as soon as the log grows, once between two rounds of housekeeping.
+void Server::keep_stamp_young() {
+  const Index durable = raft_->durable_index();
+  if (!may_stamp_ || copy_ || stopping_ || stamping_ || std::exchange(stamped_at_, durable) == durable)
+    return;
+  may_stamp_ = false;
+  stamping_ = true;
+  environment_.runtime.executor->offload(
+      Lane::kBulk,
+      [files = environment_.runtime.files, directory = data_dir_.wal_directory()] {
+        (void)renew_stamp(*files, directory);
+      },
+      [self = std::weak_ptr<Server>(self_)] {
+        if (const auto server = self.lock()) server->stamping_ = false;
+      });
 }
 
 }  // namespace quorate::server

@@ -9,7 +9,11 @@ namespace quorate::server {
 namespace {
 
 constexpr uint64_t kStride = 1024;
-constexpr uint64_t kMoment = 200'000'000;  // ns
+// All in ns. For the answers before a member serves; for those that must decide between two that differ; and
+// before who had none is asked again: it may have just started, or be about to apply that entry.
+constexpr uint64_t kMoment = 200'000'000;
+constexpr uint64_t kTiePatience = 2'000'000'000;
+constexpr uint64_t kAskAgain = 20'000'000;
 
 plugin::Buffer encode(Index index, std::optional<uint64_t> hash) {
   wire::Writer out(32);
@@ -55,7 +59,7 @@ void SelfCheck::reset() {
 }
 
 void SelfCheck::tick(uint64_t now_ns) {
-  if (on_compared_) return;
+  if (on_compared_ || (is_tie() && now_ns < asked_ns_ + kTiePatience)) return;
   if (now_ns < next_ns_ && !buggify("server: states are compared early")) return;
   next_ns_ = now_ns + kInterval;
   judge(true);
@@ -79,33 +83,53 @@ void SelfCheck::ask(Index index, uint64_t deadline_ns) {
   const uint64_t round = ++round_;
   asked_ = index;
   own_ = *hash_at(index);
+  asked_ns_ = runtime_.executor->clock().monotonic_ns();
   answers_.clear();
   const auto members = hooks_.config().members();
   unanswered_ = members.size();
-  const auto answered = [this, alive = std::weak_ptr<bool>(alive_), round](MemberId member) {
-    return [this, alive, round, member](const api::RpcError& error, plugin::Buffer reply) {
-      if (!alive.expired() && round == round_) on_answer(member, error, reply);
-    };
-  };
   for (MemberId member : members) {
     if (member == self_) {
       --unanswered_;
     } else {
-      hooks_.call(member, peer::kStateHashMethod, encode(index, std::nullopt), deadline_ns, answered(member));
+      ask(member, deadline_ns);
     }
   }
   if (round == round_) go_on_if_compared();
 }
 
+void SelfCheck::ask(MemberId member, uint64_t deadline_ns) {
+  hooks_.call(member, peer::kStateHashMethod, encode(asked_, std::nullopt), deadline_ns,
+              [this, alive = std::weak_ptr<bool>(alive_), round = round_, member](const api::RpcError& error,
+                                                                                  plugin::Buffer reply) {
+                if (!alive.expired() && round == round_) on_answer(member, error, reply);
+              });
+}
+
 void SelfCheck::on_answer(MemberId member, const api::RpcError& error, const plugin::Buffer& reply) {
-  --unanswered_;
   Index at;
   std::optional<uint64_t> hash;
-  if (error.ok() && decode(reply, &at, &hash) && at == asked_ && hash) {
-    answers_[member] = *hash;
-    judge(false);
-  }
+  if (!error.ok() || !decode(reply, &at, &hash) || at != asked_ || !hash) return ask_again(member);
+  --unanswered_;
+  answers_[member] = *hash;
+  judge(false);
   go_on_if_compared();
+}
+
+// Whether its answer is needed shows only when those of the others are there.
+void SelfCheck::ask_again(MemberId member) {
+  const uint64_t then = runtime_.executor->clock().monotonic_ns() + kAskAgain;
+  runtime_.executor->at(then, [this, alive = std::weak_ptr<bool>(alive_), round = round_, member, then] {
+    if (alive.expired() || round != round_) return;
+    const uint64_t until = asked_ns_ + (is_tie() ? kTiePatience : on_compared_ ? kMoment : 0);
+    if (asked_ && then < until) return ask(member, until);
+    --unanswered_;
+    go_on_if_compared();
+  });
+}
+
+bool SelfCheck::is_tie() const {
+  return asked_ && unanswered_ != 0 &&
+         judge_hashes(hooks_.config(), self_, own_, answers_) == Verdict::kUnsettled;
 }
 
 void SelfCheck::go_on_if_compared() {

@@ -45,6 +45,9 @@ class SelfCheck {
 
  private:
   void ask(Index index, uint64_t deadline_ns);
+  void ask(MemberId member, uint64_t deadline_ns);
+  void ask_again(MemberId member);
+  bool is_tie() const;  // members differ, and some that could decide have still to answer
   void on_answer(MemberId member, const api::RpcError& error, const plugin::Buffer& reply);
   void go_on_if_compared();
   void judge(bool last);
@@ -60,6 +63,7 @@ class SelfCheck {
   Index previous_;  // the last entry as of the round before
   uint64_t round_ = 0;
   Index asked_;  // 0: no round is under way
+  uint64_t asked_ns_ = 0;
   uint64_t own_ = 0;
   std::map<MemberId, uint64_t> answers_;
   size_t unanswered_ = 0;

@@ -1,7 +1,7 @@
 // Tells a log that was copied from the one that a member wrote. The stamp is a file beside the log's segments
 // that holds, in decimal, the time of its own birth. No program can set that time, so cp, tar, rsync and
-// every restore of files make one that says something else. It is made anew at each start: an older copy that
-// is written over the files in place shows, too.
+// every restore of files make one that says something else. It is made anew at each start, and while the log
+// grows: an older copy that is written over the files in place shows, too.
 //
 // An image of the whole disk keeps the time, and some file systems know none: there is only what other
 // members remember then (promises.h).
