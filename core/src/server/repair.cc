@@ -260,10 +260,8 @@ void Server::look_at_stamp() {
   if (!copy_) return (void)renew_stamp(files, directory);  // or the old one stays, which is true, too
   const std::string text =
       "the write-ahead log is a copy, and may be an old one: this member neither votes nor takes entries "
-      "until "
-      "a majority without it has a leader, or all voters run. If that cannot be, and the files were only "
-      "moved, "
-      "stop it, delete " +
+      "until a majority without it has a leader, or all voters run. If that cannot be, and the files were "
+      "only moved, stop it, delete " +
       stamp_path(directory) + " and start it again";
   environment_.runtime.log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
 }
