@@ -163,16 +163,19 @@ TEST_F(SetBackTest, TheMajorityServesThoughItsAnswerIsLate) {
 }
 
 // An image of a disk comes back while the only one who knows more is away, and puts are lost. That one
-// returns, from a crash or from behind a partition, with more entries than the others have by now.
-class LossTest : public SetBackTest, public testing::WithParamInterface<bool> {};
-INSTANTIATE_TEST_SUITE_P(Crashes, LossTest, testing::Bool());
+// returns, from a crash or from behind a partition, with fewer entries than the others have by now, as many,
+// or more. Nobody writes afterwards.
+class LossTest : public SetBackTest, public testing::WithParamInterface<std::tuple<bool, int>> {};
+INSTANTIATE_TEST_SUITE_P(CrashesAndPuts, LossTest,
+                         testing::Combine(testing::Bool(), testing::Values(1, 2, 3, 20)));
 
-TEST_P(LossTest, WhoHasWhatTheClusterLostSaysSoAndDoesNotServeIt) {
+TEST_P(LossTest, WhoHasWhatTheClusterLostSaysSoAndTakesItsState) {
+  const auto [crashes, puts] = GetParam();
   rig.kill(third);
   const Disk old = copy_of(one);
-  for (int i = 0; i < 20; ++i) ASSERT_TRUE(put(leader, "a", "lost"));
+  for (int i = 0; i < puts; ++i) ASSERT_TRUE(put(leader, "a", "lost"));
   rig.time.run_for(2 * kSecond);
-  if (GetParam()) rig.kill(leader);
+  if (crashes) rig.kill(leader);
   cut_off(leader);
   rig.kill(one);
   restore(one, old);
@@ -180,14 +183,14 @@ TEST_P(LossTest, WhoHasWhatTheClusterLostSaysSoAndDoesNotServeIt) {
   rig.time.run_for(10 * kSecond);
   ASSERT_TRUE(put(one, "b", "1")) << last_text << rig.logs();
   rig.net.unblock_all();
-  ASSERT_TRUE(!GetParam() || rig.start(leader).ok());
-  ASSERT_TRUE(runs_until([&] {
-    return rig.logs().find("acknowledged writes may be lost") != std::string::npos;
-  })) << rig.logs();
-  EXPECT_EQ(get(leader, "a", true), "");
-  for (int i = 0; i < 20; ++i) ASSERT_TRUE(put(one, "b", "2"));
+  ASSERT_TRUE(!crashes || rig.start(leader).ok());
+  ASSERT_TRUE(runs_until([&] { return !server(leader).state_is_good(); })) << rig.logs();
+  EXPECT_NE(get(leader, "a", true), "lost");
   rig.time.run_for(5 * kSecond);
   EXPECT_EQ(get(leader, "a"), "1") << last_text << rig.logs();
+  // Where it has less than the leader, the comparison of states may bring a snapshot before any entry comes.
+  EXPECT_TRUE(puts == 1 || rig.logs().find("acknowledged writes may be lost") != std::string::npos)
+      << rig.logs();
 }
 
 // Files that were copied, one by one, show that by themselves.

@@ -54,7 +54,7 @@ bool decode(const plugin::Buffer& from, AskCall* out) {
     if (fields.number() == 2 && fields.is_varint()) out->number = fields.varint();
     if (fields.number() == 3 && fields.is_bytes()) out->bytes = std::string(fields.bytes());
   }
-  if (question < 1 || question > static_cast<uint64_t>(Question::kLogEnd)) return false;
+  if (question < 1 || question > static_cast<uint64_t>(Question::kPass)) return false;
   out->question = static_cast<Question>(question);
   return fields.ok();
 }

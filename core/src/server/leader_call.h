@@ -32,6 +32,7 @@ enum class Question : uint32_t {
   kSnapshot = 4,
   // Answered when a majority has confirmed the leader; the number: its term, the index: its last.
   kLogEnd = 5,
+  kPass = 6,  // an index: the leader makes its log longer than that, or some way towards it
 };
 struct AskCall {
   Question question = Question::kRenewLease;

@@ -697,6 +697,10 @@ Cluster::Hooks Server::cluster_hooks() {
       help(MemberId(call.number), call.bytes);
       return done(log_end());
     }
+    if (call.question == Question::kPass) {
+      pass(Index(call.number));
+      return done({});
+    }
     if (call.question == Question::kLogEnd) return confirm_log_end(std::move(done));
     leases::answer_for_leader(*this, call, std::move(done));
   };

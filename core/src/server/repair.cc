@@ -17,6 +17,7 @@ constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kAskAgain = 2 * kSecond;       // for a snapshot that does not come
 constexpr uint64_t kAskSoon = kSecond / 50;       // while it is not known yet who leads
 constexpr uint64_t kHelpPatience = 15 * kSecond;  // a member that does not ask again needs none
+constexpr uint64_t kMostFillers = 10'000;         // entries for one question
 
 std::string index_fields(Index index) { return "{\"index\":" + std::to_string(index.value) + "}"; }
 
@@ -145,10 +146,12 @@ void Server::rebuild(std::string_view why, Index index) {
 
 // No fault that Raft allows for leads here.
 void Server::on_contradicted() {
-  rebuild(
+  constexpr std::string_view kText =
       "the leader lacks entries that this member knows to be committed: acknowledged writes may be lost. "
-      "Was the disk of another member set back, or were the others restored?",
-      pipeline_->applied());
+      "Was the disk of another member set back, or were the others restored?";
+  const bool told = std::exchange(contradicted_in_, raft_->term()) == raft_->term();
+  if (health_ != StateHealth::kRebuilding) return rebuild(kText, pipeline_->applied());
+  if (!told) environment_.runtime.log->write(LogLevel::kError, {kText.data(), kText.size()}, {});
 }
 
 // What is on this member's disk is not what was written there. Alone there is nothing better to be had: who
@@ -217,9 +220,31 @@ void Server::ask_for_snapshot() {
                               : std::to_string(raft_->log().base().index.value);
   cluster_->ask_leader({Question::kSnapshot, membership_.self, log}, now_ns() + kAskAgain, true,
                        [this](const LeaderAnswer& answer) {
-                         if (answer.kind == LeaderAnswer::Kind::kDone)
-                           cluster_->owe({Term(static_cast<uint64_t>(answer.number)), answer.index});
+                         if (answer.kind != LeaderAnswer::Kind::kDone) return;
+                         const Term term(static_cast<uint64_t>(answer.number));
+                         cluster_->owe({term, answer.index});
+                         if (term >= raft_->term()) ask_to_be_passed({answer.index, term});
                        });
+}
+
+// What is committed never goes back, here or in Raft. So a member of another history, which has committed
+// more than the leader holds, can take no snapshot before that one's log has grown; and it may have no
+// clients.
+void Server::ask_to_be_passed(raft::RaftLog::Position leaders) {
+  const Index commit = raft_->commit_index();
+  if (leaders.index > commit || (leaders.index == commit && raft_->log().term_at(commit) == leaders.term))
+    return;
+  cluster_->ask_leader({Question::kPass, commit.value, {}}, now_ns() + kAskAgain, false,
+                       [](const LeaderAnswer&) {});
+}
+
+// With entries that change nothing.
+void Server::pass(Index index) {
+  const Index last = raft_->log().last().index;
+  for (uint64_t n = last > index ? 0 : std::min(index - last, kMostFillers) + 1; n > 0; --n) {
+    if (pipeline_->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion), [](Outcome&) {}))
+      return;
+  }
 }
 
 // This member leads, and `member` has asked, and said from where on it has a log. Who has lost it is sent a

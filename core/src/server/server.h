@@ -208,6 +208,8 @@ class Server final : public Node {
   void on_other_contents(Verdict verdict, const mvcc::Proof& own);
   void ask_for_snapshot();
   void help(MemberId member, std::string_view log);
+  void ask_to_be_passed(raft::RaftLog::Position leaders);
+  void pass(Index index);
   LeaderAnswer log_end() const;
   void confirm_log_end(Cluster::Answered done);
   void look_at_stamp();
@@ -244,6 +246,7 @@ class Server final : public Node {
   std::string known_damage_;              // of a member that is alone; told already
   std::map<MemberId, uint64_t> helping_;  // with a snapshot; when they asked last
   TimerId repair_timer_ = 0;
+  Term contradicted_in_;  // by its leader; told already
   wal::Metadata metadata_;
   bool copy_ = false;  // the log is one, and does not say yet what this member owes for that
   bool may_stamp_ = false, stamping_ = false;
