@@ -364,7 +364,12 @@ void Cluster::flush() {
 void Cluster::on_message(MemberId from, raft::Message message) {
   if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected)
     remembered_.add(from, {m->term, m->index});
-  if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(*m);
+  if (auto* m = std::get_if<raft::Heartbeat>(&message)) {
+    remember_of_all(*m);
+    // The leader may count on what an earlier life has acknowledged, where this log has other entries. One
+    // of its own term shows that they are the same (simulator, seed 1138745).
+    if (promises_.owes() && parts_.raft.log().term_at(m->commit) != m->term) m->commit = Index();
+  }
   if (const auto* m = std::get_if<raft::AppendEntries>(&message);
       m != nullptr && m->term >= parts_.raft.term())
     led_in_[from] = m->term;
