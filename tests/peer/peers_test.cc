@@ -23,13 +23,33 @@ std::string url_of(uint64_t id) { return "http://machine" + std::to_string(id) +
 std::string machine_of(uint64_t id) { return "machine" + std::to_string(id); }
 plugin::Buffer buffer(std::string_view s) { return plugin::Buffer::copy_of({s.data(), s.size()}); }
 
+class Deaf final : public plugin::Counted<plugin::StreamReader> {
+ public:
+  explicit Deaf(plugin::ServerWriter* writer) : writer_(plugin::Ref<plugin::ServerWriter>::share(writer)) {}
+  void on_headers(plugin::View<plugin::Header>) noexcept override {}
+  void on_message(plugin::Buffer) noexcept override {}
+  void on_half_close() noexcept override {}
+  void on_writable() noexcept override {}
+  void on_end(const plugin::End&) noexcept override { writer_.reset(); }
+
+ private:
+  plugin::Ref<plugin::ServerWriter> writer_;
+};
+
 class PeersTest : public ::testing::Test {
  protected:
   struct Member final : plugin::CallHandler {
     void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
                  plugin::StreamReader** out) noexcept override {
+      const bool frames = std::string_view(info.method.chars(), info.method.size) == kMessagesMethod;
+      if (frames && deaf_streams > 0) {
+        --deaf_streams;
+        *out = new Deaf(writer);
+        return;
+      }
       peers->on_call(info, writer, out);
     }
+    int deaf_streams = 0;  // so many of the next streams of frames get no credit
     std::unique_ptr<VirtualDialer> dialer;
     std::unique_ptr<Peers> peers;
     std::vector<std::pair<uint64_t, raft::Message>> received;
@@ -362,6 +382,43 @@ TEST_F(PeersTest, AMessageThatNeverEndsIsNoticed) {
   }
   EXPECT_LE(slowest, 6 * kSecond) << lines();
   EXPECT_NE(lines().find("what was sent did not arrive whole"), std::string::npos) << "no flip hit a length";
+}
+
+// As after a flipped bit in the size of a window (simulator, seed 1128495): frames wait, and pings go on.
+TEST_F(PeersTest, AWindowThatNeverOpensIsNoticed) {
+  start(1), start(2).deaf_streams = 2;
+  meet(1, 2);
+  executor.advance(100 * kMillisecond);
+  const plugin::Buffer data = buffer(std::string(512 << 10, 'd'));
+  const uint64_t began = executor.now();
+  while (members[2]->received.empty()) {
+    ASSERT_LT(executor.now() - began, 7 * kSecond) << lines();
+    raft::AppendEntries m{Term(1), Index(1), Term(1), Index(1), {}};
+    m.entries.push_back({Term(1), Index(2), raft::EntryType::kNormal, data});
+    send(1, 2, std::move(m));
+    executor.advance(100 * kMillisecond);
+  }
+  EXPECT_NE(lines().find("the other side takes no more"), std::string::npos) << lines();
+}
+
+// Every third chunk of a start has one. A caller was taken for another member so (simulator, seed 1137266);
+// the fixture looks at every Welcome.
+TEST_F(PeersTest, NoFlippedBitChangesAHelloOrAWelcome) {
+  for (int round = 0; round < 300; ++round) {
+    const int a = 1 + round % 2, b = 2 - round % 2;
+    net.direction(machine_of(a), machine_of(b)).flip_ppm = 333'333;
+    start(1), start(2);
+    meet(1, 2);
+    executor.advance(300 * kMillisecond);
+    net.direction(machine_of(a), machine_of(b)).flip_ppm = 0;
+    send(a, b, raft::Heartbeat{Term(1), Index(2), 3});
+    send(a, b, raft::AppendEntries{Term(1), Index(1), Term(1), Index(1), {}});
+    executor.advance(10 * kMillisecond);
+    for (const auto& [from, m] : members[b]->received) ASSERT_EQ(from, uint64_t(a)) << "round " << round;
+    stop(1), stop(2);
+  }
+  EXPECT_NE(lines().find("the Hello's checksum is wrong"), std::string::npos) << "no flip hit a Hello";
+  EXPECT_NE(lines().find("an answer arrived damaged"), std::string::npos) << "no flip hit a Welcome";
 }
 
 TEST_F(PeersTest, ASlowLinkIsNotTakenForADamagedOne) {

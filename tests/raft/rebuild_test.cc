@@ -52,6 +52,37 @@ TEST(Rebuild, GoesBackToTheSnapshotAndHandsOutWhatFollowsAgain) {
   EXPECT_EQ(check_basic(node.core()), "");
 }
 
+// The disk is an old copy, with entries of term 2 where the leader had its own acknowledged.
+TEST(SetBack, AHeartbeatCommitsOnlyWhatIsKnownToBeTheLeaders) {
+  Node node = solo(3, 2, {2, 2, 2, 2});
+  node->step(MemberId(2), Heartbeat{Term(3), Index(5), 0});
+  EXPECT_EQ(node->commit_index(), Index(1));
+  node->step(MemberId(2), append(3, 3, 2, {}));
+  node->step(MemberId(2), Heartbeat{Term(3), Index(5), 0});
+  EXPECT_EQ(node->commit_index(), Index(3));
+  node->step(MemberId(3), append(4, 1, 1, {}));
+  node->step(MemberId(3), Heartbeat{Term(4), Index(5), 0});
+  EXPECT_EQ(node->commit_index(), Index(3));
+  node->step(MemberId(3), append(4, 3, 2, {entry(4, 4), entry(5, 4)}));
+  node->step(MemberId(3), Heartbeat{Term(4), Index(5), 0});
+  EXPECT_EQ(node->commit_index(), Index(5));
+}
+
+TEST(SetBack, ALeaderFindsAgainWhereALogOfTheSameLengthParts) {
+  Node node = solo(3, 2, {2, 2});
+  lead(node, 3);
+  sent<AppendEntries>(node);
+  const Index last = node->log().last().index;
+  node->step(MemberId(2), AppendResponse{node->term(), false, last, {}, {}});
+  sent<AppendEntries>(node);
+  node->recheck_log(MemberId(2), last);
+  EXPECT_EQ(sent<AppendEntries>(node).at(0).prev_index, last);
+  node->step(MemberId(2), AppendResponse{node->term(), true, last, last, Term(2)});
+  const AppendEntries again = sent<AppendEntries>(node).at(0);
+  EXPECT_EQ(again.prev_index, Index(3));
+  EXPECT_EQ(again.entries.size(), 1u);
+}
+
 TEST(Rebuild, TellsAgainWhatBecameOfMembershipChanges) {
   Node node = solo(3, 3, {3});
   const ConfChange add{.items = {{ChangeItem::Kind::kAddLearner, MemberId(9)}}};

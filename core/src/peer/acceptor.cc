@@ -72,7 +72,11 @@ class Acceptor::HelloStream final : public Stream {
     if (owner_->admitted_.count(id) != 0) {
       return finish_with({GrpcCode::kFailedPrecondition, "this connection has said Hello already"});
     }
-    if (!decode({message.chars(), message.size()}, &hello)) {
+    plugin::Buffer said;
+    if (!open_question(kHelloMethod, message, &said)) {
+      return finish_with({GrpcCode::kDataLoss, "the Hello's checksum is wrong"});
+    }
+    if (!decode({said.chars(), said.size()}, &hello)) {
       return finish_with({GrpcCode::kInvalidArgument, "the Hello is malformed"});
     }
     Welcome welcome;
@@ -81,8 +85,8 @@ class Acceptor::HelloStream final : public Stream {
     owner_->admitted_[id] = {hello.from, hello.boot, connection_.get()};
     admitted_ = true;
     const std::string bytes = encode(welcome);
-    const plugin::Buffer reply = plugin::Buffer::copy_of({bytes.data(), bytes.size()});
-    writer_->write({&reply, 1});
+    const Sealed reply = seal_question(kHelloMethod, plugin::Buffer::copy_of({bytes.data(), bytes.size()}));
+    writer_->write({reply.data(), reply.size()});
   }
 
  protected:

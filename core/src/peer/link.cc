@@ -28,6 +28,9 @@ constexpr uint64_t kGreetingTime = 5000 * kMillisecond;
 constexpr uint64_t kCheckAfter = 2000 * kMillisecond;
 constexpr uint64_t kCheckAgain = 1000 * kMillisecond;
 constexpr uint64_t kCheckTime = 8000 * kMillisecond;
+// So long no byte of entries may leave, and a second more for so many that may still be on their way.
+constexpr uint64_t kFlowPatience = 3000 * kMillisecond;
+constexpr uint64_t kSlowestWay = 64 << 10;
 
 plugin::ByteView view(std::string_view s) { return {s.data(), s.size()}; }
 
@@ -97,8 +100,10 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
 
   void welcomed(const plugin::Buffer& message) {
     if (link_ == nullptr || welcomed_) return;
+    plugin::Buffer bytes;
+    if (!open_question(kHelloMethod, message, &bytes)) return damaged();
     Welcome welcome;
-    if (!decode({message.chars(), message.size()}, &welcome)) {
+    if (!decode({bytes.chars(), bytes.size()}, &welcome)) {
       return fail(Status(Code::kInvalid, "the other side's Welcome is malformed"));
     }
     if (welcome.version < kOldestVersion || welcome.version > kNewestVersion) {
@@ -153,6 +158,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     fail(Status(Code::kCorruption, "what was sent did not arrive whole; the connection is closed"));
   }
   void deaf() { fail(Status(Code::kCorruption, "no call is answered any more; the connection is closed")); }
+  void blocked() { fail(Status(Code::kRetryable, "the other side takes no more; the connection is closed")); }
   Link* link() const { return link_; }
 
  private:
@@ -176,8 +182,8 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     auto reader = plugin::make<HelloReader>(shared_from_this());
     if (Status s = open(kHelloMethod, 0, reader.get(), &hello_); !s.ok()) return fail(s);
     const std::string bytes = encode(link_->hooks_.hello());
-    const plugin::Buffer message = plugin::Buffer::copy_of(view(bytes));
-    hello_->write({&message, 1});
+    const Sealed message = seal_question(kHelloMethod, plugin::Buffer::copy_of(view(bytes)));
+    hello_->write({message.data(), message.size()});
   }
 
   void closed(const Status& why) {
@@ -354,6 +360,7 @@ void Link::opened(const Welcome& welcome) {
   open_ = true;
   failed_ = false;
   sent_ = lacking_ = unanswered_since_ns_ = 0;
+  flow_ = {};
   checking_ = false;
   runtime_.executor->cancel(std::exchange(check_timer_, 0));
   if (hooks_.on_open) hooks_.on_open(welcome);
@@ -412,6 +419,7 @@ void Link::write_frame() {
   std::vector<plugin::Buffer> pieces = frame_.take();
   attempt_->messages()->write({pieces.data(), pieces.size()});
   ++sent_;
+  for (const plugin::Buffer& piece : pieces) flow_.written += piece.size();
   if (!checking_) check_later(kCheckAfter);
 }
 
@@ -432,14 +440,38 @@ void Link::on_unanswered() {
 
 void Link::check_arrival() {
   plugin::ClientWriter* messages = attempt_->messages();
-  if (messages != nullptr && messages->queued_bytes() != 0) return check_later(kCheckAgain);
+  const uint64_t waiting = messages == nullptr ? 0 : messages->queued_bytes();
   const uint64_t now = runtime_.executor->clock().monotonic_ns();
+  const uint64_t left = flow_.written - std::min(flow_.written, waiting);
+  if (waiting == 0 || left > flow_.left || flow_.moved_ns == 0) flow_.moved_ns = now;
+  flow_.left = std::max(flow_.left, left);
+  if (waiting != 0) return check_flow(now);
   if (unanswered_since_ns_ == 0) unanswered_since_ns_ = now;
-  call(kReceivedMethod, {}, now + kCheckTime,
-       [attempt = std::weak_ptr<Attempt>(attempt_), sent = sent_](const api::RpcError& error,
-                                                                  plugin::Buffer reply) {
-         auto same = attempt.lock();
-         if (same && same->link() != nullptr) same->link()->on_arrival(error, reply, sent);
+  ask(now + kCheckTime, [this, sent = sent_](const api::RpcError& error, plugin::Buffer reply) {
+    on_arrival(error, reply, sent);
+  });
+}
+
+// Frames wait for the network. How many have arrived says nothing then; that an answer comes at all does.
+void Link::check_flow(uint64_t now) {
+  // On the control lane calls that were not counted may be in the way.
+  const uint64_t patience = lane_ == plugin::Lane::kAppend ? kFlowPatience : kCheckTime;
+  const uint64_t on_the_way = (flow_.left - flow_.arrived) / kSlowestWay * 1000 * kMillisecond;
+  if (now - flow_.moved_ns >= patience + on_the_way) return attempt_->blocked();
+  check_later(kCheckAgain);
+  ask(now + kCheckTime, [](const api::RpcError&, plugin::Buffer) {});
+}
+
+// `done` runs only while this connection is the link's.
+void Link::ask(uint64_t deadline_ns, Reply done) {
+  call(kReceivedMethod, {}, deadline_ns,
+       [attempt = std::weak_ptr<Attempt>(attempt_), left = flow_.left, done = std::move(done)](
+           const api::RpcError& error, plugin::Buffer reply) mutable {
+         const auto same = attempt.lock();
+         if (!same || same->link() == nullptr) return;
+         Flow& flow = same->link()->flow_;
+         if (error.ok()) flow.arrived = std::max(flow.arrived, left);
+         done(error, std::move(reply));
        });
 }
 

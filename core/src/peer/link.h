@@ -13,6 +13,9 @@
 // Other damage leaves a connection that carries frames and pings, and no call. So the same is asked after a
 // call that got no answer; where that gets none either, the connection is made anew.
 //
+// Or one side believes in a smaller window of flow control than the other, and waits for ever to be allowed
+// more. Where frames wait and no byte leaves for longer than those before may need, it is made anew, too.
+//
 // [loop] A link that is not open takes nothing: Raft's messages may be lost, and it sends again.
 #pragma once
 
@@ -83,6 +86,8 @@ class Link {
   void check_later(uint64_t ns);
   void on_unanswered();
   void check_arrival();
+  void check_flow(uint64_t now);
+  void ask(uint64_t deadline_ns, Reply done);
   void on_arrival(const api::RpcError& error, const plugin::Buffer& reply, uint64_t sent);
   // From the attempt, the current one only.
   void opened(const Welcome& welcome);
@@ -109,6 +114,12 @@ class Link {
   uint64_t sent_ = 0;     // frames on this connection ...
   uint64_t lacking_ = 0;  // ... and how many of them had not all arrived when it was asked; 0: they had
   uint64_t unanswered_since_ns_ = 0;  // of those questions; 0: the last one was answered
+  struct Flow {                       // bytes of frames on this connection, as of the last check
+    uint64_t written = 0;
+    uint64_t left = 0;      // for the socket
+    uint64_t arrived = 0;   // had left before a question that was answered
+    uint64_t moved_ns = 0;  // when some had left, or none waited
+  } flow_;
   TimerId check_timer_ = 0;
   bool checking_ = false;  // the timer is set, or the other side was asked
 };

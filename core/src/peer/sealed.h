@@ -1,6 +1,7 @@
 // What a unary call between members carries: a question is u32 crc32c | bytes, an answer u32 crc32c | u8 code
 // | bytes, or the text of the error. The checksum is of the method's name and of everything behind it. TCP's
-// lets a flipped bit through now and then; this one notices it, in the outcome, too.
+// lets a flipped bit through now and then; this one notices it, in the outcome, too. A Hello and its Welcome
+// are both sealed as questions.
 #pragma once
 
 #include <array>
