@@ -46,7 +46,7 @@ enum class ProgressState : uint8_t {
 };
 
 struct Progress {
-  Index match;            // durable there and equal to ours, up to here; never falls
+  Index match;  // durable there and equal to ours, up to here; falls only where its disk is in doubt
   Index next = Index(1);  // the next to send; > match
   ProgressState state = ProgressState::kProbe;
   bool probe_sent = false;  // kProbe: waiting for the answer, or for a heartbeat's

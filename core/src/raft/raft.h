@@ -254,6 +254,9 @@ class RaftCore {
   void peer_connection_lost(MemberId member);
   // Leader: messages to `member` may have been lost.
   void report_unreachable(MemberId member);
+  // Leader: `member` has connected anew, with a log that ends at `last`. It may have started from an old copy
+  // of its disk: what it has acknowledged counts for nothing until it does so again.
+  void recheck_log(MemberId member, Index last);
   // Leader: `member` has lost its log behind `kept`, and with it what it acknowledged; it needs that anew. It
   // must not vote before it has that.
   void log_lost(MemberId member, Index kept = Index());
@@ -370,6 +373,7 @@ class RaftCore {
   void receive(MemberId from, Heartbeat& m);
   void receive(MemberId from, HeartbeatResponse& m);
   void append_own(EntryType type, plugin::Buffer data);
+  Index agrees_up_to() const;
   bool store_entries(AppendEntries& m);
   void truncate_log(Index from);
   void broadcast_heartbeat(Leader& leader);
@@ -428,6 +432,7 @@ class RaftCore {
   MemberId vote_;
   std::variant<Follower, PreCandidate, Candidate, Leader> role_;
   Index held_by_all_;
+  RaftLog::Position agreed_;  // up to that index the log has matched the appends of the leader of that term
 
   // base <= applied <= released <= min(commit, durable); durable <= handed <= last
   Index commit_;

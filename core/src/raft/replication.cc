@@ -128,6 +128,19 @@ void RaftCore::report_unreachable(MemberId member) {
   }
 }
 
+void RaftCore::recheck_log(MemberId member, Index last) {
+  auto* leader = std::get_if<Leader>(&role_);
+  if (leader == nullptr) return;
+  auto at = leader->members.find(member);
+  if (at == leader->members.end() || !at->second.match) return;
+  Progress& p = at->second;
+  if (p.state == ProgressState::kSnapshot && p.match <= last) return;  // that replaces whatever it has
+  dirty_ = true;
+  const Index kept = std::min(std::exchange(p.match, Index(0)), last);
+  p.become_probe();
+  p.next = kept + 1;
+}
+
 // ---- Following
 // -----------------------------------------------------------------------------------------------------
 
@@ -192,6 +205,7 @@ void RaftCore::receive(MemberId from, AppendEntries& m) {
     ++counters_.conflict_committed;
     return;
   }
+  agreed_ = {agreed_.term == term_ ? std::max(agreed_.index, matched) : matched, term_};
   commit_to(std::min(commit, matched));
   // What is committed here is the leader's too: no need to walk up to it.
   const AppendResponse accepted{term_, false, below_base ? std::max(matched, commit_) : matched, {}, {}};
@@ -223,6 +237,13 @@ void RaftCore::truncate_log(Index from) {
   if (!pending_.truncated_from || *pending_.truncated_from > from) pending_.truncated_from = from;
 }
 
+// How far this log is known to be the leader's. The leader's word is not enough: it may count on what an
+// earlier life has acknowledged, whose disk was set back to other entries (simulator, seed 1138745).
+Index RaftCore::agrees_up_to() const {
+  if (log_.last().term == term_) return log_.last().index;
+  return agreed_.term == term_ ? agreed_.index : Index(0);
+}
+
 void RaftCore::receive(MemberId from, Heartbeat& m) {
   if (m.term < term_) {
     ++counters_.stale_term;
@@ -234,7 +255,7 @@ void RaftCore::receive(MemberId from, Heartbeat& m) {
   if (m.commit > log_.last().index)
     ++counters_.beyond_log;
   else
-    commit_to(m.commit);
+    commit_to(QUORATE_MUTANT(10) ? m.commit : std::min(m.commit, agrees_up_to()));
   // Needs no fsync: a vote in any newer term needs one, and that is what a read must not miss. Who may have
   // forgotten such a vote cannot say that there is no newer leader.
   send(from, HeartbeatResponse{term_, may_vote_ ? m.read_sequence : 0, declines()});

@@ -364,12 +364,7 @@ void Cluster::flush() {
 void Cluster::on_message(MemberId from, raft::Message message) {
   if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected)
     remembered_.add(from, {m->term, m->index});
-  if (auto* m = std::get_if<raft::Heartbeat>(&message)) {
-    remember_of_all(*m);
-    // The leader may count on what an earlier life has acknowledged, where this log has other entries. One
-    // of its own term shows that they are the same (simulator, seed 1138745).
-    if (promises_.owes() && parts_.raft.log().term_at(m->commit) != m->term) m->commit = Index();
-  }
+  if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(*m);
   if (const auto* m = std::get_if<raft::AppendEntries>(&message);
       m != nullptr && m->term >= parts_.raft.term())
     led_in_[from] = m->term;
@@ -421,14 +416,11 @@ void Cluster::tell_log(MemberId member, peer::Welcome* welcome) const {
   welcome->voters = promises_.forgot_all() ? 0 : parts_.raft.settled_voters();
 }
 
-// On the lane that its acknowledgements come by, none can have overtaken the Hello: who says less than it has
-// acknowledged to this leader has forgotten it, and would wait for ever for what comes behind.
+// On the lane that its acknowledgements come by, none can have overtaken the Hello. Who has forgotten what it
+// acknowledged to this leader, or has other entries there again, would wait for ever for what comes behind.
 void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
-  const raft::Leader* leader = parts_.raft.as_leader();
-  if (leader == nullptr || hello.lane != plugin::Lane::kControl) return;
-  auto at = leader->members.find(from);
-  if (at == leader->members.end() || at->second.match <= hello.last_index) return;
-  parts_.raft.log_lost(from, hello.last_index);
+  if (hello.lane != plugin::Lane::kControl) return;
+  parts_.raft.recheck_log(from, hello.last_index);
   parts_.pipeline.schedule();
 }
 
