@@ -558,10 +558,12 @@ Status Server::assemble(wal::Recovered log, const mvcc::Recovered& recovered) {
                                                          .patience_ns = request_timeout_ns(),
                                                          .first_request = uint64_t{first_request} << 24},
                                          pipeline_events());
-  look_at_stamp();
+  // Who is alone has promised nobody anything, and who has lost its log knows that it has forgotten.
+  const bool has_promised = membership_.members().size() > 1 && metadata_.config != kRelearns;
+  stamp_ = std::make_unique<Stamp>(runtime, data_dir_.wal_directory(), has_promised);
   cluster_ = std::make_unique<Cluster>(
       Cluster::Parts{runtime, environment_.dialer, *raft_, *pipeline_, *wal_, membership_, options_,
-                     metadata_.node_id, metadata_.config, copy_},
+                     metadata_.node_id, metadata_.config, stamp_->is_copy()},
       cluster_hooks());
   SnapshotsOptions snapshots{.engine = environment_.engine,
                              .engine_name = options_.engine_name,
@@ -676,7 +678,7 @@ Pipeline::Events Server::pipeline_events() {
   events.begin = [this] { cluster_->count_idle_ticks(); };
   events.flush = [this] {
     cluster_->flush();
-    keep_stamp_young();
+    if (!stopping_) stamp_->keep_young(raft_->durable_index());
   };
   events.has_clients = [this] { return !open_calls_.empty(); };
   events.hand_over = [this](MemberId leader, Term term, uint64_t first, std::vector<plugin::Buffer> entries,

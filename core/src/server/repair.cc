@@ -5,7 +5,6 @@
 #include "base/assert.h"
 #include "server/members_record.h"
 #include "server/server.h"
-#include "server/stamp.h"
 
 namespace quorate::server {
 
@@ -277,47 +276,15 @@ void Server::confirm_log_end(Cluster::Answered done) {
   });
 }
 
-// Who is alone has promised nobody anything, and who has lost its log knows already that it has forgotten.
-void Server::look_at_stamp() {
-  FileSystem& files = *environment_.runtime.files;
-  const std::string& directory = data_dir_.wal_directory();
-  copy_ = membership_.members().size() > 1 && metadata_.config != kRelearns && is_copy(files, directory);
-  if (!copy_) return (void)renew_stamp(files, directory);  // or the old one stays, which is true, too
-  const std::string text =
-      "the write-ahead log is a copy, and may be an old one: this member neither votes nor takes entries "
-      "until a majority without it has a leader, or all voters run. If that cannot be, and the files were "
-      "only moved, stop it, delete " +
-      stamp_path(directory) + " and start it again";
-  environment_.runtime.log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
-}
-
 // This member has found that it owes something, or has all of it again, or knows more of the others.
 void Server::on_note(const std::string& note) {
   metadata_.config = note;
   wal::Batch batch;
   batch.metadata = metadata_;
-  wal_->append(std::move(batch), [this, settled = copy_ && !cluster_->promises().in_doubt()](
+  wal_->append(std::move(batch), [this, settled = stamp_->is_copy() && !cluster_->promises().in_doubt()](
                                      const Status& status, const wal::Appended&) {
-    if (settled && status.ok()) copy_ = false;
+    if (settled && status.ok()) stamp_->adopt();
   });
-}
-
-// A backup of a running member that is written over its files must not find its own stamp there. So it is
-// made anew as soon as the log grows, once between two rounds of housekeeping.
-void Server::keep_stamp_young() {
-  const Index durable = raft_->durable_index();
-  if (!may_stamp_ || copy_ || stopping_ || stamping_ || std::exchange(stamped_at_, durable) == durable)
-    return;
-  may_stamp_ = false;
-  stamping_ = true;
-  environment_.runtime.executor->offload(
-      Lane::kBulk,
-      [files = environment_.runtime.files, directory = data_dir_.wal_directory()] {
-        (void)renew_stamp(*files, directory);
-      },
-      [self = std::weak_ptr<Server>(self_)] {
-        if (const auto server = self.lock()) server->stamping_ = false;
-      });
 }
 
 }  // namespace quorate::server

@@ -448,8 +448,8 @@ void Server::housekeeping() {
   wal_->idle_mark();
   if (!cluster_->alone()) {
     self_check_->tick(now);
-    may_stamp_ = true;
-    keep_stamp_young();
+    stamp_->allow();
+    if (!stopping_) stamp_->keep_young(raft_->durable_index());
     pipeline_->pin(snapshots_->pinned());
   }
   housekeeping_timer_ = environment_.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });

@@ -32,6 +32,7 @@
 #include "server/self_check.h"
 #include "server/slow_log.h"
 #include "server/snapshots.h"
+#include "server/stamp.h"
 #include "watch/hub.h"
 
 namespace quorate::server {
@@ -212,8 +213,6 @@ class Server final : public Node {
   void pass(Index index);
   LeaderAnswer log_end() const;
   void confirm_log_end(Cluster::Answered done);
-  void look_at_stamp();
-  void keep_stamp_young();
   void on_note(const std::string& note);
 
   const std::shared_ptr<Server> self_{this, [](Server*) {}};
@@ -248,9 +247,7 @@ class Server final : public Node {
   TimerId repair_timer_ = 0;
   Term contradicted_in_;  // by its leader; told already
   wal::Metadata metadata_;
-  bool copy_ = false;  // the log is one, and does not say yet what this member owes for that
-  bool may_stamp_ = false, stamping_ = false;
-  Index stamped_at_;  // where the log ended when its stamp was made anew; 0: at the start
+  std::unique_ptr<Stamp> stamp_;
   std::unique_ptr<watch::Hub> hub_;
   std::unique_ptr<Compactor> compactor_;
   DeadlineSet deadlines_;

@@ -6,21 +6,40 @@
 // An image of the whole disk keeps the time, and some file systems know none: there is only what other
 // members remember then (promises.h).
 //
-// Blocking; on any thread.
+// [loop]
 #pragma once
 
+#include <memory>
 #include <string>
 
+#include "base/types.h"
 #include "quorate/runtime.h"
 
 namespace quorate::server {
 
-std::string stamp_path(const std::string& log_directory);
+class Stamp {
+ public:
+  // Blocks. A stamp that cannot be read is a copy's; without one the log is none: so an operator vouches for
+  // it. `matters`: whether the member can have promised something that it does not know to have forgotten.
+  Stamp(const Runtime& runtime, std::string log_directory, bool matters);
 
-// Also where the stamp cannot be read. Without one it is no copy: so an operator vouches for it.
-bool is_copy(FileSystem& files, const std::string& log_directory);
+  // The log is one, and does not say yet what this member owes for that.
+  bool is_copy() const { return copy_; }
+  // Now it does.
+  void adopt() { copy_ = false; }
 
-// The log is the member's own from now on. After an error the stamp is the old one or the new one.
-plugin::Status renew_stamp(FileSystem& files, const std::string& log_directory);
+  // A backup of a running member that is written over its files must not find its own stamp there. So it is
+  // made anew, on a helper lane, as soon as the log ends elsewhere: once after each allow().
+  void keep_young(Index durable);
+  void allow() { allowed_ = true; }
+
+ private:
+  const Runtime runtime_;
+  const std::string path_;
+  bool copy_ = false;
+  bool allowed_ = false;
+  std::shared_ptr<bool> renewing_ = std::make_shared<bool>(false);
+  Index renewed_at_;  // where the log ended; 0: at the start
+};
 
 }  // namespace quorate::server
