@@ -71,6 +71,31 @@ TEST_F(MembershipTest, WhoJoinsMustKnowTheOthers) {
   EXPECT_TRUE(rig.run_until_ready()) << rig.logs();
 }
 
+// Every fifth chunk on the ways to it has one, for the first second.
+TEST_F(MembershipTest, NoFlippedBitTellsWhoJoinsThatItIsAnother) {
+  start_all();
+  rig.time.run_for(6 * kSecond);
+  const size_t fresh = add(true, 0);
+  ASSERT_NE(added, 0u) << last_text;
+  ClusterRig::Member& member = rig.member(fresh);
+  const auto flip = [&](uint32_t ppm) {
+    for (size_t i = 0; i < fresh; ++i) rig.net.direction(rig.member(i).name, member.name).flip_ppm = ppm;
+  };
+  for (int round = 0; round < 300; ++round) {
+    flip(200'000);
+    rig.set_disk(fresh, plugin::make<FaultFiles>());
+    ASSERT_TRUE(rig.start(fresh).ok());
+    const auto knows = [&] { return member.joined() || !member.fatal.empty(); };
+    runs_until(knows, kSecond);
+    flip(0);
+    ASSERT_TRUE(runs_until(knows, 6 * kSecond)) << "round " << round;
+    ASSERT_EQ(member.fatal, "") << "round " << round;
+    ASSERT_EQ(member.node->member_id(), added) << "round " << round;
+    ASSERT_EQ(server(fresh).membership().cluster_id, server(0).membership().cluster_id) << "round " << round;
+    rig.kill(fresh);
+  }
+}
+
 // It is the leader that removes it, and the answer comes from there.
 TEST_F(MembershipTest, AFollowerThatRemovesItselfIsToldThatItWorked) {
   start_all();

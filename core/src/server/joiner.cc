@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/messages.h"
 #include "api/methods.h"
 #include "wire/codec.h"
 #include "wire/json.h"
@@ -17,6 +16,7 @@ using plugin::Status;
 
 constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kOneAnswer = 3 * kSecond;
+constexpr uint64_t kOneTry = kOneAnswer + 2 * kSecond;  // with the connection
 constexpr uint64_t kPause = kSecond / 5;
 constexpr uint64_t kForMajority = 5 * kSecond;  // then it is taken to be lost
 // Between two lines about one address: another error, the same error.
@@ -155,7 +155,7 @@ Joiner::Joiner(const Runtime& runtime, Dialer& dialer, std::vector<std::vector<s
   if (!others_.empty())
     say(LogLevel::kInfo, "asking the members of the cluster who this one is", "peer-urls", joined(others_),
         "");
-  timer_ = runtime_.executor->at(runtime_.executor->clock().monotonic_ns(), [this] { ask(); });
+  after(0, [this] { ask(); });
 }
 
 Joiner::~Joiner() {
@@ -164,12 +164,35 @@ Joiner::~Joiner() {
 }
 
 void Joiner::ask() {
-  timer_ = 0;
   if (others_.empty())
     return finish(Status(Code::kInvalid, "--initial-cluster names no other member to ask"), {});
+  // Transports leave keeping a deadline to us.
+  after(kOneTry, [this] {
+    attempt_->abandon();
+    failed(Status(Code::kRetryable, "no answer in time"));
+  });
   attempt_ = std::make_shared<Attempt>(this);
   auto attempt = attempt_;
   attempt->start(others_[next_++ % others_.size()]);
+}
+
+void Joiner::ask_again() {
+  attempt_.reset();
+  --next_;
+  after(0, [this] { ask(); });
+}
+
+void Joiner::after(uint64_t ns, Task task) {
+  runtime_.executor->cancel(timer_);
+  timer_ = runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + ns, std::move(task));
+}
+
+// A method of the clients has no checksum, and an id with a flipped bit would be this member's for good.
+bool Joiner::was_said_before(api::MemberListResponse response) {
+  api::ResponseHeader header{.cluster_id = response.header->cluster_id};
+  response.header = &header;
+  const std::string said = wire::encode_to_string(response);
+  return std::exchange(said_, said) == said;
 }
 
 void Joiner::answered(const plugin::Buffer& reply) {
@@ -178,6 +201,9 @@ void Joiner::answered(const plugin::Buffer& reply) {
   if (wire::decode(&response, {reply.chars(), reply.size()}, arena) != wire::DecodeError::kNone ||
       response.header == nullptr || response.header->cluster_id == 0)
     return failed(Status(Code::kInvalid, "the list of members is malformed"));
+  const bool is_first = said_.empty();
+  if (!was_said_before(response))
+    return is_first ? ask_again() : failed(Status(Code::kRetryable, "the list of members has changed"));
   Membership membership;
   membership.cluster_id = response.header->cluster_id;
   for (const api::Member& member : response.members) {
@@ -195,10 +221,8 @@ void Joiner::answered(const plugin::Buffer& reply) {
                          " (--initial-advertise-peer-urls): add it first, with etcdctl member add";
   if (objection_.empty()) return finish({}, std::move(membership));
   if (!std::exchange(asks_majority_, true)) {
-    attempt_.reset();
-    --next_;
-    timer_ = runtime_.executor->at(runtime_.executor->clock().monotonic_ns(), [this] { ask(); });
-    return;
+    said_.clear();
+    return ask_again();
   }
   finish(Status(Code::kInvalid, objection_), {});
 }
@@ -237,6 +261,7 @@ std::string Joiner::objection(const std::vector<std::vector<std::string>>& other
 
 void Joiner::failed(const Status& why) {
   attempt_.reset();
+  said_.clear();  // the next one may know another list
   const uint64_t now = runtime_.executor->clock().monotonic_ns();
   asks_majority_ = now < majority_until_ns_;
   complain(why, now);
@@ -247,7 +272,7 @@ void Joiner::failed(const Status& why) {
                              std::string(why.text())),
                   {});
   }
-  timer_ = runtime_.executor->at(now + kPause, [this] { ask(); });
+  after(kPause, [this] { ask(); });
 }
 
 void Joiner::complain(const Status& why, uint64_t now_ns) {
@@ -277,6 +302,7 @@ void Joiner::say(LogLevel level, std::string_view message, std::string_view key,
 
 void Joiner::finish(const Status& status, Membership membership) {
   attempt_.reset();
+  runtime_.executor->cancel(std::exchange(timer_, 0));
   // Which may destroy this.
   std::exchange(done_, nullptr)(status, std::move(membership));
 }

@@ -1,8 +1,8 @@
 // How a member that was added to a running cluster finds out who it is: it asks those it was told of for the
 // list of members and looks for its own peer URLs. As with etcd, what it was told of the others must be true.
 //
-// [loop] One question at a time, each address in turn, until one answers or the time is over. The log says
-// whom it asks, and what came of it: of each address at once, and then now and then.
+// [loop] One question at a time, each address in turn, until one gives the same answer twice or the time is
+// over. The log says whom it asks, and what came of it: of each address at once, and then now and then.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "api/messages.h"
 #include "quorate/dialer.h"
 #include "quorate/runtime.h"
 #include "server/membership.h"
@@ -41,6 +42,9 @@ class Joiner {
  private:
   class Attempt;
   void ask();
+  void ask_again();  // the same member, at once
+  void after(uint64_t ns, Task task);
+  bool was_said_before(api::MemberListResponse response);
   void answered(const plugin::Buffer& reply);
   void failed(const plugin::Status& why);
   void finish(const plugin::Status& status, Membership membership);
@@ -56,6 +60,7 @@ class Joiner {
   Done done_;
   const uint64_t deadline_ns_;
   size_t next_ = 0;
+  std::string said_;  // by the member that is being asked
   struct Complaint {
     std::string text;
     uint64_t at_ns = 0;
