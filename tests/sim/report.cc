@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "base/crc32c.h"
+#include "support/mutant.h"
 #include "support/plugin_host.h"
 
 namespace quorate::sim {
@@ -17,6 +18,12 @@ namespace {
 constexpr double kHour = 3600;
 
 void write(const std::string& path, const std::string& text) { std::ofstream(path) << text; }
+
+// A planted bug is only in the build that has them.
+std::string command() {
+  if (test::planted_mutant() == 0) return "./dev sim";
+  return "QUORATE_MUTANT=" + std::to_string(test::planted_mutant()) + " build/mutants/bin/test_sim";
+}
 
 }  // namespace
 
@@ -40,15 +47,15 @@ std::string explain(const Finished& f, const std::string& directory, double seco
   const std::string name = directory + "/" + std::to_string(f.plan.seed);
   write(name + ".log", f.result.log);
   std::string text = "seed " + std::to_string(f.plan.seed) + ": " + f.result.violation +
-                     "\n  repeat: ./dev sim --seed=" + std::to_string(f.plan.seed) + "\n  log: " + name +
-                     ".log\n";
+                     "\n  repeat: " + command() + " --seed=" + std::to_string(f.plan.seed) +
+                     "\n  log: " + name + ".log\n";
   if (seconds <= 0) return text;
   const Plan plan = shrink(f.plan, f.result.violation, seconds);
   const Result again = run_apart(plan);
   write(name + ".plan", to_text(plan));
   write(name + ".log", again.log);
-  return text + "  cut down: " + again.violation + "\n" + describe(plan) +
-         "  repeat: ./dev sim --plan=" + name + ".plan\n";
+  return text + "  cut down: " + again.violation + "\n" + describe(plan) + "  repeat: " + command() +
+         " --plan=" + name + ".plan\n";
 }
 
 // ---- Ledger

@@ -223,7 +223,7 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   }
   void carry(VirtualConnection& other) {
     carrying_ = false;
-    while (!wire_.empty() && !direction_->blocked && wire_.front().arrival_ns <= other.now_ns()) {
+    while (!wire_.empty() && !direction_->blocked && !stuck_ && wire_.front().arrival_ns <= other.now_ns()) {
       Chunk chunk = std::move(wire_.front().chunk);
       wire_.pop_front();
       wire_bytes_ -= chunk.bytes.size();
