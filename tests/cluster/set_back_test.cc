@@ -101,6 +101,23 @@ TEST_F(SetBackTest, ItIsNoticedAfterARestartOfAll) {
   }
 }
 
+// The image is taken while the member is stopped. The third sees it run again, and leaves before any put.
+TEST_F(SetBackTest, AnImageFromBeforeAStartIsNoticedThoughNobodyWrote) {
+  ASSERT_TRUE(rig.stop(one));
+  const Disk old = copy_of(one);
+  ASSERT_TRUE(rig.start(one).ok() && rig.run_until_ready());
+  rig.time.run_for(kSecond / 4);
+  ASSERT_TRUE(rig.stop(third));
+  ASSERT_TRUE(put(leader, "a", "2"));
+  rig.kill(leader);
+  rig.kill(one);
+  restore(one, old);
+  ASSERT_TRUE(rig.start(one).ok() && rig.start(third).ok());
+  ASSERT_FALSE(elects()) << rig.logs();
+  ASSERT_TRUE(rig.start(leader).ok() && rig.run_until_ready()) << rig.logs();
+  EXPECT_EQ(get(one, "a"), "2") << last_text;
+}
+
 // Two of them were set back, as the third knows. None of them is missing, so the latest copy is all there is.
 TEST_F(SetBackTest, CopiesOfDifferentTimesGoOnFromTheLatest) {
   std::vector<Disk> copies;
@@ -164,10 +181,10 @@ TEST_F(SetBackTest, TheMajorityServesThoughItsAnswerIsLate) {
 
 // An image of a disk comes back while the only one who knows more is away, and puts are lost. That one
 // returns, from a crash or from behind a partition, with fewer entries than the others have by now, as many,
-// or more. Nobody writes afterwards.
+// or more: theirs are a leader's first, two of their starts, and a put. Nobody writes afterwards.
 class LossTest : public SetBackTest, public testing::WithParamInterface<std::tuple<bool, int>> {};
 INSTANTIATE_TEST_SUITE_P(CrashesAndPuts, LossTest,
-                         testing::Combine(testing::Bool(), testing::Values(1, 2, 3, 20)));
+                         testing::Combine(testing::Bool(), testing::Values(1, 3, 4, 5, 20)));
 
 TEST_P(LossTest, WhoHasWhatTheClusterLostSaysSoAndTakesItsState) {
   const auto [crashes, puts] = GetParam();
@@ -189,7 +206,8 @@ TEST_P(LossTest, WhoHasWhatTheClusterLostSaysSoAndTakesItsState) {
   rig.time.run_for(5 * kSecond);
   EXPECT_EQ(get(leader, "a"), "1") << last_text << rig.logs();
   // Where it has less than the leader, the comparison of states may bring a snapshot before any entry comes.
-  EXPECT_TRUE(puts == 1 || rig.logs().find("acknowledged writes may be lost") != std::string::npos)
+  const auto said = [&](const char* text) { return rig.logs().find(text) != std::string::npos; };
+  EXPECT_TRUE(said("acknowledged writes may be lost") || (puts < 4 && said("holds another state")))
       << rig.logs();
 }
 

@@ -331,7 +331,16 @@ void Server::on_caught_up() {
   environment_.runtime.executor->cancel(std::exchange(early_timer_, 0));
   answer_early_reads(std::nullopt);
   if (publishing_ == 0) publish_self();
+  if (publishing_ == 0 && !cluster_->alone()) mark_start();
   maybe_ready();
+}
+
+// Each start leaves an entry, as etcd's does, if only one that changes nothing. The others remember that this
+// member had it: so they know a disk that was set back to before this start, though no client has written
+// since (promises.h). Nothing waits for it.
+void Server::mark_start() {
+  if (const MemberInfo* self = membership_.find(membership_.self))
+    (void)pipeline_->propose(encode_entry(EntryKind::kPublish, encode_member(*self)), [](Outcome&) {});
 }
 
 void Server::when_caught_up(Pipeline::ReadWaiter task) {

@@ -178,6 +178,7 @@ class Server final : public Node {
   void answer_early_reads(const std::optional<api::RpcError>& error);
   void maybe_ready();
   void publish_self();
+  void mark_start();
   void publish_version();
   void hand_over();
   void end_calls();
