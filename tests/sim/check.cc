@@ -369,6 +369,18 @@ int64_t WatchRecord::next() const {
   return std::max(next, compacted);
 }
 
+std::string printable(std::string_view text) {
+  constexpr const char* kDigits = "0123456789abcdef";
+  std::string out;
+  for (const unsigned char c : text) {
+    if (c == '\n' || (c >= ' ' && c <= '~'))
+      out += static_cast<char>(c);
+    else
+      out += {'\\', 'x', kDigits[c >> 4], kDigits[c & 15]};
+  }
+  return out;
+}
+
 std::string to_string(const Event& e) {
   return (e.deleted ? "delete " : "put ") + e.kv.key +
          (e.deleted

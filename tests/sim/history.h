@@ -151,5 +151,7 @@ inline bool in_range(const std::string& key, const std::string& begin, const std
 
 std::string to_string(const Request& request);
 std::string to_string(const Event& event);
+// For what names keys: a zero byte, which is one, would end the text for whoever prints it.
+std::string printable(std::string_view text);
 
 }  // namespace quorate::sim

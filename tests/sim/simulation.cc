@@ -41,7 +41,7 @@ class Simulation {
     if (violation.empty()) violation = rest();
     if (violation.empty())
       violation = check(workload_.history, {.fastest_clock = nemesis_.fastest_clock, .leases_over = true});
-    return report(std::move(violation));
+    return report(printable(violation));
   }
   const History& history() const { return workload_.history; }
 
