@@ -149,11 +149,11 @@ TEST_F(Lies, ARevisionTornApart) {
   });
 }
 
-// Two deletes whose clients never heard of them: one can have made both revisions, the other only the first.
 TEST(Violations, CanBePrintedWhole) {
   EXPECT_EQ(printable(std::string("range \0..\xff\nmore", 15)), "range \\x00..\\xff\nmore");
 }
 
+// Two deletes whose clients never heard of them: one can have made both revisions, the other only the first.
 TEST(Truths, ADeleteMayBeAnyonesWhoAskedForIt) {
   History h;
   auto happens = [&](int64_t revision, Event e) {
