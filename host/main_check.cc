@@ -11,10 +11,10 @@
 #include "host/main_output.h"
 #include "host/main_plugins.h"
 #include "runtime/posix_files.h"
-#include "server/data_dir.h"
-#include "server/log_repair.h"
-#include "server/members_record.h"
-#include "server/membership.h"
+#include "server/disk/data_dir.h"
+#include "server/disk/log_repair.h"
+#include "server/state/members_record.h"
+#include "server/state/membership.h"
 
 namespace quorate::host {
 

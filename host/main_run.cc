@@ -21,7 +21,7 @@
 #include "host/notify.h"
 #include "host/peer_dialer.h"
 #include "quorate/node.h"
-#include "server/data_dir.h"
+#include "server/disk/data_dir.h"
 
 namespace quorate::host {
 

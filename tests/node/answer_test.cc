@@ -6,7 +6,7 @@
 #include <random>
 
 #include "base/buggify.h"
-#include "server/kept_bytes.h"
+#include "server/rpc/kept_bytes.h"
 #include "support/fake_connection.h"
 #include "support/node_rig.h"
 #include "wire/text.h"

@@ -1,5 +1,5 @@
 // What is slow is logged, with etcd's messages and fields, and without a value of any key.
-#include "server/slow_log.h"
+#include "server/replication/slow_log.h"
 
 #include <gtest/gtest.h>
 

@@ -1,9 +1,9 @@
-#include "server/agreement.h"
+#include "server/integrity/agreement.h"
 
 #include <gtest/gtest.h>
 
-#include "server/promises.h"
-#include "server/receipts.h"
+#include "server/replication/promises.h"
+#include "server/replication/receipts.h"
 
 namespace quorate::server {
 namespace {

@@ -1,4 +1,4 @@
-#include "server/compactor.h"
+#include "server/state/compactor.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/contents_check.h"
+#include "server/integrity/contents_check.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What a member that joins says while nobody answers it.
-#include "server/joiner.h"
+#include "server/replication/joiner.h"
 
 #include <gtest/gtest.h>
 

@@ -4,7 +4,7 @@
 #include <random>
 #include <set>
 
-#include "server/txn.h"
+#include "server/state/txn.h"
 #include "wire/arena.h"
 #include "wire/writer.h"
 

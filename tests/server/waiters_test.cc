@@ -1,9 +1,9 @@
 // What becomes of requests that are handed to a leader.
-#include "server/waiters.h"
+#include "server/replication/waiters.h"
 
 #include <gtest/gtest.h>
 
-#include "server/applier.h"
+#include "server/state/applier.h"
 
 namespace quorate::server {
 namespace {

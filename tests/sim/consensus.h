@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "raft/raft.h"
-#include "server/membership.h"
+#include "server/state/membership.h"
 #include "support/fault_files.h"
 
 namespace quorate::sim {

@@ -1,6 +1,6 @@
 // Snapshots from one member to another: what the managers on both sides do, on virtual time, over a wire that
 // loses, damages and delays.
-#include "server/snapshots.h"
+#include "server/replication/snapshots.h"
 
 #include <gtest/gtest.h>
 

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "mvcc/store.h"
-#include "server/data_dir.h"
-#include "server/members_record.h"
+#include "server/disk/data_dir.h"
+#include "server/state/members_record.h"
 #include "support/fault_files.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"

@@ -14,14 +14,15 @@ inline constexpr std::string_view kMessagesMethod = "/quorate.Peer/Messages";
 // Unary, of the connection it comes on: how many frames have arrived (link.h).
 inline constexpr std::string_view kReceivedMethod = "/quorate.Peer/Received";
 
-// Unary: entries for the leader's log, and questions that only the leader can answer (server/leader_call.h).
+// Unary: entries for the leader's log, and questions that only the leader can answer
+// (server/replication/leader_call.h).
 inline constexpr std::string_view kProposeMethod = "/quorate.Peer/Propose";
 inline constexpr std::string_view kAskMethod = "/quorate.Peer/Ask";
-// Unary: a client's call that the caller cannot carry out (server/relay.h).
+// Unary: a client's call that the caller cannot carry out (server/rpc/relay.h).
 inline constexpr std::string_view kCallMethod = "/quorate.Peer/Call";
-// Unary: the hash of a member's state at an index (server/agreement.h).
+// Unary: the hash of a member's state at an index (server/integrity/agreement.h).
 inline constexpr std::string_view kStateHashMethod = "/quorate.Peer/StateHash";
-// Unary: what a member's engine holds of a range of revisions (server/contents_check.h).
+// Unary: what a member's engine holds of a range of revisions (server/integrity/contents_check.h).
 inline constexpr std::string_view kContentsMethod = "/quorate.Peer/Contents";
 
 // Unary: one chunk of a snapshot (snapshot/chunk.h), on the bulk lane.

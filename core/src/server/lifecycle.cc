@@ -3,9 +3,9 @@
 
 #include "base/assert.h"
 #include "peer/methods.h"
-#include "server/members_record.h"
-#include "server/relay.h"
+#include "server/rpc/relay.h"
 #include "server/server.h"
+#include "server/state/members_record.h"
 #include "snapshot/receiver.h"
 #include "wire/codec.h"
 

@@ -3,8 +3,8 @@
 #include <charconv>
 
 #include "base/assert.h"
-#include "server/members_record.h"
 #include "server/server.h"
+#include "server/state/members_record.h"
 
 namespace quorate::server {
 

@@ -1,7 +1,7 @@
 // Calls, timers, and what the node does by itself. Starting and stopping: lifecycle.cc.
 #include "server/server.h"
-#include "server/members_record.h"
-#include "server/relay.h"
+#include "server/rpc/relay.h"
+#include "server/state/members_record.h"
 
 #include <algorithm>
 

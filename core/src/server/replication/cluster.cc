@@ -1,0 +1,710 @@
+#include "server/replication/cluster.h"
+
+#include <algorithm>
+#include <set>
+#include <variant>
+
+#include "api/ids.h"
+#include "base/buggify.h"
+#include "base/mutant.h"
+#include "peer/methods.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr uint64_t kMillisecond = 1'000'000;
+constexpr uint64_t kSecond = 1000 * kMillisecond;
+constexpr uint64_t kTickNs = Cluster::kTickMs * kMillisecond;
+// Ticks made up for when the loop was late. A longer stop is no silence of the others.
+constexpr uint64_t kMaxTicks = 5;
+constexpr uint64_t kAskPause = 20 * kMillisecond;  // before the leader is asked again
+constexpr uint64_t kAskPatience = 1 * kSecond;     // for one answer
+constexpr uint64_t kHandOverPatience = 2 * kSecond;
+// A leader gives way when a write of its log takes half an election timeout, and not again for so long: where
+// every disk is slow, moving on does not help.
+constexpr uint64_t kStallPause = 30 * kSecond;
+// So long a leader that others answer may commit nothing, and a second more for so many bytes of the entry
+// that comes next: the way to the others may be slow.
+constexpr uint64_t kCommitPatience = 10 * kSecond;
+constexpr uint64_t kSlowestWay = 64 << 10;
+
+constexpr uint64_t kNoteInterval = 1 * kSecond;  // for what is remembered of others: a sync each
+
+constexpr uint64_t kLongestElection = 60 * kSecond;  // longer without a leader: there will be none
+// So long somebody may still say that there was a leader, before this member ends as one that was left
+// behind.
+constexpr uint64_t kLeftBehindPatience = 2 * kSecond;
+
+api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
+LeaderAnswer failure(api::RpcError error) { return {LeaderAnswer::Kind::kFailed, std::move(error), 0, {}}; }
+
+}  // namespace
+
+struct Asking {
+  AskCall call;
+  uint64_t deadline_ns = 0;
+  bool repeatable = false;
+  Cluster::Answered done;
+};
+
+Cluster::Cluster(Parts parts, Hooks hooks) : parts_(std::move(parts)), hooks_(std::move(hooks)) {
+  remembered_.recall(parts_.note);
+  if (parts_.dialer == nullptr) return;
+  peers_ = std::make_unique<peer::Peers>(
+      parts_.runtime, *parts_.dialer,
+      peer::Self{ClusterId(parts_.membership.cluster_id), MemberId(parts_.membership.self), parts_.node_id,
+                 kEtcdVersion},
+      peer_hooks());
+}
+
+Cluster::~Cluster() { parts_.runtime.executor->cancel(timer_); }
+
+peer::Peers::Hooks Cluster::peer_hooks() {
+  peer::Peers::Hooks hooks;
+  hooks.on_message = [this](MemberId from, raft::Message m) { on_message(from, std::move(m)); };
+  hooks.on_request = [this](peer::Request r, peer::Answer a) {
+    return on_request(std::move(r), std::move(a));
+  };
+  hooks.own_promises = [this] { return peer::Promised{parts_.raft.term(), parts_.raft.durable_index()}; };
+  hooks.remembered = [this](MemberId from) { return remembered_.of(from); };
+  hooks.tell_log = [this](MemberId from, peer::Welcome* welcome) { tell_log(from, welcome); };
+  hooks.own_urls = [this] {
+    const MemberInfo* self = parts_.membership.find(parts_.membership.self);
+    return self == nullptr ? std::vector<std::string>() : self->peer_urls;
+  };
+  hooks.had_leader = [this] { return bool(leader_); };
+  hooks.known_node = [this](MemberId member) {
+    const MemberInfo* known = parts_.membership.find(member.value);
+    return known == nullptr ? std::string() : known->node_id;
+  };
+  hooks.on_welcome = [this](MemberId from, const peer::Welcome& w) { on_welcome(from, w); };
+  hooks.on_greeted = [this](MemberId from, const peer::Hello& hello) { on_greeted(from, hello); };
+  hooks.on_gone = [this](MemberId from) {
+    promises_.heard(from);
+    count_idle_ticks();
+    parts_.raft.peer_connection_lost(from);
+    parts_.pipeline.schedule();
+  };
+  hooks.on_doubted = [this](MemberId from) { promises_.will_say(from, now_ns()); };
+  hooks.on_unreachable = [this](MemberId from) {
+    parts_.raft.report_unreachable(from);
+    parts_.pipeline.schedule();
+  };
+  // The other side may have been forced to go on alone, and take everybody else for removed. Who has a leader
+  // belongs to a majority that knows better; during an election a majority of the others must say it. Whoever
+  // is really gone is told again and again, hears from no leader any more, and then believes one.
+  // A learner calls no election, and so names its last leader for ever: to it only that majority counts.
+  hooks.on_removed = [this, by = std::set<MemberId>(), told = false](MemberId from,
+                                                                     bool left_behind) mutable {
+    const MemberInfo* self = parts_.membership.find(parts_.membership.self);
+    if (parts_.raft.leader() && (self == nullptr || !self->is_learner)) return;
+    if (left_behind) doubt_membership(from);
+    by.insert(from);
+    size_t others = 0, agree = 0;
+    for (const auto& [id, info] : parts_.membership.members()) {
+      if (info.is_learner || id == parts_.membership.self) continue;
+      ++others;
+      agree += by.count(MemberId(id));
+    }
+    const bool forsaken = leaderless_since_ns_ != 0 && now_ns() - leaderless_since_ns_ > kLongestElection;
+    if (2 * agree > others || forsaken) return hooks_.on_removed();
+    if (std::exchange(told, true)) return;
+    say(LogLevel::kWarn,
+        "a member says that this one was removed from the cluster; it is believed if no leader is found "
+        "within a minute",
+        "{\"remote-peer-id\":\"" + api::to_hex(from.value) + "\"}");
+  };
+  hooks.on_other_directory = [this](MemberId from) {
+    if (parts_.raft.leader()) return;
+    hooks_.on_fatal(
+        "member " + api::to_hex(from.value) + " refuses this one: " + std::string(peer::kOtherDirectoryText) +
+        ". A member whose data is lost must be removed and added again: etcdctl member remove " +
+        api::to_hex(parts_.membership.self) +
+        ", etcdctl member add, then a start with an empty --data-dir and "
+        "--initial-cluster-state existing. Where a majority of the members lost their data, one that has "
+        "its own goes on with --force-new-cluster");
+  };
+  return hooks;
+}
+
+// A majority of the old members that starts again would go on beside the one that was forced to go on alone.
+// That one has everything that they can have acknowledged, so they end instead, unless there was a leader
+// meanwhile: then the one that was forced was wrong.
+void Cluster::doubt_membership(MemberId from) {
+  if (left_behind_since_ns_ != 0 || leader_ || others_had_leader_) return;
+  left_behind_since_ns_ = now_ns();
+  restrict_core(left_behind_since_ns_);
+  say(LogLevel::kWarn,
+      "a member was forced to go on without this one, and has all of its data; this one votes for nobody, "
+      "and ends if no other member has known a leader since",
+      "{\"remote-peer-id\":\"" + api::to_hex(from.value) + "\"}");
+}
+
+void Cluster::begin() {
+  members_changed();
+  if (alone()) {
+    parts_.raft.campaign();
+    return parts_.pipeline.schedule();
+  }
+  std::set<MemberId> others;
+  for (const auto& [id, info] : parts_.membership.members()) {
+    if (id != parts_.membership.self) others.insert(MemberId(id));
+  }
+  promises_.expect(others, now_ns());
+  promises_.recall(parts_.note);
+  if (parts_.copy && !QUORATE_MUTANT(59)) promises_.doubt();
+  noted_owed_ = promises_.owes();
+  restrict_core(now_ns());  // before anybody can ask for a vote
+  if (!parts_.options.early_first_election) return;
+  // Nobody has been heard yet, so there is no reason to wait for a whole timeout of silence: a leader that is
+  // there has two heartbeats' time to be heard, and a pre-vote disturbs nobody.
+  const uint64_t heartbeats = 2 * parts_.options.heartbeat_ms;
+  for (uint64_t ms = heartbeats; ms + kTickMs <= parts_.options.election_ms; ms += kTickMs)
+    parts_.raft.tick();
+}
+
+void Cluster::members_changed() {
+  if (stopped_) return;
+  members_since_ = parts_.raft.commit_index();
+  for (const auto& [id, shared] : parts_.membership.removed()) remembered_.forget(MemberId(id));
+  if (peers_) {
+    for (const auto& [id, info] : parts_.membership.members()) peers_->set(MemberId(id), info.peer_urls);
+    for (const auto& [id, shared] : parts_.membership.removed()) peers_->remove(MemberId(id), shared);
+  }
+  start_clock();
+}
+
+// ---- The clock
+// -------------------------------------------------------------------------------------------------------
+
+// Who leads alone needs no clock. One that is left alone by the leader's removal still has to win its
+// election.
+void Cluster::start_clock() {
+  if (stopped_ || timer_ != 0 || (alone() && parts_.raft.is_leader())) return;
+  last_tick_ns_ = now_ns();
+  arm();
+}
+
+void Cluster::arm() {
+  idle_ticks_ = idle_ticks();
+  timer_ = parts_.runtime.executor->at(last_tick_ns_ + (idle_ticks_ + 1) * kTickNs, [this] {
+    count_idle_ticks();
+    timer_ = 0;
+    // Whoever is left alone has still to become the leader.
+    if (stopped_ || (alone() && parts_.raft.is_leader())) return;
+    tick();
+    arm();
+  });
+}
+
+// Who leads or hears a leader, and has nothing to do, sleeps until the next heartbeat is due, or the end of
+// its patience: a hundred wake-ups a second would be most of what an idle member costs.
+uint32_t Cluster::idle_ticks() const {
+  const bool rests = !noted_owed_ && transfers_.empty() && parts_.pipeline.at_rest();
+  return rests ? std::min(parts_.raft.idle_ticks(), kMostIdleTicks) : 0;
+}
+
+void Cluster::count_idle_ticks() {
+  if (timer_ == 0 || idle_ticks_ == 0) return;
+  const uint64_t now = now_ns();
+  const uint64_t due = std::min<uint64_t>((now - last_tick_ns_) / kTickNs, idle_ticks_);
+  if (due == 0) return;
+  idle_ticks_ -= static_cast<uint32_t>(due);
+  last_tick_ns_ += due * kTickNs;
+  for (uint64_t i = due; i > 0; --i) parts_.raft.tick();
+  restrict_core(now);
+}
+
+// Who has no room in its log, is behind with applying or has lost its state leads nobody. Without room for
+// the engine it can still answer reads, where nobody else leads.
+void Cluster::restrict_core(uint64_t now) {
+  parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted_ : MemberId());
+  const bool may_vote = promises_.may_vote(parts_.raft, now);  // first: it decides what may_elect() says
+  parts_.raft.restrict(may_vote && left_behind_since_ns_ == 0,
+                       !parts_.pipeline.paused() && !parts_.pipeline.log_full() &&
+                           !parts_.raft.rebuilding() && promises_.may_elect(parts_.raft.log().last(), now),
+                       parts_.pipeline.out_of_space() || now < yields_until_ns_);
+}
+
+void Cluster::tick() {
+  const uint64_t now = now_ns();
+  const uint64_t due = (now - last_tick_ns_) / kTickNs;
+  last_tick_ns_ = due > kMaxTicks ? now : last_tick_ns_ + due * kTickNs;
+  for (uint64_t i = std::min(due, kMaxTicks); i > 0; --i) parts_.raft.tick();
+  if (promises_.in_doubt()) ask_how_much();
+  restrict_core(now);
+  if (noted_owed_ ? !promises_.owes() : now >= note_due_ns_ && !parts_.pipeline.out_of_space()) take_note();
+  parts_.pipeline.tick();
+  parts_.pipeline.schedule();
+  watch_leader(now);
+  watch_disk(now);
+  watch_commits(now);
+  for (size_t i = 0; i < transfers_.size();) {
+    if (transfers_[i].deadline_ns > now) {
+      ++i;
+      continue;
+    }
+    auto done = std::move(transfers_[i].done);
+    transfers_.erase(transfers_.begin() + static_cast<ptrdiff_t>(i));
+    done(false);
+  }
+}
+
+// A copy finds out how much it may have forgotten.
+void Cluster::ask_how_much() {
+  if (const auto longest = promises_.longest(parts_.raft))
+    return settle({parts_.raft.term(), longest->index});
+  if (!parts_.raft.leader() || std::exchange(asks_how_much_, true)) return;
+  ask_leader({Question::kLogEnd, 0, {}}, now_ns() + kAskPatience, true, [this](const LeaderAnswer& answer) {
+    asks_how_much_ = false;
+    const Term term(static_cast<uint64_t>(answer.number));
+    if (answer.kind == LeaderAnswer::Kind::kDone && term >= parts_.raft.term()) settle({term, answer.index});
+  });
+}
+
+void Cluster::settle(const peer::Promised& most) {
+  if (stopped_ || !promises_.in_doubt()) return;
+  promises_.settle(most);
+  say(LogLevel::kInfo, "the other members have said how much the copy may lack; it catches up",
+      "{\"last-index\":" + std::to_string(most.last_index.value) +
+          ",\"own-index\":" + std::to_string(parts_.raft.log().last().index.value) + "}");
+  take_note();
+}
+
+void Cluster::watch_leader(uint64_t now) {
+  if (parts_.raft.leader()) {
+    leaderless_since_ns_ = 0;
+    leaderless_told_ = false;
+    left_behind_since_ns_ = 0;
+    return;
+  }
+  if (left_behind_since_ns_ != 0 && now - left_behind_since_ns_ >= kLeftBehindPatience) {
+    left_behind_since_ns_ = now;  // once is enough
+    hooks_.on_removed();
+  }
+  if (leaderless_since_ns_ == 0) leaderless_since_ns_ = now;
+  if (leaderless_told_ || now - leaderless_since_ns_ < 3 * parts_.options.election_ms * kMillisecond) return;
+  leaderless_told_ = true;
+  hooks_.on_leaderless();
+}
+
+// Followers have what this leader has sent, whatever its own disks do: one of them can go on at once. But not
+// where too many logs are full for what was sent to be committed: a new leader could not even serve reads.
+void Cluster::watch_disk(uint64_t now) {
+  if (!parts_.raft.is_leader()) return;
+  const uint64_t since = parts_.wal.stats().waiting_since_ns;
+  const bool stalls =
+      (since != 0 && now > since && now - since > parts_.options.election_ms / 2 * kMillisecond) ||
+      buggify("server: the log's disk seems to stall", 2'000);
+  if (!stalls && !parts_.pipeline.out_of_space()) return;
+  if (!stalls && parts_.pipeline.log_full() && parts_.raft.commit_index() < parts_.raft.log().last().index)
+    return;
+  // Raft gives a hand-over up after one election timeout.
+  const uint64_t pause = stalls ? kStallPause : 2 * parts_.options.election_ms * kMillisecond;
+  if (last_hand_over_ns_ != 0 && now - last_hand_over_ns_ < pause) return;
+  const MemberId target = successor();
+  if (!target) return;
+  last_hand_over_ns_ = now;
+  say(LogLevel::kWarn,
+      stalls ? "the disk of the write-ahead log does not answer; leadership is handed over"
+             : "the disk is full; leadership is handed over",
+      "{\"transferee-member-id\":\"" + api::to_hex(target.value) + "\"}");
+  parts_.raft.transfer_leadership(target);
+  parts_.pipeline.schedule();
+}
+
+// There are networks where large packets alone are lost. Heartbeats arrive there, so nobody else calls an
+// election, and entries do not. Another member's ways may be better.
+void Cluster::watch_commits(uint64_t now) {
+  const raft::RaftLog& log = parts_.raft.log();
+  const Index commit = parts_.raft.commit_index();
+  if (!parts_.raft.is_leader() || commit == log.last().index || commit != last_commit_) {
+    last_commit_ = commit;
+    last_commit_ns_ = now;
+    return;
+  }
+  const uint64_t bytes = log.at(commit + 1).bytes();
+  if (now - last_commit_ns_ < kCommitPatience + bytes * kSecond / kSlowestWay || !others_can_elect()) return;
+  say(LogLevel::kWarn, "nothing is committed, although others answer; leadership is given up",
+      "{\"commit-index\":" + std::to_string(commit.value) +
+          ",\"last-index\":" + std::to_string(log.last().index.value) + "}");
+  last_commit_ns_ = now;
+  yields_until_ns_ = now + 5 * parts_.options.election_ms * kMillisecond;
+  restrict_core(now);
+  parts_.raft.resign();
+  parts_.pipeline.schedule();
+}
+
+// Without this member, whose log is longer than theirs: it votes for none of them.
+bool Cluster::others_can_elect() const {
+  const raft::Leader* leader = parts_.raft.as_leader();
+  const auto would_vote = [leader](MemberId id) {
+    const auto at = leader->members.find(id);
+    return std::optional<bool>(at != leader->members.end() && at->second.recent_active);
+  };
+  const raft::Config& config = parts_.raft.config();
+  return successor() &&
+         raft::joint_vote(config.voters, config.voters_outgoing, would_vote) == raft::VoteResult::kWon;
+}
+
+// ---- Messages
+// --------------------------------------------------------------------------------------------------------
+
+void Cluster::send(raft::Envelope envelope) {
+  if (peers_) peers_->send(std::move(envelope));
+}
+void Cluster::flush() {
+  if (peers_) peers_->flush();
+  // Something may be due sooner than the clock was set for.
+  if (timer_ == 0 || idle_ticks_ == 0 || idle_ticks() >= idle_ticks_) return;
+  parts_.runtime.executor->cancel(timer_);
+  arm();
+}
+
+void Cluster::on_message(MemberId from, raft::Message message) {
+  if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected)
+    remembered_.add(from, {m->term, m->index});
+  if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(*m);
+  if (const auto* m = std::get_if<raft::AppendEntries>(&message);
+      m != nullptr && m->term >= parts_.raft.term())
+    led_in_[from] = m->term;
+  count_idle_ticks();
+  restrict_core(now_ns());  // it may ask for a vote, or hand over the lead
+  const uint64_t conflicts = parts_.raft.counters().conflict_committed;
+  if (!has_to_wait(message)) parts_.raft.step(from, std::move(message));
+  if (parts_.raft.counters().conflict_committed != conflicts) hooks_.on_contradicted();
+  parts_.pipeline.schedule();
+}
+
+// What everybody has acknowledged to the leader outlives it so. A leader that has committed an entry of its
+// own behind the last change of members that is known here counts those same members, and its own disk.
+void Cluster::remember_of_all(const raft::Heartbeat& heartbeat) {
+  const Index held = heartbeat.held_by_all;
+  if (held <= members_since_ || parts_.raft.log().term_at(held) != heartbeat.term) return;
+  for (const auto& [id, info] : parts_.membership.members()) {
+    if (id != parts_.membership.self) remembered_.add(MemberId(id), {heartbeat.term, held});
+  }
+}
+
+// Raft sends them again. Heartbeats are answered: a leader without the third member would give up.
+bool Cluster::has_to_wait(const raft::Message& message) const {
+  if (const auto* m = std::get_if<raft::PreVoteRequest>(&message))
+    return !promises_.may_elect({m->last_index, m->last_term}, now_ns());
+  if (const auto* m = std::get_if<raft::VoteRequest>(&message)) {
+    const bool may_have_voted = promises_.owes() && m->term <= promises_.told();
+    return may_have_voted || !promises_.may_elect({m->last_index, m->last_term}, now_ns());
+  }
+  return promises_.listens() && (std::holds_alternative<raft::AppendEntries>(message) ||
+                                 std::holds_alternative<raft::InstallSnapshot>(message));
+}
+
+peer::Promised Cluster::led_by(MemberId member) const {
+  const auto at = led_in_.find(member);
+  if (at == led_in_.end() || !parts_.raft.config().voters.contains(parts_.raft.id())) return {};
+  const raft::RaftLog& log = parts_.raft.log();
+  const raft::RaftLog::Position last = log.last_not_above(log.last().index, at->second);
+  return {last.term, last.index};
+}
+
+void Cluster::tell_log(MemberId member, peer::Welcome* welcome) const {
+  const peer::Promised led = led_by(member);
+  welcome->led_term = led.term;
+  welcome->led_index = led.last_index;
+  welcome->has_everything = !promises_.owes() && parts_.raft.is_pair_with(member);
+  welcome->last_term = parts_.raft.log().last().term;
+  welcome->last_index = parts_.raft.log().last().index;
+  welcome->voters = promises_.forgot_all() ? 0 : parts_.raft.settled_voters();
+}
+
+// On the lane that its acknowledgements come by, none can have overtaken the Hello. Who has forgotten what it
+// acknowledged to this leader, or has other entries there again, would wait for ever for what comes behind.
+void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
+  if (hello.lane != plugin::Lane::kControl) return;
+  parts_.raft.recheck_log(from, hello.last_index);
+  parts_.pipeline.schedule();
+}
+
+void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
+  const peer::Promised known{welcome.known_term, welcome.known_index};
+  if (promises_.compare(known, parts_.raft)) {
+    say(LogLevel::kError,
+        "another member remembers more than this one's disk does: the disk was set back; no votes until the "
+        "data is complete again",
+        "{\"remote-peer-id\":\"" + api::to_hex(from.value) +
+            "\",\"remembered-index\":" + std::to_string(known.last_index.value) +
+            ",\"own-index\":" + std::to_string(parts_.raft.log().last().index.value) + "}");
+    take_note();
+  }
+  if (welcome.had_leader) {
+    others_had_leader_ = true;
+    left_behind_since_ns_ = 0;
+  }
+  // Only what it lacks: else Raft's own rule is enough, and says no at once.
+  const raft::RaftLog::Position own = parts_.raft.log().last();
+  if (std::pair(own.term, own.index) < std::pair(welcome.led_term, welcome.led_index))
+    promises_.has_led({welcome.led_index, welcome.led_term}, now_ns(),
+                      parts_.options.election_ms * 1'000'000ull);
+  if (welcome.has_everything || from == trusted_) trusted_ = welcome.has_everything ? from : MemberId();
+  promises_.heard(from, welcome.term);
+  promises_.heard_of_log(from, welcome);
+  if (welcome.has_everything) settle({welcome.term, welcome.last_index});
+  if (!promises_.owes()) return;
+  count_idle_ticks();
+  parts_.raft.learn_term(promises_.told());
+  parts_.pipeline.schedule();
+}
+
+// kRelearns stays, alone, until nothing is owed.
+void Cluster::take_note() {
+  note_due_ns_ = now_ns() + kNoteInterval;
+  if (parts_.note == kRelearns && promises_.owes()) return;
+  noted_owed_ = promises_.owes();
+  std::string note = promises_.note() + remembered_.note();
+  if (note == parts_.note) return;
+  parts_.note = std::move(note);
+  hooks_.on_note(parts_.note);
+}
+
+// A leader that is over does not know everything.
+void Cluster::owe(const peer::Promised& everything) {
+  if (!promises_.listens() && everything.term >= parts_.raft.term()) promises_.owe(everything);
+}
+
+void Cluster::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
+                      plugin::StreamReader** out) {
+  if (peers_) return peers_->on_call(info, writer, out);
+  const api::RpcError error = api::rpc_error(api::Error::kStopped);
+  writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
+}
+
+bool Cluster::on_request(peer::Request request, peer::Answer answer) {
+  if (request.method == peer::kProposeMethod) {
+    answer({}, encode(propose_for(request.from, request.message)));
+    return true;
+  }
+  if (request.method == peer::kAskMethod) {
+    AskCall call;
+    if (!decode(request.message, &call)) {
+      answer({api::GrpcCode::kInvalidArgument, "the question is malformed"}, {});
+    } else if (!parts_.raft.is_leader()) {
+      answer({}, encode(LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}}));
+    } else {
+      hooks_.answer(call, [answer = std::move(answer)](const LeaderAnswer& result) mutable {
+        answer({}, encode(result));
+      });
+    }
+    return true;
+  }
+  return hooks_.on_request && hooks_.on_request(request, answer);
+}
+
+// ---- What is handed to the leader
+// ------------------------------------------------------------------------------------
+
+LeaderAnswer Cluster::propose_for(MemberId from, const plugin::Buffer& message) {
+  const LeaderAnswer malformed =
+      failure({api::GrpcCode::kInvalidArgument, "etcdserver: malformed entries from a member"});
+  ProposeCall call;
+  if (!decode(message, &call)) return malformed;
+  if (!parts_.raft.is_leader() || parts_.raft.term() != call.term)
+    return {LeaderAnswer::Kind::kNotLeader, {}, 0, {}};
+  if (std::exchange(receipts_term_, call.term) != call.term) receipts_.clear();
+  std::vector<plugin::Buffer> fresh;
+  for (plugin::Buffer& entry : call.entries) {
+    const Origin origin = origin_of(entry);
+    if (origin.member != from.value || !decode_entry(entry)) return malformed;
+    switch (receipts_.add(origin.member, call.first_request, origin.request)) {
+      case Receipts::Verdict::kNew:
+        fresh.push_back(std::move(entry));
+        break;
+      case Receipts::Verdict::kKnown:
+        if (QUORATE_MUTANT(54)) fresh.push_back(std::move(entry));
+        break;
+      case Receipts::Verdict::kNonsense:
+        return malformed;
+    }
+  }
+  if (fresh.empty()) return {};
+  const HandOver result = parts_.pipeline.propose_for(from, std::move(fresh));
+  switch (result.kind) {
+    case HandOver::Kind::kTaken:
+      return {};
+    case HandOver::Kind::kRefused:
+      return failure(result.error);
+    default:
+      return {LeaderAnswer::Kind::kNotLeader, {}, 0, {}};
+  }
+}
+
+void Cluster::hand_over(MemberId leader, Term term, uint64_t first_request,
+                        std::vector<plugin::Buffer> entries, HandedOver done) {
+  plugin::Buffer message = encode(ProposeCall{term, first_request, std::move(entries)});
+  peers_->call(leader, peer::kProposeMethod, std::move(message), now_ns() + kHandOverPatience,
+               [done = std::move(done)](const api::RpcError& error, plugin::Buffer reply) mutable {
+                 LeaderAnswer answer;
+                 if (!error.ok() || !decode(reply, &answer)) return done({HandOver::Kind::kUnknown, {}});
+                 if (answer.kind == LeaderAnswer::Kind::kDone) return done({HandOver::Kind::kTaken, {}});
+                 if (answer.kind == LeaderAnswer::Kind::kNotLeader)
+                   return done({HandOver::Kind::kNotLeader, {}});
+                 done({HandOver::Kind::kRefused, answer.error});
+               });
+}
+
+void Cluster::call_leader(std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
+                          peer::Reply done) {
+  const MemberId leader = parts_.raft.leader();
+  if (!peers_ || !leader) return done(api::rpc_error(api::Error::kNoLeader), {});
+  peers_->call(leader, method, std::move(request), deadline_ns, std::move(done));
+}
+
+// ---- Questions to the leader
+// -----------------------------------------------------------------------------------------
+
+void Cluster::ask_leader(AskCall call, uint64_t deadline_ns, bool repeatable, Answered done) {
+  auto asking = std::make_shared<Asking>();
+  asking->call = std::move(call);
+  asking->deadline_ns = deadline_ns;
+  asking->repeatable = repeatable;
+  asking->done = std::move(done);
+  try_ask(std::move(asking));
+}
+
+void Cluster::try_ask(std::shared_ptr<Asking> asking) {
+  if (stopped_) return asking->done(failure(api::rpc_error(api::Error::kStopped)));
+  const MemberId leader = parts_.raft.leader();
+  if (!leader || buggify("server: the leader is asked later")) return ask_again(std::move(asking));
+  if (leader.value == parts_.membership.self) {
+    hooks_.answer(asking->call,
+                  [this, alive = std::weak_ptr<bool>(alive_), asking](const LeaderAnswer& answer) {
+                    if (answer.kind != LeaderAnswer::Kind::kNotLeader) return asking->done(answer);
+                    if (!alive.expired()) ask_again(asking);
+                  });
+    return;
+  }
+  const uint64_t now = now_ns();
+  // A change of members waits for its commit; other answers are quick.
+  const uint64_t patience =
+      asking->repeatable ? std::min(asking->deadline_ns, now + kAskPatience) : asking->deadline_ns;
+  peers_->call(
+      leader, peer::kAskMethod, encode(asking->call), patience,
+      [this, alive = std::weak_ptr<bool>(alive_), asking](const api::RpcError& error, plugin::Buffer reply) {
+        LeaderAnswer answer;
+        const bool known = error.ok() && decode(reply, &answer);
+        if (known && answer.kind != LeaderAnswer::Kind::kNotLeader) return asking->done(answer);
+        if (alive.expired()) return;
+        if (!known && !asking->repeatable)
+          return asking->done(failure(api::rpc_error(api::Error::kTimeoutDueToConnectionLost)));
+        ask_again(asking);
+      });
+}
+
+void Cluster::ask_again(std::shared_ptr<Asking> asking) {
+  const uint64_t now = now_ns();
+  if (now + kAskPause >= asking->deadline_ns) return asking->done(failure(timeout()));
+  parts_.runtime.executor->at(now + kAskPause, [this, alive = std::weak_ptr<bool>(alive_), asking] {
+    if (!alive.expired()) try_ask(asking);
+  });
+}
+
+// ---- Leadership
+// ------------------------------------------------------------------------------------------------------
+
+void Cluster::on_role(const raft::SoftState& role) {
+  if (role.leader && std::exchange(leader_, role.leader) != role.leader) {
+    leader_since_ns_ = now_ns();
+    const bool own = role.leader.value == parts_.membership.self;
+    say(LogLevel::kInfo, own ? "this member became the leader" : "a leader was elected",
+        "{\"leader-member-id\":\"" + api::to_hex(role.leader.value) +
+            "\",\"term\":" + std::to_string(role.term.value) + "}");
+  }
+  start_clock();
+  auto transfers = std::exchange(transfers_, {});
+  for (Transfer& transfer : transfers) {
+    if (role.leader == transfer.target)
+      transfer.done(true);
+    else
+      transfers_.push_back(std::move(transfer));
+  }
+}
+
+bool Cluster::transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done) {
+  count_idle_ticks();
+  const raft::Leader* leader = parts_.raft.as_leader();
+  if (leader == nullptr) return false;
+  // It would refuse, and writes would have waited for nothing.
+  auto at = leader->members.find(target);
+  if (at == leader->members.end() || at->second.declines) return false;
+  if (!parts_.raft.transfer_leadership(target)) return false;
+  transfers_.push_back({target, deadline_ns, std::move(done)});
+  parts_.pipeline.schedule();
+  return true;
+}
+
+MemberId Cluster::successor() const {
+  const raft::Leader* leader = parts_.raft.as_leader();
+  if (leader == nullptr) return MemberId();
+  MemberId best;
+  Index match;
+  for (const auto& [id, progress] : leader->members) {
+    if (!parts_.raft.config().voters.contains(id) || connected_since_ns(id) == 0 || progress.declines)
+      continue;
+    if (best && progress.match <= match) continue;
+    best = id;
+    match = progress.match;
+  }
+  return best;
+}
+
+api::RpcError Cluster::timeout_error(uint64_t since_ns) const {
+  using api::Error;
+  if (alone()) return timeout();
+  // The leader before was lost two election timeouts ago at the earliest.
+  const uint64_t lost_ns =
+      leader_since_ns_ - std::min(leader_since_ns_, 2 * parts_.options.election_ms * kMillisecond);
+  if (since_ns > lost_ns && since_ns < leader_since_ns_)
+    return api::rpc_error(Error::kTimeoutDueToLeaderFail);
+  const MemberId leader = parts_.raft.leader();
+  if (!leader) return timeout();
+  bool connected = false;
+  if (leader.value == parts_.membership.self) {
+    connected = connected_voters(since_ns) * 2 > parts_.raft.config().voters.size();
+  } else {
+    const uint64_t connected_ns = connected_since_ns(leader);
+    connected = connected_ns != 0 && connected_ns < since_ns;
+  }
+  return connected ? timeout() : api::rpc_error(Error::kTimeoutDueToConnectionLost);
+}
+
+size_t Cluster::connected_voters(uint64_t since_ns) const {
+  size_t count = 0;
+  for (const auto& [id, info] : parts_.membership.members()) {
+    if (info.is_learner) continue;
+    const uint64_t since = connected_since_ns(MemberId(id));
+    count += id == parts_.membership.self || (since != 0 && since <= since_ns);
+  }
+  return count;
+}
+
+bool Cluster::others_may_lead() const {
+  size_t voters = 0, others = 0;
+  for (const auto& [id, info] : parts_.membership.members()) {
+    if (info.is_learner) continue;
+    ++voters;
+    others += id != parts_.membership.self && peers_ && !peers_->is_down(MemberId(id));
+  }
+  return 2 * others > voters;
+}
+
+void Cluster::stop(const api::RpcError& why) {
+  if (std::exchange(stopped_, true)) return;
+  parts_.runtime.executor->cancel(std::exchange(timer_, 0));
+  auto transfers = std::exchange(transfers_, {});
+  for (Transfer& transfer : transfers) transfer.done(false);
+  if (peers_) peers_->stop(why);
+}
+
+void Cluster::say(LogLevel level, std::string_view message, std::string fields) {
+  parts_.runtime.log->write(level, {message.data(), message.size()}, {fields.data(), fields.size()});
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,172 @@
+// A member among the others: Raft's clock and messages, what is handed to the leader or asked of it, and who
+// may vote.
+//
+// [loop] In a cluster of one nothing here runs; it is there for the day when a second member is added.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "peer/peers.h"
+#include "quorate/options.h"
+#include "raft/raft.h"
+#include "server/replication/leader_call.h"
+#include "server/replication/pipeline.h"
+#include "server/replication/promises.h"
+#include "server/replication/receipts.h"
+#include "server/replication/remembered.h"
+#include "server/state/membership.h"
+
+namespace quorate::server {
+
+class Cluster {
+ public:
+  static constexpr uint32_t kTickMs = 10;  // of the raft core
+  // At most, without a wake-up. What tick() looks after besides the core may come so much later.
+  static constexpr uint32_t kMostIdleTicks = 10;
+
+  struct Parts {
+    Runtime runtime;
+    Dialer* dialer = nullptr;  // null: there are no others
+    raft::RaftCore& raft;
+    Pipeline& pipeline;
+    wal::Wal& wal;
+    Membership& membership;
+    const NodeOptions& options;
+    std::string node_id;  // of the log
+    std::string note;     // of Promises and Remembered, as the log has it
+    bool copy = false;    // the log is one (stamp.h)
+  };
+  using Answered = UniqueFunction<void(const LeaderAnswer&)>;
+  struct Hooks {
+    // A question to the leader, which this member is, or believes to be.
+    std::function<void(const AskCall&, Answered)> answer;
+    // Calls of other members that are not of the raft core's and the leader's business. False: unknown.
+    std::function<bool(peer::Request&, peer::Answer&)> on_request;
+    std::function<void()> on_removed;       // this member was removed from the cluster
+    std::function<void()> on_contradicted;  // a leader has other entries than those committed here
+    std::function<void(const std::string&)> on_fatal;
+    std::function<void(const std::string&)> on_note;  // the log has to say another Parts::note
+    std::function<void()> on_leaderless;  // for three election timeouts; once, until there is one again
+  };
+  Cluster(Parts parts, Hooks hooks);
+  ~Cluster();
+
+  void begin();
+  // Who is a member, or where, has changed.
+  void members_changed();
+  bool alone() const { return parts_.membership.members().size() == 1; }
+  bool leaderless() const { return leaderless_told_; }  // since Hooks::on_leaderless
+  // Whether there may be a leader that this member does not know: so many others are not known to be down.
+  bool others_may_lead() const;
+
+  // ---- Of the pipeline.
+  // Makes up for ticks that were slept through: before anything is fed to the core that depends on its time.
+  void count_idle_ticks();
+  void send(raft::Envelope envelope);
+  void flush();
+  void hand_over(MemberId leader, Term term, uint64_t first_request, std::vector<plugin::Buffer> entries,
+                 HandedOver done);
+  void on_role(const raft::SoftState& role);
+
+  // ---- Calls from peer listeners, whose method begins with peer::kServicePrefix.
+  void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out);
+  peer::Peers* peers() { return peers_.get(); }
+
+  // Asks whoever leads, again where that is safe: what has surely had no effect, and everything that is
+  // `repeatable`. Ends with an error at `deadline_ns` at the latest. `done` may run before this returns.
+  void ask_leader(AskCall call, uint64_t deadline_ns, bool repeatable, Answered done);
+
+  // Calls a method of the leader. An error, too, if there is none, or it cannot be reached.
+  void call_leader(std::string_view method, plugin::Buffer request, uint64_t deadline_ns, peer::Reply done);
+  // How much a member that relearns has to get back, as a leader says; see Promises::owe.
+  void owe(const peer::Promised& everything);
+  const Promises& promises() const { return promises_; }
+  // Has the log say what this member owes and remembers, where that is news. It does so by itself, too.
+  void take_note();
+
+  // Hands leadership to `target`; `done` learns whether it leads now. False: not possible.
+  bool transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done);
+  // The voter that would take over soonest: reachable, willing, and with the longest log. 0: none.
+  MemberId successor() const;
+
+  // What a request is told that came at `since_ns` and whose time is over: as etcd says it, by what was wrong
+  // meanwhile.
+  api::RpcError timeout_error(uint64_t since_ns) const;
+
+  // How many voters, this one included, have been connected since then.
+  size_t connected_voters(uint64_t since_ns) const;
+  uint64_t connected_since_ns(MemberId member) const {
+    return peers_ ? peers_->connected_since_ns(member) : 0;
+  }
+  void stop(const api::RpcError& why);
+
+ private:
+  struct Transfer {
+    MemberId target;
+    uint64_t deadline_ns = 0;
+    UniqueFunction<void(bool)> done;
+  };
+
+  uint64_t now_ns() const { return parts_.runtime.executor->clock().monotonic_ns(); }
+  peer::Peers::Hooks peer_hooks();
+  void doubt_membership(MemberId from);
+  void start_clock();
+  void arm();
+  uint32_t idle_ticks() const;
+  void tick();
+  void remember_of_all(const raft::Heartbeat& heartbeat);
+  peer::Promised led_by(MemberId member) const;
+  void tell_log(MemberId member, peer::Welcome* welcome) const;
+  bool has_to_wait(const raft::Message& message) const;
+  void restrict_core(uint64_t now);
+  void ask_how_much();
+  void settle(const peer::Promised& most);
+  void watch_leader(uint64_t now);
+  void watch_disk(uint64_t now);
+  void watch_commits(uint64_t now);
+  bool others_can_elect() const;
+  void on_message(MemberId from, raft::Message message);
+  void on_greeted(MemberId from, const peer::Hello& hello);
+  void on_welcome(MemberId from, const peer::Welcome& welcome);
+  bool on_request(peer::Request request, peer::Answer answer);
+  LeaderAnswer propose_for(MemberId from, const plugin::Buffer& message);
+  void try_ask(std::shared_ptr<struct Asking> asking);
+  void ask_again(std::shared_ptr<struct Asking> asking);
+  void say(LogLevel level, std::string_view message, std::string fields = "{}");
+
+  Parts parts_;
+  Hooks hooks_;
+  std::unique_ptr<peer::Peers> peers_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  bool stopped_ = false;
+  TimerId timer_ = 0;
+  uint64_t last_tick_ns_ = 0;  // that was counted
+  uint32_t idle_ticks_ = 0;    // that are left until timer_ is due, and still to be counted
+  MemberId leader_;            // known now, or last
+  uint64_t leader_since_ns_ = 0;
+  uint64_t leaderless_since_ns_ = 0;
+  uint64_t left_behind_since_ns_ = 0;  // as it seems; 0: it does not
+  bool others_had_leader_ = false;     // since they started
+  bool leaderless_told_ = false;
+  uint64_t last_hand_over_ns_ = 0;  // because of the disk
+  Index last_commit_;
+  uint64_t last_commit_ns_ = 0;   // when it was seen to move, or when nothing was left to commit
+  uint64_t yields_until_ns_ = 0;  // after it gave up the lead
+  Promises promises_;
+  bool asks_how_much_ = false;
+  Remembered remembered_;
+  bool noted_owed_ = false;  // as the log has it
+  uint64_t note_due_ns_ = 0;
+  Index members_since_;              // no change of members that is applied stands behind it
+  MemberId trusted_;                 // has said that it has everything
+  std::map<MemberId, Term> led_in_;  // the latest in which they sent it entries
+  Receipts receipts_;
+  Term receipts_term_;
+  std::vector<Transfer> transfers_;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,699 @@
+#include "server/replication/pipeline.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/buggify.h"
+#include "base/mutant.h"
+#include "quorate/plugin/prefetch.h"
+#include "server/state/change_log.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr uint64_t kMillisecond = 1'000'000;
+// Proposals queued for the next turn. More than a turn can ever hold in practice; a bound all the same.
+constexpr uint64_t kMaxQueuedBytes = 64u << 20;
+constexpr uint64_t kRetryNs = 200 * kMillisecond;   // after the disk of the log was full
+constexpr uint64_t kHangNs = 1'000 * kMillisecond;  // that a write to the log takes
+// Handed to the leader in one call, and without an answer so far.
+constexpr uint64_t kHandOverBytes = 1u << 20;
+constexpr uint64_t kMaxHandingOver = 16u << 20;
+constexpr uint64_t kHandOverPause = 10 * kMillisecond;  // after the leader turned out to be none
+// Until the other members are told of a commit that no append has carried meanwhile.
+constexpr uint64_t kTellCommitNs = 1 * kMillisecond;
+// Answers that leave together; as many again for each kLongTurnNs that the loop spent since those before, so
+// that writers have their share beside long reads. Proposals that gather meanwhile, at most.
+constexpr uint64_t kAnswersAtOnce = 64;
+constexpr uint64_t kLongTurnNs = 8 * kMillisecond;
+constexpr size_t kMostGathered = 400;
+// Entries kept in memory behind the applied one, for members that were away: always, while some member may
+// lack them, for one that is known to need them, and for one that a snapshot is on its way to.
+constexpr uint64_t kRecentBytes = 2u << 20;
+constexpr uint64_t kCatchUpBytes = 16u << 20;
+constexpr uint64_t kLaggingBytes = 64u << 20;
+constexpr uint64_t kSnapshotBytes = 256u << 20;
+
+// It has left the processor's cache while the disks wrote it.
+void prefetch(const raft::Entry& entry) {
+  constexpr uint64_t kFront = 512;
+  plugin::prefetch(entry.data.data(), std::min(entry.data.size(), kFront));
+}
+
+api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
+
+}  // namespace
+
+Pipeline::Pipeline(Parts parts, Events events)
+    : parts_(parts),
+      events_(std::move(events)),
+      waiters_(parts.raft.id().value, parts.first_request),
+      applied_term_(Term(0)) {}
+
+Pipeline::~Pipeline() {
+  for (TimerId timer : {retry_timer_, tell_timer_}) parts_.runtime.executor->cancel(timer);
+}
+
+bool Pipeline::lone() const {
+  const raft::Config& config = parts_.raft.config();
+  return config.voters.size() == 1 && !config.joint() && config.learners.empty();
+}
+
+bool Pipeline::engine_full() const { return parts_.store->engine_state() == mvcc::EngineState::kNoSpace; }
+
+bool Pipeline::much_kept() const { return parts_.store->retained_bytes() >= parts_.retained_limit / 4 * 3; }
+
+// It applies what its log has taken, and memory keeps what the engine does not take: that much there must be.
+bool Pipeline::cannot_follow() const {
+  if (!parts_.raft.leader() || parts_.raft.is_leader()) return false;
+  return log_full() || (engine_full() && much_kept()) || log_hangs();
+}
+
+// A slow disk answers sooner, and then what waits for it is answered here.
+bool Pipeline::log_hangs() const {
+  const uint64_t since = parts_.wal.stats().waiting_since_ns;
+  return since != 0 && now_ns() > since + kHangNs;
+}
+
+// Whether there is room for a write is for the leader to say; a follower must be able to apply it, since that
+// is how it learns the outcome.
+std::optional<api::RpcError> Pipeline::refusal() const {
+  if (stopped_) return stopped_;
+  if (parts_.store->engine_state() == mvcc::EngineState::kFailed) return api::rpc_error(api::Error::kStopped);
+  if (log_full() || (engine_full() && (much_kept() || parts_.raft.is_leader())))
+    return api::rpc_error(api::Error::kNoSpace);
+  if (much_kept() || queued_bytes_ > kMaxQueuedBytes || buggify("server: a write is refused for now")) {
+    return api::rpc_error(api::Error::kRequestTooManyRequests);
+  }
+  return std::nullopt;
+}
+
+std::optional<api::RpcError> Pipeline::propose(plugin::Buffer entry, Waiter waiter, bool own_only,
+                                               const Uses& uses) {
+  if (auto error = refusal()) return error;
+  if (own_only && !parts_.raft.is_leader()) return api::rpc_error(api::Error::kNotLeader);
+  queued_bytes_ += entry.size();
+  queue_.push_back({std::move(entry), std::move(waiter), now_ns() + parts_.patience_ns,
+                    own_only ? parts_.raft.term() : Term(), uses});
+  schedule();
+  return std::nullopt;
+}
+
+raft::Proposed Pipeline::propose_change(const raft::ConfChange& change, Waiter waiter) {
+  const raft::Proposed proposed = parts_.raft.propose_conf_change(change);
+  if (!proposed.ok()) return proposed;
+  // It was checked against this leader's state: another one must check it anew.
+  waiters_.proposed(proposed.first, proposed.term, {{}, std::move(waiter), 0, proposed.term});
+  schedule();
+  return proposed;
+}
+
+HandOver Pipeline::propose_for(MemberId member, std::vector<plugin::Buffer> entries) {
+  if (auto error = refusal()) return {HandOver::Kind::kRefused, *error};
+  const raft::Proposed proposed = parts_.raft.propose(std::move(entries));
+  parts_.raft.tell_commit(parts_.raft.log().last().index, member);
+  schedule();
+  switch (proposed.error) {
+    case raft::ProposeError::kNone:
+      return {HandOver::Kind::kTaken, {}};
+    case raft::ProposeError::kNoSpace:
+      return {HandOver::Kind::kRefused, api::rpc_error(api::Error::kRequestTooManyRequests)};
+    default:
+      return {HandOver::Kind::kNotLeader, {}};
+  }
+}
+
+void Pipeline::read_index(ReadWaiter waiter) {
+  if (stopped_) return waiter(stopped_);
+  read_queue_.push_back({std::move(waiter), now_ns() + parts_.patience_ns});
+  schedule();
+}
+
+void Pipeline::when_applied(Index index, Task task) {
+  if (applied() >= index && !sliced_) return task();
+  when_applied_.push_back({index, std::move(task)});
+}
+
+void Pipeline::schedule() {
+  if (scheduled_ || in_turn_) return;
+  scheduled_ = true;
+  parts_.runtime.executor->defer([this, alive = std::weak_ptr<bool>(alive_)] {
+    if (alive.expired()) return;
+    scheduled_ = false;
+    turn();
+  });
+}
+
+// What happens within a turn (an inline fsync, an apply that answers a client) feeds the core again: the loop
+// goes on until nothing is left, so that a whole round trip of a lone voter takes one turn.
+void Pipeline::turn() {
+  in_turn_ = true;
+  if (events_.begin) events_.begin();
+  apply_soon();  // what waited for records, or for the engine
+  while (!stopped_) {
+    const bool proposed = propose_queue();
+    const bool asked = ask_reads();
+    if (!proposed && !asked && !parts_.raft.has_ready()) break;
+    while (parts_.raft.has_ready()) handle(parts_.raft.take_ready());
+  }
+  in_turn_ = false;
+  if (events_.flush) events_.flush();
+  tell_commit_soon();
+}
+
+void Pipeline::tell_commit_soon() {
+  if (tell_timer_ != 0 || !parts_.raft.is_leader() || lone()) return;
+  if (parts_.raft.commit_index() <= told_commit_) return;
+  told_commit_ = parts_.raft.commit_index();
+  tell_timer_ = parts_.runtime.executor->at(now_ns() + kTellCommitNs, [this] {
+    tell_timer_ = 0;
+    parts_.raft.tell_commit(told_commit_);
+    schedule();
+  });
+}
+
+void Pipeline::tick() {
+  const uint64_t now = now_ns();
+  for (Pending& pending : waiters_.expired(now)) {
+    Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToConnectionLost)};
+    pending.waiter(outcome);
+  }
+  while (!queue_.empty() && queue_.front().expires_ns <= now) {
+    Pending pending = std::move(queue_.front());
+    queue_.pop_front();
+    queued_bytes_ -= pending.entry.size();
+    Outcome outcome{.error = timeout()};
+    pending.waiter(outcome);
+  }
+  expire_reads();
+}
+
+bool Pipeline::at_rest() const {
+  return queue_.empty() && hand_over_again_.empty() && waiters_.size() == 0 && read_queue_.empty() &&
+         reads_.empty() && appends_.empty() && committed_.empty() && !sliced_ && fetching_ == 0 &&
+         !out_of_space();
+}
+
+void Pipeline::expire_reads() {
+  const uint64_t now = now_ns();
+  auto at = std::find_if(read_queue_.begin(), read_queue_.end(),
+                         [now](const Read& read) { return read.expires_ns > now; });
+  std::vector<Read> expired(std::make_move_iterator(read_queue_.begin()), std::make_move_iterator(at));
+  read_queue_.erase(read_queue_.begin(), at);
+  for (Read& read : expired) read.waiter(timeout());
+}
+
+// ---- Proposals
+// -------------------------------------------------------------------------------------------------------
+
+bool Pipeline::propose_queue() {
+  if (queue_.empty() && hand_over_again_.empty()) return false;
+  // Who has just been answered comes back while the next ones are: they share one sync of every log.
+  if (others_first_ && !sliced_ && queue_.size() < kMostGathered) return false;
+  // What was queued before this member led waits for room, or for a leader that has some.
+  if (const raft::Leader* leader = parts_.raft.as_leader())
+    return !leader->transfer_to && (lone() || !out_of_space()) && propose_own();
+  return parts_.raft.leader() && now_ns() >= hand_over_after_ns_ && hand_over_queue();
+}
+
+bool Pipeline::propose_own() {
+  auto queue = std::exchange(queue_, {});
+  queued_bytes_ = 0;
+  std::vector<plugin::Buffer> batch;
+  batch.reserve(queue.size());
+  std::erase_if(queue, [&](Pending& pending) {
+    if (!pending.only_in || pending.only_in == parts_.raft.term()) return false;
+    Outcome outcome{.error = api::rpc_error(api::Error::kNotLeader)};
+    pending.waiter(outcome);
+    return true;
+  });
+  for (const Pending& pending : queue) batch.push_back(pending.entry);
+  if (batch.empty()) return false;
+  const raft::Proposed proposed = parts_.raft.propose(std::move(batch));
+  if (!proposed.ok()) {
+    for (Pending& pending : queue) {
+      Outcome outcome{.error = api::rpc_error(api::Error::kRequestTooManyRequests)};
+      pending.waiter(outcome);
+    }
+    return true;
+  }
+  for (size_t i = 0; i < queue.size(); ++i)
+    waiters_.proposed(proposed.first + i, proposed.term, std::move(queue[i]));
+  return true;
+}
+
+// To the leader, a few batches at a time. First what it may not have got, so that numbers arrive in order.
+bool Pipeline::hand_over_queue() {
+  const uint64_t most = buggify("server: requests are handed over one by one") ? 1 : kHandOverBytes;
+  const Term term = parts_.raft.term();
+  bool any = false;
+  while ((!queue_.empty() || !hand_over_again_.empty()) && handing_over_bytes_ < kMaxHandingOver) {
+    std::vector<Waiters::Marked> batch;
+    uint64_t bytes = 0;
+    for (; !hand_over_again_.empty() && bytes < most; hand_over_again_.pop_front()) {
+      // Of an earlier term: its fate shows when this term's first entry is applied.
+      if (hand_over_again_.front() < waiters_.first_of(term)) continue;
+      if (auto marked = waiters_.again(hand_over_again_.front())) {
+        bytes += marked->entry.size();
+        batch.push_back(std::move(*marked));
+      }
+    }
+    for (; !queue_.empty() && bytes < most; queue_.pop_front()) {
+      Pending& pending = queue_.front();
+      queued_bytes_ -= pending.entry.size();
+      if (pending.only_in) {
+        Outcome outcome{.error = api::rpc_error(api::Error::kNotLeader)};
+        pending.waiter(outcome);
+        continue;
+      }
+      batch.push_back(waiters_.handed_over(term, std::move(pending)));
+      bytes += batch.back().entry.size();
+    }
+    if (batch.empty()) break;
+    any = true;
+    hand_over(std::move(batch));
+  }
+  return any;
+}
+
+void Pipeline::hand_over(std::vector<Waiters::Marked> batch) {
+  std::vector<uint64_t> requests;
+  std::vector<plugin::Buffer> entries;
+  uint64_t bytes = 0;
+  for (Waiters::Marked& marked : batch) {
+    bytes += marked.entry.size();
+    requests.push_back(marked.request);
+    entries.push_back(std::move(marked.entry));
+  }
+  handing_over_bytes_ += bytes;
+  const Term term = parts_.raft.term();
+  events_.hand_over(parts_.raft.leader(), term, waiters_.first_of(term), std::move(entries),
+                    [this, alive = std::weak_ptr<bool>(alive_), bytes,
+                     requests = std::move(requests)](const HandOver& result) {
+                      if (alive.expired()) return;
+                      handing_over_bytes_ -= bytes;
+                      if (!stopped_) on_handed_over(requests, result);
+                    });
+}
+
+void Pipeline::on_handed_over(const std::vector<uint64_t>& requests, const HandOver& result) {
+  if (result.kind == HandOver::Kind::kTaken) return;
+  // A refusal speaks of this try only: what was handed over before may stand in the leader's log all the
+  // same, and must not be proposed under another number.
+  std::vector<Pending> back;
+  for (uint64_t request : requests) {
+    if (result.kind == HandOver::Kind::kUnknown || waiters_.maybe_taken(request)) {
+      hand_over_again_.push_back(request);
+    } else if (auto pending = waiters_.take_back(request)) {
+      back.push_back(std::move(*pending));
+    }
+  }
+  std::sort(hand_over_again_.begin(), hand_over_again_.end());
+  if (result.kind == HandOver::Kind::kUnknown || !hand_over_again_.empty())
+    hand_over_after_ns_ = now_ns() + kHandOverPause;
+  if (result.kind == HandOver::Kind::kUnknown) return;
+  if (result.kind == HandOver::Kind::kNotLeader) {
+    hand_over_after_ns_ = now_ns() + kHandOverPause;
+    return queue_again(std::move(back));
+  }
+  for (Pending& pending : back) {
+    Outcome outcome{.error = result.error};
+    pending.waiter(outcome);
+  }
+}
+
+// Requests that have had no effect, in front of those that came later.
+void Pipeline::queue_again(std::vector<Pending> pending) {
+  const uint64_t now = now_ns();
+  for (auto at = pending.rbegin(); at != pending.rend(); ++at) {
+    if (at->only_in || at->expires_ns <= now) {
+      Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToLeaderFail)};
+      at->waiter(outcome);
+      continue;
+    }
+    queued_bytes_ += at->entry.size();
+    queue_.push_front(std::move(*at));
+  }
+  schedule();
+}
+
+bool Pipeline::ask_reads() {
+  if (read_queue_.empty() || stopped_) return false;
+  const uint64_t context = ++next_read_;
+  if (!parts_.raft.read_index(context)) return false;  // no leader yet: asked again when there is one
+  reads_.push_back({context, std::nullopt, std::exchange(read_queue_, {})});
+  return true;
+}
+
+// ---- What the core wants done
+// --------------------------------------------------------------------------------------
+
+void Pipeline::handle(raft::Ready ready) {
+  for (raft::Envelope& envelope : ready.messages) events_.send(std::move(envelope));
+  if (ready.append) append(std::move(*ready.append));
+  for (raft::Entry& entry : ready.committed) committed_.push_back(std::move(entry));
+  for (raft::ConfigApplied& change : ready.config_changes) changes_.push_back(std::move(change));
+  handle_reads(ready);
+  for (MemberId member : ready.need_snapshot) events_.need_snapshot(member);
+  for (const raft::SnapshotOffer& offer : ready.snapshot_offers) events_.snapshot_offer(offer);
+  if (ready.soft_state) {
+    if (ready.soft_state->role != raft::RoleKind::kLeader) leading_ = false;
+    if (ready.soft_state->leader) hand_over_after_ns_ = 0;  // that was about another one
+    events_.on_role(*ready.soft_state);
+  }
+  apply_soon();
+}
+
+void Pipeline::handle_reads(raft::Ready& ready) {
+  for (const raft::ReadState& read : ready.reads) {
+    for (Reads& waiting : reads_) {
+      if (waiting.context == read.context) waiting.index = read.index;
+    }
+  }
+  for (uint64_t context : ready.reads_failed) {
+    auto at = std::find_if(reads_.begin(), reads_.end(),
+                           [&](const Reads& waiting) { return waiting.context == context; });
+    if (at == reads_.end()) continue;
+    // A read has no effect: whoever leads next is asked.
+    read_queue_.insert(read_queue_.begin(), std::make_move_iterator(at->waiters.begin()),
+                       std::make_move_iterator(at->waiters.end()));
+    reads_.erase(at);
+    expire_reads();
+  }
+}
+
+// ---- The log
+// ---------------------------------------------------------------------------------------------------------
+
+void Pipeline::append(raft::AppendTask task) {
+  wal::Batch batch;
+  batch.hard_state = task.hard_state;
+  batch.entries = std::move(task.entries);
+  if (task.base) {
+    QUORATE_ASSERT(installing_ && installing_->meta.index == task.base->index, "a base was installed");
+    batch.base = wal::Base{.index = task.base->index,
+                           .term = task.base->term,
+                           .members = installing_->members,
+                           .directory = installing_->directory};
+  }
+  appends_.push_back({task.id, std::move(batch)});
+  if (!log_full_) write(appends_.back());
+}
+
+void Pipeline::write(const Append& append) {
+  ++writes_in_flight_;
+  // A leader must hear and be heard while its disk stalls, and so must a follower through which clients keep
+  // their leases alive. Who follows without any, or is alone, has nothing better to do than to wait for its
+  // own, and that is cheaper than to be woken by a helper thread.
+  parts_.wal.allow_inline(lone() || (!parts_.raft.is_leader() && !events_.has_clients()));
+  const std::optional<Index> base =
+      append.batch.base ? std::optional<Index>(append.batch.base->index) : std::nullopt;
+  parts_.wal.append(
+      append.batch, [this, id = append.id, base](const plugin::Status& status, const wal::Appended&) {
+        --writes_in_flight_;
+        if (stopped_) return;
+        if (status.ok()) {
+          if (std::exchange(log_was_full_, false))
+            say(LogLevel::kInfo, "the disk of the write-ahead log has space again; writes are served");
+          while (!appends_.empty() && appends_.front().id.number <= id.number) appends_.pop_front();
+          if (base && installing_ && installing_->meta.index == *base) {
+            installing_.reset();
+            events_.on_base(*base);
+          }
+          parts_.raft.on_append_done(id);
+          return schedule();
+        }
+        if (status.code() != plugin::Code::kNoSpace) {
+          return events_.on_fatal(std::string("the write-ahead log failed: ") + status.text());
+        }
+        // Nothing was written. What was proposed already is neither done nor refused: it is
+        // written again once there is space, and its clients wait until then or until their
+        // time is over. New requests are refused meanwhile.
+        log_full_ = true;
+        if (!std::exchange(log_was_full_, true))
+          say(LogLevel::kError,
+              "the disk of the write-ahead log is full; writes are refused until there is space");
+        if (writes_in_flight_ == 0) retry_later();
+      });
+}
+
+void Pipeline::retry_later() {
+  Executor& executor = *parts_.runtime.executor;
+  executor.cancel(retry_timer_);
+  retry_timer_ = executor.at(executor.clock().monotonic_ns() + kRetryNs, [this] {
+    if (stopped_) return;
+    log_full_ = false;
+    for (const Append& append : appends_) write(append);
+  });
+}
+
+void Pipeline::say(LogLevel level, std::string_view message) {
+  parts_.runtime.log->write(level, {message.data(), message.size()}, {});
+}
+
+void Pipeline::on_synced(Index index) {
+  // A directory that no Base names yet does not count: a start would go on from the one before.
+  if (!installing_) parts_.wal.release(std::min(index, parts_.wal.durable().index));
+  if (!committed_.empty()) schedule();  // may have been paused
+}
+
+// ---- Apply
+// -----------------------------------------------------------------------------------------------------------
+
+// What a leader proposed still applies, so that its clients are answered; it refuses new requests before.
+bool Pipeline::paused() const {
+  return !parts_.raft.is_leader() && parts_.store->retained_bytes() >= parts_.retained_limit;
+}
+
+// In a cluster the messages of this turn go out first: other members write their logs, or hear that this one
+// has, while it applies.
+void Pipeline::apply_soon() {
+  if (lone()) return apply_committed();
+  answer_reads();
+  if ((committed_.empty() && !sliced_) || std::exchange(applies_soon_, true)) return;
+  parts_.runtime.executor->post([this, alive = std::weak_ptr<bool>(alive_)] {
+    if (alive.expired()) return;
+    applies_soon_ = false;
+    apply_committed();
+  });
+}
+
+void Pipeline::apply_committed(uint64_t waited_ns) {
+  const uint64_t last_answer =
+      answered_ +
+      (buggify("server: answers leave one by one") ? 1 : kAnswersAtOnce * (1 + waited_ns / kLongTurnNs));
+  while (fetching_ == 0 && !others_first_ && !stopped_) {
+    if (sliced_) {
+      apply_slice();
+      continue;
+    }
+    if (committed_.empty() || paused()) break;
+    if (answered_ >= last_answer && !lone()) {
+      let_others_first();
+      break;
+    }
+    if (!lone() && buggify("server: entries are applied later", 500'000)) break;  // the next turn comes soon
+    const raft::Entry& next = committed_.front();
+    Applier::Needs needs;
+    if (next.type == raft::EntryType::kNormal) needs = parts_.applier->needs(next.data);
+    if (!needs.records.empty() && !fetch(std::move(needs.records))) return;
+    const raft::Entry entry = std::move(committed_.front());
+    committed_.pop_front();
+    if (!committed_.empty()) prefetch(committed_.front());
+    apply(entry, needs.slices);
+  }
+  answer_reads();
+}
+
+// Apply goes on in the next turn of the loop.
+void Pipeline::let_others_first() {
+  others_first_ = true;
+  parts_.runtime.executor->post([this, alive = std::weak_ptr<bool>(alive_), since = now_ns()] {
+    if (alive.expired()) return;
+    others_first_ = false;
+    apply_committed(now_ns() - since);
+    schedule();
+  });
+}
+
+// What is applied next is decided by records that are not in memory: apply waits for them, the loop does not.
+// True: they are there.
+bool Pipeline::fetch(std::vector<mvcc::KeyVersion> missing) {
+  const uint64_t fetch = fetching_ = ++fetches_;
+  fetch_returns_ = true;
+  auto versions = missing;
+  parts_.store->fetch(std::move(versions), [this, fetch, missing = std::move(missing)](
+                                               const mvcc::Store::Fetched& fetched) {
+    if (fetching_ != fetch) return;  // the state machine is another by now
+    if (stopped_) return;
+    for (size_t i = 0; i < missing.size(); ++i) {
+      if (fetched.error == mvcc::ReadError::kNone && parts_.applier->resolve(missing[i], fetched.records[i]))
+        continue;
+      // Nothing more is applied until the state is another.
+      return events_.on_state_lost("a record that decides an apply cannot be read: revision " +
+                                   std::to_string(missing[i].mod.main) + "/" +
+                                   std::to_string(missing[i].mod.sub) + ": " + fetched.text);
+    }
+    fetching_ = 0;
+    if (!fetch_returns_) schedule();  // else the caller goes on by itself
+  });
+  fetch_returns_ = false;
+  return fetching_ == 0;
+}
+
+void Pipeline::apply(const raft::Entry& entry, bool in_slices) {
+  if (entry.term > applied_term_ && !QUORATE_MUTANT(55)) {
+    applied_term_ = entry.term;
+    if (waiters_.size() != 0) queue_again(waiters_.lost(entry.term));
+  }
+  std::optional<Waiter> waiter = waiters_.take(entry);
+  if (in_slices) {
+    sliced_ = std::make_unique<Sliced>(Sliced{entry, std::move(waiter), {}, parts_.slow.now_ns()});
+    return apply_slice();
+  }
+  Outcome outcome;
+  apply_entry(entry, waiter.has_value(), &outcome);
+  applied(entry, waiter, outcome);
+}
+
+void Pipeline::apply_slice() {
+  Sliced& s = *sliced_;
+  const Applier::Progress progress = parts_.applier->apply_slice(
+      s.entry.index, s.entry.term, s.entry.data, s.waiter.has_value(), &s.outcome, events_.on_events);
+  if (progress == Applier::Progress::kDone) {
+    const std::unique_ptr<Sliced> done = std::move(sliced_);
+    parts_.slow.applied(done->began_ns, done->entry.data, done->outcome.error);
+    return applied(done->entry, done->waiter, done->outcome);
+  }
+  let_others_first();
+  if (progress == Applier::Progress::kRecords) fetch(parts_.applier->wanted());
+}
+
+void Pipeline::applied(const raft::Entry& entry, std::optional<Waiter>& waiter, Outcome& outcome) {
+  log_change(*parts_.runtime.log, entry, outcome, *parts_.store);
+  if (waiter) {
+    ++answered_;
+    (*waiter)(outcome);
+  }
+  parts_.raft.on_applied(entry.index);
+  events_.on_applied(entry);
+  trim_log(entry.index);
+  const raft::Leader* leader = parts_.raft.as_leader();
+  if (leader != nullptr && !leading_ && entry.index >= leader->first_own) {
+    leading_ = true;
+    events_.on_leading();
+  }
+  if (when_applied_.empty()) return;
+  auto waiting = std::exchange(when_applied_, {});
+  for (Applied& applied : waiting) {
+    if (applied.index > entry.index)
+      when_applied_.push_back(std::move(applied));
+    else
+      applied.task();
+  }
+}
+
+void Pipeline::apply_entry(const raft::Entry& entry, bool answer, Outcome* outcome) {
+  if (entry.type == raft::EntryType::kNormal) {
+    const uint64_t began = parts_.slow.now_ns();
+    auto events = parts_.applier->apply(entry.index, entry.term, entry.data, answer, now_ns(), outcome);
+    parts_.slow.applied(began, entry.data, outcome->error);
+    if (!events.empty()) events_.on_events(events);
+    return;
+  }
+  if (entry.type == raft::EntryType::kNoOp) return parts_.applier->apply_nothing(entry.index, entry.term);
+  while (!changes_.empty() && changes_.front().index < entry.index) changes_.pop_front();
+  QUORATE_ASSERT(!changes_.empty() && changes_.front().index == entry.index,
+                 "the core has told what became of a membership change before it is applied");
+  parts_.applier->apply_change(entry, changes_.front().error, outcome);
+  changes_.pop_front();
+  events_.on_change();
+}
+
+// Entries that nobody will ask for leave memory.
+void Pipeline::trim_log(Index applied) {
+  if (lone()) return parts_.raft.compact(applied);
+  const raft::RaftLog& log = parts_.raft.log();
+  if (buggify("server: the log leaves memory early", 10'000)) return parts_.raft.compact(applied);
+  if (log.bytes() <= kRecentBytes) return;
+  Index needed = Index(UINT64_MAX);
+  if (const raft::Leader* leader = parts_.raft.as_leader()) {
+    for (const auto& [id, progress] : leader->members) {
+      if (progress.state != raft::ProgressState::kSnapshot) needed = std::min(needed, progress.match);
+    }
+  }
+  uint64_t bytes = log.bytes();
+  Index to = log.base().index;
+  while (to < applied) {
+    const uint64_t limit = to + 1 > pinned_                     ? kSnapshotBytes
+                           : to + 1 > needed                    ? kLaggingBytes
+                           : to + 1 > parts_.raft.held_by_all() ? kCatchUpBytes
+                                                                : kRecentBytes;
+    if (bytes <= limit) break;
+    ++to;
+    bytes -= log.at(to).bytes();
+  }
+  parts_.raft.compact(to);
+}
+
+void Pipeline::answer_reads() {
+  while (!reads_.empty() && reads_.front().index &&
+         (*reads_.front().index <= applied() || QUORATE_MUTANT(14))) {
+    Reads front = std::move(reads_.front());
+    reads_.pop_front();
+    for (Read& read : front.waiters) read.waiter(std::nullopt);
+  }
+}
+
+// ---- Another state machine, and the end
+// -------------------------------------------------------------------------------
+
+void Pipeline::install(Installed installed, Applier* applier, mvcc::Store* store) {
+  parts_.applier = applier;
+  parts_.store = store;
+  fetching_ = 0;
+  if (auto cut_short = std::move(sliced_); cut_short && cut_short->waiter) {
+    Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToLeaderFail)};
+    (*cut_short->waiter)(outcome);
+  }
+  // The core hands out again what follows the snapshot.
+  if (!QUORATE_MUTANT(21)) committed_.clear();
+  changes_.clear();
+  applied_term_ = std::max(applied_term_, installed.meta.term);
+  installing_ = std::move(installed);
+  // Their entries may be in the snapshot, or not: nobody can tell any more.
+  for (Pending& pending : waiters_.all()) {
+    Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToLeaderFail)};
+    pending.waiter(outcome);
+  }
+  auto waiting = std::exchange(when_applied_, {});
+  for (Applied& applied : waiting) when_applied(applied.index, std::move(applied.task));
+  schedule();
+}
+
+void Pipeline::stop(const api::RpcError& error) {
+  stopped_ = error;
+  auto queue = std::exchange(queue_, {});
+  auto waiting = waiters_.all();
+  auto read_queue = std::exchange(read_queue_, {});
+  auto reads = std::exchange(reads_, {});
+  when_applied_.clear();
+  if (sliced_ && sliced_->waiter) {
+    Outcome outcome{.error = error};
+    (*std::exchange(sliced_->waiter, std::nullopt))(outcome);
+  }
+  for (Pending& pending : queue) {
+    Outcome outcome{.error = error};
+    pending.waiter(outcome);
+  }
+  for (Pending& pending : waiting) {
+    Outcome outcome{.error = error};
+    pending.waiter(outcome);
+  }
+  for (Read& read : read_queue) read.waiter(error);
+  for (Reads& r : reads) {
+    for (Read& read : r.waiters) read.waiter(error);
+  }
+}
+
+}  // namespace quorate::server

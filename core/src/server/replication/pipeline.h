@@ -1,0 +1,244 @@
+// The path of a write: requests of one turn of the loop become one proposal batch, one append to the log,
+// and, once that is durable and committed, an apply each, in order. Linearizable reads of a turn share one
+// read index.
+//
+//   propose ─▶ (end of turn) ─▶ RaftCore ─▶ Wal ─▶ RaftCore ─▶ apply ─▶ waiter
+//                    └─ not leading: handed to the leader; the entry comes back through the log
+//
+// What has surely had no effect (its leader was deposed before it was committed) is proposed again by itself,
+// until its time is over; what may have had one never is.
+//
+// In a cluster the messages of a turn leave first; what is committed is applied, and clients are answered,
+// after that. Of a crowd a few dozen are answered in a turn, and what they ask next gathers until all have
+// been (docs/adr/0011-crowds-are-answered-in-parts.md).
+//
+// [loop] Nothing here blocks but the log's fsync, where that is cheaper than a helper thread: on a quick
+// disk, and not while leading others (docs/adr/0007-followers-sync-on-the-loop.md).
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "api/errors.h"
+#include "quorate/base/function.h"
+#include "quorate/runtime.h"
+#include "raft/raft.h"
+#include "server/replication/slow_log.h"
+#include "server/replication/waiters.h"
+#include "server/state/applier.h"
+#include "wal/wal.h"
+
+namespace quorate::server {
+
+// What became of entries that were handed to the leader of a term.
+struct HandOver {
+  enum class Kind : uint32_t {
+    kTaken,      // they are in its log; the outcome comes with the apply
+    kNotLeader,  // nothing happened: it does not lead in that term
+    kRefused,    // nothing happened, and `error` says why
+    kUnknown,    // no answer
+  };
+  Kind kind = Kind::kUnknown;
+  api::RpcError error;
+};
+using HandedOver = UniqueFunction<void(const HandOver&)>;
+
+class Pipeline {
+ public:
+  using Waiter = server::Waiter;
+  using ReadWaiter = UniqueFunction<void(const std::optional<api::RpcError>&)>;
+
+  struct Parts {
+    Runtime runtime;
+    raft::RaftCore& raft;
+    wal::Wal& wal;
+    Applier* applier;
+    mvcc::Store* store;
+    SlowLog& slow;
+    // Of batches that the engine has not synced: at three quarters proposals are refused, and a follower
+    // stops applying at the whole.
+    uint64_t retained_limit = 0;
+    uint64_t patience_ns = 0;    // after which a request is not proposed (again)
+    uint64_t first_request = 0;  // see Waiters
+  };
+  // What the node is told. All [loop].
+  struct Events {
+    std::function<void(std::span<const mvcc::Event>)> on_events;  // of an entry that changed keys
+    std::function<void(const raft::SoftState&)> on_role;
+    std::function<void()> on_leading;                           // the leader has applied its own first entry
+    std::function<void(const std::string& why)> on_fatal;       // the log cannot be trusted any more
+    std::function<void(const std::string& why)> on_state_lost;  // apply cannot go on with what is there
+    std::function<void()> on_change;                            // a membership change was applied
+    std::function<void(const raft::Entry&)> on_applied;         // every entry
+    std::function<void(Index)> on_base;                         // the log's Base of that index is durable
+
+    // ---- Towards other members; never called in a cluster of one.
+    std::function<void()> begin;  // of a turn
+    std::function<void(raft::Envelope)> send;
+    std::function<void()> flush;  // the turn is over: what was sent may leave
+    std::function<void(MemberId leader, Term, uint64_t first_request, std::vector<plugin::Buffer>,
+                       HandedOver)>
+        hand_over;
+    std::function<void(MemberId)> need_snapshot;
+    std::function<void(const raft::SnapshotOffer&)> snapshot_offer;
+    std::function<bool()> has_clients;  // some call of theirs is open here
+  };
+  Pipeline(Parts parts, Events events);
+  ~Pipeline();
+
+  // Queues a request for the log; `waiter` learns its outcome, once, unless the node stops before. An error
+  // means that nothing was queued. `own_only`: it makes sense while this member leads, and is refused
+  // otherwise.
+  std::optional<api::RpcError> propose(plugin::Buffer entry, Waiter waiter, bool own_only = false,
+                                       const Uses& uses = {});
+  // Why propose() would refuse now.
+  std::optional<api::RpcError> refusal() const;
+  // A membership change; the caller leads and has checked it. `waiter` learns its outcome as above.
+  raft::Proposed propose_change(const raft::ConfChange& change, Waiter waiter);
+  // Entries of another member, marked with their origin, which takes the outcome from its own log.
+  HandOver propose_for(MemberId member, std::vector<plugin::Buffer> entries);
+  // Calls `waiter` when everything that was committed before this call has been applied. A new leader is
+  // asked again.
+  void read_index(ReadWaiter waiter);
+  // Calls `task` once the entry at `index` has been applied here; at once if it has, unless another one is
+  // half applied: what is not in the store (leases, members) shows that.
+  void when_applied(Index index, Task task);
+  // Lets the raft core's outputs happen; called at the end of every turn in which something was fed to it.
+  void schedule();
+  // To be called now and then in a cluster of several: gives up what has waited for too long.
+  void tick();
+  // Nothing is under way that waits for another member, a disk or its time.
+  bool at_rest() const;
+  // The engine has synced up to there: the log below is not needed for recovery.
+  void on_synced(Index index);
+  // Entries behind this index stay in memory (up to a limit), since an outgoing snapshot will need them.
+  void pin(Index index) { pinned_ = index; }
+
+  // The state machine is another from now on, as RaftCore::install_snapshot has just been told: at
+  // meta.index, in `directory`.
+  struct Installed {
+    raft::SnapshotMeta meta;
+    std::string directory;
+    std::string members;
+  };
+  void install(Installed installed, Applier* applier, mvcc::Store* store);
+
+  Index applied() const { return parts_.store->applied(); }
+  bool leading() const { return leading_; }
+  // A follower whose engine does not keep up applies nothing for now.
+  bool paused() const;
+  // The log's disk is full: nothing is appended for now.
+  bool log_full() const { return log_full_ || log_was_full_; }
+  // The engine's disk is full: what is applied is kept in memory for now.
+  bool engine_full() const;
+  // A leader refuses writes for want of space, the log's or the engine's.
+  bool out_of_space() const { return log_full() || engine_full(); }
+  // This member does not learn what is committed, for want of space or since its disk does not answer, and
+  // another one leads.
+  bool cannot_follow() const;
+  // Every waiter gets this error, now and from now on.
+  void stop(const api::RpcError& error);
+
+ private:
+  struct Read {
+    ReadWaiter waiter;
+    uint64_t expires_ns = 0;
+  };
+  struct Reads {
+    uint64_t context = 0;
+    std::optional<Index> index;  // known: waits for the apply
+    std::vector<Read> waiters;
+  };
+  struct Append {
+    raft::AppendId id;
+    wal::Batch batch;
+  };
+  struct Applied {
+    Index index;
+    Task task;
+  };
+  struct Sliced {
+    raft::Entry entry;
+    std::optional<Waiter> waiter;
+    Outcome outcome;
+    uint64_t began_ns;
+  };
+
+  uint64_t now_ns() const { return parts_.runtime.executor->clock().monotonic_ns(); }
+  void turn();
+  // Whether anything was fed to the raft core or to the leader.
+  bool propose_queue();
+  bool propose_own();
+  bool hand_over_queue();
+  void hand_over(std::vector<Waiters::Marked> batch);
+  void on_handed_over(const std::vector<uint64_t>& requests, const HandOver& result);
+  void queue_again(std::vector<Pending> pending);
+  bool ask_reads();
+  void expire_reads();
+  void handle(raft::Ready ready);
+  void handle_reads(raft::Ready& ready);
+  void append(raft::AppendTask task);
+  void write(const Append& append);
+  void retry_later();
+  void say(plugin::LogLevel level, std::string_view message);
+  void apply_soon();
+  // `waited_ns`: for others, since it stopped.
+  void apply_committed(uint64_t waited_ns = 0);
+  void let_others_first();
+  void tell_commit_soon();
+  // Nobody else has to be told anything.
+  bool lone() const;
+  bool fetch(std::vector<mvcc::KeyVersion> missing);
+  void apply(const raft::Entry& entry, bool in_slices);
+  void apply_slice();
+  void apply_entry(const raft::Entry& entry, bool answer, Outcome* outcome);
+  void applied(const raft::Entry& entry, std::optional<Waiter>& waiter, Outcome& outcome);
+  void trim_log(Index applied);
+  void answer_reads();
+  bool much_kept() const;
+  bool log_hangs() const;
+
+  Parts parts_;
+  Events events_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  std::optional<api::RpcError> stopped_;
+  bool scheduled_ = false;
+  bool in_turn_ = false;
+  bool leading_ = false;
+  uint64_t fetching_ = 0;  // not 0: the next entry waits for records that decide it; which fetch that is
+  uint64_t fetches_ = 0;
+  bool fetch_returns_ = false;
+  std::unique_ptr<Sliced> sliced_;  // the entry that is being applied, if that takes several turns
+  bool others_first_ = false;       // what is applied next, a slice or an entry, is for a later turn
+  uint64_t answered_ = 0;           // requests of this member, by an apply
+  std::deque<Pending> queue_;
+  uint64_t queued_bytes_ = 0;
+  std::deque<uint64_t> hand_over_again_;  // requests whose hand-over had no answer
+  uint64_t handing_over_bytes_ = 0;
+  uint64_t hand_over_after_ns_ = 0;  // not before
+  std::deque<Append> appends_;       // not durable yet, in order
+  uint64_t writes_in_flight_ = 0;
+  bool log_full_ = false;      // nothing is appended for now
+  bool log_was_full_ = false;  // and was told; until an append succeeds
+  TimerId retry_timer_ = 0;
+  TimerId tell_timer_ = 0;
+  Index told_commit_;  // to the other members, at the latest when tell_timer_ is due
+  Waiters waiters_;
+  Term applied_term_;
+  std::deque<raft::Entry> committed_;
+  bool applies_soon_ = false;
+  std::deque<raft::ConfigApplied> changes_;  // of entries that are committed and not applied yet
+  std::optional<Installed> installing_;      // its Base is not durable yet
+  Index pinned_ = Index(UINT64_MAX);
+  std::vector<Read> read_queue_;
+  std::deque<Reads> reads_;
+  std::vector<Applied> when_applied_;
+  uint64_t next_read_ = 0;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,263 @@
+#include "server/rpc/call.h"
+
+#include <algorithm>
+
+#include "quorate/plugin/transport_intake.h"
+#include "quorate/plugin/transport_room.h"
+#include "server/rpc/pieces.h"
+#include "server/server.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr uint64_t kLargeRequest = plugin::Intake::kLargeRequest;
+
+}  // namespace
+
+Call::Call(Server& server, const api::Method& method, const plugin::CallInfo& info,
+           plugin::ServerWriter* writer)
+    : server_(server),
+      method_(method),
+      writer_(plugin::Ref<plugin::ServerWriter>::share(writer)),
+      connection_(info.connection) {
+  for (const plugin::Header& h : info.metadata) {
+    std::string_view name(h.name.chars(), h.name.size);
+    if (name == "hasleader" && std::string_view(h.value.chars(), h.value.size) == "true")
+      require_leader_ = true;
+  }
+  deadline_ns_ = clients_deadline_ns_ = info.deadline_ns;
+  server.call_began(*this);
+}
+
+Call::~Call() {
+  connection_ = nullptr;  // it may be gone before a call that was never told its end
+  if (!ended_) end();
+}
+
+void Call::end() {
+  ended_ = true;
+  if (DeadlineHook::is_linked()) DeadlineHook::unlink();
+  if (OpenHook::is_linked()) OpenHook::unlink();
+  ended_now();
+  if (charged_ != 0 && connection_ != nullptr) connection_->charge(-static_cast<int64_t>(charged_));
+  charged_ = 0;
+  if (stays_open_ && connection_ != nullptr) room_of(connection_)->keep_calls(-1);
+  if (waits_ != nullptr && waits_->remembered != 0 && connection_ != nullptr)
+    room_of(connection_)->forget(std::exchange(waits_->remembered, 0));
+  server_.call_ended();
+}
+
+void Call::stay_open() {
+  plugin::Room* const room = room_of(connection_);
+  if (room != nullptr && !ended_ && !std::exchange(stays_open_, true)) room->keep_calls(1);
+}
+
+bool Call::keep_request() {
+  if (request_size() < kLargeRequest || waits().request.holds()) return true;
+  if (!waits().request.keep(request_size(), 0)) return false;
+  writer_->request(0);
+  return true;
+}
+
+bool Call::may_take_long(UniqueFunction<void()> again) {
+  if (keep_request()) return true;
+  wait_for_room(0, std::move(again), api::RpcError(), UINT64_MAX);
+  return false;
+}
+
+void Call::charge(uint64_t bytes) {
+  if (connection_ == nullptr || ended_) return;
+  charged_ += bytes;
+  connection_->charge(static_cast<int64_t>(bytes));
+}
+
+void Call::send(plugin::Buffer message) {
+  if (!ended_) writer_->write({&message, 1});
+}
+
+bool Call::has_much_queued() {
+  const uint64_t mark =
+      (connection_ != nullptr ? *connection_->info().limits : plugin::TransportLimits()).send_mark;
+  return mark != 0 && writer_->queued_bytes() > mark / 2;
+}
+
+bool Call::has_room_for(uint64_t bytes) {
+  plugin::Room* of_client = room_of(connection_);
+  if (of_client != nullptr && waits_ != nullptr && waits_->remembered != waits_->to_remember) {
+    if (!of_client->remember(waits_->to_remember)) return false;
+    waits_->remembered = waits_->to_remember;
+  }
+  const bool room = of_client == nullptr || of_client->has_room(bytes);
+  if (room && waits_ != nullptr) waits_->since_ns = 0;
+  return room;
+}
+
+void Call::wait_for_room(uint64_t bytes, UniqueFunction<void()> again, api::RpcError otherwise,
+                         uint64_t patience_ns) {
+  constexpr uint64_t kFirstPause = 1'000'000, kLongestPause = 200'000'000;  // ns
+  const uint64_t now = server_.now_ns();
+  if (waits().since_ns == 0) waits().since_ns = now;
+  if (patience_ns > kPatienceForRoom) forget_limit();
+  const uint64_t waited = now - waits().since_ns;
+  if (waited > patience_ns) return finish(otherwise);
+  if (!keep_request() && waited > kPatienceForRoom) {
+    return finish({api::GrpcCode::kResourceExhausted,
+                   "etcdserver: too many large requests wait for clients that do not read their answers"});
+  }
+  // Thousands may wait: what they ask for is not read again, only to find that there is still no room.
+  server_.runtime().executor->at(now + std::clamp(waited / 8, kFirstPause, kLongestPause),
+                                 [call = plugin::Ref<Call>::share(this), bytes, again = std::move(again),
+                                  otherwise = std::move(otherwise), patience_ns]() mutable {
+                                   if (call->ended()) return;
+                                   if (bytes == 0 || call->has_room_for(bytes)) return again();
+                                   call->wait_for_room(bytes, std::move(again), std::move(otherwise),
+                                                       patience_ns);
+                                 });
+}
+
+api::RpcError Call::no_room(uint64_t bytes) {
+  return {api::GrpcCode::kResourceExhausted,
+          "etcdserver: the answer of " + std::to_string(bytes) +
+              " bytes is more than may wait for one connection; use a limit or "
+              "RangeStream"};
+}
+
+void Call::finish(const api::RpcError& error) {
+  if (ended_) return;
+  auto self = plugin::Ref<Call>::share(this);
+  plugin::Ref<plugin::ServerWriter> writer = writer_;
+  end();
+  writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
+}
+
+void Call::forget_limit() {
+  if (!std::exchange(deadline_is_ours_, false)) return;
+  if (DeadlineHook::is_linked()) DeadlineHook::unlink();
+  deadline_ns_ = clients_deadline_ns_;
+  if (deadline_ns_ != 0 && !ended_) server_.watch_deadline(*this);
+}
+
+void Call::limit_time() {
+  if (method_.work == api::Work::kLocal) return;
+  const uint64_t ours = server_.now_ns() + server_.request_timeout_ns();
+  if (deadline_ns_ != 0 && deadline_ns_ <= ours) return;
+  if (DeadlineHook::is_linked()) DeadlineHook::unlink();
+  deadline_ns_ = ours;
+  deadline_is_ours_ = true;
+  server_.watch_deadline(*this);
+}
+
+void Call::expire() {
+  finish(deadline_is_ours_ ? server_.cluster().timeout_error(deadline_ns_ - server_.request_timeout_ns())
+                           : api::context_deadline_exceeded());
+}
+
+plugin::ByteView Call::remote_address() const {
+  return connection_ == nullptr ? plugin::ByteView() : connection_->info().remote_address;
+}
+
+void Call::on_end(const plugin::End&) noexcept {
+  if (!ended_) end();  // may still say whose call it was
+  connection_ = nullptr;
+}
+
+void UnaryCall::on_message(plugin::Buffer message) noexcept {
+  if (dispatched_ || ended()) return;
+  dispatched_ = true;
+  began_ns_ = server().now_ns();
+  message_ = std::move(message);
+  limit_time();
+  server().dispatch(plugin::Ref<UnaryCall>::share(this));
+}
+
+void UnaryCall::on_outcome(Outcome& outcome) {
+  auto answer = std::move(answer_);
+  if (ended()) return;
+  if (outcome.error) return finish(*outcome.error);
+  answer(*this, outcome);
+}
+
+void UnaryCall::reply(plugin::Buffer message) {
+  if (ended()) return;
+  writer().write({&message, 1});
+  const Answer answer{message, message.size()};
+  response_ = &answer;
+  finish_ok();
+}
+
+void UnaryCall::finish_slowly(const plugin::Buffer& outline, uint64_t size, int64_t records) {
+  if (ended()) return;
+  const Answer answer{outline, size, records};
+  response_ = &answer;
+  finish_ok();
+}
+
+void UnaryCall::reply(plugin::Buffer message, plugin::Buffer shared) {
+  if (shared.empty()) return reply(std::move(message));
+  if (ended()) return;
+  if (plugin::LongMessage* long_one = long_message()) {
+    long_one->begin(message.size() + shared.size());
+    long_one->piece({&message, 1});
+    return pass_on(shared, 0);
+  }
+  const plugin::Buffer pieces[] = {std::move(message), std::move(shared)};
+  writer().write({pieces, 2});
+  finish_ok();
+}
+
+void UnaryCall::pass_on(const plugin::Buffer& shared, uint64_t sent) {
+  if (!may_take_long([this, shared, sent] { pass_on(shared, sent); })) return;
+  while (!ended() && sent < shared.size()) {
+    if (has_much_queued()) {
+      // Called by the transport, from within its own calls: it goes on in a turn of its own.
+      return answer_slowly([this, shared, sent] {
+        server().runtime().executor->post(
+            [call = plugin::Ref<UnaryCall>::share(this), shared, sent] { call->pass_on(shared, sent); });
+      });
+    }
+    const plugin::Buffer piece = shared.slice(sent, std::min(kPartBytes, shared.size() - sent));
+    long_message()->piece({&piece, 1});
+    sent += piece.size();
+  }
+  if (!ended()) finish_ok();
+}
+
+void UnaryCall::answer_slowly(UniqueFunction<void()> more) {
+  forget_limit();
+  more_ = std::move(more);
+}
+
+void UnaryCall::take_long(std::shared_ptr<void> work) {
+  forget_limit();
+  work_ = std::move(work);
+}
+
+void UnaryCall::ended_now() {
+  more_ = nullptr;
+  work_ = nullptr;
+  const Answer* const response = std::exchange(response_, nullptr);
+  if (dispatched_) server().slow_log().unary(method(), began_ns_, message_, response, remote_address());
+}
+
+void UnaryCall::on_half_close() noexcept {
+  if (!dispatched_) finish(api::untranslated("EOF"));  // grpc-go's words, as those below
+}
+
+void ServerStreamCall::on_message(plugin::Buffer message) noexcept {
+  if (ended()) return;
+  if (std::exchange(received_, true)) {
+    return finish({api::GrpcCode::kInternal,
+                   "cardinality violation: received multiple request messages for non-client-streaming RPC"});
+  }
+  // To see whether there is another. Behind a large one it would come in for nothing.
+  if (lasts() && message.size() < kLargeRequest) writer().request(1);
+  begin(message);
+}
+
+void ServerStreamCall::on_half_close() noexcept {
+  if (received_ || ended()) return;
+  finish({api::GrpcCode::kInternal,
+          "cardinality violation: received no request message from non-client-streaming RPC"});
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,204 @@
+// A client's call on the server's side: what it asked, when its time is over, and how it is answered.
+//
+// [loop] Ref-counted by the transport (it is the call's StreamReader) and by whatever work is under way for
+// it. Once it has ended, by an answer or by the client, answering again does nothing.
+#pragma once
+
+#include <boost/intrusive/list.hpp>
+#include <boost/intrusive/set.hpp>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "api/errors.h"
+#include "api/methods.h"
+#include "quorate/base/function.h"
+#include "quorate/plugin/transport.h"
+#include "server/rpc/kept_bytes.h"
+
+namespace quorate::server {
+
+class Server;
+
+using AutoUnlink = boost::intrusive::link_mode<boost::intrusive::auto_unlink>;
+using DeadlineHook = boost::intrusive::set_base_hook<AutoUnlink, boost::intrusive::tag<struct DeadlineTag>,
+                                                     boost::intrusive::optimize_size<true>>;
+using OpenHook = boost::intrusive::list_base_hook<AutoUnlink, boost::intrusive::tag<struct OpenTag>>;
+
+class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, public OpenHook {
+ public:
+  Call(Server& server, const api::Method& method, const plugin::CallInfo& info, plugin::ServerWriter* writer);
+
+  const api::Method& method() const { return method_; }
+  bool ended() const { return ended_; }
+  bool require_leader() const { return require_leader_; }
+  // Where the call comes from, until it ends; may be null.
+  plugin::Connection* connection() const { return connection_; }
+  plugin::ServerWriter& writer() { return *writer_; }
+  // Takes a message while it is still being made. Null: this transport needs it whole.
+  plugin::LongMessage* long_message() {
+    return static_cast<plugin::LongMessage*>(writer_->query(plugin::LongMessage::kId));
+  }
+
+  // The only message of a unary call, or one more of a stream.
+  void send(plugin::Buffer message);
+  void finish(const api::RpcError& error);  // an ok error: success
+  void finish_ok() { finish(api::RpcError()); }
+
+  // What follows waits until the client has read some of it: on_writable() says when.
+  bool has_much_queued();
+
+  // To be asked before a large answer is put together: whether the client's connection may hold so much more.
+  // Where it may not now, the client has answers to read: wait_for_room() makes the attempt again soon, but
+  // not before there is room for `bytes`, and ends the call with `otherwise` when it has waited for long.
+  bool has_room_for(uint64_t bytes);
+  static constexpr uint64_t kPatienceForRoom = 6'000'000'000;  // ns; below the limit of a request
+  void wait_for_room(uint64_t bytes, UniqueFunction<void()> again, api::RpcError otherwise,
+                     uint64_t patience_ns = kPatienceForRoom);
+  static api::RpcError no_room(uint64_t bytes);
+
+  // Of the answer so much has to be remembered until it has been read: there must be room for that, too.
+  void will_remember(uint64_t bytes) { waits().to_remember = bytes; }
+
+  // To be asked when from now on clients decide how long the call lasts, by their reading or by what they do:
+  // whether its request may be kept for so long. False: large ones of others leave no room, and `again`
+  // follows soon, or the end of the call.
+  bool may_take_long(UniqueFunction<void()> again);
+
+  // Memory that the call takes until its end, beside what the transport knows of.
+  void charge(uint64_t bytes);
+
+  // Its time is over. Unary calls that wait for the cluster get etcd's own time-out, too: whichever comes
+  // first.
+  void expire();
+  uint64_t deadline_ns() const { return deadline_ns_; }
+
+  // It is being answered bit by bit, from the store as it is.
+  virtual bool answers_slowly() const { return false; }
+  // The member has begun to serve, or has stopped to: for who watches just that.
+  virtual void on_health() {}
+
+  void on_headers(plugin::View<plugin::Header>) noexcept override {}
+  void on_half_close() noexcept override {}
+  void on_writable() noexcept override {}
+  void on_end(const plugin::End& end) noexcept override;
+
+ protected:
+  ~Call() override;
+  // From now on the server's own time limit counts, too: as in etcd, once the request is there.
+  void limit_time();
+  // It counts no more; the client's does.
+  void forget_limit();
+  // It is not going to end by itself, and leaves its place among the client's calls to another.
+  void stay_open();
+  // What it keeps of its request.
+  virtual uint64_t request_size() const { return 0; }
+  // The client went away, or finish() was called. Last chance to let go of what the call holds.
+  virtual void ended_now() {}
+  Server& server() { return server_; }
+  // Where the call comes from; empty once the transport has let go of it.
+  plugin::ByteView remote_address() const;
+
+ private:
+  // What only those need that wait for their clients: a watch is a call, and there may be very many.
+  struct Waits {
+    uint64_t since_ns = 0;  // for room; 0: it has not
+    uint64_t to_remember = 0, remembered = 0;
+    KeptRequest request;
+  };
+  Waits& waits() {
+    if (waits_ == nullptr) waits_ = std::make_unique<Waits>();
+    return *waits_;
+  }
+  void end();
+  bool keep_request();
+
+  Server& server_;
+  const api::Method& method_;
+  plugin::Ref<plugin::ServerWriter> writer_;
+  plugin::Connection* connection_;    // borrowed from the transport until on_end; may be null
+  uint64_t clients_deadline_ns_ = 0;  // 0: none
+  uint64_t deadline_ns_ = 0;          // the nearest of all
+  uint64_t charged_ = 0;
+  std::unique_ptr<Waits> waits_;
+  bool deadline_is_ours_ = false;
+  bool require_leader_ = false;
+  bool stays_open_ = false;  // as the connection's Room was told
+  bool ended_ = false;
+};
+
+struct Answer;
+struct Outcome;
+
+// A unary call: dispatches its one message.
+class UnaryCall final : public Call {
+ public:
+  using Call::Call;
+  void on_message(plugin::Buffer message) noexcept override;
+  void on_half_close() noexcept override;
+  // The answer, and success.
+  void reply(plugin::Buffer message);
+  // The same, where most of its bytes are shared with other answers: they come last, and go out as the client
+  // reads, so that nothing waits for it but a reference.
+  void reply(plugin::Buffer message, plugin::Buffer shared);
+  // The answer is on its way, bit by bit: only the client's own patience limits it from here on. `more` is
+  // called when the client has read enough of what is queued, until the call ends.
+  void answer_slowly(UniqueFunction<void()> more);
+  bool answers_slowly() const override { return static_cast<bool>(more_); }
+  // All of it has left, `size` bytes: `records`, and what `outline` holds.
+  void finish_slowly(const plugin::Buffer& outline, uint64_t size, int64_t records);
+  // The answer takes as long as it takes: only the client's own patience limits it from here on. `work` is
+  // let go of when the call ends.
+  void take_long(std::shared_ptr<void> work);
+  void on_writable() noexcept override {
+    if (more_) more_();
+  }
+  // The request's bytes: what decoded views point into. Lives as long as the call.
+  const plugin::Buffer& message() const { return message_; }
+  // Its request is proposed. An outcome that is an error ends the call; `answer` is given any other, unless
+  // the call has ended, and is let go of then.
+  void await_outcome(UniqueFunction<void(UnaryCall&, Outcome&)> answer) { answer_ = std::move(answer); }
+  void on_outcome(Outcome& outcome);
+
+ private:
+  void ended_now() override;
+  uint64_t request_size() const override { return message_.size(); }
+  void pass_on(const plugin::Buffer& shared, uint64_t sent);
+
+  plugin::Buffer message_;
+  const Answer* response_ = nullptr;  // while it ends the call
+  UniqueFunction<void(UnaryCall&, Outcome&)> answer_;
+  UniqueFunction<void()> more_;
+  std::shared_ptr<void> work_;
+  uint64_t began_ns_ = 0;
+  bool dispatched_ = false;
+};
+
+// A call with one request and any number of answers. A second request ends one that lasts until its client
+// ends it.
+class ServerStreamCall : public Call {
+ public:
+  using Call::Call;
+  void on_message(plugin::Buffer message) noexcept final;
+  void on_half_close() noexcept final;
+
+ protected:
+  virtual void begin(const plugin::Buffer& request) = 0;
+  virtual bool lasts() const { return true; }
+
+ private:
+  bool received_ = false;
+};
+
+// The calls that have a deadline, the nearest first; and all that are open, the oldest first.
+struct ByDeadline {
+  bool operator()(const Call& a, const Call& b) const { return a.deadline_ns() < b.deadline_ns(); }
+};
+using DeadlineSet = boost::intrusive::multiset<Call, boost::intrusive::base_hook<DeadlineHook>,
+                                               boost::intrusive::compare<ByDeadline>,
+                                               boost::intrusive::constant_time_size<false>>;
+using OpenList = boost::intrusive::list<Call, boost::intrusive::base_hook<OpenHook>,
+                                        boost::intrusive::constant_time_size<false>>;
+
+}  // namespace quorate::server

@@ -1,0 +1,23 @@
+// Calls that a member cannot carry out, since its disk has no room and it does not learn what is committed:
+// the leader does it, and the member passes the answer on.
+//
+// [loop]
+#pragma once
+
+#include "server/rpc/call.h"
+
+namespace quorate::peer {
+struct Request;
+}
+
+namespace quorate::server {
+
+class Server;
+
+// At the member, which is not the leader. Answers the call.
+void relay(Server& server, plugin::Ref<UnaryCall> call);
+// At the leader.
+void carry_out(Server& server, const peer::Request& request,
+               UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer);
+
+}  // namespace quorate::server

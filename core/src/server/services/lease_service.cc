@@ -1,0 +1,234 @@
+// The Lease service. etcd-surface §1.5.
+#include <list>
+#include <optional>
+
+#include "server/replication/cluster.h"
+#include "server/rpc/pieces.h"
+#include "server/server.h"
+
+namespace quorate::server::leases {
+
+void grant(Server& server, plugin::Ref<UnaryCall> call) {
+  wire::Arena arena;
+  api::LeaseGrantRequest request;
+  if (!decode_call(*call, arena, &request)) return;
+  if (request.TTL > lease::kMaxTtlSeconds) return call->finish(api::rpc_error(api::Error::kLeaseTTLTooLarge));
+  if (!server.within_quota(64)) return call->finish(api::rpc_error(api::Error::kNoSpace));
+  // What the proposer decides goes into the log, so that every member does the same with it.
+  if (request.ID == 0) {
+    // Ids begin with the time of the start, which may not be later than that of an earlier one.
+    do {
+      request.ID = server.ids().next_lease();
+    } while (server.lessor().exists(request.ID));
+  }
+  request.TTL = server.lessor().effective_ttl(request.TTL);
+  server.propose(EntryKind::kLeaseGrant, wire::encode_to_buffer(request), std::move(call),
+                 [&server](UnaryCall& c, Outcome& outcome) {
+                   const api::ResponseHeader header = server.make_header(outcome.revision);
+                   c.reply(wire::encode_to_buffer(api::LeaseGrantResponse{
+                       .header = &header, .ID = outcome.lease_id, .TTL = outcome.lease_ttl}));
+                 });
+}
+
+void revoke(Server& server, plugin::Ref<UnaryCall> call) {
+  wire::Arena arena;
+  api::LeaseRevokeRequest request;
+  if (!decode_call(*call, arena, &request)) return;
+  server.propose(EntryKind::kLeaseRevoke, std::move(call), [&server](UnaryCall& c, Outcome& outcome) {
+    const api::ResponseHeader header = server.make_header(outcome.revision);
+    c.reply(wire::encode_to_buffer(api::LeaseRevokeResponse{.header = &header}));
+  });
+}
+
+namespace {
+
+// The last field of its message, encoded, as the last piece of an answer.
+plugin::Buffer piece_of(lease::Lessor::Bytes bytes) {
+  struct Shared : plugin::BufferControl {
+    lease::Lessor::Bytes bytes;
+  };
+  auto* shared = new Shared;
+  shared->bytes = std::move(bytes);
+  shared->free = [](plugin::BufferControl* c) noexcept { delete static_cast<Shared*>(c); };
+  return {shared, reinterpret_cast<const uint8_t*>(shared->bytes->data()), shared->bytes->size()};
+}
+
+std::string encode_keys(const lease::Lessor::Keys& keys) {
+  constexpr uint32_t kField = 5;  // LeaseTimeToLiveResponse.keys
+  size_t size = 0;
+  for (const std::string& key : keys) size += wire::bytes_field_size(kField, key.size());
+  wire::Writer out(size);
+  for (const std::string& key : keys) out.message_field(kField, key);
+  return std::string(out.view());
+}
+
+std::string encode_leases(const std::vector<lease::LeaseId>& leases) {
+  wire::Arena arena;
+  api::LeaseLeasesResponse response;
+  for (const lease::LeaseId id : leases) response.leases.push_back(arena, api::LeaseStatus{.ID = id});
+  return wire::encode_to_string(response);
+}
+
+// Where an answer goes out as a whole, the client reads first what it has asked for before, however long it
+// takes.
+bool comes_later(UnaryCall& call, uint64_t size, UniqueFunction<void()> again) {
+  if (size == 0 || call.long_message() != nullptr || call.has_room_for(size)) return false;
+  call.wait_for_room(size, std::move(again), api::RpcError(), UINT64_MAX);
+  return true;
+}
+
+void answer_time_to_live(Server& server, const plugin::Ref<UnaryCall>& call, int64_t left) {
+  if (call->ended()) return;
+  wire::Arena arena;
+  api::LeaseTimeToLiveRequest request;
+  if (!decode_call(*call, arena, &request)) return;
+  const api::ResponseHeader header = server.make_header(server.store().revision());
+  api::LeaseTimeToLiveResponse response{.header = &header, .ID = request.ID, .TTL = -1};
+  plugin::Buffer keys;
+  if (left >= 0 && server.lessor().exists(request.ID)) {
+    response.TTL = left;
+    response.grantedTTL = server.lessor().granted_ttl(request.ID);
+    if (request.keys) keys = piece_of(server.lessor().encoded_keys(request.ID, encode_keys));
+  }
+  // What is left by then is asked anew.
+  if (comes_later(*call, keys.size(), [&server, call] { time_to_live(server, call); })) return;
+  call->reply(wire::encode_to_buffer(response), std::move(keys));
+}
+
+}  // namespace
+
+// What is left of a lease's time only the leader knows; everything else is the same on every member.
+void time_to_live(Server& server, plugin::Ref<UnaryCall> call) {
+  wire::Arena arena;
+  api::LeaseTimeToLiveRequest request;
+  if (!decode_call(*call, arena, &request)) return;
+  server.cluster().ask_leader(
+      {Question::kLeaseTime, static_cast<uint64_t>(request.ID), {}},
+      server.now_ns() + server.request_timeout_ns(), true, [&server, call](const LeaderAnswer& answer) {
+        if (call->ended()) return;
+        if (answer.kind == LeaderAnswer::Kind::kFailed) return call->finish(answer.error);
+        server.pipeline().when_applied(
+            answer.index, [&server, call, left = answer.number] { answer_time_to_live(server, call, left); });
+      });
+}
+
+void list(Server& server, plugin::Ref<UnaryCall> call) {
+  plugin::Buffer leases = piece_of(server.lessor().encoded_list(encode_leases));
+  if (comes_later(*call, leases.size(), [&server, call] { list(server, call); })) return;
+  const api::ResponseHeader header = server.make_header(server.store().revision());
+  call->reply(wire::encode_to_buffer(api::LeaseLeasesResponse{.header = &header}), std::move(leases));
+}
+
+namespace {
+
+// Keep-alives are answered in order, many of them under way at a time: a client with thousands of leases has
+// one stream for all, and the way to the leader and on to a quorum may be long. The leader extends a lease
+// after a quorum round that began after the question came: one that was deposed without knowing extends
+// nothing.
+class KeepAliveCall final : public Call {
+ public:
+  KeepAliveCall(Server& server, const api::Method& method, const plugin::CallInfo& info,
+                plugin::ServerWriter* writer)
+      : Call(server, method, info, writer) {
+    ++streams_;
+  }
+  ~KeepAliveCall() override { --streams_; }
+
+  void on_message(plugin::Buffer message) noexcept override {
+    if (ended()) return;
+    wire::Arena arena(kMostDecoded);
+    api::LeaseKeepAliveRequest request;
+    auto error = wire::decode(&request, {message.chars(), message.size()}, arena);
+    if (error != wire::DecodeError::kNone)
+      return finish(api::undecodable_stream_message(wire::text_of(error)));
+    if (std::exchange(is_new_, false)) writer().request(at_once() - 1);
+    // The header comes from before the renewal: who sees a lease renewed at revision r must not have missed
+    // its revoke at r (etcd-surface §3.2).
+    const auto asked = asked_.insert(asked_.end(), {request.ID, server().store().revision(), {}});
+    server().cluster().ask_leader(
+        {Question::kRenewLease, static_cast<uint64_t>(request.ID), {}},
+        server().now_ns() + server().request_timeout_ns(), true,
+        [this, asked, keep = plugin::Ref<Call>::share(this)](const LeaderAnswer& answer) {
+          if (ended()) return;
+          if (answer.kind == LeaderAnswer::Kind::kFailed) return finish(answer.error);
+          asked->ttl = answer.number;
+          answer_in_order();
+        });
+  }
+  void on_half_close() noexcept override {
+    half_closed_ = true;
+    if (asked_.empty()) finish_ok();
+  }
+  void on_writable() noexcept override {
+    if (const uint64_t held = std::exchange(held_back_, 0); held != 0) writer().request(held);
+  }
+
+ private:
+  struct Asked {
+    lease::LeaseId id;
+    int64_t revision;
+    std::optional<int64_t> ttl;  // once the leader has answered
+  };
+
+  void answer_in_order() {
+    while (!ended() && !asked_.empty() && asked_.front().ttl) {
+      const Asked& first = asked_.front();
+      const api::ResponseHeader header = server().make_header(first.revision);
+      send(wire::encode_to_buffer(
+          api::LeaseKeepAliveResponse{.header = &header, .ID = first.id, .TTL = *first.ttl}));
+      asked_.pop_front();
+      ask_for_more();
+    }
+    if (half_closed_ && asked_.empty()) finish_ok();
+  }
+  // A client that does not read its answers is not asked for more. What else it has to read does not matter:
+  // its leases must live.
+  void ask_for_more() {
+    constexpr uint64_t kLittle = 2048;  // bytes; some fifty answers
+    const bool is_full = has_much_queued();
+    const bool is_read = writer().queued_bytes() <= kLittle || (!is_full && has_room_for(kPartBytes));
+    if (is_read && held_back_ == 0) return writer().request(1);
+    if (held_back_++ != 0 || is_full) return;
+    wait_for_room(
+        kPartBytes, [this, keep = plugin::Ref<Call>::share(this)] { on_writable(); }, api::RpcError(),
+        UINT64_MAX);
+  }
+  // Of a crowd each has fewer under way.
+  uint64_t at_once() const {
+    constexpr uint64_t kForAll = 8192, kLeast = 8, kMost = 256;
+    return std::clamp(kForAll / streams_, kLeast, kMost);
+  }
+  static inline uint64_t streams_ = 0;  // [loop], of which a process has one
+  std::list<Asked> asked_;
+  uint64_t held_back_ = 0;  // messages that may come once the client has read
+  bool is_new_ = true;
+  bool half_closed_ = false;
+};
+
+}  // namespace
+
+plugin::StreamReader* keep_alive(Server& server, const api::Method& method, const plugin::CallInfo& info,
+                                 plugin::ServerWriter* writer) {
+  return new KeepAliveCall(server, method, info, writer);
+}
+
+void answer_for_leader(Server& server, const AskCall& ask, UniqueFunction<void(const LeaderAnswer&)> done) {
+  const auto id = static_cast<lease::LeaseId>(ask.number);
+  const bool renews = ask.question == Question::kRenewLease;
+  server.pipeline().read_index(
+      [&server, id, renews, done = std::move(done)](const std::optional<api::RpcError>& failed) mutable {
+        if (failed) return done({LeaderAnswer::Kind::kFailed, *failed, 0, {}});
+        // The round may have gone to another leader than this one has been meanwhile.
+        if (!server.pipeline().leading()) return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+        lease::Lessor& lessor = server.lessor();
+        LeaderAnswer answer{LeaderAnswer::Kind::kDone, {}, 0, server.pipeline().applied()};
+        if (renews) {
+          answer.number = lessor.renew(id, server.now_ns());
+        } else {
+          answer.number = lessor.exists(id) ? lessor.remaining_seconds(id, server.now_ns()) : -1;
+        }
+        done(answer);
+      });
+}
+
+}  // namespace quorate::server::leases

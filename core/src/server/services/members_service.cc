@@ -1,0 +1,307 @@
+// The Cluster service: who is a member, and how that changes. etcd-surface §1.6.
+//
+// A change is judged and proposed by the leader, whichever member was called; that one answers when it has
+// applied the change itself.
+#include <algorithm>
+#include <set>
+
+#include "api/ids.h"
+#include "server/replication/cluster.h"
+#include "server/server.h"
+
+namespace quorate::server::cluster {
+namespace {
+
+using api::Error;
+using api::MethodId;
+using Kind = raft::ChangeItem::Kind;
+
+// Connections must have lasted so long before a change may lean on them (etcd's HealthInterval).
+constexpr uint64_t kHealthInterval = 5'000'000'000;
+// Of the leader's log that a learner must have to be promoted.
+constexpr uint64_t kReadyPercent = 90;
+
+wire::Repeated<api::Member> list_of(const Membership& membership, wire::Arena& arena) {
+  wire::Repeated<api::Member> members;
+  for (const auto& [id, info] : membership.members()) {
+    api::Member member{.ID = id, .name = info.name, .isLearner = info.is_learner};
+    for (const std::string& url : info.peer_urls) member.peerURLs.push_back(arena, url);
+    for (const std::string& url : info.client_urls) member.clientURLs.push_back(arena, url);
+    members.push_back(arena, member);
+  }
+  return members;
+}
+
+void answer_members(Server& server, UnaryCall& call) {
+  wire::Arena arena;
+  const api::ResponseHeader header = server.make_header(0);
+  api::MemberListResponse response{.header = &header};
+  response.members = list_of(server.membership(), arena);
+  call.reply(wire::encode_to_buffer(response));
+}
+
+// http://host:port or https://host:port without a path, unix:// or unixs:// with one: what etcd takes.
+bool valid_peer_url(std::string_view url) {
+  const size_t colon = url.find("://");
+  if (colon == url.npos) return false;
+  const std::string_view scheme = url.substr(0, colon), rest = url.substr(colon + 3);
+  if (scheme == "unix" || scheme == "unixs") return !rest.empty();
+  if (scheme != "http" && scheme != "https") return false;
+  const size_t port = rest.rfind(':');
+  return port != rest.npos && rest.find_first_of("/?# @") == rest.npos &&
+         std::all_of(rest.begin() + static_cast<ptrdiff_t>(port) + 1, rest.end(),
+                     [](char c) { return c >= '0' && c <= '9'; }) &&
+         (rest.find(':') == port || rest.front() == '[');
+}
+
+// As etcd reads them: a list is often written with spaces after its commas.
+std::string tidy_url(std::string_view url) {
+  constexpr std::string_view kSpace = " \t\r\n";
+  const size_t begin = url.find_first_not_of(kSpace);
+  if (begin == url.npos) return "";
+  std::string out(url.substr(begin, url.find_last_not_of(kSpace) + 1 - begin));
+  const size_t scheme = std::min(out.find("://"), out.size());
+  std::transform(out.begin(), out.begin() + static_cast<ptrdiff_t>(scheme), out.begin(),
+                 [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
+  return out;
+}
+
+template <typename Urls>
+std::optional<std::vector<std::string>> sorted_urls(const Urls& urls) {
+  std::vector<std::string> out;
+  for (std::string_view url : urls) out.push_back(tidy_url(url));
+  if (out.empty() || !std::all_of(out.begin(), out.end(), valid_peer_url)) return std::nullopt;
+  std::sort(out.begin(), out.end());
+  return out;
+}
+
+// ---- Strict reconfiguration: what could cost the quorum is refused. `joining`: voters that the change adds;
+// `leaving`: the one it removes. Members count as started once they have told their name.
+bool enough_started(const Membership& membership, uint64_t joining, bool joining_started, uint64_t leaving) {
+  uint64_t members = joining, started = joining_started ? joining : 0;
+  for (const auto& [id, info] : membership.members()) {
+    if (info.is_learner || id == leaving) continue;
+    ++members;
+    started += !info.name.empty();
+  }
+  // A second member for a cluster of one that was restored from a backup.
+  if (joining == 1 && !joining_started && started == 1 && members == 2) return true;
+  return started >= members / 2 + 1;
+}
+
+uint64_t voters_of(const Membership& membership) {
+  uint64_t voters = 0;
+  for (const auto& [id, info] : membership.members()) voters += !info.is_learner;
+  return voters;
+}
+
+struct Change {
+  raft::ChangeItem item;
+  MemberInfo info;
+};
+using Judged = std::optional<Error>;
+
+Judged judge_urls(const Membership& membership, const MemberInfo& wanted) {
+  for (const auto& [id, info] : membership.members()) {
+    if (id == wanted.id) continue;
+    for (const std::string& url : wanted.peer_urls) {
+      if (std::count(info.peer_urls.begin(), info.peer_urls.end(), url) != 0) return Error::kPeerURLExist;
+    }
+  }
+  return std::nullopt;
+}
+
+// As etcd: first whether the cluster is fit for a change, then whether the change makes sense.
+Judged judge_add(Server& server, const api::MemberAddRequest& request, Change* out) {
+  const Membership& membership = server.membership();
+  auto urls = sorted_urls(request.peerURLs);
+  if (!urls) return Error::kMemberBadURLs;
+  if (server.options().strict_reconfig) {
+    if (!request.isLearner && !enough_started(membership, 1, false, 0)) return Error::kMemberNotEnoughStarted;
+    const uint64_t voters = voters_of(membership);
+    // The new member counts as one that is not there.
+    if (voters > 1 &&
+        server.cluster().connected_voters(server.now_ns() - kHealthInterval) < (voters + 1) / 2 + 1)
+      return Error::kUnhealthy;
+  }
+  const auto now = static_cast<int64_t>(server.runtime().executor->clock().unix_ns() / 1'000'000'000);
+  out->info = {
+      .id = api::member_id(*urls, "", now).value, .peer_urls = *urls, .is_learner = request.isLearner};
+  out->item = {request.isLearner ? Kind::kAddLearner : Kind::kAddVoter, MemberId(out->info.id)};
+  if (membership.removed().contains(out->info.id)) return Error::kMemberNotFound;
+  if (membership.find(out->info.id) != nullptr) return Error::kMemberExist;
+  if (auto error = judge_urls(membership, out->info)) return error;
+  const uint64_t learners = membership.members().size() - voters_of(membership);
+  if (request.isLearner && learners >= server.options().max_learners) return Error::kTooManyLearners;
+  return std::nullopt;
+}
+
+Judged judge_remove(Server& server, const api::MemberRemoveRequest& request, Change* out) {
+  const Membership& membership = server.membership();
+  const MemberInfo* known = membership.find(request.ID);
+  if (known == nullptr) return Error::kMemberNotFound;
+  out->item = {Kind::kRemove, MemberId(request.ID)};
+  if (known->is_learner || !server.options().strict_reconfig) return std::nullopt;
+  if (!enough_started(membership, 0, false, request.ID)) return Error::kMemberNotEnoughStarted;
+  // One that is down is no loss.
+  if (request.ID != membership.self && server.cluster().connected_since_ns(MemberId(request.ID)) == 0)
+    return std::nullopt;
+  const uint64_t active = server.cluster().connected_voters(server.now_ns() - kHealthInterval);
+  if (active - 1 < 1 + (voters_of(membership) - 1) / 2) return Error::kUnhealthy;
+  return std::nullopt;
+}
+
+Judged judge_update(Server& server, const api::MemberUpdateRequest& request, Change* out) {
+  if (server.membership().find(request.ID) == nullptr) return Error::kMemberNotFound;
+  auto urls = sorted_urls(request.peerURLs);
+  if (!urls) return Error::kMemberBadURLs;
+  out->info = {.id = request.ID, .peer_urls = *urls};
+  out->item = {Kind::kUpdate, MemberId(request.ID)};
+  return judge_urls(server.membership(), out->info);
+}
+
+// In etcd's order: whether the member has the log is asked before whether it is a learner.
+Judged judge_promote(Server& server, const api::MemberPromoteRequest& request, Change* out) {
+  const MemberInfo* known = server.membership().find(request.ID);
+  if (known == nullptr) return Error::kMemberNotFound;
+  const raft::Leader* leader = server.raft().as_leader();
+  const uint64_t last = server.raft().log().last().index.value;
+  auto at = leader->members.find(MemberId(request.ID));
+  uint64_t match = request.ID == server.membership().self ? last : 0;
+  if (at != leader->members.end()) match = at->second.match.value;
+  if (match * 100 < last * kReadyPercent) return Error::kLearnerNotReady;
+  if (!known->is_learner) return Error::kMemberNotLearner;
+  if (server.options().strict_reconfig && !enough_started(server.membership(), 1, true, 0))
+    return Error::kMemberNotEnoughStarted;
+  out->info = *known;
+  out->item = {Kind::kAddVoter, MemberId(request.ID)};
+  return std::nullopt;
+}
+
+template <typename Request, typename Judge>
+std::optional<api::RpcError> decode_and_judge(Server& server, std::string_view bytes, Judge judge,
+                                              Change* out) {
+  wire::Arena arena(kMostDecoded);
+  Request request;
+  if (auto error = wire::decode(&request, bytes, arena); error != wire::DecodeError::kNone)
+    return api::undecodable_request(wire::text_of(error));
+  if (auto error = judge(server, request, out)) return api::rpc_error(*error);
+  return std::nullopt;
+}
+
+std::optional<api::RpcError> judge(Server& server, const AskCall& call, Change* out) {
+  switch (static_cast<MethodId>(call.number)) {
+    case MethodId::kClusterMemberAdd:
+      return decode_and_judge<api::MemberAddRequest>(server, call.bytes, judge_add, out);
+    case MethodId::kClusterMemberRemove:
+      return decode_and_judge<api::MemberRemoveRequest>(server, call.bytes, judge_remove, out);
+    case MethodId::kClusterMemberUpdate:
+      return decode_and_judge<api::MemberUpdateRequest>(server, call.bytes, judge_update, out);
+    case MethodId::kClusterMemberPromote:
+      return decode_and_judge<api::MemberPromoteRequest>(server, call.bytes, judge_promote, out);
+    default:
+      return api::RpcError{api::GrpcCode::kInvalidArgument, "no change of members"};
+  }
+}
+
+// What the client is told: the change has been applied here.
+void answer_change(Server& server, UnaryCall& call, uint64_t id) {
+  wire::Arena arena;
+  const api::ResponseHeader header = server.make_header(0);
+  const auto members = list_of(server.membership(), arena);
+  switch (call.method().id) {
+    case MethodId::kClusterMemberAdd: {
+      api::Member added{.ID = id};
+      if (const MemberInfo* info = server.membership().find(id)) {
+        added.isLearner = info->is_learner;
+        for (const std::string& url : info->peer_urls) added.peerURLs.push_back(arena, url);
+      }
+      return call.reply(wire::encode_to_buffer(
+          api::MemberAddResponse{.header = &header, .member = &added, .members = members}));
+    }
+    case MethodId::kClusterMemberRemove:
+      return call.reply(
+          wire::encode_to_buffer(api::MemberRemoveResponse{.header = &header, .members = members}));
+    case MethodId::kClusterMemberUpdate:
+      return call.reply(
+          wire::encode_to_buffer(api::MemberUpdateResponse{.header = &header, .members = members}));
+    default:
+      return call.reply(
+          wire::encode_to_buffer(api::MemberPromoteResponse{.header = &header, .members = members}));
+  }
+}
+
+}  // namespace
+
+void member_list(Server& server, plugin::Ref<UnaryCall> call) {
+  wire::Arena arena;
+  api::MemberListRequest request;
+  if (!decode_call(*call, arena, &request)) return;
+  if (!request.linearizable) return answer_members(server, *call);
+  server.read_barrier(std::move(call), [&server](UnaryCall& c) { answer_members(server, c); });
+}
+
+// Without a leader nobody decides. But why the cluster is not fit for a change any member can tell, as in
+// etcd.
+std::optional<api::RpcError> unfit(Server& server, const AskCall& ask) {
+  const auto method = static_cast<MethodId>(ask.number);
+  if (server.raft().leader() || method == MethodId::kClusterMemberPromote) return std::nullopt;
+  Change ignored;
+  const std::optional<api::RpcError> error = judge(server, ask, &ignored);
+  for (Error known : {Error::kUnhealthy, Error::kMemberNotEnoughStarted, Error::kMemberBadURLs}) {
+    if (error && *error == api::rpc_error(known)) return error;
+  }
+  return std::nullopt;  // the list of members may be old
+}
+
+void change_members(Server& server, plugin::Ref<UnaryCall> call) {
+  AskCall ask{Question::kChangeMembers, static_cast<uint64_t>(call->method().id),
+              std::string(call->message().chars(), call->message().size())};
+  if (auto error = unfit(server, ask)) return call->finish(*error);
+  server.cluster().ask_leader(std::move(ask), server.now_ns() + server.request_timeout_ns(), false,
+                              [&server, call](const LeaderAnswer& answer) {
+                                if (call->ended()) return;
+                                if (answer.kind == LeaderAnswer::Kind::kFailed)
+                                  return call->finish(answer.error);
+                                server.pipeline().when_applied(
+                                    answer.index, [&server, call, id = static_cast<uint64_t>(answer.number)] {
+                                      if (!call->ended()) answer_change(server, *call, id);
+                                    });
+                              });
+}
+
+void decide_change(Server& server, const AskCall& call, UniqueFunction<void(const LeaderAnswer&)> done) {
+  const raft::Leader* leader = server.raft().as_leader();
+  if (leader == nullptr) return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+  // One at a time, each judged by what the one before has made of the cluster.
+  if (leader->pending_change > server.pipeline().applied()) {
+    return server.pipeline().when_applied(
+        leader->pending_change,
+        [&server, call, done = std::move(done)]() mutable { decide_change(server, call, std::move(done)); });
+  }
+  Change change;
+  if (auto error = judge(server, call, &change)) return done({LeaderAnswer::Kind::kFailed, *error, 0, {}});
+  raft::ConfChange proposal{.items = {change.item}};
+  if (change.info.id != 0) {
+    const std::string context = encode_member(change.info);
+    proposal.context = plugin::Buffer::copy_of({context.data(), context.size()});
+  }
+  auto shared = std::make_shared<UniqueFunction<void(const LeaderAnswer&)>>(std::move(done));
+  auto index = std::make_shared<Index>();
+  const raft::Proposed proposed = server.pipeline().propose_change(
+      proposal, [shared, index, id = change.item.member.value](Outcome& outcome) {
+        if (outcome.error) return (*shared)({LeaderAnswer::Kind::kFailed, *outcome.error, 0, {}});
+        (*shared)({LeaderAnswer::Kind::kDone, {}, static_cast<int64_t>(id), *index});
+      });
+  *index = proposed.first;
+  if (proposed.ok()) return;
+  if (proposed.error == raft::ProposeError::kInvalidChange) {
+    return (*shared)({LeaderAnswer::Kind::kFailed,
+                      api::untranslated(std::string("etcdserver: ") + proposed.detail),
+                      0,
+                      {}});
+  }
+  (*shared)({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});  // asked again, here or elsewhere
+}
+
+}  // namespace quorate::server::cluster

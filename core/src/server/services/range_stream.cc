@@ -1,0 +1,242 @@
+// KV.RangeStream (3.7): a Range in chunks, at the revision of the first one. etcd-surface §1.3 "RangeStream".
+#include <algorithm>
+#include <limits>
+#include <memory>
+
+#include "runtime/in_pieces.h"
+#include "runtime/turns.h"
+#include "server/rpc/kept_bytes.h"
+#include "server/rpc/pieces.h"
+#include "server/server.h"
+#include "server/state/txn.h"
+#include "wire/reader.h"
+
+namespace quorate::server::kv {
+namespace {
+
+constexpr int64_t kFirstChunk = 10;  // keys
+// About; etcd's are as large as a request, but a crowd may read none.
+constexpr uint64_t kChunkBytes = 64u << 10;
+// Of a chunk in memory. A larger record comes alone, in parts.
+constexpr uint64_t kMostBytes = 2 * kChunkBytes;
+
+// The next chunk's limit of keys: doubled or halved when the last one was far from `target` bytes. Never 0,
+// which would mean no limit.
+int64_t next_limit(int64_t limit, uint64_t size, uint64_t target) {
+  if (size < target / 2 && limit < std::numeric_limits<int64_t>::max() / 2) limit *= 2;
+  if (size > target * 2) limit /= 2;
+  return std::max<int64_t>(limit, 1);
+}
+
+// The next chunk begins behind it.
+std::string key_of(const mvcc::Record& record) {
+  wire::FieldReader fields({record.chars(), record.size});
+  while (fields.next()) {
+    if (fields.number() == 1 && fields.is_bytes()) return std::string(fields.bytes());
+  }
+  return {};
+}
+
+class RangeStreamCall final : public ServerStreamCall {
+ public:
+  using ServerStreamCall::ServerStreamCall;
+
+  // The client has read enough of what is queued.
+  void on_writable() noexcept override {
+    if (waiting_) next();
+  }
+
+ private:
+  void begin(const plugin::Buffer& message) override {
+    wire::Arena arena(kMostDecoded);
+    api::RangeRequest request;
+    auto error = wire::decode(&request, {message.chars(), message.size()}, arena);
+    if (error != wire::DecodeError::kNone)
+      return finish(api::undecodable_stream_message(wire::text_of(error)));
+    if (auto refused = check(request)) return finish(*refused);
+    query_ = to_query(request);
+    key_ = std::string(request.key);
+    range_end_ = std::string(request.range_end);
+    total_ = query_.limit <= 0 ? std::numeric_limits<int64_t>::max() : query_.limit;
+    query_.limit = std::min(kFirstChunk, total_);
+    auto begin = [this, keep = plugin::Ref<Call>::share(this)](const auto& failed) {
+      if (failed) return finish(*failed);
+      next();
+    };
+    if (request.serializable) return server().when_caught_up(std::move(begin));
+    server().pipeline().read_index(std::move(begin));
+  }
+
+  bool lasts() const override { return false; }
+  uint64_t request_size() const override { return key_.size() + range_end_.size(); }
+  static std::optional<api::RpcError> check(const api::RangeRequest& r) {
+    if (auto error = check_range(r)) return api::rpc_error(*error);
+    using Order = api::RangeRequest::SortOrder;
+    const bool natural =
+        r.sort_order == Order::kNone ||
+        (r.sort_order == Order::kAscend && r.sort_target == api::RangeRequest::SortTarget::kKey);
+    if (!natural) return api::unimplemented("RangeStream does not support custom sort orders");
+    if (r.min_mod_revision != 0 || r.max_mod_revision != 0 || r.min_create_revision != 0 ||
+        r.max_create_revision != 0) {
+      return api::unimplemented("RangeStream does not support revision filters");
+    }
+    return std::nullopt;
+  }
+
+  void next() {
+    waiting_ = false;
+    if (ended() || !may_take_long([this, keep = plugin::Ref<Call>::share(this)] { next(); })) return;
+    if (large_ != nullptr && !large_->record.empty()) {
+      const plugin::Buffer kept = large_->record;
+      return give_large({kept.data(), kept.size()});
+    }
+    const std::shared_ptr<Turns>& parts = server().parts();
+    if (parts->take_now()) return read(Seat(parts));
+    parts->take([this, parts, keep = plugin::Ref<Call>::share(this)] { read(Seat(parts)); });
+  }
+
+  // `seat`: thousands may look for their first chunk at the same time.
+  void read(Seat seat) {
+    if (ended()) return;
+    query_.interval = api::Interval::of(key_, range_end_);
+    query_.max_bytes = query_.limit == 1 ? 0 : std::min(kMostBytes, InPieces::most_in_turn());
+    server().store().range(query_, [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat)](
+                                       const mvcc::RangeResult& result) { chunk(result); });
+  }
+
+  void chunk(const mvcc::RangeResult& result) {
+    if (ended()) return;
+    if (result.error != mvcc::ReadError::kNone) return finish(to_error(result.error, result.text));
+    if (large_ != nullptr) return give_large(result.records.front());
+    if (result.cursor != nullptr) {
+      query_.limit = std::max<int64_t>(query_.limit / 2, 1);
+      return next_soon();
+    }
+    const uint64_t size = encoded_size(result.records);
+    const bool is_large = size > kPartBytes && result.records.size() == 1 && long_message() != nullptr;
+    const auto size_of_chunk = static_cast<int64_t>(result.records.size());
+    const bool done = query_.count_only || !result.more || sent_ + size_of_chunk == total_;
+    // Where more follows, a little is as good as much: thousands of clients that read nothing each had some.
+    if (!may_send(is_large || !done ? kPartBytes : size)) return;
+    if (header_revision_ == 0) {
+      header_revision_ = result.current_revision;
+      if (query_.revision <= 0) query_.revision = result.current_revision;  // pinned for the rest
+    }
+    // Who names a target but no order gets a chunk sorted by it, whose last key is not where the next one
+    // begins: what takes more than one is in the order of the keys. (etcd 3.7 leaves keys out there.)
+    if (!done && query_.target != mvcc::SortTarget::kKey) {
+      query_.target = mvcc::SortTarget::kKey;
+      return next_soon();
+    }
+    sent_ += size_of_chunk;
+    wire::Writer body;
+    if (done) server().header().write(body, header_revision_, server().term());
+    if (is_large) {
+      body.message_header(2, result.records[0].size);
+    } else {
+      for (const mvcc::Record& record : result.records) body.message_field(2, {record.chars(), record.size});
+    }
+    wire::Writer end;
+    if (done) {
+      // Each chunk counts what is left from its first key on: together with what went before, the whole
+      // range.
+      const int64_t before = sent_ - size_of_chunk;
+      end.varint_field(3, result.more);
+      end.varint_field(4, static_cast<uint64_t>(before + result.count));
+    }
+    if (is_large) return begin_large(result.records[0], body.view(), end.take(), done);
+    wire::Writer message;
+    message.message_header(1, body.size() + end.size());
+    message.append(body.view());
+    message.append(end.view());
+    send(message.take());
+    if (done) return finish_ok();
+    go_on_behind(result.records.back(), body.size());
+  }
+
+  // Whether the client may be given so much now. False: it has other answers to read first, however long it
+  // takes, and next() follows.
+  bool may_send(uint64_t bytes) {
+    if (has_room_for(bytes)) return true;
+    wait_for_room(
+        bytes, [this, keep = plugin::Ref<Call>::share(this)] { next(); }, api::RpcError(), UINT64_MAX);
+    return false;
+  }
+
+  void go_on_behind(const mvcc::Record& last, uint64_t size) {
+    key_ = key_of(last) + '\0';
+    query_.limit = std::min(
+        next_limit(query_.limit, size, std::min(kChunkBytes, 2 * InPieces::most_in_turn())), total_ - sent_);
+    if (has_much_queued()) {
+      waiting_ = true;
+    } else {
+      next_soon();
+    }
+  }
+
+  // ---- A chunk of one large record. Where many read, each has a part of it in memory, and it is read again
+  // for the next one.
+
+  void begin_large(const mvcc::Record& record, std::string_view begin, plugin::Buffer end, bool is_last) {
+    wire::Writer message;
+    message.message_header(1, begin.size() + record.size + end.size());
+    message.append(begin);
+    long_message()->begin(message.size() + record.size + end.size());
+    add(message.take());
+    large_ = std::make_unique<Large>();
+    large_->end = std::move(end);
+    large_->is_last = is_last;
+    query_.limit = 1;
+    give_large(record);
+  }
+  void keep_large(const mvcc::Record& record) {
+    if (!large_->share.holds() && large_->share.keep(record.size, server().options().max_request_bytes))
+      large_->record = plugin::Buffer::copy_of({record.data, record.size});
+  }
+  void give_large(const mvcc::Record& record) {
+    while (large_->sent < record.size) {
+      if (has_much_queued()) {
+        waiting_ = true;
+        return keep_large(record);
+      }
+      if (!may_send(kPartBytes)) return keep_large(record);
+      const uint64_t size = std::min(kPieceBytes, record.size - large_->sent);
+      add(plugin::Buffer::copy_of({record.data + large_->sent, size}));
+      large_->sent += size;
+      if (ended()) return;
+    }
+    const std::unique_ptr<Large> large = std::move(large_);
+    if (!large->end.empty()) add(large->end);
+    if (large->is_last) return finish_ok();
+    go_on_behind(record, record.size);
+  }
+  void add(const plugin::Buffer& bytes) { long_message()->piece({&bytes, 1}); }
+
+  // Not from within the last chunk's callback: a long range must not become a deep stack.
+  void next_soon() {
+    server().runtime().executor->post([this, keep = plugin::Ref<Call>::share(this)] { next(); });
+  }
+
+  struct Large {
+    uint64_t sent = 0;   // of the record
+    plugin::Buffer end;  // of the message
+    bool is_last = false;
+    plugin::Buffer record;  // if there is room for it
+    KeptRecords share;
+  };
+  std::unique_ptr<Large> large_;  // is being sent
+  mvcc::RangeQuery query_{.interval = api::Interval::all()};
+  std::string key_, range_end_;
+  int64_t total_ = 0, sent_ = 0, header_revision_ = 0;
+  bool waiting_ = false;
+  const InPieces in_pieces_;
+};
+
+}  // namespace
+
+plugin::StreamReader* range_stream(Server& server, const api::Method& method, const plugin::CallInfo& info,
+                                   plugin::ServerWriter* writer) {
+  return new RangeStreamCall(server, method, info, writer);
+}
+
+}  // namespace quorate::server::kv

@@ -1,0 +1,437 @@
+#include "server/state/applier.h"
+
+#include <charconv>
+
+#include "api/ids.h"
+#include "api/messages.h"
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "server/state/members_record.h"
+#include "wire/codec.h"
+
+namespace quorate::server {
+namespace {
+
+using api::AlarmType;
+using api::Error;
+
+// The node's own meta records: a prefix and the id in hex. docs/formats.md.
+constexpr std::string_view kLeasePrefix = "lease/";
+constexpr std::string_view kAlarmPrefix = "alarm/";
+constexpr std::string_view kClusterVersionKey = "cluster_version";
+
+constexpr uint64_t kMostDeciding = 1u << 20;  // bytes of records that decide, all at once
+
+std::string lease_key(int64_t id) {
+  return std::string(kLeasePrefix) + api::to_hex(static_cast<uint64_t>(id));
+}
+std::string alarm_key(const Alarms::Alarm& a) {
+  return std::string(kAlarmPrefix) + api::to_hex(a.member) + "/" +
+         std::to_string(static_cast<int32_t>(a.type));
+}
+std::string member_key(uint64_t id) { return std::string(kMemberRecord) + api::to_hex(id); }
+std::string removed_key(uint64_t id) { return std::string(kRemovedRecord) + api::to_hex(id); }
+
+bool parse_hex(std::string_view text, uint64_t* out) {
+  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *out, 16);
+  return error == std::errc() && end == text.data() + text.size();
+}
+bool parse_decimal(std::string_view text, int64_t* out) {
+  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), *out);
+  return error == std::errc() && end == text.data() + text.size();
+}
+
+}  // namespace
+
+// A transaction; a delete is one of a single operation.
+struct Applier::Sliced {
+  wire::Arena arena;
+  api::TxnRequest txn;
+  api::DeleteRangeRequest remove;
+  api::RequestOp op;
+  TxnOutcome removed;
+  std::optional<Execution> execution;
+};
+
+Applier::Applier(State state, uint64_t slice_keys) : state_(state), slice_keys_(slice_keys) {}
+Applier::~Applier() = default;
+
+// ---- Restoring
+// -------------------------------------------------------------------------------------------------------
+
+plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_ns) {
+  auto damaged = [](std::string_view key) {
+    return plugin::Status(plugin::Code::kCorruption,
+                          "the meta record '" + std::string(key) + "' is malformed");
+  };
+  for (const auto& [key, value] : recovered.meta) {
+    std::string_view name = key;
+    if (name.starts_with(kLeasePrefix)) {
+      if (QUORATE_MUTANT(30)) continue;
+      uint64_t id = 0;
+      int64_t ttl = 0;
+      if (!parse_hex(name.substr(kLeasePrefix.size()), &id) || !parse_decimal(value, &ttl))
+        return damaged(key);
+      state_.lessor.grant(static_cast<int64_t>(id), ttl, now_ns);
+    } else if (name.starts_with(kAlarmPrefix)) {
+      name.remove_prefix(kAlarmPrefix.size());
+      const size_t slash = name.find('/');
+      Alarms::Alarm alarm;
+      int64_t type = 0;
+      if (slash == name.npos || !parse_hex(name.substr(0, slash), &alarm.member) ||
+          !parse_decimal(name.substr(slash + 1), &type))
+        return damaged(key);
+      alarm.type = static_cast<AlarmType>(type);
+      if (!QUORATE_MUTANT(31)) state_.alarms.activate(alarm);
+    } else if (name == kClusterVersionKey) {
+      state_.membership.cluster_version = value;
+    }
+  }
+  if (!overlay_members(recovered.meta, &state_.membership)) return damaged(kMemberRecord);
+  state_.store.for_each_leased(
+      [&](std::string_view key, int64_t lease) { state_.lessor.move_key(key, 0, lease); });
+  return {};
+}
+
+// ---- Before an apply
+// -----------------------------------------------------------------------------------------------------
+
+Applier::Needs Applier::needs(const plugin::Buffer& data) {
+  Needs out;
+  auto entry = decode_entry(data);
+  if (!entry) return out;
+  wire::Arena arena;
+  auto decodes = [&](auto* r) { return wire::decode(r, entry->request, arena) == wire::DecodeError::kNone; };
+  api::PutRequest put;
+  // Most puts decide nothing by a record: they are recognised without a look at the index.
+  if (entry->kind == EntryKind::kPut && (!decodes(&put) || !put.ignore_value)) return out;
+  std::vector<mvcc::KeyVersion> deciding;
+  mvcc::Walk walk{slice_keys_, {}};
+  if (entry->kind == EntryKind::kPut) {
+    if (auto version = state_.store.get(put.key)) deciding.push_back(*version);
+  } else if (entry->kind == EntryKind::kTxn) {
+    api::TxnRequest r;
+    if (decodes(&r)) collect_deciding(r, state_.store, &deciding, &walk);
+  } else if (entry->kind == EntryKind::kDeleteRange) {
+    api::DeleteRangeRequest r;
+    if (!decodes(&r) || r.range_end.empty()) return out;
+    state_.store.scan(
+        api::Interval::of(r.key, r.range_end), [](std::string_view, const mvcc::KeyVersion&) { return true; },
+        &walk);
+  } else if (entry->kind == EntryKind::kLeaseRevoke) {
+    api::LeaseRevokeRequest r;
+    const auto* keys = decodes(&r) ? state_.lessor.keys(r.ID) : nullptr;
+    out.slices = keys != nullptr && keys->size() > slice_keys_;
+  }
+  uint64_t bytes = 0;
+  for (const mvcc::KeyVersion& version : deciding) bytes += version.record_size;
+  out.slices = out.slices || walk.rest || (deciding.size() > 1 && bytes > kMostDeciding);
+  if (out.slices) return out;
+  for (const mvcc::KeyVersion& version : deciding) {
+    mvcc::Record record;
+    if (deciding_.has(version)) continue;
+    if (state_.store.hot(version, &record) && resolve(version, record)) continue;
+    out.records.push_back(version);
+  }
+  return out;
+}
+
+bool Applier::resolve(const mvcc::KeyVersion& version, mvcc::Record record) {
+  bool ok = false;
+  std::string_view value = value_of(record, &ok);
+  if (ok) deciding_.add(version.mod, std::string(value));
+  return ok;
+}
+
+// ---- Applying
+// --------------------------------------------------------------------------------------------------------
+
+std::span<const mvcc::Event> Applier::apply(Index index, Term term, const plugin::Buffer& data, bool answer,
+                                            uint64_t now_ns, Outcome* out) {
+  auto events = state_.store.apply(index, term, [&](mvcc::Apply& apply) {
+    // Nonsense in the log is refused on every member alike, and changes nothing.
+    if (auto entry = decode_entry(data)) {
+      dispatch(apply, *entry, answer, now_ns, out);
+    } else {
+      out->error = api::untranslated("etcdserver: malformed log entry");
+    }
+  });
+  deciding_.clear();
+  out->revision = state_.store.revision();
+  return events;
+}
+
+void Applier::apply_nothing(Index index, Term term) {
+  state_.store.apply(index, term, [](mvcc::Apply&) {});
+}
+
+void Applier::apply_change(const raft::Entry& entry, const char* refused, Outcome* out) {
+  state_.store.apply(entry.index, entry.term, [&](mvcc::Apply& apply) {
+    std::optional<raft::ConfChange> change = raft::decode_conf_change(entry.data);
+    if (refused != nullptr || !change) {
+      out->error = api::untranslated(std::string("etcdserver: membership change refused: ") +
+                                     (refused != nullptr ? refused : "malformed"));
+      return;
+    }
+    MemberInfo told;
+    const bool has_info =
+        !change->context.empty() && decode_member({change->context.chars(), change->context.size()}, &told);
+    for (const raft::ChangeItem& item : change->items)
+      change_member(apply, item, has_info && told.id == item.member.value ? &told : nullptr);
+  });
+  out->revision = state_.store.revision();
+}
+
+void Applier::change_member(mvcc::Apply& apply, const raft::ChangeItem& item, const MemberInfo* told) {
+  using Kind = raft::ChangeItem::Kind;
+  const uint64_t id = item.member.value;
+  const MemberInfo* known = state_.membership.find(id);
+  if (id == 0 || (known == nullptr && (told == nullptr || item.kind == Kind::kUpdate))) return;
+  if (item.kind == Kind::kRemove) return remove_member(apply, id, {});
+  MemberInfo info = known != nullptr ? *known : *told;
+  if (item.kind == Kind::kUpdate) {
+    if (told != nullptr) info.peer_urls = told->peer_urls;
+  } else {
+    info.is_learner = item.kind == Kind::kAddLearner;
+  }
+  apply.set_meta(member_key(id), encode_member(info));
+  state_.membership.set(std::move(info));
+}
+
+void Applier::remove_member(mvcc::Apply& apply, uint64_t id, const peer::Promised& shared) {
+  state_.membership.remove(id, shared);
+  apply.set_meta(member_key(id), "");
+  apply.set_meta(removed_key(id),
+                 std::to_string(shared.term.value) + " " + std::to_string(shared.last_index.value));
+}
+
+void Applier::dispatch(mvcc::Apply& apply, const EntryView& entry, bool answer, uint64_t now_ns,
+                       Outcome* out) {
+  switch (entry.kind) {
+    case EntryKind::kPut:
+      return put(apply, entry.request, answer, out);
+    case EntryKind::kDeleteRange:
+      return remove(apply, entry.request, answer, out);
+    case EntryKind::kTxn:
+      return txn(apply, entry.request, answer, out);
+    case EntryKind::kCompaction:
+      return compact(apply, entry.request, out);
+    case EntryKind::kLeaseGrant:
+      return grant(apply, entry.request, now_ns, out);
+    case EntryKind::kLeaseRevoke:
+      revoke(apply, entry.request, UINT64_MAX, out);
+      return;
+    case EntryKind::kAlarm:
+      return alarm(apply, entry.request, out);
+    case EntryKind::kPublish:
+      return publish(apply, entry.request, out);
+    case EntryKind::kClusterVersion:
+      return cluster_version(apply, entry.request, out);
+    case EntryKind::kForgetMembers:
+      return forget_members(apply, entry.request, out);
+  }
+}
+
+bool Applier::refused(bool needs_space, Outcome* out) const {
+  if (state_.alarms.active(AlarmType::kCorrupt)) {
+    out->error = api::rpc_error(Error::kCorrupt);
+  } else if (needs_space && state_.alarms.active(AlarmType::kNoSpace)) {
+    out->error = api::rpc_error(Error::kNoSpace);
+  }
+  return out->error.has_value();
+}
+
+namespace {
+
+// A request in the log was checked before it was proposed; what does not decode came from a broken or hostile
+// leader.
+template <typename Request>
+bool decode_request(std::string_view bytes, wire::Arena& arena, Request* request, Outcome* out) {
+  if (wire::decode(request, bytes, arena) == wire::DecodeError::kNone) return true;
+  out->error = api::untranslated("etcdserver: malformed request in a log entry");
+  return false;
+}
+
+void refuse(std::optional<Error> error, Outcome* out) {
+  if (error) out->error = api::rpc_error(*error);
+}
+
+}  // namespace
+
+void Applier::put(mvcc::Apply& apply, std::string_view bytes, bool answer, Outcome* out) {
+  wire::Arena arena;
+  api::PutRequest r;
+  if (refused(true, out) || !decode_request(bytes, arena, &r, out)) return;
+  if (auto error = check_put(r)) return refuse(error, out);
+  Effects e = effects(apply, answer);
+  if (auto error = e.check(r)) return refuse(error, out);
+  e.put(r, &out->op);
+}
+
+bool Applier::decode_delete(std::string_view bytes, wire::Arena& arena, api::DeleteRangeRequest* r,
+                            Outcome* out) const {
+  if (refused(false, out) || !decode_request(bytes, arena, r, out)) return false;
+  refuse(check_delete(*r), out);
+  return !out->error;
+}
+
+void Applier::remove(mvcc::Apply& apply, std::string_view bytes, bool answer, Outcome* out) {
+  wire::Arena arena;
+  api::DeleteRangeRequest r;
+  if (decode_delete(bytes, arena, &r, out)) effects(apply, answer).remove(r, &out->op);
+}
+
+bool Applier::decode_txn(std::string_view bytes, wire::Arena& arena, api::TxnRequest* r, Outcome* out) const {
+  if (!decode_request(bytes, arena, r, out) || refused(cost(*r) > 0, out)) return false;
+  // The limit of operations is the proposer's option and was its to check; the rest holds for every member.
+  refuse(check_txn(*r, UINT32_MAX), out);
+  return !out->error;
+}
+
+void Applier::txn(mvcc::Apply& apply, std::string_view bytes, bool answer, Outcome* out) {
+  wire::Arena arena;
+  api::TxnRequest r;
+  if (!decode_txn(bytes, arena, &r, out)) return;
+  Execution e = execution(apply, answer, r, &out->txn);
+  e.go_on();
+  refuse(e.error(), out);
+}
+
+void Applier::compact(mvcc::Apply& apply, std::string_view bytes, Outcome* out) {
+  wire::Arena arena;
+  api::CompactionRequest r;
+  if (refused(false, out) || !decode_request(bytes, arena, &r, out)) return;
+  if (r.revision <= state_.store.compacted()) return refuse(Error::kCompacted, out);
+  if (r.revision > apply.revision()) return refuse(Error::kFutureRev, out);
+  state_.store.compact(apply, r.revision);
+}
+
+void Applier::grant(mvcc::Apply& apply, std::string_view bytes, uint64_t now_ns, Outcome* out) {
+  wire::Arena arena;
+  api::LeaseGrantRequest r;
+  if (refused(true, out) || !decode_request(bytes, arena, &r, out)) return;
+  if (r.ID == 0) return refuse(Error::kLeaseNotFound, out);
+  if (r.TTL > lease::kMaxTtlSeconds) return refuse(Error::kLeaseTTLTooLarge, out);
+  if (state_.lessor.exists(r.ID)) return refuse(Error::kLeaseExist, out);
+  state_.lessor.grant(r.ID, r.TTL, now_ns);
+  apply.set_meta(lease_key(r.ID), std::to_string(r.TTL));
+  out->lease_id = r.ID;
+  out->lease_ttl = r.TTL;
+}
+
+// The lease goes when its last key has gone. False: more than so many are left.
+bool Applier::revoke(mvcc::Apply& apply, std::string_view bytes, uint64_t keys, Outcome* out) {
+  wire::Arena arena;
+  api::LeaseRevokeRequest r;
+  if (refused(false, out) || !decode_request(bytes, arena, &r, out)) return true;
+  const auto* attached = state_.lessor.keys(r.ID);
+  if (attached == nullptr) {
+    refuse(Error::kLeaseNotFound, out);
+    return true;
+  }
+  for (; keys != 0 && !attached->empty(); --keys) {
+    const std::string key = *attached->begin();
+    if (attached->size() > 1 || !QUORATE_MUTANT(53)) apply.remove(api::Interval::point(key), nullptr);
+    state_.lessor.move_key(key, r.ID, 0);
+  }
+  if (!attached->empty()) return false;
+  state_.lessor.revoke(r.ID);
+  apply.set_meta(lease_key(r.ID), "");
+  return true;
+}
+
+void Applier::alarm(mvcc::Apply& apply, std::string_view bytes, Outcome* out) {
+  wire::Arena arena;
+  api::AlarmRequest r;
+  if (!decode_request(bytes, arena, &r, out)) return;
+  const Alarms::Alarm alarm{r.memberID, r.alarm};
+  switch (r.action) {
+    case api::AlarmRequest::AlarmAction::kGet:
+      out->alarms = state_.alarms.get(r.alarm);
+      return;
+    case api::AlarmRequest::AlarmAction::kActivate:
+      if (r.alarm == AlarmType::kNone) return;
+      state_.alarms.activate(alarm);
+      apply.set_meta(alarm_key(alarm), "1");
+      out->alarms.push_back(alarm);
+      return;
+    case api::AlarmRequest::AlarmAction::kDeactivate:
+      if (!state_.alarms.deactivate(alarm)) return;
+      apply.set_meta(alarm_key(alarm), "");
+      out->alarms.push_back(alarm);
+      return;
+  }
+}
+
+void Applier::publish(mvcc::Apply& apply, std::string_view bytes, Outcome* out) {
+  MemberInfo info;
+  if (!decode_member(bytes, &info)) {
+    out->error = api::untranslated("etcdserver: malformed request in a log entry");
+    return;
+  }
+  // Only names and client URLs are published; who is a member, and how peers reach it, is decided by
+  // membership changes.
+  const MemberInfo* known = state_.membership.find(info.id);
+  if (known == nullptr) return refuse(Error::kMemberNotFound, out);
+  info.peer_urls = known->peer_urls;
+  info.is_learner = known->is_learner;
+  apply.set_meta(member_key(info.id), encode_member(info));
+  state_.membership.set(std::move(info));
+}
+
+void Applier::forget_members(mvcc::Apply& apply, std::string_view bytes, Outcome* out) {
+  Membership gone;
+  if (!decode_members(bytes, &gone)) {
+    out->error = api::untranslated("etcdserver: malformed request in a log entry");
+    return;
+  }
+  for (const auto& [id, info] : gone.members()) remove_member(apply, id, shared_log(bytes));
+}
+
+void Applier::cluster_version(mvcc::Apply& apply, std::string_view bytes, Outcome*) {
+  if (bytes.size() > 32) return;
+  state_.membership.cluster_version = std::string(bytes);
+  apply.set_meta(kClusterVersionKey, bytes);
+}
+
+// ---- In slices
+// ------------------------------------------------------------------------------------------------------------
+
+Applier::Progress Applier::apply_slice(Index index, Term term, const plugin::Buffer& data, bool answer,
+                                       Outcome* out,
+                                       const std::function<void(std::span<const mvcc::Event>)>& on_events) {
+  if (!sliced_) sliced_ = std::make_unique<Sliced>();
+  Progress progress = Progress::kDone;
+  on_events(state_.store.apply_part(
+      [&](mvcc::Apply& apply) { progress = slice(apply, *decode_entry(data), answer, out); }));
+  deciding_.clear();
+  if (progress != Progress::kDone) return progress;
+  sliced_.reset();
+  on_events(state_.store.apply(index, term, [](mvcc::Apply&) {}));
+  out->revision = state_.store.revision();
+  return progress;
+}
+
+std::vector<mvcc::KeyVersion> Applier::wanted() const { return sliced_->execution->wanted(); }
+
+Applier::Progress Applier::slice(mvcc::Apply& apply, const EntryView& entry, bool answer, Outcome* out) {
+  if (entry.kind == EntryKind::kLeaseRevoke)
+    return revoke(apply, entry.request, slice_keys_, out) ? Progress::kDone : Progress::kMore;
+  Sliced& s = *sliced_;
+  const bool removes = entry.kind == EntryKind::kDeleteRange;
+  if (!s.execution && removes) {
+    if (!decode_delete(entry.request, s.arena, &s.remove, out)) return Progress::kDone;
+    s.op.set_request_delete_range(&s.remove);
+    s.txn.success = {&s.op, 1};
+  } else if (!s.execution && !decode_txn(entry.request, s.arena, &s.txn, out)) {
+    return Progress::kDone;
+  }
+  if (!s.execution) s.execution.emplace(execution(apply, answer, s.txn, removes ? &s.removed : &out->txn));
+  const Progress progress = s.execution->go_on(slice_keys_);
+  if (progress != Progress::kDone) return progress;
+  refuse(s.execution->error(), out);
+  if (removes) out->op = std::move(s.removed.ops[0]);
+  return progress;
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,57 @@
+#include "server/state/entry.h"
+
+#include <cstring>
+
+namespace quorate::server {
+namespace {
+
+constexpr uint8_t kHasOrigin = 0x80;  // in the byte of kind
+constexpr size_t kOriginSize = 16;
+
+void store(uint64_t value, uint8_t* into) {
+  for (int i = 7; i >= 0; --i, value >>= 8) into[i] = static_cast<uint8_t>(value);
+}
+uint64_t load(const uint8_t* from) {
+  uint64_t value = 0;
+  for (int i = 0; i < 8; ++i) value = value << 8 | from[i];
+  return value;
+}
+
+}  // namespace
+
+plugin::Buffer encode_entry(EntryKind kind, std::string_view request) {
+  uint8_t* fill = nullptr;
+  plugin::Buffer data = plugin::Buffer::allocate(1 + request.size(), &fill);
+  fill[0] = static_cast<uint8_t>(kind);
+  if (!request.empty()) std::memcpy(fill + 1, request.data(), request.size());
+  return data;
+}
+
+plugin::Buffer with_origin(const plugin::Buffer& entry, const Origin& origin) {
+  uint8_t* fill = nullptr;
+  plugin::Buffer data = plugin::Buffer::allocate(entry.size() + kOriginSize, &fill);
+  fill[0] = entry.data()[0] | kHasOrigin;
+  store(origin.member, fill + 1);
+  store(origin.request, fill + 9);
+  if (entry.size() > 1) std::memcpy(fill + 1 + kOriginSize, entry.data() + 1, entry.size() - 1);
+  return data;
+}
+
+Origin origin_of(const plugin::Buffer& entry) {
+  if (entry.size() < 1 + kOriginSize || (entry.data()[0] & kHasOrigin) == 0) return {};
+  return {load(entry.data() + 1), load(entry.data() + 9)};
+}
+
+std::optional<EntryView> decode_entry(const plugin::Buffer& data) {
+  if (data.empty()) return std::nullopt;
+  const size_t head = (data.data()[0] & kHasOrigin) != 0 ? 1 + kOriginSize : 1;
+  if (data.size() < head) return std::nullopt;
+  const uint8_t kind = data.data()[0] & ~kHasOrigin;
+  if (kind < static_cast<uint8_t>(EntryKind::kPut) ||
+      kind > static_cast<uint8_t>(EntryKind::kForgetMembers)) {
+    return std::nullopt;
+  }
+  return EntryView{static_cast<EntryKind>(kind), {data.chars() + head, data.size() - head}};
+}
+
+}  // namespace quorate::server
