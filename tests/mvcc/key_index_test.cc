@@ -1,4 +1,4 @@
-#include "mvcc/key_index.h"
+#include "mvcc/index/key_index.h"
 
 #include <gtest/gtest.h>
 

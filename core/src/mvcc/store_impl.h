@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "mvcc/cold_reader.h"
 #include "mvcc/engine_writer.h"
-#include "mvcc/key_index.h"
-#include "mvcc/read_pins.h"
+#include "mvcc/index/key_index.h"
+#include "mvcc/read/cold_reader.h"
+#include "mvcc/read/read_pins.h"
 #include "mvcc/record_cache.h"
 #include "mvcc/scrub.h"
 #include "mvcc/slices.h"

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "mvcc/key_entry.h"
+#include "mvcc/index/key_entry.h"
 
 namespace quorate::mvcc {
 

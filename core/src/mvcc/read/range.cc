@@ -3,7 +3,7 @@
 
 #include "base/buggify.h"
 #include "base/mutant.h"
-#include "mvcc/read_op.h"
+#include "mvcc/read/read_op.h"
 
 namespace quorate::mvcc {
 void apply_filters(const RangeQuery& q, std::vector<FoundKey>* found) {

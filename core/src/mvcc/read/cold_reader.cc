@@ -1,4 +1,4 @@
-#include "mvcc/cold_reader.h"
+#include "mvcc/read/cold_reader.h"
 
 #include "base/buggify.h"
 

@@ -1,4 +1,4 @@
-#include "mvcc/read_op.h"
+#include "mvcc/read/read_op.h"
 
 #include <algorithm>
 #include <cstring>

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "mvcc/read_op.h"
+#include "mvcc/read/read_op.h"
+#include "mvcc/read/value_order.h"
 #include "mvcc/stretch.h"
-#include "mvcc/value_order.h"
 #include "runtime/turns.h"
 
 namespace quorate::mvcc {

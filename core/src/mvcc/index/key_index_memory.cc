@@ -2,7 +2,7 @@
 #include <new>
 
 #include "base/assert.h"
-#include "mvcc/key_index.h"
+#include "mvcc/index/key_index.h"
 
 namespace quorate::mvcc {
 namespace {

@@ -1,4 +1,4 @@
-#include "mvcc/range_cursor.h"
+#include "mvcc/read/range_cursor.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "mvcc/value_order.h"
+#include "mvcc/read/value_order.h"
 
 #include <algorithm>
 #include <cstring>

@@ -20,7 +20,7 @@
 
 #include "api/ranges.h"
 #include "base/block_pool.h"
-#include "mvcc/key_entry.h"
+#include "mvcc/index/key_entry.h"
 
 namespace quorate::mvcc {
 

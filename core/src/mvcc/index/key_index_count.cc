@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "mvcc/key_index.h"
+#include "mvcc/index/key_index.h"
 
 namespace quorate::mvcc {
 
