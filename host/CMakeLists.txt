@@ -6,7 +6,7 @@ find_library(QUORATE_CRYPTO libcrypto.a REQUIRED)
 find_library(QUORATE_YAML_CPP libyaml-cpp.a REQUIRED)
 
 # The library holds everything but main(), so that tests link what the binary runs.
-file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
 add_library(quorate_host STATIC ${sources})
 target_include_directories(quorate_host PUBLIC ${PROJECT_SOURCE_DIR})

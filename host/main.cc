@@ -12,12 +12,12 @@
 #include <system_error>
 #include <vector>
 
-#include "host/loader_seal.h"
-#include "host/main_check.h"
-#include "host/main_migrate.h"
-#include "host/main_output.h"
-#include "host/main_run.h"
-#include "host/main_signals.h"
+#include "host/commands/main_check.h"
+#include "host/commands/main_migrate.h"
+#include "host/commands/main_output.h"
+#include "host/commands/main_run.h"
+#include "host/commands/main_signals.h"
+#include "host/loader/loader_seal.h"
 
 namespace quorate::host {
 namespace {

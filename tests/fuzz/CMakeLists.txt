@@ -7,7 +7,7 @@ pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 # would be a great deal to instrument for it.
 set(shared target.cc
   ../mvcc/fault_engine.cc ../mvcc/model.cc ../raft/node.cc ../transport/conversation.cc ../transport/peers.cc
-  ../../host/loader_elf.cc ../../host/loader_refusals.cc)
+  ../../host/loader/loader_elf.cc ../../host/loader/loader_refusals.cc)
 list(TRANSFORM shared PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 
 quorate_add_tests(fuzz TIMEOUT 200 LIBRARIES PkgConfig::NGHTTP2 DEPENDS transport-grpc)

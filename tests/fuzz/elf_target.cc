@@ -7,7 +7,7 @@
 #include <cstring>
 
 #include "fuzz/target.h"
-#include "host/loader_elf.h"
+#include "host/loader/loader_elf.h"
 
 namespace quorate::fuzz {
 namespace {

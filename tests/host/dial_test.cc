@@ -3,8 +3,8 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "host/peer_dialer.h"
-#include "host/resolver.h"
+#include "host/commands/peer_dialer.h"
+#include "host/net/resolver.h"
 #include "net_fixture.h"
 #include "support/plugin_host.h"
 

@@ -1,4 +1,4 @@
-#include "host/loop.h"
+#include "host/loop/loop.h"
 
 #include <gtest/gtest.h>
 #include <pthread.h>
@@ -19,7 +19,7 @@
 #include <thread>
 #include <vector>
 
-#include "host/timers.h"
+#include "host/loop/timers.h"
 
 namespace quorate::host {
 namespace {

@@ -11,8 +11,8 @@
 #include <string>
 
 #include "echo_transport.h"
-#include "host/address.h"
-#include "host/net.h"
+#include "host/net/address.h"
+#include "host/net/net.h"
 
 namespace quorate::host::test {
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <map>
 
-#include "host/read_pace.h"
+#include "host/net/read_pace.h"
 #include "net_fixture.h"
 #include "quorate/plugin/transport_room.h"
 

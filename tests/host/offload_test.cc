@@ -1,8 +1,8 @@
-#include "host/offload.h"
+#include "host/loop/offload.h"
 
 #include <gtest/gtest.h>
 
-#include "host/loop.h"
+#include "host/loop/loop.h"
 
 namespace quorate::host {
 namespace {

@@ -5,7 +5,7 @@
 #include <fstream>
 #include <random>
 
-#include "host/send_helper.h"
+#include "host/net/send_helper.h"
 #include "net_fixture.h"
 
 namespace quorate::host::test {

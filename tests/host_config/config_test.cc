@@ -1,5 +1,5 @@
 // From flags, environment and YAML to a checked configuration.
-#include "host/config.h"
+#include "host/config/config.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

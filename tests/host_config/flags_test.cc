@@ -4,8 +4,8 @@
 #include <fstream>
 #include <set>
 
-#include "host/config.h"
-#include "host/flags_parse.h"
+#include "host/config/config.h"
+#include "host/config/flags_parse.h"
 #include "host_config/process.h"
 
 namespace quorate::host {

@@ -1,5 +1,5 @@
 // The log: the shape of lines, and outputs that do not take them.
-#include "host/log.h"
+#include "host/log/log.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // plugins.toml: every key, every error, and where it is looked for.
-#include "host/plugins_toml.h"
+#include "host/config/plugins_toml.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

@@ -9,9 +9,9 @@
 #include <thread>
 
 #include "abi_fixture.h"
-#include "host/loader_file.h"
-#include "host/loader_seal.h"
-#include "host/loader_trial.h"
+#include "host/loader/loader_file.h"
+#include "host/loader/loader_seal.h"
+#include "host/loader/loader_trial.h"
 
 namespace quorate::host::test {
 namespace {

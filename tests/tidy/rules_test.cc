@@ -216,7 +216,7 @@ TEST(Refusals, TheGuideListsThemInOrder) {
       "    {Refusal::kB, Code::kInvalid,\n     \"a \\\"long\\\" \"\n     \"text\"},\n";
   auto judge_guide = [&](const std::string& guide) {
     Tree tree;
-    tree.add("host/loader_refusals.cc", table);
+    tree.add("host/loader/loader_refusals.cc", table);
     tree.add("docs/plugin-guide.md", guide);
     return check_refusals(tree);
   };
@@ -225,7 +225,7 @@ TEST(Refusals, TheGuideListsThemInOrder) {
   EXPECT_EQ(judge_guide("| `is {} now` | |\n| `a \"long\" text` | |\n").size(), 1u);
   EXPECT_EQ(judge_guide("").size(), 2u);
   EXPECT_EQ(judge(check_refusals, "docs/plugin-guide.md", "").size(), 1u) << "no table";
-  EXPECT_EQ(judge(check_refusals, "host/loader_refusals.cc", table).size(), 1u) << "no guide";
+  EXPECT_EQ(judge(check_refusals, "host/loader/loader_refusals.cc", table).size(), 1u) << "no guide";
 }
 
 TEST(Mutants, AreListedAndPlanted) {

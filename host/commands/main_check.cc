@@ -1,0 +1,166 @@
+#include "host/commands/main_check.h"
+
+#include <netinet/in.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cstring>
+#include <filesystem>
+
+#include "host/commands/main_output.h"
+#include "host/commands/main_plugins.h"
+#include "host/net/address.h"
+#include "runtime/posix_files.h"
+#include "server/disk/data_dir.h"
+#include "server/disk/log_repair.h"
+#include "server/state/members_record.h"
+#include "server/state/membership.h"
+
+namespace quorate::host {
+
+using plugin::LogLevel;
+using plugin::Ref;
+using plugin::Status;
+
+// A member is made with its log: a folder without one may be left of a start that did not get so far.
+bool is_initialized(const Config& config) {
+  const NodeOptions& node = config.node;
+  const std::string wal =
+      node.wal_directory.empty() ? node.data_directory + "/member/wal" : node.wal_directory;
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(wal, ignored)) {
+    if (entry.path().extension() == ".wal") return true;
+  }
+  // Data of etcd: the node itself says what is wrong.
+  struct stat info {};
+  return stat((node.data_directory + "/member/snap").c_str(), &info) == 0;
+}
+
+namespace {
+
+// What is there already must be a folder.
+Status check_folder(const char* flag, const std::string& path) {
+  struct stat info {};
+  bool is_there = stat(path.c_str(), &info) == 0;
+  // To a disk that is not mounted, say.
+  if (!is_there && errno == ENOENT && lstat(path.c_str(), &info) == 0)
+    return Status(plugin::Code::kInvalid, std::string(flag) + ": " + path + ": is a link that leads nowhere");
+  if (is_there ? S_ISDIR(info.st_mode) : errno != ENOTDIR) return {};
+  return Status(plugin::Code::kInvalid, std::string(flag) + ": " + path + ": " + std::strerror(ENOTDIR));
+}
+
+// Where there is none yet, it must be possible to make one: /proc says so only when it is tried.
+Status check_writable(const char* flag, const std::string& path) {
+  std::string there = path, missing;
+  while (access(there.c_str(), F_OK) != 0 && there.size() > 1) {
+    missing = there;
+    there = there.find_last_of('/') == 0 ? "/" : there.substr(0, there.rfind('/'));
+  }
+  const bool usable = missing.empty() ? access(there.c_str(), W_OK | X_OK) == 0
+                                      : mkdir(missing.c_str(), 0700) == 0 && rmdir(missing.c_str()) == 0;
+  if (usable) return {};
+  return Status(plugin::Code::kIo, std::string(flag) + ": " + path + ": " + std::strerror(errno));
+}
+
+// Whether this machine has the address, or the folder of the socket. The port may be taken: by the node whose
+// next configuration this is.
+Status check_listening(const char* flag, const std::vector<Url>& urls) {
+  for (const Url& url : urls) {
+    std::vector<SocketAddress> addresses;
+    if (Status s = resolve(url.address(), true, &addresses); !s.ok()) return s;
+    int error = 0;
+    for (SocketAddress& address : addresses) {
+      const std::string folder = url.path.substr(0, url.path.rfind('/') + 1);
+      if (address.is_unix()) {
+        error = access(folder.empty() ? "." : folder.c_str(), W_OK | X_OK) == 0 ? 0 : errno;
+        break;
+      }
+      // At the same place in both families.
+      reinterpret_cast<sockaddr_in*>(&address.storage)->sin_port = 0;
+      const int fd = socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0);
+      error = fd >= 0 && bind(fd, address.raw(), address.size) == 0 ? 0 : errno;
+      if (fd >= 0) close(fd);
+      if (error == 0) break;
+    }
+    if (error != 0)
+      return Status(plugin::Code::kIo,
+                    std::string(flag) + ": listen " + url.address() + ": bind: " + std::strerror(error));
+  }
+  return {};
+}
+
+// The start says the same, in more words.
+Status check_engine(const std::string& data, const std::string& engine) {
+  std::string other;
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(data + "/member", ignored)) {
+    const std::string name = entry.path().filename();
+    if (!server::DataDir::is_engine(name)) continue;
+    if (server::DataDir::engine_of(name) == engine) return {};
+    other = server::DataDir::engine_of(name);
+  }
+  if (other.empty() && access((data + "/member/snap/db").c_str(), F_OK) == 0) {
+    return Status(plugin::Code::kIncompatible,
+                  data + " was written by etcd, whose files cannot be taken over");
+  }
+  if (other.empty()) return {};
+  return Status(plugin::Code::kIncompatible, "the data directory " + data + " was written by the engine '" +
+                                                 other + "', but this node would use '" + engine +
+                                                 "'; `quorate migrate` moves the data");
+}
+
+// The start refuses a member's data without its log, and says more.
+Status check_log(const Config& config) {
+  const NodeOptions& node = config.node;
+  if (is_initialized(config)) return {};
+  const auto clock = plugin::make<SystemClock>();
+  const auto files = plugin::make<PosixFiles>(clock.get());
+  server::LogNote known;
+  const std::string member = node.data_directory + "/member/";
+  if (!server::read_note(*files, member + std::string(server::kIdentity), &known).ok()) return {};
+  if (known.log_directory == node.wal_directory) {
+    server::Membership members;  // the others have what was in it
+    if (server::decode_members(known.members, &members) && members.members().size() > 1) return {};
+    return Status(plugin::Code::kCorruption,
+                  "--data-dir: " + node.data_directory +
+                      " belongs to a member whose write-ahead log is gone" +
+                      (node.wal_directory.empty() ? "" : " from " + node.wal_directory));
+  }
+  return Status(
+      plugin::Code::kCorruption,
+      "--wal-dir: the log of the member in " + node.data_directory + " is " +
+          (known.log_directory.empty() ? "there, too: leave the flag out" : "in " + known.log_directory));
+}
+
+}  // namespace
+
+Status check_folders(const Config& config) {
+  Status status = check_folder("--data-dir", config.node.data_directory);
+  return status.ok() ? check_folder("--wal-dir", config.node.wal_directory) : status;
+}
+
+int check_config(const Config& config, const PluginsConfig& plugins, LogSink* log) {
+  Status status = check_folders(config);
+  if (status.ok() && !is_initialized(config)) status = check_bootstrap(config);
+  if (status.ok()) status = check_writable("--data-dir", config.node.data_directory);
+  if (status.ok() && !config.node.wal_directory.empty())
+    status = check_writable("--wal-dir", config.node.wal_directory);
+  if (status.ok()) status = check_listening("--listen-client-urls", config.listen_client);
+  if (status.ok()) status = check_listening("--listen-peer-urls", config.listen_peer);
+  if (status.ok()) status = check_log(config);
+  if (status.ok()) status = check_engine(config.node.data_directory, plugins.storage.request.name);
+  Plugins loaded(log);
+  if (status.ok()) status = loaded.load(plugins);
+  Ref<plugin::Engine> engine;
+  std::vector<Ref<plugin::Transport>> transports;
+  if (status.ok()) status = loaded.create(plugins, &engine, &transports);  // touches nothing
+  if (!status.ok()) {
+    log->write(LogLevel::kFatal, "host/main", "the configuration is wrong",
+               json_fields({{"error", config.values.with_place(status.text())}}));
+    return 1;
+  }
+  std::string text = describe(config) + "\n" + describe(plugins);
+  return write_out(text) ? 0 : 1;
+}
+
+}  // namespace quorate::host

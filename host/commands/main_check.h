@@ -1,0 +1,17 @@
+// Whether a configuration would start: what can be told without a start, and without leaving anything behind.
+#pragma once
+
+#include "host/config/config.h"
+#include "host/config/plugins_toml.h"
+
+namespace quorate::host {
+
+// Whether the data directory holds a member already, which ignores --initial-*.
+bool is_initialized(const Config& config);
+// What is there already under --data-dir and --wal-dir must be a folder.
+plugin::Status check_folders(const Config& config);
+// Looks at the disk and at the addresses, loads the plugins, checks their options, and prints the effective
+// configuration on stdout. 0 or 1.
+int check_config(const Config& config, const PluginsConfig& plugins, LogSink* log);
+
+}  // namespace quorate::host

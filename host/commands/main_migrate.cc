@@ -1,0 +1,134 @@
+#include "host/commands/main_migrate.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "host/commands/main_plugins.h"
+#include "host/loader/loader_file.h"
+#include "host/loop/loop.h"
+#include "quorate/migrate.h"
+
+namespace quorate::host {
+
+using plugin::LogLevel;
+using plugin::Status;
+
+namespace {
+
+constexpr char kCaller[] = "host/migrate";
+
+// Nothing that a signal interrupts here is worse than a power cut, which does no harm either.
+void let_signals_end_us() {
+  sigset_t set;
+  sigemptyset(&set);
+  for (int signal : {SIGTERM, SIGINT}) sigaddset(&set, signal);
+  pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
+}
+
+// As plugins.toml has it, if it names this engine; else without options.
+PluginChoice choice_of(const PluginsConfig& plugins, const std::string& name) {
+  if (plugins.storage.request.name == name) return plugins.storage;
+  PluginChoice choice;
+  choice.request.name = name;
+  choice.where = "the engine '" + name + "'";
+  return choice;
+}
+
+// Root's files below `folder` become its owner's. By descriptors, and not where a file has a second name: who
+// may write here must not be given what lies elsewhere.
+void give_to(const struct stat& owner, int folder, int depth) {
+  DIR* names = fdopendir(openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (names == nullptr) return;
+  while (const dirent* entry = readdir(names)) {
+    const std::string name = entry->d_name;
+    if (name == "." || name == "..") continue;
+    const OpenFile file(openat(folder, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    struct stat st {};
+    if (file.get() < 0 || fstat(file.get(), &st) != 0) continue;
+    if (S_ISDIR(st.st_mode) && depth > 0) give_to(owner, file.get(), depth - 1);
+    if (st.st_uid == 0 && (S_ISDIR(st.st_mode) || (S_ISREG(st.st_mode) && st.st_nlink == 1)))
+      (void)!fchownat(file.get(), "", owner.st_uid, owner.st_gid, AT_EMPTY_PATH);
+  }
+  closedir(names);
+}
+
+// Root may move the data of a node that runs as another user, who has to go on with it.
+void give_to_owner(const std::string& path) {
+  constexpr int kDepth = 4;
+  const OpenFile folder(open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  struct stat owner {};
+  if (geteuid() != 0 || folder.get() < 0 || fstat(folder.get(), &owner) != 0 || owner.st_uid == 0) return;
+  give_to(owner, folder.get(), kDepth);
+}
+
+}  // namespace
+
+bool take_engine(std::vector<std::string>* arguments, std::string* to) {
+  for (size_t i = 0; i < arguments->size(); ++i) {
+    const std::string& argument = (*arguments)[i];
+    const bool is_alone = argument == "--to" || argument == "-to";
+    if (!is_alone && argument.rfind("--to=", 0) != 0) continue;
+    if (is_alone && i + 1 == arguments->size()) return false;
+    *to = is_alone ? (*arguments)[i + 1] : argument.substr(5);
+    const auto at = arguments->begin() + static_cast<ptrdiff_t>(i);
+    arguments->erase(at, at + (is_alone ? 2 : 1));
+    break;
+  }
+  constexpr char kPrefix[] = "storage-";
+  if (to->rfind(kPrefix, 0) == 0) to->erase(0, sizeof kPrefix - 1);
+  plugin::Kind kind{};
+  std::string name;
+  return split_plugin_name(kPrefix + *to, &kind, &name) && name == *to;
+}
+
+int migrate_data(const Config& config, const PluginsConfig& plugins, const std::string& to, LogSink* log) {
+  let_signals_end_us();
+  Plugins loaded(log);
+  LoopOptions loop;
+  loop.stall_ns = 0;  // it stands still whenever data is copied
+  auto executor = std::make_unique<AsioExecutor>(loop);
+  MigrateEnvironment environment;
+  environment.runtime = {executor.get(), &machine().files, &machine().random, lasting(log->named("core"))};
+  environment.turn = [&] { executor->turn(true); };
+  environment.load = [&](const std::string& name, EngineChoice* out) {
+    const PluginChoice choice = choice_of(plugins, name);
+    out->options = choice.request.options;
+    return loaded.make_engine(choice, &out->engine, &out->capabilities);
+  };
+  const std::string& data = config.node.data_directory;
+  log->write(LogLevel::kInfo, kCaller, "moving the data to another engine",
+             json_fields({{"data-dir", data}, {"to", to}}));
+  Migrated done;
+  const Status status = migrate(environment, config.node, to, &done);
+  executor->finish_lanes();
+  executor.reset();
+  for (const std::string& folder : {data, config.node.wal_directory}) {
+    if (!folder.empty()) give_to_owner(folder);
+  }
+  if (!status.ok()) {
+    log->write(LogLevel::kFatal, kCaller, "the data was not moved", json_fields({{"error", status.text()}}));
+    return 1;
+  }
+  if (done.was_there) {
+    log->write(LogLevel::kInfo, kCaller, "the data is this engine's already", json_fields({{"engine", to}}));
+    return 0;
+  }
+  log->write(LogLevel::kInfo, kCaller, "the data has moved",
+             json_fields({{"from", done.from},
+                          {"to", to},
+                          {"keys", std::to_string(done.keys)},
+                          {"revision", std::to_string(done.revision)},
+                          {"log-entries-for-the-next-start", std::to_string(done.log_entries)}}));
+  if (plugins.storage.request.name != to) {
+    log->write(
+        LogLevel::kWarn, kCaller,
+        "the next start would use another engine: name this one in plugins.toml before",
+        json_fields({{"plugins", plugins.source}, {"write", "[storage] plugin = 'storage-" + to + "'"}}));
+  }
+  return 0;
+}
+
+}  // namespace quorate::host

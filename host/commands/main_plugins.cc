@@ -1,0 +1,108 @@
+#include "host/commands/main_plugins.h"
+
+#include <filesystem>
+#include <set>
+
+#include "host/loader/config_services.h"
+
+namespace quorate::host {
+
+using plugin::LogLevel;
+using plugin::Ref;
+using plugin::Status;
+
+namespace {
+
+constexpr char kCaller[] = "host/main";
+
+Status named(const std::string& where, const Status& status) {
+  return status.ok() ? status : Status(status.code(), where + ": " + status.text());
+}
+
+// Behind the refusal of a name that is not installed: those that are.
+std::string installed_instead(const PluginRequest& request) {
+  const std::string wanted = full_plugin_name(request.kind, request.name);
+  const std::string before = "lib" + full_plugin_name(request.kind, "");
+  std::set<std::string> names;
+  for (const std::string& folder : default_plugin_folders()) {
+    std::error_code error;
+    for (const auto& entry : std::filesystem::directory_iterator(folder, error)) {
+      const std::filesystem::path file = entry.path().filename();
+      if (file.extension() == ".so" && file.string().rfind(before, 0) == 0)
+        names.insert(file.stem().string().substr(3));
+    }
+  }
+  if (names.empty() || names.count(wanted) != 0) return {};
+  std::string text;
+  for (const std::string& name : names) text += (text.empty() ? "; there are " : ", ") + name;
+  return text;
+}
+
+}  // namespace
+
+Machine& machine() {
+  static auto* made = new Machine;
+  return *made;
+}
+
+Plugins::Plugins(LogSink* log) : log_(log), loader_(services("host/plugins")) {}
+
+plugin::HostServices* Plugins::services(const std::string& name) const {
+  Machine& m = machine();
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): lasting() keeps a reference
+  return lasting(plugin::make<Services>(&m.files, &m.clock, &m.random, log_->named(name)));
+}
+
+Status Plugins::load(const PluginsConfig& config) {
+  if (Status s = load_one(config.storage, &storage_); !s.ok()) return s;
+  for (const PluginChoice& choice : config.transports) {
+    transports_.emplace_back();
+    if (Status s = load_one(choice, &transports_.back()); !s.ok()) return s;
+  }
+  return {};
+}
+
+Status Plugins::create(const PluginsConfig& config, Ref<plugin::Engine>* engine,
+                       std::vector<Ref<plugin::Transport>>* transports) {
+  if (Status s = create_one(config.storage, *storage_, engine); !s.ok()) return s;
+  for (size_t i = 0; i < transports_.size(); ++i) {
+    transports->emplace_back();
+    if (Status s = create_one(config.transports[i], *transports_[i], &transports->back()); !s.ok()) return s;
+  }
+  return {};
+}
+
+Status Plugins::make_engine(const PluginChoice& choice, Ref<plugin::Engine>* out, uint64_t* capabilities) {
+  const LoadedPlugin* loaded = nullptr;
+  if (Status s = load_one(choice, &loaded); !s.ok()) return s;
+  *capabilities = loaded->info.capabilities;
+  return create_one(choice, *loaded, out);
+}
+
+Status Plugins::load_one(const PluginChoice& choice, const LoadedPlugin** out) {
+  size_t wrong = choice.option_where.size();
+  Status s = loader_.load(choice.request, out, &wrong);
+  if (s.code() == plugin::Code::kNotFound && choice.request.path.empty())
+    s = Status(s.code(), s.text() + installed_instead(choice.request));
+  if (!s.ok())
+    return named(wrong < choice.option_where.size() ? choice.option_where[wrong] : choice.where, s);
+  const LoadedPlugin& loaded = **out;
+  log_->write(LogLevel::kInfo, kCaller, "loaded plugin",
+              json_fields({{"plugin", full_plugin_name(choice.request.kind, choice.request.name)},
+                           {"version", loaded.info.version},
+                           {"path", loaded.path}}));
+  return {};
+}
+
+template <typename T>
+Status Plugins::create_one(const PluginChoice& choice, const LoadedPlugin& loaded, Ref<T>* out) {
+  PluginRequest request = choice.request;
+  request.host = services(full_plugin_name(request.kind, request.name));
+  void* made = nullptr;
+  plugin::Object* object = nullptr;
+  Status status = loader_.create(loaded, request, T::kId, &made, &object);
+  if (status.ok()) *out = Ref<T>::adopt(static_cast<T*>(made));
+  return named(choice.where, status);
+}
+
+}  // namespace quorate::host

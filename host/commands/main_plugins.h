@@ -1,0 +1,62 @@
+// The machine as core and plugins see it, and the plugins that a command loads.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "host/config/plugins_toml.h"
+#include "host/loader/loader.h"
+#include "host/log/log.h"
+#include "quorate/plugin/storage.h"
+#include "quorate/plugin/transport.h"
+#include "runtime/posix_files.h"
+#include "runtime/system.h"
+
+namespace quorate::host {
+
+// Lives as long as the process, as plugins do.
+struct Machine {
+  SystemClock clock;
+  SystemRandom random;
+  PosixFiles files{&clock};
+};
+Machine& machine();
+
+// Keeps an object for whoever may outlive its maker: a thread of a plugin, say.
+template <typename T>
+T* lasting(plugin::Ref<T> object) {
+  static auto* kept = new std::vector<plugin::Ref<T>>;
+  kept->push_back(object);
+  return object.get();
+}
+
+// The plugins of one node. They are created by their configuration's order, and every error names its place
+// in it.
+class Plugins {
+ public:
+  explicit Plugins(LogSink* log);
+
+  // Everything but create().
+  plugin::Status load(const PluginsConfig& config);
+  plugin::Status create(const PluginsConfig& config, plugin::Ref<plugin::Engine>* engine,
+                        std::vector<plugin::Ref<plugin::Transport>>* transports);
+  uint64_t engine_capabilities() const { return storage_->info.capabilities; }
+
+  // Both, for a storage engine alone.
+  plugin::Status make_engine(const PluginChoice& choice, plugin::Ref<plugin::Engine>* out,
+                             uint64_t* capabilities);
+
+ private:
+  // What a plugin is given; its lines in the log bear its name.
+  plugin::HostServices* services(const std::string& name) const;
+  plugin::Status load_one(const PluginChoice& choice, const LoadedPlugin** out);
+  template <typename T>
+  plugin::Status create_one(const PluginChoice& choice, const LoadedPlugin& loaded, plugin::Ref<T>* out);
+
+  LogSink* log_;
+  Loader loader_;  // one for all: it notices a plugin that is there twice
+  const LoadedPlugin* storage_ = nullptr;
+  std::vector<const LoadedPlugin*> transports_;
+};
+
+}  // namespace quorate::host

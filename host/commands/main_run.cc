@@ -1,0 +1,315 @@
+#include "host/commands/main_run.h"
+
+#include <netinet/in.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <mutex>
+
+#include "host/commands/main_check.h"
+#include "host/commands/main_output.h"
+#include "host/commands/main_plugins.h"
+#include "host/commands/main_signals.h"
+#include "host/commands/memory.h"
+#include "host/commands/notify.h"
+#include "host/commands/peer_dialer.h"
+#include "host/loop/loop.h"
+#include "host/net/address.h"
+#include "host/net/net.h"
+#include "quorate/node.h"
+#include "server/disk/data_dir.h"
+
+namespace quorate::host {
+
+using plugin::ListenerRole;
+using plugin::LogLevel;
+using plugin::Ref;
+using plugin::Status;
+
+namespace {
+
+constexpr char kCaller[] = "host/main";
+
+std::string error_fields(const Config& config, const Status& status) {
+  return json_fields({{"error", config.values.with_place(status.text())}});
+}
+
+bool serves(const PluginChoice& transport, ListenerRole role) {
+  return std::find(transport.roles.begin(), transport.roles.end(), role) != transport.roles.end();
+}
+
+// 0700, as etcd makes it and the folders above it that are missing; another process may make them, too.
+Status make_folder(const char* flag, const std::string& path) {
+  const auto made = [&path] { return mkdir(path.c_str(), 0700) == 0 || errno == EEXIST; };
+  if (made()) return {};
+  const std::string parent = path.substr(0, path.rfind('/'));
+  if (errno == ENOENT && parent.size() > 1 && make_folder(flag, parent).ok() && made()) return {};
+  return Status(plugin::Code::kIo, std::string(flag) + ": " + path + ": " + std::strerror(errno));
+}
+
+class Run {
+ public:
+  Run(const Config& config, const PluginsConfig& plugins, LogSink* log)
+      : config_(config),
+        plugin_config_(plugins),
+        sink_(log),
+        log_(lasting(log->named("core"))),
+        host_log_(lasting(log->named(kCaller))) {}
+
+  int run() {
+    handle_signals(host_log_, [this](const char* name) { on_signal(name); });
+    Status status;
+    try {
+      status = start();
+    } catch (const std::exception& e) {  // the system has no descriptor, thread or memory for a library
+      status = Status(plugin::Code::kIo, e.what());
+    }
+    if (!status.ok()) {
+      fatal("cannot start", error_fields(config_, status));
+      return leave(1);
+    }
+    executor_->run();
+    return leave(exit_code_);
+  }
+
+ private:
+  void say(LogLevel level, std::string_view message, const std::string& fields = "{}") {
+    sink_->write(level, kCaller, message, fields);
+  }
+  void fatal(std::string_view message, const std::string& fields) { say(LogLevel::kFatal, message, fields); }
+
+  Status start() {
+    if (Status s = check_folders(config_); !s.ok()) return s;
+    bool is_old = is_initialized(config_);
+    if (Status s = is_old ? Status() : check_bootstrap(config_); !s.ok()) return s;
+    if (Status s = make_folder("--data-dir", config_.node.data_directory); !s.ok()) return s;
+    const std::string& log = config_.node.wal_directory;
+    if (Status s = log.empty() ? Status() : make_folder("--wal-dir", log); !s.ok()) return s;
+    // Whose data it is shows when it is opened.
+    say(LogLevel::kInfo, is_old ? "opening the data directory" : "initializing a new member",
+        json_fields({{"data-dir", config_.node.data_directory}}));
+    if (Status s = plugins_.load(plugin_config_); !s.ok()) return s;
+    if (Status s = plugins_.create(plugin_config_, &engine_, &transports_); !s.ok()) return s;
+    LoopOptions loop;
+    loop.log = host_log_;
+    executor_ = std::make_unique<AsioExecutor>(loop);
+    peer_limits_ = peer_limits(config_.node.max_request_bytes, config_.peer_silence_ns,
+                               config_.node.election_ms * 1'000'000);
+    dialer_ = std::make_unique<PeerDialer>(executor_.get(), peer_transport(), peer_limits_,
+                                           plugin_config_.peer_transport);
+    NetOptions net;
+    net.log = host_log_;
+    net_ = std::make_unique<Net>(executor_.get(), nullptr, net);
+    // Who comes while the node starts waits in the system's queue until it can answer: client libraries use
+    // other members meanwhile. Those that are refused try again less and less often, and would stay away
+    // longer than the start took.
+    Status addresses = listen(config_.listen_client, ListenerRole::kClient);
+    // What a new member is made with stays in its data for good, and its peer URLs are likely to change when
+    // an address cannot be had. Nor has it anything to read before it can answer others.
+    if (!is_old && addresses.ok()) addresses = listen(config_.listen_peer, ListenerRole::kPeer);
+    if (!is_old && !addresses.ok()) return addresses;
+    // Another process on the same data has the address, too: the data is what is to be named then.
+    if (Status s = start_node(); !s.ok()) return s;
+    net_->serve(node_.get());
+    dialer_->use(net_.get());
+    if (is_old && addresses.ok()) addresses = listen(config_.listen_peer, ListenerRole::kPeer);
+    if (!addresses.ok()) return addresses;
+    for (const auto& [message, address] : listening_)
+      say(LogLevel::kInfo, message, json_fields({{"address", address}}));
+    std::lock_guard lock(mutex_);
+    phase_ = Phase::kRunning;
+    executor_->post([this] { node_->begin(); });
+    return {};
+  }
+
+  Status start_node() {
+    NodeEnvironment environment;
+    environment.runtime = {executor_.get(), &machine().files, &machine().random, log_};
+    environment.engine = engine_.get();
+    environment.engine_capabilities = plugins_.engine_capabilities();
+    environment.stopwatch = &machine().clock;
+    environment.dialer = dialer_.get();
+    NodeOptions options = config_.node;
+    options.engine_name = plugin_config_.storage.request.name;
+    options.plugins_file = config_.plugins_file;
+    options.engine_options = plugin_config_.storage.request.options;
+    NodeEvents events;
+    events.on_serving = [this] {
+      // A start sorts all keys and goes through the log: it frees more than a node that runs allocates again.
+      return_memory();
+      net_->admit();
+    };
+    events.on_ready = [this] { on_ready(); };
+    events.on_fatal = [this](const std::string& why) { on_fatal(why); };
+    events.on_removed = [this] { on_removed(); };
+    return Node::start(environment, std::move(options), std::move(events), &node_);
+  }
+
+  Status listen(const std::vector<Url>& urls, ListenerRole role) {
+    bool is_peer = role == ListenerRole::kPeer;
+    for (const Url& url : urls) {
+      ListenOptions options;
+      options.address = url.address();
+      options.role = role;
+      options.limits = is_peer ? peer_limits_.transport : config_.limits;
+      if (is_peer) options.budget = peer_limits_.budget;
+      options.reuse_port = config_.reuse_port;
+      options.held = !is_peer;
+      for (size_t i = 0; i < transports_.size(); ++i)
+        if (serves(plugin_config_.transports[i], role)) options.transports.push_back(transports_[i].get());
+      std::string bound;
+      if (Status s = net_->listen(options, &bound); !s.ok())
+        return Status(s.code(),
+                      std::string(is_peer ? "--listen-peer-urls: " : "--listen-client-urls: ") + s.text());
+      listening_.emplace_back(is_peer ? "serving peer traffic" : "serving client traffic", bound);
+      if (!is_peer && !url.is_unix()) insecure_.push_back(bound);
+    }
+    return {};
+  }
+
+  // The one that [peer] names; plugins.toml was refused without it.
+  plugin::Transport* peer_transport() const {
+    for (size_t i = 0; i < transports_.size(); ++i) {
+      const PluginRequest& request = plugin_config_.transports[i].request;
+      if (full_plugin_name(request.kind, request.name) == plugin_config_.peer_transport)
+        return transports_[i].get();
+    }
+    return nullptr;
+  }
+
+  // What clients may speak: "grpc+tcp".
+  std::string client_traffic() const {
+    std::string names;
+    for (const PluginChoice& transport : plugin_config_.transports)
+      if (serves(transport, ListenerRole::kClient))
+        names += (names.empty() ? "" : "+") + transport.request.name;
+    return names;
+  }
+
+  void on_ready() {
+    say(LogLevel::kInfo, "ready to serve client requests");
+    for (const std::string& address : insecure_)
+      say(LogLevel::kInfo, "serving client traffic insecurely; this is strongly discouraged!",
+          json_fields({{"traffic", client_traffic()}, {"address", address}}));
+    if (!notify_systemd("READY=1")) say(LogLevel::kWarn, "systemd was not told that the start is done");
+  }
+
+  void on_fatal(const std::string& why) {
+    fatal("the node must not go on", json_fields({{"error", why}}));
+    exit_code_ = 1;
+    executor_->stop();
+  }
+
+  // As etcd does: the process ends as if it had been asked to, so that nobody starts it again and again.
+  void on_removed() {
+    say(LogLevel::kWarn, "the member has been permanently removed from the cluster",
+        json_fields({{"name", config_.node.name}}));
+    say(LogLevel::kWarn, "data-dir used by this member must be removed",
+        json_fields({{"data-dir", config_.node.data_directory},
+                     {"to-rejoin",
+                      "remove the data directory, add the member anew, and start it with "
+                      "--initial-cluster-state=existing"}}));
+    drain(0);  // what came meanwhile could not be answered
+  }
+
+  // On the signals' thread.
+  void on_signal(const char* name) {
+    say(LogLevel::kInfo, "received signal; shutting down", json_fields({{"signal", name}}));
+    notify_systemd("STOPPING=1");
+    std::lock_guard lock(mutex_);
+    if (phase_ == Phase::kRunning) executor_->post([this] { drain(); });
+    if (phase_ != Phase::kStarting) return;
+    // Nobody was promised anything yet, and what is on the disk is as good as after a crash.
+    sink_->flush(200);
+    _exit(0);
+  }
+
+  // Clients go elsewhere at once, and the node serves on until they have heard of it: what they had sent by
+  // then is answered, so that restarting one member after the other costs nobody a call.
+  static constexpr uint64_t kNotice = 200'000'000;  // a round trip, also of a client far away
+  void drain(uint64_t notice_ns = kNotice) {
+    if (std::exchange(draining_, true)) return;
+    say(LogLevel::kInfo, "closing server", json_fields({{"name", config_.node.name}}));
+    net_->stop_listening(ListenerRole::kClient);
+    if (!net_->dismiss_clients() || notice_ns == 0) return drain_node();
+    executor_->at(executor_->clock().monotonic_ns() + notice_ns, [this] { drain_node(); });
+  }
+
+  // The members' connections and listeners stay for as long as the node needs them to hand its duties over.
+  void drain_node() {
+    // A transfer of leadership is given up after an election timeout; then calls may need some time to end.
+    const uint64_t patience = 5'000'000'000 + config_.node.election_ms * 1'000'000;
+    executor_->at(executor_->clock().monotonic_ns() + patience, [this] {
+      say(LogLevel::kWarn, "calls did not end in time; closing their connections");
+      executor_->stop();
+    });
+    node_->drain([this] {
+      dialer_->use(nullptr);  // or the node would call again whom it has just left
+      net_->drain([this] { executor_->stop(); });
+      // No call is left. A client that sits on an idle connection without reading does not answer the
+      // goodbye.
+      constexpr uint64_t kGoodbye = 300'000'000;
+      executor_->at(executor_->clock().monotonic_ns() + kGoodbye, [this] { executor_->stop(); });
+    });
+  }
+
+  // Everything in the order in which it leans on each other; then the log has the last word.
+  int leave(int code) {
+    {
+      std::lock_guard lock(mutex_);
+      phase_ = Phase::kLeaving;
+    }
+    if (dialer_) dialer_->use(nullptr);
+    net_.reset();
+    if (executor_) executor_->finish_lanes();  // a write to the engine may be under way
+    if (node_) {
+      // No reason to end with an error: a full disk, say, that the node lived with. The log has all of it.
+      if (Status s = node_->close(); !s.ok())
+        say(LogLevel::kWarn,
+            "the storage engine did not close cleanly; the next start gives it what it lacks",
+            error_fields(config_, s));
+    }
+    node_.reset();
+    dialer_.reset();
+    executor_.reset();
+    engine_.reset();
+    transports_.clear();
+    if (code == 0) say(LogLevel::kInfo, "closed server", json_fields({{"name", config_.node.name}}));
+    return code;
+  }
+
+  const Config& config_;
+  const PluginsConfig& plugin_config_;
+  LogSink* sink_;
+  plugin::Log* log_;
+  plugin::Log* host_log_;
+  Plugins plugins_{sink_};
+  Ref<plugin::Engine> engine_;
+  std::vector<Ref<plugin::Transport>> transports_;
+  std::unique_ptr<AsioExecutor> executor_;
+  PeerLimits peer_limits_;
+  std::unique_ptr<PeerDialer> dialer_;
+  std::unique_ptr<Node> node_;
+  std::unique_ptr<Net> net_;
+  std::vector<std::pair<const char*, std::string>> listening_;  // what to say of each address
+  std::vector<std::string> insecure_;
+  enum class Phase : uint32_t { kStarting, kRunning, kLeaving };
+  std::mutex mutex_;  // of phase_, which the signals' thread reads
+  Phase phase_ = Phase::kStarting;
+  bool draining_ = false;
+  int exit_code_ = 0;
+};
+
+}  // namespace
+
+int run_node(const Config& config, const PluginsConfig& plugins, LogSink* log) {
+  // For the life of the process: the signals' thread refers to it.
+  auto* run = new Run(config, plugins, log);
+  return run->run();
+}
+
+}  // namespace quorate::host

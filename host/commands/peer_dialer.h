@@ -1,0 +1,50 @@
+// How a node reaches the other members: sockets, and the transport that [peer] in plugins.toml names.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "host/net/net.h"
+#include "quorate/dialer.h"
+
+namespace quorate::host {
+
+// What holds for the connections between members, whichever side made them.
+struct PeerLimits {
+  plugin::TransportLimits transport;
+  uint64_t budget = 0;           // bytes of one connection, both ways
+  uint64_t dial_timeout_ns = 0;  // for a name, the connecting and the transport's handshake together
+};
+
+// `silence_ns`: how long a member may say nothing before its connection is given up. `election_ns`: the
+// election timeout, from which the patience of a dial follows as in etcd.
+PeerLimits peer_limits(uint64_t max_request_bytes, uint64_t silence_ns, uint64_t election_ns);
+
+class PeerDialer final : public Dialer {
+ public:
+  // All borrowed; the transport outlives `net`. `name`: the transport's, for errors.
+  PeerDialer(Executor* executor, plugin::Transport* transport, const PeerLimits& limits,
+             std::string name = "")
+      : executor_(executor), transport_(transport), limits_(limits), name_(std::move(name)) {}
+
+  // The node is made before the Net that gives it calls, so it gets its dialer first. Null: no more dials.
+  void use(Net* net) { net_ = net; }
+
+  void dial(const std::string& url, plugin::Lane lane, plugin::DialEvents* events, Connected connected,
+            Closed closed) override;
+  void offer(const std::string& url, uint64_t self, Closed over) override;
+  bool is_offered(uint64_t member) override;
+  void take(uint64_t member, const std::string& url, plugin::Lane lane, plugin::DialEvents* events,
+            Connected connected, Closed closed) override;
+
+ private:
+  plugin::Status options_for(const std::string& url, plugin::Lane lane, plugin::DialEvents* events,
+                             DialOptions* out) const;
+  Executor* const executor_;
+  plugin::Transport* const transport_;
+  const PeerLimits limits_;
+  const std::string name_;
+  Net* net_ = nullptr;
+};
+
+}  // namespace quorate::host

@@ -1,0 +1,492 @@
+#include "host/config/config.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <charconv>
+#include <climits>
+#include <filesystem>
+
+#include "base/assert.h"
+#include "wire/primitive.h"
+
+namespace quorate::host {
+
+using plugin::Code;
+using plugin::Status;
+
+namespace {
+
+Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
+
+Status at(const FlagValues& values, const char* name, const Status& status) {
+  return status.ok() ? status : invalid(values.where(name) + ": " + status.text());
+}
+
+// What is wrong with the value that a flag has.
+Status wrong(const FlagValues& values, const char* name, const std::string& what) {
+  return invalid(values.where(name) + ": " + in_quotes(values.text(name)) + " " + what);
+}
+
+bool is_default(const FlagRow& row, const FlagValue& value) {
+  if (row.type == FlagType::kBool) return parse_bool(value.text) == parse_bool(row.default_text);
+  if (row.type == FlagType::kDuration) return parse_duration(value.text) == parse_duration(row.default_text);
+  if (row.type == FlagType::kUnsigned) return parse_unsigned(value.text) == parse_unsigned(row.default_text);
+  return value.text == row.default_text;
+}
+
+Status check_verdicts(Config* config) {
+  for (size_t i = 0; i < kFlags.size(); ++i) {
+    const FlagRow& row = kFlags[i];
+    const FlagValue& value = config->values.at(i);
+    if (!value.given() || row.type == FlagType::kIgnored) continue;
+    if (row.verdict == Verdict::kRefused && !is_default(row, value))
+      return invalid(config->values.where(row.name) + ": " + in_quotes(shown(row, value.text)) +
+                     " is refused: " + row.why);
+    if (row.verdict == Verdict::kNoEffect)
+      config->notices.push_back({Notice::Level::kWarn,
+                                 "flag is without effect",
+                                 {{"flag", row.name}, {"value", value.text}, {"why", row.why}}});
+  }
+  return {};
+}
+
+Status one_of(const FlagValues& values, const char* name, std::initializer_list<const char*> words) {
+  const std::string& value = values.text(name);
+  std::string all;
+  for (const char* word : words) {
+    if (value == word) return {};
+    if (*word != 0) all += (all.empty() ? "" : ", ") + std::string(word);  // "" stands for the default
+  }
+  return wrong(values, name, "is not one of " + all);
+}
+
+Status read_urls(const FlagValues& values, const char* name, bool to_listen, std::vector<Url>* out) {
+  if (Status s = at(values, name, parse_urls(values.text(name), out)); !s.ok()) return s;
+  for (const Url& url : *out) {
+    if (to_listen && url.is_secure())
+      return invalid(values.where(name) + ": " + url.text + ": there is no TLS yet; use http or unix");
+    Status host = to_listen                            ? check_bind_url(url)
+                  : url.is_unix() || !url.host.empty() ? Status()
+                                                       : invalid("unexpected empty host (" + url.text + ")");
+    if (!host.ok()) return at(values, name, host);
+  }
+  return {};
+}
+
+Status read_places(Config* config) {
+  const FlagValues& values = config->values;
+  std::vector<Url> advertise_client;
+  if (Status s = read_urls(values, "listen-peer-urls", true, &config->listen_peer); !s.ok()) return s;
+  if (Status s = read_urls(values, "listen-client-urls", true, &config->listen_client); !s.ok()) return s;
+  std::vector<Url> listen = config->listen_peer;
+  if (Status s = at(values, "listen-peer-urls", check_apart(listen)); !s.ok()) return s;
+  listen.insert(listen.end(), config->listen_client.begin(), config->listen_client.end());
+  if (Status s = at(values, "listen-client-urls", check_apart(listen)); !s.ok()) return s;
+  if (Status s = read_urls(values, "initial-advertise-peer-urls", false, &config->advertise_peer); !s.ok())
+    return s;
+  bool listens_explicitly = values.get("listen-client-urls").given() && config->config_file.empty();
+  if (listens_explicitly && !values.get("advertise-client-urls").given())
+    return invalid("--advertise-client-urls is required when --listen-client-urls is set explicitly");
+  if (Status s = read_urls(values, "advertise-client-urls", false, &advertise_client); !s.ok()) return s;
+  config->node.client_urls = texts_of(advertise_client);
+  config->node.peer_urls = texts_of(config->advertise_peer);
+  return {};
+}
+
+Status read_cluster(Config* config) {
+  const FlagValues& values = config->values;
+  NodeOptions& node = config->node;
+  node.name = values.text("name");
+  node.cluster_token = values.text("initial-cluster-token");
+  if (node.name.empty()) return invalid(values.where("name") + ": is empty");
+  // The list of members is protobuf, whose texts are UTF-8: nobody could read it.
+  if (!wire::valid_utf8(node.name)) return wrong(values, "name", "is not UTF-8");
+  // Nor could a member that joins later name it.
+  if (node.name.find_first_of("=,") != std::string::npos)
+    return wrong(values, "name", "has a = or a comma, and so could not be in --initial-cluster");
+  if (Status s = one_of(values, "initial-cluster-state", {"new", "existing"}); !s.ok()) return s;
+  node.join_existing = values.text("initial-cluster-state") == "existing";
+  node.force_new_cluster = values.boolean("force-new-cluster");
+  node.strict_reconfig = values.boolean("strict-reconfig-check");
+  const int64_t learners = values.signed_number("max-learners");
+  if (learners < 0 || learners > UINT32_MAX)
+    return wrong(values, "max-learners", "is not a number from 0 to 4294967295");
+  node.max_learners = static_cast<uint32_t>(learners);
+  if (values.text("initial-cluster").empty()) {
+    config->initial_cluster = {{node.name, config->advertise_peer}};
+  } else if (Status s = parse_members(values.text("initial-cluster"), &config->initial_cluster); !s.ok()) {
+    return at(values, "initial-cluster", s);
+  }
+  for (const auto& [name, urls] : config->initial_cluster) {
+    node.initial_cluster.emplace_back(name, texts_of(urls));
+    // The same places, as check_bootstrap() sees to, in the words from which every member computes the ids.
+    if (name == node.name) node.peer_urls = texts_of(urls);
+  }
+  return {};
+}
+
+Status absolute(const std::string& path, std::string* out) {
+  std::error_code error;
+  std::filesystem::path full = std::filesystem::absolute(path, error).lexically_normal();
+  if (error) return invalid(in_quotes(path) + ": " + error.message());
+  if (full.filename().empty()) full = full.parent_path();  // "folder/"
+  *out = full.string();
+  return {};
+}
+
+Status read_directories(Config* config) {
+  const FlagValues& values = config->values;
+  std::string data = values.text("data-dir");
+  if (data.empty()) {
+    data = config->node.name + ".etcd";
+    config->notices.push_back(
+        {Notice::Level::kWarn, "'data-dir' was empty; using default", {{"data-dir", data}}});
+  }
+  if (Status s = at(values, "data-dir", absolute(data, &config->node.data_directory)); !s.ok()) return s;
+  const std::string& wal = values.text("wal-dir");
+  if (wal.empty()) return {};
+  std::string& folder = config->node.wal_directory;
+  if (Status s = at(values, "wal-dir", absolute(wal, &folder)); !s.ok()) return s;
+  const std::string member = config->node.data_directory + "/member";
+  const bool is_within = folder == member || folder.rfind(member + "/", 0) == 0;
+  if (!is_within || folder == member + "/wal") return {};
+  return invalid(values.where("wal-dir") + ": " + folder +
+                 " is where the data directory keeps files of its own; name a folder elsewhere");
+}
+
+Status read_times(Config* config) {
+  const FlagValues& values = config->values;
+  NodeOptions& node = config->node;
+  node.heartbeat_ms = values.number("heartbeat-interval");
+  node.election_ms = values.number("election-timeout");
+  node.early_first_election = values.boolean("initial-election-tick-advance");
+  std::string election = values.where("election-timeout") + "[" + values.text("election-timeout") + "ms]";
+  std::string heartbeat =
+      values.where("heartbeat-interval") + "[" + values.text("heartbeat-interval") + "ms]";
+  if (node.heartbeat_ms == 0) return invalid(values.where("heartbeat-interval") + " must be >0 (set to 0ms)");
+  if (node.election_ms == 0) return invalid(values.where("election-timeout") + " must be >0 (set to 0ms)");
+  if (node.election_ms > 50000)
+    return invalid(election + " is too long, and should be set less than 50000ms");
+  if (node.heartbeat_ms > node.election_ms / 5)
+    return invalid(election + " should be at least as 5 times as " + heartbeat);
+  int64_t progress = values.signed_number("watch-progress-notify-interval");
+  // As etcd: 0 says nothing, and too little becomes what is allowed.
+  constexpr int64_t kUsualProgress = 600'000'000'000, kLeastProgress = 100'000'000;
+  if (progress <= 0) progress = kUsualProgress;
+  if (progress < kLeastProgress) {
+    progress = kLeastProgress;
+    config->notices.push_back(
+        {Notice::Level::kWarn, "watch-progress-notify-interval increased to minimum value: 100ms", {}});
+  }
+  node.watch_progress_interval_ns = static_cast<uint64_t>(progress);
+  constexpr int64_t kLeastSilence = 5'000'000'000;
+  int64_t silence = values.signed_number("raft-read-timeout");
+  if (silence < kLeastSilence) {
+    silence = kLeastSilence;
+    config->notices.push_back({Notice::Level::kInfo, "raft-read-timeout increased to minimum value: 5s", {}});
+  }
+  config->peer_silence_ns = static_cast<uint64_t>(silence);
+  struct {
+    const char* name;
+    uint64_t* into;
+  } const kNotNegative[] = {
+      {"compaction-sleep-interval", &node.compaction_sleep_ns},
+      {"warning-apply-duration", &node.warning_apply_ns},
+      {"warning-unary-request-duration", &node.warning_unary_ns},
+      {"grpc-keepalive-min-time", &config->limits.keepalive_min_time_ns},
+      {"grpc-keepalive-interval", &config->limits.keepalive_interval_ns},
+      {"grpc-keepalive-timeout", &config->limits.keepalive_timeout_ns},
+  };
+  for (const auto& [name, into] : kNotNegative) {
+    int64_t ns = values.signed_number(name);
+    if (ns < 0) return wrong(values, name, "is negative");
+    *into = static_cast<uint64_t>(ns);
+  }
+  // As etcd documents the two zeros, and as grpc-go takes an interval of less than a second.
+  uint64_t& interval = config->limits.keepalive_interval_ns;
+  if (config->limits.keepalive_timeout_ns == 0) interval = 0;
+  if (interval != 0) interval = std::max<uint64_t>(interval, 1'000'000'000);
+  return {};
+}
+
+// No error: the cache fills only as there is data, and the same flags may be for machines of several sizes.
+void check_cache(Config* config) {
+  const uint64_t memory =
+      static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+  if (config->node.cache_bytes <= memory) return;
+  config->notices.push_back(
+      {Notice::Level::kWarn,
+       "the cache may take more memory than the machine has",
+       {{"cache-bytes", config->values.text("cache-bytes")}, {"memory", std::to_string(memory)}}});
+}
+
+Status read_limits(Config* config) {
+  const FlagValues& values = config->values;
+  NodeOptions& node = config->node;
+  node.max_request_bytes = values.number("max-request-bytes");
+  node.max_txn_ops = static_cast<uint32_t>(values.number("max-txn-ops"));
+  node.quota_bytes = values.signed_number("quota-backend-bytes");
+  node.cache_bytes = values.number("cache-bytes");
+  check_cache(config);
+  constexpr uint64_t kUsualEntries = 10000;  // what etcd takes 0 for
+  node.snapshot_entries = values.number("snapshot-count");
+  if (node.snapshot_entries == 0) node.snapshot_entries = kUsualEntries;
+  node.snapshot_pause_ns = 2'000'000'000;
+  node.unsafe_no_fsync = values.boolean("unsafe-no-fsync");
+  node.pre_vote = values.boolean("pre-vote");
+  int64_t batch = values.signed_number("compaction-batch-limit");
+  if (batch < 0 || batch > UINT32_MAX)
+    return wrong(values, "compaction-batch-limit", "is not a number from 0 to 4294967295");
+  if (batch > 0) node.compaction_batch_limit = static_cast<uint32_t>(batch);
+  constexpr uint64_t kOverhead = 512u << 10;  // what etcd adds for the frame around a request
+  constexpr uint64_t kMost = 30u << 20;       // a batch of the log has 32 MiB, and a request is in one
+  if (node.max_request_bytes == 0 || node.max_request_bytes > kMost)
+    return wrong(values, "max-request-bytes", "is not a number from 1 to " + std::to_string(kMost));
+  if (node.max_request_bytes > (10u << 20))
+    config->notices.push_back({Notice::Level::kWarn,
+                               "exceeded recommended request limit",
+                               {{"max-request-bytes", values.text("max-request-bytes")}}});
+  config->limits.max_receive_message = node.max_request_bytes + kOverhead;
+  config->limits.send_mark = 64u << 10;  // of a hundred that read nothing, too, that much may wait for each
+  config->limits.max_concurrent_streams = static_cast<uint32_t>(values.number("max-concurrent-streams"));
+  config->reuse_port = values.boolean("socket-reuse-port");
+  if (Status s = one_of(values, "auto-compaction-mode", {"periodic", "revision"}); !s.ok()) return s;
+  node.compaction_mode = values.text("auto-compaction-mode") == "revision" ? CompactionMode::kRevision
+                                                                           : CompactionMode::kPeriodic;
+  return at(values, "auto-compaction-retention",
+            parse_retention(node.compaction_mode, values.text("auto-compaction-retention"),
+                            &node.compaction_retention));
+}
+
+// By the names of Go's crypto/tls, and two that etcd adds.
+constexpr std::string_view kCipherSuites[] = {
+    "TLS_AES_128_GCM_SHA256",
+    "TLS_AES_256_GCM_SHA384",
+    "TLS_CHACHA20_POLY1305_SHA256",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
+    "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",
+    "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+    "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
+    "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
+    "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
+    "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
+    "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
+    "TLS_RSA_WITH_RC4_128_SHA",
+    "TLS_RSA_WITH_3DES_EDE_CBC_SHA",
+    "TLS_RSA_WITH_AES_128_CBC_SHA",
+    "TLS_RSA_WITH_AES_256_CBC_SHA",
+    "TLS_RSA_WITH_AES_128_CBC_SHA256",
+    "TLS_RSA_WITH_AES_128_GCM_SHA256",
+    "TLS_RSA_WITH_AES_256_GCM_SHA384",
+    "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA",
+    "TLS_ECDHE_RSA_WITH_RC4_128_SHA",
+    "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256",
+    "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256",
+    "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305",
+    "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305",
+};
+
+Status check_cipher_suites(const FlagValues& values) {
+  for (const std::string& suite : values.list("cipher-suites")) {
+    if (std::find(std::begin(kCipherSuites), std::end(kCipherSuites), suite) == std::end(kCipherSuites))
+      return invalid(values.where("cipher-suites") + ": unexpected TLS cipher suite " + in_quotes(suite));
+  }
+  return {};
+}
+
+Status read_words(Config* config) {
+  const FlagValues& values = config->values;
+  if (Status s = one_of(values, "metrics", {"basic", "extensive"}); !s.ok()) return s;
+  if (Status s = one_of(values, "backend-bbolt-freelist-type", {"map", "array", ""}); !s.ok()) return s;
+  for (const char* name : {"tls-min-version", "tls-max-version"})
+    if (Status s = one_of(values, name, {"TLS1.2", "TLS1.3", ""}); !s.ok()) return s;
+  if (Status s = check_cipher_suites(values); !s.ok()) return s;
+  if (values.get("v2-deprecation").given()) {
+    Status s = one_of(values, "v2-deprecation",
+                      {"write-only", "write-only-skip-check", "write-only-drop-data", "gone"});
+    if (!s.ok()) return s;
+  }
+  return at(values, "feature-gates", check_feature_gates(values.text("feature-gates"), &config->notices));
+}
+
+Status read_log(Config* config) {
+  const FlagValues& values = config->values;
+  if (values.text("logger") == "capnslog") return invalid("--logger=capnslog is removed in v3.5");
+  if (Status s = one_of(values, "logger", {"zap"}); !s.ok()) return s;
+  if (Status s = one_of(values, "log-format", {"json", "console", ""}); !s.ok()) return s;
+  config->log.format = values.text("log-format") == "console" ? LogFormat::kConsole : LogFormat::kJson;
+  if (!parse_level(values.text("log-level"), &config->log.level))
+    return wrong(values, "log-level", "is not one of debug, info, warn, error, panic, fatal");
+  config->log.outputs = values.list("log-outputs");
+  // A file may have an empty list; on the command line that is an output without a name.
+  if (config->log.outputs.empty() && values.get("log-outputs").source == FlagSource::kFlag)
+    config->log.outputs.emplace_back();
+  config->log.rotate = values.boolean("enable-log-rotation");
+  if (Status s = at(values, "log-outputs", check_outputs(&config->log)); !s.ok()) return s;
+  if (!config->log.rotate) return {};
+  return at(values, "log-rotation-config-json",
+            parse_rotation(values.text("log-rotation-config-json"), &config->log.rotation));
+}
+
+// In decimal, also behind a zero: other numbers among the flags are octal then.
+std::optional<int64_t> parse_decimal(std::string_view text) {
+  if (text.starts_with('+')) text.remove_prefix(1);
+  int64_t value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(value) : std::nullopt;
+}
+
+}  // namespace
+
+Status parse_retention(CompactionMode mode, const std::string& text, int64_t* out) {
+  *out = 0;
+  if (text.empty()) return {};
+  const std::optional<int64_t> number = parse_decimal(text);
+  if (mode == CompactionMode::kRevision) {
+    if (!number || *number < 0) return invalid(in_quotes(text) + " is not a number of revisions");
+    *out = *number;
+    return {};
+  }
+  constexpr int64_t kHour = 3'600'000'000'000;
+  if (number) {
+    if (*number < 0 || *number > INT64_MAX / kHour)
+      return invalid(in_quotes(text) + " is not a number of hours");
+    *out = *number * kHour;
+    return {};
+  }
+  std::optional<int64_t> duration = parse_duration(text);
+  if (!duration || *duration < 0)
+    return invalid(in_quotes(text) + " is neither a duration nor a number of hours");
+  *out = *duration;
+  return {};
+}
+
+Status check_feature_gates(const std::string& text, std::vector<Notice>* notices) {
+  struct Gate {
+    const char* name;
+    bool default_value;
+    Verdict when_on;
+    const char* why = "";
+  };
+  static constexpr char kCompared[] = "members compare their state every second, whatever this says";
+  static constexpr char kNoCheckpoints[] = "leases are not checkpointed";
+  constexpr Gate kGates[] = {
+      {"StopGRPCServiceOnDefrag", false, Verdict::kNoEffect},
+      {"InitialCorruptCheck", false, Verdict::kNoEffect, kCompared},
+      {"CompactHashCheck", false, Verdict::kNoEffect, kCompared},
+      {"TxnModeWriteWithSharedBuffer", true, Verdict::kNoEffect},
+      {"LeaseCheckpoint", false, Verdict::kRefused, kNoCheckpoints},
+      {"LeaseCheckpointPersist", false, Verdict::kRefused, kNoCheckpoints},
+      {"SetMemberLocalAddr", false, Verdict::kNoEffect},
+      {"FastLeaseKeepAlive", true, Verdict::kNoEffect},
+      {"PriorityRequest", false, Verdict::kNoEffect},
+      {"AllAlpha", false, Verdict::kRefused, "it includes LeaseCheckpoint"},
+      {"AllBeta", false, Verdict::kNoEffect},
+  };
+  for (const std::string& item : split_list(text)) {
+    const std::string part(trimmed(item));
+    if (part.empty()) continue;
+    size_t equals = part.find('=');
+    const std::string name(trimmed(std::string_view(part).substr(0, equals)));
+    auto gate =
+        std::find_if(std::begin(kGates), std::end(kGates), [&](const Gate& g) { return name == g.name; });
+    if (gate == std::end(kGates)) {
+      std::vector<std::string> names;
+      for (const Gate& g : kGates) names.emplace_back(g.name);
+      std::string near = nearest(name, names);
+      return invalid("unrecognized feature gate: " + name +
+                     (near.empty() ? "" : "; did you mean " + near + "?"));
+    }
+    std::optional<bool> on = equals == std::string::npos
+                                 ? std::nullopt
+                                 : parse_bool(trimmed(std::string_view(part).substr(equals + 1)));
+    if (!on) {
+      std::string text = in_quotes(part);
+      text.append(" is not of the form ").append(name).append("=true or ").append(name).append("=false");
+      return invalid(text);
+    }
+    if (*on == gate->default_value) continue;
+    if (*on && gate->when_on == Verdict::kRefused) return invalid(name + "=true is refused: " + gate->why);
+    Notice notice{Notice::Level::kWarn, "feature gate is without effect", {{"gate", part}}};
+    if (*on && *gate->why != 0) notice.fields.emplace_back("why", gate->why);
+    notices->push_back(std::move(notice));
+  }
+  return {};
+}
+
+Status build_config(Config* config) {
+  for (Status (*step)(Config*) : {read_log, check_verdicts, read_places, read_cluster, read_directories,
+                                  read_times, read_limits, read_words})
+    if (Status s = step(config); !s.ok()) return s;
+  return {};
+}
+
+namespace {
+
+// --config-file, and the flags that count beside it. A service may have variables only, so those count, too.
+Status read_file(const FlagValues& flags, const Environment& environment, Config* config) {
+  for (const char* flag : {"plugins", "check-config"}) {
+    for (const auto& [name, value] : environment) {
+      if (value.empty() || name != env_name(flag_row(flag))) continue;
+      Status status = config->values.set(flag_index(flag), value, FlagSource::kEnvironment, name);
+      if (!status.ok()) return status;
+    }
+  }
+  for (const char* name : {"config-file", "plugins", "check-config"}) {
+    const FlagValue& flag = flags.get(name);
+    if (!flag.given()) continue;
+    Status status = config->values.set(flag_index(name), flag.text, flag.source, flag.where);
+    if (!status.ok()) return status;
+  }
+  if (flags.text("config-file").empty()) {
+    Status status = config->values.set(flag_index("config-file"), config->config_file,
+                                       FlagSource::kEnvironment, "ETCD_CONFIG_FILE");
+    if (!status.ok()) return status;
+  }
+  if (Status s = apply_yaml_file(config->config_file, &config->values, &config->notices); !s.ok()) return s;
+  config->notices.push_back(
+      {Notice::Level::kInfo,
+       "loaded server configuration, other configuration command line flags and environment "
+       "variables will be ignored if provided",
+       {{"path", config->config_file}}});
+  return {};
+}
+
+}  // namespace
+
+FlagError read_config(const std::vector<std::string>& arguments, const Environment& environment,
+                      Config* config, Action* action) {
+  CommandLine line;
+  *action = Action::kRun;
+  if (FlagError e = parse_command_line(arguments, &line); !e.ok()) return e;
+  config->notices = std::move(line.notices);
+  if (line.help)
+    *action = Action::kHelp;
+  else if (line.values.boolean("version"))
+    *action = Action::kVersion;
+  if (*action != Action::kRun) return {};
+  config->plugins_file = line.values.text("plugins");
+  config->check_only = line.values.boolean("check-config");
+  config->config_file = line.values.text("config-file");
+  for (const auto& [name, value] : environment)
+    if (config->config_file.empty() && name == "ETCD_CONFIG_FILE") config->config_file = value;
+  Status status;
+  if (config->config_file.empty()) {
+    config->values = std::move(line.values);
+    if (FlagError e = apply_environment(environment, &config->values, &config->notices); !e.ok()) return e;
+    config->plugins_file = config->values.text("plugins");
+    config->check_only = config->values.boolean("check-config");
+  } else {
+    status = read_file(line.values, environment, config);
+    config->plugins_file = config->values.text("plugins");
+    config->check_only = config->values.boolean("check-config");
+  }
+  if (status.ok()) status = build_config(config);
+  return status.ok() ? FlagError() : FlagError{1, status.text(), {}};
+}
+
+}  // namespace quorate::host

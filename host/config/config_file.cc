@@ -1,0 +1,59 @@
+#include "host/config/config_file.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <string_view>
+
+#include "host/loader/loader_file.h"
+
+namespace quorate::host {
+
+using plugin::Code;
+using plugin::Status;
+
+namespace {
+
+Status read_all(const std::string& path, int fd, std::string* out) {
+  constexpr size_t kMost = 1u << 20;
+  out->clear();
+  char buffer[16384];
+  while (true) {
+    ssize_t n = ::read(fd, buffer, sizeof buffer);
+    if (n == 0) return {};
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return Status(Code::kIo, path + ": " + std::strerror(errno));
+    out->append(buffer, static_cast<size_t>(n));
+    if (out->size() > kMost) return Status(Code::kInvalid, path + ": is larger than 1 MiB");
+  }
+}
+
+}  // namespace
+
+Status read_text_file(const std::string& path, std::string* out) {
+  int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY);
+  if (fd < 0)
+    return Status(errno == ENOENT ? Code::kNotFound : Code::kIo, path + ": " + std::strerror(errno));
+  OpenFile file(fd);
+  return read_all(path, fd, out);
+}
+
+Status read_trusted_file(const std::string& path, std::string* out) {
+  struct stat entry;  // of a link itself: one that leads nowhere is a file that is missed
+  if (lstat(path.c_str(), &entry) != 0 && (errno == ENOENT || errno == ENOTDIR))
+    return Status(Code::kNotFound, path + ": " + std::strerror(errno));
+  OpenFile file;
+  if (Status s = open_safely(path, &file); !s.ok()) {
+    constexpr std::string_view kWord = "plugin ";  // a refusal begins with it, and this is none
+    const std::string text = s.text();
+    // It is there, so nobody may go on as if it were not.
+    const Code code = s.code() == Code::kNotFound ? Code::kIo : s.code();
+    return Status(code, text.rfind(kWord, 0) == 0 ? text.substr(kWord.size()) : text);
+  }
+  return read_all(path, file.get(), out);
+}
+
+}  // namespace quorate::host

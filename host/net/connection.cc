@@ -1,0 +1,714 @@
+#include "host/net/connection.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+
+#include "base/assert.h"
+#include "quorate/plugin/prefetch.h"
+
+namespace quorate::host {
+
+using plugin::ByteView;
+using plugin::Code;
+using plugin::Status;
+
+namespace {
+
+constexpr uint64_t kSecond = 1'000'000'000;
+constexpr uint64_t kMostFirstBytes = 4096;        // that transports may ask for before they decide
+constexpr uint64_t kCloseTimeout = 10 * kSecond;  // for a graceful close to get its bytes out
+constexpr uint64_t kLingerTimeout = kSecond;
+constexpr size_t kBuffersPerSend = 64;
+constexpr uint64_t kUsualMessage = 2u << 20;  // what a client may send at most, where no limit is set
+constexpr uint64_t kMostCalls = 10'000;  // at a time on a connection, where no limit is set: transport-grpc's
+constexpr uint64_t kCallsGrow = 2u << 20;  // by trailers and the like, all of a connection
+// For what a client asks to be kept: 100,000 watches of keys, or prefixes, of up to 95 bytes.
+constexpr uint64_t kMostKept = 27u << 20;
+constexpr uint64_t kMostKeptCalls = 100'000, kKeptCallsStep = 1000;
+constexpr uint64_t kQueuedForAll = 2u << 20, kLeastQueued = 4u << 10;
+constexpr uint64_t kLittleUnread = 4u << 10;  // what any client may have to read, whatever others have
+// A crowd of new clients may send what never comes to an end: a session looks at it in small pieces, and can
+// stop reading before there is much of each.
+constexpr uint32_t kYoung = 256u << 10;
+constexpr uint64_t kYoungRead = 4u << 10;
+constexpr uint64_t kLargeAnswer = 8u << 10;
+constexpr uint64_t kCallSize = 1700;  // bytes that one takes with its request, if that is small
+constexpr uint64_t kOpenCall = 1024;  // the same, once the request is read
+constexpr int kProbeSeconds = 30;  // of silence before the kernel asks whether the other side is still there
+// An offered connection begins with this and the member's id, eight bytes, the highest first. It is renewed
+// now and then: one that broke without a word would never be found out.
+constexpr std::string_view kOffer = "quorcall";
+constexpr size_t kOfferSize = kOffer.size() + 8;
+constexpr uint64_t kOfferTime = 60 * kSecond;
+constexpr size_t kSessionFront = 512;  // bytes
+constexpr size_t kMostOffers = 64;
+constexpr size_t kPiecesToKeep = 8;  // the same of what the helper sends
+constexpr size_t kQueueToKeep = 64;  // capacity of an empty queue that is worth keeping
+
+Status socket_error(const char* what, int error) {
+  return Status(error == ENOSPC ? Code::kNoSpace : Code::kIo,
+                std::string(what) + ": " + std::strerror(error));
+}
+
+// The transport that a connection which begins like this needs, if it is one of ours.
+const char* transport_of(ByteView first) {
+  const std::string_view bytes(first.chars(), first.size);
+  if (bytes.starts_with("PRI * HTTP/2")) return "transport-grpc";
+  if (bytes.starts_with("quorTCP\n")) return "transport-tcp";
+  return nullptr;
+}
+
+// People try a browser or curl first: they are to see why that does not work.
+bool is_http1(ByteView first) {
+  const std::string_view line(first.chars(), first.size);
+  for (const char* method : {"GET ", "HEAD ", "POST ", "PUT ", "DELETE ", "OPTIONS ", "PATCH "})
+    if (line.starts_with(method)) return true;
+  return false;
+}
+constexpr std::string_view kNoHttp1 =
+    "HTTP/1.1 501 Not Implemented\r\nContent-Type: text/plain\r\nContent-Length: 62\r\nConnection: "
+    "close\r\n\r\n"
+    "no transport of this port speaks HTTP/1.1; use gRPC (etcdctl)\n";
+
+plugin::Match match_offer(ByteView first) {
+  const std::string_view bytes(first.chars(), std::min<uint64_t>(first.size, kOffer.size()));
+  if (!kOffer.starts_with(bytes) || first.size > kOfferSize) return plugin::Match::kNo;
+  return first.size == kOfferSize ? plugin::Match::kYes : plugin::Match::kNeedMore;
+}
+
+}  // namespace
+
+SocketConnection::SocketConnection(Hub* hub, int fd, std::shared_ptr<const ListenOptions> options,
+                                   const SocketAddress& local, const SocketAddress& remote)
+    : hub_(hub),
+      fd_(fd),
+      most_queued_(options->limits.send_mark),
+      options_(std::move(options)),
+      local_(local.text()),
+      remote_(remote.text()) {
+  info_.id = hub->next_id++;
+  info_.role = options_->role;
+  info_.limits = &options_->limits;
+  info_.local_address = {local_.data(), local_.size()};
+  info_.remote_address = {remote_.data(), remote_.size()};
+  if (local.is_unix()) {
+    ucred peer{};
+    socklen_t size = sizeof peer;
+    if (getsockopt(fd_, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0) {
+      info_.unix_pid = peer.pid;
+      info_.unix_uid = peer.uid;
+      info_.unix_gid = peer.gid;
+    }
+  } else {
+    const int on = 1;
+    setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    // Who vanishes without a word (a power cut, a gateway that forgets) is found out by the kernel, after
+    // some five minutes as with etcd. A transport may ping much more rarely.
+    setsockopt(fd_, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+    setsockopt(fd_, IPPROTO_TCP, TCP_KEEPIDLE, &kProbeSeconds, sizeof kProbeSeconds);
+    setsockopt(fd_, IPPROTO_TCP, TCP_KEEPINTVL, &kProbeSeconds, sizeof kProbeSeconds);
+  }
+}
+
+SocketConnection::~SocketConnection() {
+  QUORATE_ASSERT(fd_ < 0, "a connection dies only after it was closed");
+}
+
+bool SocketConnection::accept() {
+  hub_->add(this);
+  is_client_ = options_->role == plugin::ListenerRole::kClient;
+  if (is_client_) ++hub_->clients;
+  if (!hub_->executor->watch(fd_, this)) {
+    finish_now(socket_error("the loop cannot watch the socket", errno));
+    return false;
+  }
+  if (options_->limits.handshake_timeout_ns != 0)
+    set_deadline(now_ns() + options_->limits.handshake_timeout_ns);
+  return true;
+}
+
+Status SocketConnection::connect(const DialOptions& options, Net::Closed closed,
+                                 plugin::ClientSession** session) {
+  hub_->add(this);
+  if (!hub_->executor->watch(fd_, this)) {
+    const Status status = socket_error("the loop cannot watch the socket", errno);
+    finish_now(status);
+    return status;
+  }
+  return call_on(options, std::move(closed), session);
+}
+
+Status SocketConnection::call_on(const DialOptions& options, Net::Closed closed,
+                                 plugin::ClientSession** session) {
+  state_ = State::kOpen;
+  plugin::DialInfo info;
+  info.lane = options.lane;
+  info.authority = {options.authority.data(), options.authority.size()};
+  info.events = options.events;
+  plugin::Ref<plugin::ClientSession> made;
+  Status status = options.transport->dial(this, info, made.out());
+  if (status.ok() && !made) status = Status(Code::kInternal, "the transport made no session");
+  if (!status.ok()) {
+    finish_now(status);
+    return status;
+  }
+  *session = made.get();
+  session_ = std::move(made);
+  closed_ = std::move(closed);
+  dialled_with_ = options.transport_name;
+  return {};
+}
+
+Status SocketConnection::offer(uint64_t self, Net::Closed over) {
+  std::string first(kOffer);
+  for (int shift = 56; shift >= 0; shift -= 8) first += static_cast<char>(self >> shift);
+  if (::send(fd_, first.data(), first.size(), MSG_NOSIGNAL) != static_cast<ssize_t>(first.size())) {
+    hub_->add(this);
+    const Status status = socket_error("the connection failed", errno);
+    finish_now(status);
+    return status;
+  }
+  if (!accept()) return Status(Code::kRetryable, "the loop cannot watch the socket");
+  is_offer_ = true;
+  closed_ = std::move(over);
+  set_deadline(now_ns() + kOfferTime + kLingerTimeout);
+  return {};
+}
+
+void SocketConnection::offered(uint64_t member) {
+  auto [at, is_new] = hub_->offers.emplace(member, this);
+  if (!is_new) std::exchange(at->second, this)->abort(Status(Code::kOk));
+  if (hub_->offers.size() > kMostOffers) {
+    hub_->offers.erase(at);
+    return abort(Status(Code::kBusy, "too many connections are offered"));
+  }
+  is_offer_ = true;
+  first_bytes_ = std::vector<uint8_t>();
+  set_deadline(now_ns() + kOfferTime);
+}
+
+Status SocketConnection::take(const DialOptions& options, Net::Closed closed,
+                              plugin::ClientSession** session) {
+  std::erase_if(hub_->offers, [this](const auto& offer) { return offer.second == this; });
+  is_offer_ = false;
+  heard_ = false;  // the offer is no answer
+  set_deadline(0);
+  return call_on(options, std::move(closed), session);
+}
+
+// ---- What sessions call
+// ----------------------------------------------------------------------------------------
+
+uint64_t SocketConnection::now_ns() noexcept {
+  return state_ == State::kClosed ? closed_at_ : hub_->now_ns();
+}
+
+void SocketConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
+  if (!is_live()) return;
+  for (const plugin::Buffer& b : bytes) {
+    if (b.empty()) continue;
+    add_queued(b.size());
+    out_.push_back(b);
+  }
+  if (queued_ >= most_queued_) over_mark_ = true;
+  if (!blocked_) hub_->mark_dirty(this);
+}
+
+void SocketConnection::request_flush() noexcept {
+  if (!is_live()) return;
+  wants_flush_ = true;
+  hub_->mark_dirty(this);
+}
+
+void SocketConnection::resume_read() noexcept {
+  paused_ = false;
+  if (readable_ && reads()) hub_->read_again(this);
+}
+
+void SocketConnection::arm(uint64_t at_ns) noexcept {
+  if (state_ == State::kOpen) set_deadline(at_ns);
+}
+
+bool SocketConnection::charge(int64_t bytes) noexcept {
+  if (state_ == State::kClosed) return true;
+  uint64_t& all = charged_by_all();
+  if (bytes < 0) {
+    uint64_t back = std::min(charged_, -static_cast<uint64_t>(bytes));
+    charged_ -= back;
+    all -= back;
+    count_unread();
+    return true;
+  }
+  charged_ += static_cast<uint64_t>(bytes);
+  all += static_cast<uint64_t>(bytes);
+  count_unread();
+  const NetOptions& o = hub_->options;
+  const uint64_t kept = std::min(kept_, charged_);
+  return charged_ - kept <= budget() && kept <= std::max(budget(), kMostKept) &&
+         (all <= o.total_budget || charged_ <= o.fair_share);
+}
+
+// Without the calls themselves, which may be many and have nothing to say.
+uint64_t SocketConnection::much_unread() const {
+  const uint64_t all = charged_ + (blocked_ ? queued_ : 0);
+  if (!is_client_ || !session_ || all <= kLittleUnread) return 0;
+  const uint64_t others = kept_ + kOpenCall * session_->open_calls();
+  return all > others + kLittleUnread ? all - others : 0;
+}
+
+void SocketConnection::count_unread() {
+  const uint64_t now = much_unread();
+  hub_->unread += now - std::exchange(unread_, now);
+}
+
+// Calls that come and go may as well wait at the client; watches would wait for ever.
+uint64_t SocketConnection::most_calls() const noexcept {
+  const uint32_t limit = options_->limits.max_concurrent_streams;
+  if (limit != 0 && limit != UINT32_MAX) return limit;
+  return kMostCalls + std::min<uint64_t>(kept_calls_, kMostKeptCalls) / kKeptCallsStep * kKeptCallsStep;
+}
+
+// Who allows a connection more calls than usual, or larger messages, allows the memory for them, too.
+uint64_t SocketConnection::budget() const {
+  const uint64_t larger = std::max(options_->limits.max_receive_message, kUsualMessage) - kUsualMessage;
+  const uint64_t usual = options_->budget != 0 ? options_->budget : hub_->options.connection_budget + larger;
+  return usual + kCallSize * (std::max(most_calls(), kMostCalls) - kMostCalls);
+}
+
+void* SocketConnection::query(const char* id) noexcept {
+  return std::strcmp(id, Room::kId) == 0 ? static_cast<Room*>(this) : nullptr;
+}
+
+// A client that sends ten thousand questions at once gets the first answers while most of them are still on
+// their way: what they will need is kept free.
+bool SocketConnection::has_room(uint64_t bytes) noexcept {
+  // It is about to go, and its calls with it: thousands that wait must not make their answers before.
+  if (state_ != State::kOpen) return false;
+  const NetOptions& o = hub_->options;
+  if (charged_by_all() + bytes > o.total_budget && charged_ + bytes > o.fair_share) return false;
+  if (bytes >= kLargeAnswer && hub_->unread > o.unread_budget && (blocked_ || much_unread() != 0))
+    return false;
+  // However much is kept, who has nothing to read gets an answer: else it would wait for ever.
+  const uint64_t kept = std::min(kept_, charged_), unread = charged_ - kept;
+  const uint64_t most = std::max(budget() - std::min(kept, budget()), budget() / 4);
+  if (unread <= o.fair_share) return bytes <= most - most / 3;
+  const uint64_t to_come = kCallSize * (most_calls() - std::min(most_calls(), session_->open_calls()));
+  return unread + bytes + std::min(to_come + kCallsGrow, most * 2 / 3) <= most;
+}
+
+bool SocketConnection::remember(uint64_t bytes) noexcept {
+  if (remembered_ != 0 && hub_->remembered + bytes > hub_->options.unread_budget) return false;
+  remembered_ += bytes;
+  hub_->remembered += bytes;
+  return true;
+}
+
+// While the socket takes nothing it is as good as full: what it will take is better left where it is. Whether
+// it takes anything shows only when there is something: where much is queued for all, each has little.
+uint64_t SocketConnection::queued_bytes() noexcept {
+  const uint64_t mark = options_->limits.send_mark;
+  if (blocked_) return std::max(queued_, mark);
+  if (!is_client_ || mark == 0) return queued_;
+  const uint64_t room = kQueuedForAll - std::min(kQueuedForAll, hub_->queued);
+  most_queued_ = std::min(mark, std::max(room, kLeastQueued));
+  return std::max(queued_, mark - (most_queued_ - std::min(most_queued_, queued_)));
+}
+
+void SocketConnection::close(plugin::CloseMode mode) noexcept {
+  if (mode == plugin::CloseMode::kAbort) {
+    abort(Status(Code::kOk));
+  } else if (is_live()) {
+    state_ = State::kClosing;
+    set_deadline(now_ns() + kCloseTimeout);
+    hub_->mark_dirty(this);
+  }
+}
+
+void SocketConnection::abort(const Status& why) {
+  if (!is_live() && state_ != State::kClosing) return;
+  state_ = State::kAborting;
+  why_ = why;
+  hub_->mark_dirty(this);
+}
+
+// ---- Reading
+// ----------------------------------------------------------------------------------------------------
+
+void SocketConnection::on_ready(uint32_t events) noexcept {
+  if (state_ == State::kClosed) return;
+  if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) end_expected_ = true;
+  if ((events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) readable_ = true;
+  if ((events & EPOLLOUT) != 0 && blocked_) {
+    blocked_ = false;
+    count_unread();
+    hub_->mark_dirty(this);
+  }
+  // One that reads finds out by itself, after the last bytes.
+  bool is_gone = (events & EPOLLERR) != 0 || (eof_ && (events & EPOLLHUP) != 0);
+  if (is_gone && (paused_ || eof_ || !reads())) {
+    int error = 0;
+    socklen_t size = sizeof error;
+    getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size);
+    abort(socket_error("the connection failed", error != 0 ? error : ECONNRESET));
+  }
+  if (!reads_again || ahead_.bytes != nullptr) read();
+}
+
+void SocketConnection::read_ahead(uint32_t events, std::span<uint8_t> room) noexcept {
+  if ((events & ~uint32_t{EPOLLOUT}) != EPOLLIN || state_ != State::kOpen) return;
+  if (!is_client_ || paused_ || eof_ || reads_again) return;
+  plugin::prefetch(session_.get(), kSessionFront);
+  ahead_ = receive(room.first(std::min(room.size(), ReadPace::kLeastShare)));
+}
+
+void SocketConnection::read() {
+  plugin::prefetch(session_.get(), kSessionFront);  // arrives while the kernel reads
+  uint64_t share = hub_->read_share(this);
+  if (const Received ahead = std::exchange(ahead_, {}); ahead.bytes != nullptr && reads())
+    share -= take(ahead);
+  while (readable_ && !paused_ && !eof_ && reads()) {
+    if (share == 0) return hub_->read_again(this);
+    const uint64_t most = std::min(share, is_client_ && taken_ < kYoung ? kYoungRead : Hub::kReadBuffer);
+    share -= take(receive({hub_->read_buffer.get(), most}));
+  }
+}
+
+SocketConnection::Received SocketConnection::receive(std::span<uint8_t> room) const {
+  const ssize_t n = recv(fd_, room.data(), room.size(), 0);
+  return {room.data(), static_cast<int32_t>(n < 0 ? -errno : n), n < std::ssize(room)};
+}
+
+// Returns how many bytes it was.
+uint64_t SocketConnection::take(const Received& received) {
+  if (received.size > 0) {
+    const auto size = static_cast<uint32_t>(received.size);
+    // A short read has emptied the socket; whatever comes later raises a new event.
+    if (received.is_short && !end_expected_) readable_ = false;
+    if (taken_ < kYoung) taken_ += size;
+    if (!to_peer()) hub_->pace.took(size);
+    heard_ = true;
+    deliver({received.bytes, size});
+    return size;
+  }
+  const int error = -received.size;
+  if (error == EINTR) return 0;
+  readable_ = false;
+  if (error == 0) {
+    got_eof();
+  } else if (error != EAGAIN) {
+    state_ == State::kLingering ? close_socket() : abort(socket_error("the connection failed", error));
+  }
+  return 0;
+}
+
+void SocketConnection::deliver(ByteView bytes) {
+  if (state_ == State::kOpen) accept_status(session_->on_data(bytes));
+  if (state_ == State::kSniffing) sniff(bytes);
+  look_for_many_calls();
+}
+
+// The client library makes its next call wait, and says nothing of it.
+void SocketConnection::look_for_many_calls() {
+  if (state_ != State::kOpen || !is_client_ || is_full_) return;
+  is_full_ = session_->open_calls() >= most_calls();
+  if (!is_full_) return;
+  hub_->log.write(CauseLog::Cause::kMostCalls, now_ns(),
+                  "a client has as many calls open as a connection may have: more wait", remote_,
+                  "if they stay open, raise --max-concurrent-streams");
+}
+
+void SocketConnection::sniff(ByteView bytes) {
+  ByteView first = bytes;
+  if (!first_bytes_.empty()) {  // they came in pieces
+    uint64_t some = std::min(bytes.size, kMostFirstBytes - first_bytes_.size());
+    first_bytes_.insert(first_bytes_.end(), bytes.data, bytes.data + some);
+    first = {first_bytes_.data(), first_bytes_.size()};
+    bytes = {bytes.data + some, bytes.size - some};
+  } else {
+    bytes = {};
+  }
+  if (is_offer_ && !closed_) return abort(Status(Code::kInvalid, "more than an offer"));
+  const plugin::Match offer = to_peer() && !closed_ ? match_offer(first) : plugin::Match::kNo;
+  if (offer == plugin::Match::kYes) {
+    uint64_t member = 0;
+    for (size_t i = kOffer.size(); i < kOfferSize; ++i) member = member << 8 | first.data[i];
+    return offered(member);
+  }
+  bool more = offer == plugin::Match::kNeedMore;
+  for (plugin::Transport* transport : options_->transports) {
+    plugin::Match match = transport->match(first, info_.alpn);
+    if (match == plugin::Match::kYes) return serve(transport, first, bytes);
+    more = more || match == plugin::Match::kNeedMore;
+  }
+  if (!more || first.size >= kMostFirstBytes) return refuse(first);
+  if (first_bytes_.empty()) first_bytes_.assign(first.data, first.data + first.size);
+}
+
+void SocketConnection::refuse(ByteView first) {
+  const char* needed = transport_of(first);
+  if (needed != nullptr && info_.role == plugin::ListenerRole::kPeer) {
+    hub_->log.write(
+        CauseLog::Cause::kPeerTransport, now_ns(),
+        "a member calls with a transport that this one does not serve to members", remote_,
+        std::string("load ") + needed +
+            " by a [[transport]] of this member's plugins.toml whose listeners include peer, or name "
+            "another one as [peer] transport in the caller's");
+  } else {
+    hub_->log.write(CauseLog::Cause::kUnknownProtocol, now_ns(), "closed a connection of an unknown protocol",
+                    remote_, "no transport of this listener knows its first bytes");
+  }
+  if (!is_http1(first)) return abort(Status(Code::kUnsupported, "an unknown protocol"));
+  static const plugin::Buffer kAnswer(nullptr, reinterpret_cast<const uint8_t*>(kNoHttp1.data()),
+                                      kNoHttp1.size());
+  send({&kAnswer, 1});
+  close(plugin::CloseMode::kGraceful);
+}
+
+void SocketConnection::serve(plugin::Transport* transport, ByteView first, ByteView rest) {
+  state_ = State::kOpen;
+  set_deadline(0);
+  is_offer_ = false;
+  if (closed_) std::exchange(closed_, nullptr)(Status());  // what was offered is taken
+  Status status = transport->serve(this, hub_->handler, session_.out());
+  if (status.ok() && !session_) status = Status(Code::kInternal, "the transport made no session");
+  accept_status(status);
+  if (state_ == State::kOpen) accept_status(session_->on_data(first));
+  if (state_ == State::kOpen && !rest.empty()) accept_status(session_->on_data(rest));
+  first_bytes_ = std::vector<uint8_t>();
+}
+
+void SocketConnection::got_eof() {
+  eof_ = true;
+  if (state_ == State::kOpen)
+    accept_status(session_->on_eof());
+  else if (state_ == State::kSniffing)
+    abort(Status(Code::kOk));
+  else if (state_ == State::kLingering)
+    close_socket();
+}
+
+void SocketConnection::accept_status(const Status& status) {
+  if (status.ok()) return;
+  // Who has dialled is told, and knows whether it was said before.
+  if (!closed_)
+    hub_->log.write(CauseLog::Cause::kAbort, now_ns(), "aborted a connection", remote_, status.text());
+  abort(status);
+}
+
+// ---- Writing and closing
+// ------------------------------------------------------------------------------------------
+
+void SocketConnection::end_of_turn() {
+  if (is_lent_) return;  // collect() comes back to it
+  flush_session();
+  if (state_ == State::kOpen || state_ == State::kClosing) write_out();
+  if (state_ == State::kAborting) finish_now(why_);
+  if (state_ == State::kClosing && queued_ == 0) linger();
+}
+
+void SocketConnection::prefetch_parts() const {
+  plugin::prefetch(out_.data(), 1);
+  plugin::prefetch(job_.pieces.data(), 1);
+  if (wants_flush_) plugin::prefetch(session_.get(), kSessionFront);
+}
+
+void SocketConnection::flush_session() {
+  if (!wants_flush_ || state_ != State::kOpen) return;
+  wants_flush_ = false;
+  accept_status(session_->on_flush());
+}
+
+bool SocketConnection::end_of_turn_with(SendHelper* helper) {
+  if (is_lent_) return false;
+  flush_session();
+  if (state_ == State::kOpen && queued_ != 0 && !blocked_) {
+    job_.fd = fd_;
+    job_.pieces.resize(std::min(out_.size() - out_begin_, kBuffersPerSend));
+    gather(job_.pieces.data());
+    is_lent_ = helper->give(&job_);
+  }
+  if (!is_lent_) end_of_turn();
+  return is_lent_;
+}
+
+bool SocketConnection::collect(SendHelper* helper) {
+  if (!is_lent_) return true;  // it was closed
+  if (helper->take_back(&job_)) job_.run();
+  if (!job_.is_done.load(std::memory_order_acquire)) return false;
+  is_lent_ = false;
+  if (job_.pieces.capacity() > kPiecesToKeep) job_.pieces = std::vector<iovec>();
+  if (job_.sent >= 0) {
+    drop_sent(static_cast<uint64_t>(job_.sent));
+  } else if (job_.sent != -EAGAIN) {
+    abort(socket_error("the connection failed", static_cast<int>(-job_.sent)));
+  }
+  end_of_turn();  // sends what is left, or finds out that the socket takes no more
+  return true;
+}
+
+// Neither the socket nor the bytes may go while the helper sends them.
+void SocketConnection::await_helper() {
+  if (!is_lent_) return;
+  if (!hub_->helper()->take_back(&job_)) {
+    while (!job_.is_done.load(std::memory_order_acquire)) std::this_thread::yield();
+  }
+  is_lent_ = false;
+}
+
+// What one send takes of the queue, at most kBuffersPerSend pieces. Returns how many.
+size_t SocketConnection::gather(iovec* pieces) const {
+  const size_t count = std::min(out_.size() - out_begin_, kBuffersPerSend);
+  for (size_t i = 0; i < count; ++i) {
+    const plugin::Buffer& b = out_[out_begin_ + i];
+    pieces[i] = {const_cast<uint8_t*>(b.data()), b.size()};
+  }
+  return count;
+}
+
+void SocketConnection::write_out() {
+  while (queued_ != 0 && !blocked_) {
+    iovec pieces[kBuffersPerSend];
+    const int64_t n = send_now(fd_, {pieces, gather(pieces)});
+    if (n >= 0) {
+      drop_sent(static_cast<uint64_t>(n));
+    } else if (n == -EAGAIN) {
+      blocked_ = over_mark_ = true;
+      count_unread();
+    } else {
+      return abort(socket_error("the connection failed", static_cast<int>(-n)));
+    }
+  }
+  maybe_writable();
+}
+
+void SocketConnection::drop_sent(uint64_t bytes) {
+  add_queued(-bytes);
+  while (bytes != 0) {
+    plugin::Buffer& b = out_[out_begin_];
+    if (bytes < b.size()) {
+      b = b.slice(bytes, b.size() - bytes);
+      break;
+    }
+    bytes -= b.size();
+    b = plugin::Buffer();
+    ++out_begin_;
+  }
+  if (out_begin_ == out_.size()) {
+    out_.clear();
+    out_begin_ = 0;
+    if (out_.capacity() > kQueueToKeep) out_ = std::vector<plugin::Buffer>();  // frees, which {} would not
+  } else if (out_begin_ > 1024 && out_begin_ > out_.size() / 2) {
+    out_.erase(out_.begin(), out_.begin() + static_cast<ptrdiff_t>(out_begin_));
+    out_begin_ = 0;
+  }
+}
+
+void SocketConnection::maybe_writable() {
+  if (!over_mark_ || blocked_ || state_ != State::kOpen || queued_ > options_->limits.send_mark / 2) return;
+  over_mark_ = false;
+  accept_status(session_->on_writable());
+}
+
+void SocketConnection::drain() {
+  if (state_ == State::kSniffing)
+    abort(Status(Code::kOk));
+  else if (state_ == State::kOpen)
+    session_->drain();
+}
+
+void SocketConnection::finish_now(const Status& why) {
+  if (state_ == State::kClosed) return;
+  end_session(why);
+  close_socket();
+}
+
+void SocketConnection::end_session(const Status& reason) {
+  Status why = reason;
+  if (is_offer_ && why.ok()) why = Status(Code::kRetryable, "nobody has called");
+  if (!dialled_with_.empty() && !heard_ && end_expected_) {
+    why = Status(Code::kRetryable,
+                 "the other side closed the connection without a word: it is stopping, or does "
+                 "not serve " +
+                     dialled_with_ + " to members ([peer] and [[transport]] in the plugins.toml of both)");
+  }
+  await_helper();
+  state_ = State::kLingering;  // whatever the session does now, nothing of it counts
+  out_ = std::vector<plugin::Buffer>();
+  add_queued(-queued_);
+  out_begin_ = 0;
+  charged_by_all() -= std::exchange(charged_, 0);
+  count_unread();
+  if (session_) session_->on_closed(why);
+  forget(remembered_);  // by calls that were not told
+  session_.reset();
+  if (closed_) std::exchange(closed_, nullptr)(why);
+}
+
+// A close() with unread bytes in the kernel would send a reset, which may overtake what we sent last.
+void SocketConnection::linger() {
+  end_session(Status());
+  if (eof_ || shutdown(fd_, SHUT_WR) != 0) return close_socket();
+  paused_ = false;
+  set_deadline(now_ns() + kLingerTimeout);
+  read();
+}
+
+void SocketConnection::close_socket() {
+  if (state_ == State::kClosed) return;
+  closed_at_ = hub_->now_ns();
+  state_ = State::kClosed;
+  hub_->executor->cancel(std::exchange(timer_, 0));
+  hub_->executor->unwatch(fd_, this);
+  ::close(std::exchange(fd_, -1));
+  if (is_client_) --hub_->clients;
+  if (is_offer_) std::erase_if(hub_->offers, [this](const auto& offer) { return offer.second == this; });
+  first_bytes_ = std::vector<uint8_t>();
+  hub_->remove(this);
+}
+
+// ---- Time
+// -------------------------------------------------------------------------------------------------------
+
+// Moving a deadline back costs nothing: the timer that is set fires early, finds out, and is set again.
+void SocketConnection::set_deadline(uint64_t at_ns) {
+  deadline_ = at_ns;
+  if (at_ns == 0 || (timer_ != 0 && timer_at_ <= at_ns)) return;
+  hub_->executor->cancel(timer_);
+  timer_at_ = at_ns;
+  timer_ = hub_->executor->at(at_ns, [this] { on_timer(); });
+}
+
+void SocketConnection::on_timer() {
+  timer_ = 0;
+  if (deadline_ == 0) return;
+  uint64_t now = now_ns();
+  if (now < deadline_) return set_deadline(deadline_);
+  deadline_ = 0;
+  switch (state_) {
+    case State::kOpen:
+      accept_status(session_->on_timer(now));  // calls may begin then, too
+      return look_for_many_calls();
+    case State::kSniffing:
+      if (is_offer_) return abort(Status(Code::kRetryable, "nobody has called"));
+      hub_->log.write(CauseLog::Cause::kHandshake, now, "closed a connection that did not begin in time",
+                      remote_, "the first bytes are missing");
+      return abort(Status(Code::kIo, "no complete first bytes in time"));
+    case State::kClosing:
+      return abort(Status(Code::kIo, "the peer did not read the last bytes in time"));
+    case State::kLingering:
+      return close_socket();
+    case State::kAborting:
+    case State::kClosed:
+      return;
+  }
+}
+
+}  // namespace quorate::host

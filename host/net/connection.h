@@ -1,0 +1,234 @@
+// One connected socket, between the loop and a transport's session. Internal to net.
+//
+//   sniffing ─▶ open ─▶ closing (what is queued goes out) ─▶ lingering (our FIN is sent, the peer's is
+//   awaited) ─▶ closed
+//        └───────┴──▶ aborting
+//        ────────────────────────────────────────────────────────────────────────────────────▲
+//
+// Sessions are told at the end of the turn (Hub::on_turn_end) or straight from the socket's readiness, so no
+// method here ever calls back into its caller.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+
+#include "host/net/address.h"
+#include "host/net/net.h"
+#include "host/net/net_log.h"
+#include "host/net/read_pace.h"
+#include "host/net/send_helper.h"
+#include "quorate/plugin/transport_room.h"
+
+namespace quorate::host {
+
+class SocketConnection;
+
+// What the connections of one Net share.
+class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
+ public:
+  Hub(AsioExecutor* executor, plugin::CallHandler* handler, const NetOptions& options);
+
+  void start();  // before the first connection
+  void stop();   // after close_all(): the executor forgets the hub
+  void on_turn_end() noexcept override;
+
+  void mark_dirty(SocketConnection* c);            // it wants end_of_turn()
+  uint64_t read_share(const SocketConnection* c);  // bytes that it may read before others come
+  void read_again(SocketConnection* c);            // it has bytes left: when it is its turn again
+  void add(SocketConnection* c);                   // takes over one reference
+  void remove(SocketConnection* c);                // the reference goes at the end of the turn
+  void close_all();
+  uint64_t now_ns() const { return executor->clock().monotonic_ns(); }
+  SendHelper* helper() { return helper_.get(); }  // null until it is of use
+
+  AsioExecutor* const executor;
+  plugin::CallHandler* handler;
+  const NetOptions options;
+  CauseLog log;
+  uint64_t next_id = 1;
+  uint64_t charged = 0;  // by all but peers
+  uint64_t charged_by_peers = 0;
+  uint64_t unread = 0;      // by clients, of what they have been answered: beyond a little of each
+  uint64_t remembered = 0;  // by core, of answers to them
+  uint64_t queued = 0;      // for their sockets
+  uint64_t clients = 0;     // connections of client listeners
+  ReadPace pace;
+  std::vector<SocketConnection*> all;
+  std::function<void()> on_removed;              // a connection is gone: there may be room for another
+  std::map<uint64_t, SocketConnection*> offers;  // by the members that want to be called on them
+
+  static constexpr uint64_t kReadBuffer = 64u << 10;
+  std::unique_ptr<uint8_t[]> read_buffer;
+
+ private:
+  static constexpr size_t kLeastAgain = 16;    // of those that have more go on in every turn
+  static constexpr size_t kWorthSharing = 16;  // connections: for fewer it is not woken
+  void end_turn_of_working();
+  bool has_helper();
+  void collect_sent();
+  void run_again(bool all_of_them);
+  void post_again();
+
+  std::vector<SocketConnection*> dirty_;
+  std::vector<SocketConnection*> working_;
+  std::deque<SocketConnection*> again_;  // clients
+  std::vector<SocketConnection*> peers_again_;
+  std::vector<SocketConnection*> removed_;
+  bool again_is_posted_ = false;
+  std::unique_ptr<SendHelper> helper_;
+  bool is_alone_ = false;                   // there was no thread for a helper
+  std::vector<SocketConnection*> sending_;  // with the helper
+};
+
+class SocketConnection final : public plugin::Counted<plugin::Connection>,
+                               public plugin::Room,
+                               public Readiness {
+ public:
+  // Takes the descriptor over.
+  SocketConnection(Hub* hub, int fd, std::shared_ptr<const ListenOptions> options, const SocketAddress& local,
+                   const SocketAddress& remote);
+  ~SocketConnection() override;
+
+  // Both register with the loop and the hub; false: no memory for it, and the connection is closed already.
+  bool accept();
+  plugin::Status connect(const DialOptions& options, Net::Closed closed, plugin::ClientSession** session);
+  // A dialled one that waits for the other side's calls; and what the other side does with it.
+  plugin::Status offer(uint64_t self, Net::Closed over);
+  plugin::Status take(const DialOptions& options, Net::Closed closed, plugin::ClientSession** session);
+
+  // plugin::Connection, and Room
+  void* query(const char* id) noexcept override;
+  bool has_room(uint64_t bytes) noexcept override;
+  void keep(int64_t bytes) noexcept override { kept_ += static_cast<uint64_t>(bytes); }
+  bool remember(uint64_t bytes) noexcept override;
+  void forget(uint64_t bytes) noexcept override {
+    remembered_ -= bytes;
+    hub_->remembered -= bytes;
+  }
+  void keep_calls(int64_t calls) noexcept override { kept_calls_ += static_cast<uint32_t>(calls); }
+  uint64_t most_calls() const noexcept override;
+  const plugin::ConnectionInfo& info() noexcept override { return info_; }
+  uint64_t now_ns() noexcept override;
+  void send(plugin::View<plugin::Buffer> bytes) noexcept override;
+  uint64_t queued_bytes() noexcept override;
+  void request_flush() noexcept override;
+  void pause_read() noexcept override { paused_ = true; }
+  void resume_read() noexcept override;
+  void arm(uint64_t at_ns) noexcept override;
+  bool charge(int64_t bytes) noexcept override;
+  void close(plugin::CloseMode mode) noexcept override;
+
+  // For the hub.
+  void on_ready(uint32_t events) noexcept override;
+  void read_ahead(uint32_t events, std::span<uint8_t> room) noexcept override;
+  void prefetch_parts() const;  // that the end of its turn will look at
+  void end_of_turn();
+  // The same, but what is to be sent is left to the helper. False: nothing was.
+  bool end_of_turn_with(SendHelper* helper);
+  // What was left to the helper is done, here if it had not begun. False: it is at it.
+  bool collect(SendHelper* helper);
+  const SendHelper::Job& job() const { return job_; }
+  void read();
+  void drain();
+  void abort(const plugin::Status& why);
+  void finish_now(const plugin::Status& why);  // abort, and tell the session before this returns
+
+  bool is_client() const { return is_client_; }  // one that came to a listener for clients
+  bool to_peer() const { return info_.role == plugin::ListenerRole::kPeer; }
+  bool is_dirty = false;
+  bool reads_again = false;
+  bool is_sending = false;  // in Hub::sending_
+  size_t position = 0;      // in Hub::all
+
+ private:
+  enum class State : uint8_t { kSniffing, kOpen, kClosing, kAborting, kLingering, kClosed };
+
+  bool reads() const {
+    return state_ == State::kSniffing || state_ == State::kOpen || state_ == State::kLingering;
+  }
+  bool is_live() const { return state_ == State::kSniffing || state_ == State::kOpen; }
+  uint64_t& charged_by_all() const {
+    return info_.role == plugin::ListenerRole::kPeer ? hub_->charged_by_peers : hub_->charged;
+  }
+  void add_queued(uint64_t bytes) {  // may be negative
+    queued_ += bytes;
+    if (is_client_) hub_->queued += bytes;
+  }
+  uint64_t much_unread() const;
+  void count_unread();
+  uint64_t budget() const;
+  // What one recv() gave.
+  struct Received {
+    const uint8_t* bytes = nullptr;  // null: there was none
+    int32_t size = 0;                // or -errno
+    bool is_short = false;
+  };
+  Received receive(std::span<uint8_t> room) const;
+  uint64_t take(const Received& received);
+  void deliver(plugin::ByteView bytes);
+  void look_for_many_calls();
+  void sniff(plugin::ByteView bytes);
+  void offered(uint64_t member);
+  plugin::Status call_on(const DialOptions& options, Net::Closed closed, plugin::ClientSession** session);
+  void refuse(plugin::ByteView first);
+  void serve(plugin::Transport* transport, plugin::ByteView first, plugin::ByteView rest);
+  void got_eof();
+  void accept_status(const plugin::Status& status);
+  void flush_session();
+  size_t gather(iovec* pieces) const;
+  void write_out();
+  void await_helper();
+  void drop_sent(uint64_t bytes);
+  void maybe_writable();
+  void end_session(const plugin::Status& why);
+  void linger();
+  void close_socket();
+  void set_deadline(uint64_t at_ns);
+  void on_timer();
+
+  Hub* const hub_;
+  int fd_;
+  State state_ = State::kSniffing;
+  bool paused_ = false;
+  bool readable_ = false;      // the kernel may have bytes for us
+  bool end_expected_ = false;  // the peer has shut down: read on until the end shows
+  bool eof_ = false;
+  bool blocked_ = false;    // the kernel takes no more bytes for now
+  bool over_mark_ = false;  // on_writable is owed
+  bool wants_flush_ = false;
+  bool is_client_ = false;  // counted in Hub::clients
+  bool heard_ = false;      // the peer has sent something
+  bool is_full_ = false;    // of calls, as the log was told
+
+  Received ahead_;  // until on_ready
+  plugin::Ref<plugin::Session> session_;
+  std::vector<plugin::Buffer> out_;
+  size_t out_begin_ = 0;  // buffers before it have been sent
+  uint64_t queued_ = 0;   // bytes of out_ not sent
+  uint64_t most_queued_;  // as the session was told last: when there are fewer it hears of it
+  SendHelper::Job job_;
+  bool is_lent_ = false;  // what job_ names is the helper's
+  uint32_t taken_ = 0;    // bytes, until it is no longer young
+  uint64_t charged_ = 0;
+  uint64_t kept_ = 0;    // of them: what no reading frees
+  uint64_t unread_ = 0;  // counted in Hub::unread
+  uint64_t remembered_ = 0;
+  uint32_t kept_calls_ = 0;
+  uint64_t deadline_ = 0;  // what it means depends on the state; 0: none
+  uint64_t timer_at_ = 0;
+  TimerId timer_ = 0;
+  uint64_t closed_at_ = 0;
+  plugin::Status why_;  // of an abort
+  std::vector<uint8_t> first_bytes_;
+
+  plugin::ConnectionInfo info_;
+  const std::shared_ptr<const ListenOptions> options_;
+  std::string local_;
+  std::string remote_;
+  Net::Closed closed_;
+  std::string dialled_with_;  // the transport's name
+  bool is_offer_ = false;     // ours, or a member's, and nobody has called yet
+};
+
+}  // namespace quorate::host

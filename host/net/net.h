@@ -1,0 +1,112 @@
+// Sockets: listeners, connections and dialled peers, each handed to a transport plugin. The host's half of
+// quorate/plugin/transport.h.
+//
+// A connection begins by being sniffed: the transports that its listener allows are asked, in order, whether
+// the first bytes are theirs, until one says yes or the handshake's time is up. From then on its session gets
+// the bytes. What a session sends in one turn of the loop leaves at the turn's end, by one system call where
+// the socket takes it. While idle a connection owns no buffer; reads go through one buffer that all of a
+// loop's connections share.
+//
+// Everything here is [loop] unless said otherwise.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "host/loop/loop.h"
+#include "quorate/plugin/transport.h"
+
+namespace quorate::host {
+
+struct NetOptions {
+  // Connections of client listeners at a time. More wait in the kernel's queue, as etcd lets them wait, so
+  // that descriptors stay for peers and files. 0: what the process may open, less 150 (etcd's reserve).
+  uint64_t max_connections = 0;
+  // What charge() accepts: of one connection, and of all. Bytes. What is charged is not all that it takes:
+  // with the rest a connection stays below 32 MiB. Once all together are over their budget, those that hold
+  // less than a fair share are served on: who fills the budget is refused, not who comes next. Clients and
+  // peers have a total of that size each, so that no client can make members lose each other.
+  uint64_t connection_budget = 24u << 20;
+  uint64_t total_budget = 512u << 20;
+  uint64_t fair_share = 1u << 20;
+  // What waits for clients to read it, all together. Once it is more, large answers are made only for those
+  // who have little to read: a crowd that reads nothing holds no more than that and a little for each.
+  uint64_t unread_budget = 2u << 20;
+  plugin::Log* log = nullptr;  // borrowed; may be null
+};
+
+struct ListenOptions {
+  std::string address;  // see address.h
+  plugin::ListenerRole role = plugin::ListenerRole::kClient;
+  std::vector<plugin::Transport*> transports;  // asked in this order; borrowed, they outlive Net
+  plugin::TransportLimits limits;
+  uint64_t budget = 0;        // of one connection, if another than NetOptions::connection_budget
+  bool reuse_address = true;  // SO_REUSEADDR
+  bool reuse_port = false;    // SO_REUSEPORT
+  bool held = false;          // callers wait in the system's queue until Net::admit()
+};
+
+struct DialOptions {
+  std::string address;
+  std::string authority;
+  plugin::Transport* transport = nullptr;
+  std::string transport_name;  // for errors: "transport-grpc"
+  plugin::Lane lane = plugin::Lane::kControl;
+  plugin::DialEvents* events = nullptr;  // borrowed until `closed` has run
+  plugin::TransportLimits limits;        // handshake_timeout_ns also limits the connecting
+  uint64_t budget = 0;                   // as above
+};
+
+class Net {
+ public:
+  // `handler` gets the calls of every listener. All borrowed.
+  Net(AsioExecutor* executor, plugin::CallHandler* handler, const NetOptions& options = {});
+  // Another handler, before the loop's first turn: whoever has connected by then is served by it.
+  void serve(plugin::CallHandler* handler);
+  ~Net();  // close_all(), and every connection that plugins still hold becomes inert
+
+  // Starts to listen; may be called again for more addresses. *bound: the address with the port that was got.
+  // A unix socket's file is replaced when nobody listens on it, and removed by stop_listening(). Blocks for
+  // names. Errors: invalid, not_found, busy (someone else listens there), io; the text names the address.
+  plugin::Status listen(const ListenOptions& options, std::string* bound);
+
+  // Lets those in who came to listeners that are held, and everybody after them.
+  void admit();
+
+  // Connects, and gives `connected` the session (borrowed; retain it to keep it) or the error, never before
+  // this call has returned. `closed` runs once, after the session's on_closed, if `connected` was given a
+  // session. Names are looked up beside the loop. Errors: not_found where the address answered that nobody
+  // listens there; retryable where nothing answered, in time or at all, or the name did not resolve.
+  using Connected = UniqueFunction<void(const plugin::Status&, plugin::ClientSession*)>;
+  using Closed = UniqueFunction<void(const plugin::Status&)>;
+  void dial(const DialOptions& options, Connected connected, Closed closed);
+
+  // A dialled connection, on which the other side makes the calls, if it wants to: see quorate/dialer.h. It
+  // is served as one that came to the first listener of role peer. `options` needs the address and the
+  // limits.
+  void offer(const DialOptions& options, uint64_t self, Closed over);
+  bool is_offered(uint64_t member) const;
+  void take(uint64_t member, const DialOptions& options, Connected connected, Closed closed);
+
+  // Closes the listeners, or those of one role; connections go on.
+  void stop_listening();
+  void stop_listening(plugin::ListenerRole role);
+  // Asks the clients' sessions to drain, so that new calls go to other members; what runs goes on, and so do
+  // the connections. False: there is none.
+  bool dismiss_clients();
+  // Closes the listeners, asks every session to drain, and runs `done` when the last connection is gone. Set
+  // a time limit yourself, and call close_all() when it is over.
+  void drain(Task done);
+  // Aborts every connection; their sessions get on_closed before this returns.
+  void close_all();
+
+  uint64_t connections() const;    // open ones, dialled ones too
+  uint64_t charged_bytes() const;  // what charge() counts, of all
+
+ private:
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace quorate::host
