@@ -8,7 +8,7 @@
 namespace quorate::tidy {
 namespace {
 
-constexpr const char* kList = "docs/testing.md";
+constexpr const char* kList = "docs/simulator.md";
 
 size_t number_at(std::string_view text, size_t at) {
   size_t number = 0;
@@ -24,7 +24,7 @@ std::map<size_t, size_t> listed(const File& document, Findings* findings) {
   bool inside = false;
   for (std::string_view line : lines_of(document.content)) {
     ++line_number;
-    if (starts_with(line, "#")) inside = line == "## Planted bugs";
+    if (starts_with(line, "#")) inside = line == "## Mutants";
     const size_t number = inside && starts_with(line, "| ") ? number_at(line, 2) : 0;
     if (number == 0) continue;
     if (number != rows.size() + 1)

@@ -231,8 +231,7 @@ TEST(Refusals, TheGuideListsThemInOrder) {
 TEST(Mutants, AreListedAndPlanted) {
   auto judge_tree = [](const std::string& rows, const std::string& path, const std::string& code) {
     Tree tree;
-    tree.add("docs/testing.md",
-             "| 9 | another table |\n## Planted bugs\n" + rows + "## Next\n| 7 | also |\n");
+    tree.add("docs/simulator.md", "| 9 | another table |\n## Mutants\n" + rows + "## Next\n| 7 | also |\n");
     tree.add(path, code);
     return check_mutants(tree).size();
   };
