@@ -19,6 +19,7 @@
 #include "host/commands/peer_dialer.h"
 #include "host/loop/loop.h"
 #include "host/net/address.h"
+#include "host/net/descriptors.h"
 #include "host/net/net.h"
 #include "quorate/node.h"
 #include "server/disk/data_dir.h"
@@ -103,6 +104,7 @@ class Run {
                                            plugin_config_.peer_transport);
     NetOptions net;
     net.log = host_log_;
+    net.max_connections = max_connections();
     net_ = std::make_unique<Net>(executor_.get(), nullptr, net);
     // Who comes while the node starts waits in the system's queue until it can answer: client libraries use
     // other members meanwhile. Those that are refused try again less and less often, and would stay away
@@ -124,6 +126,22 @@ class Run {
     phase_ = Phase::kRunning;
     executor_->post([this] { node_->begin(); });
     return {};
+  }
+
+  // Raises the limit on open files, and returns how many of them connections may use.
+  uint64_t max_connections() {
+    uint64_t engine_files =
+        (plugins_.engine_capabilities() & plugin::kCapVolatile) != 0 ? 0 : kDefaultEngineFiles;
+    for (const auto& [key, value] : plugin_config_.storage.request.options)
+      if (key == "open_files") engine_files = std::strtoul(value.c_str(), nullptr, 10);
+    const uint64_t limit = raise_open_file_limit();
+    const DescriptorPlan plan = plan_descriptors(limit, engine_files);
+    if (limit < plan.wanted)
+      say(LogLevel::kWarn, "the limit on open files is low; raise the hard limit (LimitNOFILE=, ulimit -Hn)",
+          json_fields({{"limit", std::to_string(limit)},
+                       {"recommended-minimum", std::to_string(plan.wanted)},
+                       {"max-client-connections", std::to_string(plan.max_clients)}}));
+    return plan.max_clients;
   }
 
   Status start_node() {

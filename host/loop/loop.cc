@@ -74,12 +74,12 @@ class Watchdog {
       uint64_t since = busy_since_.load(std::memory_order_relaxed);
       uint64_t now = real_monotonic_ns();
       if (reported != 0 && since != reported) {
-        write("the loop runs again", now - reported);
+        write("the event loop has resumed", now - reported);
         reported = 0;
       }
       if (since != 0 && reported == 0 && now > since + limit_ns_) {
         reported = since;
-        write("the loop is stalled: one turn takes too long", now - since);
+        write("the event loop is stalled: one iteration takes too long", now - since);
       }
     }
   }
@@ -122,7 +122,8 @@ struct AsioExecutor::Impl final : public Readiness {
         clock(plugin::make<LoopClock>(this)),
         watchdog(options.stall_ns, options.log),
         lanes(std::make_unique<Lanes>(self, options.read_threads)) {
-    QUORATE_ASSERT(wake_fd >= 0 && watch(wake_fd, this), "no descriptors left for the loop");
+    QUORATE_ASSERT(wake_fd >= 0 && watch(wake_fd, this),
+                   "no file descriptor is available for the event loop");
     wait_for_set();
   }
   ~Impl() { close(wake_fd); }

@@ -14,7 +14,7 @@ class LoopOffload final : public plugin::Counted<plugin::Offload> {
 
   plugin::Status submit(plugin::Job* job) noexcept override {
     if (jobs_ >= most_jobs_)
-      return plugin::Status(plugin::Code::kRetryable, "too many jobs wait for a helper thread");
+      return plugin::Status(plugin::Code::kRetryable, "too many jobs are waiting for a worker thread");
     ++jobs_;
     auto kept = plugin::Ref<plugin::Job>::share(job);
     auto self = plugin::Ref<LoopOffload>::share(this);

@@ -94,6 +94,15 @@ Status resolve(const std::string& address, bool to_listen, std::vector<SocketAdd
   return out->empty() ? Status(Code::kNotFound, address + ": has no address") : Status();
 }
 
+bool needs_lookup(const std::string& address) {
+  const size_t colon = address.rfind(':');
+  if (address.starts_with("unix:") || colon == std::string::npos || colon == 0) return false;
+  in6_addr ip{};
+  if (address.front() == '[' && address[colon - 1] == ']')
+    return inet_pton(AF_INET6, address.substr(1, colon - 2).c_str(), &ip) != 1;
+  return inet_pton(AF_INET, address.substr(0, colon).c_str(), &ip) != 1;
+}
+
 void order_to_listen(bool is_wildcard, std::vector<SocketAddress>* addresses) {
   const int first = is_wildcard ? AF_INET6 : AF_INET;
   std::stable_partition(addresses->begin(), addresses->end(),

@@ -28,6 +28,9 @@ struct SocketAddress {
 // Errors: invalid, with a text that names what is wrong; not_found for a name that does not resolve.
 plugin::Status resolve(const std::string& address, bool to_listen, std::vector<SocketAddress>* out);
 
+// Whether resolve() has to ask the system's resolver: the host is neither empty nor an IP address.
+bool needs_lookup(const std::string& address);
+
 // The order in which a listener tries the addresses of one name, of which it takes the first that works. Of
 // the wildcard IPv6, which serves both; of a name IPv4, as Go and so etcd do: `localhost` is ::1 first in
 // many an /etc/hosts, and clients look for it at 127.0.0.1.

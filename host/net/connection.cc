@@ -125,9 +125,10 @@ SocketConnection::~SocketConnection() {
 bool SocketConnection::accept() {
   hub_->add(this);
   is_client_ = options_->role == plugin::ListenerRole::kClient;
-  if (is_client_) ++hub_->clients;
+  counted_in_ = is_client_ ? &hub_->clients : to_peer() ? &hub_->peers : &hub_->metrics;
+  ++*counted_in_;
   if (!hub_->executor->watch(fd_, this)) {
-    finish_now(socket_error("the loop cannot watch the socket", errno));
+    finish_now(socket_error("cannot register the socket with epoll", errno));
     return false;
   }
   if (options_->limits.handshake_timeout_ns != 0)
@@ -139,7 +140,7 @@ Status SocketConnection::connect(const DialOptions& options, Net::Closed closed,
                                  plugin::ClientSession** session) {
   hub_->add(this);
   if (!hub_->executor->watch(fd_, this)) {
-    const Status status = socket_error("the loop cannot watch the socket", errno);
+    const Status status = socket_error("cannot register the socket with epoll", errno);
     finish_now(status);
     return status;
   }
@@ -155,7 +156,7 @@ Status SocketConnection::call_on(const DialOptions& options, Net::Closed closed,
   info.events = options.events;
   plugin::Ref<plugin::ClientSession> made;
   Status status = options.transport->dial(this, info, made.out());
-  if (status.ok() && !made) status = Status(Code::kInternal, "the transport made no session");
+  if (status.ok() && !made) status = Status(Code::kInternal, "the transport plugin returned no session");
   if (!status.ok()) {
     finish_now(status);
     return status;
@@ -176,7 +177,7 @@ Status SocketConnection::offer(uint64_t self, Net::Closed over) {
     finish_now(status);
     return status;
   }
-  if (!accept()) return Status(Code::kRetryable, "the loop cannot watch the socket");
+  if (!accept()) return Status(Code::kRetryable, "cannot register the socket with epoll");
   is_offer_ = true;
   closed_ = std::move(over);
   set_deadline(now_ns() + kOfferTime + kLingerTimeout);
@@ -421,7 +422,7 @@ void SocketConnection::look_for_many_calls() {
   is_full_ = session_->open_calls() >= most_calls();
   if (!is_full_) return;
   hub_->log.write(CauseLog::Cause::kMostCalls, now_ns(),
-                  "a client has as many calls open as a connection may have: more wait", remote_,
+                  "a connection reached its limit of concurrent calls; further calls wait", remote_,
                   "if they stay open, raise --max-concurrent-streams");
 }
 
@@ -435,7 +436,8 @@ void SocketConnection::sniff(ByteView bytes) {
   } else {
     bytes = {};
   }
-  if (is_offer_ && !closed_) return abort(Status(Code::kInvalid, "more than an offer"));
+  if (is_offer_ && !closed_)
+    return abort(Status(Code::kInvalid, "unexpected bytes after a connection offer"));
   const plugin::Match offer = to_peer() && !closed_ ? match_offer(first) : plugin::Match::kNo;
   if (offer == plugin::Match::kYes) {
     uint64_t member = 0;
@@ -455,17 +457,17 @@ void SocketConnection::sniff(ByteView bytes) {
 void SocketConnection::refuse(ByteView first) {
   const char* needed = transport_of(first);
   if (needed != nullptr && info_.role == plugin::ListenerRole::kPeer) {
-    hub_->log.write(
-        CauseLog::Cause::kPeerTransport, now_ns(),
-        "a member calls with a transport that this one does not serve to members", remote_,
-        std::string("load ") + needed +
-            " by a [[transport]] of this member's plugins.toml whose listeners include peer, or name "
-            "another one as [peer] transport in the caller's");
+    hub_->log.write(CauseLog::Cause::kPeerTransport, now_ns(),
+                    "a peer uses a transport that is not enabled on the peer listener", remote_,
+                    std::string("add ") + needed +
+                        " as a [[transport]] with the listener \"peer\" to this member's plugins.toml, or "
+                        "change [peer] transport in the peer's");
   } else {
-    hub_->log.write(CauseLog::Cause::kUnknownProtocol, now_ns(), "closed a connection of an unknown protocol",
-                    remote_, "no transport of this listener knows its first bytes");
+    hub_->log.write(CauseLog::Cause::kUnknownProtocol, now_ns(),
+                    "rejected a connection with an unknown protocol", remote_,
+                    "no transport of this listener recognizes the first bytes");
   }
-  if (!is_http1(first)) return abort(Status(Code::kUnsupported, "an unknown protocol"));
+  if (!is_http1(first)) return abort(Status(Code::kUnsupported, "unknown protocol"));
   static const plugin::Buffer kAnswer(nullptr, reinterpret_cast<const uint8_t*>(kNoHttp1.data()),
                                       kNoHttp1.size());
   send({&kAnswer, 1});
@@ -478,7 +480,7 @@ void SocketConnection::serve(plugin::Transport* transport, ByteView first, ByteV
   is_offer_ = false;
   if (closed_) std::exchange(closed_, nullptr)(Status());  // what was offered is taken
   Status status = transport->serve(this, hub_->handler, session_.out());
-  if (status.ok() && !session_) status = Status(Code::kInternal, "the transport made no session");
+  if (status.ok() && !session_) status = Status(Code::kInternal, "the transport plugin returned no session");
   accept_status(status);
   if (state_ == State::kOpen) accept_status(session_->on_data(first));
   if (state_ == State::kOpen && !rest.empty()) accept_status(session_->on_data(rest));
@@ -632,12 +634,13 @@ void SocketConnection::finish_now(const Status& why) {
 
 void SocketConnection::end_session(const Status& reason) {
   Status why = reason;
-  if (is_offer_ && why.ok()) why = Status(Code::kRetryable, "nobody has called");
+  if (is_offer_ && why.ok()) why = Status(Code::kRetryable, "the offered connection was not used");
   if (!dialled_with_.empty() && !heard_ && end_expected_) {
-    why = Status(Code::kRetryable,
-                 "the other side closed the connection without a word: it is stopping, or does "
-                 "not serve " +
-                     dialled_with_ + " to members ([peer] and [[transport]] in the plugins.toml of both)");
+    why =
+        Status(Code::kRetryable,
+               "the peer closed the connection without a response: it is shutting down, or does not accept " +
+                   dialled_with_ +
+                   " on its peer listener (compare [peer] and [[transport]] in both plugins.toml files)");
   }
   await_helper();
   state_ = State::kLingering;  // whatever the session does now, nothing of it counts
@@ -668,7 +671,7 @@ void SocketConnection::close_socket() {
   hub_->executor->cancel(std::exchange(timer_, 0));
   hub_->executor->unwatch(fd_, this);
   ::close(std::exchange(fd_, -1));
-  if (is_client_) --hub_->clients;
+  if (counted_in_ != nullptr) --*counted_in_;
   if (is_offer_) std::erase_if(hub_->offers, [this](const auto& offer) { return offer.second == this; });
   first_bytes_ = std::vector<uint8_t>();
   hub_->remove(this);
@@ -697,12 +700,12 @@ void SocketConnection::on_timer() {
       accept_status(session_->on_timer(now));  // calls may begin then, too
       return look_for_many_calls();
     case State::kSniffing:
-      if (is_offer_) return abort(Status(Code::kRetryable, "nobody has called"));
-      hub_->log.write(CauseLog::Cause::kHandshake, now, "closed a connection that did not begin in time",
-                      remote_, "the first bytes are missing");
-      return abort(Status(Code::kIo, "no complete first bytes in time"));
+      if (is_offer_) return abort(Status(Code::kRetryable, "the offered connection was not used"));
+      hub_->log.write(CauseLog::Cause::kHandshake, now, "closed a connection after the handshake timeout",
+                      remote_, "the protocol preface did not arrive");
+      return abort(Status(Code::kIo, "timed out waiting for the protocol preface"));
     case State::kClosing:
-      return abort(Status(Code::kIo, "the peer did not read the last bytes in time"));
+      return abort(Status(Code::kIo, "timed out sending the last bytes before closing"));
     case State::kLingering:
       return close_socket();
     case State::kAborting:

@@ -53,6 +53,8 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   uint64_t remembered = 0;  // by core, of answers to them
   uint64_t queued = 0;      // for their sockets
   uint64_t clients = 0;     // connections of client listeners
+  uint64_t peers = 0;       // accepted by peer listeners, or offered to other members
+  uint64_t metrics = 0;     // accepted by metrics listeners
   ReadPace pace;
   std::vector<SocketConnection*> all;
   std::function<void()> on_removed;              // a connection is gone: there may be room for another
@@ -197,9 +199,10 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   bool blocked_ = false;    // the kernel takes no more bytes for now
   bool over_mark_ = false;  // on_writable is owed
   bool wants_flush_ = false;
-  bool is_client_ = false;  // counted in Hub::clients
-  bool heard_ = false;      // the peer has sent something
-  bool is_full_ = false;    // of calls, as the log was told
+  bool is_client_ = false;          // counted in Hub::clients
+  uint64_t* counted_in_ = nullptr;  // the hub's count of its role, if it was accepted
+  bool heard_ = false;              // the peer has sent something
+  bool is_full_ = false;            // of calls, as the log was told
 
   Received ahead_;  // until on_ready
   plugin::Ref<plugin::Session> session_;

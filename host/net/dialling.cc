@@ -14,12 +14,6 @@ using plugin::Status;
 
 namespace {
 
-bool is_by_name(const std::string& address) {
-  const size_t colon = address.rfind(':');
-  return address.rfind("unix:", 0) != 0 && colon != std::string::npos && colon != 0 &&
-         address.find_first_not_of("0123456789.:[]abcdefABCDEF") != std::string::npos;
-}
-
 // Nothing was sent: this machine has no way to an address of that kind, whoever lives there.
 bool is_no_way(const boost::system::error_code& error) {
   namespace e = boost::asio::error;
@@ -45,7 +39,7 @@ void Dialling::start() {
   deadline_ns_ = hub_->now_ns() + options_.limits.handshake_timeout_ns;
   timer_ = hub_->executor->at(deadline_ns_, [self = shared_from_this()] {
     self->timer_ = 0;
-    self->fail(self->error(Code::kRetryable, "no connection in time"));
+    self->fail(self->error(Code::kRetryable, "timed out while connecting"));
   });
 }
 
@@ -71,7 +65,7 @@ Status Dialling::error(Code code, const std::string& what) const {
 
 void Dialling::resolve() {
   if (!connected_) return;
-  if (!is_by_name(options_.address)) {  // numbers and paths need no resolver, so this does not block
+  if (!needs_lookup(options_.address)) {  // numbers and paths need no resolver, so this does not block
     const Status status = host::resolve(options_.address, false, &addresses_);
     return status.ok() ? connect() : fail(status);
   }

@@ -1,7 +1,6 @@
 #include "host/net/net.h"
 
 #include <fcntl.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include <cstring>
 
 #include "host/net/connection.h"
+#include "host/net/descriptors.h"
 #include "host/net/dialling.h"
 #include "host/net/resolver.h"
 
@@ -28,14 +28,8 @@ using plugin::Status;
 
 constexpr uint64_t kBackOff = 100'000'000;  // after the system ran out of descriptors or memory
 constexpr int kAcceptsPerTurn = 64;
-constexpr uint64_t kReserve = 150;  // descriptors that clients do not get; etcd's figure
-
-uint64_t default_connection_cap() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return UINT64_MAX;
-  return limit.rlim_cur > 2 * kReserve ? limit.rlim_cur - kReserve
-                                       : std::max<uint64_t>(limit.rlim_cur / 2, 1);
-}
+// Connections that are accepted however many clients there are. They come out of the reserve.
+constexpr uint64_t kGuaranteedPeers = 64, kGuaranteedMetrics = 8;
 
 Protocol::endpoint endpoint_of(const SocketAddress& a) { return Protocol::endpoint(a.raw(), a.size); }
 
@@ -149,15 +143,21 @@ class Listener : public std::enable_shared_from_this<Listener> {
   }
 
   bool is_full() const {
-    return options_->role == plugin::ListenerRole::kClient && hub_->clients >= max_connections_;
+    if (role() == plugin::ListenerRole::kPeer && hub_->peers < kGuaranteedPeers) return false;
+    if (role() == plugin::ListenerRole::kMetrics && hub_->metrics < kGuaranteedMetrics) return false;
+    const uint64_t counted = hub_->clients + (hub_->peers - std::min(hub_->peers, kGuaranteedPeers)) +
+                             (hub_->metrics - std::min(hub_->metrics, kGuaranteedMetrics));
+    return counted >= max_connections_;
   }
 
   void accept() {
     for (int i = 0; i < kAcceptsPerTurn; ++i) {
       if (is_full()) {
         paused_ = true;  // until retry()
-        hub_->log.write(CauseLog::Cause::kAccept, hub_->now_ns(), "too many connections: new ones wait",
-                        local_.text(), "the limit is " + std::to_string(max_connections_));
+        hub_->log.write(CauseLog::Cause::kAccept, hub_->now_ns(),
+                        "connection limit reached; new connections wait", local_.text(),
+                        "the limit is " + std::to_string(max_connections_) +
+                            "; raise the hard limit on open files (LimitNOFILE=, ulimit -Hn)");
         return;
       }
       SocketAddress remote;
@@ -177,8 +177,8 @@ class Listener : public std::enable_shared_from_this<Listener> {
   // Lets one caller know at once by closing it with the descriptor kept for this, then waits a little: a
   // listener that tried again at once would turn the loop into a spinning one.
   void back_off(int error) {
-    hub_->log.write(CauseLog::Cause::kAccept, hub_->now_ns(), "cannot accept connections", local_.text(),
-                    std::strerror(error));
+    hub_->log.write(CauseLog::Cause::kAccept, hub_->now_ns(), "cannot accept connections; retrying",
+                    local_.text(), std::strerror(error));
     if (reserve_ >= 0) {
       ::close(reserve_);
       int fd = accept4(acceptor_.native_handle(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -235,8 +235,10 @@ struct Net::Impl {
 Net::Net(AsioExecutor* executor, plugin::CallHandler* handler, const NetOptions& options)
     : impl_(std::make_unique<Impl>()) {
   impl_->hub = std::make_shared<Hub>(executor, handler, options);
-  impl_->resolver = std::make_unique<Resolver>(executor);
-  impl_->max_connections = options.max_connections != 0 ? options.max_connections : default_connection_cap();
+  impl_->resolver = std::make_unique<Resolver>(executor, options.lookup);
+  impl_->max_connections = options.max_connections != 0
+                               ? options.max_connections
+                               : plan_descriptors(open_file_limit(), kDefaultEngineFiles).max_clients;
   impl_->hub->on_removed = [impl = impl_.get()] { impl->on_removed(); };
   impl_->hub->start();
 }
@@ -292,9 +294,8 @@ void Net::offer(const DialOptions& options, uint64_t self, Closed over) {
         },
         once);
   }
-  impl_->hub->executor->post([over = std::move(over)]() mutable {
-    over(Status(Code::kRetryable, "no listener for members is open"));
-  });
+  impl_->hub->executor->post(
+      [over = std::move(over)]() mutable { over(Status(Code::kRetryable, "no peer listener is open")); });
 }
 
 bool Net::is_offered(uint64_t member) const { return impl_->hub->offers.count(member) != 0; }
@@ -304,7 +305,7 @@ void Net::take(uint64_t member, const DialOptions& options, Connected connected,
                               closed = std::move(closed)]() mutable {
     auto at = hub->offers.find(member);
     if (at == hub->offers.end())
-      return connected(Status(Code::kRetryable, "the offered connection is gone"), nullptr);
+      return connected(Status(Code::kRetryable, "the offered connection was closed"), nullptr);
     plugin::ClientSession* session = nullptr;
     const Status status = at->second->take(options, std::move(closed), &session);
     connected(status, session);
@@ -342,7 +343,7 @@ void Net::drain(Task done) {
 
 void Net::close_all() {
   auto dialling = impl_->dialling;
-  for (auto& d : dialling) d->fail(Status(Code::kIo, "the host stops"));
+  for (auto& d : dialling) d->fail(Status(Code::kIo, "the server is shutting down"));
   impl_->hub->close_all();
   impl_->on_removed();
 }

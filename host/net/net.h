@@ -15,13 +15,15 @@
 #include <vector>
 
 #include "host/loop/loop.h"
+#include "host/net/resolver.h"
 #include "quorate/plugin/transport.h"
 
 namespace quorate::host {
 
 struct NetOptions {
-  // Connections of client listeners at a time. More wait in the kernel's queue, as etcd lets them wait, so
-  // that descriptors stay for peers and files. 0: what the process may open, less 150 (etcd's reserve).
+  // Accepted connections at a time. More wait in the kernel's queue, as etcd lets them wait, so that
+  // descriptors stay for files. The first 64 of peer listeners and the first 8 of metrics listeners do not
+  // count and never wait. 0: what descriptors.h leaves for clients beside an engine with default options.
   uint64_t max_connections = 0;
   // What charge() accepts: of one connection, and of all. Bytes. What is charged is not all that it takes:
   // with the rest a connection stays below 32 MiB. Once all together are over their budget, those that hold
@@ -34,6 +36,7 @@ struct NetOptions {
   // who have little to read: a crowd that reads nothing holds no more than that and a little for each.
   uint64_t unread_budget = 2u << 20;
   plugin::Log* log = nullptr;  // borrowed; may be null
+  Resolver::Lookup lookup = resolve;
 };
 
 struct ListenOptions {

@@ -36,7 +36,7 @@ void CauseLog::write(Cause cause, uint64_t now_ns, std::string_view message, std
   }
   ++w.lines;
   std::string fields = "{\"remote-addr\":" + json_quoted(remote) + ",\"error\":" + json_quoted(error);
-  if (w.left_out != 0) fields += ",\"similar-left-out\":" + std::to_string(w.left_out);
+  if (w.left_out != 0) fields += ",\"suppressed\":" + std::to_string(w.left_out);
   fields += "}";
   w.left_out = 0;
   log_->write(plugin::LogLevel::kWarn, {message.data(), message.size()}, {fields.data(), fields.size()});

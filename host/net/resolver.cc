@@ -52,7 +52,7 @@ void Resolver::resolve(const std::string& address, Done done) {
   const bool is_new = !all.contains(address);
   if (is_new && all.size() >= kMost) {
     return mailbox_->post([done = std::move(done), address]() mutable {
-      done(Status(Code::kBusy, address + ": too many names are being looked up"), {});
+      done(Status(Code::kBusy, address + ": too many name look-ups are in progress"), {});
     });
   }
   all[address].push_back(std::move(done));
@@ -75,7 +75,8 @@ void Resolver::start(const std::string& address) {
       answer(status, std::move(found));
     }).detach();
   } catch (const std::system_error& error) {
-    answer(Status(Code::kBusy, address + ": no thread to look it up: " + error.what()), {});
+    answer(Status(Code::kBusy, address + ": cannot start a thread for the name look-up: " + error.what()),
+           {});
   }
 }
 

@@ -25,7 +25,7 @@ class Resolver {
   // address.h; busy when kMost lookups are under way.
   using Done = UniqueFunction<void(const plugin::Status&, const std::vector<SocketAddress>&)>;
   void resolve(const std::string& address, Done done);
-  static constexpr size_t kMost = 16;
+  static constexpr size_t kMost = 64;
 
  private:
   struct Mailbox;

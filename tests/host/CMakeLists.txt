@@ -1,1 +1,1 @@
-quorate_add_tests(host TIMEOUT 120 LIBRARIES quorate_host)
+quorate_add_tests(host TIMEOUT 180 LIBRARIES quorate_host quorate_test_server DEPENDS quorate_node)

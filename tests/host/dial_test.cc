@@ -112,7 +112,7 @@ TEST_F(DialTest, NamesThatNeverAnswerAreBounded) {
     resolver.resolve("one:1", [&](const Status& s, const auto&) { last = s.text(); });
     EXPECT_EQ(last, "");  // never inside the call
     ASSERT_TRUE(until([&] { return !last.empty(); }));
-    EXPECT_EQ(last, "one:1: too many names are being looked up");
+    EXPECT_EQ(last, "one:1: too many name look-ups are in progress");
     ASSERT_TRUE(until([&] { return someone_waits(static_cast<int>(Resolver::kMost)); }));
   }  // does not wait for them
   open_names();
@@ -121,6 +121,43 @@ TEST_F(DialTest, NamesThatNeverAnswerAreBounded) {
     return slow().answered == static_cast<int>(Resolver::kMost);
   }));
   for (int i = 0; i < 10; ++i) loop.turn(false);
+}
+
+TEST(Address, OnlyIpAddressesAndPathsNeedNoLookup) {
+  for (const char* name : {"db1:2380", "cafe:1", "abc.de:1", "1.2.3:1", "12:1", "[fe80::1%lo]:1", "[db1]:1"})
+    EXPECT_TRUE(needs_lookup(name)) << name;
+  for (const char* literal : {"10.0.0.1:2380", "[::1]:2380", "[::ffff:1.2.3.4]:1", ":2380", "unix:db1:1"})
+    EXPECT_FALSE(needs_lookup(literal)) << literal;
+}
+
+TEST_F(DialTest, ASlowLookupOfAHexNameDelaysNoOtherMember) {
+  close_names();
+  NetOptions options;
+  options.lookup = [](const std::string& address, bool to_listen, std::vector<SocketAddress>* out) {
+    if (address.starts_with("db3:")) return look_up_slowly(address, to_listen, out);
+    return resolve("127.0.0.1" + address.substr(3), to_listen, out);
+  };
+  start(options);
+  const std::string bound = listen();
+  std::vector<std::string> connected;
+  int failed = 0;
+  for (const char* name : {"db3", "db1", "db2"}) {
+    DialOptions dial;
+    dial.address = std::string(name).append(bound, bound.rfind(':'));
+    dial.transport = transport.get();
+    net->dial(
+        dial,
+        [&, name](const Status& s, plugin::ClientSession*) {
+          if (s.ok()) connected.emplace_back(name);
+          failed += s.ok() ? 0 : 1;
+        },
+        [](const Status&) {});
+  }
+  EXPECT_TRUE(until([&] { return connected.size() == 2 && someone_waits(1); }));
+  EXPECT_EQ(failed, 0);
+  open_names();
+  EXPECT_TRUE(until([&] { return failed == 1; }));
+  net.reset();
 }
 
 // A process that died is told from a network that was cut.
@@ -269,7 +306,7 @@ TEST_F(DialTest, OfferedConnectionsAreCalledOn) {
       kSelf, url, plugin::Lane::kAppend, nullptr,
       [&](const Status& s, plugin::ClientSession*) { over.emplace_back(s.text()); }, note);
   ASSERT_TRUE(until([&] { return over.size() == 2; }));
-  EXPECT_EQ(over[1], "the offered connection is gone");
+  EXPECT_EQ(over[1], "the offered connection was closed");
 }
 
 TEST_F(DialTest, OffersAreBounded) {
@@ -314,11 +351,11 @@ TEST_F(DialTest, TransportsThatDoNotMatchAreNamedOnBothSides) {
         });
     ASSERT_TRUE(until([&] { return closed; }));
   }
-  EXPECT_NE(why.find("does not serve transport-grpc to members"), std::string::npos) << why;
+  EXPECT_NE(why.find("does not accept transport-grpc on its peer listener"), std::string::npos) << why;
   const std::vector<std::string> lines = log_->lines();
   ASSERT_FALSE(lines.empty());
   EXPECT_LE(lines.size(), 3u);
-  EXPECT_NE(lines[0].find("load transport-grpc by a [[transport]]"), std::string::npos) << lines[0];
+  EXPECT_NE(lines[0].find("add transport-grpc as a [[transport]]"), std::string::npos) << lines[0];
   // On a connection that the other side has offered it is the same.
   dialer.offer("http://" + bound, 7, [](const Status&) {});
   ASSERT_TRUE(until([&] { return dialer.is_offered(7); }));
@@ -331,7 +368,7 @@ TEST_F(DialTest, TransportsThatDoNotMatchAreNamedOnBothSides) {
         closed = true;
       });
   ASSERT_TRUE(until([&] { return closed; }));
-  EXPECT_NE(why.find("does not serve transport-grpc to members"), std::string::npos) << why;
+  EXPECT_NE(why.find("does not accept transport-grpc on its peer listener"), std::string::npos) << why;
 }
 
 // It tries again and again, and says so as often as it finds right.

@@ -378,12 +378,12 @@ TEST(Loop, TheWatchdogReportsAStalledTurnAndItsEnd) {
   AsioExecutor loop(options);
   EXPECT_FALSE(loop.is_stalled());
   loop.post([&] {
-    EXPECT_TRUE(log.wait_for("the loop is stalled: one turn takes too long"));
+    EXPECT_TRUE(log.wait_for("the event loop is stalled: one iteration takes too long"));
     EXPECT_TRUE(loop.is_stalled());
   });
   loop.turn(true);
   EXPECT_FALSE(loop.is_stalled());
-  EXPECT_TRUE(log.wait_for("the loop runs again"));
+  EXPECT_TRUE(log.wait_for("the event loop has resumed"));
   EXPECT_EQ(log.lines.size(), 2u);
 }
 

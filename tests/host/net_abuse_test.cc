@@ -89,6 +89,25 @@ TEST_F(AbuseTest, OverTheCapConnectionsWaitAndComeInWhenThereIsRoom) {
   }
 }
 
+TEST_F(AbuseTest, PeerConnectionsBeyondTheirGuaranteeCountAgainstTheLimit) {
+  NetOptions options;
+  options.max_connections = 2;
+  start(options);
+  ListenOptions peers;
+  peers.role = plugin::ListenerRole::kPeer;
+  const std::string bound = listen(peers);
+  std::vector<Client> clients(70);
+  for (Client& c : clients) {
+    c.connect(bound);
+    ASSERT_TRUE(until([&, sent = false]() mutable { return sent = sent || c.write("ECHO") == 4; }));
+  }
+  ASSERT_TRUE(until([&] { return echo.served == 66; }));
+  for (int i = 0; i < 50; ++i) loop.turn(false);
+  EXPECT_EQ(net->connections(), 66u);
+  clients[0].close();
+  ASSERT_TRUE(until([&] { return echo.served == 67; }));
+}
+
 // In a child of its own, since the limit is the process'.
 int run_out_of_descriptors() {
   rlimit limit{64, 64};
@@ -298,7 +317,7 @@ TEST_F(AbuseTest, DiallingThatTakesTooLongEnds) {
   net->dial(
       options, [&](const Status& s, plugin::ClientSession*) { got = s.text(); }, nullptr);
   ASSERT_TRUE(until([&] { return !got.empty(); }));
-  EXPECT_EQ(got, "dial " + address + ": no connection in time");
+  EXPECT_EQ(got, "dial " + address + ": timed out while connecting");
   // And the same when the whole Net goes while it dials.
   got.clear();
   options.limits.handshake_timeout_ns = 0;
@@ -306,7 +325,7 @@ TEST_F(AbuseTest, DiallingThatTakesTooLongEnds) {
       options, [&](const Status& s, plugin::ClientSession*) { got = s.text(); }, nullptr);
   for (int i = 0; i < 10; ++i) loop.turn(false);
   net.reset();
-  EXPECT_EQ(got, "the host stops");
+  EXPECT_EQ(got, "the server is shutting down");
   for (int i = 0; i < 10; ++i) loop.turn(false);
   ::close(fd);
 }

@@ -1,0 +1,34 @@
+#include "host/net/descriptors.h"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+
+namespace quorate::host {
+
+uint64_t open_file_limit() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return UINT64_MAX;
+  return limit.rlim_cur;
+}
+
+uint64_t raise_open_file_limit() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);  // if a sandbox refuses, the old limit stays
+  }
+  return open_file_limit();
+}
+
+DescriptorPlan plan_descriptors(uint64_t limit, uint64_t engine_files) {
+  constexpr uint64_t kBaseReserve = 150;  // etcd's figure
+  constexpr uint64_t kFewClients = 800;
+  const uint64_t reserve = kBaseReserve + 2 * engine_files;
+  DescriptorPlan plan;
+  plan.max_clients = std::max({limit - std::min(limit, reserve), limit / 4, uint64_t{1}});
+  plan.wanted = reserve + std::max(kFewClients, (reserve + 2) / 3);
+  return plan;
+}
+
+}  // namespace quorate::host
