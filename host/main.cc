@@ -17,6 +17,8 @@
 #include "host/commands/main_output.h"
 #include "host/commands/main_run.h"
 #include "host/commands/main_signals.h"
+#include "host/commands/service_user.h"
+#include "host/commands/startup_errors.h"
 #include "host/loader/loader_seal.h"
 
 namespace quorate::host {
@@ -87,7 +89,7 @@ int fail(const FlagError& error, const Config& config, LogSink* log) {
   }
   if (error.fields.empty())
     log->write(LogLevel::kFatal, kCaller, "failed to verify flags",
-               json_fields({{"error", config.values.with_place(error.message)}}));
+               json_fields({{"error", with_cure(config.values.with_place(error.message))}}));
   else
     log->write(LogLevel::kFatal, kCaller, error.message, json_fields(error.fields));
   return 1;
@@ -103,6 +105,9 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
   if (error.exit_code == 2) return fail(error, *config, nullptr);
   if (action == Action::kHelp) return write_out(help_text()) ? 0 : 1;
   if (action == Action::kVersion) return print_version();
+  // Before the log is opened: that creates files and starts threads.
+  if (error.ok() && !config->check_only && migrate_to.empty())
+    create_files_as_data_owner(config->node, &config->notices);
   LogOptions log_options = config->log;
   if (config->check_only) {  // leaves nothing behind, not even a log file
     Status places = check_places(log_options);
@@ -115,14 +120,15 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
   // Whose data is moved has a name already.
   if (error.ok() && migrate_to.empty() && config->node.name == "default")
     config->notices.push_back(
-        {Notice::Level::kWarn, "the member has the default name; give each one its own by --name", {}});
+        {Notice::Level::kWarn, "the member has the default name; set a unique one with --name", {}});
   for (const Notice& notice : config->notices) {
     LogLevel level = notice.level == Notice::Level::kWarn ? LogLevel::kWarn : LogLevel::kInfo;
     log->write(level, kCaller, notice.message, json_fields(notice.fields));
   }
   if (!error.ok()) return fail(error, *config, log.get());
   if (access("/proc/self/exe", F_OK) != 0)
-    return fail({1, "/proc is not mounted: plugins are found and loaded through it", {}}, *config, log.get());
+    return fail({1, "/proc is not mounted, and plugins are loaded through it; mount it", {}}, *config,
+                log.get());
   Status status = find_plugins(config->plugins_file, config->node.data_directory, plugins);
   if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
   LogSink* lasting = log.release();  // plugins' threads may write to it until the very end
@@ -151,13 +157,13 @@ int migrate(std::vector<std::string> arguments) {
   } catch (const std::system_error& error) {
     if (error.code() == std::errc::resource_unavailable_try_again) {
       quorate::host::write_error(
-          "quorate: a thread could not be started: memory is used up, or the number of processes "
-          "(ulimit -u, TasksMax=, the container's limit)\n");
+          "quorate: a thread could not be started: out of memory or processes; raise the limit "
+          "(ulimit -u, TasksMax=, or the container's)\n");
       _exit(1);
     }
   } catch (const std::bad_alloc&) {
     quorate::host::write_error(
-        "quorate: memory is used up, or what the process may have of it (ulimit -v)\n");
+        "quorate: out of memory; raise the limit (ulimit -v), or lower --cache-bytes\n");
     _exit(1);
   } catch (...) {
   }

@@ -9,6 +9,8 @@
 
 #include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
+#include "host/commands/service_user.h"
+#include "host/commands/startup_errors.h"
 #include "host/net/address.h"
 #include "runtime/posix_files.h"
 #include "server/disk/data_dir.h"
@@ -44,9 +46,10 @@ Status check_folder(const char* flag, const std::string& path) {
   bool is_there = stat(path.c_str(), &info) == 0;
   // To a disk that is not mounted, say.
   if (!is_there && errno == ENOENT && lstat(path.c_str(), &info) == 0)
-    return Status(plugin::Code::kInvalid, std::string(flag) + ": " + path + ": is a link that leads nowhere");
+    return Status(plugin::Code::kInvalid, std::string(flag) + ": " + path +
+                                              ": is a dangling symbolic link; mount or create its target");
   if (is_there ? S_ISDIR(info.st_mode) : errno != ENOTDIR) return {};
-  return Status(plugin::Code::kInvalid, std::string(flag) + ": " + path + ": " + std::strerror(ENOTDIR));
+  return folder_error(flag, path, ENOTDIR);
 }
 
 // Where there is none yet, it must be possible to make one: /proc says so only when it is tried.
@@ -59,7 +62,7 @@ Status check_writable(const char* flag, const std::string& path) {
   const bool usable = missing.empty() ? access(there.c_str(), W_OK | X_OK) == 0
                                       : mkdir(missing.c_str(), 0700) == 0 && rmdir(missing.c_str()) == 0;
   if (usable) return {};
-  return Status(plugin::Code::kIo, std::string(flag) + ": " + path + ": " + std::strerror(errno));
+  return folder_error(flag, path, errno);
 }
 
 // Whether this machine has the address, or the folder of the socket. The port may be taken: by the node whose
@@ -101,12 +104,13 @@ Status check_engine(const std::string& data, const std::string& engine) {
   }
   if (other.empty() && access((data + "/member/snap/db").c_str(), F_OK) == 0) {
     return Status(plugin::Code::kIncompatible,
-                  data + " was written by etcd, whose files cannot be taken over");
+                  data + " was written by etcd, whose files Quorate cannot read; use an empty --data-dir");
   }
   if (other.empty()) return {};
-  return Status(plugin::Code::kIncompatible, "the data directory " + data + " was written by the engine '" +
-                                                 other + "', but this node would use '" + engine +
-                                                 "'; `quorate migrate` moves the data");
+  return Status(plugin::Code::kIncompatible,
+                "the data directory " + data + " was written by the engine '" + other +
+                    "', but this node would use '" + engine +
+                    "'; name the first in plugins.toml, or run `quorate migrate --to " + engine + "`");
 }
 
 // The start refuses a member's data without its log, and says more.
@@ -124,24 +128,26 @@ Status check_log(const Config& config) {
     return Status(plugin::Code::kCorruption,
                   "--data-dir: " + node.data_directory +
                       " belongs to a member whose write-ahead log is gone" +
-                      (node.wal_directory.empty() ? "" : " from " + node.wal_directory));
+                      (node.wal_directory.empty() ? "" : " from " + node.wal_directory) +
+                      "; mount or restore the log, or start with an empty data directory");
   }
-  return Status(
-      plugin::Code::kCorruption,
-      "--wal-dir: the log of the member in " + node.data_directory + " is " +
-          (known.log_directory.empty() ? "there, too: leave the flag out" : "in " + known.log_directory));
+  return Status(plugin::Code::kCorruption,
+                "--wal-dir: the log of the member in " + node.data_directory + " is " +
+                    (known.log_directory.empty() ? "inside that directory; remove the flag"
+                                                 : "in " + known.log_directory + "; set the flag to that"));
 }
 
 }  // namespace
 
 Status check_folders(const Config& config) {
   Status status = check_folder("--data-dir", config.node.data_directory);
-  return status.ok() ? check_folder("--wal-dir", config.node.wal_directory) : status;
+  if (status.ok()) status = check_folder("--wal-dir", config.node.wal_directory);
+  return status.ok() ? check_data_access(config.node) : status;
 }
 
 int check_config(const Config& config, const PluginsConfig& plugins, LogSink* log) {
   Status status = check_folders(config);
-  if (status.ok() && !is_initialized(config)) status = check_bootstrap(config);
+  if (status.ok() && !is_initialized(config)) status = check_bootstrap(config, {.log = log});
   if (status.ok()) status = check_writable("--data-dir", config.node.data_directory);
   if (status.ok() && !config.node.wal_directory.empty())
     status = check_writable("--wal-dir", config.node.wal_directory);
@@ -155,8 +161,8 @@ int check_config(const Config& config, const PluginsConfig& plugins, LogSink* lo
   std::vector<Ref<plugin::Transport>> transports;
   if (status.ok()) status = loaded.create(plugins, &engine, &transports);  // touches nothing
   if (!status.ok()) {
-    log->write(LogLevel::kFatal, "host/main", "the configuration is wrong",
-               json_fields({{"error", config.values.with_place(status.text())}}));
+    log->write(LogLevel::kFatal, "host/main", "invalid configuration",
+               json_fields({{"error", with_cure(config.values.with_place(status.text()))}}));
     return 1;
   }
   std::string text = describe(config) + "\n" + describe(plugins);

@@ -8,7 +8,7 @@ namespace quorate::host {
 
 // Whether the data directory holds a member already, which ignores --initial-*.
 bool is_initialized(const Config& config);
-// What is there already under --data-dir and --wal-dir must be a folder.
+// What is there already under --data-dir and --wal-dir must be a folder whose files this user can read.
 plugin::Status check_folders(const Config& config);
 // Looks at the disk and at the addresses, loads the plugins, checks their options, and prints the effective
 // configuration on stdout. 0 or 1.

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
 #include "host/loader/loader_file.h"
 #include "host/loop/loop.h"
@@ -99,7 +100,7 @@ int migrate_data(const Config& config, const PluginsConfig& plugins, const std::
     return loaded.make_engine(choice, &out->engine, &out->capabilities);
   };
   const std::string& data = config.node.data_directory;
-  log->write(LogLevel::kInfo, kCaller, "moving the data to another engine",
+  log->write(LogLevel::kInfo, kCaller, "migrating the data to another engine",
              json_fields({{"data-dir", data}, {"to", to}}));
   Migrated done;
   const Status status = migrate(environment, config.node, to, &done);
@@ -109,24 +110,26 @@ int migrate_data(const Config& config, const PluginsConfig& plugins, const std::
     if (!folder.empty()) give_to_owner(folder);
   }
   if (!status.ok()) {
-    log->write(LogLevel::kFatal, kCaller, "the data was not moved", json_fields({{"error", status.text()}}));
+    log->write(LogLevel::kFatal, kCaller, "the migration failed", json_fields({{"error", status.text()}}));
     return 1;
   }
   if (done.was_there) {
-    log->write(LogLevel::kInfo, kCaller, "the data is this engine's already", json_fields({{"engine", to}}));
+    log->write(LogLevel::kInfo, kCaller, "the data already uses this engine", json_fields({{"engine", to}}));
     return 0;
   }
-  log->write(LogLevel::kInfo, kCaller, "the data has moved",
+  log->write(LogLevel::kInfo, kCaller, "the migration is complete",
              json_fields({{"from", done.from},
                           {"to", to},
                           {"keys", std::to_string(done.keys)},
                           {"revision", std::to_string(done.revision)},
                           {"log-entries-for-the-next-start", std::to_string(done.log_entries)}}));
   if (plugins.storage.request.name != to) {
-    log->write(
-        LogLevel::kWarn, kCaller,
-        "the next start would use another engine: name this one in plugins.toml before",
-        json_fields({{"plugins", plugins.source}, {"write", "[storage] plugin = 'storage-" + to + "'"}}));
+    log->write(LogLevel::kWarn, kCaller,
+               "the next start would use another engine; put the lines printed on stdout into plugins.toml",
+               json_fields({{"plugins", plugins.source}}));
+    // Not in the log, whose JSON would escape the line break.
+    log->flush(500);
+    write_out("[storage]\nplugin = \"storage-" + to + "\"\n");
   }
   return 0;
 }

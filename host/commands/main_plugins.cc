@@ -32,9 +32,13 @@ std::string installed_instead(const PluginRequest& request) {
         names.insert(file.stem().string().substr(3));
     }
   }
-  if (names.empty() || names.count(wanted) != 0) return {};
+  if (names.empty())
+    return "; the binary needs its plugins in ../lib/quorate/plugins, relative to its own directory: copy "
+           "the "
+           "whole installation (bin, lib and etc), or install it with `cmake --install`";
+  if (names.count(wanted) != 0) return "; make the file and its directories readable for this user";
   std::string text;
-  for (const std::string& name : names) text += (text.empty() ? "; there are " : ", ") + name;
+  for (const std::string& name : names) text += (text.empty() ? "; the installed ones are " : ", ") + name;
   return text;
 }
 
@@ -54,6 +58,15 @@ plugin::HostServices* Plugins::services(const std::string& name) const {
 }
 
 Status Plugins::load(const PluginsConfig& config) {
+  std::string names;
+  for (const PluginChoice& choice : config.transports)
+    names.append(names.empty() ? "" : ",").append(full_plugin_name(choice.request.kind, choice.request.name));
+  log_->write(
+      LogLevel::kInfo, kCaller, "using plugin configuration",
+      json_fields({{"file", config.source},
+                   {"storage", full_plugin_name(config.storage.request.kind, config.storage.request.name)},
+                   {"transports", names},
+                   {"peer-transport", config.peer_transport}}));
   if (Status s = load_one(config.storage, &storage_); !s.ok()) return s;
   for (const PluginChoice& choice : config.transports) {
     transports_.emplace_back();
@@ -84,6 +97,8 @@ Status Plugins::load_one(const PluginChoice& choice, const LoadedPlugin** out) {
   Status s = loader_.load(choice.request, out, &wrong);
   if (s.code() == plugin::Code::kNotFound && choice.request.path.empty())
     s = Status(s.code(), s.text() + installed_instead(choice.request));
+  else if (s.code() == plugin::Code::kNotFound)
+    s = Status(s.code(), s.text() + std::string("; check `path`, which is relative to plugins.toml"));
   if (!s.ok())
     return named(wrong < choice.option_where.size() ? choice.option_where[wrong] : choice.where, s);
   const LoadedPlugin& loaded = **out;

@@ -17,6 +17,7 @@
 #include "host/commands/memory.h"
 #include "host/commands/notify.h"
 #include "host/commands/peer_dialer.h"
+#include "host/commands/startup_errors.h"
 #include "host/loop/loop.h"
 #include "host/net/address.h"
 #include "host/net/descriptors.h"
@@ -36,7 +37,7 @@ namespace {
 constexpr char kCaller[] = "host/main";
 
 std::string error_fields(const Config& config, const Status& status) {
-  return json_fields({{"error", config.values.with_place(status.text())}});
+  return json_fields({{"error", with_cure(config.values.with_place(status.text()))}});
 }
 
 bool serves(const PluginChoice& transport, ListenerRole role) {
@@ -49,7 +50,7 @@ Status make_folder(const char* flag, const std::string& path) {
   if (made()) return {};
   const std::string parent = path.substr(0, path.rfind('/'));
   if (errno == ENOENT && parent.size() > 1 && make_folder(flag, parent).ok() && made()) return {};
-  return Status(plugin::Code::kIo, std::string(flag) + ": " + path + ": " + std::strerror(errno));
+  return folder_error(flag, path, errno);
 }
 
 class Run {
@@ -86,7 +87,7 @@ class Run {
   Status start() {
     if (Status s = check_folders(config_); !s.ok()) return s;
     bool is_old = is_initialized(config_);
-    if (Status s = is_old ? Status() : check_bootstrap(config_); !s.ok()) return s;
+    if (Status s = is_old ? Status() : check_bootstrap(config_, {.log = sink_}); !s.ok()) return s;
     if (Status s = make_folder("--data-dir", config_.node.data_directory); !s.ok()) return s;
     const std::string& log = config_.node.wal_directory;
     if (Status s = log.empty() ? Status() : make_folder("--wal-dir", log); !s.ok()) return s;
@@ -213,11 +214,12 @@ class Run {
     for (const std::string& address : insecure_)
       say(LogLevel::kInfo, "serving client traffic insecurely; this is strongly discouraged!",
           json_fields({{"traffic", client_traffic()}, {"address", address}}));
-    if (!notify_systemd("READY=1")) say(LogLevel::kWarn, "systemd was not told that the start is done");
+    if (!notify_systemd("READY=1"))
+      say(LogLevel::kWarn, "failed to notify systemd of readiness; check NOTIFY_SOCKET");
   }
 
   void on_fatal(const std::string& why) {
-    fatal("the node must not go on", json_fields({{"error", why}}));
+    fatal("stopping after an unrecoverable error", json_fields({{"error", why}}));
     exit_code_ = 1;
     executor_->stop();
   }
@@ -229,7 +231,7 @@ class Run {
     say(LogLevel::kWarn, "data-dir used by this member must be removed",
         json_fields({{"data-dir", config_.node.data_directory},
                      {"to-rejoin",
-                      "remove the data directory, add the member anew, and start it with "
+                      "remove the data directory, add the member again, and start it with "
                       "--initial-cluster-state=existing"}}));
     drain(0);  // what came meanwhile could not be answered
   }
@@ -262,7 +264,7 @@ class Run {
     // A transfer of leadership is given up after an election timeout; then calls may need some time to end.
     const uint64_t patience = 5'000'000'000 + config_.node.election_ms * 1'000'000;
     executor_->at(executor_->clock().monotonic_ns() + patience, [this] {
-      say(LogLevel::kWarn, "calls did not end in time; closing their connections");
+      say(LogLevel::kWarn, "calls did not finish before the shutdown timeout; closing their connections");
       executor_->stop();
     });
     node_->drain([this] {
@@ -288,7 +290,7 @@ class Run {
       // No reason to end with an error: a full disk, say, that the node lived with. The log has all of it.
       if (Status s = node_->close(); !s.ok())
         say(LogLevel::kWarn,
-            "the storage engine did not close cleanly; the next start gives it what it lacks",
+            "the storage engine did not close cleanly; the next start replays the write-ahead log",
             error_fields(config_, s));
     }
     node_.reset();

@@ -52,7 +52,7 @@ void handle_signals(plugin::Log* log, UniqueFunction<void(const char*)> on_first
     do {
       number = wait_for_signal();
     } while (std::chrono::steady_clock::now() < again);
-    constexpr char kMessage[] = "a second signal: ending at once";
+    constexpr char kMessage[] = "received a second signal; exiting immediately";
     log->write(plugin::LogLevel::kWarn, {kMessage, sizeof kMessage - 1}, {});
     usleep(20'000);  // the log's threads write it, if they can
     _exit(128 + number);

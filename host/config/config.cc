@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "base/assert.h"
+#include "host/config/system_info.h"
 #include "wire/primitive.h"
 
 namespace quorate::host {
@@ -28,6 +29,18 @@ Status wrong(const FlagValues& values, const char* name, const std::string& what
   return invalid(values.where(name) + ": " + in_quotes(values.text(name)) + " " + what);
 }
 
+// Logs that a value which etcd accepts is replaced by the nearest one that can be used.
+void note_adjusted(Config* config, const char* name, const std::string& used) {
+  config->notices.push_back({Notice::Level::kWarn,
+                             "flag value is out of range; using another",
+                             {{"flag", name}, {"value", config->values.text(name)}, {"used", used}}});
+}
+
+uint64_t at_most(Config* config, const char* name, uint64_t value, uint64_t max) {
+  if (value > max) note_adjusted(config, name, std::to_string(max));
+  return std::min(value, max);
+}
+
 bool is_default(const FlagRow& row, const FlagValue& value) {
   if (row.type == FlagType::kBool) return parse_bool(value.text) == parse_bool(row.default_text);
   if (row.type == FlagType::kDuration) return parse_duration(value.text) == parse_duration(row.default_text);
@@ -46,7 +59,7 @@ Status check_verdicts(Config* config) {
     if (row.verdict == Verdict::kNoEffect)
       config->notices.push_back({Notice::Level::kWarn,
                                  "flag is without effect",
-                                 {{"flag", row.name}, {"value", value.text}, {"why", row.why}}});
+                                 {{"flag", row.name}, {"value", shown(row, value.text)}, {"why", row.why}}});
   }
   return {};
 }
@@ -74,21 +87,61 @@ Status read_urls(const FlagValues& values, const char* name, bool to_listen, std
   return {};
 }
 
+Status check_listeners_apart(const Config& config) {
+  const FlagValues& values = config.values;
+  if (!values.boolean("socket-reuse-port")) {  // which lets the URLs of one list overlap
+    if (Status s = at(values, "listen-peer-urls", check_apart(config.listen_peer)); !s.ok()) return s;
+    if (Status s = at(values, "listen-client-urls", check_apart(config.listen_client)); !s.ok()) return s;
+  }
+  for (const Url& peer : config.listen_peer)
+    for (const Url& client : config.listen_client)
+      if (Status s = at(values, "listen-client-urls", check_apart({peer, client})); !s.ok()) return s;
+  return {};
+}
+
+// As etcd: a member that listens on 0.0.0.0 and is given no URL to advertise uses the default route's
+// address.
+void advertise_default_host(Config* config, const char* flag, const std::vector<Url>& listen,
+                            std::vector<Url>* advertised) {
+  if (config->values.get(flag).given() || listen.empty() || listen[0].host != "0.0.0.0") return;
+  if (config->default_host.empty()) config->default_host = default_route_address();
+  Url url;
+  if (config->default_host.empty() ||
+      !parse_url("http://" + config->default_host + ":" + listen[0].port, &url).ok())
+    return;
+  config->notices.push_back(
+      {Notice::Level::kInfo, "detected default host for advertise", {{"flag", flag}, {"url", url.text}}});
+  *advertised = {url};
+}
+
+// A client URL in --initial-cluster is a frequent mistake, after which the members never reach each other.
+void warn_of_client_ports(Config* config) {
+  const auto has_port = [](const std::vector<Url>& urls, const std::string& port) {
+    return std::any_of(urls.begin(), urls.end(), [&](const Url& url) { return url.port == port; });
+  };
+  for (const auto& [name, urls] : config->initial_cluster)
+    for (const Url& url : urls)
+      if (!url.is_unix() && has_port(config->listen_client, url.port) &&
+          !has_port(config->listen_peer, url.port))
+        config->notices.push_back(
+            {Notice::Level::kWarn,
+             "a URL in --initial-cluster has this member's client port; use the ports of --listen-peer-urls",
+             {{"member", name}, {"url", url.text}}});
+}
+
 Status read_places(Config* config) {
   const FlagValues& values = config->values;
   std::vector<Url> advertise_client;
   if (Status s = read_urls(values, "listen-peer-urls", true, &config->listen_peer); !s.ok()) return s;
   if (Status s = read_urls(values, "listen-client-urls", true, &config->listen_client); !s.ok()) return s;
-  std::vector<Url> listen = config->listen_peer;
-  if (Status s = at(values, "listen-peer-urls", check_apart(listen)); !s.ok()) return s;
-  listen.insert(listen.end(), config->listen_client.begin(), config->listen_client.end());
-  if (Status s = at(values, "listen-client-urls", check_apart(listen)); !s.ok()) return s;
+  if (Status s = check_listeners_apart(*config); !s.ok()) return s;
   if (Status s = read_urls(values, "initial-advertise-peer-urls", false, &config->advertise_peer); !s.ok())
     return s;
   bool listens_explicitly = values.get("listen-client-urls").given() && config->config_file.empty();
   if (listens_explicitly && !values.get("advertise-client-urls").given())
     return invalid("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   if (Status s = read_urls(values, "advertise-client-urls", false, &advertise_client); !s.ok()) return s;
+  advertise_default_host(config, "advertise-client-urls", config->listen_client, &advertise_client);
   config->node.client_urls = texts_of(advertise_client);
   config->node.peer_urls = texts_of(config->advertise_peer);
   return {};
@@ -99,21 +152,24 @@ Status read_cluster(Config* config) {
   NodeOptions& node = config->node;
   node.name = values.text("name");
   node.cluster_token = values.text("initial-cluster-token");
-  if (node.name.empty()) return invalid(values.where("name") + ": is empty");
+  if (node.name.empty()) return invalid(values.where("name") + ": is empty; give the member a name");
   // The list of members is protobuf, whose texts are UTF-8: nobody could read it.
   if (!wire::valid_utf8(node.name)) return wrong(values, "name", "is not UTF-8");
   // Nor could a member that joins later name it.
   if (node.name.find_first_of("=,") != std::string::npos)
-    return wrong(values, "name", "has a = or a comma, and so could not be in --initial-cluster");
+    return wrong(values, "name",
+                 "contains = or a comma, which --initial-cluster cannot hold; choose another name");
   if (Status s = one_of(values, "initial-cluster-state", {"new", "existing"}); !s.ok()) return s;
   node.join_existing = values.text("initial-cluster-state") == "existing";
   node.force_new_cluster = values.boolean("force-new-cluster");
   node.strict_reconfig = values.boolean("strict-reconfig-check");
   const int64_t learners = values.signed_number("max-learners");
-  if (learners < 0 || learners > UINT32_MAX)
-    return wrong(values, "max-learners", "is not a number from 0 to 4294967295");
-  node.max_learners = static_cast<uint32_t>(learners);
-  if (values.text("initial-cluster").empty()) {
+  if (learners < 0) return wrong(values, "max-learners", "is negative; use 0 to allow no learners");
+  node.max_learners =
+      static_cast<uint32_t>(at_most(config, "max-learners", static_cast<uint64_t>(learners), UINT32_MAX));
+  // etcd treats its default, which many files spell out, as if the flag were not set.
+  const std::string& cluster = values.text("initial-cluster");
+  if (cluster.empty() || (cluster == "default=http://localhost:2380" && node.name != "default")) {
     config->initial_cluster = {{node.name, config->advertise_peer}};
   } else if (Status s = parse_members(values.text("initial-cluster"), &config->initial_cluster); !s.ok()) {
     return at(values, "initial-cluster", s);
@@ -121,8 +177,13 @@ Status read_cluster(Config* config) {
   for (const auto& [name, urls] : config->initial_cluster) {
     node.initial_cluster.emplace_back(name, texts_of(urls));
     // The same places, as check_bootstrap() sees to, in the words from which every member computes the ids.
-    if (name == node.name) node.peer_urls = texts_of(urls);
+    if (name != node.name) continue;
+    node.peer_urls = texts_of(urls);
+    if (urls[0].host != "localhost" && urls[0].host != "127.0.0.1")
+      advertise_default_host(config, "initial-advertise-peer-urls", config->listen_peer,
+                             &config->advertise_peer);
   }
+  warn_of_client_ports(config);
   return {};
 }
 
@@ -152,7 +213,7 @@ Status read_directories(Config* config) {
   const bool is_within = folder == member || folder.rfind(member + "/", 0) == 0;
   if (!is_within || folder == member + "/wal") return {};
   return invalid(values.where("wal-dir") + ": " + folder +
-                 " is where the data directory keeps files of its own; name a folder elsewhere");
+                 " is reserved for the data directory's own files; choose another directory");
 }
 
 Status read_times(Config* config) {
@@ -200,9 +261,11 @@ Status read_times(Config* config) {
   };
   for (const auto& [name, into] : kNotNegative) {
     int64_t ns = values.signed_number(name);
-    if (ns < 0) return wrong(values, name, "is negative");
-    *into = static_cast<uint64_t>(ns);
+    if (ns < 0) note_adjusted(config, name, "0");
+    *into = static_cast<uint64_t>(std::max<int64_t>(ns, 0));
   }
+  if (values.signed_number("warning-unary-request-duration") == 0)  // as etcd
+    node.warning_unary_ns = NodeOptions().warning_unary_ns;
   // As etcd documents the two zeros, and as grpc-go takes an interval of less than a second.
   uint64_t& interval = config->limits.keepalive_interval_ns;
   if (config->limits.keepalive_timeout_ns == 0) interval = 0;
@@ -210,25 +273,51 @@ Status read_times(Config* config) {
   return {};
 }
 
-// No error: the cache fills only as there is data, and the same flags may be for machines of several sizes.
-void check_cache(Config* config) {
-  const uint64_t memory =
-      static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
-  if (config->node.cache_bytes <= memory) return;
-  config->notices.push_back(
-      {Notice::Level::kWarn,
-       "the cache may take more memory than the machine has",
-       {{"cache-bytes", config->values.text("cache-bytes")}, {"memory", std::to_string(memory)}}});
+// Too large a cache is no error: it fills only with data, and the same flags may serve machines of several
+// sizes.
+void read_cache(Config* config) {
+  if (config->memory_bytes == 0) config->memory_bytes = available_memory();
+  const std::string memory = std::to_string(config->memory_bytes);
+  uint64_t& cache = config->node.cache_bytes;
+  cache = config->values.number("cache-bytes");
+  // The key index, the engine and the connections need the rest.
+  const uint64_t share = config->memory_bytes / 4;
+  if (!config->values.get("cache-bytes").given() && cache > share) {
+    cache = share;
+    config->notices.push_back({Notice::Level::kInfo,
+                               "reduced the default cache size to a quarter of the memory limit",
+                               {{"cache-bytes", std::to_string(cache)}, {"memory", memory}}});
+  } else if (cache >= config->memory_bytes) {
+    config->notices.push_back(
+        {Notice::Level::kWarn,
+         "the cache can outgrow the memory of the machine or cgroup; lower --cache-bytes",
+         {{"cache-bytes", std::to_string(cache)}, {"memory", memory}}});
+  }
+}
+
+Status read_retention(Config* config) {
+  constexpr char kFlag[] = "auto-compaction-retention";
+  NodeOptions& node = config->node;
+  const std::string& text = config->values.text(kFlag);
+  const Status status = parse_retention(node.compaction_mode, text, &node.compaction_retention);
+  // etcd starts with any duration in either mode. It reads "1h" as 3.6e12 revisions, and so never compacts.
+  const bool etcd_starts = parse_duration(text).has_value() || parse_signed(text).value_or(-1) >= 0;
+  if (status.ok() || !etcd_starts) return at(config->values, kFlag, status);
+  config->notices.push_back({Notice::Level::kWarn,
+                             "flag is without effect",
+                             {{"flag", kFlag},
+                              {"value", text},
+                              {"why", std::string(status.text()) + "; history is not compacted"}}});
+  return {};
 }
 
 Status read_limits(Config* config) {
   const FlagValues& values = config->values;
   NodeOptions& node = config->node;
-  node.max_request_bytes = values.number("max-request-bytes");
-  node.max_txn_ops = static_cast<uint32_t>(values.number("max-txn-ops"));
+  node.max_txn_ops =
+      static_cast<uint32_t>(at_most(config, "max-txn-ops", values.number("max-txn-ops"), UINT32_MAX));
   node.quota_bytes = values.signed_number("quota-backend-bytes");
-  node.cache_bytes = values.number("cache-bytes");
-  check_cache(config);
+  read_cache(config);
   constexpr uint64_t kUsualEntries = 10000;  // what etcd takes 0 for
   node.snapshot_entries = values.number("snapshot-count");
   if (node.snapshot_entries == 0) node.snapshot_entries = kUsualEntries;
@@ -236,13 +325,16 @@ Status read_limits(Config* config) {
   node.unsafe_no_fsync = values.boolean("unsafe-no-fsync");
   node.pre_vote = values.boolean("pre-vote");
   int64_t batch = values.signed_number("compaction-batch-limit");
-  if (batch < 0 || batch > UINT32_MAX)
-    return wrong(values, "compaction-batch-limit", "is not a number from 0 to 4294967295");
-  if (batch > 0) node.compaction_batch_limit = static_cast<uint32_t>(batch);
-  constexpr uint64_t kOverhead = 512u << 10;  // what etcd adds for the frame around a request
-  constexpr uint64_t kMost = 30u << 20;       // a batch of the log has 32 MiB, and a request is in one
-  if (node.max_request_bytes == 0 || node.max_request_bytes > kMost)
-    return wrong(values, "max-request-bytes", "is not a number from 1 to " + std::to_string(kMost));
+  if (batch < 0) note_adjusted(config, "compaction-batch-limit", std::to_string(node.compaction_batch_limit));
+  if (batch > 0)
+    node.compaction_batch_limit = static_cast<uint32_t>(
+        at_most(config, "compaction-batch-limit", static_cast<uint64_t>(batch), UINT32_MAX));
+  constexpr uint64_t kOverhead = 512u << 10;               // what etcd adds for the frame around a request
+  constexpr uint64_t kMaxRequest = INT32_MAX - kOverhead;  // protobuf's limit for one message
+  node.max_request_bytes =
+      at_most(config, "max-request-bytes", values.number("max-request-bytes"), kMaxRequest);
+  if (node.max_request_bytes == 0)  // etcd never becomes ready with it
+    return wrong(values, "max-request-bytes", "would refuse every write; the default is 1572864");
   if (node.max_request_bytes > (10u << 20))
     config->notices.push_back({Notice::Level::kWarn,
                                "exceeded recommended request limit",
@@ -254,9 +346,7 @@ Status read_limits(Config* config) {
   if (Status s = one_of(values, "auto-compaction-mode", {"periodic", "revision"}); !s.ok()) return s;
   node.compaction_mode = values.text("auto-compaction-mode") == "revision" ? CompactionMode::kRevision
                                                                            : CompactionMode::kPeriodic;
-  return at(values, "auto-compaction-retention",
-            parse_retention(node.compaction_mode, values.text("auto-compaction-retention"),
-                            &node.compaction_retention));
+  return read_retention(config);
 }
 
 // By the names of Go's crypto/tls, and two that etcd adds.
@@ -300,12 +390,11 @@ Status check_cipher_suites(const FlagValues& values) {
 
 Status read_words(Config* config) {
   const FlagValues& values = config->values;
-  if (Status s = one_of(values, "metrics", {"basic", "extensive"}); !s.ok()) return s;
-  if (Status s = one_of(values, "backend-bbolt-freelist-type", {"map", "array", ""}); !s.ok()) return s;
   for (const char* name : {"tls-min-version", "tls-max-version"})
     if (Status s = one_of(values, name, {"TLS1.2", "TLS1.3", ""}); !s.ok()) return s;
   if (Status s = check_cipher_suites(values); !s.ok()) return s;
-  if (values.get("v2-deprecation").given()) {
+  // etcd checks the flag, but not the file's key.
+  if (values.get("v2-deprecation").source != FlagSource::kFile && values.list("v2-deprecation").size() < 2) {
     Status s = one_of(values, "v2-deprecation",
                       {"write-only", "write-only-skip-check", "write-only-drop-data", "gone"});
     if (!s.ok()) return s;
@@ -325,11 +414,25 @@ Status read_log(Config* config) {
   // A file may have an empty list; on the command line that is an output without a name.
   if (config->log.outputs.empty() && values.get("log-outputs").source == FlagSource::kFlag)
     config->log.outputs.emplace_back();
+  for (std::string& output : config->log.outputs) {
+    if (output.starts_with("file:///")) output.erase(0, std::string_view("file://").size());
+    if (output != "systemd/journal") continue;
+    output = "stderr";
+    config->notices.push_back({Notice::Level::kInfo,
+                               "logging to stderr for systemd/journal; systemd forwards it to the journal",
+                               {}});
+  }
   config->log.rotate = values.boolean("enable-log-rotation");
   if (Status s = at(values, "log-outputs", check_outputs(&config->log)); !s.ok()) return s;
   if (!config->log.rotate) return {};
-  return at(values, "log-rotation-config-json",
-            parse_rotation(values.text("log-rotation-config-json"), &config->log.rotation));
+  std::vector<std::string> ignored;
+  const Status status =
+      parse_rotation(values.text("log-rotation-config-json"), &config->log.rotation, &ignored);
+  for (const std::string& key : ignored)
+    config->notices.push_back({Notice::Level::kWarn,
+                               "key is without effect",
+                               {{"key", key}, {"at", "--log-rotation-config-json"}}});
+  return at(values, "log-rotation-config-json", status);
 }
 
 // In decimal, also behind a zero: other numbers among the flags are octal then.
@@ -369,23 +472,22 @@ Status check_feature_gates(const std::string& text, std::vector<Notice>* notices
   struct Gate {
     const char* name;
     bool default_value;
-    Verdict when_on;
     const char* why = "";
   };
-  static constexpr char kCompared[] = "members compare their state every second, whatever this says";
-  static constexpr char kNoCheckpoints[] = "leases are not checkpointed";
+  static constexpr char kCompared[] = "members always compare their state every second";
+  static constexpr char kNoCheckpoints[] = "leases are not checkpointed: a new leader restarts their TTL";
   constexpr Gate kGates[] = {
-      {"StopGRPCServiceOnDefrag", false, Verdict::kNoEffect},
-      {"InitialCorruptCheck", false, Verdict::kNoEffect, kCompared},
-      {"CompactHashCheck", false, Verdict::kNoEffect, kCompared},
-      {"TxnModeWriteWithSharedBuffer", true, Verdict::kNoEffect},
-      {"LeaseCheckpoint", false, Verdict::kRefused, kNoCheckpoints},
-      {"LeaseCheckpointPersist", false, Verdict::kRefused, kNoCheckpoints},
-      {"SetMemberLocalAddr", false, Verdict::kNoEffect},
-      {"FastLeaseKeepAlive", true, Verdict::kNoEffect},
-      {"PriorityRequest", false, Verdict::kNoEffect},
-      {"AllAlpha", false, Verdict::kRefused, "it includes LeaseCheckpoint"},
-      {"AllBeta", false, Verdict::kNoEffect},
+      {"StopGRPCServiceOnDefrag", false},
+      {"InitialCorruptCheck", false, kCompared},
+      {"CompactHashCheck", false, kCompared},
+      {"TxnModeWriteWithSharedBuffer", true},
+      {"LeaseCheckpoint", false, kNoCheckpoints},
+      {"LeaseCheckpointPersist", false, kNoCheckpoints},
+      {"SetMemberLocalAddr", false},
+      {"FastLeaseKeepAlive", true},
+      {"PriorityRequest", false},
+      {"AllAlpha", false, kNoCheckpoints},
+      {"AllBeta", false},
   };
   for (const std::string& item : split_list(text)) {
     const std::string part(trimmed(item));
@@ -410,7 +512,6 @@ Status check_feature_gates(const std::string& text, std::vector<Notice>* notices
       return invalid(text);
     }
     if (*on == gate->default_value) continue;
-    if (*on && gate->when_on == Verdict::kRefused) return invalid(name + "=true is refused: " + gate->why);
     Notice notice{Notice::Level::kWarn, "feature gate is without effect", {{"gate", part}}};
     if (*on && *gate->why != 0) notice.fields.emplace_back("why", gate->why);
     notices->push_back(std::move(notice));

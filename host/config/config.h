@@ -27,6 +27,9 @@ struct Config {
   std::string plugins_file;  // --plugins
   bool check_only = false;   // --check-config
   std::vector<Notice> notices;
+  // Of the machine. read_config() asks the system for those that are not set.
+  uint64_t memory_bytes = 0;  // physical memory, or the cgroup's limit
+  std::string default_host;   // the IPv4 address of the default route's interface
 };
 
 // What the command line asks for.
@@ -37,9 +40,17 @@ enum class Action : uint32_t { kRun, kHelp, kVersion };
 FlagError read_config(const std::vector<std::string>& arguments, const Environment& environment,
                       Config* config, Action* action);
 
+// How check_bootstrap() waits for a host name. In a StatefulSet a pod's name resolves only after its start.
+struct NameWait {
+  LogSink* log = nullptr;  // may be null
+  Lookup lookup = system_lookup;
+  uint64_t timeout_ms = 30'000;  // as etcd
+  uint64_t retry_ms = 500;
+};
+
 // The rules that hold for a data directory that is still empty: a member that has data ignores --initial-*.
 // Blocks for names, where URLs that ought to be the same are written in different ways.
-plugin::Status check_bootstrap(const Config& config);
+plugin::Status check_bootstrap(const Config& config, const NameWait& wait = {});
 
 // One line per flag: name: "value"  # where from. The value is what the node goes by, not what was written:
 // for an empty --data-dir the folder, for a quota of 0 its bytes. Given as flags, the values say the same
@@ -55,7 +66,7 @@ plugin::Status apply_yaml(const std::string& text, const std::string& name, Flag
                           std::vector<Notice>* notices);
 // From values to everything else in *config.
 plugin::Status build_config(Config* config);
-// --feature-gates: invalid for a gate that does not exist or whose promise nothing keeps.
+// --feature-gates: invalid for a gate that does not exist.
 plugin::Status check_feature_gates(const std::string& text, std::vector<Notice>* notices);
 // --auto-compaction-retention, as NodeOptions has it.
 plugin::Status parse_retention(CompactionMode mode, const std::string& text, int64_t* out);

@@ -1,6 +1,8 @@
 // What must hold before a member is made: etcd's rules, in its words.
 #include <algorithm>
+#include <chrono>
 #include <set>
+#include <thread>
 
 #include "host/config/config.h"
 
@@ -30,7 +32,7 @@ Status check_urls(const Config& config) {
     for (const Url& url : urls) {
       if (!seen.insert(url.text).second)
         return invalid("--initial-cluster: initial cluster " + cluster_text(config.initial_cluster) +
-                       " has duplicate url");
+                       " has duplicate url; give each member its own peer URL");
       if (url.is_secure() && !is_alone)
         return invalid("--initial-cluster: " + name + "=" + url.text +
                        ": there is no TLS yet; use http or unix");
@@ -49,33 +51,75 @@ std::string missing(const std::vector<Url>& a, const std::vector<Url>& b, const 
   return text;
 }
 
-Status check_advertised(const Config& config, const std::vector<Url>& own) {
+// Repeats the comparison for as long as a name does not resolve. *unresolved: that name, after the timeout.
+bool wait_until_same(const std::vector<Url>& a, const std::vector<Url>& b, const NameWait& wait,
+                     std::string* unresolved) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(wait.timeout_ms);
+  for (bool is_first = true;; is_first = false) {
+    unresolved->clear();
+    if (same_places(a, b, wait.lookup, unresolved)) return true;
+    if (unresolved->empty() || std::chrono::steady_clock::now() >= deadline) return false;
+    if (is_first && wait.log != nullptr)
+      wait.log->write(
+          plugin::LogLevel::kWarn, "host/main", "waiting for this member's host name to resolve",
+          json_fields({{"host", *unresolved}, {"timeout", std::to_string(wait.timeout_ms / 1000) + "s"}}));
+    std::this_thread::sleep_for(std::chrono::milliseconds(wait.retry_ms));
+  }
+}
+
+std::string mismatch_advice(const Config& config, const std::vector<Url>& own) {
+  for (const Url& url : own)
+    for (const Url& client : config.listen_client)
+      if (!url.is_unix() && url.port == client.port)
+        return "; " + url.port + " is the client port: --initial-cluster takes peer URLs";
+  return "; give this member the same peer URLs in both flags";
+}
+
+Status check_advertised(const Config& config, const std::vector<Url>& own, const NameWait& wait) {
   const std::vector<Url>& advertised = config.advertise_peer;
-  if (same_places(own, advertised)) return {};
+  std::string unresolved;
+  if (wait_until_same(own, advertised, wait, &unresolved)) return {};
+  if (!unresolved.empty())
+    return invalid("--initial-cluster: the host name " + in_quotes(unresolved) + " did not resolve within " +
+                   std::to_string(wait.timeout_ms / 1000) +
+                   " s; check DNS, or write this member's URL as in --initial-advertise-peer-urls");
   const std::string& name = config.node.name;
+  const std::string advice = mismatch_advice(config, own);
   if (std::string text = missing(own, advertised, name + "="); !text.empty())
     return invalid("--initial-cluster has " + text +
-                   " but missing from --initial-advertise-peer-urls=" + missing(advertised, {}, ""));
+                   " but missing from --initial-advertise-peer-urls=" + missing(advertised, {}, "") + advice);
   return invalid("--initial-advertise-peer-urls has " + missing(advertised, own, "") +
-                 " but missing from --initial-cluster=" + cluster_text({{name, own}}));
+                 " but missing from --initial-cluster=" + cluster_text({{name, own}}) + advice);
+}
+
+// If discovery were ignored, each new member would form a cluster of its own and accept writes there.
+Status check_discovery(const FlagValues& values) {
+  if (!values.text("initial-cluster").empty()) return {};
+  for (const char* flag : {"discovery-endpoints", "discovery-srv"})
+    if (!values.text(flag).empty())
+      return invalid(values.where(flag) +
+                     ": discovery is not supported, and without it this new member would form a separate "
+                     "cluster; list all members in --initial-cluster");
+  return {};
 }
 
 }  // namespace
 
-Status check_bootstrap(const Config& config) {
+Status check_bootstrap(const Config& config, const NameWait& wait) {
+  if (Status s = check_discovery(config.values); !s.ok()) return s;
   const std::string& name = config.node.name;
   auto own = std::find_if(config.initial_cluster.begin(), config.initial_cluster.end(),
                           [&](const auto& member) { return member.first == name; });
   if (own == config.initial_cluster.end())
     return invalid("--initial-cluster: couldn't find local name " + in_quotes(name) +
-                   " in the initial cluster configuration (--name)");
+                   " in the initial cluster configuration; set --name to one of the names there");
   if (Status s = check_urls(config); !s.ok()) return s;
-  if (!config.node.join_existing) return check_advertised(config, own->second);
+  if (!config.node.join_existing) return check_advertised(config, own->second, wait);
   // The cluster has been told this member's peer URLs; those of others say whom to ask about it.
   if (config.initial_cluster.size() == 1)
     return invalid(
-        "--initial-cluster: names nobody but this member; with --initial-cluster-state=existing it must name "
-        "the members that run, as `member add` prints them");
+        "--initial-cluster: lists only this member; with --initial-cluster-state=existing it must also list "
+        "the running members, as `member add` prints them");
   return {};
 }
 

@@ -66,6 +66,12 @@ constexpr Effect kEffects[] = {
      }},
     {"snapshot-count", [](const Config& c) { return std::to_string(c.node.snapshot_entries); }},
     {"compaction-batch-limit", [](const Config& c) { return std::to_string(c.node.compaction_batch_limit); }},
+    {"cache-bytes", [](const Config& c) { return std::to_string(c.node.cache_bytes); }},
+    {"max-request-bytes", [](const Config& c) { return std::to_string(c.node.max_request_bytes); }},
+    {"max-txn-ops", [](const Config& c) { return std::to_string(c.node.max_txn_ops); }},
+    {"max-learners", [](const Config& c) { return std::to_string(c.node.max_learners); }},
+    {"warning-unary-request-duration",
+     [](const Config& c) { return duration(c, "warning-unary-request-duration", c.node.warning_unary_ns); }},
     {"auto-compaction-retention", retention},
     {"log-outputs", log_outputs},
     {"watch-progress-notify-interval",
@@ -92,7 +98,7 @@ std::string effective(const Config& config, const FlagRow& row) {
     case FlagType::kSigned:
       return std::to_string(config.values.signed_number(row.name));
     default:
-      return config.values.text(row.name);
+      return shown(row, config.values.text(row.name));
   }
 }
 

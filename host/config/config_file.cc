@@ -33,6 +33,16 @@ Status read_all(const std::string& path, int fd, std::string* out) {
 
 }  // namespace
 
+std::string with_unix_line_ends(const std::string& text) {
+  if (text.find('\0') != std::string::npos) return text;
+  std::string out;
+  for (size_t i = 0; i < text.size(); ++i) {
+    if (text[i] == '\r' && text[i + 1] == '\n') continue;
+    out += text[i] == '\r' ? '\n' : text[i];
+  }
+  return out;
+}
+
 Status read_text_file(const std::string& path, std::string* out) {
   int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY);
   if (fd < 0)
@@ -41,12 +51,12 @@ Status read_text_file(const std::string& path, std::string* out) {
   return read_all(path, fd, out);
 }
 
-Status read_trusted_file(const std::string& path, std::string* out) {
+Status read_trusted_file(const std::string& path, std::string* out, std::string* shared) {
   struct stat entry;  // of a link itself: one that leads nowhere is a file that is missed
   if (lstat(path.c_str(), &entry) != 0 && (errno == ENOENT || errno == ENOTDIR))
     return Status(Code::kNotFound, path + ": " + std::strerror(errno));
   OpenFile file;
-  if (Status s = open_safely(path, &file); !s.ok()) {
+  if (Status s = open_configuration(path, &file, shared); !s.ok()) {
     constexpr std::string_view kWord = "plugin ";  // a refusal begins with it, and this is none
     const std::string text = s.text();
     // It is there, so nobody may go on as if it were not.

@@ -9,8 +9,11 @@ namespace quorate::host {
 
 // The whole file, if it is of 1 MiB at most. Errors name it; not_found when it does not exist.
 plugin::Status read_text_file(const std::string& path, std::string* out);
-// As above, and nobody but root and this process' user may have a hand in it (see open_safely of
-// loader_file.h).
-plugin::Status read_trusted_file(const std::string& path, std::string* out);
+// As above, and nobody but root and this process' user may have a hand in it (see open_configuration of
+// loader_file.h, also for *shared).
+plugin::Status read_trusted_file(const std::string& path, std::string* out, std::string* shared);
+
+// `text` with every CR and CRLF replaced by LF. UTF-16 is left alone.
+std::string with_unix_line_ends(const std::string& text);
 
 }  // namespace quorate::host

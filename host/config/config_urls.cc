@@ -78,7 +78,7 @@ Status parse_url(std::string_view given, Url* out) {
   rest.remove_prefix(2);
   if (rest.find('/') != std::string_view::npos) return invalid("URL must not contain a path: " + out->text);
   if (rest.find_first_of("?#@") != std::string_view::npos)
-    return invalid("URL must be of the form http://host:port, no more: " + out->text);
+    return invalid("URL must not contain a user, query or fragment: " + out->text);
   return split_authority(rest, out);
 }
 
@@ -106,7 +106,8 @@ Status check_bind_url(const Url& url) {
   std::vector<SocketAddress> socket;
   if (url.is_unix()) return resolve(url.address(), true, &socket);  // whose path may be too long
   if (url.host == "localhost" || is_ip(url.host)) return {};
-  return invalid("expected IP in URL for binding (" + url.text + ")");
+  return invalid("expected IP in URL for binding (" + url.text +
+                 "); use an IP address of this machine, or 0.0.0.0 for all");
 }
 
 Status check_apart(const std::vector<Url>& urls) {
@@ -120,17 +121,17 @@ Status check_apart(const std::vector<Url>& urls) {
   for (size_t i = 0; i < urls.size(); ++i)
     for (size_t j = 0; j < i; ++j)
       if (clash(urls[i], urls[j]))
-        return invalid(urls[i].text + " cannot be listened to beside " + urls[j].text);
+        return invalid(urls[i].text + " overlaps with " + urls[j].text + "; remove one, or use another port");
   return {};
 }
 
 Status parse_members(std::string_view text, Members* out) {
   out->clear();
   for (const std::string& part : split_list(text)) {
-    if (part.empty()) continue;
+    if (trimmed(part).empty()) continue;
     size_t equals = part.find('=');
     if (equals == std::string::npos) return invalid(in_quotes(part) + " is not of the form NAME=URL");
-    std::string name = part.substr(0, equals);
+    std::string name(trimmed(std::string_view(part).substr(0, equals)));
     if (!wire::valid_utf8(name)) return invalid(in_quotes(name) + " is not UTF-8");
     Url url;
     if (Status s = parse_url(part.substr(equals + 1), &url); !s.ok()) return s;
@@ -142,26 +143,38 @@ Status parse_members(std::string_view text, Members* out) {
   return {};
 }
 
-namespace {
-
-std::vector<std::string> places(const std::vector<Url>& urls, bool resolved) {
-  std::vector<std::string> all;
-  for (Url url : urls) {
-    if (url.host == "localhost") url.host = "127.0.0.1";
-    std::vector<SocketAddress> found;
-    if (resolved && resolve(url.address(), false, &found).ok())
-      all.push_back(url.scheme + " " + found[0].text());
-    else
-      all.push_back(url.scheme + " " + url.address());
-  }
-  std::sort(all.begin(), all.end());
-  return all;
+std::vector<std::string> system_lookup(const std::string& address) {
+  std::vector<SocketAddress> found;
+  std::vector<std::string> texts;
+  if (!resolve(address, false, &found).ok()) return texts;
+  for (const SocketAddress& one : found) texts.push_back(one.text());
+  return texts;
 }
 
-}  // namespace
-
-bool same_places(const std::vector<Url>& a, const std::vector<Url>& b) {
-  return a.size() == b.size() && (places(a, false) == places(b, false) || places(a, true) == places(b, true));
+bool same_places(const std::vector<Url>& a, const std::vector<Url>& b, const Lookup& lookup,
+                 std::string* unresolved) {
+  const auto written = [](Url url) {
+    if (url.host == "localhost") url.host = "127.0.0.1";
+    return url.address();
+  };
+  const auto addresses = [&](const Url& url) {
+    std::vector<std::string> found = lookup(written(url));
+    if (found.empty()) *unresolved = url.host;
+    return found;
+  };
+  const auto is_among = [&](const Url& url, const std::vector<Url>& others) {
+    for (const Url& other : others)
+      if (url.scheme == other.scheme && written(url) == written(other)) return true;
+    for (const Url& other : others) {
+      if (url.is_unix() || url.scheme != other.scheme || url.port != other.port) continue;
+      const std::vector<std::string> x = addresses(url), y = addresses(other);
+      if (std::find_first_of(x.begin(), x.end(), y.begin(), y.end()) != x.end()) return true;
+    }
+    return false;
+  };
+  return a.size() == b.size() &&
+         std::all_of(a.begin(), a.end(), [&](const Url& url) { return is_among(url, b); }) &&
+         std::all_of(b.begin(), b.end(), [&](const Url& url) { return is_among(url, a); });
 }
 
 }  // namespace quorate::host

@@ -1,6 +1,7 @@
 // URLs as etcd's flags have them: http://host:port, unix:///path, and the same with TLS.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,8 +38,14 @@ plugin::Status check_apart(const std::vector<Url>& urls);
 // coming.
 using Members = std::vector<std::pair<std::string, std::vector<Url>>>;
 plugin::Status parse_members(std::string_view text, Members* out);
-// Whether two lists of URLs mean the same places. localhost is 127.0.0.1; names and addresses that differ are
-// compared by what the names resolve to, for which this blocks.
-bool same_places(const std::vector<Url>& a, const std::vector<Url>& b);
+
+// The numeric addresses ("10.0.0.1:2380") of "host:port"; none if the name does not resolve.
+using Lookup = std::function<std::vector<std::string>(const std::string& address)>;
+std::vector<std::string> system_lookup(const std::string& address);  // blocks
+
+// Whether two lists of URLs mean the same places. localhost is 127.0.0.1; URLs that are written differently
+// are compared by their addresses. If a name that matters does not resolve, *unresolved is set to it.
+bool same_places(const std::vector<Url>& a, const std::vector<Url>& b, const Lookup& lookup,
+                 std::string* unresolved);
 
 }  // namespace quorate::host

@@ -65,7 +65,8 @@ std::string yaml_key(const FlagRow& row) { return row.yaml == nullptr ? row.name
 
 std::string shown(const FlagRow& row, const std::string& value) {
   const std::string_view name = row.name;
-  return name == "discovery-password" || name == "discovery-user" ? "(not shown)" : value;
+  const bool is_secret = name == "discovery-password" || name == "discovery-user";
+  return is_secret && !value.empty() ? "(not shown)" : value;
 }
 
 std::string nearest(std::string_view word, const std::vector<std::string>& known) {
@@ -94,10 +95,10 @@ std::string nearest_flag(std::string_view word) {
 
 std::string usage_text() {
   return "usage: quorate [--flag=value ...]       start a node\n"
-         "       quorate --config-file FILE       start it as etcd's YAML file says\n"
-         "       quorate --check-config [...]     check everything, print what would be used\n"
+         "       quorate --config-file FILE       start it from an etcd YAML file\n"
+         "       quorate --check-config [...]     check and print the effective configuration\n"
          "       quorate migrate --to ENGINE      move a stopped node's data to another storage engine\n"
-         "       quorate plugin inspect FILE      what a plugin says of itself\n"
+         "       quorate plugin inspect FILE      print a plugin's name, version and ABI\n"
          "       quorate plugin seal FILE...      write a plugin's checksum into its file\n"
          "       quorate --version | --help\n";
 }
@@ -123,38 +124,76 @@ namespace {
 
 std::string code(const std::string& text) { return text.empty() ? "" : "`" + text + "`"; }
 
+// Appends a word, and breaks the line where it would grow too long.
+void append_wrapped(const std::string& word, std::string* text) {
+  constexpr size_t kWidth = 116;
+  const size_t column = text->size() - text->rfind('\n');
+  text->append(column + word.size() > kWidth ? "\n  " : " ").append(word);
+}
+
+std::string honoured_flags() {
+  std::string text;
+  std::string_view section;
+  for (const FlagRow& row : kFlags) {
+    if (row.verdict != Verdict::kHonoured) continue;
+    if (section != row.section) {
+      section = row.section;
+      text.append("\n## ").append(section).append("\n\n| Flag | Default | Meaning |\n|---|---|---|\n");
+    }
+    text.append("| `--").append(row.name).append("` | ").append(code(row.default_text));
+    text.append(" | ").append(row.help);
+    if (row.yaml != nullptr && *row.yaml != 0) text.append(" YAML: ").append(code(row.yaml)).append(".");
+    if (row.yaml != nullptr && *row.yaml == 0) text.append(" No YAML key.");
+    text += " |\n";
+  }
+  return text;
+}
+
+// One list item for each reason, with the flags that share it.
+std::string flags_by_reason(Verdict verdict) {
+  std::string text = "\n";
+  std::vector<std::string_view> reasons;
+  for (const FlagRow& first : kFlags) {
+    if (first.verdict != verdict || std::count(reasons.begin(), reasons.end(), first.why) != 0) continue;
+    reasons.emplace_back(first.why);
+    text += "-";
+    for (const FlagRow& row : kFlags)
+      if (row.verdict == verdict && reasons.back() == row.why)
+        append_wrapped(code("--" + std::string(row.name)) + ",", &text);
+    text.back() = ':';
+    append_wrapped(std::string(first.why) + ".", &text);
+    text += "\n";
+  }
+  return text;
+}
+
+constexpr char kIntroduction[] = R"(# Flags
+
+Quorate takes the flags, environment variables and YAML file of etcd 3.7.1. This page is generated from
+`host/config/flags_table.cc`; `quorate --help` describes every flag.
+
+- **Command line:** `--flag=value` or `--flag value`; a boolean takes its value only after `=`. Sizes are bytes
+  without a unit. Durations look like `300ms` or `1h30m`. Lists are separated by commas.
+- **Environment:** `--data-dir` is `ETCD_DATA_DIR`, and so on. The flags in the section Quorate use the prefix
+  `QUORATE_`. Setting both a flag and its variable is an error.
+- **YAML** (`--config-file`): the key is the flag's name, in any case. Merge keys (`<<`) work. A duration is a text
+  such as `5s`, or a number of nanoseconds. If a key is repeated, the last one wins, with a warning. An unknown key
+  is a warning; it stops the start only if it looks like a security setting and has a value.
+)";
+
 }  // namespace
 
 std::string flags_document() {
-  std::string text =
-      "# Flags\n\n"
-      "Generated from the table in `host/config/flags_table.cc`; a test compares the two. Verdicts: "
-      "*honoured*; "
-      "*without\n"
-      "effect*, accepted and logged when given; *refused* when set to anything but the default, because "
-      "ignoring it\n"
-      "would break a promise. How flags, environment and file go together is in "
-      "[operations](operations.md).\n";
-  const char* section = "";
-  for (const FlagRow& row : kFlags) {
-    if (std::string_view(section) != row.section) {
-      section = row.section;
-      text += std::string("\n## ") + section +
-              "\n\n| Flag | Type | Default | Environment | YAML | Verdict | Meaning |\n"
-              "|---|---|---|---|---|---|---|\n";
-    }
-    std::string verdict = verdict_name(row.verdict);
-    if (*row.why != 0) verdict += std::string(": ") + row.why;
-    text += "| `--" + std::string(row.name) + "` | " + type_name(row.type) + " | " + code(row.default_text) +
-            " | " + code(env_name(row)) + " | " + code(yaml_key(row)) + " | " + verdict + " | " + row.help +
-            " |\n";
-  }
-  text +=
-      "\n## Removed\n\nUnknown to etcd 3.7.1, and so to Quorate; the error says what to use instead.\n\n"
-      "| Flag | Advice |\n|---|---|\n";
+  std::string text = kIntroduction + honoured_flags();
+  text += "\n## Without effect\n\nThese flags are accepted, and a warning names each one that is set.\n";
+  text += flags_by_reason(Verdict::kNoEffect);
+  text += "\n## Refused\n\nAny value but the default stops the start.\n";
+  text += flags_by_reason(Verdict::kRefused);
+  text += "\n## Removed from etcd\n\n";
+  text += "Like etcd 3.7.1, Quorate refuses these on the command line. The error names the replacement.\n\n-";
   for (const RemovedFlag& flag : kRemovedFlags)
-    text += "| `--" + std::string(flag.name) + "` | " + flag.advice + " |\n";
-  return text;
+    append_wrapped(code("--" + std::string(flag.name)) + ",", &text);
+  return text + "\n  and all other `--experimental-*` flags.\n";
 }
 
 }  // namespace quorate::host

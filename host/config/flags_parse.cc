@@ -32,6 +32,19 @@ std::string hint_for(const std::string& name) {
   return near.empty() ? "" : "; did you mean --" + near + "?";
 }
 
+// The likely reason for a word that is not a flag, and what to do.
+std::string advice_for_word(const std::string& word) {
+  if (word.empty()) return "remove the empty argument, which may be an unset shell variable";
+  if (parse_bool(word)) return "a boolean flag takes its value after \"=\", as in --pre-vote=" + word;
+  for (const char* command : {"put", "get", "del", "txn", "watch", "lease", "member", "endpoint", "snapshot",
+                              "compaction", "defrag", "alarm", "lock", "elect", "auth", "user", "role"})
+    if (word == command) return "quorate is the server; use a client, as in `etcdctl " + word + " ...`";
+  if (flag_index(word) != kNoFlag || word == kHelp) return "write --" + word;
+  for (const char* suffix : {".yml", ".yaml", ".conf"})
+    if (word.ends_with(suffix)) return "to read a configuration file, use --config-file";
+  return "flags begin with --, and lists have no spaces; see quorate --help";
+}
+
 [[noreturn]] void refuse(std::string message) { throw Refused{{2, std::move(message), {}}}; }
 
 po::option make_option(const std::string& key, std::string value) {
@@ -87,7 +100,8 @@ void apply(const po::parsed_options& parsed, CommandLine* out) {
       out->help = true;
       return;
     }
-    if (option.string_key == kRest) throw Refused{{1, in_quotes(value) + " is not a valid flag", {}}};
+    if (option.string_key == kRest)
+      throw Refused{{1, in_quotes(value) + " is not a valid flag; " + advice_for_word(value), {}}};
     size_t index = flag_index(option.string_key);
     if (kFlags[index].type == FlagType::kIgnored)
       out->notices.push_back({Notice::Level::kWarn,

@@ -168,18 +168,28 @@ std::string in_quotes(std::string_view text) {
 
 namespace {
 
-const char* complaint(FlagType type, std::string_view text) {
-  switch (type) {
+// Sizes and times are often written with a unit, which a numeric flag does not take.
+const char* number_complaint(std::string_view flag, const char* otherwise) {
+  if (flag.ends_with("-bytes"))
+    return "is not a number of bytes; write it without a unit, such as 8589934592 for 8 GiB";
+  if (flag == "heartbeat-interval" || flag == "election-timeout")
+    return "is not a number of milliseconds; write it without a unit, such as 100 for 100ms";
+  if (flag == "auth-token-ttl") return "is not a number of seconds; write it without a unit, such as 300";
+  return otherwise;
+}
+
+const char* complaint(const FlagRow& row, std::string_view text) {
+  switch (row.type) {
     case FlagType::kBool:
       return parse_bool(text) ? nullptr : "is not true or false";
     case FlagType::kUnsigned:
-      return parse_unsigned(text) ? nullptr : "is not a number from 0 to 2^64-1";
+      return parse_unsigned(text) ? nullptr : number_complaint(row.name, "is not a number from 0 to 2^64-1");
     case FlagType::kUnsigned32: {
       std::optional<uint64_t> value = parse_unsigned(text);
       return value && *value <= UINT32_MAX ? nullptr : "is not a number from 0 to 2^32-1";
     }
     case FlagType::kSigned:
-      return parse_signed(text) ? nullptr : "is not a number from -2^63+1 to 2^63-1";
+      return parse_signed(text) ? nullptr : number_complaint(row.name, "is not a whole number of 64 bits");
     case FlagType::kDuration:
       return parse_duration(text) ? nullptr : "is not a duration such as 1h30m or 300ms";
     default:
@@ -195,7 +205,7 @@ FlagValues::FlagValues() {
 
 Status FlagValues::set(size_t index, std::string text, FlagSource source, std::string where) {
   const FlagRow& row = kFlags[index];
-  if (const char* wrong = complaint(row.type, text); wrong != nullptr)
+  if (const char* wrong = complaint(row, text); wrong != nullptr)
     return Status(Code::kInvalid, where + ": " + in_quotes(text) + " " + wrong);
   // As etcd: --listen-peer-urls "$URLS" with nothing in the variable is given, and changes nothing.
   if (row.type == FlagType::kUrls && text.empty()) text = values_[index].text;
@@ -226,6 +236,7 @@ int64_t FlagValues::signed_number(std::string_view name) const {
 
 std::vector<std::string> FlagValues::list(std::string_view name) const {
   std::vector<std::string> parts = split_list(text(name));
+  for (std::string& part : parts) part = std::string(trimmed(part));
   std::sort(parts.begin(), parts.end());
   parts.erase(std::unique(parts.begin(), parts.end()), parts.end());
   return parts;

@@ -85,7 +85,7 @@ class Reader {
     const toml::node* node = table.get(key);
     if (node == nullptr) return {};
     const toml::value<std::string>* text = node->as_string();
-    if (text == nullptr) return wrong(*node, section + "." + key, "is not a text");
+    if (text == nullptr) return wrong(*node, section + "." + key, "is not a string; put it in quotes");
     if (text->get().empty()) return wrong(*node, section + "." + key, "is empty");
     *out = text->get();
     return {};
@@ -118,7 +118,7 @@ class Reader {
       for (const PluginChoice& other : out_->transports)
         if (other.request.name == choice.request.name)
           return wrong(*table.get("plugin"), "transport.plugin",
-                       "\"transport-" + choice.request.name + "\" is there twice");
+                       "\"transport-" + choice.request.name + "\" is listed twice");
       out_->transports.push_back(std::move(choice));
     }
     return {};
@@ -190,7 +190,7 @@ class Reader {
       if (found == std::end(kRoles))
         return wrong(item, "transport.listeners", in_quotes(word) + " is neither \"client\" nor \"peer\"");
       if (std::find(choice->roles.begin(), choice->roles.end(), found->role) != choice->roles.end())
-        return wrong(item, "transport.listeners", in_quotes(word) + " is there twice");
+        return wrong(item, "transport.listeners", in_quotes(word) + " is listed twice");
       choice->roles.push_back(found->role);
     }
     return {};
@@ -225,8 +225,9 @@ class Reader {
                     out_->transports.front().where +
                         ": transport.listeners: no transport serves members: one needs \"peer\"");
     const toml::node* at = node->as_table()->get("transport");
-    return wrong(at == nullptr ? root.source() : at->source(), "peer.transport",
-                 in_quotes(out_->peer_transport) + " is not among the transports");
+    return wrong(
+        at == nullptr ? root.source() : at->source(), "peer.transport",
+        in_quotes(out_->peer_transport) + " is not among the transports; add a [[transport]] for it");
   }
 
   // The default, or where that is not loaded, the first that is for members.
@@ -262,6 +263,43 @@ size_t line_of_failure(const std::string& toml) {
   return std::partition_point(ends.begin(), ends.end(), is_before) - ends.begin() + 1;
 }
 
+// If line `number` is `key = word` without quotes, how to write it, after "; ". Else empty.
+std::string quoting_advice(const std::string& toml, size_t number) {
+  const std::vector<std::string> lines = split_list(toml, '\n');
+  if (number == 0 || number > lines.size()) return {};
+  const std::string_view line = std::string_view(lines[number - 1]).substr(0, lines[number - 1].find('#'));
+  const size_t equals = line.find('=');
+  if (equals == std::string_view::npos) return {};
+  const std::string_view value = trimmed(line.substr(equals + 1));
+  const bool is_bare = !value.empty() && value.find_first_of("\"'[]{}=") == std::string_view::npos &&
+                       value != "true" && value != "false" && !parse_signed(value) &&
+                       std::all_of(value.begin(), value.end(), [](char c) { return c >= ' ' && c <= '~'; });
+  if (!is_bare) return {};
+  return "; the value needs quotes: " + std::string(trimmed(line.substr(0, equals))) + " = " +
+         in_quotes(value);
+}
+
+// Whoever can edit a file that a group may write must not be able to choose the code that the node runs.
+Status check_only_installed(const PluginsConfig& config, const std::string& shared) {
+  const std::vector<std::string> folders = default_plugin_folders();
+  std::vector<PluginChoice> choices = config.transports;
+  choices.push_back(config.storage);
+  for (const PluginChoice& choice : choices) {
+    const std::string& path = choice.request.path;
+    const std::string folder = std::filesystem::path(path).parent_path();
+    if (path.empty() || std::find(folders.begin(), folders.end(), folder) != folders.end()) continue;
+    std::string text = choice.where;
+    text.append(": path: ")
+        .append(path)
+        .append(" is outside the installed plugin directory, and ")
+        .append(shared);
+    text.append("; install the plugin in ").append(folders[0]);
+    return Status(Code::kInvalid,
+                  text.append(", or move this file to a directory that only its owner can write"));
+  }
+  return {};
+}
+
 // Relative to the binary, so that a prefix can be moved.
 std::string installed_file() {
   std::error_code error;
@@ -282,21 +320,23 @@ PluginsConfig builtin_plugins() {
 }
 
 Status parse_plugins(const std::string& toml, const std::string& file, PluginsConfig* out) {
+  const std::string text = with_unix_line_ends(toml);
   *out = builtin_plugins();
   out->source = file;
   // A key may have a table within a table for every two bytes of it, and the parser goes down into each.
   constexpr size_t kMost = 32u << 10;
   if (toml.size() > kMost)
-    return Status(Code::kInvalid, file + ": has " + std::to_string(toml.size()) + " bytes, and may have " +
+    return Status(Code::kInvalid, file + ": has " + std::to_string(toml.size()) + " bytes; the limit is " +
                                       std::to_string(kMost));
   try {
-    return Reader(file, out).read(toml::parse(toml, file));
+    return Reader(file, out).read(toml::parse(text, file));
   } catch (const toml::parse_error& error) {
     return Status(Code::kInvalid, file + ":" + std::to_string(error.source().begin.line) +
-                                      ": is not TOML: " + std::string(error.description()));
+                                      ": is not TOML: " + std::string(error.description()) +
+                                      quoting_advice(text, error.source().begin.line));
   } catch (const ParserFailed& error) {
     return Status(Code::kInvalid,
-                  file + ":" + std::to_string(line_of_failure(toml)) + ": is not TOML: " + error.what());
+                  file + ":" + std::to_string(line_of_failure(text)) + ": is not TOML: " + error.what());
   } catch (const std::exception& error) {
     return Status(Code::kInvalid, file + ": is not TOML: " + error.what());
   }
@@ -309,9 +349,12 @@ Status find_plugins(const std::string& chosen, const std::string& data_directory
   else
     places = {data_directory + "/plugins.toml", installed_file()};
   for (const std::string& place : places) {
-    std::string text;
-    Status status = place.empty() ? Status(Code::kNotFound) : read_trusted_file(place, &text);
-    if (status.ok()) return parse_plugins(text, place, out);
+    std::string text, shared;
+    Status status = place.empty() ? Status(Code::kNotFound) : read_trusted_file(place, &text, &shared);
+    if (status.ok()) {
+      status = parse_plugins(text, place, out);
+      return status.ok() && !shared.empty() ? check_only_installed(*out, shared) : status;
+    }
     if (!chosen.empty()) return Status(status.code(), "--plugins: " + std::string(status.text()));
     if (status.code() != Code::kNotFound) return status;
   }

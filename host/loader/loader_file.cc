@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -20,22 +21,33 @@ using plugin::Status;
 constexpr uint64_t kMostBytes = 512u << 20;  // of a pinned plugin: it is copied into memory
 constexpr int kMostLinks = 40;               // as the kernel's own limit
 
-Status check_trust(const struct stat& st, const std::string& plugin, const std::string& what) {
+bool is_mounted_read_only(int fd) {
+  struct statvfs mount {};
+  return fstatvfs(fd, &mount) == 0 && (mount.f_flag & ST_RDONLY) != 0;
+}
+
+// `shared`: as in open_configuration(); null for a plugin's code, which gets neither of its exceptions.
+Status check_trust(int fd, const struct stat& st, const std::string& plugin, const std::string& what,
+                   std::string* shared) {
   if (st.st_uid != 0 && st.st_uid != geteuid())
     return refuse(Refusal::kForeignOwner, plugin,
                   {what, std::to_string(st.st_uid), std::to_string(geteuid())});
   // Root's sticky folders let others add names of their own, never change or replace ours.
   if (S_ISDIR(st.st_mode) && (st.st_mode & S_ISVTX) != 0 && st.st_uid == 0) return {};
+  if (shared != nullptr && is_mounted_read_only(fd)) return {};
   if ((st.st_mode & S_IWOTH) != 0) return refuse(Refusal::kWritable, plugin, {what, "everyone"});
-  if ((st.st_mode & S_IWGRP) != 0 && st.st_gid != 0 && st.st_gid != getegid())
-    return refuse(Refusal::kWritable, plugin, {what, "group " + std::to_string(st.st_gid)});
+  if ((st.st_mode & S_IWGRP) == 0 || st.st_gid == 0 || st.st_gid == getegid()) return {};
+  const std::string group = "group " + std::to_string(st.st_gid);
+  if (shared == nullptr || group_member(st.st_gid) == 0)
+    return refuse(Refusal::kWritable, plugin, {what, group});
+  *shared = what + " may be written by " + group;
   return {};
 }
 
 // Resolves a path as the kernel does, but looks at each step.
 class Walk {
  public:
-  explicit Walk(const std::string& path) : plugin_(path) {}
+  Walk(const std::string& path, std::string* shared) : plugin_(path), shared_(shared) {}
 
   Status run(OpenFile* out) {
     std::string path = plugin_;
@@ -76,7 +88,7 @@ class Walk {
   Status check(const std::string& what) {
     struct stat st {};
     if (fstat(at_.get(), &st) != 0) return failed(errno);
-    return check_trust(st, plugin_, what);
+    return check_trust(at_.get(), st, plugin_, what, shared_);
   }
 
   Status step() {
@@ -109,6 +121,7 @@ class Walk {
   }
 
   const std::string plugin_;
+  std::string* const shared_;
   std::deque<std::string> rest_;
   OpenFile at_;
   std::string where_;  // at_'s path, without links; empty: the root
@@ -186,7 +199,12 @@ OpenFile::~OpenFile() {
   if (fd_ >= 0) close(fd_);
 }
 
-Status open_safely(const std::string& path, OpenFile* out) { return Walk(path).run(out); }
+Status open_safely(const std::string& path, OpenFile* out) { return Walk(path, nullptr).run(out); }
+
+Status open_configuration(const std::string& path, OpenFile* out, std::string* shared) {
+  shared->clear();
+  return Walk(path, shared).run(out);
+}
 
 Status open_for_reading(const std::string& path, OpenFile* out) {
   OpenFile file(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));

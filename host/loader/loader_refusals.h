@@ -47,7 +47,8 @@ enum class Refusal : uint32_t {
 struct RefusalRow {
   Refusal refusal;
   plugin::Code code;
-  const char* text;  // follows "plugin PATH: "; each {} is replaced
+  const char* text;       // follows "plugin PATH: "; each {} is replaced
+  const char* cure = "";  // follows the text, after "; "
 };
 
 extern const RefusalRow kRefusals[static_cast<uint32_t>(Refusal::kCount) - 1];

@@ -143,7 +143,7 @@ class LogSink::Output {
     uint64_t count = std::exchange(dropped_, 0);
     if (count == 0) return;
     append(LogLevel::kWarn, format_line(format_, LogLevel::kWarn, unix_now_ns(), "host/log",
-                                        "log lines were dropped: the output does not take them fast enough",
+                                        "log lines were dropped: the output is too slow",
                                         "{\"count\":" + std::to_string(count) + "}"));
   }
 

@@ -42,8 +42,9 @@ const char* level_name(plugin::LogLevel level);
 plugin::Status check_outputs(LogOptions* options);
 // Whether the files could be opened, without touching any.
 plugin::Status check_places(const LogOptions& options);
-// etcd's JSON: maxsize, maxage, maxbackups, localtime, compress.
-plugin::Status parse_rotation(const std::string& json, LogRotation* out);
+// etcd's JSON: maxsize, maxage, maxbackups, localtime, compress. *ignored: the keys that have no effect.
+plugin::Status parse_rotation(const std::string& json, LogRotation* out,
+                              std::vector<std::string>* ignored = nullptr);
 
 // One line, without its end. `fields_json` as Log::write takes it.
 std::string format_line(LogFormat format, plugin::LogLevel level, uint64_t unix_ns, std::string_view caller,

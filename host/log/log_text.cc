@@ -193,9 +193,7 @@ Status check_outputs(LogOptions* options) {
   std::vector<std::string> outputs;
   size_t files = 0;
   for (const std::string& output : options->outputs) {
-    if (output.empty()) return invalid("an output has no name");
-    if (output == "systemd/journal")
-      return invalid("systemd/journal is refused: log to stderr, which systemd puts into the journal");
+    if (output.empty()) return invalid("an output is empty; use stderr, stdout or a file path");
     if (output == "default" && options->outputs.size() > 1)
       return invalid("multi logoutput for \"default\" is not supported yet; use stderr");
     if (output == "/dev/null") {  // with whatever beside it, as in etcd

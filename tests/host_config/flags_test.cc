@@ -113,54 +113,82 @@ TEST_P(CommandLines, AreReadAsGoDoes) {
 
 INSTANTIATE_TEST_SUITE_P(
     All, CommandLines,
-    testing::Values(
-        LineCase{{"--name=a"}, "name", "a"}, LineCase{{"--name", "a"}, "name", "a"},
-        LineCase{{"-name", "a"}, "name", "a"}, LineCase{{"-name=a"}, "name", "a"},
-        LineCase{{"--name=a", "-name", "b"}, "name", "b"}, LineCase{{"--name="}, "name", ""},
-        LineCase{{"--name", "--data-dir"}, "name", "--data-dir"}, LineCase{{"--name=a=b"}, "name", "a=b"},
-        LineCase{{}, "name", "default"}, LineCase{{"--name=a", "--"}, "name", "a"},
-        LineCase{{"--pre-vote"}, "pre-vote", "true"}, LineCase{{"--pre-vote=F"}, "pre-vote", "F"},
-        LineCase{{"--config", "--name=a"}, "name", "a"}, LineCase{{"--v=3", "--vv"}, "name", "default"},
-        LineCase{{"--pre-vote", "false"}, "", "", 1, "\"false\" is not a valid flag"},
-        LineCase{{"x", "--name=a"}, "", "", 1, "\"x\" is not a valid flag"},
-        LineCase{{"-"}, "", "", 1, "\"-\" is not a valid flag"},
-        LineCase{{"", "--name=a"}, "", "", 1, "\"\" is not a valid flag"},  // a script's unset "$MORE"
-        LineCase{{"--", "--name=a"}, "", "", 1, "\"--name=a\" is not a valid flag"},
-        LineCase{{"--name"}, "", "", 2, "--name: needs a value"},
-        LineCase{{"---name=a"}, "", "", 2, "bad flag syntax: ---name=a"},
-        LineCase{{"--=a"}, "", "", 2, "bad flag syntax: --=a"},
-        LineCase{{"--nmae=a"}, "", "", 2, "--nmae: there is no such flag; did you mean --name?"},
-        LineCase{{"--xyzzyplugh"}, "", "", 2, "--xyzzyplugh: there is no such flag"},
-        LineCase{{"--nam=a"}, "", "", 2, "--nam: there is no such flag; did you mean --name?"},
-        LineCase{{"--debug"}, "", "", 2, "--debug: there is no such flag; use --log-level=debug"},
-        LineCase{{"--enable-v2"},
-                 "",
-                 "",
-                 2,
-                 "--enable-v2: there is no such flag; leave it out: it was removed in etcd 3.6"},
-        LineCase{{"--experimental-corrupt-check-time=1s"},
-                 "",
-                 "",
-                 2,
-                 "--experimental-corrupt-check-time: there is no such flag; it is --corrupt-check-time since "
-                 "etcd 3.6"},
-        LineCase{{"--max-txn-ops=x"}, "", "", 2, "--max-txn-ops: \"x\" is not a number from 0 to 2^32-1"},
-        LineCase{{"--max-txn-ops=4294967296"},
-                 "",
-                 "",
-                 2,
-                 "--max-txn-ops: \"4294967296\" is not a number from 0 to 2^32-1"},
-        LineCase{{"--quota-backend-bytes=1.5"},
-                 "",
-                 "",
-                 2,
-                 "--quota-backend-bytes: \"1.5\" is not a number from -2^63+1 to 2^63-1"},
-        LineCase{{"--pre-vote=maybe"}, "", "", 2, "--pre-vote: \"maybe\" is not true or false"},
-        LineCase{{"--grpc-keepalive-timeout=5"},
-                 "",
-                 "",
-                 2,
-                 "--grpc-keepalive-timeout: \"5\" is not a duration such as 1h30m or 300ms"}));
+    testing::
+        Values(
+            LineCase{{"--name=a"}, "name", "a"}, LineCase{{"--name", "a"}, "name", "a"},
+            LineCase{{"-name", "a"}, "name", "a"}, LineCase{{"-name=a"}, "name", "a"},
+            LineCase{{"--name=a", "-name", "b"}, "name", "b"}, LineCase{{"--name="}, "name", ""},
+            LineCase{{"--name", "--data-dir"}, "name", "--data-dir"}, LineCase{{"--name=a=b"}, "name", "a=b"},
+            LineCase{{}, "name", "default"}, LineCase{{"--name=a", "--"}, "name", "a"},
+            LineCase{{"--pre-vote"}, "pre-vote", "true"}, LineCase{{"--pre-vote=F"}, "pre-vote", "F"},
+            LineCase{{"--config", "--name=a"}, "name", "a"}, LineCase{{"--v=3", "--vv"}, "name", "default"},
+            LineCase{{"--pre-vote", "false"},
+                     "",
+                     "",
+                     1,
+                     "\"false\" is not a valid flag; a boolean flag takes its value after \"=\", as in "
+                     "--pre-vote=false"},
+            LineCase{{"x", "--name=a"},
+                     "",
+                     "",
+                     1,
+                     "\"x\" is not a valid flag; flags begin with --, and lists have no spaces; see quorate "
+                     "--help"},
+            LineCase{{"-"},
+                     "",
+                     "",
+                     1,
+                     "\"-\" is not a valid flag; flags begin with --, and lists have no spaces; see quorate "
+                     "--help"},
+            LineCase{{"", "--name=a"},
+                     "",
+                     "",
+                     1,
+                     "\"\" is not a valid flag; remove the empty argument, which may be an unset shell "
+                     "variable"},  // a script's unset "$MORE"
+            LineCase{{"--", "--name=a"},
+                     "",
+                     "",
+                     1,
+                     "\"--name=a\" is not a valid flag; flags begin with --, and lists have no spaces; see "
+                     "quorate --help"},
+            LineCase{{"--name"}, "", "", 2, "--name: needs a value"},
+            LineCase{{"---name=a"}, "", "", 2, "bad flag syntax: ---name=a"},
+            LineCase{{"--=a"}, "", "", 2, "bad flag syntax: --=a"},
+            LineCase{{"--nmae=a"}, "", "", 2, "--nmae: there is no such flag; did you mean --name?"},
+            LineCase{{"--xyzzyplugh"}, "", "", 2, "--xyzzyplugh: there is no such flag"},
+            LineCase{{"--nam=a"}, "", "", 2, "--nam: there is no such flag; did you mean --name?"},
+            LineCase{{"--debug"}, "", "", 2, "--debug: there is no such flag; use --log-level=debug"},
+            LineCase{{"--enable-v2"},
+                     "",
+                     "",
+                     2,
+                     "--enable-v2: there is no such flag; leave it out: it was removed in etcd 3.6"},
+            LineCase{
+                {"--experimental-corrupt-check-time=1s"},
+                "",
+                "",
+                2,
+                "--experimental-corrupt-check-time: there is no such flag; it is --corrupt-check-time since "
+                "etcd 3.6"},
+            LineCase{{"--max-txn-ops=x"}, "", "", 2, "--max-txn-ops: \"x\" is not a number from 0 to 2^64-1"},
+            LineCase{{"--max-concurrent-streams=4294967296"},
+                     "",
+                     "",
+                     2,
+                     "--max-concurrent-streams: \"4294967296\" is not a number from 0 to 2^32-1"},
+            LineCase{{"--quota-backend-bytes=1.5"},
+                     "",
+                     "",
+                     2,
+                     "--quota-backend-bytes: \"1.5\" is not a number of bytes; write it without a unit, such "
+                     "as 8589934592 for 8 GiB"},
+            LineCase{{"--pre-vote=maybe"}, "", "", 2, "--pre-vote: \"maybe\" is not true or false"},
+            LineCase{{"--grpc-keepalive-timeout=5"},
+                     "",
+                     "",
+                     2,
+                     "--grpc-keepalive-timeout: \"5\" is not a duration such as 1h30m or 300ms"}));
 
 TEST(CommandLine, HelpEndsIt) {
   for (const char* word : {"-h", "--help", "-help"}) {
@@ -253,7 +281,7 @@ TEST(EnvironmentVariables, WrongOnesAreNamed) {
   std::vector<Notice> notices;
   FlagError error = apply_environment({{"ETCD_MAX_TXN_OPS", "many"}}, &values, &notices);
   EXPECT_EQ(error.exit_code, 1);
-  EXPECT_EQ(error.message, "ETCD_MAX_TXN_OPS: \"many\" is not a number from 0 to 2^32-1");
+  EXPECT_EQ(error.message, "ETCD_MAX_TXN_OPS: \"many\" is not a number from 0 to 2^64-1");
 }
 
 }  // namespace

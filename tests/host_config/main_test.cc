@@ -70,7 +70,7 @@ TEST(Program, Help) {
 
 TEST(Program, ErrorsAndTheirExitCodes) {
   TempFolder folder;
-  std::string yaml = folder.write("e.yaml", "name: a\nnmae: b\n");
+  std::string yaml = folder.write("e.yaml", "name: a\nca-file: b\n");
   std::string plugins = folder.write("p.toml", "[storage]\nplugin = 'storage-memory'\nsah256 = 'x'\n");
   std::string missing = folder.write("m.toml", "[storage]\nplugin = 'storage-nothing'\n");
   const std::string rocksdb = "[storage]\nplugin = 'storage-rocksdb'\n[storage.options]\n";
@@ -89,9 +89,9 @@ TEST(Program, ErrorsAndTheirExitCodes) {
   } const kCases[] = {
       {{"--nmae=x"}, 2, "quorate: --nmae: there is no such flag; did you mean --name?\nusage: quorate"},
       {{"--max-txn-ops=x"}, 2, "quorate: --max-txn-ops: \"x\" is not a number"},
-      {{"x"}, 1, "\"error\":\"\\\"x\\\" is not a valid flag\""},
+      {{"x"}, 1, "\"error\":\"\\\"x\\\" is not a valid flag; "},
       {{"--election-timeout=1"}, 1, "--election-timeout[1ms] should be at least"},
-      {{"--config-file=" + yaml}, 1, yaml + ":2: nmae: there is no such key; did you mean name?"},
+      {{"--config-file=" + yaml}, 1, yaml + ":2: ca-file: looks like a security setting"},
       {{data, "--plugins=" + plugins},
        1,
        plugins + ":3: storage.sah256: there is no such key; did you mean storage.sha256?"},
@@ -103,9 +103,9 @@ TEST(Program, ErrorsAndTheirExitCodes) {
       {{data, "--plugins=" + value}, 1, value + ":6: plugin "},
       {{data, "--plugins=" + value}, 1, "option block_size: 'x' is not a size"},
       {{data, "--plugins=" + inlined}, 1, inlined + ":5: plugin "},
-      {{"--data-dir=" + plain}, 1, "\"error\":\"--data-dir: " + plain + ": Not a directory\""},
-      {{"--data-dir=" + plain + "/d"}, 1, "\"error\":\"--data-dir: " + plain + "/d: Not a directory\""},
-      {{data, "--wal-dir=" + plain}, 1, "\"error\":\"--wal-dir: " + plain + ": Not a directory\""},
+      {{"--data-dir=" + plain}, 1, "\"error\":\"--data-dir: " + plain + ": Not a directory; choose"},
+      {{"--data-dir=" + plain + "/d"}, 1, "\"error\":\"--data-dir: " + plain + "/d: Not a directory; choose"},
+      {{data, "--wal-dir=" + plain}, 1, "\"error\":\"--wal-dir: " + plain + ": Not a directory; choose"},
       {{data, "--initial-cluster=b=http://localhost:2380"}, 1, "couldn't find local name \\\"default\\\""},
       {{"--auto-tls"}, 1, "--auto-tls: \\\"true\\\" is refused: there is no TLS yet"},
       {{data, "--log-outputs=/no/such/file"},
@@ -211,10 +211,10 @@ TEST(Program, APluginIsThereOnlyOnce) {
     std::string message;
   } const kCases[] = {
       {"plugin = 'transport-grpc'\npath = '" + grpc + "'\n",
-       ":7: transport.plugin: \\\"transport-grpc\\\" is there twice\""},
+       ":7: transport.plugin: \\\"transport-grpc\\\" is listed twice\""},
       // The same file under another name.
       {"plugin = 'transport-other'\npath = '" + grpc + "'\n",
-       ":7: plugin " + grpc + ": is named grpc, where other is wanted\""},
+       ":7: plugin " + grpc + ": is named grpc, where other is wanted; check"},
   };
   for (const auto& c : kCases) {
     const std::string file = folder.write("p.toml", begin + c.second);
@@ -229,7 +229,7 @@ TEST(Program, APluginThatIsNotThereIsAnsweredWithThoseThatAre) {
   const std::string file = folder.write("p.toml", "[storage]\nplugin = 'storage-memry'\n");
   Result r = run({"--data-dir=" + (folder / "data"), "--plugins=" + file});
   EXPECT_EQ(r.code, 1);
-  const size_t list = r.err.find("No such file or directory; there are storage-");
+  const size_t list = r.err.find("No such file or directory; the installed ones are storage-");
   EXPECT_TRUE(contains(r.err, file + ":2: plugin ")) << r.err;
   ASSERT_NE(list, std::string::npos) << r.err;
   EXPECT_NE(r.err.find("storage-memory", list), std::string::npos) << r.err;
@@ -522,7 +522,7 @@ TEST(Program, CheckConfigLooksAtWhatTheStartNeeds) {
        "bind: No such file or directory"},
       {{"--log-outputs=" + folder.path()}, "cannot be opened for the log: Is a directory"},
       {{"--data-dir=" + (folder / "link")},
-       "--data-dir: " + (folder / "link") + ": is a link that leads nowhere"},
+       "--data-dir: " + (folder / "link") + ": is a dangling symbolic link"},
       {{"--data-dir=/proc/none"}, "--data-dir: /proc/none: "},  // nobody can make it, root included
       {{"--wal-dir=/proc/none/wal"}, "--wal-dir: /proc/none/wal: "},
   };

@@ -6,6 +6,7 @@
 
 #include <filesystem>
 
+#include "host/config/plugins_toml.h"
 #include "host_config/process.h"
 
 namespace quorate::test {
@@ -49,13 +50,16 @@ TEST(MigrateCommand, FollowsTheRefusalOfAForeignDataDirectory) {
 
   Result moved = node.migrate("leveldb", "rocksdb");
   EXPECT_EQ(moved.code, 0) << moved.err;
-  EXPECT_TRUE(contains(moved.err, "\"msg\":\"the data has moved\"")) << moved.err;
+  EXPECT_TRUE(contains(moved.err, "\"msg\":\"the migration is complete\"")) << moved.err;
   EXPECT_TRUE(contains(moved.err, "the next start would use another engine")) << moved.err;
+  host::PluginsConfig hint;
+  EXPECT_STREQ(host::parse_plugins(moved.out, "hint", &hint).text(), "");
+  EXPECT_EQ(hint.storage.request.name, "leveldb") << moved.out;
   EXPECT_FALSE(contains(moved.err, "default name")) << moved.err;
   node.serve_once("leveldb");
   Result again = node.migrate("storage-leveldb", "leveldb");
   EXPECT_EQ(again.code, 0) << again.err;
-  EXPECT_TRUE(contains(again.err, "the data is this engine's already")) << again.err;
+  EXPECT_TRUE(contains(again.err, "the data already uses this engine")) << again.err;
 }
 
 // As on a machine where the node is a service: the operator is root, the node is not.

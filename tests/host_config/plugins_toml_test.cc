@@ -107,7 +107,7 @@ TEST(PluginsToml, IsNotAsDeepAsItLikes) {
     PluginsConfig config;
     const plugin::Status status = parse_plugins(deep, "f", &config);
     EXPECT_EQ(status.code(), plugin::Code::kInvalid);
-    EXPECT_NE(std::string(status.text()).find("may have 32768"), std::string::npos) << status.text();
+    EXPECT_NE(std::string(status.text()).find("the limit is 32768"), std::string::npos) << status.text();
   }
 }
 
@@ -152,7 +152,7 @@ TEST(PluginsToml, Errors) {
       {"transport = []\n", "f:1: transport: is not a list of tables: [[transport]]"},
       {"peer = 1\n", "f:1: peer: is not a table: [peer]"},
       {"\n[storage]\npath='x'\n", "f:2: storage.plugin: is missing"},
-      {"[storage]\nplugin=7\n", "f:2: storage.plugin: is not a text"},
+      {"[storage]\nplugin=7\n", "f:2: storage.plugin: is not a string; put it in quotes"},
       {"[storage]\nplugin=''\n", "f:2: storage.plugin: is empty"},
       {"[storage]\nplugin='rocksdb'\n", "f:2: storage.plugin: \"rocksdb\" is not of the form storage-NAME"},
       {"[storage]\nplugin='transport-grpc'\n",
@@ -167,9 +167,9 @@ TEST(PluginsToml, Errors) {
       {"[[transport]]\nplugin='transport-grpc'\nlisteners=[]\n",
        "f:3: transport.listeners: is not a list of \"client\" and \"peer\""},
       {"[[transport]]\nplugin='transport-grpc'\nlisteners=['peer','peer']\n",
-       "f:3: transport.listeners: \"peer\" is there twice"},
+       "f:3: transport.listeners: \"peer\" is listed twice"},
       {"[[transport]]\nplugin='transport-grpc'\n[[transport]]\nplugin='transport-grpc'\n",
-       "f:4: transport.plugin: \"transport-grpc\" is there twice"},
+       "f:4: transport.plugin: \"transport-grpc\" is listed twice"},
       {"[[transport]]\nplugin='transport-grpc'\nlisteners=['client']\n",
        "f:2: transport.listeners: \"transport-grpc\" is peer.transport, and so needs \"peer\""},
       {"[[transport]]\nplugin='transport-grpc'\nlisteners=['peer']\n",
@@ -177,7 +177,7 @@ TEST(PluginsToml, Errors) {
       {"[[transport]]\nplugin='transport-tcp'\nlisteners=['client']\n",
        "f:2: transport.listeners: no transport serves members: one needs \"peer\""},
       {"[peer]\ntransport='transport-tcp'\n",
-       "f:2: peer.transport: \"transport-tcp\" is not among the transports"},
+       "f:2: peer.transport: \"transport-tcp\" is not among the transports; add a [[transport]] for it"},
       {"#\n[peer]\n[=\n\n", "f:3: is not TOML: Error while parsing: a key or a value was expected"},
       {"#\na={b=1979-05-27T:", "f:2: is not TOML: Error while parsing: a key or a value was expected"},
       {"[\n", "f:1: is not TOML: Error while parsing: a key or a value was expected"},
@@ -242,8 +242,10 @@ TEST(PluginsToml, OthersMustNotHaveAHandInIt) {
   PluginsConfig config;
   for (const std::string& chosen : {std::string(), file}) {
     plugin::Status status = find_plugins(chosen, folder.path(), &config);
-    EXPECT_EQ(std::string(status.text()), (chosen.empty() ? "" : "--plugins: ") + file +
-                                              ": is not safe: " + file + " may be written by everyone");
+    EXPECT_EQ(std::string(status.text()),
+              (chosen.empty() ? "" : "--plugins: ") + file + ": is not safe: " + file +
+                  " may be written by everyone; remove that permission (chmod go-w), or move the file to a "
+                  "directory that only its owner can write");
   }
 }
 

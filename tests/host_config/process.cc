@@ -62,7 +62,8 @@ std::vector<char*> pointers(std::vector<std::string>& texts) {
 
 }  // namespace
 
-Process::Process(const std::vector<std::string>& arguments, const Environment& environment) {
+Process::Process(const std::vector<std::string>& arguments, const Environment& environment,
+                 const std::function<void()>& before_exec) {
   std::vector<std::string> words = {QUORATE_BINARY_DIR "/bin/quorate"};
   words.insert(words.end(), arguments.begin(), arguments.end());
   std::vector<std::string> variables = environment_texts(environment);
@@ -75,6 +76,7 @@ Process::Process(const std::vector<std::string>& arguments, const Environment& e
   if (pid_ == 0) {
     dup2(out[1], STDOUT_FILENO);
     dup2(err[1], STDERR_FILENO);
+    if (before_exec) before_exec();
     execve(argv[0], argv.data(), envp.data());
     _exit(127);
   }

@@ -3,6 +3,7 @@
 
 #include <sys/types.h>
 
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,7 +31,9 @@ std::string read_file(const std::string& path);
 class Process {
  public:
   using Environment = std::vector<std::pair<std::string, std::string>>;
-  explicit Process(const std::vector<std::string>& arguments, const Environment& environment = {});
+  // `before_exec` runs in the child, for example to change its user or its mounts.
+  explicit Process(const std::vector<std::string>& arguments, const Environment& environment = {},
+                   const std::function<void()>& before_exec = {});
   ~Process();
 
   // Waits until standard error contains `text`. False: it ended, or 30 s are over.

@@ -1,0 +1,19 @@
+// Facts about the machine and the container that defaults depend on.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace quorate::host {
+
+// The lowest memory limit, in bytes, of this process's cgroup (v1 or v2) and its visible ancestors.
+// UINT64_MAX if there is none. `root` is prepended to every path that is read, for tests.
+uint64_t cgroup_memory_limit(const std::string& root = "");
+
+// Physical memory in bytes, or the cgroup's limit if that is lower.
+uint64_t available_memory();
+
+// The IPv4 address of the interface that has the default route. Empty if there is none.
+std::string default_route_address();
+
+}  // namespace quorate::host
