@@ -20,7 +20,8 @@ PeerLimits peer_limits(uint64_t max_request_bytes, uint64_t silence_ns, uint64_t
   // One question after a fifth of the time, and the rest for the answer.
   t.keepalive_interval_ns = silence_ns / 5;
   t.keepalive_timeout_ns = silence_ns - t.keepalive_interval_ns;
-  t.keepalive_min_time_ns = 0;  // members may ask as often as they are told to
+  t.max_header_bytes = 96u << 10;  // a proxied call may carry all of a client's metadata
+  t.keepalive_min_time_ns = 0;     // members may ask as often as they are told to
   limits.budget = peer::Link::kMaxBacklog + 2 * t.max_receive_message + 4 * kMiB;
   limits.dial_timeout_ns = 1'000'000'000 + election_ns;
   return limits;

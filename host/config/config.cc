@@ -340,6 +340,7 @@ Status read_limits(Config* config) {
                                "exceeded recommended request limit",
                                {{"max-request-bytes", values.text("max-request-bytes")}}});
   config->limits.max_receive_message = node.max_request_bytes + kOverhead;
+  config->limits.max_header_bytes = 64u << 10;  // large tokens (JWT, Kerberos) have up to 48 KB
   config->limits.send_mark = 64u << 10;  // of a hundred that read nothing, too, that much may wait for each
   config->limits.max_concurrent_streams = static_cast<uint32_t>(values.number("max-concurrent-streams"));
   config->reuse_port = values.boolean("socket-reuse-port");

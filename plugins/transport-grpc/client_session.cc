@@ -88,7 +88,7 @@ Status ClientSessionImpl::open_call(const plugin::CallInfo& info, plugin::Stream
 Status ClientSessionImpl::open(const plugin::CallInfo& info, plugin::StreamReader* reader,
                                plugin::ClientWriter** out) {
   if (http2_ == nullptr || closing() || draining_ || server_drains_) {
-    return Status(Code::kRetryable, "transport-grpc: the connection takes no new calls");
+    return Status(Code::kRetryable, "transport-grpc: the connection accepts no new calls");
   }
   HeaderList& list = scratch_headers();
   list.add_static(":method", "POST");

@@ -21,7 +21,7 @@ MessageReader::Outcome MessageReader::read_prefix(const uint8_t** data, uint64_t
   }
   if (prefix_size_ < sizeof prefix_) return Outcome::kNeedMore;
   if (max_message != 0 && announced() > max_message) return Outcome::kTooLarge;
-  if (prefix_[0] == 1) return Outcome::kCompressed;
+  if (prefix_[0] == 1) return accepts_compressed_ ? Outcome::kMessage : Outcome::kCompressed;
   if (prefix_[0] != 0) return Outcome::kBadFlag;
   return Outcome::kMessage;
 }
@@ -89,7 +89,14 @@ void MessageReader::drop_held(uint64_t size) {
   if (rest_->capacity == 0) rest_.reset();
 }
 
+plugin::Buffer MessageReader::unpark() {
+  plugin::Buffer message = std::move(rest_->parked);
+  if (rest_->held.empty()) rest_.reset();
+  return message;
+}
+
 void MessageReader::reset() {
+  accepts_compressed_ = false;
   prefix_size_ = 0;
   rest_.reset();
 }

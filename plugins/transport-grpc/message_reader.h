@@ -18,7 +18,7 @@ class MessageReader {
     kNeedMore = 0,
     kMessage = 1,
     kTooLarge = 2,    // announced() tells the length
-    kCompressed = 3,  // the compressed flag is set
+    kCompressed = 3,  // the compressed flag is set, and no encoding was named
     kBadFlag = 4,     // neither 0 nor 1; flag() tells
   };
 
@@ -31,6 +31,14 @@ class MessageReader {
   uint32_t announced() const;  // REQUIRES: knows_length()
   uint8_t flag() const { return prefix_[0]; }
 
+  // From now on a message may have the compressed flag; flag() tells after feed() has returned it.
+  void accept_compressed() { accepts_compressed_ = true; }
+  // Keeps a complete compressed message until there is memory to decompress it. feed() is not called
+  // meanwhile.
+  void park(plugin::Buffer message) { rest().parked = std::move(message); }
+  plugin::ByteView parked() const { return rest_ == nullptr ? plugin::ByteView() : rest_->parked.view(); }
+  plugin::Buffer unpark();
+
   // Bytes kept raw until there is credit again.
   void hold(const uint8_t* data, uint64_t size);
   uint64_t held() const { return rest_ == nullptr ? 0 : rest_->held.size() - rest_->held_offset; }
@@ -38,7 +46,8 @@ class MessageReader {
   void drop_held(uint64_t size);
 
   uint64_t memory() const {
-    return rest_ == nullptr ? 0 : sizeof(Rest) + rest_->capacity + rest_->held.capacity();
+    return rest_ == nullptr ? 0
+                            : sizeof(Rest) + rest_->capacity + rest_->held.capacity() + rest_->parked.size();
   }
   void reset();
 
@@ -51,6 +60,7 @@ class MessageReader {
     uint64_t capacity = 0;
     std::vector<uint8_t> held;
     uint64_t held_offset = 0;
+    plugin::Buffer parked;
   };
   Outcome read_prefix(const uint8_t** data, uint64_t* size, uint64_t max_message);
   void grow(uint64_t at_least);
@@ -64,6 +74,7 @@ class MessageReader {
   std::unique_ptr<Rest> rest_;
   uint8_t prefix_[5] = {};
   uint8_t prefix_size_ = 0;
+  bool accepts_compressed_ = false;
 };
 
 }  // namespace quorate::grpc

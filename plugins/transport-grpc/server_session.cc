@@ -164,6 +164,7 @@ void ServerCall::add_status(HeaderList* list) const {
 // The last HEADERS: trailers, or the whole answer when there was no other.
 void ServerCall::end_response(plugin::View<plugin::Header> trailers) {
   session->set_request(this, 0);
+  has_trailers_ = true;
   HeaderList& list = session->scratch_headers();
   if (!started) {
     list.add_static(":status", "200");
@@ -181,6 +182,7 @@ void ServerCall::end_response(plugin::View<plugin::Header> trailers) {
 }
 
 bool ServerCall::submit_end_of_body() {
+  has_trailers_ = true;
   HeaderList& list = session->scratch_headers();
   add_status(&list);
   if (ending_ != nullptr) {
@@ -196,7 +198,7 @@ bool ServerCall::submit_end_of_body() {
 // An answer to a request that core never sees.
 void ServerCall::answer_at_once(uint32_t http_status, uint32_t code, std::string_view why,
                                 bool name_encodings) {
-  ended = discarding = started = finishing = true;
+  ended = discarding = started = finishing = has_trailers_ = true;
   HeaderList& list = session->scratch_headers();
   const std::string status = std::to_string(http_status);
   list.add(":status", status);
@@ -204,13 +206,14 @@ void ServerCall::answer_at_once(uint32_t http_status, uint32_t code, std::string
   code_ = code;
   set_text(why);
   add_status(&list);
-  if (name_encodings) list.add_static("grpc-accept-encoding", "identity");
+  if (name_encodings) list.add_static("grpc-accept-encoding", "identity,gzip");
   nghttp2_submit_response(session->http2(), stream_id, list.data(), list.size(), nullptr);
   session->want_flush();
 }
 
 void ServerCall::reset() {
   reset_call();
+  has_trailers_ = false;
   code_ = 0;
   content_type_.reset();
   ending_.reset();
@@ -334,6 +337,7 @@ void ServerSession::put_off_head(ServerCall* call) {
 
 Status ServerSession::flush() {
   prefetch();
+  if (!parked_.empty()) decompress_parked();
   put_off_head(nullptr);
   if (open_calls() > most_calls_ / 2) allow_more_calls();
   Status status = SessionCore::flush();
@@ -344,6 +348,22 @@ Status ServerSession::flush() {
   limit_waiting();
   if (gate_.can_release()) wake_for_calls(now_ + (share_.has_room() ? 0 : kShareAgain));
   return status;
+}
+
+// Decompressed messages count against the same budgets as messages that arrive uncompressed.
+void ServerSession::decompress_parked() {
+  constexpr uint64_t kMaxPerIteration = 2u << 20;  // bytes; other connections get the loop in between
+  if (http2_ == nullptr) return;
+  now_ = connection_->now_ns();
+  for (uint64_t done = 0; !closing();) {
+    const uint64_t size = next_parked_size();
+    if (size == 0) return;
+    if (done >= kMaxPerIteration) return wake_for_calls(now_);
+    if (is_gated_) limit_unfinished();
+    if (!is_in_turn_) return;
+    if (next_parked_size() != 0) deliver_parked();
+    done += size;
+  }
 }
 
 // The limit is never taken back: calls may be on their way (RFC 9113 5.1.2).
@@ -373,7 +393,8 @@ void ServerSession::limit_unfinished() {
   // Who has announced more than a little may as well wait before it has come: of a crowd that is megabytes.
   const bool sends_much = current_ != nullptr && !current_->discarding && current_->in.knows_length() &&
                           current_->in.announced() > kLittle;
-  const uint64_t bytes = std::max(unfinished() + requests_, sends_much ? kLittle + 1 : 0);
+  const uint64_t bytes = std::max(unfinished() + unfinished_headers() + requests_ + next_parked_size(),
+                                  sends_much ? kLittle + 1 : 0);
   is_in_turn_ = intake_->holds(this, bytes, is_proven_);
   pause_or_resume();
   if (!is_in_turn_) wake_for_calls(now_ + plugin::Intake::kPause);
@@ -388,19 +409,24 @@ void ServerSession::pause_or_resume() {
 void ServerSession::read_on() {
   is_in_turn_ = true;
   pause_or_resume();
+  if (!parked_.empty()) want_flush();
 }
 
 // Not those whose next bytes wait for us.
 void ServerSession::drop_unfinished() {
   if (http2_ == nullptr || closing() || is_over_) return;
   now_ = connection_->now_ns();
+  if (unfinished_headers() > plugin::Intake::kLittle) {
+    goaway(NGHTTP2_ENHANCE_YOUR_CALM, "header_block_stalled");
+    return intake_->leave(this);
+  }
   std::vector<Call*> stalled;
   for (Call* call = calls_; call != nullptr; call = call->next) {
     if (!call->discarding && !call->waits_for_room && call->in.inside_message()) stalled.push_back(call);
   }
   for (Call* call : stalled) {
     leave_room(call);
-    refuse_message(call, kGrpcUnavailable, "grpc: the rest of the message did not come while others waited");
+    refuse_message(call, kGrpcUnavailable, "grpc: the request stalled while other clients were waiting");
     call->in.reset();
     account(call);
   }
@@ -422,6 +448,8 @@ void ServerSession::turn_away() {
 
 Status ServerSession::next_calls() {
   if (!is_in_turn_) intake_->look(now_);
+  if (!parked_.empty()) want_flush();
+  if (!is_gated_) return {};
   return let_in(&share_);
 }
 
@@ -557,7 +585,9 @@ bool ServerSession::refused(ServerCall* call, const RequestHead& head) {
     call->answer_at_once(200, kGrpcUnimplemented, "malformed method name: " + quoted(path.substr(0, 256)));
     return true;
   }
-  if (!head.encoding.empty()) {
+  if (head.encoding == "gzip") {
+    call->in.accept_compressed();
+  } else if (!head.encoding.empty()) {
     call->answer_at_once(200, kGrpcUnimplemented,
                          "grpc: Decompressor is not installed for grpc-encoding " + quoted(head.encoding),
                          true);
@@ -597,7 +627,7 @@ void ServerSession::hand_over(ServerCall* call, RequestHead* head) {
   if (reader == nullptr) {
     call->ended = true;
     call->discarding = true;
-    if (!call->finishing) call->answer_at_once(200, kGrpcInternal, "the call was not taken");
+    if (!call->finishing) call->answer_at_once(200, kGrpcInternal, "no handler accepted the call");
   }
 }
 
@@ -605,6 +635,21 @@ void ServerSession::refuse_message(Call* base, uint32_t code, std::string_view w
   auto* call = static_cast<ServerCall*>(base);
   call->finish(code, {why.data(), why.size()}, {});
   end(call, EndCause::kProtocolError, code, why);
+}
+
+// With Unavailable, which clients retry. No HTTP/2 error maps to it but REFUSED_STREAM, and that one promises
+// that the request was not processed.
+void ServerSession::abandon(Call* base) {
+  auto* call = static_cast<ServerCall*>(base);
+  if (!call->headers_done) return reset_stream(call, NGHTTP2_REFUSED_STREAM);
+  if (call->has_trailers_) return reset_stream(call, NGHTTP2_INTERNAL_ERROR);
+  put_off_head(nullptr);
+  call->finishing = true;
+  call->code_ = kGrpcUnavailable;
+  call->ending_.reset();
+  call->set_text(kOverBudget);
+  call->end_response({});
+  want_flush();
 }
 
 void ServerSession::stream_over(Call* base, uint32_t error, bool peer_reset) {

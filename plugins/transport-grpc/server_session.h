@@ -72,6 +72,7 @@ class ServerCall final : public SharedCall<plugin::ServerWriter>, public plugin:
                       bool name_encodings = false);
   void reset();
 
+  bool has_trailers_ = false;                  // they were submitted
   uint32_t code_ = 0;                          // of finish()
   std::unique_ptr<std::string> content_type_;  // null: "application/grpc"
   std::unique_ptr<Ending> ending_;
@@ -124,6 +125,7 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void field(Call* call, std::string_view name, std::string_view value) override;
   void headers_complete(Call* call, bool end_stream) override;
   void refuse_message(Call* call, uint32_t code, std::string_view text) override;
+  void abandon(Call* call) override;
   void stream_over(Call* call, uint32_t error, bool peer_reset) override;
   bool recycle(Call* call) override;
   void drain_step() override;
@@ -138,6 +140,7 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void hand_over(ServerCall* call, RequestHead* head);
   plugin::Status let_in(CallShare* share);
   plugin::Status passed();
+  void decompress_parked();
   void allow_more_calls();
   void limit_waiting();
   void limit_unfinished();

@@ -21,6 +21,7 @@ using plugin::Status;
 constexpr size_t kMaxOutboundAcks = 1000;
 constexpr size_t kMaxSettings = 32;
 constexpr size_t kMaxContinuations = 8;
+constexpr size_t kMaxSentHeaders = 128u << 10;   // bytes; a proxied call may carry all of a client's metadata
 constexpr uint64_t kUnchargedOutput = 8u << 10;  // bytes of answers that may wait for the flush to be charged
 constexpr uint64_t kLinger = 1'000'000'000;      // ns, for our GOAWAY to leave before the connection is cut
 
@@ -49,6 +50,7 @@ nghttp2_option* make_option(const Options& options, bool server) {
   nghttp2_option_set_max_outbound_ack(o, kMaxOutboundAcks);
   nghttp2_option_set_max_settings(o, kMaxSettings);
   nghttp2_option_set_max_continuations(o, kMaxContinuations);
+  nghttp2_option_set_max_send_header_block_length(o, kMaxSentHeaders);
   nghttp2_option_set_max_deflate_dynamic_table_size(o, options.header_table_size);
   // It would read the system's clock; resets_ counts on the host's.
   nghttp2_option_set_stream_reset_rate_limit(o, UINT64_MAX, UINT64_MAX);
@@ -131,7 +133,7 @@ Status SessionCore::start() {
   nghttp2_mem allocator = memory_.allocator();
   int rv = server_ ? nghttp2_session_server_new3(&http2_, cb, this, option.get(), &allocator)
                    : nghttp2_session_client_new3(&http2_, cb, this, option.get(), &allocator);
-  if (rv != 0) return failed("make a session", rv);
+  if (rv != 0) return failed("create a session", rv);
 
   nghttp2_settings_entry settings[6];
   size_t count = 0;
@@ -198,6 +200,7 @@ void SessionCore::detach(Call* call) {
   if (call->next != nullptr) call->next->previous = call->previous;
   call->next = call->previous = nullptr;
   leave_room(call);
+  if (std::exchange(call->is_parked, false)) std::erase(parked_, call);
   set_asked(call, false);
   set_in_work(call, false);
   set_silent(call, false);
@@ -292,12 +295,11 @@ void SessionCore::charge_output(Call* call) {
 }
 
 void SessionCore::shed(Call* call) {
-  end(call, EndCause::kProtocolError, kGrpcResourceExhausted,
-      "grpc: the connection is over its memory budget");
+  end(call, EndCause::kProtocolError, kGrpcUnavailable, kOverBudget);
   call->in.reset();
   call->out.clear();
-  call->shed = true;
-  reset_stream(call, NGHTTP2_ENHANCE_YOUR_CALM);
+  call->shed = has_shed_ = true;
+  if (call->stream_id != 0) abandon(call);
   if (call->stream_id == 0) {
     detach(call);
   } else {
@@ -502,6 +504,11 @@ int SessionCore::frame_sent(const nghttp2_frame& frame) {
     case NGHTTP2_HEADERS:
       forgive_pings_ = true;
       noise_.give(2);  // a peer that is served answers with WINDOW_UPDATE
+      // Dropping a call to free memory costs as much as resetting it.
+      if (has_shed_ && server_ && frame.hd.type == NGHTTP2_HEADERS) {
+        const Call* call = call_of(frame.hd.stream_id);
+        if (call != nullptr && call->shed) count_reset();
+      }
       // RFC 9113 8.1: the answer is complete before the request is; ask the peer to stop sending.
       if (server_ && (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0 &&
           nghttp2_session_get_stream_remote_close(http2_, frame.hd.stream_id) == 0) {
@@ -511,8 +518,8 @@ int SessionCore::frame_sent(const nghttp2_frame& frame) {
     case NGHTTP2_RST_STREAM:
       // Resets that the peer provoked cost as much as its own.
       if (server_ && frame.rst_stream.error_code != NGHTTP2_NO_ERROR &&
-          frame.rst_stream.error_code != NGHTTP2_CANCEL && !resets_.take(1, now_)) {
-        goaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_resets");
+          frame.rst_stream.error_code != NGHTTP2_CANCEL) {
+        count_reset();
       }
       break;
     case NGHTTP2_GOAWAY:
@@ -591,9 +598,9 @@ Status SessionCore::timer(uint64_t now_ns) {
   armed_ = 0;
   auto due = [&](uint64_t at) { return at != 0 && now_ns >= at; };
   if (due(handshake_deadline_))
-    return Status(Code::kIo, "transport-grpc: the peer did not finish its preface in time");
+    return Status(Code::kIo, "transport-grpc: timeout waiting for the HTTP/2 preface");
   if (due(header_deadline_))
-    return Status(Code::kIo, "transport-grpc: the peer did not finish its headers in time");
+    return Status(Code::kIo, "transport-grpc: timeout waiting for the end of the headers");
   if (due(linger_deadline_)) {
     close_called_ = true;
     connection_->close(CloseMode::kAbort);

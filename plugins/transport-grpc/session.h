@@ -72,6 +72,7 @@ class SessionCore {
   // Core works on a message of so many bytes, and needs nothing more of the peer to be done with it.
   void set_request(Call* call, uint64_t bytes) {
     requests_ = requests_ - std::exchange(call->request, static_cast<uint32_t>(bytes)) + bytes;
+    if (!parked_.empty()) want_flush();
   }
   void add_credit(Call* call, uint64_t messages);
   void resume(Call* call);  // the body has more, or its end
@@ -108,6 +109,8 @@ class SessionCore {
   virtual void refuse_message(Call* call, uint32_t code, std::string_view text) = 0;
   virtual void stream_over(Call* call, uint32_t error, bool peer_reset) = 0;
   virtual void drained(Call* call) {}  // messages were delivered, or given up, after the stream had closed
+  // Tells the peer that the call was dropped to free memory.
+  virtual void abandon(Call* call) { reset_stream(call, NGHTTP2_CANCEL); }
   virtual bool recycle(Call* call) { return false; }
   virtual void drain_step() {}                        // the answer to the ping of a drain, or its time limit
   virtual plugin::Status next_calls() { return {}; }  // the time that was set by wake_for_calls()
@@ -140,9 +143,16 @@ class SessionCore {
     return unasked_ - std::min(unasked_, others);
   }
   void wake_for_calls(uint64_t at_ns);
+  // Bytes of a header block that has begun and not ended.
+  uint64_t unfinished_headers() const { return is_inside_headers() ? block_bytes_ : 0; }
+  bool is_inside_headers() const { return more_headers_ || (header_frame_ && fed_ < known_); }
+  // The decompressed size of the next parked message. 0: none, or core must first finish earlier requests.
+  uint64_t next_parked_size();
+  void deliver_parked();  // REQUIRES: next_parked_size() != 0
   bool pings_idle_peer() const { return server_ || call_count_ != 0; }
 
-  Call* current_ = nullptr;  // of the frame being read
+  std::deque<Call*> parked_;  // calls with a large compressed message, oldest first
+  Call* current_ = nullptr;   // of the frame being read
   plugin::Ref<plugin::Connection> connection_;
   const Options options_;
   const plugin::TransportLimits limits_;
@@ -184,6 +194,9 @@ class SessionCore {
   Call* call_of(int32_t stream_id);
   void receive(Call* call, const uint8_t* data, uint64_t size);
   bool take_message(Call* call, const uint8_t** data, uint64_t* size);
+  bool decompress(Call* call, plugin::Buffer* message);
+  void deliver(Call* call, plugin::Buffer message);
+  void reset_received(int32_t stream_id);
   void pump(Call* call);
   bool admit(Call* call);
   bool may_come_in(uint64_t size) const;
@@ -198,6 +211,7 @@ class SessionCore {
   Call* largest_call() const;
   void charge_output(Call* call);
   void noise(uint64_t cost);
+  void count_reset();
   void count_skipped();
   void watch_headers();
   plugin::Status pull();
@@ -209,6 +223,7 @@ class SessionCore {
 
   plugin::TokenBucket resets_;
   plugin::TokenBucket noise_;
+  uint32_t free_resets_ = 0;         // one for each completed call: some clients reset those, too
   FieldRules rules_;                 // of the header block being read; the server's side
   uint32_t header_bytes_ = 0;        // of it, as RFC 9113 6.5.2 counts
   uint32_t block_bytes_ = 0;         // and of its frames
@@ -232,6 +247,7 @@ class SessionCore {
   uint64_t known_ = 0;
 
   bool flush_wanted_ = false;
+  bool has_shed_ = false;
   bool closing_ = false;  // our GOAWAY is the last thing we say
   bool goaway_sent_ = false;
   bool close_called_ = false;
@@ -252,6 +268,7 @@ class SessionCore {
   uint32_t ping_strikes_ = 0;
 };
 
+inline constexpr std::string_view kOverBudget = "grpc: the connection is over its memory budget; retry";
 inline constexpr uint8_t kDrainPing[8] = {'q', 'd', 'r', 'a', 'i', 'n', 0, 1};
 inline constexpr uint8_t kAlivePing[8] = {'q', 'a', 'l', 'i', 'v', 'e', 0, 1};
 

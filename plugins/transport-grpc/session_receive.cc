@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "grpc_text.h"
+#include "gzip.h"
 #include "quorate/plugin/transport_intake.h"
 #include "session.h"
 
@@ -28,7 +29,8 @@ constexpr uint64_t kMuchUnasked = 4u << 20;  // bytes: from then on the first wi
 constexpr uint32_t kSmallWindow = 1024;
 constexpr uint64_t kLasting =
     1'000'000'000;  // ns; who resets a call that old, or was answered, does not just make calls
-constexpr uint32_t kMaxPingStrikes = 2;  // grpc-go's
+constexpr uint32_t kMaxFreeResets = 200'000;  // above the calls that a connection can have open
+constexpr uint32_t kMaxPingStrikes = 2;       // grpc-go's
 constexpr uint64_t kPingsWithoutCalls =
     7'200'000'000'000;  // ns between pings of a peer without calls: grpc-go's
 
@@ -55,7 +57,7 @@ Status SessionCore::read(plugin::ByteView bytes) {
   constexpr uint64_t kTypeAt = 3;
   sign_of_life_.heard(bytes.size);
   if (!server_ && fed_ == 0 && bytes.size > kTypeAt && bytes.data[kTypeAt] != NGHTTP2_SETTINGS)
-    return Status(Code::kInvalid, "transport-grpc: the other side does not speak HTTP/2");
+    return Status(Code::kInvalid, "transport-grpc: the peer does not speak HTTP/2");
   for (uint64_t at = 0; at < bytes.size && !closing_; at += kSlice) {
     ssize_t taken = nghttp2_session_mem_recv(http2_, bytes.data + at, std::min(kSlice, bytes.size - at));
     if (taken == NGHTTP2_ERR_FLOODED || taken == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS) {
@@ -85,8 +87,7 @@ Status SessionCore::end_reading() {
 // A header block that has begun must end in time: it can hold up everything behind it. Nor is one waited
 // for that is far over the limit: nghttp2 holds a field of up to 200 KB before it shows it (RFC 9113 10.5.1).
 void SessionCore::watch_headers() {
-  bool inside = more_headers_ || (header_frame_ && fed_ < known_);
-  if (!inside) {
+  if (!is_inside_headers()) {
     header_deadline_ = 0;
   } else if (limits_.max_header_bytes != 0 && block_bytes_ / 3 > limits_.max_header_bytes / 2) {
     goaway(NGHTTP2_ENHANCE_YOUR_CALM, "header_block_too_large");
@@ -133,13 +134,9 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
     case NGHTTP2_DATA:
       if (frame.length < kTinyData && (frame.flags & NGHTTP2_FLAG_END_STREAM) == 0) noise(1);
       break;
-    case NGHTTP2_RST_STREAM: {
-      const Call* call = call_of(frame.stream_id);
-      const uint64_t began = call == nullptr ? came_ : call->began_ns;
-      const bool lasted = (call != nullptr && call->started) || now_ - began >= kLasting;
-      if (!lasted && !resets_.take(1, now_)) goaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_resets");
+    case NGHTTP2_RST_STREAM:
+      reset_received(frame.stream_id);
       break;
-    }
     case NGHTTP2_SETTINGS:
     case NGHTTP2_GOAWAY:
       noise((frame.flags & NGHTTP2_FLAG_ACK) != 0 ? 1 : 10);
@@ -161,6 +158,22 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
       break;  // PING, PRIORITY and what nobody knows
   }
   return 0;
+}
+
+// Only a reset that discards work just begun counts towards the limit. grpc-js 1.9 resets every stream after
+// its complete response, and any client's cancellation may cross the response on the wire.
+void SessionCore::reset_received(int32_t stream_id) {
+  if (const Call* call = call_of(stream_id)) {
+    if (!call->started && now_ - call->began_ns < kLasting) count_reset();
+  } else if (free_resets_ != 0) {
+    --free_resets_;
+  } else if (now_ - came_ < kLasting) {
+    count_reset();
+  }
+}
+
+void SessionCore::count_reset() {
+  if (!resets_.take(1, now_)) goaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_resets");
 }
 
 Call* SessionCore::call_of(int32_t stream_id) {
@@ -298,6 +311,10 @@ int SessionCore::stream_closed(int32_t stream_id, uint32_t error) {
   if (call == nullptr) return 0;
   if (current_ == call) current_ = nullptr;
   call->stream_id = 0;
+  if (!peer_reset && error == NGHTTP2_NO_ERROR && !call->shed) {
+    if (free_resets_ < kMaxFreeResets) ++free_resets_;
+    resets_.give(1);  // a client may cancel as many calls as it completes
+  }
   if (!peer_reset && !call->remote_closed)
     late_ += 2 * std::max<uint64_t>(options_.stream_window, call->window);
   stream_over(call, error, peer_reset);
@@ -323,12 +340,14 @@ int SessionCore::body(int32_t stream_id, const uint8_t* data, uint64_t size) {
 }
 
 void SessionCore::receive(Call* call, const uint8_t* data, uint64_t size) {
-  if (call->in.held() != 0) {
+  if (call->in.held() != 0 || call->is_parked) {
     call->in.hold(data, size);
     return;
   }
   while (size > 0 && call->credit > 0 && !call->discarding) {
-    if (!take_message(call, &data, &size)) return;
+    if (take_message(call, &data, &size)) continue;
+    if (!call->is_parked) return;
+    break;
   }
   if (size > 0 && !call->discarding) call->in.hold(data, size);
 }
@@ -353,6 +372,61 @@ bool SessionCore::take_message(Call* call, const uint8_t** data, uint64_t* size)
     return false;
   }
   noise_.give(std::exchange(call->is_cut, false) ? 1 + kCutMessage : 1);
+  if (call->in.flag() != 0 && !message.empty()) {
+    const uint64_t inflated = declared_size(message.view());
+    if (limits_.max_receive_message != 0 && inflated > limits_.max_receive_message) {
+      refuse_message(call, kGrpcResourceExhausted,
+                     "grpc: received message after decompression larger than max (" +
+                         std::to_string(inflated) + " vs. " + std::to_string(limits_.max_receive_message) +
+                         ")");
+      return false;
+    }
+    // A few kilobytes can become megabytes, so flow control does not bound them: they wait for memory.
+    if (inflated >= plugin::Intake::kLargeRequest) {
+      call->in.park(std::move(message));
+      call->is_parked = true;
+      parked_.push_back(call);
+      want_flush();
+      return false;
+    }
+    if (!decompress(call, &message)) return false;
+  }
+  deliver(call, std::move(message));
+  return true;
+}
+
+// False: the data is invalid, and the call has failed.
+bool SessionCore::decompress(Call* call, plugin::Buffer* message) {
+  plugin::Buffer inflated;
+  if (const char* error = gunzip(message->view(), &inflated)) {
+    refuse_message(call, kGrpcInternal,
+                   std::string("grpc: failed to decompress the message: gzip: ") + error);
+    return false;
+  }
+  *message = std::move(inflated);
+  return true;
+}
+
+uint64_t SessionCore::next_parked_size() {
+  while (!parked_.empty() && parked_.front()->discarding) {
+    parked_.front()->is_parked = false;
+    parked_.pop_front();
+  }
+  if (parked_.empty()) return 0;
+  const uint64_t size = declared_size(parked_.front()->in.parked());
+  return requests_ == 0 || requests_ + size <= kLargeMessages ? size : 0;
+}
+
+void SessionCore::deliver_parked() {
+  Call* call = parked_.front();
+  parked_.pop_front();
+  call->is_parked = false;
+  plugin::Buffer message = call->in.unpark();
+  if (decompress(call, &message)) deliver(call, std::move(message));
+  pump(call);
+}
+
+void SessionCore::deliver(Call* call, plugin::Buffer message) {
   --call->credit;
   set_silent(call, false);
   if (server_ && call->credit == 0) begin_work(call);  // a client need not say that its request has ended
@@ -360,7 +434,6 @@ bool SessionCore::take_message(Call* call, const uint8_t** data, uint64_t* size)
   call->reader->on_message(std::move(message));
   // While core works on the last one it asked for, that one takes the room.
   if (call->credit != 0) leave_room(call);
-  return true;
 }
 
 // Messages that need more than a call's first window come in a few at a time: however many calls a client
@@ -430,7 +503,7 @@ void SessionCore::leave_room(Call* call) {
 
 // What core's request() has set free. Never runs inside a callback of nghttp2.
 void SessionCore::pump(Call* call) {
-  while (call->in.held() != 0 && call->credit > 0 && !call->discarding) {
+  while (call->in.held() != 0 && call->credit > 0 && !call->discarding && !call->is_parked) {
     const uint8_t* data = call->in.held_data();
     uint64_t size = call->in.held();
     if (!take_message(call, &data, &size)) break;
@@ -449,6 +522,7 @@ void SessionCore::pump(Call* call) {
 
 void SessionCore::tell_half_close(Call* call) {
   if (!server_ || call->half_close_told || call->in.held() != 0 || call->reader == nullptr) return;
+  if (call->is_parked) return;
   call->half_close_told = true;
   if (call->in.inside_message()) {
     refuse_message(call, kGrpcInternal, "unexpected EOF");

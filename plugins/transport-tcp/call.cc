@@ -13,7 +13,7 @@ void Call::reset_call() {
   block_wanted = false;
   out.clear();
   window_bytes = window_messages = 0;
-  finishing = end_sent = above_mark = false;
+  has_response = finishing = end_sent = above_mark = false;
   ended = in_deferred_list = wants_pump = wants_writable = false;
   accounted = 0;
   has_local_end = false;

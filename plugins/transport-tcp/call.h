@@ -36,6 +36,7 @@ struct Call {
   // Incoming.
   Inbox in;
   uint64_t credit = 1;
+  uint64_t began_ns = 0;                 // on the server
   plugin::Buffer block;                  // OPEN's payload, or FINISH's while messages wait
   std::vector<plugin::Header> metadata;  // views into it
   bool remote_closed = false;            // the client sends no more, or the server has finished
@@ -49,9 +50,10 @@ struct Call {
   SendQueue out;
   int64_t window_bytes = 0;  // what the peer takes
   int64_t window_messages = 0;
-  bool finishing = false;   // nothing follows what is queued
-  bool end_sent = false;    // FINISH, HALF_CLOSE or the flag was sent
-  bool above_mark = false;  // on_writable is owed when the queue falls
+  bool has_response = false;  // on the server: a message was written
+  bool finishing = false;     // nothing follows what is queued
+  bool end_sent = false;      // FINISH, HALF_CLOSE or the flag was sent
+  bool above_mark = false;    // on_writable is owed when the queue falls
 
   bool ended = false;  // on_end was called, or there was never a reader
   bool in_deferred_list = false;

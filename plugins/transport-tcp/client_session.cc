@@ -73,12 +73,12 @@ Status ClientSessionImpl::encode_open(const plugin::CallInfo& info, std::string*
   const std::string_view authority =
       info.authority.empty() ? std::string_view(authority_) : text(info.authority);
   if (info.method.empty() || info.method.size > UINT16_MAX || !printable(text(info.method)))
-    return failed(Code::kInvalid, "a method that may not be");
+    return failed(Code::kInvalid, "invalid method name");
   if (authority.size() > UINT16_MAX || !printable(authority))
-    return failed(Code::kInvalid, "an authority that may not be");
+    return failed(Code::kInvalid, "invalid authority");
   for (const plugin::Header& h : info.metadata) {
     if (!valid_name(text(h.name)) || !valid_value(text(h.name), text(h.value)))
-      return failed(Code::kInvalid, "metadata with a name or a value that may not be");
+      return failed(Code::kInvalid, "invalid metadata name or value");
   }
   Builder b;
   b.number<uint64_t>(0);  // the time that remains, when it is sent
@@ -94,7 +94,7 @@ Status ClientSessionImpl::encode_open(const plugin::CallInfo& info, std::string*
 Status ClientSessionImpl::open(const plugin::CallInfo& info, plugin::StreamReader* reader,
                                plugin::ClientWriter** out) {
   if (!open_ || closing() || draining_ || server_drains_ || last_id_ + call_count_ >= UINT32_MAX)
-    return failed(Code::kRetryable, "the connection takes no new calls");
+    return failed(Code::kRetryable, "the connection accepts no new calls");
   std::string block;
   if (Status status = encode_open(info, &block); !status.ok()) return status;
   auto call = plugin::Ref<ClientCall>::adopt(new ClientCall);
@@ -159,16 +159,16 @@ Status ClientSessionImpl::receive(const Frame& frame) {
     return {};
   }
   if (call->remote_closed) return broken(frame, "the call had ended");
-  if (call->in.inside()) return broken(frame, "it comes inside a message");
+  if (call->in.inside()) return broken(frame, "unexpected frame inside a message");
   return type == Type::kHeaders ? headers(frame, call) : finished(frame, static_cast<ClientCall*>(call));
 }
 
 Status ClientSessionImpl::headers(const Frame& frame, Call* call) {
-  if (call->headers_told) return broken(frame, "headers come once, and first");
+  if (call->headers_told) return broken(frame, "headers must be sent once, before any message");
   call->headers_told = true;
   Cursor in(frame.payload);
   uint64_t cost = 0;
-  std::string why = "something follows its headers";
+  std::string why = "extra bytes after the headers";
   if (!read_headers(&in, &call->metadata, &cost, &why) || !in.done()) return broken(frame, why);
   if (headers_too_large(cost)) {
     refuse_message(call, kGrpcResourceExhausted, kLargeHeaders);
@@ -187,7 +187,7 @@ Status ClientSessionImpl::finished(const Frame& frame, ClientCall* call) {
   uint64_t cost = 0;
   std::string why = "its fields are longer than the frame";
   if (!in.ok() || !read_headers(&in, &call->metadata, &cost, &why)) return broken(frame, why);
-  if (!in.done()) return broken(frame, "something follows its trailers");
+  if (!in.done()) return broken(frame, "extra bytes after the trailers");
   call->remote_closed = call->finishing = call->end_sent = true;
   call->out.clear();
   if (call->has_local_end) return {};  // told by the next flush
@@ -234,14 +234,15 @@ Status ClientSessionImpl::goaway_received(const Frame& frame) {
   const auto last = in.number<uint32_t>();
   in.number<uint32_t>();
   const std::string_view why = in.text32();
-  if (!in.done() || frame.header.call != 0) return broken(frame, "not a number, a code and a text on call 0");
+  if (!in.done() || frame.header.call != 0)
+    return broken(frame, "expected a call number, a code and a text on call 0");
   if (!std::exchange(server_drains_, true) && events_ != nullptr) events_->on_draining();
   std::vector<Call*> refused;
   for (Call* call = calls_.front(); call != nullptr; call = call->all.next) {
     if (last != UINT32_MAX && (call->id == 0 || call->id > last)) refused.push_back(call);
   }
   const std::string reason =
-      "the server did not look at the call" + (why.empty() ? std::string() : ": " + std::string(why));
+      "the server did not process the call" + (why.empty() ? std::string() : ": " + std::string(why));
   for (Call* call : refused) {
     end(call, EndCause::kCancelled, kGrpcUnavailable, reason);
     detach(call);

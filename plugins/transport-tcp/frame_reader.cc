@@ -45,7 +45,7 @@ bool FrameReader::read_header(plugin::ByteView* in, std::string* why) {
   }
   if (header_.length <= max_frame_) return true;
   *why = "frame " + std::to_string(number_) + ": " + std::to_string(header_.length) + " bytes of payload, " +
-         std::to_string(max_frame_) + " are the most";
+         std::to_string(max_frame_) + " is the limit";
   return false;
 }
 

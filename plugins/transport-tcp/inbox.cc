@@ -7,7 +7,7 @@ namespace quorate::tcp {
 // Reads what a frame says about the message that begins with it.
 bool Inbox::begin(const Frame& frame, uint64_t* skip, std::string* why) {
   if (window_messages_ <= 0) {
-    *why = "a message beyond the window";
+    *why = "the message count exceeds the window";
     return false;
   }
   const uint64_t size = frame.payload.size;
@@ -15,7 +15,7 @@ bool Inbox::begin(const Frame& frame, uint64_t* skip, std::string* why) {
     announced_ = static_cast<uint32_t>(size);
   } else {
     if (size < 4 || load<uint32_t>(frame.payload.data) <= size - 4) {
-      *why = "a message that goes on does not say by how much";
+      *why = "a continued message lacks a valid total length";
       return false;
     }
     announced_ = load<uint32_t>(frame.payload.data);
@@ -35,11 +35,11 @@ Inbox::Outcome Inbox::feed(const Frame& frame, bool wanted, bool drop, uint64_t 
   if (first && !begin(frame, &skip, why)) return Outcome::kBroken;
   const plugin::ByteView part{frame.payload.data + skip, frame.payload.size - skip};
   if (part.size > left_ || (part.size == left_) == more) {
-    *why = "a message of another length than it said";
+    *why = "the message length differs from the announced length";
     return Outcome::kBroken;
   }
   if (static_cast<int64_t>(part.size) > window_bytes_) {
-    *why = "bytes beyond the window";
+    *why = "the data exceeds the window";
     return Outcome::kBroken;
   }
   window_bytes_ -= static_cast<int64_t>(part.size);

@@ -19,7 +19,7 @@ void ServerCall::write(plugin::View<plugin::Buffer> message) noexcept {
   for (const plugin::Buffer& piece : message) size += piece.size();
   std::string why;
   if (session->too_large(size, &why)) return finish(kGrpcResourceExhausted, bytes(why), {});
-  started_ = true;
+  started_ = has_response = true;
   session->write(this, message, static_cast<uint32_t>(size));
 }
 
@@ -120,7 +120,7 @@ void ServerSession::drop_unfinished() {
   if (!open_ || closing()) return;
   now_ = connection_->now_ns();
   if (held_by_reader_ > plugin::Intake::kLittle) {
-    goaway("the rest of a frame did not come while others waited");
+    goaway("a frame stalled while other clients were waiting");
     drop_frame();
     return limit_unfinished();
   }
@@ -129,7 +129,7 @@ void ServerSession::drop_unfinished() {
     if (!call->discarding && call->in.inside()) stalled.push_back(call);
   }
   for (Call* call : stalled) {
-    refuse_message(call, kGrpcUnavailable, "the rest of the message did not come while others waited");
+    refuse_message(call, kGrpcUnavailable, "the request stalled while other clients were waiting");
     account(call);
   }
   limit_unfinished();
@@ -163,7 +163,7 @@ void ServerSession::refuse(uint32_t id, uint32_t code, std::string_view why) {
 
 Status ServerSession::opened(const Frame& frame) {
   const uint32_t id = frame.header.call;
-  if (id == 0 || id != last_id_ + 1) return broken(frame, "calls are numbered one after the other");
+  if (id == 0 || id != last_id_ + 1) return broken(frame, "call numbers must be consecutive");
   last_id_ = id;
   if (drain_final_) return {};  // the GOAWAY has told its fate
   const uint32_t most = limits_.max_concurrent_streams;
@@ -183,12 +183,12 @@ Status ServerSession::opened(const Frame& frame) {
   bool sound = in.ok() && read_headers(&in, &call->metadata, &cost, &why);
   if (sound && !in.done()) {
     sound = false;
-    why = "something follows its headers";
+    why = "extra bytes after the headers";
   }
   if (sound && (call->info_.method.empty() || !printable(text(call->info_.method)) ||
                 !printable(text(call->info_.authority)))) {
     sound = false;
-    why = "a method or an authority that may not be";
+    why = "invalid method or authority";
   }
   const bool large = limits_.max_header_bytes != 0 && cost > limits_.max_header_bytes;
   if (sound && !large) {
@@ -205,6 +205,7 @@ void ServerSession::hand_over(ServerCall* call, uint64_t remaining_ns) {
   call->in.open_window(options_.stream_window, options_.stream_messages);
   call->window_bytes = peer_.window_bytes;
   call->window_messages = peer_.window_messages;
+  call->began_ns = now_;
   link(call);
   table_.insert(call);
   plugin::CallInfo& info = call->info_;
@@ -217,7 +218,7 @@ void ServerSession::hand_over(ServerCall* call, uint64_t remaining_ns) {
   handler_->on_call(info, call, &reader);
   call->reader = reader;
   if (reader != nullptr) return;
-  if (!call->finishing) call->finish(kGrpcInternal, bytes("the call was not taken"), {});
+  if (!call->finishing) call->finish(kGrpcInternal, bytes("no handler accepted the call"), {});
   call->ended = true;
   call->discarding = true;
 }

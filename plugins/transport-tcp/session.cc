@@ -98,6 +98,7 @@ void SessionCore::detach(Call* call) {
   detached(call);
   call->in.reset();
   call->out.clear();
+  if (call->end_sent) resets_.give(1);  // a client may cancel as many calls as it completes
   if (!recycle(call)) call->release_call();
 }
 
@@ -144,9 +145,9 @@ void SessionCore::settle() {
 }
 
 void SessionCore::shed(Call* call) {
-  constexpr std::string_view kWhy = "the connection is over its memory budget";
-  end(call, EndCause::kProtocolError, kGrpcResourceExhausted, kWhy);
-  reset_call(call->id, kGrpcResourceExhausted, kWhy);
+  constexpr std::string_view kWhy = "the connection is over its memory budget; retry";
+  end(call, EndCause::kProtocolError, kGrpcUnavailable, kWhy);
+  reset_call(call->id, kGrpcUnavailable, kWhy);
   detach(call);
   if (held_ == charged_) return;
   connection_->charge(static_cast<int64_t>(held_ - charged_));
@@ -195,9 +196,12 @@ void SessionCore::reset_call(uint32_t id, uint32_t code, std::string_view why) {
 
 void SessionCore::control(Type type, uint32_t call, std::string_view payload) {
   if (closing_ && type != Type::kGoaway) return;
+  // Each open call may have a credit and a reset to send in the same loop iteration.
+  control_calls_ = std::max(control_.empty() ? 0 : control_calls_, call_count_);
   control_.push_back({type, call, std::string(payload)});
   want_flush();
-  if (control_.size() > kMaxControl) goaway("too many frames that the peer does not read");
+  if (control_.size() > kMaxControl + 2 * control_calls_)
+    goaway("too many frames that the peer does not read");
 }
 
 void SessionCore::want_flush() {
@@ -262,7 +266,7 @@ void SessionCore::say_goaway(uint32_t last, uint32_t code, std::string_view why)
 
 bool SessionCore::noise(uint64_t cost) {
   if (noise_.take(cost, now_)) return true;
-  goaway("too many frames that move nothing forward");
+  goaway("too many frames without progress");
   return false;
 }
 
@@ -310,7 +314,7 @@ Status SessionCore::timer(uint64_t now_ns) {
   armed_ = 0;
   if (peer_ready_) handshake_deadline_ = 0;
   auto due = [&](uint64_t at) { return at != 0 && now_ns >= at; };
-  if (due(handshake_deadline_)) return failed(Code::kIo, "the peer did not finish its hello in time");
+  if (due(handshake_deadline_)) return failed(Code::kIo, "timeout waiting for the peer's hello");
   if (due(linger_deadline_)) {
     close_called_ = true;
     connection_->close(CloseMode::kAbort);

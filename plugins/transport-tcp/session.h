@@ -147,6 +147,7 @@ class SessionCore {
   uint8_t hello_[kHelloSize] = {};
   uint64_t hello_size_ = 0;
   std::vector<Control> control_;
+  uint64_t control_calls_ = 0;  // the most open calls since control_ was last empty
   std::vector<Call*> deferred_;
   std::vector<Call*> running_;
   Call* last_grown_ = nullptr;  // what to shed when the budget is exceeded

@@ -72,11 +72,12 @@ Status SessionCore::receive_any(const Frame& frame) {
       return receive_reset(frame);
     case Type::kPing:
     case Type::kPong:
-      if (frame.header.call != 0 || frame.payload.size != 8) return broken(frame, "not 8 bytes on call 0");
+      if (frame.header.call != 0 || frame.payload.size != 8)
+        return broken(frame, "expected 8 bytes on call 0");
       ping_received(frame);
       return {};
     case Type::kHalfClose: {
-      if (!server_ || frame.payload.size != 0) return broken(frame, "not a client's, or not empty");
+      if (!server_ || frame.payload.size != 0) return broken(frame, "expected an empty frame from a client");
       Call* call = nullptr;
       if (Status status = find(frame, &call); !status.ok() || call == nullptr) return status;
       return half_closed(call, frame);
@@ -106,7 +107,7 @@ Status SessionCore::receive_data(const Frame& frame) {
   if (call->remote_closed) return broken(frame, "the call's messages had ended");
   const bool more = (frame.header.flags & kMore) != 0;
   const bool last = (frame.header.flags & kLast) != 0;
-  if (more && last) return broken(frame, "the last message goes on");
+  if (more && last) return broken(frame, "the flags MORE and LAST are both set");
   if (more && frame.payload.size < kTinyData && !noise(1)) return {};
   const bool wanted = !call->in.holds() && call->credit > 0;
   std::string why;
@@ -188,8 +189,8 @@ Status SessionCore::receive_credit(const Frame& frame) {
   Cursor in(frame.payload);
   const auto bytes = in.number<uint32_t>();
   const auto messages = in.number<uint32_t>();
-  if (!in.done()) return broken(frame, "not two numbers");
-  if (bytes == 0 && messages == 0) return broken(frame, "credit of nothing");
+  if (!in.done()) return broken(frame, "expected two numbers");
+  if (bytes == 0 && messages == 0) return broken(frame, "the credit is zero");
   Call* call = nullptr;
   if (Status status = find(frame, &call); !status.ok() || call == nullptr) return status;
   call->window_bytes += bytes;
@@ -206,13 +207,15 @@ Status SessionCore::receive_reset(const Frame& frame) {
   Cursor in(frame.payload);
   const auto code = in.number<uint32_t>();
   const std::string_view why = in.text32();
-  if (!in.done()) return broken(frame, "not a code and a text");
-  if (server_ && !resets_.take(1, now_)) {
+  if (!in.done()) return broken(frame, "expected a code and a text");
+  Call* call = nullptr;
+  if (Status status = find(frame, &call); !status.ok() || call == nullptr) return status;
+  // Only a reset that discards work just begun counts: a client may close all its watches at once.
+  constexpr uint64_t kLasting = 1'000'000'000;  // ns
+  if (server_ && !call->has_response && now_ - call->began_ns < kLasting && !resets_.take(1, now_)) {
     goaway("too many resets");
     return {};
   }
-  Call* call = nullptr;
-  if (Status status = find(frame, &call); !status.ok() || call == nullptr) return status;
   if (call->has_local_end) return {};  // told by the next flush
   if (server_) {
     end(call, EndCause::kCancelled, kGrpcCancelled, "context canceled");

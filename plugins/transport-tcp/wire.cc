@@ -111,7 +111,7 @@ bool read_headers(Cursor* in, std::vector<plugin::Header>* out, uint64_t* cost, 
     const std::string_view value = in->text32();
     if (!in->ok()) break;
     if (!valid_name(name) || !valid_value(name, value)) {
-      *why = "header " + std::to_string(i) + " has a name or a value that may not be";
+      *why = "header " + std::to_string(i) + " has an invalid name or value";
       return false;
     }
     *cost += name.size() + value.size() + kHeaderCost;

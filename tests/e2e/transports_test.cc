@@ -31,6 +31,23 @@ class BothTransports : public testing::Test {
   std::string why;
 };
 
+TEST_F(BothTransports, AGzipRequestWithLargeMetadataIsServed) {
+  auto kv = etcdserverpb::KV::NewStub(server.connect());
+  const std::string value(1'000'000, 'v');
+  for (size_t metadata_size : {17'000, 48'000}) {
+    grpc::ClientContext writing;
+    writing.set_compression_algorithm(GRPC_COMPRESS_GZIP);
+    writing.AddMetadata("x-large", std::string(metadata_size, 't'));
+    etcdserverpb::PutResponse put;
+    const grpc::Status status = kv->Put(&writing, put_of("zipped", value), &put);
+    ASSERT_TRUE(status.ok()) << status.error_message();
+  }
+  grpc::ClientContext reading;
+  etcdserverpb::RangeResponse seen;
+  ASSERT_TRUE(kv->Range(&reading, range_of("zipped"), &seen).ok());
+  EXPECT_TRUE(seen.kvs(0).value() == value);
+}
+
 TEST_F(BothTransports, PutAndRangeOnOnePort) {
   PluginClient framed("transport-tcp", server.port());
   etcdserverpb::PutResponse put;

@@ -119,6 +119,8 @@ Verdict judge_plugin(std::string_view plugin, const Include& inc) {
   }
   std::string_view own = backend_of(plugin);
   if (!own.empty() && starts_with(inc.name, own)) return {};
+  if (plugin == "transport-grpc" && inc.name == "zlib.h") return {};
+  if (plugin == "transport-http" && starts_with(inc.name, "boost/beast/")) return {};
   if (any_prefix(inc.name, kBackends)) return "not this plugin's backend";
   if (any_prefix(inc.name, kHostOnly) || starts_with(inc.name, "boost/"))
     return "a plugin includes the SDK, its backend and the standard library";

@@ -349,7 +349,7 @@ TEST(Attack, MemoryBudgetOfAConnection) {
   }
   const Frame* reset = raw.find(kRstStream);
   ASSERT_NE(reset, nullptr);
-  EXPECT_EQ(reset->number(), kEnhanceYourCalm);
+  EXPECT_EQ(raw.answer(reset->stream)->get("grpc-status"), "14");
 }
 
 // Who comes when the budget is used up has to go, and nobody else; nor does that cost more the more there
@@ -387,7 +387,7 @@ TEST(Attack, AnswersOfOneTurnCountAsTheyAreWritten) {
   EXPECT_LT(raw.connection->peak_charge(), 6 << 20);
   EXPECT_LT(heap.grown(), 8u << 20);
   ASSERT_NE(raw.find(kRstStream), nullptr);
-  EXPECT_EQ(raw.find(kRstStream)->number(), kEnhanceYourCalm);
+  EXPECT_EQ(raw.answer(raw.find(kRstStream)->stream)->get("grpc-status"), "14");
   const std::string small(100, 's');
   raw.handler.hook = [&](ServerSide& call) {
     write(call.writer.get(), small);

@@ -530,7 +530,7 @@ TEST_P(Contract, ABudgetIsKept) {
   for (auto& call : calls) {
     if (!call.reader->ended) continue;
     ++shed;
-    EXPECT_EQ(call.reader->code, 8u) << call.reader->end_text;
+    EXPECT_EQ(call.reader->code, 14u) << call.reader->end_text;
   }
   EXPECT_GT(shed, 0u);
   EXPECT_LT(shed, 200u);

@@ -73,11 +73,11 @@ const Case kRefused[] = {
      "400",
      "13",
      "malformed binary metadata \"a$bc\" in header \"x-bin\": illegal base64 data"},
-    {"gzip",
-     {{"grpc-encoding", "gzip"}},
+    {"snappy",
+     {{"grpc-encoding", "snappy"}},
      "200",
      "12",
-     "grpc: Decompressor is not installed for grpc-encoding \"gzip\""},
+     "grpc: Decompressor is not installed for grpc-encoding \"snappy\""},
 };
 
 TEST(Server, RequestsThatCoreNeverSees) {
@@ -104,7 +104,7 @@ TEST(Server, RequestsThatCoreNeverSees) {
 TEST(Server, EncodingsAreNamedWhenOneIsRefused) {
   RawServer raw;
   raw.send(headers(1, request({{"grpc-encoding", "snappy"}})));
-  EXPECT_EQ(raw.answer(1)->get("grpc-accept-encoding"), "identity");
+  EXPECT_EQ(raw.answer(1)->get("grpc-accept-encoding"), "identity,gzip");
 }
 
 TEST(Server, ContentTypesThatAreGrpc) {

@@ -107,7 +107,7 @@ TEST(Tcp, CreditFollowsCore) {
   EXPECT_EQ(first->number(4), 1u);
   EXPECT_TRUE(raw.put(kData, 0, 1, "m"));
   EXPECT_FALSE(raw.put(kData, 0, 1, "m"));
-  EXPECT_EQ(reason(raw), "frame 6 (DATA of call 1): a message beyond the window");
+  EXPECT_EQ(reason(raw), "frame 6 (DATA of call 1): the message count exceeds the window");
 }
 
 // ---- The hello --------------------
@@ -239,13 +239,11 @@ const std::vector<Wrong>& wrong_for_servers() {
       {"flags where none are", {{kOpen, 1, 1, open_payload()}}, "frame 0 (OPEN of call 1): unknown flags"},
       {"a call number of 0",
        {{kOpen, 0, 0, open_payload()}},
-       "frame 0 (OPEN of call 0): calls are numbered one after the other"},
+       "frame 0 (OPEN of call 0): call numbers must be consecutive"},
       {"a call number that jumps",
        {{kOpen, 0, 2, open_payload()}},
-       "frame 0 (OPEN of call 2): calls are numbered one after the other"},
-      {"a call opened twice",
-       {open, open},
-       "frame 1 (OPEN of call 1): calls are numbered one after the other"},
+       "frame 0 (OPEN of call 2): call numbers must be consecutive"},
+      {"a call opened twice", {open, open}, "frame 1 (OPEN of call 1): call numbers must be consecutive"},
       {"never opened", {{kData, 0, 1, "x"}}, "frame 0 (DATA of call 1): the call was never opened"},
       {"credit for a call never opened",
        {open, {kCredit, 0, 2, u32(1) + u32(1)}},
@@ -259,41 +257,45 @@ const std::vector<Wrong>& wrong_for_servers() {
       {"half-closed inside a message",
        {open, {kData, kMore, 1, u32(9) + "x"}, {kHalfClose, 0, 1, ""}},
        "frame 2 (HALF_CLOSE of call 1): the call ends inside a message"},
-      {"the last message goes on",
+      {"the flags MORE and LAST are both set",
        {open, {kData, kMore | kLast, 1, u32(9) + "x"}},
-       "frame 1 (DATA of call 1): the last message goes on"},
+       "frame 1 (DATA of call 1): the flags MORE and LAST are both set"},
       {"no length",
        {open, {kData, kMore, 1, "abc"}},
-       "frame 1 (DATA of call 1): a message that goes on does not say by how much"},
+       "frame 1 (DATA of call 1): a continued message lacks a valid total length"},
       {"a length that is reached at once",
        {open, {kData, kMore, 1, u32(1) + "x"}},
-       "frame 1 (DATA of call 1): a message that goes on does not say by how much"},
+       "frame 1 (DATA of call 1): a continued message lacks a valid total length"},
       {"shorter than it said",
        {open, {kData, kMore, 1, u32(9) + "x"}, {kData, 0, 1, "yz"}},
-       "frame 2 (DATA of call 1): a message of another length than it said"},
+       "frame 2 (DATA of call 1): the message length differs from the announced length"},
       {"longer than it said",
        {open, {kData, kMore, 1, u32(3) + "x"}, {kData, 0, 1, "yza"}},
-       "frame 2 (DATA of call 1): a message of another length than it said"},
-      {"bytes beyond the window",
+       "frame 2 (DATA of call 1): the message length differs from the announced length"},
+      {"the data exceeds the window",
        {open,
         {kData, 0, 1, std::string(30'000, 'x')},
         {kData, 0, 1, std::string(60'000, 'x')},
         {kData, 0, 1, std::string(30'000, 'x')}},
-       "frame 3 (DATA of call 1): bytes beyond the window"},
-      {"credit of nothing",
+       "frame 3 (DATA of call 1): the data exceeds the window"},
+      {"the credit is zero",
        {open, {kCredit, 0, 1, u32(0) + u32(0)}},
-       "frame 1 (CREDIT of call 1): credit of nothing"},
+       "frame 1 (CREDIT of call 1): the credit is zero"},
       {"credit beyond all",
        {open, {kCredit, 0, 1, u32(0x7fffffff) + u32(0)}},
        "frame 1 (CREDIT of call 1): a window above 2^31-1"},
-      {"a credit cut short", {open, {kCredit, 0, 1, u32(1)}}, "frame 1 (CREDIT of call 1): not two numbers"},
+      {"a credit cut short",
+       {open, {kCredit, 0, 1, u32(1)}},
+       "frame 1 (CREDIT of call 1): expected two numbers"},
       {"a reset cut short",
        {open, {kReset, 0, 1, u32(1)}},
-       "frame 1 (RESET of call 1): not a code and a text"},
-      {"a ping of 7 bytes", {{kPing, 0, 0, "1234567"}}, "frame 0 (PING of call 0): not 8 bytes on call 0"},
+       "frame 1 (RESET of call 1): expected a code and a text"},
+      {"a ping of 7 bytes",
+       {{kPing, 0, 0, "1234567"}},
+       "frame 0 (PING of call 0): expected 8 bytes on call 0"},
       {"a ping of a call",
        {open, {kPing, 0, 1, "12345678"}},
-       "frame 1 (PING of call 1): not 8 bytes on call 0"},
+       "frame 1 (PING of call 1): expected 8 bytes on call 0"},
       {"headers of a client",
        {open, {kHeaders, 0, 1, fields({})}},
        "frame 1 (HEADERS of call 1): only a server sends it"},
@@ -311,19 +313,19 @@ const std::vector<Wrong>& wrong_for_servers() {
        "frame 0 (OPEN of call 1): its headers are longer than the frame"},
       {"something behind",
        {{kOpen, 0, 1, open_payload() + "x"}},
-       "frame 0 (OPEN of call 1): something follows its headers"},
+       "frame 0 (OPEN of call 1): extra bytes after the headers"},
       {"no method",
        {{kOpen, 0, 1, open_payload("")}},
-       "frame 0 (OPEN of call 1): a method or an authority that may not be"},
+       "frame 0 (OPEN of call 1): invalid method or authority"},
       {"a method with a newline",
        {{kOpen, 0, 1, open_payload("/a\n")}},
-       "frame 0 (OPEN of call 1): a method or an authority that may not be"},
+       "frame 0 (OPEN of call 1): invalid method or authority"},
       {"a name with capitals",
        {{kOpen, 0, 1, open_payload("/p", {{"Token", "x"}})}},
-       "frame 0 (OPEN of call 1): header 0 has a name or a value that may not be"},
+       "frame 0 (OPEN of call 1): header 0 has an invalid name or value"},
       {"a value with a control character",
        {{kOpen, 0, 1, open_payload("/p", {{"a", "x"}, {"b", "x\r\ny"}})}},
-       "frame 0 (OPEN of call 1): header 1 has a name or a value that may not be"},
+       "frame 0 (OPEN of call 1): header 1 has an invalid name or value"},
   };
   return kWrong;
 }
@@ -351,17 +353,17 @@ TEST(Tcp, FramesThatAClientRefuses) {
        "frame 0 (FINISH of call 2): the call was never opened"},
       {"a half-close of a server",
        {{kHalfClose, 0, 1, ""}},
-       "frame 0 (HALF_CLOSE of call 1): not a client's, or not empty"},
+       "frame 0 (HALF_CLOSE of call 1): expected an empty frame from a client"},
       {"a last message of a server", {{kData, kLast, 1, "x"}}, "frame 0 (DATA of call 1): unknown flags"},
       {"headers after a message",
        {{kData, 0, 1, "x"}, {kHeaders, 0, 1, fields({})}},
-       "frame 1 (HEADERS of call 1): headers come once, and first"},
+       "frame 1 (HEADERS of call 1): headers must be sent once, before any message"},
       {"headers inside a message",
        {{kData, kMore, 1, u32(9) + "x"}, {kHeaders, 0, 1, fields({})}},
-       "frame 1 (HEADERS of call 1): it comes inside a message"},
+       "frame 1 (HEADERS of call 1): unexpected frame inside a message"},
       {"an end inside a message",
        {{kData, kMore, 1, u32(9) + "x"}, {kFinish, 0, 1, finish_payload(0)}},
-       "frame 1 (FINISH of call 1): it comes inside a message"},
+       "frame 1 (FINISH of call 1): unexpected frame inside a message"},
       {"a message after the end",
        {{kData, 0, 1, "x"}, {kData, 0, 1, "y"}, {kFinish, 0, 1, finish_payload(0)}, {kData, 0, 1, "z"}},
        "frame 3 (DATA of call 1): the call's messages had ended"},
@@ -370,10 +372,10 @@ TEST(Tcp, FramesThatAClientRefuses) {
        "frame 0 (FINISH of call 1): its fields are longer than the frame"},
       {"something behind the end",
        {{kFinish, 0, 1, finish_payload(0) + "x"}},
-       "frame 0 (FINISH of call 1): something follows its trailers"},
+       "frame 0 (FINISH of call 1): extra bytes after the trailers"},
       {"a goaway cut short",
        {{kGoaway, 0, 0, u32(1)}},
-       "frame 0 (GOAWAY of call 0): not a number, a code and a text on call 0"},
+       "frame 0 (GOAWAY of call 0): expected a call number, a code and a text on call 0"},
   };
   for (const Wrong& w : kWrong) {
     SCOPED_TRACE(w.name);
@@ -392,7 +394,7 @@ TEST(Tcp, FramesThatAClientRefuses) {
 TEST(Tcp, AFrameAboveTheLimitIsNotWaitedFor) {
   Raw raw(true, {}, {{"max-frame", "16384"}});
   EXPECT_FALSE(raw.send(frame(0, kData, 0, 1, std::string(16'385, 'x')).substr(0, kHead)));
-  EXPECT_EQ(reason(raw), "frame 0: 16385 bytes of payload, 16384 are the most");
+  EXPECT_EQ(reason(raw), "frame 0: 16385 bytes of payload, 16384 is the limit");
 }
 
 // ---- Ends --------------------
@@ -426,7 +428,7 @@ TEST(Tcp, GoawayRefusesWhatItDoesNotCover) {
   raw.open();
   raw.put(kGoaway, 0, 0, u32(1) + u32(0) + text32("upgrade"));
   EXPECT_EQ(raw.reader->code, 14u) << "the second call was never looked at";
-  EXPECT_EQ(raw.reader->end_text, "the server did not look at the call: upgrade");
+  EXPECT_EQ(raw.reader->end_text, "the server did not process the call: upgrade");
   EXPECT_FALSE(first->ended);
   raw.open();
   EXPECT_FALSE(raw.status.ok());
@@ -496,7 +498,7 @@ TEST(Tcp, UselessFrames) {
     const bool ping = type == kPing || type == kPong;
     int sent = 0;
     while (sent < 20'000 && raw.put(type, type == kData ? kMore : 0, ping ? 0 : 1, payload)) ++sent;
-    EXPECT_TRUE(went(raw, "too many frames that move nothing forward")) << sent << raw.failure();
+    EXPECT_TRUE(went(raw, "too many frames without progress")) << sent << raw.failure();
     EXPECT_LT(sent, 10'100);
   };
   flood("credit", kCredit, u32(1) + u32(0));
@@ -569,7 +571,7 @@ TEST(Tcp, MessagesWithoutCreditAreBounded) {
   int sent = 0;
   while (sent < 10'000 && raw.put(kData, 0, 1, "")) ++sent;
   EXPECT_EQ(sent, 256);
-  EXPECT_EQ(reason(raw), "frame 257 (DATA of call 1): a message beyond the window");
+  EXPECT_EQ(reason(raw), "frame 257 (DATA of call 1): the message count exceeds the window");
   EXPECT_LT(raw.connection->peak_charge(), 65'536);
 }
 
@@ -682,10 +684,10 @@ TEST(Tcp, MetadataThatMayNotTravel) {
     return std::string(raw.client->open_call(info, reader.get(), writer.out()).text());
   };
   EXPECT_EQ(open({{"ok", "fine"}}), "");
-  EXPECT_EQ(open({{"Not", "fine"}}), "transport-tcp: metadata with a name or a value that may not be");
-  EXPECT_EQ(open({{"not", "fi\nne"}}), "transport-tcp: metadata with a name or a value that may not be");
+  EXPECT_EQ(open({{"Not", "fine"}}), "transport-tcp: invalid metadata name or value");
+  EXPECT_EQ(open({{"not", "fi\nne"}}), "transport-tcp: invalid metadata name or value");
   EXPECT_EQ(open({{"not-bin", std::string(70'000, 'x')}}), "transport-tcp: metadata larger than a frame");
-  EXPECT_EQ(open({}, ""), "transport-tcp: a method that may not be");
+  EXPECT_EQ(open({}, ""), "transport-tcp: invalid method name");
 }
 
 }  // namespace
