@@ -3,7 +3,7 @@
 install(FILES ${PROJECT_SOURCE_DIR}/plugins.toml DESTINATION etc/quorate)
 install(FILES ${PROJECT_SOURCE_DIR}/packaging/quorate.service DESTINATION lib/systemd/system)
 # The documents lie to each other as in the tree: their links lead on, to the plugins' options among others.
-foreach(document README.md CONTRIBUTING.md LICENSE Procfile plugins.toml)
+foreach(document README.md CONTRIBUTING.md LICENSE NOTICE Procfile plugins.toml)
   install(FILES ${PROJECT_SOURCE_DIR}/${document} DESTINATION share/doc/quorate)
 endforeach()
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION share/doc/quorate)
