@@ -1,0 +1,144 @@
+// scripts/lint-new and its place in CI, on a tiny project that has copies of our scripts and no git history.
+#include <gtest/gtest.h>
+
+#include <filesystem>
+
+#include "support/process.h"
+
+namespace quorate::test {
+namespace {
+namespace fs = std::filesystem;
+
+const std::string kBadCpp = "inline bool same(int a) { return a == a; }\n";
+const std::string kBadShell = "#!/bin/sh\necho $1\n";
+const std::string kBadStyle = "import os\n";
+const std::string kBadTypes = "#!/usr/bin/env python3\nnumber: int = 'text'\n";
+
+class Lint : public testing::Test {
+ protected:
+  void SetUp() override {
+    for (const char* file : {"dev", ".ci/run", ".clang-tidy", ".flake8", "CMakePresets.json",
+                             "scripts/lint-new", "scripts/test-report"}) {
+      write(file, "");
+      fs::copy_file(fs::path(QUORATE_SOURCE_DIR) / file, root_ / file, fs::copy_options::overwrite_existing);
+    }
+    exempt("");
+    configure("release", "-O2 -flto -ffat-lto-objects");
+  }
+
+  void write(const std::string& name, const std::string& text) {
+    fs::create_directories((root_ / name).parent_path());
+    write_text(root_ / name, text);
+    fs::permissions(root_ / name, fs::perms::owner_all);
+  }
+
+  void exempt(const std::string& lines) {
+    write("scripts/lint-exempt.txt", "dev\n.ci/run\nscripts/lint-new\nscripts/test-report\n" + lines);
+  }
+
+  void configure(const std::string& preset, const std::string& flags) {
+    const std::string root = root_.string();
+    write("build/" + preset + "/compile_commands.json",
+          R"([{"file": ")" + root + R"(/core/new.cc", "command": "c++ -I)" + root + "/core " + flags +
+              R"( -std=c++20 -Winvalid-pch -include cmake_pch.hxx -o new.o -c core/new.cc"}])");
+  }
+
+  Ended start(const std::string& script, std::vector<std::string> arguments = {}) {
+    arguments.insert(arguments.begin(), root_ / script);
+    return run({arguments, {"XDG_CACHE_HOME=" + folder_ / "cache", "QUORATE_PRESET=release"}},
+               Millis(300000));
+  }
+
+  static bool says(const Ended& ended, const std::string& text) {
+    return ended.out.find(text) != std::string::npos;
+  }
+
+  const TempDir folder_;
+  fs::path root_ = fs::canonical(folder_.path()) / "project";
+};
+
+TEST_F(Lint, AnErrorOfEachLanguageFailsInANewFileAndPassesInAnExemptOne) {
+  const std::vector<std::pair<std::string, std::string>> planted = {
+      {"core/new.cc", kBadCpp},
+      {"core/unused.h", kBadCpp},
+      {"tests/null_test.cc", "int f() {\n  int* p = nullptr;\n  return *p;\n}\n"},
+      {"scripts/shell", kBadShell},
+      {"tests/style.py", kBadStyle},
+      {"scripts/types", kBadTypes}};
+  std::string list;
+  for (const auto& [name, text] : planted) {
+    write(name, text);
+    list.append(name).append("\n");
+  }
+  write("tests/types.py", kBadTypes);  // tests need no types
+  const Ended failed = start("scripts/lint-new");
+  EXPECT_EQ(failed.code, 1) << failed.err;
+  for (const auto& [name, text] : planted)
+    EXPECT_TRUE(says(failed, name + ":")) << name << "\n" << failed.out;
+  EXPECT_TRUE(says(failed, " 6 with findings")) << failed.out;
+  EXPECT_TRUE(says(start("scripts/lint-new", {root_ / "scripts/shell"}), " 1 with findings"));
+
+  exempt(list);
+  const Ended passed = start("scripts/lint-new");
+  EXPECT_EQ(passed.code, 0) << passed.out << passed.err;
+}
+
+TEST_F(Lint, AMovedFileStaysExemptAndItsNamesakeDoesNot) {
+  exempt("scripts/old.sh\n");
+  write("scripts/moved/old.sh", kBadShell);
+  EXPECT_EQ(start("scripts/lint-new").code, 0);
+  write("tests/old.sh", kBadShell);
+  const Ended failed = start("scripts/lint-new");
+  EXPECT_TRUE(says(failed, "tests/old.sh:") && says(failed, " 1 with findings")) << failed.out;
+}
+
+TEST_F(Lint, FindingsCountInNewHeadersOnly) {
+  write("core/header.h", kBadCpp);
+  write("core/new.cc", "#include <header.h>\n");
+  exempt("core/header.h\n");
+  EXPECT_EQ(start("scripts/lint-new").code, 0);
+  exempt("");
+  EXPECT_TRUE(says(start("scripts/lint-new"), "core/header.h:"));
+  // A file that does not compile was not checked.
+  exempt("core/header.h\n");
+  write("core/header.h", "#include \"missing.h\"\n");
+  EXPECT_EQ(start("scripts/lint-new").code, 1);
+}
+
+TEST_F(Lint, TheCacheServesOtherCheckoutsAndPresetsUntilAnInputChanges) {
+  write("core/inner.h", "\n");
+  write("core/outer.h", "#include \"inner.h\"\n");
+  write("core/new.cc", "#include \"outer.h\"\n#ifdef BAD\n" + kBadCpp + "#endif\n");
+  EXPECT_TRUE(says(start("scripts/lint-new"), " 0 from the cache, 0 with findings"));
+  fs::rename(root_, root_.parent_path() / "other");
+  root_.replace_filename("other");
+  configure("dev", "-O1 -D_GLIBCXX_ASSERTIONS");
+  const auto lint = [&] { return start("scripts/lint-new", {"--build", root_ / "build/dev"}); };
+  EXPECT_TRUE(says(lint(), " 1 from the cache, 0 with findings"));
+  write(".clang-tidy", read_text(root_ / ".clang-tidy") + "# changed\n");
+  EXPECT_TRUE(says(lint(), " 0 from the cache, 0 with findings"));
+  configure("dev", "-DBAD");
+  EXPECT_EQ(lint().code, 1);
+  configure("dev", "");
+  write("core/inner.h", kBadCpp);
+  EXPECT_EQ(lint().code, 1);
+  EXPECT_EQ(lint().code, 1) << "findings are never cached";
+}
+
+TEST_F(Lint, AFindingFailsCi) {
+  write("scripts/install-deps", "#!/bin/sh\n");
+  write("CMakeLists.txt",
+        "cmake_minimum_required(VERSION 3.25)\nproject(tiny NONE)\nenable_testing()\n"
+        "add_test(NAME tiny COMMAND true)\n");
+  const Ended passed = start(".ci/run");
+  EXPECT_EQ(passed.code, 0) << passed.out << passed.err;
+  EXPECT_TRUE(passed.out.ends_with("\n1 passed, 0 failed, 0 skipped\n")) << passed.out;
+  write("scripts/planted", kBadShell);
+  const Ended failed = start(".ci/run");
+  EXPECT_EQ(failed.code, 1) << failed.err;
+  EXPECT_TRUE(says(failed, "scripts/planted:")) << failed.out;
+  EXPECT_TRUE(failed.out.ends_with("\n1 passed, 1 failed, 0 skipped\n")) << failed.out;
+}
+
+}  // namespace
+}  // namespace quorate::test
