@@ -42,6 +42,7 @@ uint64_t at_most(Config* config, const char* name, uint64_t value, uint64_t max)
 }
 
 bool is_default(const FlagRow& row, const FlagValue& value) {
+  if (value.text.empty()) return true;  // asks for nothing
   if (row.type == FlagType::kBool) return parse_bool(value.text) == parse_bool(row.default_text);
   if (row.type == FlagType::kDuration) return parse_duration(value.text) == parse_duration(row.default_text);
   if (row.type == FlagType::kUnsigned) return parse_unsigned(value.text) == parse_unsigned(row.default_text);
@@ -75,7 +76,8 @@ Status one_of(const FlagValues& values, const char* name, std::initializer_list<
 }
 
 Status read_urls(const FlagValues& values, const char* name, bool to_listen, std::vector<Url>* out) {
-  if (Status s = at(values, name, parse_urls(values.text(name), out)); !s.ok()) return s;
+  const bool is_only_published = std::string_view(name) == "advertise-client-urls";
+  if (Status s = at(values, name, parse_urls(values.text(name), out, is_only_published)); !s.ok()) return s;
   for (const Url& url : *out) {
     if (to_listen && url.is_secure())
       return invalid(values.where(name) + ": " + url.text + ": there is no TLS yet; use http or unix");

@@ -23,7 +23,7 @@ bool is_port(std::string_view text) {
 }
 
 // "host:port" or "[v6]:port".
-Status split_authority(std::string_view authority, Url* out) {
+Status split_authority(std::string_view authority, Url* out, bool any_port) {
   Status malformed = invalid("URL address does not have the form \"host:port\": " + out->text);
   size_t colon = authority.rfind(':');
   if (colon == std::string_view::npos) return malformed;
@@ -36,7 +36,9 @@ Status split_authority(std::string_view authority, Url* out) {
   }
   out->host = host;
   out->port = authority.substr(colon + 1);
-  if (!is_port(out->port)) return invalid("the port is not a number from 0 to 65535: " + out->text);
+  const bool is_digits = out->port.find_first_not_of("0123456789") == std::string::npos;
+  if (any_port ? !is_digits : !is_port(out->port))
+    return invalid("the port is not a number from 0 to 65535: " + out->text);
   return {};
 }
 
@@ -52,7 +54,7 @@ std::string Url::address() const {
   return (host.find(':') == std::string::npos ? host : "[" + host + "]") + ":" + port;
 }
 
-Status parse_url(std::string_view given, Url* out) {
+Status parse_url(std::string_view given, Url* out, bool is_only_published) {
   std::string_view text = trimmed(given);
   *out = {};
   out->text = text;
@@ -76,17 +78,21 @@ Status parse_url(std::string_view given, Url* out) {
   }
   if (!has_authority) return invalid("URL address does not have the form \"host:port\": " + out->text);
   rest.remove_prefix(2);
+  if (is_only_published) {
+    rest = rest.substr(0, rest.find_first_of("?#"));
+    rest.remove_prefix(rest.rfind('@') + 1);
+  }
   if (rest.find('/') != std::string_view::npos) return invalid("URL must not contain a path: " + out->text);
   if (rest.find_first_of("?#@") != std::string_view::npos)
     return invalid("URL must not contain a user, query or fragment: " + out->text);
-  return split_authority(rest, out);
+  return split_authority(rest, out, is_only_published);
 }
 
-Status parse_urls(std::string_view text, std::vector<Url>* out) {
+Status parse_urls(std::string_view text, std::vector<Url>* out, bool is_only_published) {
   out->clear();
   for (const std::string& part : split_list(text)) {
     Url url;
-    if (Status s = parse_url(part, &url); !s.ok()) return s;
+    if (Status s = parse_url(part, &url, is_only_published); !s.ok()) return s;
     out->push_back(std::move(url));
   }
   std::sort(out->begin(), out->end(), [](const Url& a, const Url& b) { return a.text < b.text; });

@@ -23,9 +23,10 @@ struct Url {
   std::string address() const;
 };
 
-plugin::Status parse_url(std::string_view text, Url* out);
+// `is_only_published`: the node never connects to it, so a user, a query and any port pass, as in etcd.
+plugin::Status parse_url(std::string_view text, Url* out, bool is_only_published = false);
 // Comma-separated; sorted, without repetitions. Empty text: none.
-plugin::Status parse_urls(std::string_view text, std::vector<Url>* out);
+plugin::Status parse_urls(std::string_view text, std::vector<Url>* out, bool is_only_published = false);
 std::vector<std::string> texts_of(const std::vector<Url>& urls);
 
 // Listening needs an IP, localhost or a socket, no other name.

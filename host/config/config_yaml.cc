@@ -133,14 +133,18 @@ class Reader {
     std::vector<Entry> entries;
     if (Status s = flatten(map, prefix, 0, &entries); !s.ok()) return s;
     std::map<std::string, const Entry*> last;
-    for (const Entry& entry : entries) last[lower_case(entry.key)] = &entry;
+    for (const Entry& entry : entries) {
+      // etcd sorts the keys before it reads them, so "name" wins over "Name" wherever it stands.
+      const Entry*& winner = last[lower_case(entry.key)];
+      if (winner == nullptr || entry.key >= winner->key) winner = &entry;
+    }
     for (const Entry& entry : entries) {
       const std::string key = lower_case(entry.key);
       Status status;
       if (const Entry* winner = last[key]; winner != &entry) {
         if (!entry.is_merged)
           notices_->push_back({Notice::Level::kWarn,
-                               "key is repeated; the last one is used",
+                               "key is repeated; this occurrence is ignored",
                                {{"key", entry.key}, {"at", entry.at}, {"used", winner->at}}});
       } else if (maps_.count(key) != 0) {
         status = read_section(entry.at, key, entry.value);

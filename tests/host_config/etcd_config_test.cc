@@ -88,11 +88,14 @@ TEST(EtcdYaml, TheLastOfRepeatedKeysWinsAndCaseIsIgnored) {
   const Outcome twice = from_yaml("name: node1\nsnapshot-count: 500\nsnapshot-count: 900\n");
   EXPECT_EQ(twice.error, "");
   EXPECT_EQ(twice.config.node.snapshot_entries, 900u);
-  EXPECT_TRUE(has(twice.warnings, "key is repeated; the last one is used key=snapshot-count"));
+  EXPECT_TRUE(has(twice.warnings, "key is repeated; this occurrence is ignored key=snapshot-count"));
   const Outcome capital = from_yaml("Name: node1\nSocket-Options:\n  Reuse-Port: true\n");
   EXPECT_EQ(capital.error + capital.warnings, "");
   EXPECT_EQ(capital.config.node.name, "node1");
   EXPECT_TRUE(capital.config.reuse_port);
+  // As etcd 3.7.1 answered.
+  EXPECT_EQ(from_yaml("name: a\nName: b\n").config.node.name, "a");
+  EXPECT_EQ(from_yaml("name: a\n<<: {name: b}\n").config.node.name, "b");
 }
 
 TEST(EtcdYaml, MergeKeysAreRead) {
@@ -173,6 +176,16 @@ TEST(EtcdFlags, UnusualValuesAreAcceptedWithAWarning) {
   const Outcome revisions = from_flags({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"});
   EXPECT_EQ(revisions.error, "");
   EXPECT_TRUE(has(revisions.warnings, "is not a number of revisions"));
+}
+
+TEST(EtcdFlags, HarmlessOdditiesAreAccepted) {
+  EXPECT_EQ(from_flags({"--auth-token="}).error, "");
+  EXPECT_EQ(
+      from_flags({"--socket-reuse-port", "--listen-peer-urls=http://0.0.0.0:7,http://127.0.0.1:7"}).error,
+      "");
+  for (const char* url : {"http://u:p@a:1", "http://a:", "http://a:1?x"})
+    EXPECT_EQ(from_flags({std::string("--advertise-client-urls=") + url}).config.node.client_urls,
+              std::vector<std::string>{url});
 }
 
 TEST(EtcdFlags, LogSettingsAreAccepted) {

@@ -214,7 +214,7 @@ TEST(Program, APluginIsThereOnlyOnce) {
        ":7: transport.plugin: \\\"transport-grpc\\\" is listed twice\""},
       // The same file under another name.
       {"plugin = 'transport-other'\npath = '" + grpc + "'\n",
-       ":7: plugin " + grpc + ": is named grpc, where other is wanted; check"},
+       ":7: plugin " + grpc + ": is named grpc, but other is expected; check"},
   };
   for (const auto& c : kCases) {
     const std::string file = folder.write("p.toml", begin + c.second);

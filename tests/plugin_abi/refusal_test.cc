@@ -1,4 +1,5 @@
 // Every row of kRefusals, made to happen, with its exact text; a last test proves that none is missing.
+#include <elf.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/mman.h>
@@ -356,6 +357,7 @@ TEST_F(RefusalTest, ASegmentThatIsNotThere) {
     std::memcpy(&segments, bytes.data() + 32, 8);
     const uint64_t size = bytes.size();
     std::memcpy(bytes.data() + segments + 8, &size, 8);  // the first one's offset
+    put_u32(bytes, segments, PT_LOAD);                   // some linkers put another type first
   });
   expect(load(request(path)), Refusal::kTruncated, path, {"segment 0 is not within the file"});
 }
