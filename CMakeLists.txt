@@ -20,7 +20,7 @@ add_custom_target(quorate_node ALL)
 add_subdirectory(core)
 add_subdirectory(plugins)
 add_subdirectory(host)
-quorate_optimise_at_link(quorate quorate_core quorate_host transport-grpc transport-tcp)
+quorate_optimise_at_link(quorate quorate_core quorate_host transport-grpc transport-http transport-tcp)
 if(TARGET quorate)
   add_dependencies(quorate_node quorate)
   # Each plugin gets its checksum, by which the host notices that its file was damaged.

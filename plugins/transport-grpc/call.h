@@ -40,6 +40,7 @@ struct Call {
   bool asked = false;       // its request is there: the end, or all messages that core takes
   bool in_work = false;     // as `asked`, and no sign of the answer, or not all of a long one
   bool may_wait = false;    // core is done with what has come: the answer may need a later call
+  bool skips_body = false;  // after an early response the rest of the request is read and dropped
   bool discarding = false;  // what still arrives is of no use
 
   // Outgoing.

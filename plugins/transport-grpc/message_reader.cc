@@ -9,6 +9,7 @@ constexpr uint64_t kFirstBlock = 256;
 }
 
 uint32_t MessageReader::announced() const {
+  if (is_http()) return filled() > kFirstBlock ? max_http_size_ : static_cast<uint32_t>(filled());
   return static_cast<uint32_t>(prefix_[1]) << 24 | static_cast<uint32_t>(prefix_[2]) << 16 |
          static_cast<uint32_t>(prefix_[3]) << 8 | prefix_[4];
 }
@@ -28,6 +29,7 @@ MessageReader::Outcome MessageReader::read_prefix(const uint8_t** data, uint64_t
 
 MessageReader::Outcome MessageReader::feed(const uint8_t** data, uint64_t* size, uint64_t max_message,
                                            plugin::Buffer* message) {
+  if (is_http()) return feed_http(data, size, message);
   if (prefix_size_ < sizeof prefix_) {
     if (Outcome prefix = read_prefix(data, size, max_message); prefix != Outcome::kMessage) return prefix;
   }
@@ -51,6 +53,29 @@ MessageReader::Outcome MessageReader::feed(const uint8_t** data, uint64_t* size,
   return Outcome::kMessage;
 }
 
+MessageReader::Outcome MessageReader::feed_http(const uint8_t** data, uint64_t* size,
+                                                plugin::Buffer* message) {
+  const uint64_t end = http_->find_message_end({*data, *size});
+  const uint64_t take = end == 0 ? *size : std::min(end, *size);
+  if (filled() + take > max_http_size_) return Outcome::kTooLarge;
+  prefix_size_ = sizeof prefix_;
+  grow(filled() + take);
+  std::memcpy(rest_->fill + rest_->filled, *data, take);
+  rest_->filled += take;
+  *data += take;
+  *size -= take;
+  if (end == 0) return Outcome::kNeedMore;
+  *message = take_message();
+  return Outcome::kMessage;
+}
+
+plugin::Buffer MessageReader::take_message() {
+  plugin::Buffer message = rest_->partial.slice(0, rest_->filled);
+  drop_partial();
+  prefix_size_ = 0;
+  return message;
+}
+
 void MessageReader::drop_partial() {
   rest_->partial = plugin::Buffer();
   rest_->filled = rest_->capacity = 0;
@@ -62,7 +87,7 @@ void MessageReader::grow(uint64_t at_least) {
   Rest& r = rest();
   if (at_least <= r.capacity) return;
   uint64_t capacity = std::max({at_least, r.capacity * 2, kFirstBlock});
-  capacity = std::min<uint64_t>(capacity, announced());
+  capacity = std::min<uint64_t>(capacity, is_http() ? max_http_size_ : announced());
   uint8_t* fill = nullptr;
   plugin::Buffer larger = plugin::Buffer::allocate(capacity, &fill);
   if (r.filled != 0) std::memcpy(fill, r.fill, r.filled);
@@ -97,6 +122,7 @@ plugin::Buffer MessageReader::unpark() {
 
 void MessageReader::reset() {
   accepts_compressed_ = false;
+  http_ = nullptr;
   prefix_size_ = 0;
   rest_.reset();
 }

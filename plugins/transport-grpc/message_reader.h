@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "quorate/plugin/base.h"
+#include "quorate/plugin/http.h"
 
 namespace quorate::grpc {
 
@@ -39,6 +39,17 @@ class MessageReader {
   plugin::ByteView parked() const { return rest_ == nullptr ? plugin::ByteView() : rest_->parked.view(); }
   plugin::Buffer unpark();
 
+  // From now on the bytes are the body of a plain HTTP request, and `reader` says where its messages end. A
+  // long message counts as announced with `max_size`.
+  void read_http_body(plugin::HttpReader* reader, uint32_t max_size) {
+    http_ = reader;
+    max_http_size_ = max_size;
+    prefix_[0] = 0;
+  }
+  bool is_http() const { return http_ != nullptr; }
+  // The message so far. REQUIRES: inside_message(), and some of its bytes have arrived.
+  plugin::Buffer take_message();
+
   // Bytes kept raw until there is credit again.
   void hold(const uint8_t* data, uint64_t size);
   uint64_t held() const { return rest_ == nullptr ? 0 : rest_->held.size() - rest_->held_offset; }
@@ -63,6 +74,7 @@ class MessageReader {
     plugin::Buffer parked;
   };
   Outcome read_prefix(const uint8_t** data, uint64_t* size, uint64_t max_message);
+  Outcome feed_http(const uint8_t** data, uint64_t* size, plugin::Buffer* message);
   void grow(uint64_t at_least);
   void drop_partial();
   uint64_t filled() const { return rest_ == nullptr ? 0 : rest_->filled; }
@@ -72,6 +84,8 @@ class MessageReader {
   }
 
   std::unique_ptr<Rest> rest_;
+  plugin::HttpReader* http_ = nullptr;  // the call holds the reference
+  uint32_t max_http_size_ = 0;
   uint8_t prefix_[5] = {};
   uint8_t prefix_size_ = 0;
   bool accepts_compressed_ = false;

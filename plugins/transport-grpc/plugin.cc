@@ -5,7 +5,7 @@
 #include "client_session.h"
 #include "options.h"
 #include "quorate/plugin/abi.h"
-#include "quorate/plugin/transport.h"
+#include "quorate/plugin/http.h"
 #include "server_session.h"
 
 namespace quorate::grpc {
@@ -18,11 +18,12 @@ using plugin::Status;
 constexpr char kPreface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr uint64_t kPrefaceSize = sizeof kPreface - 1;
 
-class GrpcTransport final : public plugin::Counted<plugin::Transport> {
+class GrpcTransport final : public plugin::Counted<plugin::Transport>, public plugin::HttpTransport {
  public:
   explicit GrpcTransport(const Options& options) : options_(options) {}
 
   void* query(const char* id) noexcept override {
+    if (std::strcmp(id, plugin::HttpTransport::kId) == 0) return static_cast<plugin::HttpTransport*>(this);
     return std::strcmp(id, plugin::Transport::kId) == 0 ? static_cast<plugin::Transport*>(this) : nullptr;
   }
   // An ALPN other than h2 is someone else's; without one the preface decides.
@@ -35,7 +36,12 @@ class GrpcTransport final : public plugin::Counted<plugin::Transport> {
   ByteView alpn() noexcept override { return {"h2", 2}; }
   Status serve(plugin::Connection* connection, plugin::CallHandler* handler,
                plugin::Session** out) noexcept override {
-    return plugin::guarded([&] { return ServerSession::make(connection, options_, handler, common_, out); });
+    return serve_http(connection, handler, nullptr, out);
+  }
+  Status serve_http(plugin::Connection* connection, plugin::CallHandler* calls, plugin::HttpHandler* requests,
+                    plugin::Session** out) noexcept override {
+    return plugin::guarded(
+        [&] { return ServerSession::make(connection, options_, calls, requests, common_, out); });
   }
   Status dial(plugin::Connection* connection, const plugin::DialInfo& info,
               plugin::ClientSession** out) noexcept override {

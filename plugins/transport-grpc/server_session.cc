@@ -182,6 +182,11 @@ void ServerCall::end_response(plugin::View<plugin::Header> trailers) {
 }
 
 bool ServerCall::submit_end_of_body() {
+  if (is_http_) {  // no trailers: END_STREAM goes with the data
+    if (!std::exchange(has_body, true))
+      nghttp2_submit_data(session->http2(), NGHTTP2_FLAG_END_STREAM, stream_id, session->body_of(this));
+    return false;
+  }
   has_trailers_ = true;
   HeaderList& list = session->scratch_headers();
   add_status(&list);
@@ -213,7 +218,7 @@ void ServerCall::answer_at_once(uint32_t http_status, uint32_t code, std::string
 
 void ServerCall::reset() {
   reset_call();
-  has_trailers_ = false;
+  is_http_ = has_trailers_ = false;
   code_ = 0;
   content_type_.reset();
   ending_.reset();
@@ -222,6 +227,7 @@ void ServerCall::reset() {
 
 void RequestHead::reset() {
   fields.clear();
+  plain_fields.clear();
   encoding.clear();
   bad_content_type.clear();
   method.clear();
@@ -264,8 +270,10 @@ void Spare::keep(std::unique_ptr<RequestHead> head) {
 // ---- ServerSession --------------------
 
 Status ServerSession::make(plugin::Connection* connection, const Options& options,
-                           plugin::CallHandler* handler, const Common& common, plugin::Session** out) {
+                           plugin::CallHandler* handler, plugin::HttpHandler* http, const Common& common,
+                           plugin::Session** out) {
   auto session = plugin::Ref<ServerSession>::adopt(new ServerSession(connection, options, handler, common));
+  session->http_ = http;
   Status status = session->start();
   if (status.ok()) *out = session.detach();
   return status;
@@ -275,7 +283,7 @@ ServerSession::ServerSession(plugin::Connection* connection, const Options& opti
                              plugin::CallHandler* handler, const Common& common)
     : SessionOf(connection, options, true),
       handler_(handler),
-      is_gated_(connection->info().role == plugin::ListenerRole::kClient),
+      is_gated_(connection->info().role != plugin::ListenerRole::kPeer),
       may_wait_(more_waiting(limits_, options_)),
       share_(common.unread),
       waiting_(common.unread.waiting),
@@ -478,6 +486,8 @@ void ServerSession::begin_fields(Call* call) {
 
 void ServerSession::field(Call* base, std::string_view name, std::string_view value) {
   RequestHead& head = *head_;
+  const bool may_be_plain = http_ != nullptr && (!head.is_grpc || handler_ == nullptr);
+  if (may_be_plain && name[0] != ':') head.plain_fields.add(name, value);
   switch (name.size()) {
     case 2:
       if (name == "te") return;  // grpc-go does not look at it
@@ -604,7 +614,11 @@ void ServerSession::headers_complete(Call* base, bool end_stream) {
   }
   call->headers_done = true;
   std::unique_ptr<RequestHead> head = std::move(head_);
-  if (!refused(call, *head)) hand_over(call, head.get());
+  if (http_ != nullptr && (!head->is_grpc || handler_ == nullptr)) {
+    hand_over_http(call, head.get());
+  } else if (!refused(call, *head)) {
+    hand_over(call, head.get());
+  }
   spare_->keep(std::move(head));
   if (end_stream && !call->discarding) tell_half_close(call);
 }
@@ -633,7 +647,11 @@ void ServerSession::hand_over(ServerCall* call, RequestHead* head) {
 
 void ServerSession::refuse_message(Call* base, uint32_t code, std::string_view why) {
   auto* call = static_cast<ServerCall*>(base);
-  call->finish(code, {why.data(), why.size()}, {});
+  if (call->is_http_) {
+    call->refuse_http(code == kGrpcResourceExhausted ? 413 : 503, why);
+  } else {
+    call->finish(code, {why.data(), why.size()}, {});
+  }
   end(call, EndCause::kProtocolError, code, why);
 }
 
@@ -642,6 +660,7 @@ void ServerSession::refuse_message(Call* base, uint32_t code, std::string_view w
 void ServerSession::abandon(Call* base) {
   auto* call = static_cast<ServerCall*>(base);
   if (!call->headers_done) return reset_stream(call, NGHTTP2_REFUSED_STREAM);
+  if (call->is_http_) return call->refuse_http(503, kOverBudget);
   if (call->has_trailers_) return reset_stream(call, NGHTTP2_INTERNAL_ERROR);
   put_off_head(nullptr);
   call->finishing = true;

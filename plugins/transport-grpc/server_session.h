@@ -24,7 +24,8 @@ struct RequestHead {
     std::string text;
   };
   HeaderBlock fields;
-  std::string encoding;  // the request's grpc-encoding, unless identity
+  HeaderBlock plain_fields;  // as they came, until the content type shows that the request is gRPC
+  std::string encoding;      // the request's grpc-encoding, unless identity
   std::string bad_content_type;
   std::string method;  // unless POST
   uint32_t hosts = 0;
@@ -51,6 +52,7 @@ class ServerCall final : public SharedCall<plugin::ServerWriter>, public plugin:
  private:
   friend class ServerSession;
   friend class Spare;
+  friend class HttpCall;
   // What only some calls have to say at their end: kept until the body has been sent.
   struct Ending {
     std::string text;  // percent-encoded
@@ -71,7 +73,13 @@ class ServerCall final : public SharedCall<plugin::ServerWriter>, public plugin:
   void answer_at_once(uint32_t http_status, uint32_t code, std::string_view text,
                       bool name_encodings = false);
   void reset();
+  // For a request that is not gRPC: server_http.cc.
+  void submit_http_head(uint32_t status, plugin::View<plugin::Header> headers, uint64_t body_size);
+  void finish_http();
+  void abort_http();
+  void refuse_http(uint32_t status, std::string_view why);
 
+  bool is_http_ = false;
   bool has_trailers_ = false;                  // they were submitted
   uint32_t code_ = 0;                          // of finish()
   std::unique_ptr<std::string> content_type_;  // null: "application/grpc"
@@ -105,8 +113,10 @@ struct Common {
 
 class ServerSession final : public SessionOf<plugin::Session>, private plugin::Intake::Client {
  public:
+  // `handler` or `http` may be null: the listener serves only the other kind of request.
   static plugin::Status make(plugin::Connection* connection, const Options& options,
-                             plugin::CallHandler* handler, const Common& common, plugin::Session** out);
+                             plugin::CallHandler* handler, plugin::HttpHandler* http, const Common& common,
+                             plugin::Session** out);
   plugin::Status data(plugin::ByteView bytes) override;
   plugin::Status flush() override;
   void drain() noexcept override;
@@ -120,7 +130,7 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   Call* begin_call(int32_t stream_id) override;
   void begin_fields(Call* call) override;
   uint64_t memory_of_fields(const Call* call) const override {
-    return head_ != nullptr && call == current_ ? head_->fields.memory() : 0;
+    return head_ != nullptr && call == current_ ? head_->fields.memory() + head_->plain_fields.memory() : 0;
   }
   void field(Call* call, std::string_view name, std::string_view value) override;
   void headers_complete(Call* call, bool end_stream) override;
@@ -138,6 +148,7 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void metadata_field(std::string_view name, std::string_view value);
   bool refused(ServerCall* call, const RequestHead& head);
   void hand_over(ServerCall* call, RequestHead* head);
+  void hand_over_http(ServerCall* call, RequestHead* head);
   plugin::Status let_in(CallShare* share);
   plugin::Status passed();
   void decompress_parked();
@@ -150,6 +161,7 @@ class ServerSession final : public SessionOf<plugin::Session>, private plugin::I
   void turn_away();
 
   plugin::CallHandler* handler_;
+  plugin::HttpHandler* http_ = nullptr;
   ServerCall* head_is_due_ = nullptr;  // its answer has begun, and nghttp2 does not know yet
   const bool is_gated_;                // other members may begin what they like
   const uint64_t may_wait_;            // bytes of calls that have not begun, whatever others have

@@ -512,7 +512,7 @@ int SessionCore::frame_sent(const nghttp2_frame& frame) {
       // RFC 9113 8.1: the answer is complete before the request is; ask the peer to stop sending.
       if (server_ && (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0 &&
           nghttp2_session_get_stream_remote_close(http2_, frame.hd.stream_id) == 0) {
-        nghttp2_submit_rst_stream(http2_, NGHTTP2_FLAG_NONE, frame.hd.stream_id, NGHTTP2_NO_ERROR);
+        stop_request(frame.hd.stream_id);
       }
       break;
     case NGHTTP2_RST_STREAM:
@@ -532,6 +532,17 @@ int SessionCore::frame_sent(const nghttp2_frame& frame) {
       break;
   }
   return 0;
+}
+
+void SessionCore::stop_request(int32_t stream_id) {
+  Call* call = call_of(stream_id);
+  if (call == nullptr || !call->skips_body || call->shed) {
+    nghttp2_submit_rst_stream(http2_, NGHTTP2_FLAG_NONE, stream_id, NGHTTP2_NO_ERROR);
+    return;
+  }
+  nghttp2_session_set_local_window_size(http2_, NGHTTP2_FLAG_NONE, stream_id, 1 << 30);
+  call->in.reset();
+  account(call);
 }
 
 // A header block that cannot be sent (too large for nghttp2) must not leave its call hanging.

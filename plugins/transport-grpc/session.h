@@ -211,6 +211,7 @@ class SessionCore {
   Call* largest_call() const;
   void charge_output(Call* call);
   void noise(uint64_t cost);
+  void stop_request(int32_t stream_id);
   void count_reset();
   void count_skipped();
   void watch_headers();
@@ -269,6 +270,10 @@ class SessionCore {
 };
 
 inline constexpr std::string_view kOverBudget = "grpc: the connection is over its memory budget; retry";
+inline std::string http_body_too_large(uint64_t limit) {
+  return "the request body is larger than its Content-Length, or than the limit of " + std::to_string(limit) +
+         " bytes; send less, or raise --max-request-bytes";
+}
 inline constexpr uint8_t kDrainPing[8] = {'q', 'd', 'r', 'a', 'i', 'n', 0, 1};
 inline constexpr uint8_t kAlivePing[8] = {'q', 'a', 'l', 'i', 'v', 'e', 0, 1};
 

@@ -524,6 +524,12 @@ void SessionCore::tell_half_close(Call* call) {
   if (!server_ || call->half_close_told || call->in.held() != 0 || call->reader == nullptr) return;
   if (call->is_parked) return;
   call->half_close_told = true;
+  if (call->in.is_http() && call->in.inside_message()) {
+    noise_.give(std::exchange(call->is_cut, false) ? 1 + kCutMessage : 1);
+    deliver(call, call->in.take_message());
+    account(call);
+    if (call->discarding) return;
+  }
   if (call->in.inside_message()) {
     refuse_message(call, kGrpcInternal, "unexpected EOF");
   } else {
@@ -534,6 +540,8 @@ void SessionCore::tell_half_close(Call* call) {
 void SessionCore::reject(Call* call, MessageReader::Outcome outcome) {
   switch (outcome) {
     case MessageReader::Outcome::kTooLarge:
+      if (call->in.is_http())
+        return refuse_message(call, kGrpcResourceExhausted, http_body_too_large(max_http_message(limits_)));
       refuse_message(call, kGrpcResourceExhausted,
                      "grpc: received message larger than max (" + std::to_string(call->in.announced()) +
                          " vs. " + std::to_string(limits_.max_receive_message) + ")");

@@ -1,0 +1,4 @@
+find_package(Boost 1.81 REQUIRED)
+
+file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
+quorate_add_plugin(transport-http SOURCES ${sources} LIBRARIES Boost::headers)
