@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <mutex>
 
+#include "host/commands/http_routes.h"
 #include "host/commands/main_check.h"
 #include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
@@ -111,6 +112,7 @@ class Run {
     // other members meanwhile. Those that are refused try again less and less often, and would stay away
     // longer than the start took.
     Status addresses = listen(config_.listen_client, ListenerRole::kClient);
+    if (addresses.ok()) addresses = listen(config_.listen_client_http, ListenerRole::kClient, true);
     // What a new member is made with stays in its data for good, and its peer URLs are likely to change when
     // an address cannot be had. Nor has it anything to read before it can answer others.
     if (!is_old && addresses.ok()) addresses = listen(config_.listen_peer, ListenerRole::kPeer);
@@ -118,6 +120,7 @@ class Run {
     // Another process on the same data has the address, too: the data is what is to be named then.
     if (Status s = start_node(); !s.ok()) return s;
     net_->serve(node_.get());
+    add_http_routes(&router_, config_, node_.get());
     dialer_->use(net_.get());
     if (is_old && addresses.ok()) addresses = listen(config_.listen_peer, ListenerRole::kPeer);
     if (!addresses.ok()) return addresses;
@@ -168,7 +171,7 @@ class Run {
     return Node::start(environment, std::move(options), std::move(events), &node_);
   }
 
-  Status listen(const std::vector<Url>& urls, ListenerRole role) {
+  Status listen(const std::vector<Url>& urls, ListenerRole role, bool http_only = false) {
     bool is_peer = role == ListenerRole::kPeer;
     for (const Url& url : urls) {
       ListenOptions options;
@@ -180,10 +183,18 @@ class Run {
       options.held = !is_peer;
       for (size_t i = 0; i < transports_.size(); ++i)
         if (serves(plugin_config_.transports[i], role)) options.transports.push_back(transports_[i].get());
+      // As in etcd, --listen-client-http-urls takes HTTP away from --listen-client-urls.
+      if (is_peer || http_only || config_.listen_client_http.empty()) options.http = &router_;
+      options.http_only = http_only;
+      if (http_only)
+        std::erase_if(options.transports,
+                      [](plugin::Transport* t) { return t->query(plugin::HttpTransport::kId) == nullptr; });
+      const char* flag = is_peer     ? "--listen-peer-urls: "
+                         : http_only ? "--listen-client-http-urls: "
+                                     : "--listen-client-urls: ";
       std::string bound;
       if (Status s = net_->listen(options, &bound); !s.ok())
-        return Status(s.code(),
-                      std::string(is_peer ? "--listen-peer-urls: " : "--listen-client-urls: ") + s.text());
+        return Status(s.code(), std::string(flag) + s.text());
       listening_.emplace_back(is_peer ? "serving peer traffic" : "serving client traffic", bound);
       if (!is_peer && !url.is_unix()) insecure_.push_back(bound);
     }
@@ -314,6 +325,7 @@ class Run {
   PeerLimits peer_limits_;
   std::unique_ptr<PeerDialer> dialer_;
   std::unique_ptr<Node> node_;
+  gateway::Router router_{http_access(config_)};
   std::unique_ptr<Net> net_;
   std::vector<std::pair<const char*, std::string>> listening_;  // what to say of each address
   std::vector<std::string> insecure_;

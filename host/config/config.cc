@@ -98,6 +98,10 @@ Status check_listeners_apart(const Config& config) {
   for (const Url& peer : config.listen_peer)
     for (const Url& client : config.listen_client)
       if (Status s = at(values, "listen-client-urls", check_apart({peer, client})); !s.ok()) return s;
+  for (const Url& http : config.listen_client_http)
+    for (const std::vector<Url>* others : {&config.listen_client, &config.listen_peer})
+      for (const Url& other : *others)
+        if (Status s = at(values, "listen-client-http-urls", check_apart({other, http})); !s.ok()) return s;
   return {};
 }
 
@@ -136,6 +140,8 @@ Status read_places(Config* config) {
   std::vector<Url> advertise_client;
   if (Status s = read_urls(values, "listen-peer-urls", true, &config->listen_peer); !s.ok()) return s;
   if (Status s = read_urls(values, "listen-client-urls", true, &config->listen_client); !s.ok()) return s;
+  if (Status s = read_urls(values, "listen-client-http-urls", true, &config->listen_client_http); !s.ok())
+    return s;
   if (Status s = check_listeners_apart(*config); !s.ok()) return s;
   if (Status s = read_urls(values, "initial-advertise-peer-urls", false, &config->advertise_peer); !s.ok())
     return s;

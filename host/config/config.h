@@ -16,6 +16,7 @@ struct Config {
   FlagValues values;
   NodeOptions node;
   std::vector<Url> listen_client;
+  std::vector<Url> listen_client_http;
   std::vector<Url> listen_peer;
   plugin::TransportLimits limits;  // of clients
   uint64_t peer_silence_ns = 0;    // --raft-read-timeout

@@ -32,8 +32,7 @@ constexpr char kLegacy[] = "Legacy";
 constexpr char kBbolt[] = "it tunes bbolt; an engine's options are in plugins.toml";
 constexpr char kNoTls[] = "there is no TLS yet";
 constexpr char kNoTlsToTune[] = "there is no TLS yet";
-constexpr char kNoHttp[] = "there is no HTTP transport yet";
-constexpr char kNoHttpToGuard[] = "there is no HTTP transport yet";
+constexpr char kNoHttp[] = "there are no metrics yet";
 constexpr char kNoDiscovery[] =
     "discovery is not supported; a new member needs --initial-cluster, one with data needs neither";
 constexpr char kComparing[] = "members compare their state every second";
@@ -53,8 +52,8 @@ const std::vector<FlagRow> kFlags = {
      "URLs to listen on for other members."},
     {kMember, "listen-client-urls", kUrls, "http://localhost:2379", kHonoured,
      "URLs to listen on for clients."},
-    {kMember, "listen-client-http-urls", kUrls, "", kRefused,
-     "Where to listen for clients that speak HTTP only.", kNoHttp},
+    {kMember, "listen-client-http-urls", kUrls, "", kHonoured,
+     "Where to serve HTTP; --listen-client-urls then serves none."},
     {kMember, "max-snapshots", kUnsigned, "5", kNoEffect, "How many snapshot files to keep.",
      "there are no snapshot files"},
     {kMember, "max-wals", kUnsigned, "5", kNoEffect, "How many files of the write-ahead log to keep.",
@@ -201,9 +200,8 @@ const std::vector<FlagRow> kFlags = {
     {kSecurity, "cipher-suites", kList, "", kNoEffect, "Cipher suites of TLS 1.2.", kNoTlsToTune},
     {kSecurity, "tls-min-version", kText, "TLS1.2", kNoEffect, "The oldest TLS to accept.", kNoTlsToTune},
     {kSecurity, "tls-max-version", kText, "", kNoEffect, "The newest TLS to accept.", kNoTlsToTune},
-    {kSecurity, "cors", kText, "*", kNoEffect, "Origins that browsers may call from.", kNoHttpToGuard},
-    {kSecurity, "host-whitelist", kText, "*", kNoEffect, "Host names that plain HTTP requests may ask for.",
-     kNoHttpToGuard},
+    {kSecurity, "cors", kText, "*", kHonoured, "Origins that browsers may call from."},
+    {kSecurity, "host-whitelist", kText, "*", kHonoured, "Host names that plain HTTP requests may ask for."},
 
     {kAuth, "auth-token", kText, "simple", kRefused, "Token type: simple, or jwt with its options.", kNoAuth},
     {kAuth, "bcrypt-cost", kUnsigned, "10", kRefused, "bcrypt cost of password hashes, 4 to 31.", kNoAuth},
@@ -238,8 +236,7 @@ const std::vector<FlagRow> kFlags = {
     {kLogging, "warning-unary-request-duration", kDuration, "300ms", kHonoured,
      "Log a request that takes longer. Values are not logged."},
 
-    {kBehaviour, "enable-grpc-gateway", kBool, "true", kNoEffect, "Serve the API as JSON over HTTP.",
-     kNoHttp},
+    {kBehaviour, "enable-grpc-gateway", kBool, "true", kHonoured, "Serve the API as JSON over HTTP."},
     {kBehaviour, "corrupt-check-time", kDuration, "0s", kNoEffect,
      "How often to compare hashes with other members.", kComparing},
     {kBehaviour, "compact-hash-check-time", kDuration, "1m", kNoEffect,

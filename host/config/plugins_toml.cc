@@ -236,7 +236,7 @@ class Reader {
     for (const PluginChoice& t : out_->transports) {
       if (full_plugin_name(Kind::kTransport, t.request.name) == out_->peer_transport) return;
       const bool serves = std::find(t.roles.begin(), t.roles.end(), ListenerRole::kPeer) != t.roles.end();
-      if (serves && first == nullptr) first = &t;
+      if (serves && first == nullptr && t.request.name != "http") first = &t;
     }
     if (first != nullptr) out_->peer_transport = full_plugin_name(Kind::kTransport, first->request.name);
   }
@@ -315,6 +315,7 @@ PluginsConfig builtin_plugins() {
   config.source = kBuiltIn;
   config.storage = builtin(Kind::kStorage, "rocksdb");
   config.transports.push_back(builtin(Kind::kTransport, "grpc"));
+  config.transports.push_back(builtin(Kind::kTransport, "http"));
   config.peer_transport = "transport-grpc";
   return config;
 }

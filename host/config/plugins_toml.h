@@ -24,7 +24,7 @@ struct PluginsConfig {
   std::string peer_transport;            // "transport-grpc"
 };
 
-// RocksDB and gRPC.
+// RocksDB, gRPC and HTTP/1.1.
 PluginsConfig builtin_plugins();
 
 // A section that is left out keeps what it has built in. Errors name the file, the line and the key.

@@ -479,7 +479,11 @@ void SocketConnection::serve(plugin::Transport* transport, ByteView first, ByteV
   set_deadline(0);
   is_offer_ = false;
   if (closed_) std::exchange(closed_, nullptr)(Status());  // what was offered is taken
-  Status status = transport->serve(this, hub_->handler, session_.out());
+  auto* const http = static_cast<plugin::HttpTransport*>(
+      options_->http == nullptr ? nullptr : transport->query(plugin::HttpTransport::kId));
+  plugin::CallHandler* const calls = options_->http_only ? nullptr : hub_->handler;
+  Status status = http != nullptr ? http->serve_http(this, calls, options_->http, session_.out())
+                                  : transport->serve(this, calls, session_.out());
   if (status.ok() && !session_) status = Status(Code::kInternal, "the transport plugin returned no session");
   accept_status(status);
   if (state_ == State::kOpen) accept_status(session_->on_data(first));

@@ -16,7 +16,7 @@
 
 #include "host/loop/loop.h"
 #include "host/net/resolver.h"
-#include "quorate/plugin/transport.h"
+#include "quorate/plugin/http.h"
 
 namespace quorate::host {
 
@@ -43,6 +43,8 @@ struct ListenOptions {
   std::string address;  // see address.h
   plugin::ListenerRole role = plugin::ListenerRole::kClient;
   std::vector<plugin::Transport*> transports;  // asked in this order; borrowed, they outlive Net
+  plugin::HttpHandler* http = nullptr;         // null: no HTTP here; borrowed, it outlives Net
+  bool http_only = false;  // no calls here; every transport must offer plugin::HttpTransport
   plugin::TransportLimits limits;
   uint64_t budget = 0;        // of one connection, if another than NetOptions::connection_budget
   bool reuse_address = true;  // SO_REUSEADDR

@@ -112,7 +112,7 @@ TEST_F(Container, AConfigMapIsAcceptedOnlyWhenMountedReadOnly) {
 
 TEST_F(Container, AFileOnAnFsGroupVolumeMayNameOnlyInstalledPlugins) {
   if (geteuid() != 0) GTEST_SKIP() << "needs root to change the user";
-  install({"storage-memory", "transport-grpc"});
+  install({"storage-memory", "transport-grpc", "transport-http"});
   const std::string file = folder.write("data/plugins.toml", kMemory);
   ASSERT_EQ(chown(data.c_str(), 0, kFsGroup), 0);
   chmod(data.c_str(), 02775);
@@ -139,7 +139,7 @@ TEST_F(Container, AFileOnAnFsGroupVolumeMayNameOnlyInstalledPlugins) {
 
 TEST_F(Container, TheOwnerStartsAgainAfterRootWasKilled) {
   if (geteuid() != 0) GTEST_SKIP() << "needs root to change the user";
-  install({"storage-rocksdb", "transport-grpc"});
+  install({"storage-rocksdb", "transport-grpc", "transport-http"});
   fs::create_directory(data);
   ASSERT_EQ(chown(data.c_str(), kUser, kUser), 0);
   for (const bool as_user : {true, false, true}) {

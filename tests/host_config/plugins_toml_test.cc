@@ -115,8 +115,9 @@ TEST(PluginsToml, AnAbsentSectionKeepsItsDefault) {
   PluginsConfig config;
   ASSERT_TRUE(parse_plugins("", "f", &config).ok());
   EXPECT_EQ(config.storage.request.name, "rocksdb");
-  ASSERT_EQ(config.transports.size(), 1u);
+  ASSERT_EQ(config.transports.size(), 2u);
   EXPECT_EQ(config.transports[0].request.name, "grpc");
+  EXPECT_EQ(config.transports[1].request.name, "http");
   ASSERT_TRUE(parse_plugins("[storage]\nplugin='storage-leveldb'", "f", &config).ok());
   EXPECT_EQ(config.storage.request.name, "leveldb");
   EXPECT_EQ(config.transports[0].request.name, "grpc");
@@ -258,7 +259,7 @@ TEST(PluginsToml, DescribesItself) {
   ASSERT_TRUE(status.ok()) << status.text();
   EXPECT_EQ(again.storage.request.name, "memory");
   EXPECT_EQ(again.storage.request.options, config.storage.request.options);
-  EXPECT_EQ(again.transports.size(), 1u);
+  EXPECT_EQ(again.transports.size(), 2u);
 }
 
 }  // namespace

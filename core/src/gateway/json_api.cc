@@ -1,0 +1,318 @@
+#include "gateway/json_api.h"
+
+#include <algorithm>
+#include <charconv>
+#include <memory>
+#include <optional>
+
+#include "api/errors.h"
+#include "api/methods.h"
+#include "gateway/json_syntax.h"
+#include "gateway/json_transcoder.h"
+#include "wire/base64.h"
+#include "wire/codec.h"
+#include "wire/json.h"
+
+namespace quorate::gateway {
+namespace {
+
+using api::GrpcCode;
+using plugin::Buffer;
+using plugin::View;
+
+// Translates one call in both directions: to the transport it is the reader of a request, and to the server
+// it is the writer of a gRPC call.
+class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
+                       public plugin::HttpReader,
+                       private plugin::LongMessage {
+ public:
+  JsonCall(const Request& request, const api::Method* method, plugin::HttpWriter* http)
+      : method_(method),
+        http_(plugin::Ref<plugin::HttpWriter>::share(http)),
+        allow_origin_(request.allow_origin),
+        max_request_(request.head.connection->info().limits->max_receive_message) {}
+
+  void retain() noexcept override { Counted::retain(); }
+  void release() noexcept override { Counted::release(); }
+  void* query(const char* id) noexcept override {
+    return std::string_view(id) == LongMessage::kId ? static_cast<LongMessage*>(this) : nullptr;
+  }
+
+  // From now on every response and error is a text message.
+  void accept_websocket(bool has_bearer) {
+    static constexpr Field kProtocol[] = {{"sec-websocket-protocol", "Bearer"}};
+    send_head(http_.get(), allow_origin_, 101, std::span(kProtocol, has_bearer ? 1 : 0), 0);
+    is_websocket_ = is_started_ = true;
+  }
+  // Returns the reader for the transport, or null if the server has answered already.
+  plugin::HttpReader* start(plugin::CallHandler* calls, const plugin::CallInfo& info) {
+    calls->on_call(info, this, server_.out());
+    if (!server_) return refuse(GrpcCode::kInternal, "no handler accepted the call");
+    retain();
+    return this;
+  }
+  // Fails a request that the server never sees.
+  plugin::HttpReader* refuse(GrpcCode code, std::string_view why) {
+    send_error(code, why, false);
+    return nullptr;
+  }
+
+  // ---- The request --------------------
+  uint64_t find_message_end(plugin::ByteView data) noexcept override {
+    return is_bidi() || is_websocket_ ? splitter_.find_end(text(data)) : 0;
+  }
+  void on_headers(View<plugin::Header>) noexcept override {}
+  void on_message(Buffer message) noexcept override {
+    if (!http_) return;
+    const std::string_view json = skip_blank(text(message.view()));
+    if (json.empty() || (has_request_ && !is_bidi())) return http_->request(1);
+    std::optional<Buffer> request = decode(json);
+    if (!request) return;
+    message = Buffer();  // not needed while the server works
+    has_request_ = true;
+    server_->on_message(std::move(*request));
+  }
+  void on_half_close() noexcept override {
+    if (http_ && !is_bidi() && !std::exchange(has_request_, true)) server_->on_message(Buffer());  // as "{}"
+    if (http_) server_->on_half_close();
+  }
+  void on_writable() noexcept override {
+    if (http_) server_->on_writable();
+  }
+  void on_end(const plugin::End& end) noexcept override {
+    http_.reset();
+    if (server_) std::exchange(server_, nullptr)->on_end(end);
+  }
+
+  // ---- The response --------------------
+  void headers(View<plugin::Header>) noexcept override {}
+  uint64_t queued_bytes() noexcept override { return http_ ? http_->queued_bytes() : 0; }
+  void request(uint64_t messages) noexcept override {
+    if (http_) http_->request(messages);
+  }
+  void write(View<Buffer> message) noexcept override {
+    if (!http_ || long_message_) return;
+    uint64_t size = 0;
+    for (const Buffer& piece : message) size += piece.size();
+    std::string json = begin_json(size);
+    JsonTranscoder transcoder(*method_->response, size, &json);
+    if (!transcode(&transcoder, message, &json)) return;
+    if (!transcoder.is_done()) return abort();
+    end_json(&json);
+    start_response(200, is_stream() ? plugin::HttpWriter::kStreamed : json.size());
+    send_body(http_.get(), json);
+  }
+  void finish(uint32_t code, plugin::ByteView why, View<plugin::Header>) noexcept override {
+    if (!http_) return;
+    if (long_message_) return abort();
+    if (code != 0) return send_error(static_cast<GrpcCode>(code), text(why), is_stream());
+    start_response(200, 0);
+    std::exchange(http_, nullptr)->finish();
+  }
+
+ private:
+  bool is_stream() const { return method_->kind != api::MethodKind::kUnary; }
+  bool is_bidi() const { return method_->kind == api::MethodKind::kBidi; }
+
+  void begin(uint64_t size) noexcept override {
+    if (!http_ || long_message_) return;
+    start_response(200, plugin::HttpWriter::kStreamed);
+    std::string json = begin_json(0);
+    long_message_ = std::make_unique<JsonTranscoder>(*method_->response, size, &json);
+    send_part(&json);
+  }
+  void piece(View<Buffer> data) noexcept override {
+    if (!http_ || !long_message_) return;
+    std::string json;
+    if (transcode(long_message_.get(), data, &json)) send_part(&json);
+  }
+  void send_part(std::string* json) {
+    if (long_message_->is_done()) {
+      long_message_.reset();
+      end_json(json);
+      return send_body(http_.get(), *json);
+    }
+    const Buffer part = Buffer::copy_of(bytes(*json));
+    http_->write_part({&part, 1});
+  }
+
+  bool transcode(JsonTranscoder* transcoder, View<Buffer> data, std::string* json) {
+    for (const Buffer& piece : data) {
+      if (transcoder->feed(text(piece.view()), json)) continue;
+      abort();
+      return false;
+    }
+    return true;
+  }
+  std::string begin_json(uint64_t binary_size) const {
+    std::string json;
+    json.reserve(binary_size + binary_size / 2 + 160);
+    if (is_stream()) json += "{\"result\":";
+    return json;
+  }
+  void end_json(std::string* json) const {
+    if (is_stream()) *json += is_websocket_ ? "}" : "}\n";
+  }
+  void start_response(uint32_t status, uint64_t size) {
+    static constexpr Field kFields[] = {{"content-type", kJson},
+                                        {"grpc-metadata-content-type", "application/grpc"}};
+    if (!std::exchange(is_started_, true)) send_head(http_.get(), allow_origin_, status, kFields, size);
+  }
+  void abort() { std::exchange(http_, nullptr)->abort(); }
+
+  void send_error(GrpcCode code, std::string_view why, bool in_envelope) {
+    if (!http_) return;
+    if (is_started_ && !in_envelope && !is_websocket_) return abort();
+    std::string json = in_envelope ? "{\"error\":{\"code\":" : "{\"code\":";
+    json += std::to_string(static_cast<int>(code));
+    if (!why.empty()) {
+      json += ",\"message\":";
+      wire::append_json_string(why, &json);
+    }
+    json += '}';
+    if (in_envelope) end_json(&json);
+    if (!std::exchange(is_started_, true)) {
+      const Field fields[] = {{"content-type", kJson}, {"www-authenticate", why}};
+      send_head(http_.get(), allow_origin_, static_cast<uint32_t>(api::http_status(code)),
+                std::span(fields, code == GrpcCode::kUnauthenticated ? 2 : 1), json.size());
+    }
+    send_body(http_.get(), json);
+    std::exchange(http_, nullptr)->finish();
+  }
+
+  // Ends the call for the client and for the server.
+  std::nullopt_t reject(GrpcCode code, std::string_view why, bool in_envelope) {
+    send_error(code, why, in_envelope);
+    plugin::End end;
+    end.cause = plugin::EndCause::kProtocolError;
+    end.code = static_cast<uint32_t>(code);
+    end.text = bytes(why);
+    on_end(end);
+    return std::nullopt;
+  }
+
+  // What follows the first object is ignored, as in etcd.
+  std::optional<Buffer> decode(std::string_view json) {
+    constexpr size_t kForStructure = 8u << 20;  // bytes; an empty object takes some hundred
+    const wire::MessageTable& table = *method_->request;
+    wire::Arena arena(2 * json.size() + kForStructure);
+    void* message = std::memset(arena.allocate(table.size), 0, table.size);
+    if (const wire::JsonResult result = wire::from_json(table, message, json, arena); !result.ok) {
+      const std::string syntax = syntax_error(json);
+      return reject(GrpcCode::kInvalidArgument, syntax.empty() ? result.error : syntax, is_bidi());
+    }
+    wire::Writer binary;
+    wire::encode(table, message, binary);
+    if (max_request_ == 0 || binary.size() <= max_request_) return binary.take();
+    return reject(GrpcCode::kResourceExhausted,
+                  "grpc: received message larger than max (" + std::to_string(binary.size()) + " vs. " +
+                      std::to_string(max_request_) + ")",
+                  is_stream());
+  }
+
+  const api::Method* const method_;           // null for an unknown path, which is refused
+  plugin::Ref<plugin::HttpWriter> http_;      // null once the response is complete or the request has ended
+  plugin::Ref<plugin::StreamReader> server_;  // holds this object in turn, until on_end
+  std::unique_ptr<JsonTranscoder> long_message_;
+  const std::string allow_origin_;
+  const uint64_t max_request_;
+  JsonSplitter splitter_;
+  bool is_websocket_ = false;
+  bool is_started_ = false;
+  bool has_request_ = false;
+};
+
+// "3S" in gRPC's notation. False if it is anything else.
+bool parse_timeout(std::string_view timeout, uint64_t* ns) {
+  constexpr std::string_view kUnits = "numSMH";
+  constexpr uint64_t kScale[] = {1, 1'000, 1'000'000, 1'000'000'000, 60'000'000'000, 3'600'000'000'000};
+  const size_t unit = kUnits.find(timeout.back());
+  const char* end = timeout.data() + timeout.size() - 1;
+  uint64_t count = 0;
+  const std::from_chars_result parsed = std::from_chars(timeout.data(), end, count);
+  if (unit == std::string_view::npos || parsed.ec != std::errc() || parsed.ptr != end) return false;
+  *ns = std::min<uint64_t>(count, INT64_MAX / kScale[unit]) * kScale[unit];
+  return true;
+}
+
+// Browsers cannot set headers on a WebSocket; they send "Sec-WebSocket-Protocol: Bearer, <token>".
+std::string_view websocket_token(const Request& request) {
+  constexpr std::string_view kPrefix = "Bearer,";
+  const std::string_view protocol = request.header("sec-websocket-protocol");
+  return protocol.starts_with(kPrefix) ? skip_blank(protocol.substr(kPrefix.size())) : std::string_view();
+}
+
+std::string_view token_of(const Request& request) {
+  constexpr std::string_view kScheme = "Bearer ";
+  std::string_view token = request.header("authorization");
+  if (token.empty()) token = request.header("token");
+  if (token.empty() && request.head.is_websocket != 0) token = websocket_token(request);
+  return token.starts_with(kScheme) ? token.substr(kScheme.size()) : token;
+}
+
+// The token and the Grpc-Metadata-* headers. Returns what is wrong with them, or nothing.
+std::string read_metadata(const Request& request, wire::Arena& arena, std::vector<plugin::Header>* out) {
+  constexpr std::string_view kPrefix = "grpc-metadata-";
+  if (const std::string_view token = token_of(request); !token.empty())
+    out->push_back({bytes("authorization"), bytes(token)});
+  for (const plugin::Header& header : request.head.headers) {
+    const std::string_view name = text(header.name);
+    if (!name.starts_with(kPrefix)) continue;
+    std::string_view value = text(header.value);
+    if (name.ends_with("-bin") && !wire::decode_base64(text(header.value), arena, &value))
+      return std::string("invalid binary header ").append(name).append(": illegal base64 data");
+    out->push_back({bytes(name.substr(kPrefix.size())), bytes(value)});
+  }
+  return {};
+}
+
+const api::Method* find_route(std::string_view path) {
+  constexpr std::string_view kBeta = "/v3beta/";
+  if (!path.starts_with(kBeta)) return api::find_gateway(path);
+  return api::find_gateway(std::string("/v3/").append(path.substr(kBeta.size())));
+}
+
+plugin::HttpReader* serve(plugin::CallHandler* calls, const Request& request, plugin::HttpWriter* writer) {
+  plugin::Connection* connection = request.head.connection;
+  const api::Method* method = find_route(request.path);
+  const auto call = plugin::make<JsonCall>(request, method, writer);
+  const bool is_websocket = request.head.is_websocket != 0;
+  if (method == nullptr) return call->refuse(GrpcCode::kNotFound, "Not Found");
+  if (request.method != "POST" && !is_websocket)
+    return call->refuse(GrpcCode::kUnimplemented, "Method Not Allowed");
+  if (!request.is_trusted_origin && !connection->info().principal.empty() && token_of(request).empty()) {
+    return call->refuse(GrpcCode::kPermissionDenied,
+                        "a page of another origin cannot use the client certificate; send a token, or list "
+                        "the origin in --cors");
+  }
+  plugin::CallInfo info;
+  if (const std::string_view timeout = request.header("grpc-timeout"); !timeout.empty()) {
+    uint64_t ns = 0;
+    if (!parse_timeout(timeout, &ns))
+      return call->refuse(GrpcCode::kInvalidArgument, "invalid grpc-timeout: " + std::string(timeout));
+    if (ns != 0) info.deadline_ns = connection->now_ns() + ns;
+  }
+  wire::Arena arena;
+  std::vector<plugin::Header> metadata;
+  if (const std::string error = read_metadata(request, arena, &metadata); !error.empty())
+    return call->refuse(GrpcCode::kInvalidArgument, error);
+  info.method = bytes(method->path);
+  info.authority = request.head.authority;
+  info.metadata = {metadata.data(), metadata.size()};
+  info.connection = connection;
+  if (is_websocket) call->accept_websocket(request.header("sec-websocket-protocol").starts_with("Bearer"));
+  return call->start(calls, info);
+}
+
+}  // namespace
+
+void add_json_api(Router* router, plugin::CallHandler* calls) {
+  for (const char* prefix : {"/v3/", "/v3beta/"}) {
+    router->add_raw(plugin::ListenerRole::kClient, prefix,
+                    [calls](const Request& request, plugin::HttpWriter* writer) {
+                      return serve(calls, request, writer);
+                    });
+  }
+}
+
+}  // namespace quorate::gateway

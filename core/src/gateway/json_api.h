@@ -1,0 +1,13 @@
+// The JSON gateway: etcd's v3 API under /v3/ and /v3beta/, with the conventions of etcd 3.7. Each request
+// becomes a call to a plugin::CallHandler on the client's own connection, so authorisation, limits and
+// back-pressure are those of gRPC. [loop]
+#pragma once
+
+#include "gateway/router.h"
+
+namespace quorate::gateway {
+
+// `calls` must outlive the sessions that use `router`.
+void add_json_api(Router* router, plugin::CallHandler* calls);
+
+}  // namespace quorate::gateway

@@ -1,0 +1,16 @@
+// The one place where the server's HTTP routes are put together.
+#pragma once
+
+#include "gateway/router.h"
+#include "host/config/config.h"
+#include "quorate/node.h"
+
+namespace quorate::host {
+
+// From --cors and --host-whitelist.
+gateway::AccessOptions http_access(const Config& config);
+
+// Called once, after the node has been opened and before the loop runs. `node` outlives all connections.
+void add_http_routes(gateway::Router* router, const Config& config, Node* node);
+
+}  // namespace quorate::host
