@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "host/config/system_info.h"
 #include "wire/primitive.h"
 
@@ -337,10 +338,9 @@ Status read_limits(Config* config) {
   if (batch > 0)
     node.compaction_batch_limit = static_cast<uint32_t>(
         at_most(config, "compaction-batch-limit", static_cast<uint64_t>(batch), UINT32_MAX));
-  constexpr uint64_t kOverhead = 512u << 10;               // what etcd adds for the frame around a request
-  constexpr uint64_t kMaxRequest = INT32_MAX - kOverhead;  // protobuf's limit for one message
+  constexpr uint64_t kOverhead = 512u << 10;  // what etcd adds for the frame around a request
   node.max_request_bytes =
-      at_most(config, "max-request-bytes", values.number("max-request-bytes"), kMaxRequest);
+      at_most(config, "max-request-bytes", values.number("max-request-bytes"), kRequestCeilingBytes);
   if (node.max_request_bytes == 0)  // etcd never becomes ready with it
     return wrong(values, "max-request-bytes", "would refuse every write; the default is 1572864");
   if (node.max_request_bytes > (10u << 20))

@@ -78,7 +78,8 @@ const std::vector<FlagRow> kFlags = {
     {kMember, "backend-batch-interval", kDuration, "0s", kNoEffect, "Time between bbolt's commits.", kBbolt},
     {kMember, "backend-batch-limit", kSigned, "0", kNoEffect, "Operations per commit of bbolt.", kBbolt},
     {kMember, "max-txn-ops", kUnsigned, "128", kHonoured, "Maximum operations in one transaction."},
-    {kMember, "max-request-bytes", kUnsigned, "1572864", kHonoured, "Maximum size of one request in bytes."},
+    {kMember, "max-request-bytes", kUnsigned, "1572864", kHonoured,
+     "Maximum size of one request in bytes. A value above 128 MiB means 128 MiB."},
     {kMember, "max-concurrent-streams", kUnsigned32, "4294967295", kHonoured,
      "Maximum concurrent calls on one connection. The default allows a gRPC client 100000 watches and 10000 "
      "other calls; more wait in the client."},

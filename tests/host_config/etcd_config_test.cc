@@ -153,7 +153,7 @@ TEST(PluginsToml, AnUnquotedNameIsNamedAndLineEndsDoNotMatter) {
 TEST(EtcdFlags, UnusualValuesAreAcceptedWithAWarning) {
   const std::pair<const char*, const char*> cases[] = {
       {"--max-request-bytes=33554432", "exceeded recommended request limit"},
-      {"--max-request-bytes=10737418240", "flag=max-request-bytes"},
+      {"--max-request-bytes=10737418240", "used=134217728"},
       {"--max-txn-ops=4294967296", "used=4294967295"},
       {"--max-learners=4294967296", "used=4294967295"},
       {"--compaction-batch-limit=-1", "used=1000"},
