@@ -83,10 +83,10 @@ TEST(ForeignLog, IsRefused) {
     for (size_t i = 0; i < 5 * node.size(); ++i) rig.put("k", node);
     ASSERT_TRUE(rig.stop().ok());
   }
-  EXPECT_STREQ(
-      start("a", "bb").text(),
-      "the write-ahead log in /log-bb is another node's than /data-a/member/identity, whose log was in "
-      "/log-a: give the --data-dir and --wal-dir of one node, or restore both from one copy");
+  EXPECT_STREQ(start("a", "bb").text(),
+               "the write-ahead log in /log-bb belongs to another member than /data-a/member/identity, whose "
+               "log was in "
+               "/log-a: give the --data-dir and --wal-dir of one node, or restore both from one copy");
   for (const std::string node : {"a", "bb"}) {
     ASSERT_TRUE(start(node, node).ok());
     EXPECT_EQ(rig.get("k"), node);

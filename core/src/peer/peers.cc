@@ -3,8 +3,7 @@
 #include <utility>
 #include <variant>
 
-#include "api/ids.h"
-#include "wire/json.h"
+#include "telemetry/log.h"
 
 namespace quorate::peer {
 
@@ -19,6 +18,23 @@ constexpr size_t kMostStrangers = 8;
 constexpr uint64_t kCallsWithin = 2'000'000'000;
 // A removed member may have asked for that itself, and waits for the answer on a connection of its own.
 constexpr uint64_t kFarewell = 500'000'000;
+
+constexpr std::string_view kPeerField = "remote-peer-id";
+
+// What an operator can do about a refused Hello. Neither side can tell which of the causes it is.
+LogField advice_for(std::string_view refusal) {
+  constexpr std::string_view kOtherCluster =
+      "the two members were initialized for different clusters. If one was added with `member add` and "
+      "started "
+      "without --initial-cluster-state existing, delete its data directory and start it with that flag. If "
+      "--initial-cluster or --initial-cluster-token differed between them at their first start, or one ran "
+      "alone "
+      "before, make the flags equal and delete the data directory of the member that was started wrongly "
+      "(save "
+      "its keys first if clients wrote to it)";
+  const bool other_cluster = refusal.find("cluster ID mismatch") != std::string_view::npos;
+  return LogField::if_present("action", other_cluster ? kOtherCluster : std::string_view());
+}
 
 void lose(const Runtime& runtime, Reply done, const char* why) {
   auto shared = std::make_shared<Reply>(std::move(done));
@@ -66,7 +82,8 @@ Peers::Peers(const Runtime& runtime, Dialer& dialer, Self self, Hooks hooks)
            .on_left = [this](MemberId from) { expect_calls(from); },
            .on_damage =
                [this](MemberId from, const char* what) {
-                 say(LogLevel::kError, "a frame arrived damaged; the connection is closed", from, what);
+                 log_error(runtime_.log, "received a damaged frame from a member; closing the connection",
+                           {{kPeerField, from}, {"detail", what}});
                }}) {
   runtime_.random->fill(&boot_, sizeof boot_);
 }
@@ -161,7 +178,7 @@ std::unique_ptr<Link> Peers::link_to(MemberId member, Lane lane) {
     }
     if (lane != Lane::kControl) return;
     at->second->connected_since_ns = runtime_.executor->clock().monotonic_ns();
-    say(LogLevel::kInfo, "connected to a member", member, "");
+    log_info(runtime_.log, "connected to a member", {{kPeerField, member}});
     if (hooks_.on_welcome) hooks_.on_welcome(member, welcome);
     expect_calls(member);
   };
@@ -194,8 +211,8 @@ void Peers::offer_calls(MemberId member) {
     return;  // when it opens, or that is over, it is looked again
   if (!peer.needs_offers && acceptor_.knows_another(member, 0)) return;
   if (!std::exchange(peer.needs_offers, true))
-    say(LogLevel::kWarn, "a member does not call back, so it is offered connections for that", member,
-        "can it reach the peer URLs of this one?");
+    log_warn(runtime_.log, "a member does not connect to this one; offering it reverse connections",
+             {{kPeerField, member}, {"action", "check that it can reach this member's peer URLs"}});
   peer.is_offered = true;
   dialer_.offer(peer.control->url(), self_.member.value,
                 [this, alive = alive_, member](const Status& status) {
@@ -216,8 +233,8 @@ void Peers::link_down(MemberId member, Lane lane, const Status& why, bool was_op
   if (lane == Lane::kControl) peer.connected_since_ns = 0;
   peer.is_down = is_refused;
   if (std::exchange(peer.last_complaint, why.text()) != why.text()) {
-    say(LogLevel::kWarn, was_open ? "lost the connection to a member" : "no connection to a member", member,
-        why.text());
+    log_warn(runtime_.log, was_open ? "lost the connection to a member" : "no connection to a member",
+             {{kPeerField, member}, {"detail", why.text()}});
   }
   // Whoever needs it again has it dialled again; no message of Raft's was lost.
   if (lane == Lane::kBulk) return close_bulk(peer);
@@ -232,7 +249,8 @@ void Peers::refused(MemberId member, const api::RpcError& error) {
   auto at = peers_.find(member);
   if (at == peers_.end()) return;
   if (std::exchange(at->second->last_complaint, error.text) != error.text) {
-    say(LogLevel::kError, "a member refuses this one", member, error.text);
+    log_error(runtime_.log, "a member refuses this one",
+              {{kPeerField, member}, {"detail", error.text}, advice_for(error.text)});
   }
   if (error.text == kRunsTwiceText && hooks_.on_doubted) hooks_.on_doubted(member);
   if (error.grpc_code != api::GrpcCode::kPermissionDenied) return;
@@ -259,7 +277,8 @@ std::optional<api::RpcError> Peers::judge_hello(const Hello& hello, Welcome* wel
   if (error) {
     // Whoever is refused comes again, and says the same.
     if (std::exchange(last_refusal_, error->text) != error->text) {
-      say(LogLevel::kWarn, "refused a peer connection", hello.from, error->text);
+      log_warn(runtime_.log, "refused a peer connection",
+               {{kPeerField, hello.from}, {"detail", error->text}, advice_for(error->text)});
     }
     return error;
   }
@@ -366,18 +385,6 @@ void Peers::stop(const api::RpcError& why) {
   stopped_ = true;
   while (!peers_.empty()) forget(peers_.begin()->first);
   acceptor_.stop(why);
-}
-
-void Peers::say(LogLevel level, std::string_view message, MemberId member, std::string_view detail) {
-  if (runtime_.log == nullptr || !runtime_.log->enabled(level)) return;
-  std::string fields = "{\"remote-peer-id\":";
-  wire::append_json_string(api::to_hex(member.value), &fields);
-  if (!detail.empty()) {
-    fields += ",\"detail\":";
-    wire::append_json_string(detail, &fields);
-  }
-  fields += "}";
-  runtime_.log->write(level, {message.data(), message.size()}, {fields.data(), fields.size()});
 }
 
 }  // namespace quorate::peer

@@ -102,7 +102,6 @@ class Peers {
   void refused(MemberId member, const api::RpcError& error);
   bool knows(MemberId member, const std::string& node_id) const;
   void forget(MemberId member);
-  void say(LogLevel level, std::string_view message, MemberId member, std::string_view detail);
 
   const Runtime runtime_;
   Dialer& dialer_;

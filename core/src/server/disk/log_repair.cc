@@ -82,7 +82,7 @@ Status check_own_log(FileSystem& files, const std::string& member_directory, con
   LogNote kept;
   if (!read_note(files, path, &kept).ok() || kept.metadata.node_id == log.node_id) return {};
   return Status(Code::kIncompatible,
-                "the write-ahead log in " + wal_directory + " is another node's than " + path +
+                "the write-ahead log in " + wal_directory + " belongs to another member than " + path +
                     ", whose log was in " +
                     (kept.log_directory.empty() ? member_directory + "/wal" : kept.log_directory) +
                     ": give the --data-dir and --wal-dir of one node, or restore both from one copy");

@@ -76,7 +76,7 @@ Status Migration::run() {
   const bool required = log_.base.term > Term(1);
   Status status = open_store(old_, log_.base.directory, true, required, &recovered_);
   if (status.ok()) status = check_position();
-  if (!status.ok()) return with_text(status, "the engine '" + out_.from + "' that is in force");
+  if (!status.ok()) return with_text(status, "the current engine '" + out_.from + "'");
   out_.keys = recovered_.keys;
   out_.revision = recovered_.revision;
   out_.log_entries = log_.last.index.value - std::max(recovered_.applied, log_.base.index).value;
@@ -212,7 +212,7 @@ Status Migration::verify(const snapshot::Receiver& receiver) {
   if (hash.hash != receiver.loader().totals().hash_kv || store_->state_hash() != state.state_hash ||
       recovered.applied != recovered_.applied || recovered.keys != recovered_.keys ||
       recovered.revision != recovered_.revision)
-    return Status(Code::kCorruption, "the engine '" + to_ + "' does not give back what it was given");
+    return Status(Code::kCorruption, "the engine '" + to_ + "' returns other data than was written to it");
   return {};
 }
 

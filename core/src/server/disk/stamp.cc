@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "server/disk/data_dir.h"
+#include "telemetry/log.h"
 
 namespace quorate::server {
 namespace {
@@ -39,12 +40,11 @@ Stamp::Stamp(const Runtime& runtime, std::string log_directory, bool matters)
     renew(*runtime_.files, path_);
     return;
   }
-  const std::string text =
-      "the write-ahead log is a copy, and may be an old one: this member neither votes nor takes entries "
-      "until a majority without it has a leader, or all voters run. If that cannot be, and the files were "
-      "only moved, stop it, delete " +
-      path_ + " and start it again";
-  runtime_.log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
+  log_warn(runtime_.log,
+           "the write-ahead log is a copy, and may be out of date: this member does not vote or accept "
+           "entries until the other members have a leader, or all voters run. If that is impossible and the "
+           "files were only moved, stop this member, delete " +
+               path_ + " and start it again");
 }
 
 void Stamp::keep_young(Index durable) {

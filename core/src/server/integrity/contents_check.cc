@@ -76,7 +76,7 @@ void ContentsCheck::on_request(
     const std::function<std::optional<mvcc::Proof>(int64_t from, int64_t to)>& find) {
   mvcc::Proof asked;
   if (!decode(request.message, &asked))
-    return answer({api::GrpcCode::kInvalidArgument, "the question is malformed"}, {});
+    return answer({api::GrpcCode::kInvalidArgument, "the request is malformed"}, {});
   answer({}, encode(find(asked.from, asked.to).value_or(mvcc::Proof())));
 }
 

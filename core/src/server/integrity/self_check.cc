@@ -160,7 +160,7 @@ void SelfCheck::on_request(const peer::Request& request, peer::Answer& answer, b
   Index index;
   std::optional<uint64_t> ignored;
   if (!decode(request.message, &index, &ignored))
-    return answer({api::GrpcCode::kInvalidArgument, "the question is malformed"}, {});
+    return answer({api::GrpcCode::kInvalidArgument, "the request is malformed"}, {});
   answer({}, encode(index, trusted ? hash_at(index) : std::nullopt));
 }
 

@@ -8,6 +8,7 @@
 #include "base/buggify.h"
 #include "base/mutant.h"
 #include "peer/methods.h"
+#include "telemetry/log.h"
 
 namespace quorate::server {
 namespace {
@@ -109,20 +110,20 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     const bool forsaken = leaderless_since_ns_ != 0 && now_ns() - leaderless_since_ns_ > kLongestElection;
     if (2 * agree > others || forsaken) return hooks_.on_removed();
     if (std::exchange(told, true)) return;
-    say(LogLevel::kWarn,
-        "a member says that this one was removed from the cluster; it is believed if no leader is found "
-        "within a minute",
-        "{\"remote-peer-id\":\"" + api::to_hex(from.value) + "\"}");
+    log_warn(parts_.runtime.log,
+             "a member reports that this one was removed from the cluster; stopping if no leader is found "
+             "within a minute",
+             {{"remote-peer-id", from}});
   };
   hooks.on_other_directory = [this](MemberId from) {
     if (parts_.raft.leader()) return;
-    hooks_.on_fatal(
-        "member " + api::to_hex(from.value) + " refuses this one: " + std::string(peer::kOtherDirectoryText) +
-        ". A member whose data is lost must be removed and added again: etcdctl member remove " +
-        api::to_hex(parts_.membership.self) +
-        ", etcdctl member add, then a start with an empty --data-dir and "
-        "--initial-cluster-state existing. Where a majority of the members lost their data, one that has "
-        "its own goes on with --force-new-cluster");
+    hooks_.on_fatal("member " + api::to_hex(from.value) +
+                    " refuses this one: " + std::string(peer::kOtherDirectoryText) +
+                    ". A member whose data is lost must be removed and added again: etcdctl member remove " +
+                    api::to_hex(parts_.membership.self) +
+                    ", etcdctl member add, then a start with an empty --data-dir and "
+                    "--initial-cluster-state existing. Where a majority of the members lost their data, "
+                    "start one that still has its data with --force-new-cluster");
   };
   return hooks;
 }
@@ -134,10 +135,10 @@ void Cluster::doubt_membership(MemberId from) {
   if (left_behind_since_ns_ != 0 || leader_ || others_had_leader_) return;
   left_behind_since_ns_ = now_ns();
   restrict_core(left_behind_since_ns_);
-  say(LogLevel::kWarn,
-      "a member was forced to go on without this one, and has all of its data; this one votes for nobody, "
-      "and ends if no other member has known a leader since",
-      "{\"remote-peer-id\":\"" + api::to_hex(from.value) + "\"}");
+  log_warn(parts_.runtime.log,
+           "a member was restarted with --force-new-cluster and has all of this member's data; not voting, "
+           "and stopping unless another member has seen a leader since",
+           {{"remote-peer-id", from}});
 }
 
 void Cluster::begin() {
@@ -265,9 +266,8 @@ void Cluster::ask_how_much() {
 void Cluster::settle(const peer::Promised& most) {
   if (stopped_ || !promises_.in_doubt()) return;
   promises_.settle(most);
-  say(LogLevel::kInfo, "the other members have said how much the copy may lack; it catches up",
-      "{\"last-index\":" + std::to_string(most.last_index.value) +
-          ",\"own-index\":" + std::to_string(parts_.raft.log().last().index.value) + "}");
+  log_info(parts_.runtime.log, "learned from the other members how much the copied log may lack; catching up",
+           {{"last-index", most.last_index}, {"own-index", parts_.raft.log().last().index}});
   take_note();
 }
 
@@ -305,10 +305,10 @@ void Cluster::watch_disk(uint64_t now) {
   const MemberId target = successor();
   if (!target) return;
   last_hand_over_ns_ = now;
-  say(LogLevel::kWarn,
-      stalls ? "the disk of the write-ahead log does not answer; leadership is handed over"
-             : "the disk is full; leadership is handed over",
-      "{\"transferee-member-id\":\"" + api::to_hex(target.value) + "\"}");
+  log_warn(parts_.runtime.log,
+           stalls ? "the disk of the write-ahead log is stalled; transferring leadership"
+                  : "the disk is full; transferring leadership",
+           {{"transferee-member-id", target}});
   parts_.raft.transfer_leadership(target);
   parts_.pipeline.schedule();
 }
@@ -325,9 +325,10 @@ void Cluster::watch_commits(uint64_t now) {
   }
   const uint64_t bytes = log.at(commit + 1).bytes();
   if (now - last_commit_ns_ < kCommitPatience + bytes * kSecond / kSlowestWay || !others_can_elect()) return;
-  say(LogLevel::kWarn, "nothing is committed, although others answer; leadership is given up",
-      "{\"commit-index\":" + std::to_string(commit.value) +
-          ",\"last-index\":" + std::to_string(log.last().index.value) + "}");
+  log_warn(parts_.runtime.log, "no entry commits although followers respond; stepping down as leader",
+           {{"commit-index", commit},
+            {"last-index", log.last().index},
+            {"action", "check that the network between the members carries large packets (MTU)"}});
   last_commit_ns_ = now;
   yields_until_ns_ = now + 5 * parts_.options.election_ms * kMillisecond;
   restrict_core(now);
@@ -427,12 +428,12 @@ void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
 void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
   const peer::Promised known{welcome.known_term, welcome.known_index};
   if (promises_.compare(known, parts_.raft)) {
-    say(LogLevel::kError,
-        "another member remembers more than this one's disk does: the disk was set back; no votes until the "
-        "data is complete again",
-        "{\"remote-peer-id\":\"" + api::to_hex(from.value) +
-            "\",\"remembered-index\":" + std::to_string(known.last_index.value) +
-            ",\"own-index\":" + std::to_string(parts_.raft.log().last().index.value) + "}");
+    log_error(parts_.runtime.log,
+              "this member's disk was rolled back: it lacks entries that it acknowledged; not voting until "
+              "it has caught up",
+              {{"remote-peer-id", from},
+               {"remembered-index", known.last_index},
+               {"own-index", parts_.raft.log().last().index}});
     take_note();
   }
   if (welcome.had_leader) {
@@ -485,7 +486,7 @@ bool Cluster::on_request(peer::Request request, peer::Answer answer) {
   if (request.method == peer::kAskMethod) {
     AskCall call;
     if (!decode(request.message, &call)) {
-      answer({api::GrpcCode::kInvalidArgument, "the question is malformed"}, {});
+      answer({api::GrpcCode::kInvalidArgument, "the request is malformed"}, {});
     } else if (!parts_.raft.is_leader()) {
       answer({}, encode(LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}}));
     } else {
@@ -613,9 +614,8 @@ void Cluster::on_role(const raft::SoftState& role) {
   if (role.leader && std::exchange(leader_, role.leader) != role.leader) {
     leader_since_ns_ = now_ns();
     const bool own = role.leader.value == parts_.membership.self;
-    say(LogLevel::kInfo, own ? "this member became the leader" : "a leader was elected",
-        "{\"leader-member-id\":\"" + api::to_hex(role.leader.value) +
-            "\",\"term\":" + std::to_string(role.term.value) + "}");
+    log_info(parts_.runtime.log, own ? "this member became the leader" : "a leader was elected",
+             {{"leader-member-id", role.leader}, {"term", role.term}});
   }
   start_clock();
   auto transfers = std::exchange(transfers_, {});
@@ -701,10 +701,6 @@ void Cluster::stop(const api::RpcError& why) {
   auto transfers = std::exchange(transfers_, {});
   for (Transfer& transfer : transfers) transfer.done(false);
   if (peers_) peers_->stop(why);
-}
-
-void Cluster::say(LogLevel level, std::string_view message, std::string fields) {
-  parts_.runtime.log->write(level, {message.data(), message.size()}, {fields.data(), fields.size()});
 }
 
 }  // namespace quorate::server

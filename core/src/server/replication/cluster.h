@@ -136,7 +136,6 @@ class Cluster {
   LeaderAnswer propose_for(MemberId from, const plugin::Buffer& message);
   void try_ask(std::shared_ptr<struct Asking> asking);
   void ask_again(std::shared_ptr<struct Asking> asking);
-  void say(LogLevel level, std::string_view message, std::string fields = "{}");
 
   Parts parts_;
   Hooks hooks_;

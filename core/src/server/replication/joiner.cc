@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "api/methods.h"
+#include "telemetry/log.h"
 #include "wire/codec.h"
-#include "wire/json.h"
 
 namespace quorate::server {
 namespace {
@@ -153,8 +153,7 @@ Joiner::Joiner(const Runtime& runtime, Dialer& dialer, std::vector<std::vector<s
   std::sort(own_.begin(), own_.end());
   for (auto& urls : told_) std::sort(urls.begin(), urls.end());
   if (!others_.empty())
-    say(LogLevel::kInfo, "asking the members of the cluster who this one is", "peer-urls", joined(others_),
-        "");
+    log_info(runtime_.log, "requesting the member list from the cluster", {{"peer-urls", joined(others_)}});
   after(0, [this] { ask(); });
 }
 
@@ -254,7 +253,8 @@ std::string Joiner::objection(const std::vector<std::vector<std::string>>& other
   for (const auto& [id, info] : members.members()) {
     const bool known =
         id == members.self || std::find(others.begin(), others.end(), info.peer_urls) != others.end();
-    if (!known && are_addresses(info.peer_urls)) return wrong + "nobody is at " + joined(info.peer_urls);
+    if (!known && are_addresses(info.peer_urls))
+      return wrong + "it lacks the member at " + joined(info.peer_urls);
   }
   return "";
 }
@@ -281,23 +281,8 @@ void Joiner::complain(const Status& why, uint64_t now_ns) {
   const bool is_new = last.text != why.text();
   if (last.at_ns != 0 && now_ns < last.at_ns + (is_new ? kSayNext : kSayAgain)) return;
   last = {why.text(), now_ns};
-  say(LogLevel::kWarn, "a member of the cluster does not say who this one is; trying on", "peer-url", url,
-      why.text());
-}
-
-void Joiner::say(LogLevel level, std::string_view message, std::string_view key, std::string_view value,
-                 std::string_view error) {
-  if (runtime_.log == nullptr || !runtime_.log->enabled(level)) return;
-  std::string fields = "{";
-  wire::append_json_string(key, &fields);
-  fields += ":";
-  wire::append_json_string(value, &fields);
-  if (!error.empty()) {
-    fields += ",\"error\":";
-    wire::append_json_string(error, &fields);
-  }
-  fields += "}";
-  runtime_.log->write(level, {message.data(), message.size()}, {fields.data(), fields.size()});
+  log_warn(runtime_.log, "cannot get the member list from a member; retrying",
+           {{"peer-url", url}, {"error", why.text()}});
 }
 
 void Joiner::finish(const Status& status, Membership membership) {

@@ -49,8 +49,6 @@ class Joiner {
   void failed(const plugin::Status& why);
   void finish(const plugin::Status& status, Membership membership);
   void complain(const plugin::Status& why, uint64_t now_ns);
-  void say(LogLevel level, std::string_view message, std::string_view key, std::string_view value,
-           std::string_view error);
 
   const Runtime runtime_;
   Dialer& dialer_;

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "quorate/plugin/prefetch.h"
 #include "server/state/change_log.h"
+#include "telemetry/log.h"
 
 namespace quorate::server {
 namespace {
@@ -408,33 +409,33 @@ void Pipeline::write(const Append& append) {
   parts_.wal.allow_inline(lone() || (!parts_.raft.is_leader() && !events_.has_clients()));
   const std::optional<Index> base =
       append.batch.base ? std::optional<Index>(append.batch.base->index) : std::nullopt;
-  parts_.wal.append(
-      append.batch, [this, id = append.id, base](const plugin::Status& status, const wal::Appended&) {
-        --writes_in_flight_;
-        if (stopped_) return;
-        if (status.ok()) {
-          if (std::exchange(log_was_full_, false))
-            say(LogLevel::kInfo, "the disk of the write-ahead log has space again; writes are served");
-          while (!appends_.empty() && appends_.front().id.number <= id.number) appends_.pop_front();
-          if (base && installing_ && installing_->meta.index == *base) {
-            installing_.reset();
-            events_.on_base(*base);
-          }
-          parts_.raft.on_append_done(id);
-          return schedule();
-        }
-        if (status.code() != plugin::Code::kNoSpace) {
-          return events_.on_fatal(std::string("the write-ahead log failed: ") + status.text());
-        }
-        // Nothing was written. What was proposed already is neither done nor refused: it is
-        // written again once there is space, and its clients wait until then or until their
-        // time is over. New requests are refused meanwhile.
-        log_full_ = true;
-        if (!std::exchange(log_was_full_, true))
-          say(LogLevel::kError,
-              "the disk of the write-ahead log is full; writes are refused until there is space");
-        if (writes_in_flight_ == 0) retry_later();
-      });
+  parts_.wal.append(append.batch, [this, id = append.id, base](const plugin::Status& status,
+                                                               const wal::Appended&) {
+    --writes_in_flight_;
+    if (stopped_) return;
+    if (status.ok()) {
+      if (std::exchange(log_was_full_, false))
+        log_info(parts_.runtime.log, "the disk of the write-ahead log has space again; writes are served");
+      while (!appends_.empty() && appends_.front().id.number <= id.number) appends_.pop_front();
+      if (base && installing_ && installing_->meta.index == *base) {
+        installing_.reset();
+        events_.on_base(*base);
+      }
+      parts_.raft.on_append_done(id);
+      return schedule();
+    }
+    if (status.code() != plugin::Code::kNoSpace) {
+      return events_.on_fatal(std::string("the write-ahead log failed: ") + status.text());
+    }
+    // Nothing was written. What was proposed already is neither done nor refused: it is
+    // written again once there is space, and its clients wait until then or until their
+    // time is over. New requests are refused meanwhile.
+    log_full_ = true;
+    if (!std::exchange(log_was_full_, true))
+      log_error(parts_.runtime.log,
+                "the disk of the write-ahead log is full; writes are refused until there is space");
+    if (writes_in_flight_ == 0) retry_later();
+  });
 }
 
 void Pipeline::retry_later() {
@@ -445,10 +446,6 @@ void Pipeline::retry_later() {
     log_full_ = false;
     for (const Append& append : appends_) write(append);
   });
-}
-
-void Pipeline::say(LogLevel level, std::string_view message) {
-  parts_.runtime.log->write(level, {message.data(), message.size()}, {});
 }
 
 void Pipeline::on_synced(Index index) {

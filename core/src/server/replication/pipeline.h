@@ -185,7 +185,7 @@ class Pipeline {
   void append(raft::AppendTask task);
   void write(const Append& append);
   void retry_later();
-  void say(plugin::LogLevel level, std::string_view message);
+
   void apply_soon();
   // `waited_ns`: for others, since it stopped.
   void apply_committed(uint64_t waited_ns = 0);

@@ -6,8 +6,8 @@
 #include "api/messages.h"
 #include "server/state/entry.h"
 #include "server/state/txn.h"
+#include "telemetry/log.h"
 #include "wire/codec.h"
-#include "wire/json.h"
 #include "wire/reader.h"
 #include "wire/text.h"
 
@@ -17,32 +17,6 @@ namespace {
 using api::MethodId;
 
 std::string_view view(const plugin::Buffer& buffer) { return {buffer.chars(), buffer.size()}; }
-
-// A line's fields, in the order they are added.
-class Fields {
- public:
-  void text(std::string_view name, std::string_view value) {
-    key(name);
-    wire::append_json_string(value, &json_);
-  }
-  void number(std::string_view name, int64_t value) {
-    key(name);
-    json_ += std::to_string(value);
-  }
-  std::string take() { return std::move(json_) + "}"; }
-
- private:
-  void key(std::string_view name) {
-    json_ += json_.empty() ? '{' : ',';
-    wire::append_json_string(name, &json_);
-    json_ += ':';
-  }
-  std::string json_;
-};
-
-void warn(Log& log, std::string_view message, const std::string& fields) {
-  log.write(LogLevel::kWarn, {message.data(), message.size()}, {fields.data(), fields.size()});
-}
 
 // etcd's layout of a time, in UTC.
 std::string time_text(uint64_t unix_ns) {
@@ -148,17 +122,16 @@ void SlowLog::slow_unary(const api::Method& method, uint64_t took, const plugin:
     default:
       request_count = request_size = response_count = response_size = -1;
   }
-  Fields fields;
-  fields.text("start time", time_text(wall_.unix_ns() - took));
-  fields.text("time spent", go_duration(took));
-  fields.text("remote", {remote.chars(), remote.size});
-  fields.text("response type", method.path);
-  fields.number("request count", request_count);
-  fields.number("request size", request_size);
-  fields.number("response count", response_count);
-  fields.number("response size", response_size);
-  fields.text("request content", content);
-  warn(log_, "request stats", fields.take());
+  log_warn(&log_, "request stats",
+           {{"start time", time_text(wall_.unix_ns() - took)},
+            {"time spent", go_duration(took)},
+            {"remote", std::string_view(remote.chars(), remote.size)},
+            {"response type", method.path},
+            {"request count", request_count},
+            {"request size", request_size},
+            {"response count", response_count},
+            {"response size", response_size},
+            {"request content", content}});
 }
 
 void SlowLog::slow_read(const api::Method& method, uint64_t took, const plugin::Buffer& request,
@@ -208,14 +181,13 @@ void SlowLog::slow_apply(uint64_t took, const plugin::Buffer& entry,
 
 void SlowLog::took_too_long(uint64_t took, std::string_view prefix, std::string_view request,
                             std::string_view response, std::string_view error) {
-  Fields fields;
-  fields.text("took", go_duration(took));
-  fields.text("expected-duration", go_duration(apply_ns_));
-  fields.text("prefix", prefix);
-  fields.text("request", request);
-  fields.text("response", response);
-  if (!error.empty()) fields.text("error", error);
-  warn(log_, "apply request took too long", fields.take());
+  log_warn(&log_, "apply request took too long",
+           {{"took", go_duration(took)},
+            {"expected-duration", go_duration(apply_ns_)},
+            {"prefix", prefix},
+            {"request", request},
+            {"response", response},
+            LogField::if_present("error", error)});
 }
 
 }  // namespace quorate::server

@@ -57,7 +57,7 @@ void SnapshotFetch::cancel() {
 
 void SnapshotFetch::give_up() {
   if (!over_ && !is_here_)
-    finish(Status(Code::kRetryable, "the member that offered it does not lead any more"));
+    finish(Status(Code::kRetryable, "the member that offered it is not the leader any more"));
 }
 
 void SnapshotFetch::work(Lane lane, UniqueFunction<Status()> work, UniqueFunction<void()> then) {
@@ -166,9 +166,9 @@ void SnapshotFetch::answered(uint64_t number, uint64_t asked_ns, const api::RpcE
 const char* SnapshotFetch::take(uint64_t number, const plugin::Buffer& reply) {
   snapshot::Chunk chunk;
   if (!open_chunk(reply.view(), &chunk).ok() || buggify("snapshot: a chunk comes damaged"))
-    return "chunks of the snapshot come damaged";
+    return "chunks of the snapshot arrive damaged";
   if (chunk.number != number || (stream_ != 0 && chunk.stream != stream_) || chunk.stream == 0)
-    return "chunks come that were not asked for";
+    return "received chunks that were not requested";
   stream_ = chunk.stream;
   here_[number] = reply;
   return nullptr;
@@ -237,7 +237,8 @@ void SnapshotFetch::compare() {
   const mvcc::State& state = receiver_->loader().head().state;
   if (recovered_.applied != state.applied || recovered_.revision != state.revision ||
       recovered_.compacted != state.compacted || store_->state_hash() != state.state_hash)
-    return finish(Status(Code::kCorruption, "the engine opens with another state than it was given"));
+    return finish(
+        Status(Code::kCorruption, "the engine opens with a different state than was written to it"));
   store_->hash_kv(0, [weak = weak_from_this()](const mvcc::Store::Hash& hash) {
     auto self = weak.lock();
     if (!self || self->over_) return;

@@ -5,14 +5,13 @@
 #include <optional>
 #include <utility>
 
-#include "api/ids.h"
 #include "base/buggify.h"
 #include "peer/methods.h"
 #include "server/replication/snapshot_fetch.h"
 #include "server/state/members_record.h"
 #include "snapshot/request.h"
 #include "snapshot/source.h"
-#include "wire/json.h"
+#include "telemetry/log.h"
 
 namespace quorate::server {
 namespace {
@@ -279,7 +278,9 @@ void Snapshots::Outgoing::end(const Status& why) {
     call.answer({GrpcCode::kNotFound, "the snapshot is not on offer any more"}, {});
   drop_source();
   for (const auto& [member, state] : std::exchange(members_, {})) {
-    if (!why.ok()) owner_.say(LogLevel::kWarn, "a snapshot for a member failed", member, why.text());
+    if (!why.ok())
+      log_warn(owner_.runtime_.log, "a snapshot for a member failed",
+               {{"remote-peer-id", member}, {"detail", why.text()}});
     owner_.refuse(member);
   }
 }
@@ -373,8 +374,8 @@ void Snapshots::release_all() {
 void Snapshots::fetch(const raft::SnapshotOffer& offer) {
   runtime_.executor->cancel(std::exchange(pause_timer_, 0));
   if (incoming_) std::exchange(incoming_, nullptr)->cancel();
-  say(LogLevel::kInfo, "fetching a snapshot from a member", offer.from,
-      "index " + std::to_string(offer.snapshot.index.value));
+  log_info(runtime_.log, "fetching a snapshot from a member",
+           {{"remote-peer-id", offer.from}, {"index", offer.snapshot.index}});
   incoming_ = std::make_shared<SnapshotFetch>(
       SnapshotFetch::Parts{runtime_, directory_, options_, hooks_}, offer,
       [this](const Status& status, Received received) { fetched(status, std::move(received)); });
@@ -398,10 +399,12 @@ void Snapshots::fetched(const Status& status, Received received) {
   if (status.ok()) {
     failures_ = 0;
     no_room_for_ = Index();
-    say(LogLevel::kInfo, "a snapshot has arrived", of.from, received.directory);
+    log_info(runtime_.log, "a snapshot has arrived",
+             {{"remote-peer-id", of.from}, {"detail", received.directory}});
     return hooks_.install(std::move(received));
   }
-  say(LogLevel::kWarn, "a snapshot could not be fetched", of.from, status.text());
+  log_warn(runtime_.log, "a snapshot could not be fetched",
+           {{"remote-peer-id", of.from}, {"detail", status.text()}});
   ++failures_;
   uint64_t pause = failures_ < 2 ? 0 : kFirstPause << std::min(failures_ - 2, 5u);
   if (status.code() == Code::kNoSpace) {
@@ -427,16 +430,6 @@ void Snapshots::stop() {
   if (incoming_) std::exchange(incoming_, nullptr)->cancel();
   for (TimerId* timer : {&timer_, &pause_timer_}) runtime_.executor->cancel(std::exchange(*timer, 0));
   *alive_ = false;
-}
-
-void Snapshots::say(LogLevel level, std::string_view message, MemberId member, std::string_view detail) {
-  if (runtime_.log == nullptr || !runtime_.log->enabled(level)) return;
-  std::string fields = "{\"remote-peer-id\":";
-  wire::append_json_string(api::to_hex(member.value), &fields);
-  fields += ",\"detail\":";
-  wire::append_json_string(detail, &fields);
-  fields += "}";
-  runtime_.log->write(level, {message.data(), message.size()}, {fields.data(), fields.size()});
 }
 
 }  // namespace quorate::server

@@ -118,7 +118,6 @@ class Snapshots {
   void fetched(const plugin::Status& status, Received received);
   void refuse(MemberId member);
   void housekeeping();
-  void say(LogLevel level, std::string_view message, MemberId member, std::string_view detail);
 
   const Runtime runtime_;
   DataDir& directory_;

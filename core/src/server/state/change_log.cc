@@ -1,18 +1,13 @@
 #include "server/state/change_log.h"
 
-#include "api/ids.h"
 #include "api/messages.h"
 #include "raft/config.h"
 #include "server/state/entry.h"
+#include "telemetry/log.h"
 #include "wire/codec.h"
-#include "wire/json.h"
 
 namespace quorate::server {
 namespace {
-
-void say(Log& log, LogLevel level, std::string_view message, const std::string& fields) {
-  log.write(level, {message.data(), message.size()}, {fields.data(), fields.size()});
-}
 
 void log_alarms(Log& log, std::string_view request, const Outcome& outcome) {
   wire::Arena arena;
@@ -22,8 +17,8 @@ void log_alarms(Log& log, std::string_view request, const Outcome& outcome) {
   if (!raised && asked.action != api::AlarmRequest::AlarmAction::kDeactivate) return;
   for (const Alarms::Alarm& alarm : outcome.alarms) {
     const std::string_view name = wire::kEnumTable<api::AlarmType>->name_of(static_cast<int32_t>(alarm.type));
-    say(log, raised ? LogLevel::kWarn : LogLevel::kInfo, raised ? "alarm raised" : "alarm disarmed",
-        "{\"alarm\":\"" + std::string(name) + "\",\"member-id\":\"" + api::to_hex(alarm.member) + "\"}");
+    log_at(&log, raised ? LogLevel::kWarn : LogLevel::kInfo, raised ? "alarm raised" : "alarm disarmed",
+           {{"alarm", name}, {"member-id", MemberId(alarm.member)}});
   }
 }
 
@@ -32,29 +27,21 @@ void log_members(Log& log, const raft::Entry& entry) {
   if (!change) return;
   MemberInfo told;
   if (!change->context.empty()) decode_member({change->context.chars(), change->context.size()}, &told);
-  std::string urls = "-peer-urls\":[";
-  for (const std::string& url : told.peer_urls) {
-    if (&url != &told.peer_urls.front()) urls += ',';
-    wire::append_json_string(url, &urls);
-  }
-  urls += ']';
+
   for (const raft::ChangeItem& item : change->items) {
     using Kind = raft::ChangeItem::Kind;
-    const std::string id = api::to_hex(item.member.value) + "\"";
-    std::string fields = "{\"";
     if (item.kind == Kind::kRemove) {
-      fields.append("removed-remote-peer-id\":\"").append(id);
-      say(log, LogLevel::kInfo, "removed member", fields + "}");
+      log_info(&log, "removed member", {{"removed-remote-peer-id", item.member}});
     } else if (item.kind == Kind::kUpdate) {
-      fields.append("updated-remote-peer-id\":\"").append(id).append(",\"updated-remote").append(urls);
-      say(log, LogLevel::kInfo, "updated member", fields + "}");
+      log_info(&log, "updated member",
+               {{"updated-remote-peer-id", item.member}, {"updated-remote-peer-urls", told.peer_urls}});
     } else if (!told.name.empty()) {  // has started, so it was there before
-      fields.append("promoted-member-id\":\"").append(id);
-      say(log, LogLevel::kInfo, "promote member", fields + "}");
+      log_info(&log, "promote member", {{"promoted-member-id", item.member}});
     } else {
-      fields.append("added-peer-id\":\"").append(id).append(",\"added-peer").append(urls);
-      fields.append(",\"added-peer-is-learner\":").append(item.kind == Kind::kAddLearner ? "true" : "false");
-      say(log, LogLevel::kInfo, "added member", fields + "}");
+      log_info(&log, "added member",
+               {{"added-peer-id", item.member},
+                {"added-peer-peer-urls", told.peer_urls},
+                {"added-peer-is-learner", item.kind == Kind::kAddLearner}});
     }
   }
 }
@@ -69,8 +56,7 @@ void log_change(Log& log, const raft::Entry& entry, const Outcome& outcome, mvcc
   if (view->kind == EntryKind::kAlarm) return log_alarms(log, view->request, outcome);
   if (view->kind != EntryKind::kCompaction) return;
   store.when_scrubbed([&log, revision = store.compacted()] {
-    say(log, LogLevel::kInfo, "finished scheduled compaction",
-        "{\"compact-revision\":" + std::to_string(revision) + "}");
+    log_info(&log, "finished scheduled compaction", {{"compact-revision", revision}});
   });
 }
 
