@@ -1,0 +1,82 @@
+#include "server/replication/replica.h"
+
+#include <algorithm>
+
+namespace quorate::server {
+namespace {
+
+// Between two steps of comparing the engine's contents with what was written to it (mvcc/scrub.h).
+constexpr uint64_t kScrubIntervalNs = 1'000'000'000;
+
+// The shortest lease, as in etcd: 1.5 election timeouts, rounded up to whole seconds.
+int64_t min_ttl_seconds(const NodeOptions& o) {
+  const uint64_t ms = o.election_ms / o.heartbeat_ms * 3 / 2 * o.heartbeat_ms;
+  return static_cast<int64_t>((ms + 999) / 1000);
+}
+
+// A batch of the log takes at most half a segment, and a request must fit into a batch.
+NodeOptions with_segment_size(NodeOptions options) {
+  const uint64_t needed = (4 * options.max_request_bytes + 4095) / 4096 * 4096;
+  options.wal_segment_bytes = std::clamp<uint64_t>(needed, options.wal_segment_bytes, 1u << 30);
+  return options;
+}
+
+}  // namespace
+
+Replica::Replica(NodeEnvironment node_environment, NodeOptions node_options)
+    : environment(node_environment),
+      options(with_segment_size(std::move(node_options))),
+      lessor(min_ttl_seconds(options)),
+      slow_log(runtime, stopwatch(), options) {}
+
+Clock* Replica::stopwatch() const {
+  return environment.stopwatch != nullptr ? environment.stopwatch : &runtime.executor->clock();
+}
+
+bool Replica::is_learner() const {
+  const MemberInfo* self = membership.find(membership.self);
+  return self != nullptr && self->is_learner;
+}
+
+bool Replica::lacks_snapshot_room() const {
+  const Index index = snapshots->no_room_for();
+  return index > store->applied() || (index != Index() && raft->rebuilding());
+}
+
+bool Replica::must_proxy() const {
+  const bool is_behind = lacks_snapshot_room() || snapshots->fetching();
+  return pipeline->cannot_follow() || (is_behind && raft->leader() && !raft->is_leader());
+}
+
+wal::Options Replica::wal_options() const {
+  return {.directory = data_dir.wal_directory(),
+          .segment_bytes = options.wal_segment_bytes,
+          .sync = !options.unsafe_no_fsync,
+          .clock = stopwatch()};
+}
+
+mvcc::StoreOptions Replica::store_options() const {
+  mvcc::StoreOptions out{.cache_bytes = options.cache_bytes,
+                         .retained_limit = kRetainedLimit,
+                         .sync_entries = options.snapshot_entries,
+                         .sync_pause_ns = options.snapshot_pause_ns,
+                         .compaction_batch = options.compaction_batch_limit,
+                         .compaction_pause_ns = options.compaction_sleep_ns,
+                         .scrub_interval_ns = kScrubIntervalNs};
+  if (options.force_new_cluster) {
+    out.sync_entries = 1;
+    out.sync_pause_ns = 0;
+  }
+  out.is_volatile = engine_is_volatile();
+  return out;
+}
+
+plugin::Status Replica::restore_state(const mvcc::Recovered& recovered) {
+  lessor.clear();
+  alarms.clear();
+  applier =
+      std::make_unique<Applier>(Applier::State{*store, lessor, alarms, membership}, options.apply_slice_keys);
+  return applier->restore(recovered, now_ns());
+}
+
+}  // namespace quorate::server

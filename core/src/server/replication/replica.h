@@ -1,0 +1,94 @@
+// The parts of one running member that the server's components share: the replicated state, the log, and the
+// consensus machinery around them. Server owns it; Bootstrap and Server::assemble() fill it. Handlers of RPCs
+// do not see it: they get a ServiceContext.
+//
+// [loop]
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "api/ids.h"
+#include "lease/lessor.h"
+#include "mvcc/store.h"
+#include "quorate/node.h"
+#include "server/disk/data_dir.h"
+#include "server/disk/stamp.h"
+#include "server/replication/cluster.h"
+#include "server/replication/pipeline.h"
+#include "server/replication/slow_log.h"
+#include "server/replication/snapshots.h"
+#include "server/state/applier.h"
+#include "watch/hub.h"
+
+namespace quorate::server {
+
+enum class StateHealth : uint32_t {
+  kGood,
+  kUnsettled,   // members' states differ, and no majority is known to agree
+  kRebuilding,  // the local state is invalid; a snapshot will replace it
+};
+
+struct Replica {
+  // Bytes of write batches that are kept in memory until the engine has synced them.
+  static constexpr uint64_t kRetainedLimit = 128u << 20;
+
+  Replica(NodeEnvironment node_environment, NodeOptions node_options);
+  Replica(const Replica&) = delete;
+  Replica& operator=(const Replica&) = delete;
+
+  const NodeEnvironment environment;
+  const Runtime& runtime = environment.runtime;
+  const NodeOptions options;
+  DataDir data_dir;
+
+  // ---- The replicated state. Installing a snapshot replaces `store` and `applier`: fetch them on each use.
+  Membership membership;
+  Alarms alarms;
+  lease::Lessor lessor;
+  SlowLog slow_log;
+  std::unique_ptr<mvcc::Store> store;
+  std::string store_directory;  // its name in the data directory, as the log's Base has it
+  std::string base_members;     // the member list of the Base in force
+
+  // ---- Null while the member is joining its cluster.
+  std::unique_ptr<api::IdGenerator> ids;
+  std::unique_ptr<wal::Wal> wal;
+  wal::Metadata metadata;
+  std::unique_ptr<raft::RaftCore> raft;
+  std::unique_ptr<Applier> applier;
+  std::unique_ptr<Pipeline> pipeline;
+  std::unique_ptr<Cluster> cluster;
+  std::unique_ptr<Snapshots> snapshots;
+  std::unique_ptr<Stamp> stamp;
+  std::unique_ptr<watch::Hub> hub;
+
+  StateHealth health = StateHealth::kGood;
+  std::string known_damage;  // what a single-member cluster's engine has lost; empty: nothing is known
+  bool joining = false;
+  bool stopping = false;
+  bool failed = false;
+
+  uint64_t now_ns() const { return runtime.executor->clock().monotonic_ns(); }
+  // A clock that also advances within one loop iteration.
+  Clock* stopwatch() const;
+  // After this time proposals and linearizable reads end with "request timed out".
+  uint64_t request_timeout_ns() const { return 5'000'000'000 + 2 * options.election_ms * 1'000'000; }
+  bool halted() const { return stopping || failed; }
+  bool state_is_good() const { return health == StateHealth::kGood; }
+  bool is_learner() const;
+  bool engine_is_volatile() const { return (environment.engine_capabilities & plugin::kCapVolatile) != 0; }
+  // The member needs a snapshot to continue, and its disk has no space for it.
+  bool lacks_snapshot_room() const;
+  // The member cannot follow the log (no disk space, or a snapshot is on its way), so the leader must serve
+  // its clients' requests.
+  bool must_proxy() const;
+
+  wal::Options wal_options() const;
+  mvcc::StoreOptions store_options() const;
+  // Makes a new applier for `store`, and loads the state records that `recovered` holds on top of
+  // `membership`.
+  plugin::Status restore_state(const mvcc::Recovered& recovered);
+};
+
+}  // namespace quorate::server
