@@ -1,0 +1,69 @@
+#include "server/rpc/limits.h"
+
+#include <algorithm>
+
+#include "server/replication/replica.h"
+#include "wire/codec.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr uint32_t kMaxLongReads = 8;
+constexpr uint32_t kMaxLongWrites = 128;
+constexpr uint32_t kMaxParts = 64;
+
+bool adds_data(const raft::Entry& entry) {
+  const auto view = entry.type == raft::EntryType::kNormal ? decode_entry(entry.data) : std::nullopt;
+  if (!view) return false;
+  if (view->kind != EntryKind::kTxn)
+    return view->kind == EntryKind::kPut || view->kind == EntryKind::kLeaseGrant;
+  wire::Arena arena;
+  api::TxnRequest txn;
+  return wire::decode(&txn, view->request, arena) == wire::DecodeError::kNone && cost(txn) > 0;
+}
+
+}  // namespace
+
+Limits::Limits(Replica& replica)
+    : long_reads(std::make_shared<Turns>(replica.runtime.executor, kMaxLongReads)),
+      long_writes(std::make_shared<Turns>(replica.runtime.executor, kMaxLongWrites)),
+      rewrites(std::make_shared<Turns>(replica.runtime.executor)),
+      parts(std::make_shared<Turns>(replica.runtime.executor, kMaxParts)),
+      replica_(replica) {}
+
+int64_t Limits::quota() const {
+  return replica_.options.quota_bytes == 0 ? kDefaultQuotaBytes : replica_.options.quota_bytes;
+}
+
+uint64_t Limits::quota_used() const {
+  const uint64_t logical = replica_.store->logical_size();
+  if (!replica_.engine_is_volatile()) return logical;
+  // With a volatile engine the log is never truncated, so its full segments are what fills the disk.
+  return std::max(logical, (replica_.wal->stats().segments - 1) * replica_.options.wal_segment_bytes);
+}
+
+bool Limits::within_quota(uint64_t cost) {
+  if (quota() < 0 || static_cast<int64_t>(quota_used() + cost) < quota()) return true;
+  // Once the alarm is applied every member refuses writes; only deletes and compaction free space.
+  const Alarms::Alarm alarm{replica_.membership.self, api::AlarmType::kNoSpace};
+  if (replica_.alarms.has(alarm) || alarm_proposed_) return false;
+  const api::AlarmRequest request{
+      .action = api::AlarmRequest::AlarmAction::kActivate, .memberID = alarm.member, .alarm = alarm.type};
+  alarm_proposed_ = true;
+  const auto error =
+      replica_.pipeline->propose(encode_entry(EntryKind::kAlarm, wire::encode_to_string(request)),
+                                 [this](Outcome&) { alarm_proposed_ = false; });
+  if (error) alarm_proposed_ = false;
+  return false;
+}
+
+void Limits::check_applied(const raft::Entry& entry) {
+  if (quota() < 0 || static_cast<int64_t>(quota_used()) < quota()) return;
+  if (!replica_.alarms.active(api::AlarmType::kNoSpace) && adds_data(entry)) (void)within_quota(0);
+}
+
+void Limits::drop_waiters() {
+  for (const Semaphore* semaphore : {&long_reads, &long_writes, &rewrites, &parts}) (*semaphore)->forget();
+}
+
+}  // namespace quorate::server

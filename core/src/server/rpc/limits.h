@@ -1,0 +1,50 @@
+// What bounds a node's clients: the storage quota, and the semaphores and counters that bound memory.
+//
+// [loop] Semaphores and counters are shared pointers, since a call that holds one may outlive the node.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "raft/message.h"
+#include "runtime/turns.h"
+
+namespace quorate::server {
+
+struct Replica;
+
+class Limits {
+ public:
+  using Semaphore = std::shared_ptr<Turns>;
+  using Counter = std::shared_ptr<uint64_t>;
+
+  explicit Limits(Replica& replica);
+
+  // In bytes; negative: there is none.
+  int64_t quota() const;
+  // Whether a write of that cost fits under the quota. If not, the NOSPACE alarm is proposed.
+  bool within_quota(uint64_t cost);
+  // Members may have different quotas, and another one may have admitted this entry. As in etcd, the smallest
+  // quota holds for all.
+  void check_applied(const raft::Entry& entry);
+  // Drops whatever waits for a semaphore.
+  void drop_waiters();
+
+  const Semaphore long_reads;   // read-only transactions that take long
+  const Semaphore long_writes;  // transactions that write and find much, until their response begins
+  const Semaphore rewrites;     // small requests that write large values again
+  const Semaphore parts;        // parts of large responses that are being read
+
+  const Counter piecewise_responses = std::make_shared<uint64_t>();  // see InPieces
+  const Counter kept_record_bytes = std::make_shared<uint64_t>();    // see KeptRecords
+  const Counter kept_request_bytes = std::make_shared<uint64_t>();   // see KeptRequest
+  const Counter keep_alive_streams = std::make_shared<uint64_t>();
+
+ private:
+  uint64_t quota_used() const;
+
+  Replica& replica_;
+  bool alarm_proposed_ = false;
+};
+
+}  // namespace quorate::server
