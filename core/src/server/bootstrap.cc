@@ -1,0 +1,499 @@
+#include "server/bootstrap.h"
+
+#include <algorithm>
+#include <set>
+
+#include "server/state/members_record.h"
+#include "snapshot/receiver.h"
+#include "telemetry/log.h"
+
+namespace quorate::server {
+
+using plugin::Code;
+using plugin::Status;
+
+namespace {
+
+// The latest member list that the log holds.
+const std::string& members_in(const wal::Recovered& log) {
+  return log.members.empty() ? log.base.members : log.members;
+}
+
+LogNote note_from(const wal::Recovered& log) {
+  return {log.metadata, log.hard_state.term, members_in(log), {}, {}};
+}
+
+std::string describe(const wal::Corruption& c) {
+  return "the write-ahead log is damaged: " + c.file + " at offset " + std::to_string(c.offset) + ": " +
+         c.what;
+}
+
+// The invariant: the log's first index - 1 <= what the engine holds <= the log's last index.
+Status check_log_covers_state(const wal::Recovered& log, const mvcc::Recovered& recovered) {
+  const Index applied = std::max(recovered.applied, log.base.index);
+  if (applied >= log.start.index && applied <= log.last.index) return {};
+  const std::string state = "the storage engine holds the state of index " + std::to_string(applied.value);
+  if (applied < log.start.index)
+    return Status(Code::kCorruption,
+                  state + ", but the log begins after index " + std::to_string(log.start.index.value));
+  return Status(Code::kCorruption, state + ", but the log ends at index " +
+                                       std::to_string(log.last.index.value) +
+                                       ": the log was lost or is an older one");
+}
+
+}  // namespace
+
+Status Bootstrap::open() {
+  const NodeOptions& options = replica_.options;
+  if (Status s = replica_.data_dir.open(files(), options.data_directory, options.wal_directory); !s.ok())
+    return s;
+  LogNote note;
+  Status status = read_note(files(), replica_.data_dir.path(kNewLog), &note);
+  if (status.code() != Code::kNotFound) {
+    if (!status.ok()) return status;
+    if (status = renew_log(note); !status.ok()) return status;
+  }
+  status = open_existing();
+  if (status.ok()) warn_if_initial_cluster_differs();
+  if (status.code() != Code::kNotFound) return status;
+  status = replace_lost_log();
+  if (status.ok()) return open_existing();
+  if (status.code() != Code::kNotFound) return status;
+  if (options.join_existing) {
+    if (replica_.environment.dialer == nullptr)
+      return Status(Code::kUnsupported, "a running cluster cannot be joined without a peer transport");
+    replica_.joining = true;
+    return {};
+  }
+  if (status = found_cluster(); !status.ok()) return status;
+  return open_existing();
+}
+
+// ---- A new member
+
+// Computes the ids as etcd does and writes the first Base. From then on the data directory decides.
+Status Bootstrap::found_cluster() {
+  const NodeOptions& options = replica_.options;
+  Membership& membership = replica_.membership;
+  std::vector<MemberId> ids;
+  for (const auto& [name, urls] : options.initial_cluster) {
+    MemberInfo info{.id = api::member_id(urls, options.cluster_token).value, .name = "", .peer_urls = urls};
+    std::sort(info.peer_urls.begin(), info.peer_urls.end());
+    if (name == options.name) membership.self = info.id;
+    ids.emplace_back(info.id);
+    membership.set(std::move(info));
+  }
+  if (membership.self == 0)
+    return Status(Code::kInvalid, "--initial-cluster does not contain --name " + options.name);
+  std::sort(ids.begin(), ids.end());
+  membership.cluster_id = api::cluster_id(ids).value;
+  // As in etcd, the founding members' entries lie before the base, and the first election is for term 2.
+  return create_log({.index = Index(ids.size()), .term = Term(1), .members = encode_members(membership)},
+                    new_metadata(), Term(1));
+}
+
+wal::Metadata Bootstrap::new_metadata() const {
+  wal::Metadata metadata{.cluster = ClusterId(replica_.membership.cluster_id),
+                         .member = MemberId(replica_.membership.self)};
+  metadata.node_id.resize(16);
+  replica_.runtime.random->fill(metadata.node_id.data(), metadata.node_id.size());
+  return metadata;
+}
+
+Status Bootstrap::create_log(wal::Base base, const wal::Metadata& metadata, Term term) {
+  if (Status s = replica_.data_dir.new_engine_directory(replica_.options.engine_name, &base.directory);
+      !s.ok())
+    return s;
+  std::unique_ptr<wal::Wal> created;
+  return wal::Wal::create(replica_.runtime, replica_.wal_options(), metadata, base, {term, MemberId()},
+                          &created);
+}
+
+std::vector<std::string> Bootstrap::own_peer_urls() const {
+  for (const auto& [name, urls] : replica_.options.initial_cluster) {
+    if (name == replica_.options.name) return urls;
+  }
+  return replica_.options.peer_urls;
+}
+
+void Bootstrap::join(UniqueFunction<void(const Status&)> done) {
+  std::vector<std::vector<std::string>> others;
+  for (const auto& [name, urls] : replica_.options.initial_cluster) {
+    if (name != replica_.options.name) others.push_back(urls);
+  }
+  // No client is served yet, so the loop may wait for the disk. The log begins empty: the leader sends a
+  // snapshot first, and with it the voters.
+  auto joined = [this, done = std::move(done)](Status status, Membership membership) mutable {
+    if (replica_.halted()) return;
+    if (status.ok()) {
+      replica_.membership = std::move(membership);
+      status = create_log({.members = encode_members(replica_.membership)}, new_metadata(), Term());
+    }
+    done(status.ok() ? open_existing() : status);
+  };
+  joiner_ = std::make_unique<Joiner>(replica_.runtime, *replica_.environment.dialer, std::move(others),
+                                     own_peer_urls(), std::move(joined));
+}
+
+// ---- An existing member
+
+// not_found: there is no log.
+Status Bootstrap::open_existing() {
+  const DataDir& directory = replica_.data_dir;
+  wal::Recovered log;
+  Status status = recover_log(&log);
+  if (status.ok()) {
+    status = check_own_log(files(), directory.member_directory(), directory.wal_directory(), log.metadata);
+  } else if (status = replace_damaged_log(status, log); status.ok()) {
+    log = {};
+    status = recover_log(&log);
+  }
+  if (!status.ok()) return status;
+  // When a majority is lost, operators find the member with the longest log by this line.
+  log_info(replica_.runtime.log, "the write-ahead log was read",
+           {{"last-term", log.last.term}, {"last-index", log.last.index}});
+
+  mvcc::Recovered recovered;
+  status = open_store(log.base, &recovered);
+  if (status.ok()) status = check_log_covers_state(log, recovered);
+  if (!status.ok() && recovered.applied > log.last.index) {
+    status = replace_older_log(status, log);
+    return status.ok() ? open_existing() : status;
+  }
+  if (!status.ok()) status = replace_state(status, log, &recovered);
+  if (status.ok()) status = restore(std::move(log), recovered);
+  if (!status.ok()) return status;
+
+  // Should this fail, the next start or change of members tries again.
+  const std::string path = directory.path(kIdentity);
+  LogNote known;
+  if (!read_note(files(), path, &known).ok() || known != identity())
+    (void)write_note(files(), path, identity());
+  return {};
+}
+
+Status Bootstrap::recover_log(wal::Recovered* log) {
+  Status status = wal::Wal::recover(replica_.runtime, replica_.wal_options(), log, &replica_.wal);
+  if (log->corruption) {
+    return Status(Code::kCorruption,
+                  describe(*log->corruption) +
+                      "; nothing was changed. Restore the data directory from a copy, or " +
+                      std::string(kReplaceMember));
+  }
+  for (const wal::Place& copy : log->damaged_copies) {
+    log_warn(replica_.runtime.log,
+             "one copy of a write-ahead log header is damaged, and the other was used: " + copy.file +
+                 " at offset " + std::to_string(copy.offset) + "; check the disk");
+  }
+  if (log->torn_tail) {
+    log_warn(replica_.runtime.log,
+             "dropped the incomplete last batch of the write-ahead log, as a power cut during a write leaves "
+             "it: " +
+                 log->torn_tail->file + " at offset " + std::to_string(log->torn_tail->offset));
+  }
+  return status;
+}
+
+Status Bootstrap::open_store(const wal::Base& base, mvcc::Recovered* recovered) {
+  const NodeOptions& options = replica_.options;
+  const std::string engine(DataDir::engine_of(base.directory));
+  if (engine != options.engine_name) {
+    return Status(Code::kIncompatible,
+                  "the data directory " + options.data_directory + " was written by the engine '" + engine +
+                      "', but this node would use '" + options.engine_name + "'; name storage-" + engine +
+                      " in plugins.toml, or move the data with `quorate migrate --to " + options.engine_name +
+                      " --data-dir " + options.data_directory +
+                      (options.wal_directory.empty() ? "" : " --wal-dir " + options.wal_directory) +
+                      (options.plugins_file.empty() ? "" : " --plugins " + options.plugins_file) + "`");
+  }
+  if (Status s = replica_.data_dir.remove_others(base.directory); !s.ok()) return s;
+  // A volatile engine writes no files, and a crash may have come before its directory was made.
+  const std::string directory = replica_.data_dir.path(base.directory);
+  if (Status s = files().make_dir(directory.c_str()); !s.ok()) return s;
+  replica_.store_directory = base.directory;
+  // A founding member's base is of term 1 and a joining member's of term 0. Any other is a snapshot's, whose
+  // data must be there.
+  const bool from_snapshot = base.term > Term(1);
+  mvcc::StoreOptions store = replica_.store_options();
+  if (store.is_volatile) store.load = snapshot::load_kept(&files(), directory, from_snapshot);
+  Status status =
+      mvcc::Store::open(replica_.runtime, replica_.environment.engine, directory, options.engine_options,
+                        store, store_events_(), &replica_.store, recovered);
+  // A vendor's plugin may not name itself.
+  if (!status.ok() && std::string_view(status.text()).find(engine) == std::string_view::npos)
+    status = Status(status.code(), "the engine '" + engine + "': " + status.text());
+  if (!status.ok() || !from_snapshot || recovered->applied >= base.index) return status;
+  return Status(Code::kCorruption, "the storage engine in " + directory + " holds the state of index " +
+                                       std::to_string(recovered->applied.value) +
+                                       ", but the log begins after index " +
+                                       std::to_string(base.index.value));
+}
+
+Status Bootstrap::close_store() {
+  if (replica_.store) {
+    if (Status s = replica_.store->close(); !s.ok()) return s;
+  }
+  replica_.store.reset();
+  return {};
+}
+
+// Rebuilds the replicated state and the Raft core from what was recovered.
+Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) {
+  const NodeOptions& options = replica_.options;
+  Membership& membership = replica_.membership;
+  membership = Membership();
+  membership.cluster_id = log.metadata.cluster.value;
+  membership.self = log.metadata.member.value;
+  // The engine's member records go on top of the base's. Without an engine the log's latest list counts.
+  const bool state_lost = replica_.health == StateHealth::kRebuilding;
+  if (!decode_members(state_lost ? members_in(log) : log.base.members, &membership))
+    return Status(Code::kCorruption, "the member list in the write-ahead log is malformed");
+  if (membership.members().size() != 1 && replica_.environment.dialer == nullptr)
+    return Status(Code::kUnsupported, "a cluster of several members needs a peer transport");
+  replica_.metadata = log.metadata;
+  replica_.base_members = log.base.members;
+  if (Status s = replica_.restore_state(recovered); !s.ok()) return s;
+  if (options.force_new_cluster) {
+    if (Status s = force_new_cluster(&log); !s.ok()) return s;
+  }
+  replica_.ids = std::make_unique<api::IdGenerator>(MemberId(membership.self),
+                                                    replica_.runtime.executor->clock().unix_ns() / 1'000'000);
+
+  raft::Options raft_options =
+      raft::options_for_timers(Cluster::kTickMs, static_cast<uint32_t>(options.heartbeat_ms),
+                               static_cast<uint32_t>(options.election_ms));
+  raft_options.id = MemberId(membership.self);
+  raft_options.pre_vote = options.pre_vote;
+  replica_.runtime.random->fill(&raft_options.seed, sizeof raft_options.seed);
+  const Index applied = state_lost ? log.start.index : std::max(recovered.applied, log.base.index);
+  raft::Restored restored{.hard_state = log.hard_state,
+                          .base = {log.start.index, log.start.term},
+                          .entries = std::move(log.entries),
+                          .applied = applied,
+                          // A joining member learns the voters from the leader's snapshot.
+                          .config = applied == Index(0) ? raft::Config() : config_of(membership),
+                          // A removed member is not there to confirm that its removal is committed.
+                          .commit = index_of_change(log.members),
+                          .state_lost = state_lost};
+  replica_.raft = std::make_unique<raft::RaftCore>(raft_options, std::move(restored));
+  return {};
+}
+
+// Continues as the only member. Membership changes that the engine does not hold yet are skipped; the first
+// entry that this member proposes as leader removes the others for good.
+Status Bootstrap::force_new_cluster(wal::Recovered* log) {
+  Membership& membership = replica_.membership;
+  const MemberInfo* known = membership.find(membership.self);
+  if (known == nullptr) {
+    return Status(Code::kInvalid, "--force-new-cluster: member " + api::to_hex(membership.self) +
+                                      " was removed from its cluster, and lacks later writes: use the data "
+                                      "directory of a member that was not removed");
+  }
+  // A member that is joining, or has lost its log, begins without data.
+  if (!log->base.index) {
+    return Status(Code::kInvalid,
+                  "--force-new-cluster: this member has not received its data from the others yet, and would "
+                  "start empty: use the data directory of another member, or a backup");
+  }
+  MemberInfo self = *known;
+  for (const auto& [id, info] : membership.members()) {
+    if (id != membership.self) result_.dropped_members.set(info);
+  }
+  result_.shared_log = log->entries.empty()
+                           ? peer::Promised{log->base.term, log->base.index}
+                           : peer::Promised{log->entries.back().term, log->entries.back().index};
+  for (const auto& [id, info] : result_.dropped_members.members()) membership.remove(id, result_.shared_log);
+  self.is_learner = false;
+  membership.set(std::move(self));
+  for (raft::Entry& entry : log->entries) {
+    if (entry.type == raft::EntryType::kConfChange)
+      entry = {entry.term, entry.index, raft::EntryType::kNoOp, {}};
+  }
+  log_warn(replica_.runtime.log,
+           "--force-new-cluster: continuing as a single-member cluster; all other members are removed "
+           "permanently");
+  return {};
+}
+
+void Bootstrap::warn_if_initial_cluster_differs() const {
+  const NodeOptions& options = replica_.options;
+  // Without the flag, the list holds this member alone.
+  if (options.initial_cluster.size() < 2 || options.force_new_cluster) return;
+  std::set<std::string> given, stored;
+  for (const auto& [name, urls] : options.initial_cluster) given.insert(urls.begin(), urls.end());
+  for (const auto& [id, info] : replica_.membership.members())
+    stored.insert(info.peer_urls.begin(), info.peer_urls.end());
+  if (given == stored) return;
+  log_warn(
+      replica_.runtime.log,
+      "--initial-cluster is ignored because the data directory is initialized, and it differs from the "
+      "stored members",
+      {{"initial-cluster-peer-urls", std::vector(given.begin(), given.end())},
+       {"stored-peer-urls", std::vector(stored.begin(), stored.end())},
+       {"action",
+        "none if the members were changed with `etcdctl member`; to form the cluster of the flag instead, "
+        "start with an empty --data-dir"}});
+}
+
+// ---- Replacing what is damaged or lost
+
+bool Bootstrap::has_other_members(std::string_view members) const {
+  Membership known;
+  return replica_.environment.dialer != nullptr && !replica_.options.force_new_cluster &&
+         decode_members(members, &known) && known.members().size() > 1;
+}
+
+Status Bootstrap::unrecoverable(const Status& why) const {
+  return Status(Code::kCorruption, std::string(why.text()) +
+                                       "; there is no other member to recover from. Restore " +
+                                       replica_.options.data_directory + ", with the log, from a copy");
+}
+
+// A damaged log is never guessed at, but the other members have what it held.
+Status Bootstrap::replace_damaged_log(const Status& why, const wal::Recovered& log) {
+  LogNote note = note_from(log);
+  if (!log.corruption || !identify(&note) || !has_other_members(note.members)) return why;
+  return begin_new_log(describe(*log.corruption), note);
+}
+
+// The engine holds entries that the log lacks: the log's end is gone, or an older log came back. The member
+// has forgotten what it acknowledged, as with a damaged log.
+Status Bootstrap::replace_older_log(const Status& why, const wal::Recovered& log) {
+  LogNote note = note_from(log);
+  if (!identify(&note) || !has_other_members(note.members)) return unrecoverable(why);
+  if (Status s = close_store(); !s.ok()) return s;
+  return begin_new_log(why.text(), note);
+}
+
+// A directory with a member's data and no log is not a new member's: nothing in it may be taken for garbage.
+// not_found: it has no such data.
+Status Bootstrap::replace_lost_log() {
+  DataDir& data_dir = replica_.data_dir;
+  std::string trace;
+  if (Status s = data_dir.find_used_engine(&trace); !s.ok()) return s;
+  LogNote kept;
+  Status read = read_note(files(), data_dir.path(kIdentity), &kept);
+  if (trace.empty()) trace = kIdentity;
+  if (trace == kIdentity && read.code() == Code::kNotFound) return read;
+  const std::string& directory = data_dir.wal_directory();
+  const std::string why = "there is no write-ahead log in " + directory + ", and " + data_dir.path(trace) +
+                          " belongs to a member that had one";
+  const std::string& flag = replica_.options.wal_directory;
+  const bool moved = read.ok() && kept.log_directory != flag;
+  // An empty --wal-dir may be a mount point whose disk is missing.
+  plugin::FileStat stat;
+  const bool lost = !moved && (flag.empty() || files().stat((directory + "/lock").c_str(), &stat).ok());
+  LogNote note;
+  if (lost && identify(&note) && has_other_members(note.members)) return begin_new_log(why, note);
+  data_dir.leave_as_found();
+  const std::string where = !moved ? "elsewhere (is its disk mounted?) or lost"
+                            : kept.log_directory.empty()
+                                ? "in " + data_dir.path("wal") + ", without --wal-dir"
+                                : "in " + kept.log_directory + ": give --wal-dir";
+  return Status(Code::kCorruption,
+                why + ". The log is " + where +
+                    "; nothing was changed. If it is lost, restore both from one copy, or " +
+                    std::string(kReplaceMember));
+}
+
+Status Bootstrap::begin_new_log(const std::string& why, const LogNote& note) {
+  log_error(replica_.runtime.log, why +
+                                      "; starting a new log and recovering from the other members. The old "
+                                      "files (*.damaged) are kept until that is done");
+  if (Status s = write_note(files(), replica_.data_dir.path(kNewLog), note); !s.ok()) return s;
+  return renew_log(note);
+}
+
+Status Bootstrap::renew_log(const LogNote& note) {
+  const DataDir& data_dir = replica_.data_dir;
+  replica_.wal.reset();
+  if (Status s = put_aside(files(), data_dir.member_directory(), data_dir.wal_directory()); !s.ok()) return s;
+  wal::Metadata metadata = note.metadata;
+  metadata.config = std::string(kRelearns);
+  if (Status s = create_log({.members = note.members}, metadata, note.term); !s.ok()) return s;
+  if (Status s = files().remove(data_dir.path(kNewLog).c_str()); !s.ok()) return s;
+  return files().sync_dir(data_dir.member_directory().c_str());
+}
+
+// The engine's data is damaged or gone. The log is intact, so the member still has all that it acknowledged.
+// It starts with an empty store, refuses clients, and asks for a snapshot.
+Status Bootstrap::replace_state(const Status& why, const wal::Recovered& log, mvcc::Recovered* recovered) {
+  if (why.code() != Code::kCorruption) return why;
+  if (!has_other_members(members_in(log))) return unrecoverable(why);
+  if (log.base.term <= Term(1) && log.start.index == log.base.index) {
+    result_.replay_until = log.last.index;
+    return replay_log(why, log.base, recovered);
+  }
+  log_error(replica_.runtime.log, std::string(why.text()) + "; recovering the state from the other members");
+  if (Status s = close_store(); !s.ok()) return s;
+  *recovered = {};
+  result_.damaged_store = replica_.store_directory;
+  const NodeOptions& options = replica_.options;
+  if (Status s = replica_.data_dir.new_engine_directory(options.engine_name, &replica_.store_directory);
+      !s.ok())
+    return s;
+  replica_.health = StateHealth::kRebuilding;
+  return mvcc::Store::open(replica_.runtime, replica_.environment.engine,
+                           replica_.data_dir.path(replica_.store_directory), options.engine_options,
+                           replica_.store_options(), store_events_(), &replica_.store, recovered);
+}
+
+// The log reaches back to the beginning, so it holds everything that the engine had.
+Status Bootstrap::replay_log(const Status& why, const wal::Base& base, mvcc::Recovered* recovered) {
+  log_error(replica_.runtime.log, std::string(why.text()) + "; rebuilding the state from the log");
+  if (Status s = close_store(); !s.ok()) return s;
+  const DataDir& data_dir = replica_.data_dir;
+  if (Status s = put_engine_aside(files(), data_dir.member_directory(), base.directory); !s.ok()) return s;
+  if (Status s = files().make_dir(data_dir.path(base.directory).c_str()); !s.ok()) return s;
+  if (Status s = files().sync_dir(data_dir.member_directory().c_str()); !s.ok()) return s;
+  *recovered = {};
+  return open_store(base, recovered);
+}
+
+// ---- The identity file
+
+// Completes what the log says about this member from the identity file. False: neither identifies it.
+bool Bootstrap::identify(LogNote* note) const {
+  const std::string path = replica_.data_dir.path(kIdentity);
+  LogNote kept;
+  if (!read_note(files(), path, &kept).ok()) return note->metadata.member != MemberId();
+  if (note->metadata.member) {
+    // Members and terms may have changed in the damaged part of the log.
+    if (kept.metadata.member == note->metadata.member && kept.metadata.node_id == note->metadata.node_id) {
+      note->members = std::move(kept.members);
+      note->term = std::max(note->term, kept.term);
+    }
+    return true;
+  }
+  if (kept.started_as == started_as()) {
+    *note = std::move(kept);
+    return true;
+  }
+  log_error(replica_.runtime.log, path + " is ignored: it belongs to a member that was started as " +
+                                      kept.started_as + ", and this one is started as " + started_as());
+  return false;
+}
+
+std::string Bootstrap::started_as() const {
+  std::string text = replica_.options.name;
+  for (const std::string& url : own_peer_urls()) text.append(" ").append(url);
+  return text;
+}
+
+LogNote Bootstrap::identity() const {
+  LogNote note{replica_.metadata, replica_.raft->term(), encode_members(replica_.membership),
+               replica_.options.wal_directory, started_as()};
+  note.metadata.config = std::string(kRelearns);
+  return note;
+}
+
+void Bootstrap::update_identity() {
+  replica_.runtime.executor->offload(
+      Lane::kBulk,
+      [files = &files(), path = replica_.data_dir.path(kIdentity), note = identity()] {
+        (void)write_note(*files, path, note);
+      },
+      [] {});
+}
+
+}  // namespace quorate::server

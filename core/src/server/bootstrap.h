@@ -1,0 +1,88 @@
+// Opens a member's data directory: recovers the log and the store, or initializes a new member, or joins a
+// running cluster. Damaged parts are replaced where other members can supply their contents.
+//
+// open() blocks and runs before the loop does; the rest is [loop].
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/disk/log_repair.h"
+#include "server/replication/joiner.h"
+#include "server/replication/replica.h"
+
+namespace quorate::server {
+
+// Work that opening has left for the running node.
+struct OpenResult {
+  // The store is being rebuilt from the log, up to this index; 0: it is not.
+  Index replay_until;
+  // The directory of a damaged store that a snapshot will replace; empty: none.
+  std::string damaged_store;
+  // The members that --force-new-cluster drops, and where the log ended that they shared.
+  Membership dropped_members;
+  peer::Promised shared_log;
+};
+
+class Bootstrap {
+ public:
+  // `store_events` makes the callbacks for each store that is opened.
+  Bootstrap(Replica& replica, std::function<mvcc::Store::Events()> store_events)
+      : replica_(replica), store_events_(std::move(store_events)) {}
+
+  // Fills the replica's state, log and Raft core. A new member of a running cluster is only marked as
+  // joining: join() does the rest. Errors are for the operator, and say what to do.
+  plugin::Status open();
+  // Learns the member's id from the cluster, then creates and opens its data. `done` runs once, unless the
+  // node stops first.
+  void join(UniqueFunction<void(const plugin::Status&)> done);
+  void cancel_join() { joiner_.reset(); }
+  const OpenResult& result() const { return result_; }
+
+  // Rewrites the identity file on a worker thread, after a change of members.
+  void update_identity();
+
+ private:
+  FileSystem& files() const { return *replica_.runtime.files; }
+
+  // ---- A new member
+  plugin::Status found_cluster();
+  plugin::Status create_log(wal::Base base, const wal::Metadata& metadata, Term term);
+  wal::Metadata new_metadata() const;
+  std::vector<std::string> own_peer_urls() const;
+
+  // ---- An existing member
+  plugin::Status open_existing();
+  plugin::Status recover_log(wal::Recovered* log);
+  plugin::Status open_store(const wal::Base& base, mvcc::Recovered* recovered);
+  plugin::Status close_store();
+  plugin::Status restore(wal::Recovered log, const mvcc::Recovered& recovered);
+  plugin::Status force_new_cluster(wal::Recovered* log);
+  void warn_if_initial_cluster_differs() const;
+
+  // ---- Replacing what is damaged or lost
+  bool has_other_members(std::string_view members) const;
+  plugin::Status unrecoverable(const plugin::Status& why) const;
+  plugin::Status replace_damaged_log(const plugin::Status& why, const wal::Recovered& log);
+  plugin::Status replace_older_log(const plugin::Status& why, const wal::Recovered& log);
+  plugin::Status replace_lost_log();
+  plugin::Status begin_new_log(const std::string& why, const LogNote& note);
+  plugin::Status renew_log(const LogNote& note);
+  plugin::Status replace_state(const plugin::Status& why, const wal::Recovered& log,
+                               mvcc::Recovered* recovered);
+  plugin::Status replay_log(const plugin::Status& why, const wal::Base& base, mvcc::Recovered* recovered);
+
+  // ---- The identity file
+  bool identify(LogNote* note) const;
+  std::string started_as() const;
+  LogNote identity() const;
+
+  Replica& replica_;
+  const std::function<mvcc::Store::Events()> store_events_;
+  std::unique_ptr<Joiner> joiner_;
+  OpenResult result_;
+};
+
+}  // namespace quorate::server
