@@ -23,8 +23,8 @@ class NoRoomTest : public RigTest {
     high = (leader + 2) % rig.size();
     if (id(high) < id(low)) std::swap(low, high);
   }
-  MemberId id(size_t i) { return server(i).raft().id(); }
-  bool is_full(size_t i) { return server(i).pipeline().out_of_space(); }
+  MemberId id(size_t i) { return server(i).raft->id(); }
+  bool is_full(size_t i) { return server(i).pipeline->out_of_space(); }
 
   // Takes the room from their disks, and writes until they have noticed.
   void fill(const std::vector<size_t>& members, const char* part) {
@@ -67,8 +67,8 @@ TEST_F(NoRoomTest, TheLeadGoesToWhoHasRoomAndStaysThere) {
 // The leader may not have heard yet that it is full.
 TEST_F(NoRoomTest, AFullMemberDoesNotTakeTheLead) {
   fill({low}, kEngine);
-  ASSERT_TRUE(server(leader).raft().transfer_leadership(id(low)));
-  server(leader).pipeline().schedule();
+  ASSERT_TRUE(server(leader).raft->transfer_leadership(id(low)));
+  server(leader).pipeline->schedule();
   EXPECT_FALSE(runs_until([&] { return rig.leader() != leader; }, 2 * kSecond)) << rig.logs();
   EXPECT_TRUE(put(high, "key", "after")) << last_text;
 }
@@ -120,10 +120,10 @@ TEST_F(NoRoomTest, WhereNobodyHasRoomOneLeadsOn) {
   rig.time.run_for(5 * kSecond);
   const size_t leads = rig.leader();
   ASSERT_LT(leads, rig.size()) << rig.logs();
-  const Term term = server(leads).raft().term();
+  const Term term = server(leads).raft->term();
   for (int i = 0; i < 80; ++i) {
     ASSERT_EQ(get(i % rig.size(), "key"), "before") << last_text << "\n" << rig.logs();
-    ASSERT_EQ(server(leads).raft().term(), term) << rig.logs();
+    ASSERT_EQ(server(leads).raft->term(), term) << rig.logs();
     rig.time.run_for(kSecond / 2);
   }
   EXPECT_FALSE(put(leads, "key", "after"));
@@ -157,11 +157,11 @@ TEST_F(NoRoomTest, TheLeaderIsAskedWhileASnapshotIsOnItsWay) {
   ASSERT_TRUE(runs_until([&] { return rig.member(fresh).joined(); })) << rig.logs();
   rig.time.run_for(kSecond);
   for (int i = 0; i < 3; ++i) {
-    ASSERT_LT(server(fresh).pipeline().applied(), server(leader).pipeline().applied()) << "too late";
+    ASSERT_LT(server(fresh).pipeline->applied(), server(leader).pipeline->applied()) << "too late";
     ASSERT_TRUE(put(fresh, "key", std::to_string(i))) << last_text << rig.logs();
     ASSERT_EQ(get(fresh, "key"), std::to_string(i)) << last_text;
   }
-  ASSERT_LT(server(fresh).pipeline().applied(), server(leader).pipeline().applied()) << "nothing was asked";
+  ASSERT_LT(server(fresh).pipeline->applied(), server(leader).pipeline->applied()) << "nothing was asked";
 }
 
 // One that comes new, or was away for long.
@@ -190,7 +190,7 @@ class NoRoomForASnapshotTest : public NoRoomTest {
     }
     return is_there();
   }
-  bool is_there() { return server(fresh).pipeline().applied() == server(leader).pipeline().applied(); }
+  bool is_there() { return server(fresh).pipeline->applied() == server(leader).pipeline->applied(); }
 
   size_t fresh = 0;
 };

@@ -1,5 +1,6 @@
 // A leader that cannot write its log is of no use to anybody: one of the others leads on.
 #include "rig_test.h"
+#include "support/log_texts.h"
 
 namespace quorate::test {
 namespace {
@@ -29,7 +30,7 @@ TEST_F(HandOverTest, ALeaderWhoseLogStallsHandsOver) {
   ASSERT_TRUE(put(other, "key", "during")) << last_text;
   // Half an election timeout, and a hand-over: well before the followers would call an election.
   ASSERT_TRUE(somebody_else_leads(kSecond)) << rig.logs();
-  EXPECT_NE(rig.logs().find("does not answer; leadership is handed over"), std::string::npos);
+  EXPECT_NE(rig.logs().find("is stalled; transferring leadership"), std::string::npos);
   ASSERT_TRUE(put(other, "key", "after")) << last_text;
   EXPECT_LT(rig.time.now(), began + 2 * kSecond);
 
@@ -43,7 +44,7 @@ TEST_F(HandOverTest, ALeaderWhoseLargePacketsAreLostGivesUpTheLead) {
   const std::string large(10'000, 'x');
   EXPECT_FALSE(put(old_leader, "key", large));
   ASSERT_TRUE(somebody_else_leads(15 * kSecond)) << rig.logs();
-  EXPECT_NE(rig.logs().find("nothing is committed, although others answer"), std::string::npos);
+  EXPECT_NE(rig.logs().find(kLogSteppingDown), std::string::npos);
   ASSERT_TRUE(put(rig.leader(), "other", large)) << last_text;
   rig.time.run_for(60 * kSecond);
   EXPECT_NE(rig.leader(), old_leader) << "it would commit nothing again";
@@ -61,7 +62,7 @@ TEST_F(HandOverTest, ALeaderWhoseLargePacketsAreLostStaysWhereNobodyElseCanBeEle
     rig.time.run_for(kSecond);
     ASSERT_EQ(get(old_leader, "key"), "before") << last_text;
   }
-  EXPECT_EQ(rig.logs().find("leadership is given up"), std::string::npos);
+  EXPECT_EQ(rig.logs().find(kLogSteppingDown), std::string::npos);
 }
 
 // What its log has not taken it cannot apply: the leader carries its clients' calls out.
@@ -105,10 +106,9 @@ TEST_F(HandOverTest, LeasesAreKeptAliveThroughAFollowerWhoseLogHangs) {
 
 // It has just found out, and the leader does not know.
 TEST_F(HandOverTest, WhoDoesNotTrustItsStateDoesNotTakeTheLead) {
-  server(other).raft().rebuild();
+  server(other).raft->rebuild();
   ASSERT_TRUE(
-      server(old_leader).cluster().transfer(server(other).raft().id(), rig.time.now() + kSecond, [](bool) {
-      }));
+      server(old_leader).cluster->transfer(server(other).raft->id(), rig.time.now() + kSecond, [](bool) {}));
   rig.time.run_for(kSecond / 2);
   EXPECT_EQ(rig.leader(), old_leader);
 }
@@ -127,7 +127,7 @@ TEST_P(FullDiskTest, ALeaderWithoutRoomHandsOver) {
   const std::string value(8 << 10, 'x');
   for (int i = 0; i < 1500 && rig.leader() == old_leader; ++i) (void)put(old_leader, "big", value);
   ASSERT_TRUE(somebody_else_leads(2 * kSecond)) << last_text << "\n" << rig.logs();
-  EXPECT_NE(rig.logs().find("disk is full; leadership"), std::string::npos);
+  EXPECT_NE(rig.logs().find("disk is full; transferring leadership"), std::string::npos);
   ASSERT_TRUE(put(other, "key", "after")) << last_text;
 
   files.set_part_quota("", 0);

@@ -384,10 +384,10 @@ TEST_F(RepairTest, WhoLostItsLogVotesForNobodyFromTheFirstMoment) {
   }
   ASSERT_TRUE(rig.start(one).ok());
   rig.time.run_for(kSecond / 1000);  // less than a tick
-  raft::RaftCore& core = server(one).raft();
+  raft::RaftCore& core = *server(one).raft;
   MemberId other;
-  for (const auto& [id, info] : server(one).membership().members()) {
-    if (id != server(one).membership().self) other = MemberId(id);
+  for (const auto& [id, info] : server(one).membership.members()) {
+    if (id != server(one).membership.self) other = MemberId(id);
   }
   const Term next = core.term() + 1;
   core.step(other, raft::VoteRequest{next, Index(1000), core.term(), true});
@@ -466,14 +466,13 @@ TEST_F(RepairTest, WhoStopsWhileItRelearnsVotesAgain) {
   const size_t one = stop_one();
   rig.member(one).files->flip_bit(wal_file(one), 16384 + 100, 3);
   ASSERT_TRUE(rig.start(one).ok());
-  ASSERT_TRUE(runs_until([&] { return !server(one).raft().config().voters.empty(); })) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return !server(one).raft->config().voters.empty(); })) << rig.logs();
   rig.time.run_for(kSecond / 500);  // it is on the disk; less than a tick
-  ASSERT_TRUE(server(one).cluster().promises().owes());
+  ASSERT_TRUE(server(one).cluster->promises().owes());
   rig.kill(one);
   ASSERT_TRUE(rig.start(one).ok());
   ASSERT_TRUE(runs_until([&] { return rig.member(one).ready; })) << rig.logs();
-  EXPECT_TRUE(runs_until([&] { return !server(one).cluster().promises().owes(); }, 5 * kSecond))
-      << rig.logs();
+  EXPECT_TRUE(runs_until([&] { return !server(one).cluster->promises().owes(); }, 5 * kSecond)) << rig.logs();
   rig.kill(rig.leader());
   EXPECT_TRUE(put(one, "after", "x")) << last_text << rig.logs();
 }
@@ -563,8 +562,8 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   health->send(api::HealthCheckRequest{});
   health->half_close();
   ASSERT_TRUE(runs_until([&] { return health->messages.size() == 1; }));
-  const Index last = server(one).pipeline().applied();
-  server(one).self_check().applied(last, server(one).store().state_hash() ^ 1);
+  const Index last = server(one).pipeline->applied();
+  node(one).self_check().applied(last, server(one).store->state_hash() ^ 1);
   ASSERT_TRUE(runs_until([&] { return !server(one).state_is_good(); })) << rig.logs();
   (void)get(one, "k1");
   EXPECT_EQ(last_text, "etcdserver: corrupt cluster");
@@ -596,7 +595,7 @@ TEST_F(RepairTest, ALeaderWithoutAStateGivesWayInTheEnd) {
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(put(0, "k" + std::to_string(i), "v"));
   const size_t one = rig.leader();
   rig.time.run_for(kSecond);
-  const Index last = server(one).pipeline().applied();
+  const Index last = server(one).pipeline->applied();
   auto speed = [&](uint64_t bytes_per_second) {
     for (size_t i = 0; i < 3; ++i)
       rig.net.direction(rig.member(one).name, rig.member(i).name).bytes_per_second = bytes_per_second;
@@ -605,8 +604,8 @@ TEST_F(RepairTest, ALeaderWithoutAStateGivesWayInTheEnd) {
   const std::string large(50'000, 'v');
   const auto write = rig.client().call(rig.member(one).client_url, "/etcdserverpb.KV/Put",
                                        api::PutRequest{.key = "later", .value = large}, 10 * kSecond);
-  ASSERT_TRUE(runs_until([&] { return server(one).raft().log().last().index > last; })) << write->text;
-  server(one).self_check().applied(last, server(one).store().state_hash() ^ 1);
+  ASSERT_TRUE(runs_until([&] { return server(one).raft->log().last().index > last; })) << write->text;
+  node(one).self_check().applied(last, server(one).store->state_hash() ^ 1);
   ASSERT_TRUE(runs_until([&] { return !server(one).state_is_good(); })) << rig.logs();
   rig.time.run_for(kSecond + kSecond / 2);
   ASSERT_EQ(rig.leader(), one) << "nobody has everything";

@@ -1,5 +1,6 @@
 // A member that comes back on an earlier state of its disk elects nobody who lacks what it has promised.
 #include "cluster/rig_test.h"
+#include "support/log_texts.h"
 
 namespace quorate::test {
 namespace {
@@ -51,9 +52,9 @@ TEST_F(SetBackTest, WhoIsRefusedDoesNotVoteYet) {
   restore(leader, old);
   ASSERT_TRUE(rig.start(leader).ok());
   rig.time.run_for(kSecond + kSecond / 20);
-  raft::RaftCore& core = server(leader).raft();
+  raft::RaftCore& core = *server(leader).raft;
   const Term next = core.term() + 1;
-  core.step(MemberId(server(one).membership().self),
+  core.step(MemberId(server(one).membership.self),
             raft::VoteRequest{next, core.log().last().index, core.log().last().term, true});
   EXPECT_EQ(core.hard_state().vote, MemberId()) << rig.logs();
   EXPECT_EQ(get(one, "a"), "2") << last_text << rig.logs();
@@ -92,7 +93,7 @@ TEST_F(SetBackTest, ItIsNoticedAfterARestartOfAll) {
     restore(restored, old);
     ASSERT_TRUE(rig.start(restored).ok() && rig.start(third).ok());
     ASSERT_FALSE(elects()) << rig.logs();
-    EXPECT_TRUE(server(restored).cluster().promises().owes());
+    EXPECT_TRUE(server(restored).cluster->promises().owes());
     ASSERT_TRUE(rig.start(away).ok() && rig.run_until_ready()) << rig.logs();
     EXPECT_EQ(get(restored, "a"), "3") << last_text;
     leader = rig.leader();
@@ -176,7 +177,7 @@ TEST_F(SetBackTest, TheMajorityServesThoughItsAnswerIsLate) {
   rig.time.run_for(kSecond / 2);
   ASSERT_TRUE(rig.start(1).ok() && rig.run_until_ready()) << rig.logs();
   for (size_t i = 0; i < rig.size(); ++i) EXPECT_EQ(get(i, "a"), "kept") << last_text;
-  EXPECT_EQ(rig.logs().find("no majority agrees"), std::string::npos) << rig.logs();
+  EXPECT_EQ(rig.logs().find(kLogNoMajorityAgrees), std::string::npos) << rig.logs();
 }
 
 // An image of a disk comes back while the only one who knows more is away, and puts are lost. That one
@@ -219,7 +220,7 @@ class CopyTest : public SetBackTest {
     restore(i, old);
     old->copy_in_place();
   }
-  bool in_doubt(size_t i) { return server(i).cluster().promises().in_doubt(); }
+  bool in_doubt(size_t i) { return server(i).cluster->promises().in_doubt(); }
   // `third` leaves when the copy is made, and so knows no more than that. Nobody runs afterwards.
   void lose_a_put() {
     rig.kill(third);
@@ -279,7 +280,7 @@ TEST_F(CopyTest, NeverCampaignsWithLessThanTheLongestLog) {
   lose_a_put();
   rig.start_all();
   ASSERT_TRUE(runs_until([&] { return in_doubt(one); }));
-  raft::RaftCore& core = server(one).raft();
+  raft::RaftCore& core = *server(one).raft;
   const Index own = core.log().last().index;
   ASSERT_TRUE(runs_until([&] {
     if (core.log().last().index > own) return true;
@@ -391,7 +392,7 @@ TEST_F(SetBackTest, WhoWasSetBackKnowsThatAfterTheNextCrash) {
   auto& way = rig.net.direction(rig.member(leader).name, rig.member(one).name);
   way.bytes_per_second = 20'000;
   ASSERT_TRUE(rig.start(one).ok());
-  ASSERT_TRUE(runs_until([&] { return server(one).cluster().promises().owes(); }, 5 * kSecond)) << rig.logs();
+  ASSERT_TRUE(runs_until([&] { return server(one).cluster->promises().owes(); }, 5 * kSecond)) << rig.logs();
   rig.time.run_for(kSecond / 50);
   rig.kill(one);
   rig.kill(leader);
@@ -403,13 +404,12 @@ TEST_F(SetBackTest, WhoWasSetBackKnowsThatAfterTheNextCrash) {
   EXPECT_EQ(rig.leader(), rig.size()) << "two that do not know it all have elected one\n" << rig.logs();
   ASSERT_TRUE(rig.start(leader).ok());
   EXPECT_EQ(get(third, "a"), value) << last_text << rig.logs();
-  EXPECT_TRUE(runs_until([&] { return !server(one).cluster().promises().owes(); }, 5 * kSecond))
-      << rig.logs();
+  EXPECT_TRUE(runs_until([&] { return !server(one).cluster->promises().owes(); }, 5 * kSecond)) << rig.logs();
 }
 
 // It had acknowledged entries that only a minority ever had: a leader of a later term shows that.
 TEST_F(SetBackTest, WhatALaterLeaderLacksWasNeverCommitted) {
-  raft::RaftCore& core = server(one).raft();
+  raft::RaftCore& core = *server(one).raft;
   server::Promises promises;
   const peer::Promised known{core.term(), Index(core.log().last().index.value + 1000)};
   ASSERT_TRUE(promises.compare(known, core));

@@ -7,6 +7,7 @@
 
 #include "base/buggify.h"
 #include "server/rpc/kept_bytes.h"
+#include "server/server.h"
 #include "support/fake_connection.h"
 #include "support/node_rig.h"
 #include "wire/text.h"
@@ -165,7 +166,8 @@ TEST_F(Answers, AreOfOneRevisionHoweverSlowlyTheyAreRead) {
 TEST_F(Answers, AreWholeWhereNothingIsKeptForSlowClients) {
   for (int i = 10; i < 99; ++i) large_.put("k" + std::to_string(i), padded(value()));
   server::KeptRecords others;
-  ASSERT_TRUE(others.keep(1u << 30, 0));
+  auto& node = static_cast<server::Server&>(large_.node());
+  ASSERT_TRUE(others.keep(node.context().limits().kept_record_bytes, 1u << 30, 0));
   using Order = api::RangeRequest::SortOrder;
   using Target = api::RangeRequest::SortTarget;
   for (const auto& [order, target] :

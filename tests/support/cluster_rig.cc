@@ -259,7 +259,7 @@ size_t ClusterRig::leader() {
   uint64_t term = 0;
   for (auto& m : members_) {
     if (!m->joined()) continue;
-    raft::RaftCore& raft = static_cast<server::Server&>(*m->node).raft();
+    raft::RaftCore& raft = *static_cast<server::Server&>(*m->node).replica().raft;
     if (!raft.is_leader() || raft.term().value < term) continue;
     term = raft.term().value;
     best = m->number;

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
+#include <utility>
 
 namespace quorate {
 
@@ -10,24 +12,25 @@ namespace quorate {
 // since only the end of the loop's turn shows whether its client reads: what waits for all of them together
 // is to be a few MiB.
 //
-// [loop], of which a process has one
+// [loop]
 class InPieces {
  public:
-  InPieces() { ++all_; }
-  ~InPieces() { --all_; }
+  // `all` counts the node's responses of this kind.
+  explicit InPieces(std::shared_ptr<uint64_t> all) : all_(std::move(all)) { ++*all_; }
+  ~InPieces() { --*all_; }
   InPieces(const InPieces&) = delete;
   InPieces& operator=(const InPieces&) = delete;
 
-  static uint64_t most_in_turn() { return std::clamp(kForAll / std::max<uint64_t>(all_, 1), kLeast, kMost); }
+  uint64_t most_in_turn() const { return std::clamp(kForAll / *all_, kLeast, kMost); }
   // Whether one that was given so much in this turn, and would be given another piece, waits for the next.
-  static bool is_enough(uint64_t given, uint64_t piece) {
+  bool is_enough(uint64_t given, uint64_t piece) const {
     return given != 0 && given + piece > most_in_turn();
   }
 
  private:
   static constexpr uint64_t kForAll = 4u << 20;
   static constexpr uint64_t kLeast = 4u << 10, kMost = 128u << 10;
-  static inline uint64_t all_ = 0;
+  const std::shared_ptr<uint64_t> all_;
 };
 
 }  // namespace quorate

@@ -1,10 +1,13 @@
-// Another state for this member: a snapshot because the log does not reach back far enough, or because its
-// own state is lost or is not what the others hold. In the latter cases it serves nobody until then.
+#include "server/repair.h"
+
 #include <charconv>
 
 #include "base/assert.h"
-#include "server/server.h"
+#include "peer/methods.h"
+#include "server/disk/log_repair.h"
+#include "server/rpc/dispatcher.h"
 #include "server/state/members_record.h"
+#include "telemetry/log.h"
 
 namespace quorate::server {
 
@@ -16,275 +19,289 @@ constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kAskAgain = 2 * kSecond;       // for a snapshot that does not come
 constexpr uint64_t kAskSoon = kSecond / 50;       // while it is not known yet who leads
 constexpr uint64_t kHelpPatience = 15 * kSecond;  // a member that does not ask again needs none
-constexpr uint64_t kMostFillers = 10'000;         // entries for one question
-
-std::string index_fields(Index index) { return "{\"index\":" + std::to_string(index.value) + "}"; }
 
 }  // namespace
 
-Snapshots::Hooks Server::snapshot_hooks() {
+void StateRepair::assemble(Index replay_until, const std::string& damaged_store) {
+  replay_until_ = replay_until;
+  if (!damaged_store.empty()) replaced_.push_back({nullptr, damaged_store});
+  SnapshotsOptions snapshots{.engine = replica_.environment.engine,
+                             .engine_name = replica_.options.engine_name,
+                             .engine_options = replica_.options.engine_options,
+                             .store = replica_.store_options()};
+  replica_.snapshots = std::make_unique<Snapshots>(replica_.runtime, replica_.data_dir, std::move(snapshots),
+                                                   snapshot_hooks());
+  const auto config = [this]() -> const raft::Config& { return replica_.raft->config(); };
+  const auto call = [this](MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
+                           peer::Reply reply) {
+    replica_.cluster->peers()->call(to, method, std::move(request), deadline_ns, std::move(reply));
+  };
+  const MemberId self(replica_.membership.self);
+  self_check_ = std::make_unique<SelfCheck>(
+      replica_.runtime, self,
+      SelfCheck::Hooks{config, call, [this](Verdict verdict, Index index) { on_verdict(verdict, index); }});
+  contents_check_ = std::make_unique<ContentsCheck>(
+      replica_.runtime, self,
+      ContentsCheck::Hooks{config, call, [this](Verdict verdict, const mvcc::Proof& own) {
+                             on_other_contents(verdict, own);
+                           }});
+}
+
+void StateRepair::close() {
+  replica_.runtime.executor->cancel(timer_);
+  for (Replaced& old : replaced_) {
+    if (old.store) (void)old.store->close();  // its data is obsolete, and so are its errors
+  }
+}
+
+void StateRepair::on_proof(const mvcc::Proof& proof) {
+  if (contents_check_ && !replica_.cluster->alone() && !replica_.stopping) contents_check_->compare(proof);
+}
+
+void StateRepair::on_synced(Index index) {
+  if (!replay_until_ || index < replay_until_) return;
+  replay_until_ = Index();
+  drop_damaged();
+}
+
+// A power cut may have brought back quarantined files that an earlier run had deleted.
+void StateRepair::on_ready() {
+  if (!replay_until_ && !replica_.cluster->promises().owes() && replica_.state_is_good()) drop_damaged();
+}
+
+void StateRepair::on_not_leader() {
+  replica_.snapshots->release_all();
+  helping_.clear();
+}
+
+bool StateRepair::on_request(peer::Request& request, peer::Answer& answer) {
+  const bool trusted = replica_.health != StateHealth::kRebuilding;
+  if (request.method == peer::kContentsMethod) {
+    ContentsCheck::on_request(request, answer, [&](int64_t from, int64_t to) {
+      return trusted ? replica_.store->proof(from, to) : std::nullopt;
+    });
+    return true;
+  }
+  if (request.method == peer::kStateHashMethod) {
+    self_check_->on_request(request, answer, trusted);
+    return true;
+  }
+  // A member does not repeat its request while it fetches chunks, however long that takes.
+  if (auto at = helping_.find(request.from); at != helping_.end()) at->second = replica_.now_ns();
+  return replica_.snapshots->on_request(request, answer);
+}
+
+Snapshots::Hooks StateRepair::snapshot_hooks() {
   Snapshots::Hooks hooks;
-  hooks.store = [this] { return health_ == StateHealth::kGood ? store_.get() : nullptr; };
-  hooks.base_members = [this] { return base_members_; };
+  hooks.store = [this] { return replica_.health == StateHealth::kGood ? replica_.store.get() : nullptr; };
+  hooks.base_members = [this] { return replica_.base_members; };
   hooks.offer = [this](MemberId member, const raft::SnapshotMeta& meta) { offer_snapshot(member, meta); };
   hooks.refuse = [this](MemberId member) {
-    raft_->report_snapshot(member, false);
-    pipeline_->schedule();
+    replica_.raft->report_snapshot(member, false);
+    replica_.pipeline->schedule();
   };
   hooks.wants = [this](MemberId member) {
-    const raft::Leader* leader = raft_->as_leader();
+    const raft::Leader* leader = replica_.raft->as_leader();
     if (leader == nullptr) return false;
-    if (auto at = helping_.find(member); at != helping_.end() && now_ns() - at->second < kHelpPatience)
+    if (auto at = helping_.find(member);
+        at != helping_.end() && replica_.now_ns() - at->second < kHelpPatience)
       return true;
     auto at = leader->members.find(member);
     return at != leader->members.end() && at->second.state == raft::ProgressState::kSnapshot;
   };
   hooks.call = [this](MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
                       peer::Reply done) {
-    cluster_->peers()->call_bulk(to, method, std::move(request), deadline_ns, std::move(done));
+    replica_.cluster->peers()->call_bulk(to, method, std::move(request), deadline_ns, std::move(done));
   };
   hooks.failed = [this](const raft::SnapshotOffer& offer) {
-    raft_->snapshot_failed(offer.from, offer.snapshot);
-    pipeline_->schedule();
+    replica_.raft->snapshot_failed(offer.from, offer.snapshot);
+    replica_.pipeline->schedule();
   };
   hooks.install = [this](Received received) { install(std::move(received)); };
-  hooks.store_events = [this] { return store_events(); };
+  hooks.store_events = hooks_.store_events;
   return hooks;
 }
 
 // The core offers to those whose log has a gap; others have asked.
-void Server::offer_snapshot(MemberId member, const raft::SnapshotMeta& meta) {
+void StateRepair::offer_snapshot(MemberId member, const raft::SnapshotMeta& meta) {
   if (helping_.contains(member)) {
-    cluster_->send({member, raft::InstallSnapshot{raft_->term(), meta}});
-    cluster_->flush();
+    replica_.cluster->send({member, raft::InstallSnapshot{replica_.raft->term(), meta}});
+    replica_.cluster->flush();
   }
-  raft_->offer_snapshot(member, meta);
-  pipeline_->pin(snapshots_->pinned());
-  pipeline_->schedule();
+  replica_.raft->offer_snapshot(member, meta);
+  replica_.pipeline->pin(replica_.snapshots->pinned());
+  replica_.pipeline->schedule();
 }
 
-void Server::install(Received received) {
-  if (!raft_->install_snapshot(received.meta)) {
-    pipeline_->schedule();
-    return snapshots_->discard(std::move(received.store), std::move(received.directory));
+void StateRepair::install(Received received) {
+  if (!replica_.raft->install_snapshot(received.meta)) {
+    replica_.pipeline->schedule();
+    return replica_.snapshots->discard(std::move(received.store), std::move(received.directory));
   }
   // Reads that are under way are of a state that is gone, and so are answers that leave bit by bit.
-  std::vector<plugin::Ref<Call>> reads;
-  for (Call& call : open_calls_) {
-    if (call.method().work == api::Work::kRead || call.answers_slowly())
-      reads.push_back(plugin::Ref<Call>::share(&call));
-  }
-  for (auto& call : reads) {
-    call->finish(call->method().work == api::Work::kRead
-                     ? api::rpc_error(api::Error::kLeaderChanged)
-                     : api::RpcError{api::GrpcCode::kUnavailable,
-                                     "etcdserver: the request was carried out, but what its answer was read "
-                                     "from has been replaced"});
-  }
+  calls_.finish_if([](const Call& call) { return call.method().work == api::Work::kRead; },
+                   api::rpc_error(api::Error::kLeaderChanged));
+  calls_.finish_if([](const Call& call) { return call.answers_slowly(); },
+                   {api::GrpcCode::kUnavailable,
+                    "etcdserver: the request was executed, but a snapshot replaced the data before the "
+                    "response was sent"});
 
-  replaced_.push_back({std::move(store_), std::exchange(store_directory_, received.directory)});
-  store_ = std::move(received.store);
-  base_members_ = received.members;
-  membership_.clear();
-  lessor_.clear();
-  alarms_.clear();
-  applier_ = std::make_unique<Applier>(Applier::State{*store_, lessor_, alarms_, membership_},
-                                       options_.apply_slice_keys);
-  Status status = decode_members(received.members, &membership_)
-                      ? applier_->restore(received.recovered, now_ns())
+  replaced_.push_back(
+      {std::move(replica_.store), std::exchange(replica_.store_directory, received.directory)});
+  replica_.store = std::move(received.store);
+  replica_.base_members = received.members;
+  replica_.membership.clear();
+
+  Status status = decode_members(received.members, &replica_.membership)
+                      ? replica_.restore_state(received.recovered)
                       : Status(plugin::Code::kCorruption, "the members of a snapshot are malformed");
-  if (!status.ok()) return fatal(status.text());
-  hub_->replace_store(*store_);
+  if (!status.ok()) return hooks_.on_fatal(status.text());
+  replica_.hub->replace_store(*replica_.store);
   self_check_->reset();
-  pipeline_->install({received.meta, store_directory_, received.members}, applier_.get(), store_.get());
-  members_changed();
-  catch_up();  // it may have shown clients more than the snapshot has
+  replica_.pipeline->install({received.meta, replica_.store_directory, received.members},
+                             replica_.applier.get(), replica_.store.get());
+  hooks_.on_installed();
   set_health(StateHealth::kGood, received.meta.index);
-  if (membership_.removed().contains(membership_.self)) removed();
 }
 
 // From now on a start goes on from the new directory.
-void Server::on_base(Index) {
+void StateRepair::on_base() {
   auto replaced = std::exchange(replaced_, {});
-  for (Replaced& old : replaced) snapshots_->discard(std::move(old.store), std::move(old.directory));
+  for (Replaced& old : replaced) replica_.snapshots->discard(std::move(old.store), std::move(old.directory));
   drop_damaged();
 }
 
 // What was damaged and put aside is of no use any more.
-void Server::drop_damaged() {
-  environment_.runtime.executor->offload(
+void StateRepair::drop_damaged() {
+  replica_.runtime.executor->offload(
       Lane::kBulk,
-      [files = environment_.runtime.files, member = data_dir_.member_directory(),
-       wal = data_dir_.wal_directory()] { drop_aside(*files, member, wal); },
+      [files = replica_.runtime.files, member = replica_.data_dir.member_directory(),
+       wal = replica_.data_dir.wal_directory()] { drop_aside(*files, member, wal); },
       [] {});
 }
 
 // ---- When the members do not agree
 // -----------------------------------------------------------------------------------
 
-void Server::on_verdict(Verdict verdict, Index index) {
+void StateRepair::on_verdict(Verdict verdict, Index index) {
   switch (verdict) {
     case Verdict::kAgreed:
-      if (health_ == StateHealth::kUnsettled) set_health(StateHealth::kGood, index);
+      if (replica_.health == StateHealth::kUnsettled) set_health(StateHealth::kGood, index);
       return;
     case Verdict::kUnsettled:
-      if (health_ == StateHealth::kGood) set_health(StateHealth::kUnsettled, index);
+      if (replica_.health == StateHealth::kGood) set_health(StateHealth::kUnsettled, index);
       return;
     case Verdict::kDiverged:
       return rebuild("a majority of the members holds another state than this one", index);
   }
 }
 
-void Server::rebuild(std::string_view why, Index index) {
-  if (health_ == StateHealth::kRebuilding || stopping_ || failed_) return;
-  environment_.runtime.log->write(LogLevel::kError, {why.data(), why.size()}, {});
+void StateRepair::rebuild(std::string_view why, Index index) {
+  if (replica_.health == StateHealth::kRebuilding || replica_.halted()) return;
+  log_error(replica_.runtime.log, why);
   set_health(StateHealth::kRebuilding, index);
-  raft_->rebuild();
+  replica_.raft->rebuild();
   ask_for_snapshot();
 }
 
 // No fault that Raft allows for leads here.
-void Server::on_contradicted() {
+void StateRepair::on_contradicted() {
   constexpr std::string_view kText =
       "the leader lacks entries that this member knows to be committed: acknowledged writes may be lost. "
-      "Was the disk of another member set back, or were the others restored?";
-  const bool told = std::exchange(contradicted_in_, raft_->term()) == raft_->term();
-  if (health_ != StateHealth::kRebuilding) return rebuild(kText, pipeline_->applied());
-  if (!told) environment_.runtime.log->write(LogLevel::kError, {kText.data(), kText.size()}, {});
+      "Was the disk of another member rolled back, or were the others restored from a backup?";
+  const bool told = std::exchange(contradicted_in_, replica_.raft->term()) == replica_.raft->term();
+  if (replica_.health != StateHealth::kRebuilding) return rebuild(kText, replica_.pipeline->applied());
+  if (!told) log_error(replica_.runtime.log, kText);
 }
 
 // What is on this member's disk is not what was written there. Alone there is nothing better to be had: who
 // asks for a record that is damaged or missing is told, everything else is served.
-void Server::on_damage(const std::string& why) {
-  if (cluster_ && !cluster_->alone()) return rebuild(why, pipeline_->applied());
-  if (std::exchange(known_damage_, why) == why) return;
+void StateRepair::on_damage(const std::string& why) {
+  if (replica_.cluster && !replica_.cluster->alone()) return rebuild(why, replica_.pipeline->applied());
+  if (std::exchange(replica_.known_damage, why) == why) return;
   const std::string text = "the storage engine has lost data: " + why +
-                           "; nobody else has it: take a copy of what is there, and of the log";
-  environment_.runtime.log->write(LogLevel::kError, {text.data(), text.size()}, {});
+                           "; there is no other member to recover from: copy the data directory and the log, "
+                           "then restore from a backup";
+  log_error(replica_.runtime.log, text);
 }
 
-void Server::on_other_contents(Verdict verdict, const mvcc::Proof& own) {
+void StateRepair::on_other_contents(Verdict verdict, const mvcc::Proof& own) {
   const std::string what = "other records of revisions " + std::to_string(own.from) + " to " +
                            std::to_string(own.to - 1) + " than this one's engine";
   if (verdict == Verdict::kDiverged) return on_damage("a majority of the members holds " + what);
   const std::string text = "another member's engine holds " + what + ", and no majority is known to agree";
-  environment_.runtime.log->write(LogLevel::kError, {text.data(), text.size()}, {});
+  log_error(replica_.runtime.log, text);
 }
 
-void Server::set_health(StateHealth health, Index index) {
-  if (std::exchange(health_, health) == health) return;
-  const char* text = health == StateHealth::kGood
-                         ? "this member's state is what the others hold again; it serves"
+void StateRepair::set_health(StateHealth health, Index index) {
+  if (std::exchange(replica_.health, health) == health) return;
+  const char* text = health == StateHealth::kGood ? "local state is valid again; serving clients"
                      : health == StateHealth::kUnsettled
-                         ? "the members hold different states and no majority agrees; nobody is served"
-                         : "this member's state is not to be trusted; it serves nobody and takes a snapshot";
-  const std::string fields = index_fields(index);
-  environment_.runtime.log->write(health == StateHealth::kGood ? LogLevel::kWarn : LogLevel::kError,
-                                  {text, std::char_traits<char>::length(text)},
-                                  {fields.data(), fields.size()});
-  for (Call& call : open_calls_) call.on_health();
+                         ? "the members hold different states and no majority agrees; rejecting clients"
+                         : "local state is invalid; rejecting clients until a snapshot is installed";
+  log_at(replica_.runtime.log, health == StateHealth::kGood ? LogLevel::kWarn : LogLevel::kError, text,
+         {{"index", index}});
+  calls_.for_each([](Call& call) { call.on_health(); });
   if (health == StateHealth::kGood) return;
-  std::vector<plugin::Ref<Call>> calls;
-  for (Call& call : open_calls_) {
-    if (!served_when_corrupt(call.method().id)) calls.push_back(plugin::Ref<Call>::share(&call));
-  }
-  for (auto& call : calls) call->finish(api::rpc_error(api::Error::kCorrupt));
+  calls_.finish_if([](const Call& call) { return !served_with_invalid_state(call.method().id); },
+                   api::rpc_error(api::Error::kCorrupt));
 }
 
-bool Server::served_when_corrupt(api::MethodId id) {
-  return id == api::MethodId::kMaintenanceStatus || id == api::MethodId::kMaintenanceAlarm ||
-         id == api::MethodId::kClusterMemberList || id == api::MethodId::kHealthCheck ||
-         id == api::MethodId::kHealthList || id == api::MethodId::kHealthWatch;
-}
-
-void Server::ask_for_snapshot() {
+void StateRepair::ask_for_snapshot() {
   // It may have been stopped after the snapshot, and before it had everything.
-  const bool lost_log =
-      metadata_.config == kRelearns && (raft_->config().voters.empty() || cluster_->promises().forgot_all());
-  if (stopping_ || failed_ || (!raft_->rebuilding() && !lost_log)) return;
-  environment_.runtime.executor->cancel(repair_timer_);
-  const bool listens = cluster_->promises().listens();
-  repair_timer_ = environment_.runtime.executor->at(now_ns() + (listens ? kAskSoon : kAskAgain), [this] {
-    repair_timer_ = 0;
+  const bool lost_log = replica_.metadata.config == kRelearns &&
+                        (replica_.raft->config().voters.empty() || replica_.cluster->promises().forgot_all());
+  if (replica_.halted() || (!replica_.raft->rebuilding() && !lost_log)) return;
+  replica_.runtime.executor->cancel(timer_);
+  const bool listens = replica_.cluster->promises().listens();
+  timer_ = replica_.runtime.executor->at(replica_.now_ns() + (listens ? kAskSoon : kAskAgain), [this] {
+    timer_ = 0;
     ask_for_snapshot();
   });
   // Again and again: the others may not have been able to take over.
-  if (const MemberId target = cluster_->successor())
-    cluster_->transfer(target, now_ns() + kSecond, [](bool) {});
+  if (const MemberId target = replica_.cluster->successor())
+    replica_.cluster->transfer(target, replica_.now_ns() + kSecond, [](bool) {});
   // Who has lost its log asks also while it gets a snapshot: until it knows how much it has to get back, it
   // does not vote, and the next one may be lost meanwhile.
-  if (listens || (snapshots_->fetching() && !lost_log)) return;
-  const std::string log = lost_log
-                              ? std::string(kRelearns) + " " + std::to_string(raft_->durable_index().value)
-                              : std::to_string(raft_->log().base().index.value);
-  cluster_->ask_leader({Question::kSnapshot, membership_.self, log}, now_ns() + kAskAgain, true,
-                       [this](const LeaderAnswer& answer) {
-                         if (answer.kind != LeaderAnswer::Kind::kDone) return;
-                         const Term term(static_cast<uint64_t>(answer.number));
-                         cluster_->owe({term, answer.index});
-                         if (term >= raft_->term()) ask_to_be_passed({answer.index, term});
-                       });
+  if (listens || (replica_.snapshots->fetching() && !lost_log)) return;
+  const std::string log =
+      lost_log ? std::string(kRelearns) + " " + std::to_string(replica_.raft->durable_index().value)
+               : std::to_string(replica_.raft->log().base().index.value);
+  replica_.cluster->ask_leader({Question::kSnapshot, replica_.membership.self, log},
+                               replica_.now_ns() + kAskAgain, true, [this](const LeaderAnswer& answer) {
+                                 if (answer.kind != LeaderAnswer::Kind::kDone) return;
+                                 const Term term(static_cast<uint64_t>(answer.number));
+                                 replica_.cluster->owe({term, answer.index});
+                                 if (term >= replica_.raft->term()) ask_to_be_passed({answer.index, term});
+                               });
 }
 
 // What is committed never goes back, here or in Raft. So a member of another history, which has committed
 // more than the leader holds, can take no snapshot before that one's log has grown; and it may have no
 // clients.
-void Server::ask_to_be_passed(raft::RaftLog::Position leaders) {
-  const Index commit = raft_->commit_index();
-  if (leaders.index > commit || (leaders.index == commit && raft_->log().term_at(commit) == leaders.term))
+void StateRepair::ask_to_be_passed(raft::RaftLog::Position leaders) {
+  const Index commit = replica_.raft->commit_index();
+  if (leaders.index > commit ||
+      (leaders.index == commit && replica_.raft->log().term_at(commit) == leaders.term))
     return;
-  cluster_->ask_leader({Question::kPass, commit.value, {}}, now_ns() + kAskAgain, false,
-                       [](const LeaderAnswer&) {});
-}
-
-// With entries that change nothing.
-void Server::pass(Index index) {
-  const Index last = raft_->log().last().index;
-  for (uint64_t n = last > index ? 0 : std::min(index - last, kMostFillers) + 1; n > 0; --n) {
-    if (pipeline_->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion), [](Outcome&) {}))
-      return;
-  }
+  replica_.cluster->ask_leader({Question::kPass, commit.value, {}}, replica_.now_ns() + kAskAgain, false,
+                               [](const LeaderAnswer&) {});
 }
 
 // This member leads, and `member` has asked, and said from where on it has a log. Who has lost it is sent a
 // snapshot as soon as the core knows that what it once acknowledged is not there any more.
-void Server::help(MemberId member, std::string_view log) {
-  if (member == MemberId(membership_.self) || !raft_->config().is_member(member)) return;
+void StateRepair::on_snapshot_request(MemberId member, std::string_view log) {
+  if (member == MemberId(replica_.membership.self) || !replica_.raft->config().is_member(member)) return;
   const bool lost_log = log.starts_with(kRelearns);
   if (lost_log) log.remove_prefix(std::min(log.size(), kRelearns.size() + 1));
   Index known;
   std::from_chars(log.data(), log.data() + log.size(), known.value);  // an older version says nothing
   if (lost_log) {
-    raft_->log_lost(member, known);
-    return pipeline_->schedule();
+    replica_.raft->log_lost(member, known);
+    return replica_.pipeline->schedule();
   }
-  helping_[member] = now_ns();
-  snapshots_->need(member, known);
-}
-
-LeaderAnswer Server::log_end() const {
-  return {
-      LeaderAnswer::Kind::kDone, {}, static_cast<int64_t>(raft_->term().value), raft_->log().last().index};
-}
-
-// Who asks may not vote, and so does not count among those who confirm a read.
-void Server::confirm_log_end(Cluster::Answered done) {
-  auto shared = std::make_shared<Cluster::Answered>(std::move(done));
-  pipeline_->read_index([this, shared](const std::optional<api::RpcError>& error) {
-    (*shared)(!error && raft_->is_leader() ? log_end()
-                                           : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
-  });
-}
-
-// This member has found that it owes something, or has all of it again, or knows more of the others.
-void Server::on_note(const std::string& note) {
-  metadata_.config = note;
-  wal::Batch batch;
-  batch.metadata = metadata_;
-  wal_->append(std::move(batch), [this, settled = stamp_->is_copy() && !cluster_->promises().in_doubt()](
-                                     const Status& status, const wal::Appended&) {
-    if (settled && status.ok()) stamp_->adopt();
-  });
+  helping_[member] = replica_.now_ns();
+  replica_.snapshots->need(member, known);
 }
 
 }  // namespace quorate::server

@@ -60,6 +60,8 @@ struct Options {
   uint64_t history_events = 128u << 10;
   // What all clients together may watch with keys of more than a kilobyte: bytes beyond that one.
   uint64_t long_keys_bytes = 4u << 20;
+  // The node's counter for InPieces.
+  std::shared_ptr<uint64_t> piecewise_responses = std::make_shared<uint64_t>();
 };
 
 // An event as it goes into responses: the whole `events` field of a WatchResponse, encoded once. Or many of

@@ -16,7 +16,12 @@ constexpr uint64_t kKeptBytes = 4u << 20;  // parts that wait for their clients:
 }  // namespace
 
 LargeRevision::LargeRevision(Hub& hub, Stream& stream, Watcher& watcher, int64_t revision)
-    : hub_(hub), stream_(stream), watcher_(watcher), revision_(revision), at_{revision, 0} {}
+    : hub_(hub),
+      stream_(stream),
+      watcher_(watcher),
+      revision_(revision),
+      at_{revision, 0},
+      in_pieces_(hub.options_.piecewise_responses) {}
 
 LargeRevision::~LargeRevision() { hub_.kept_bytes_ -= kept_; }
 
@@ -125,7 +130,7 @@ void LargeRevision::offer() {
   const uint64_t before = sent_;
   while (sent_ < part_.size()) {
     if (is_full()) return wait_for_client();
-    if (InPieces::is_enough(sent_ - before, kPieceBytes)) {
+    if (in_pieces_.is_enough(sent_ - before, kPieceBytes)) {
       keep_or_let_go();
       return go_on();
     }
@@ -144,7 +149,7 @@ void LargeRevision::wait_for_client() {
 }
 
 void LargeRevision::keep_or_let_go() {
-  if (part_.size() <= InPieces::most_in_turn() || kept_ != 0) return;
+  if (part_.size() <= in_pieces_.most_in_turn() || kept_ != 0) return;
   // One may be kept in any case: a single event may be that large, and is not to be read for each piece.
   const uint64_t most = std::max(kKeptBytes, 2 * hub_.options_.max_response_bytes);
   if (hub_.kept_bytes_ != 0 && hub_.kept_bytes_ + part_.size() > most) {

@@ -5,7 +5,7 @@
 #include "quorate/plugin/transport_intake.h"
 #include "quorate/plugin/transport_room.h"
 #include "server/rpc/pieces.h"
-#include "server/server.h"
+#include "server/rpc/service_context.h"
 
 namespace quorate::server {
 namespace {
@@ -14,19 +14,19 @@ constexpr uint64_t kLargeRequest = plugin::Intake::kLargeRequest;
 
 }  // namespace
 
-Call::Call(Server& server, const api::Method& method, const plugin::CallInfo& info,
-           plugin::ServerWriter* writer)
-    : server_(server),
-      method_(method),
-      writer_(plugin::Ref<plugin::ServerWriter>::share(writer)),
-      connection_(info.connection) {
-  for (const plugin::Header& h : info.metadata) {
+Call::Call(const NewCall& call)
+    : context_(call.context),
+      method_(call.method),
+      caller_(call.caller),
+      writer_(plugin::Ref<plugin::ServerWriter>::share(call.writer)),
+      connection_(call.info.connection) {
+  for (const plugin::Header& h : call.info.metadata) {
     std::string_view name(h.name.chars(), h.name.size);
     if (name == "hasleader" && std::string_view(h.value.chars(), h.value.size) == "true")
       require_leader_ = true;
   }
-  deadline_ns_ = clients_deadline_ns_ = info.deadline_ns;
-  server.call_began(*this);
+  deadline_ns_ = clients_deadline_ns_ = call.info.deadline_ns;
+  context_.calls().add(*this);
 }
 
 Call::~Call() {
@@ -44,7 +44,7 @@ void Call::end() {
   if (stays_open_ && connection_ != nullptr) room_of(connection_)->keep_calls(-1);
   if (waits_ != nullptr && waits_->remembered != 0 && connection_ != nullptr)
     room_of(connection_)->forget(std::exchange(waits_->remembered, 0));
-  server_.call_ended();
+  context_.calls().on_ended();
 }
 
 void Call::stay_open() {
@@ -54,7 +54,7 @@ void Call::stay_open() {
 
 bool Call::keep_request() {
   if (request_size() < kLargeRequest || waits().request.holds()) return true;
-  if (!waits().request.keep(request_size(), 0)) return false;
+  if (!waits().request.keep(context_.limits().kept_request_bytes, request_size(), 0)) return false;
   writer_->request(0);
   return true;
 }
@@ -95,7 +95,7 @@ bool Call::has_room_for(uint64_t bytes) {
 void Call::wait_for_room(uint64_t bytes, UniqueFunction<void()> again, api::RpcError otherwise,
                          uint64_t patience_ns) {
   constexpr uint64_t kFirstPause = 1'000'000, kLongestPause = 200'000'000;  // ns
-  const uint64_t now = server_.now_ns();
+  const uint64_t now = context_.now_ns();
   if (waits().since_ns == 0) waits().since_ns = now;
   if (patience_ns > kPatienceForRoom) forget_limit();
   const uint64_t waited = now - waits().since_ns;
@@ -105,14 +105,14 @@ void Call::wait_for_room(uint64_t bytes, UniqueFunction<void()> again, api::RpcE
                    "etcdserver: too many large requests wait for clients that do not read their answers"});
   }
   // Thousands may wait: what they ask for is not read again, only to find that there is still no room.
-  server_.runtime().executor->at(now + std::clamp(waited / 8, kFirstPause, kLongestPause),
-                                 [call = plugin::Ref<Call>::share(this), bytes, again = std::move(again),
-                                  otherwise = std::move(otherwise), patience_ns]() mutable {
-                                   if (call->ended()) return;
-                                   if (bytes == 0 || call->has_room_for(bytes)) return again();
-                                   call->wait_for_room(bytes, std::move(again), std::move(otherwise),
-                                                       patience_ns);
-                                 });
+  context_.runtime().executor->at(now + std::clamp(waited / 8, kFirstPause, kLongestPause),
+                                  [call = plugin::Ref<Call>::share(this), bytes, again = std::move(again),
+                                   otherwise = std::move(otherwise), patience_ns]() mutable {
+                                    if (call->ended()) return;
+                                    if (bytes == 0 || call->has_room_for(bytes)) return again();
+                                    call->wait_for_room(bytes, std::move(again), std::move(otherwise),
+                                                        patience_ns);
+                                  });
 }
 
 api::RpcError Call::no_room(uint64_t bytes) {
@@ -134,22 +134,23 @@ void Call::forget_limit() {
   if (!std::exchange(deadline_is_ours_, false)) return;
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
   deadline_ns_ = clients_deadline_ns_;
-  if (deadline_ns_ != 0 && !ended_) server_.watch_deadline(*this);
+  if (deadline_ns_ != 0 && !ended_) context_.calls().watch_deadline(*this);
 }
 
 void Call::limit_time() {
   if (method_.work == api::Work::kLocal) return;
-  const uint64_t ours = server_.now_ns() + server_.request_timeout_ns();
+  const uint64_t ours = context_.now_ns() + context_.requests().timeout_ns();
   if (deadline_ns_ != 0 && deadline_ns_ <= ours) return;
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
   deadline_ns_ = ours;
   deadline_is_ours_ = true;
-  server_.watch_deadline(*this);
+  context_.calls().watch_deadline(*this);
 }
 
 void Call::expire() {
-  finish(deadline_is_ours_ ? server_.cluster().timeout_error(deadline_ns_ - server_.request_timeout_ns())
-                           : api::context_deadline_exceeded());
+  finish(deadline_is_ours_
+             ? context_.requests().timeout_error(deadline_ns_ - context_.requests().timeout_ns())
+             : api::context_deadline_exceeded());
 }
 
 plugin::ByteView Call::remote_address() const {
@@ -164,10 +165,10 @@ void Call::on_end(const plugin::End&) noexcept {
 void UnaryCall::on_message(plugin::Buffer message) noexcept {
   if (dispatched_ || ended()) return;
   dispatched_ = true;
-  began_ns_ = server().now_ns();
+  began_ns_ = context().now_ns();
   message_ = std::move(message);
   limit_time();
-  server().dispatch(plugin::Ref<UnaryCall>::share(this));
+  context().dispatcher().dispatch(plugin::Ref<UnaryCall>::share(this));
 }
 
 void UnaryCall::on_outcome(Outcome& outcome) {
@@ -211,7 +212,7 @@ void UnaryCall::pass_on(const plugin::Buffer& shared, uint64_t sent) {
     if (has_much_queued()) {
       // Called by the transport, from within its own calls: it goes on in a turn of its own.
       return answer_slowly([this, shared, sent] {
-        server().runtime().executor->post(
+        context().runtime().executor->post(
             [call = plugin::Ref<UnaryCall>::share(this), shared, sent] { call->pass_on(shared, sent); });
       });
     }
@@ -236,7 +237,7 @@ void UnaryCall::ended_now() {
   more_ = nullptr;
   work_ = nullptr;
   const Answer* const response = std::exchange(response_, nullptr);
-  if (dispatched_) server().slow_log().unary(method(), began_ns_, message_, response, remote_address());
+  if (dispatched_) context().slow_log().unary(method(), began_ns_, message_, response, remote_address());
 }
 
 void UnaryCall::on_half_close() noexcept {

@@ -15,22 +15,34 @@
 #include "api/methods.h"
 #include "quorate/base/function.h"
 #include "quorate/plugin/transport.h"
+#include "server/rpc/caller.h"
 #include "server/rpc/kept_bytes.h"
 
 namespace quorate::server {
 
-class Server;
+class ServiceContext;
 
 using AutoUnlink = boost::intrusive::link_mode<boost::intrusive::auto_unlink>;
 using DeadlineHook = boost::intrusive::set_base_hook<AutoUnlink, boost::intrusive::tag<struct DeadlineTag>,
                                                      boost::intrusive::optimize_size<true>>;
 using OpenHook = boost::intrusive::list_base_hook<AutoUnlink, boost::intrusive::tag<struct OpenTag>>;
 
+// What a call is made of. Lives for the constructor.
+struct NewCall {
+  ServiceContext& context;
+  const api::Method& method;
+  const plugin::CallInfo& info;
+  plugin::ServerWriter* writer;
+  Caller caller;
+};
+
 class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, public OpenHook {
  public:
-  Call(Server& server, const api::Method& method, const plugin::CallInfo& info, plugin::ServerWriter* writer);
+  explicit Call(const NewCall& call);
 
   const api::Method& method() const { return method_; }
+  const Caller& caller() const { return caller_; }
+  ServiceContext& context() { return context_; }
   bool ended() const { return ended_; }
   bool require_leader() const { return require_leader_; }
   // Where the call comes from, until it ends; may be null.
@@ -96,7 +108,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   virtual uint64_t request_size() const { return 0; }
   // The client went away, or finish() was called. Last chance to let go of what the call holds.
   virtual void ended_now() {}
-  Server& server() { return server_; }
+
   // Where the call comes from; empty once the transport has let go of it.
   plugin::ByteView remote_address() const;
 
@@ -114,8 +126,9 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   void end();
   bool keep_request();
 
-  Server& server_;
+  ServiceContext& context_;
   const api::Method& method_;
+  Caller caller_;
   plugin::Ref<plugin::ServerWriter> writer_;
   plugin::Connection* connection_;    // borrowed from the transport until on_end; may be null
   uint64_t clients_deadline_ns_ = 0;  // 0: none

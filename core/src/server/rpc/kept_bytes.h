@@ -1,15 +1,16 @@
 // What is kept for clients that take their time: all of a kind together a few MiB.
 //
-// [loop], of which a process has one
+// [loop]
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 namespace quorate::server {
 
-template <typename Kind, uint64_t kMost>
+template <uint64_t kMost>
 class KeptBytes {
  public:
   KeptBytes() = default;
@@ -19,25 +20,29 @@ class KeptBytes {
 
   // False: there is no room. One is kept in any case: a single record of `largest` bytes may be more than
   // that, and is not to be read for each piece.
-  bool keep(uint64_t bytes, uint64_t largest) {
+  // `all` counts the node's bytes of this kind, and is the same in every call.
+  bool keep(const std::shared_ptr<uint64_t>& all, uint64_t bytes, uint64_t largest) {
     const uint64_t most = std::max(kMost, 2 * largest);
-    if (all_ != 0 && all_ + bytes > most) return false;
-    all_ += bytes;
+    if (*all != 0 && *all + bytes > most) return false;
+    all_ = all;
+    *all_ += bytes;
     own_ += bytes;
     return true;
   }
-  void release() { all_ -= std::exchange(own_, 0); }
+  void release() {
+    if (all_) *all_ -= std::exchange(own_, 0);
+  }
   bool holds() const { return own_ != 0; }
 
  private:
-  static inline uint64_t all_ = 0;
+  std::shared_ptr<uint64_t> all_;
   uint64_t own_ = 0;
 };
 
 // Records that were read for a client which has not taken all of them yet. What is beyond is let go of, and
 // read again.
-using KeptRecords = KeptBytes<struct OfRecords, 2u << 20>;
+using KeptRecords = KeptBytes<2u << 20>;
 // Large requests whose calls last as long as clients like. What is beyond waits, and is refused in the end.
-using KeptRequest = KeptBytes<struct OfRequests, 2u << 20>;
+using KeptRequest = KeptBytes<2u << 20>;
 
 }  // namespace quorate::server

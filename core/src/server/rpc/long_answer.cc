@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "server/rpc/pieces.h"
-#include "server/server.h"
+#include "server/rpc/service_context.h"
 
 namespace quorate::server {
 
@@ -130,38 +130,40 @@ void lay_out(std::vector<AnswerOp>& ops, size_t* at, AnswerPlan* plan) {
 
 }  // namespace
 
-void LongAnswer::range(Server& server, plugin::Ref<UnaryCall> call, const mvcc::RangeQuery& query,
+void LongAnswer::range(ServiceContext& context, plugin::Ref<UnaryCall> call, const mvcc::RangeQuery& query,
                        const mvcc::RangeResult& result) {
   std::vector<AnswerOp> ops(1);
   ops[0].flag = result.more;
   ops[0].count = result.count;
   ops[0].read = std::make_unique<AnswerRead>(query, result);
-  start(server, std::move(call), result.current_revision, std::move(ops), result.cursor);
+  start(context, std::move(call), result.current_revision, std::move(ops), result.cursor);
 }
 
-void LongAnswer::op(Server& server, plugin::Ref<UnaryCall> call, int64_t revision, OpOutcome outcome) {
+void LongAnswer::op(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
+                    OpOutcome outcome) {
   std::vector<AnswerOp> ops;
   collect(std::move(outcome), &ops);
-  start(server, std::move(call), revision, std::move(ops));
+  start(context, std::move(call), revision, std::move(ops));
 }
 
-void LongAnswer::txn(Server& server, plugin::Ref<UnaryCall> call, int64_t revision, TxnOutcome outcome,
-                     Seat seat) {
+void LongAnswer::txn(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
+                     TxnOutcome outcome, Seat seat) {
   std::vector<AnswerOp> ops;
   collect(std::move(outcome), &ops);
-  start(server, std::move(call), revision, std::move(ops), nullptr, std::move(seat));
+  start(context, std::move(call), revision, std::move(ops), nullptr, std::move(seat));
 }
 
 // ---- Sending it
 // ------------------------------------------------------------------------------------------------------
 
-LongAnswer::LongAnswer(Server& server, plugin::Ref<UnaryCall> call, int64_t revision,
+LongAnswer::LongAnswer(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
                        std::vector<AnswerOp> ops)
-    : server_(server),
+    : context_(context),
       call_(std::move(call)),
       message_(call_->long_message()),
       revision_(revision),
-      ops_(std::move(ops)) {}
+      ops_(std::move(ops)),
+      in_pieces_(context.limits().piecewise_responses) {}
 
 LongAnswer::~LongAnswer() {
   if (holder_ != nullptr) holder_->cancel();
@@ -170,10 +172,10 @@ LongAnswer::~LongAnswer() {
 
 // The call keeps the answer, until it ends; whatever comes back later finds nobody. `measured`: the cursor of
 // its only read, if that is known.
-void LongAnswer::start(Server& server, plugin::Ref<UnaryCall> call, int64_t revision,
+void LongAnswer::start(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
                        std::vector<AnswerOp> ops, std::shared_ptr<mvcc::RangeCursor> measured, Seat seat) {
   if (call->ended()) return;
-  auto self = std::make_shared<LongAnswer>(server, std::move(call), revision, std::move(ops));
+  auto self = std::make_shared<LongAnswer>(context, std::move(call), revision, std::move(ops));
   self->seat_ = std::move(seat);
   self->call_->answer_slowly([self] { self->on_writable(); });
   if (measured == nullptr) {
@@ -193,7 +195,7 @@ void LongAnswer::hold() {
     ++reads_;
     if (oldest == nullptr || op.read->before() < oldest->before()) oldest = op.read.get();
   }
-  if (oldest != nullptr) holder_ = server_.store().cursor(oldest->question());
+  if (oldest != nullptr) holder_ = context_.store().cursor(oldest->question());
 }
 
 template <typename F>
@@ -204,7 +206,7 @@ auto LongAnswer::weakly(F f) {
 }
 
 void LongAnswer::later(void (LongAnswer::*step)()) {
-  server_.runtime().executor->post(weakly([step](LongAnswer& self) { (self.*step)(); }));
+  context_.runtime().executor->post(weakly([step](LongAnswer& self) { (self.*step)(); }));
 }
 
 // False: the store is gone, and the client told so.
@@ -213,7 +215,7 @@ bool LongAnswer::take_turn(const AnswerRead& read, bool measured) {
   totals.records = read.records;
   totals.bytes = read.bytes;
   cursor_ = reads_ == 1 ? holder_ : holder_->beside(read.question(), measured ? &totals : nullptr);
-  if (cursor_ == nullptr) call_->finish(to_error(mvcc::ReadError::kStopped, {}));
+  if (cursor_ == nullptr) call_->finish(context_.to_error(mvcc::ReadError::kStopped, {}));
   return cursor_ != nullptr;
 }
 
@@ -225,7 +227,8 @@ void LongAnswer::measure() {
 }
 
 void LongAnswer::measured(const mvcc::RangeTotals& totals) {
-  if (totals.error != mvcc::ReadError::kNone) return call_->finish(to_error(totals.error, totals.text));
+  if (totals.error != mvcc::ReadError::kNone)
+    return call_->finish(context_.to_error(totals.error, totals.text));
   AnswerOp& op = ops_[measured_++];
   if (op.kind == OpOutcome::Kind::kRange) {
     op.flag = totals.more;
@@ -241,7 +244,7 @@ void LongAnswer::measured(const mvcc::RangeTotals& totals) {
 void LongAnswer::begin() {
   if (!ops_.empty()) {
     wire::Writer header(HeaderWriter::kMaxSize);
-    server_.header().write(header, revision_, server_.term());
+    context_.header().write(header, revision_, context_.term());
     plan_.text(header.view());
     size_t at = 0;
     lay_out(ops_, &at, &plan_);
@@ -317,7 +320,7 @@ void LongAnswer::read(bool again, Seat seat) {
   }
   const AnswerRead& asked = *plan_.parts()[at_].read;
   if (!seat.held() && asked.is_in_order_of_keys()) {
-    const std::shared_ptr<Turns>& parts = server_.parts();
+    const std::shared_ptr<Turns>& parts = context_.limits().parts;
     const uint32_t seats = seats_for(asked);
     if (!parts->take_now(seats)) {
       return parts->take(
@@ -336,14 +339,15 @@ void LongAnswer::read(bool again, Seat seat) {
   if (again)
     cursor_->again(std::move(done));
   else
-    cursor_->next(std::min(kPartBytes, InPieces::most_in_turn()), std::move(done));
+    cursor_->next(std::min(kPartBytes, in_pieces_.most_in_turn()), std::move(done));
 }
 
 void LongAnswer::received(const mvcc::Fetched& fetched, bool again) {
   AnswerPlan::Part& part = plan_.parts()[at_];
   // Compacted while the client did not read, or the engine failed: the message stays cut short, and the call
   // says why.
-  if (fetched.error != mvcc::ReadError::kNone) return call_->finish(to_error(fetched.error, fetched.text));
+  if (fetched.error != mvcc::ReadError::kNone)
+    return call_->finish(context_.to_error(fetched.error, fetched.text));
   const uint64_t size = encoded_size(fetched.records);
   if (fetched.records.empty() || (!again && size > part.read->bytes - read_))
     return call_->finish(api::untranslated("etcdserver: a large answer changed while it was sent"));
@@ -378,7 +382,7 @@ void LongAnswer::offer(const Lent& bytes) {
   const Seat over = std::move(seat_);
   const uint64_t before = sent_;
   for (int pieces = 0; sent_ < bytes.size(); ++pieces) {
-    if (InPieces::is_enough(sent_ - before, kPieceBytes)) {
+    if (in_pieces_.is_enough(sent_ - before, kPieceBytes)) {
       keep_or_let_go(bytes);
       return later(&LongAnswer::go_on);
     }
@@ -421,7 +425,7 @@ void LongAnswer::wait_for_room() {
 // While its client does not read.
 void LongAnswer::keep_or_let_go(const Lent& bytes) {
   if (kept_.holds()) return;
-  if (!kept_.keep(bytes.size(), server_.options().max_request_bytes)) {
+  if (!kept_.keep(context_.limits().kept_record_bytes, bytes.size(), context_.options().max_request_bytes)) {
     ready_ = plugin::Buffer();
     let_go_ = true;
   } else if (ready_.empty()) {

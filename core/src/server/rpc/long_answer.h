@@ -23,7 +23,7 @@
 
 namespace quorate::server {
 
-class Server;
+class ServiceContext;
 
 // A range that an answer has records of, in 64 bytes and its keys: there may be hundreds in one answer, and
 // hundreds of answers that nobody reads.
@@ -93,18 +93,20 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   // Answer the call, in its own time: only the client's patience limits it. To a Range whose records were
   // left to a cursor, and to what an entry has done. `seat` is given back when the client has the first
   // bytes.
-  static void range(Server& server, plugin::Ref<UnaryCall> call, const mvcc::RangeQuery& query,
+  static void range(ServiceContext& context, plugin::Ref<UnaryCall> call, const mvcc::RangeQuery& query,
                     const mvcc::RangeResult& result);
-  static void op(Server& server, plugin::Ref<UnaryCall> call, int64_t revision, OpOutcome outcome);
-  static void txn(Server& server, plugin::Ref<UnaryCall> call, int64_t revision, TxnOutcome outcome,
+  static void op(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision, OpOutcome outcome);
+  static void txn(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision, TxnOutcome outcome,
                   Seat seat);
 
-  LongAnswer(Server& server, plugin::Ref<UnaryCall> call, int64_t revision, std::vector<AnswerOp> ops);
+  LongAnswer(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
+             std::vector<AnswerOp> ops);
   ~LongAnswer();
 
  private:
-  static void start(Server& server, plugin::Ref<UnaryCall> call, int64_t revision, std::vector<AnswerOp> ops,
-                    std::shared_ptr<mvcc::RangeCursor> measured = nullptr, Seat seat = Seat());
+  static void start(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
+                    std::vector<AnswerOp> ops, std::shared_ptr<mvcc::RangeCursor> measured = nullptr,
+                    Seat seat = Seat());
   void hold();
   template <typename F>
   auto weakly(F f);
@@ -133,7 +135,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   void on_writable();
   void finish();
 
-  Server& server_;
+  ServiceContext& context_;
   const plugin::Ref<UnaryCall> call_;
   plugin::LongMessage* const message_;  // of the call's writer; null: the answer is put together as a whole
   const int64_t revision_;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "server/server.h"
+#include "server/rpc/service_context.h"
 
 namespace quorate::server {
 
@@ -14,15 +14,15 @@ OwnCall::OwnCall(Executor* executor, Reader reader, const Client& client)
       passed_to_(plugin::Ref<plugin::ServerWriter>::share(client.passed_to)),
       most_bytes_(client.most_bytes) {}
 
-plugin::Ref<OwnCall> OwnCall::start(Server& server, api::MethodId method, const plugin::Buffer& request,
-                                    Reader reader, const Client& client) {
-  auto call = plugin::make<OwnCall>(server.runtime().executor, std::move(reader), client);
+plugin::Ref<OwnCall> OwnCall::start(ServiceContext& context, Caller caller, api::MethodId method,
+                                    const plugin::Buffer& request, Reader reader, const Client& client) {
+  auto call = plugin::make<OwnCall>(context.runtime().executor, std::move(reader), client);
   const std::string_view path = api::method(method).path;
   plugin::CallInfo info;
   info.method = {path.data(), path.size()};
   info.connection = client.connection;
   plugin::StreamReader* asked = nullptr;
-  server.on_call(info, call.get(), &asked);
+  context.dispatcher().admit(info, std::move(caller), call.get(), &asked);
   if (asked == nullptr) return call;  // refused, and finished
   call->asked_ = plugin::Ref<plugin::StreamReader>::adopt(asked);
   asked->on_message(request);

@@ -11,11 +11,12 @@
 #include "quorate/base/function.h"
 #include "quorate/plugin/transport.h"
 #include "quorate/runtime.h"
+#include "server/rpc/caller.h"
 #include "wire/codec.h"
 
 namespace quorate::server {
 
-class Server;
+class ServiceContext;
 
 class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugin::LongMessage {
  public:
@@ -33,8 +34,8 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
     plugin::ServerWriter* passed_to = nullptr;
     uint64_t most_bytes = UINT64_MAX;
   };
-  static plugin::Ref<OwnCall> start(Server& server, api::MethodId method, const plugin::Buffer& request,
-                                    Reader reader, const Client& client);
+  static plugin::Ref<OwnCall> start(ServiceContext& context, Caller caller, api::MethodId method,
+                                    const plugin::Buffer& request, Reader reader, const Client& client);
 
   // The reader hears nothing any more. A change that was proposed already is made all the same.
   void cancel();
@@ -77,11 +78,11 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
 // A unary call of that kind. `done` gets the answer, which has a header, or an error; `connection`, which may
 // be null, pays for it until then.
 template <typename Response, typename Request>
-plugin::Ref<OwnCall> ask(Server& server, api::MethodId method, const Request& request,
-                         plugin::Connection* connection,
+plugin::Ref<OwnCall> ask(ServiceContext& context, const Caller& caller, api::MethodId method,
+                         const Request& request, plugin::Connection* connection,
                          UniqueFunction<void(const api::RpcError&, const Response&)> done) {
   auto answer = std::make_shared<plugin::Buffer>();
-  return OwnCall::start(server, method, wire::encode_to_buffer(request),
+  return OwnCall::start(context, caller.internal(), method, wire::encode_to_buffer(request),
                         {[answer](const plugin::Buffer& message) { *answer = message; },
                          [answer, done = std::move(done)](const api::RpcError& error) mutable {
                            wire::Arena arena;

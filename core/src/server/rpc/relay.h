@@ -12,12 +12,12 @@ struct Request;
 
 namespace quorate::server {
 
-class Server;
+class ServiceContext;
 
 // At the member, which is not the leader. Answers the call.
-void relay(Server& server, plugin::Ref<UnaryCall> call);
+void relay(plugin::Ref<UnaryCall> call);
 // At the leader.
-void carry_out(Server& server, const peer::Request& request,
+void carry_out(ServiceContext& context, const peer::Request& request,
                UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer);
 
 }  // namespace quorate::server

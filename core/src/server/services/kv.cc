@@ -2,28 +2,10 @@
 #include "base/buggify.h"
 #include "server/rpc/long_answer.h"
 #include "server/rpc/pieces.h"
-#include "server/server.h"
+#include "server/services/services.h"
 #include "server/state/txn.h"
 
 namespace quorate::server {
-
-api::RpcError to_error(mvcc::ReadError error, const std::string& text) {
-  switch (error) {
-    case mvcc::ReadError::kNone:
-      return {};
-    case mvcc::ReadError::kCompacted:
-      return api::rpc_error(api::Error::kCompacted);
-    case mvcc::ReadError::kFuture:
-      return api::rpc_error(api::Error::kFutureRev);
-    case mvcc::ReadError::kCorrupt:
-      return {api::GrpcCode::kDataLoss, "etcdserver: " + text};
-    case mvcc::ReadError::kEngine:
-      return {api::GrpcCode::kUnavailable, "etcdserver: " + text};
-    case mvcc::ReadError::kStopped:
-      return api::rpc_error(api::Error::kStopped);
-  }
-  return api::untranslated("etcdserver: unknown read error");
-}
 
 namespace kv {
 namespace {
@@ -31,22 +13,22 @@ namespace {
 // The answer to a write, or a transaction, of a size that is put together as a whole: the header and, with
 // the records that the client asked for, the rest.
 template <typename Encode>
-void answer_with_records(Server& server, UnaryCall& call, int64_t revision,
+void answer_with_records(ServiceContext& context, UnaryCall& call, int64_t revision,
                          std::vector<mvcc::KeyVersion> versions, uint64_t size, Encode encode) {
-  auto answer = [&server, revision, size, encode = std::move(encode)](UnaryCall& c,
-                                                                      std::span<const mvcc::Record> records) {
+  auto answer = [&context, revision, size, encode = std::move(encode)](
+                    UnaryCall& c, std::span<const mvcc::Record> records) {
     wire::Writer out(HeaderWriter::kMaxSize + size + 16);
-    server.header().write(out, revision, server.term());
+    context.header().write(out, revision, context.term());
     RecordCursor cursor(records);
     encode(cursor, out);
     c.reply(out.take());
   };
   if (versions.empty()) return answer(call, {});
-  server.store().fetch(
+  context.store().fetch(
       std::move(versions), [call = plugin::Ref<UnaryCall>::share(&call),
                             answer = std::move(answer)](const mvcc::Store::Fetched& fetched) {
         if (fetched.error != mvcc::ReadError::kNone)
-          return call->finish(to_error(fetched.error, fetched.text));
+          return call->finish(call->context().to_error(fetched.error, fetched.text));
         for (const mvcc::Record& record : fetched.records) {
           if (record.empty())
             return call->finish({api::GrpcCode::kDataLoss,
@@ -66,14 +48,14 @@ bool fit_at_once(UnaryCall& call, const std::vector<mvcc::KeyVersion>& versions,
   return *size <= kMostAtOnce && versions.size() <= kMostRecords && call.has_room_for(*size);
 }
 
-void answer_op(Server& server, UnaryCall& call, Outcome& outcome) {
+void answer_op(ServiceContext& context, UnaryCall& call, Outcome& outcome) {
   std::vector<mvcc::KeyVersion> versions;
   uint64_t size = 0;
   if (!collect_records(outcome.op, &versions) || !fit_at_once(call, versions, &size)) {
-    return LongAnswer::op(server, plugin::Ref<UnaryCall>::share(&call), outcome.revision,
+    return LongAnswer::op(context, plugin::Ref<UnaryCall>::share(&call), outcome.revision,
                           std::move(outcome.op));
   }
-  answer_with_records(server, call, outcome.revision, std::move(versions), size,
+  answer_with_records(context, call, outcome.revision, std::move(versions), size,
                       [op = std::make_shared<OpOutcome>(std::move(outcome.op))](
                           RecordCursor& records, wire::Writer& out) { encode_op_body(*op, records, out); });
 }
@@ -90,50 +72,52 @@ const OpOutcome* failed_range(const TxnOutcome& txn) {
 }
 
 // `seat`: of one that finds much, until its client has been given the first of it.
-void answer_txn(Server& server, UnaryCall& call, TxnOutcome outcome, Seat seat) {
-  if (const OpOutcome* failed = failed_range(outcome)) return call.finish(to_error(failed->found.error, ""));
+void answer_txn(ServiceContext& context, UnaryCall& call, TxnOutcome outcome, Seat seat) {
+  if (const OpOutcome* failed = failed_range(outcome))
+    return call.finish(context.to_error(failed->found.error, ""));
   std::vector<mvcc::KeyVersion> versions;
   uint64_t size = 0;
   const int64_t revision = outcome.revision;
   if (!collect_records(outcome, &versions) || !fit_at_once(call, versions, &size) ||
       buggify("server: a transaction's answer in parts")) {
-    return LongAnswer::txn(server, plugin::Ref<UnaryCall>::share(&call), revision, std::move(outcome),
+    return LongAnswer::txn(context, plugin::Ref<UnaryCall>::share(&call), revision, std::move(outcome),
                            std::move(seat));
   }
-  answer_with_records(server, call, revision, std::move(versions), size,
+  answer_with_records(context, call, revision, std::move(versions), size,
                       [txn = std::make_shared<TxnOutcome>(std::move(outcome))](
                           RecordCursor& records, wire::Writer& out) { encode_txn_body(*txn, records, out); });
 }
 
 // Puts whose answer is a header alone, by far the most frequent.
-void answer_put(Server& server, UnaryCall& call, Outcome& outcome) {
-  if (outcome.op.previous) return answer_op(server, call, outcome);
+void answer_put(ServiceContext& context, UnaryCall& call, Outcome& outcome) {
+  if (outcome.op.previous) return answer_op(context, call, outcome);
   wire::Writer out(HeaderWriter::kMaxSize);
-  server.header().write(out, outcome.revision, server.term());
+  context.header().write(out, outcome.revision, context.term());
   call.reply(out.take());
 }
 
-void read_range(Server& server, plugin::Ref<UnaryCall> call, mvcc::RangeQuery query) {
+void read_range(ServiceContext& context, plugin::Ref<UnaryCall> call, mvcc::RangeQuery query) {
   query.max_bytes = buggify("server: an answer in parts") ? 1 : kMostAtOnce;
   UnaryCall* const waits = call.get();  // the answer has a share of it
-  auto answer = [&server, query, call = std::move(call)](const mvcc::RangeResult& result) {
-    if (result.error != mvcc::ReadError::kNone) return call->finish(to_error(result.error, result.text));
-    if (result.cursor != nullptr) return LongAnswer::range(server, call, query, result);
+  auto answer = [&context, query, call = std::move(call)](const mvcc::RangeResult& result) {
+    if (result.error != mvcc::ReadError::kNone)
+      return call->finish(context.to_error(result.error, result.text));
+    if (result.cursor != nullptr) return LongAnswer::range(context, call, query, result);
     const uint64_t size = encoded_size(result.records);
     // The client has other answers to read first, however long it takes.
     if (!call->has_room_for(size)) {
       return call->wait_for_room(
-          size, [&server, call, query] { read_range(server, call, query); }, api::RpcError(), UINT64_MAX);
+          size, [&context, call, query] { read_range(context, call, query); }, api::RpcError(), UINT64_MAX);
     }
-    call->reply(encode_range(server.header(), result.current_revision, server.term(), result.records,
+    call->reply(encode_range(context.header(), result.current_revision, context.term(), result.records,
                              result.more, result.count));
   };
-  server.store().range(query, std::move(answer), [waits] { return !waits->ended(); });
+  context.store().range(query, std::move(answer), [waits] { return !waits->ended(); });
 }
 
-bool decode_txn(Server& server, UnaryCall& call, wire::Arena& arena, api::TxnRequest* txn) {
+bool decode_txn(ServiceContext& context, UnaryCall& call, wire::Arena& arena, api::TxnRequest* txn) {
   constexpr size_t kOpSize = 1024;  // at most, decoded, without what is nested
-  const uint32_t most = server.options().max_txn_ops;
+  const uint32_t most = context.options().max_txn_ops;
   if (has_too_many_ops({call.message().chars(), call.message().size()}, most)) {
     call.finish(api::rpc_error(api::Error::kTooManyOps));
     return false;
@@ -165,29 +149,29 @@ bool has_room(UnaryCall& call, uint64_t bytes) {
 class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
  public:
   // `seat`: to take long; it may have none yet.
-  ReadTxn(Server& server, plugin::Ref<UnaryCall> call, Seat seat = Seat())
-      : server_(server),
-        store_(server.store()),
+  ReadTxn(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat = Seat())
+      : context_(context),
+        store_(context.store()),
         call_(std::move(call)),
         state_(store_.view()),
         seat_(std::move(seat)) {}
 
   // Of those that find much few begin at a time, and none whose client has much to read already.
   void start() {
-    if (!decode_txn(server_, *call_, arena_, &txn_)) return;
+    if (!decode_txn(context_, *call_, arena_, &txn_)) return;
     if (finds_much(txn_)) {
       if (!seat_.held()) return wait_for_turn();
       if (!has_room(*call_, kPartBytes)) return wait_for_room();
     }
-    execution_.emplace(*state_, server_.lessor(), deciding_, true, store_.compacted(), txn_, &outcome_);
+    execution_.emplace(*state_, context_.lessor(), deciding_, true, store_.compacted(), txn_, &outcome_);
     go_on();
   }
 
  private:
   void go_on() {
     if (call_->ended()) return;
-    if (&server_.store() != &store_) return call_->finish(api::rpc_error(api::Error::kLeaderChanged));
-    switch (execution_->go_on(server_.options().apply_slice_keys)) {
+    if (&context_.store() != &store_) return call_->finish(api::rpc_error(api::Error::kLeaderChanged));
+    switch (execution_->go_on(context_.options().apply_slice_keys)) {
       case Execution::Progress::kMore:
         return later();
       case Execution::Progress::kRecords:
@@ -199,28 +183,29 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
     if (auto error = execution_->error()) return call_->finish(api::rpc_error(*error));
     // What it found and has not read yet may go with the view.
     if (store_.compacted() > state_->revision()) return wait_for_turn();
-    answer_txn(server_, *call_, std::move(outcome_), std::move(seat_));
+    answer_txn(context_, *call_, std::move(outcome_), std::move(seat_));
   }
   void later() {
     if (!seat_.held()) {
-      if (!server_.long_reads()->take_now()) return wait_for_turn();
-      seat_ = Seat(server_.long_reads());
+      if (!context_.limits().long_reads->take_now()) return wait_for_turn();
+      seat_ = Seat(context_.limits().long_reads);
     }
-    server_.runtime().executor->post([self = shared_from_this()] { self->go_on(); });
+    context_.runtime().executor->post([self = shared_from_this()] { self->go_on(); });
   }
   // Thousands may come at once. Whoever waits has nothing but its request.
   auto begin_anew() {
-    return [weak = server_.weak(), store = &store_, call = call_](bool seated) {
-      const std::shared_ptr<Server> server = weak.lock();
-      if (server == nullptr) return;
-      auto txn = std::make_shared<ReadTxn>(*server, call, seated ? Seat(server->long_reads()) : Seat());
+    return [weak = context_.weak(), store = &store_, call = call_](bool seated) {
+      const std::shared_ptr<ServiceContext> context = weak.lock();
+      if (context == nullptr) return;
+      auto txn =
+          std::make_shared<ReadTxn>(*context, call, seated ? Seat(context->limits().long_reads) : Seat());
       if (call->ended()) return;
-      if (&server->store() != store) return call->finish(api::rpc_error(api::Error::kLeaderChanged));
+      if (&context->store() != store) return call->finish(api::rpc_error(api::Error::kLeaderChanged));
       txn->start();
     };
   }
   void wait_for_turn() {
-    server_.long_reads()->take([again = begin_anew()] { again(true); });
+    context_.limits().long_reads->take([again = begin_anew()] { again(true); });
   }
   void wait_for_room() {
     seat_ = Seat();
@@ -228,7 +213,8 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
         kPartBytes, [again = begin_anew()] { again(false); }, api::RpcError(), UINT64_MAX);
   }
   void fetched(const mvcc::Store::Fetched& fetched) {
-    if (fetched.error != mvcc::ReadError::kNone) return call_->finish(to_error(fetched.error, fetched.text));
+    if (fetched.error != mvcc::ReadError::kNone)
+      return call_->finish(context_.to_error(fetched.error, fetched.text));
     deciding_.clear();
     for (size_t i = 0; i < fetched.records.size(); ++i)
       deciding_.add(execution_->wanted()[i].mod, std::string(value_of(fetched.records[i])));
@@ -237,7 +223,7 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
     go_on();
   }
 
-  Server& server_;
+  ServiceContext& context_;
   mvcc::Store& store_;  // that of the start: it may be replaced
   const plugin::Ref<UnaryCall> call_;
   const std::shared_ptr<mvcc::Apply> state_;
@@ -250,30 +236,31 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
   Seat seat_;
 };
 
-void propose_put(Server& server, plugin::Ref<UnaryCall> call, Seat seat) {
-  server.propose(
-      EntryKind::kPut, std::move(call),
-      [&server, seat = std::move(seat)](UnaryCall& c, Outcome& outcome) { answer_put(server, c, outcome); });
+void propose_put(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat) {
+  context.requests().propose(EntryKind::kPut, std::move(call),
+                             [&context, seat = std::move(seat)](UnaryCall& c, Outcome& outcome) {
+                               answer_put(context, c, outcome);
+                             });
 }
 
-void propose_txn(Server& server, plugin::Ref<UnaryCall> call, Seat seat) {
-  server.propose(EntryKind::kTxn, std::move(call),
-                 [&server, seat = std::move(seat)](UnaryCall& c, Outcome& outcome) mutable {
-                   answer_txn(server, c, std::move(outcome.txn), std::move(seat));
-                 });
+void propose_txn(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat) {
+  context.requests().propose(EntryKind::kTxn, std::move(call),
+                             [&context, seat = std::move(seat)](UnaryCall& c, Outcome& outcome) mutable {
+                               answer_txn(context, c, std::move(outcome.txn), std::move(seat));
+                             });
 }
 
 // Of those that find much few are under way at a time, and of a crowd each client has one: what it finds has
 // to be kept until the client has read it. Other answers that it reads slowly do not keep it from writing.
-void propose_in_turn(Server& server, plugin::Ref<UnaryCall> call) {
-  const std::shared_ptr<Turns>& turns = server.long_writes();
-  turns->take([weak = server.weak(), turns, call = std::move(call)] {
+void propose_in_turn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+  const std::shared_ptr<Turns>& turns = context.limits().long_writes;
+  turns->take([weak = context.weak(), turns, call = std::move(call)] {
     Seat seat(turns);
-    const std::shared_ptr<Server> server = weak.lock();
-    if (server == nullptr || call->ended()) return;
-    if (has_room(*call, 0)) return propose_txn(*server, call, std::move(seat));
+    const std::shared_ptr<ServiceContext> context = weak.lock();
+    if (context == nullptr || call->ended()) return;
+    if (has_room(*call, 0)) return propose_txn(*context, call, std::move(seat));
     auto again = [weak, call] {
-      if (const auto server = weak.lock()) propose_in_turn(*server, call);
+      if (const auto context = weak.lock()) propose_in_turn(*context, call);
     };
     call->wait_for_room(0, std::move(again), api::rpc_error(api::Error::kTimeout));
   });
@@ -288,112 +275,115 @@ uint64_t rewritten(const mvcc::Store& store, const api::TxnRequest& txn) {
   return sum_of_puts(txn, [&store](const api::PutRequest& r) { return rewritten(store, r); });
 }
 
-using Propose = void (*)(Server&, plugin::Ref<UnaryCall>, Seat);
+using Propose = void (*)(ServiceContext&, plugin::Ref<UnaryCall>, Seat);
 
 // One at a time, and when the engine has most of what was written before: a connection may send thousands of
 // them in a packet, each of which makes megabytes. An engine that stands still refuses them by itself.
-void propose_rewrite(Server& server, plugin::Ref<UnaryCall> call, Seat seat, Propose propose) {
+void propose_rewrite(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat, Propose propose) {
   constexpr uint64_t kFew = 40u << 20;  // a little more than the engine may have before it syncs
-  const mvcc::Store& store = server.store();
+  const mvcc::Store& store = context.store();
   if (store.retained_bytes() <= kFew || store.engine_state() != mvcc::EngineState::kHealthy)
-    return propose(server, std::move(call), std::move(seat));
+    return propose(context, std::move(call), std::move(seat));
   UnaryCall& waits = *call;
   waits.wait_for_room(
       0,
-      [&server, call = std::move(call), seat = std::move(seat), propose]() mutable {
-        propose_rewrite(server, std::move(call), std::move(seat), propose);
+      [&context, call = std::move(call), seat = std::move(seat), propose]() mutable {
+        propose_rewrite(context, std::move(call), std::move(seat), propose);
       },
       api::rpc_error(api::Error::kRequestTooManyRequests));
 }
 
 // Whether it was taken care of: it rewrites much.
-bool rewrites_much(Server& server, const plugin::Ref<UnaryCall>& call, uint64_t bytes, Propose propose) {
+bool rewrites_much(ServiceContext& context, const plugin::Ref<UnaryCall>& call, uint64_t bytes,
+                   Propose propose) {
   constexpr uint64_t kMuch = 64u << 10, kMost = 16u << 20;
   if (bytes <= kMuch) return false;
-  if (bytes > std::max(kMost, 2 * server.options().max_request_bytes)) {
+  if (bytes > std::max(kMost, 2 * context.options().max_request_bytes)) {
     call->finish(api::rpc_error(api::Error::kRequestTooLarge));
     return true;
   }
-  const std::shared_ptr<Turns>& turns = server.rewrites();
-  turns->take([weak = server.weak(), turns, call, propose] {
+  const std::shared_ptr<Turns>& turns = context.limits().rewrites;
+  turns->take([weak = context.weak(), turns, call, propose] {
     Seat seat(turns);
-    const std::shared_ptr<Server> server = weak.lock();
-    if (server != nullptr && !call->ended()) propose_rewrite(*server, call, std::move(seat), propose);
+    const std::shared_ptr<ServiceContext> context = weak.lock();
+    if (context != nullptr && !call->ended()) propose_rewrite(*context, call, std::move(seat), propose);
   });
   return true;
 }
 
 }  // namespace
 
-void range(Server& server, plugin::Ref<UnaryCall> call) {
+void range(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::RangeRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (auto error = check_range(request)) return call->finish(api::rpc_error(*error));
   // The query's interval points into the call's message, which the call keeps.
   const mvcc::RangeQuery query = to_query(request);
-  const auto read = [&server, query](UnaryCall& c) {
-    read_range(server, plugin::Ref<UnaryCall>::share(&c), query);
+  const auto read = [&context, query](UnaryCall& c) {
+    read_range(context, plugin::Ref<UnaryCall>::share(&c), query);
   };
-  if (request.serializable) return server.read_local(std::move(call), read);
-  server.read_barrier(std::move(call), read);
+  if (request.serializable) return context.requests().read_local(std::move(call), read);
+  context.requests().read_barrier(std::move(call), read);
 }
 
-void put(Server& server, plugin::Ref<UnaryCall> call) {
+void put(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::PutRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (auto error = check_put(request)) return call->finish(api::rpc_error(*error));
-  if (!server.within_quota(cost(request))) return call->finish(api::rpc_error(api::Error::kNoSpace));
-  if (rewrites_much(server, call, rewritten(server.store(), request), propose_put)) return;
-  propose_put(server, std::move(call), Seat());
+  if (!context.limits().within_quota(cost(request)))
+    return call->finish(api::rpc_error(api::Error::kNoSpace));
+  if (rewrites_much(context, call, rewritten(context.store(), request), propose_put)) return;
+  propose_put(context, std::move(call), Seat());
 }
 
-void remove(Server& server, plugin::Ref<UnaryCall> call) {
+void remove(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::DeleteRangeRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (auto error = check_delete(request)) return call->finish(api::rpc_error(*error));
-  server.propose(EntryKind::kDeleteRange, std::move(call),
-                 [&server](UnaryCall& c, Outcome& outcome) { answer_op(server, c, outcome); });
+  context.requests().propose(EntryKind::kDeleteRange, std::move(call),
+                             [&context](UnaryCall& c, Outcome& outcome) { answer_op(context, c, outcome); });
 }
 
-void txn(Server& server, plugin::Ref<UnaryCall> call) {
+void txn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::TxnRequest request;
-  if (!decode_txn(server, *call, arena, &request)) return;
-  if (auto error = check_txn(request, server.options().max_txn_ops))
+  if (!decode_txn(context, *call, arena, &request)) return;
+  if (auto error = check_txn(request, context.options().max_txn_ops))
     return call->finish(api::rpc_error(*error));
   if (is_read_only(request)) {
-    const auto read = [&server](UnaryCall& c) {
-      std::make_shared<ReadTxn>(server, plugin::Ref<UnaryCall>::share(&c))->start();
+    const auto read = [&context](UnaryCall& c) {
+      std::make_shared<ReadTxn>(context, plugin::Ref<UnaryCall>::share(&c))->start();
     };
-    if (is_serializable(request)) return server.read_local(std::move(call), read);
-    return server.read_barrier(std::move(call), read);
+    if (is_serializable(request)) return context.requests().read_local(std::move(call), read);
+    return context.requests().read_barrier(std::move(call), read);
   }
   const uint64_t needed = cost(request);
-  if (needed > 0 && !server.within_quota(needed)) return call->finish(api::rpc_error(api::Error::kNoSpace));
-  if (rewrites_much(server, call, rewritten(server.store(), request), propose_txn)) return;
-  if (finds_much(request)) return propose_in_turn(server, std::move(call));
-  propose_txn(server, std::move(call), Seat());
+  if (needed > 0 && !context.limits().within_quota(needed))
+    return call->finish(api::rpc_error(api::Error::kNoSpace));
+  if (rewrites_much(context, call, rewritten(context.store(), request), propose_txn)) return;
+  if (finds_much(request)) return propose_in_turn(context, std::move(call));
+  propose_txn(context, std::move(call), Seat());
 }
 
-void compact(Server& server, plugin::Ref<UnaryCall> call) {
+void compact(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::CompactionRequest request;
   if (!decode_call(*call, arena, &request)) return;
   const bool physical = request.physical;
-  server.propose(
-      EntryKind::kCompaction, std::move(call), [&server, physical](UnaryCall& c, Outcome& outcome) {
-        auto answer = [&server, revision = outcome.revision](UnaryCall& done) {
+  context.requests().propose(
+      EntryKind::kCompaction, std::move(call), [&context, physical](UnaryCall& c, Outcome& outcome) {
+        auto answer = [&context, revision = outcome.revision](UnaryCall& done) {
           wire::Writer out(HeaderWriter::kMaxSize);
-          server.header().write(out, revision, server.term());
+          context.header().write(out, revision, context.term());
           done.reply(out.take());
         };
         if (!physical) return answer(c);
         c.take_long({});  // after a million deletes it takes many seconds
         c.writer().request(0);
-        server.store().when_scrubbed([answer, keep = plugin::Ref<UnaryCall>::share(&c)] { answer(*keep); });
+        context.store().when_scrubbed([answer, keep = plugin::Ref<UnaryCall>::share(&c)] { answer(*keep); });
       });
 }
 

@@ -2,42 +2,42 @@
 #include <list>
 #include <optional>
 
-#include "server/replication/cluster.h"
 #include "server/rpc/pieces.h"
-#include "server/server.h"
+#include "server/services/services.h"
 
 namespace quorate::server::leases {
 
-void grant(Server& server, plugin::Ref<UnaryCall> call) {
+void grant(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::LeaseGrantRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (request.TTL > lease::kMaxTtlSeconds) return call->finish(api::rpc_error(api::Error::kLeaseTTLTooLarge));
-  if (!server.within_quota(64)) return call->finish(api::rpc_error(api::Error::kNoSpace));
+  if (!context.limits().within_quota(64)) return call->finish(api::rpc_error(api::Error::kNoSpace));
   // What the proposer decides goes into the log, so that every member does the same with it.
   if (request.ID == 0) {
     // Ids begin with the time of the start, which may not be later than that of an earlier one.
     do {
-      request.ID = server.ids().next_lease();
-    } while (server.lessor().exists(request.ID));
+      request.ID = context.ids().next_lease();
+    } while (context.lessor().exists(request.ID));
   }
-  request.TTL = server.lessor().effective_ttl(request.TTL);
-  server.propose(EntryKind::kLeaseGrant, wire::encode_to_buffer(request), std::move(call),
-                 [&server](UnaryCall& c, Outcome& outcome) {
-                   const api::ResponseHeader header = server.make_header(outcome.revision);
-                   c.reply(wire::encode_to_buffer(api::LeaseGrantResponse{
-                       .header = &header, .ID = outcome.lease_id, .TTL = outcome.lease_ttl}));
-                 });
+  request.TTL = context.lessor().effective_ttl(request.TTL);
+  context.requests().propose(EntryKind::kLeaseGrant, wire::encode_to_buffer(request), std::move(call),
+                             [&context](UnaryCall& c, Outcome& outcome) {
+                               const api::ResponseHeader header = context.make_header(outcome.revision);
+                               c.reply(wire::encode_to_buffer(api::LeaseGrantResponse{
+                                   .header = &header, .ID = outcome.lease_id, .TTL = outcome.lease_ttl}));
+                             });
 }
 
-void revoke(Server& server, plugin::Ref<UnaryCall> call) {
+void revoke(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::LeaseRevokeRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  server.propose(EntryKind::kLeaseRevoke, std::move(call), [&server](UnaryCall& c, Outcome& outcome) {
-    const api::ResponseHeader header = server.make_header(outcome.revision);
-    c.reply(wire::encode_to_buffer(api::LeaseRevokeResponse{.header = &header}));
-  });
+  context.requests().propose(EntryKind::kLeaseRevoke, std::move(call),
+                             [&context](UnaryCall& c, Outcome& outcome) {
+                               const api::ResponseHeader header = context.make_header(outcome.revision);
+                               c.reply(wire::encode_to_buffer(api::LeaseRevokeResponse{.header = &header}));
+                             });
 }
 
 namespace {
@@ -77,45 +77,47 @@ bool comes_later(UnaryCall& call, uint64_t size, UniqueFunction<void()> again) {
   return true;
 }
 
-void answer_time_to_live(Server& server, const plugin::Ref<UnaryCall>& call, int64_t left) {
+void answer_time_to_live(ServiceContext& context, const plugin::Ref<UnaryCall>& call, int64_t left) {
   if (call->ended()) return;
   wire::Arena arena;
   api::LeaseTimeToLiveRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  const api::ResponseHeader header = server.make_header(server.store().revision());
+  const api::ResponseHeader header = context.make_header(context.store().revision());
   api::LeaseTimeToLiveResponse response{.header = &header, .ID = request.ID, .TTL = -1};
   plugin::Buffer keys;
-  if (left >= 0 && server.lessor().exists(request.ID)) {
+  if (left >= 0 && context.lessor().exists(request.ID)) {
     response.TTL = left;
-    response.grantedTTL = server.lessor().granted_ttl(request.ID);
-    if (request.keys) keys = piece_of(server.lessor().encoded_keys(request.ID, encode_keys));
+    response.grantedTTL = context.lessor().granted_ttl(request.ID);
+    if (request.keys) keys = piece_of(context.lessor().encoded_keys(request.ID, encode_keys));
   }
   // What is left by then is asked anew.
-  if (comes_later(*call, keys.size(), [&server, call] { time_to_live(server, call); })) return;
+  if (comes_later(*call, keys.size(), [&context, call] { time_to_live(context, call); })) return;
   call->reply(wire::encode_to_buffer(response), std::move(keys));
 }
 
 }  // namespace
 
 // What is left of a lease's time only the leader knows; everything else is the same on every member.
-void time_to_live(Server& server, plugin::Ref<UnaryCall> call) {
+void time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::LeaseTimeToLiveRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  server.cluster().ask_leader(
-      {Question::kLeaseTime, static_cast<uint64_t>(request.ID), {}},
-      server.now_ns() + server.request_timeout_ns(), true, [&server, call](const LeaderAnswer& answer) {
-        if (call->ended()) return;
-        if (answer.kind == LeaderAnswer::Kind::kFailed) return call->finish(answer.error);
-        server.pipeline().when_applied(
-            answer.index, [&server, call, left = answer.number] { answer_time_to_live(server, call, left); });
-      });
+  context.requests().ask_leader({Question::kLeaseTime, static_cast<uint64_t>(request.ID), {}}, true,
+                                [&context, call](const LeaderAnswer& answer) {
+                                  if (call->ended()) return;
+                                  if (answer.kind == LeaderAnswer::Kind::kFailed)
+                                    return call->finish(answer.error);
+                                  context.requests().when_applied(answer.index,
+                                                                  [&context, call, left = answer.number] {
+                                                                    answer_time_to_live(context, call, left);
+                                                                  });
+                                });
 }
 
-void list(Server& server, plugin::Ref<UnaryCall> call) {
-  plugin::Buffer leases = piece_of(server.lessor().encoded_list(encode_leases));
-  if (comes_later(*call, leases.size(), [&server, call] { list(server, call); })) return;
-  const api::ResponseHeader header = server.make_header(server.store().revision());
+void list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+  plugin::Buffer leases = piece_of(context.lessor().encoded_list(encode_leases));
+  if (comes_later(*call, leases.size(), [&context, call] { list(context, call); })) return;
+  const api::ResponseHeader header = context.make_header(context.store().revision());
   call->reply(wire::encode_to_buffer(api::LeaseLeasesResponse{.header = &header}), std::move(leases));
 }
 
@@ -127,12 +129,8 @@ namespace {
 // nothing.
 class KeepAliveCall final : public Call {
  public:
-  KeepAliveCall(Server& server, const api::Method& method, const plugin::CallInfo& info,
-                plugin::ServerWriter* writer)
-      : Call(server, method, info, writer) {
-    ++streams_;
-  }
-  ~KeepAliveCall() override { --streams_; }
+  explicit KeepAliveCall(const NewCall& call) : Call(call) { ++*streams_; }
+  ~KeepAliveCall() override { --*streams_; }
 
   void on_message(plugin::Buffer message) noexcept override {
     if (ended()) return;
@@ -144,10 +142,9 @@ class KeepAliveCall final : public Call {
     if (std::exchange(is_new_, false)) writer().request(at_once() - 1);
     // The header comes from before the renewal: who sees a lease renewed at revision r must not have missed
     // its revoke at r (etcd-surface §3.2).
-    const auto asked = asked_.insert(asked_.end(), {request.ID, server().store().revision(), {}});
-    server().cluster().ask_leader(
-        {Question::kRenewLease, static_cast<uint64_t>(request.ID), {}},
-        server().now_ns() + server().request_timeout_ns(), true,
+    const auto asked = asked_.insert(asked_.end(), {request.ID, context().store().revision(), {}});
+    context().requests().ask_leader(
+        {Question::kRenewLease, static_cast<uint64_t>(request.ID), {}}, true,
         [this, asked, keep = plugin::Ref<Call>::share(this)](const LeaderAnswer& answer) {
           if (ended()) return;
           if (answer.kind == LeaderAnswer::Kind::kFailed) return finish(answer.error);
@@ -173,7 +170,7 @@ class KeepAliveCall final : public Call {
   void answer_in_order() {
     while (!ended() && !asked_.empty() && asked_.front().ttl) {
       const Asked& first = asked_.front();
-      const api::ResponseHeader header = server().make_header(first.revision);
+      const api::ResponseHeader header = context().make_header(first.revision);
       send(wire::encode_to_buffer(
           api::LeaseKeepAliveResponse{.header = &header, .ID = first.id, .TTL = *first.ttl}));
       asked_.pop_front();
@@ -196,9 +193,9 @@ class KeepAliveCall final : public Call {
   // Of a crowd each has fewer under way.
   uint64_t at_once() const {
     constexpr uint64_t kForAll = 8192, kLeast = 8, kMost = 256;
-    return std::clamp(kForAll / streams_, kLeast, kMost);
+    return std::clamp(kForAll / *streams_, kLeast, kMost);
   }
-  static inline uint64_t streams_ = 0;  // [loop], of which a process has one
+  const Limits::Counter streams_ = context().limits().keep_alive_streams;
   std::list<Asked> asked_;
   uint64_t held_back_ = 0;  // messages that may come once the client has read
   bool is_new_ = true;
@@ -207,25 +204,24 @@ class KeepAliveCall final : public Call {
 
 }  // namespace
 
-plugin::StreamReader* keep_alive(Server& server, const api::Method& method, const plugin::CallInfo& info,
-                                 plugin::ServerWriter* writer) {
-  return new KeepAliveCall(server, method, info, writer);
-}
+plugin::StreamReader* keep_alive(const NewCall& call) { return new KeepAliveCall(call); }
 
-void answer_for_leader(Server& server, const AskCall& ask, UniqueFunction<void(const LeaderAnswer&)> done) {
+void answer_for_leader(ServiceContext& context, const AskCall& ask,
+                       UniqueFunction<void(const LeaderAnswer&)> done) {
   const auto id = static_cast<lease::LeaseId>(ask.number);
   const bool renews = ask.question == Question::kRenewLease;
-  server.pipeline().read_index(
-      [&server, id, renews, done = std::move(done)](const std::optional<api::RpcError>& failed) mutable {
+  context.requests().read_index(
+      [&context, id, renews, done = std::move(done)](const std::optional<api::RpcError>& failed) mutable {
         if (failed) return done({LeaderAnswer::Kind::kFailed, *failed, 0, {}});
         // The round may have gone to another leader than this one has been meanwhile.
-        if (!server.pipeline().leading()) return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
-        lease::Lessor& lessor = server.lessor();
-        LeaderAnswer answer{LeaderAnswer::Kind::kDone, {}, 0, server.pipeline().applied()};
+        if (!context.admin().is_established_leader())
+          return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+        lease::Lessor& lessor = context.lessor();
+        LeaderAnswer answer{LeaderAnswer::Kind::kDone, {}, 0, context.store().applied()};
         if (renews) {
-          answer.number = lessor.renew(id, server.now_ns());
+          answer.number = lessor.renew(id, context.now_ns());
         } else {
-          answer.number = lessor.exists(id) ? lessor.remaining_seconds(id, server.now_ns()) : -1;
+          answer.number = lessor.exists(id) ? lessor.remaining_seconds(id, context.now_ns()) : -1;
         }
         done(answer);
       });

@@ -7,8 +7,8 @@
 
 #include "api/ranges.h"
 #include "server/rpc/own_call.h"
-#include "server/server.h"
 #include "server/services/leader_teller.h"
+#include "server/services/services.h"
 
 namespace quorate::server {
 namespace {
@@ -61,12 +61,12 @@ api::RangeRequest first_below(std::string_view prefix, std::string_view prefix_e
 template <typename Response>
 void forget(const api::RpcError&, const Response&) {}
 
-void remove_created(Server& server, std::string_view key, int64_t revision) {
+void remove_created(ServiceContext& context, const Caller& caller, std::string_view key, int64_t revision) {
   wire::Arena arena;
   const api::DeleteRangeRequest remove{.key = key};
   RequestOp op;
   op.set_request_delete_range(&remove);
-  ask<api::TxnResponse>(server, MethodId::kKVTxn, if_created(arena, key, revision, {op}), nullptr,
+  ask<api::TxnResponse>(context, caller, MethodId::kKVTxn, if_created(arena, key, revision, {op}), nullptr,
                         forget<api::TxnResponse>);
 }
 
@@ -76,7 +76,7 @@ void remove_created(Server& server, std::string_view key, int64_t revision) {
 template <typename Self>
 class Work : public std::enable_shared_from_this<Self> {
  public:
-  Work(Server& server, plugin::Ref<UnaryCall> call) : server_(server), call_(std::move(call)) {}
+  Work(ServiceContext& context, plugin::Ref<UnaryCall> call) : context_(context), call_(std::move(call)) {}
 
  protected:
   ~Work() {
@@ -85,7 +85,7 @@ class Work : public std::enable_shared_from_this<Self> {
   // Makes another call; an error of it ends the client's.
   template <typename Response, typename Request, typename Of>
   void then(MethodId method, const Request& request, void (Of::*next)(const Response&)) {
-    asked_ = ask<Response>(server_, method, request, call_->connection(),
+    asked_ = ask<Response>(context_, call_->caller(), method, request, call_->connection(),
                            [weak = this->weak_from_this(), next](const auto& error, const auto& r) {
                              const auto self = weak.lock();
                              if (self == nullptr) return;
@@ -115,7 +115,7 @@ class Work : public std::enable_shared_from_this<Self> {
     then(MethodId::kLeaseGrant, api::LeaseGrantRequest{.TTL = kSessionSeconds}, &Work::granted);
   }
 
-  Server& server_;
+  ServiceContext& context_;
   const plugin::Ref<UnaryCall> call_;
   int64_t lease_ = 0;
 
@@ -129,8 +129,8 @@ class Work : public std::enable_shared_from_this<Self> {
 };
 
 template <typename T, typename... Arguments>
-void start(Server& server, plugin::Ref<UnaryCall> call, const Arguments&... arguments) {
-  auto work = std::make_shared<T>(server, call, arguments...);
+void start(ServiceContext& context, plugin::Ref<UnaryCall> call, const Arguments&... arguments) {
+  auto work = std::make_shared<T>(context, call, arguments...);
   call->take_long(work);
   work->start();
 }
@@ -141,9 +141,9 @@ class Contender final : public Work<Contender> {
  public:
   // `value`: of a candidate, who is told another answer than who wants a lock. Both lie in the call's
   // message.
-  Contender(Server& server, plugin::Ref<UnaryCall> call, std::string_view name, int64_t lease,
+  Contender(ServiceContext& context, plugin::Ref<UnaryCall> call, std::string_view name, int64_t lease,
             std::optional<std::string_view> value)
-      : Work(server, std::move(call)),
+      : Work(context, std::move(call)),
         name_(name),
         campaigns_(value.has_value()),
         value_(value.value_or("")) {
@@ -154,7 +154,7 @@ class Contender final : public Work<Contender> {
   // its lease has made, or that is the oldest, may be one that it was told to hold: that stays.
   ~Contender() {
     if (watch_) watch_->cancel();
-    if (waits_with_ != 0) remove_created(server_, key_, waits_with_);
+    if (waits_with_ != 0) remove_created(context_, call_->caller(), key_, waits_with_);
   }
   void start() { with_lease(lease_, &Contender::enter); }
 
@@ -172,16 +172,16 @@ class Contender final : public Work<Contender> {
     look.set_request_range(&get);
     before.set_request_range(&youngest);
     // Heard to the end even when the client is gone: then it may have made a key that nobody wants.
-    ask<api::TxnResponse>(server_, MethodId::kKVTxn, if_created(arena, key_, 0, {before, make}, {look}),
-                          call_->connection(),
-                          [weak = weak_from_this(), home = server_.weak(), key = key_](const auto& error,
-                                                                                       const auto& response) {
+    ask<api::TxnResponse>(context_, call_->caller(), MethodId::kKVTxn,
+                          if_created(arena, key_, 0, {before, make}, {look}), call_->connection(),
+                          [weak = weak_from_this(), home = context_.weak(), caller = call_->caller(),
+                           key = key_](const auto& error, const auto& response) {
                             if (const auto self = weak.lock())
                               return error.ok() ? self->entered(response) : self->fail(error.text);
-                            const auto server = home.lock();
-                            if (server == nullptr || !error.ok() || !response.succeeded) return;
+                            const auto context = home.lock();
+                            if (context == nullptr || !error.ok() || !response.succeeded) return;
                             if (!before_of(response).kvs.empty())
-                              remove_created(*server, key, response.header->revision);
+                              remove_created(*context, caller, key, response.header->revision);
                           });
   }
   // Who was there when the key was made, if it was.
@@ -228,14 +228,15 @@ class Contender final : public Work<Contender> {
     create.filters.push_back(arena, api::WatchCreateRequest::FilterType::kNoPut);
     api::WatchRequest watch;
     watch.set_create_request(&create);
-    watch_ = OwnCall::start(server_, MethodId::kWatch, wire::encode_to_buffer(watch),
-                            {[weak = weak_from_this()](const plugin::Buffer& message) {
-                               if (const auto self = weak.lock()) self->heard(message);
-                             },
-                             [weak = weak_from_this()](const api::RpcError& error) {
-                               if (const auto self = weak.lock()) self->fail(error.text);
-                             }},
-                            {call_->connection(), nullptr});
+    watch_ =
+        OwnCall::start(context_, call_->caller().internal(), MethodId::kWatch, wire::encode_to_buffer(watch),
+                       {[weak = weak_from_this()](const plugin::Buffer& message) {
+                          if (const auto self = weak.lock()) self->heard(message);
+                        },
+                        [weak = weak_from_this()](const api::RpcError& error) {
+                          if (const auto self = weak.lock()) self->fail(error.text);
+                        }},
+                       {call_->connection(), nullptr});
   }
   // That it was created, deleted, or ended, because it fell behind: to look again is always right.
   void heard(const plugin::Buffer& message) {
@@ -281,8 +282,8 @@ class Contender final : public Work<Contender> {
 
 class Unlock final : public Work<Unlock> {
  public:
-  Unlock(Server& server, plugin::Ref<UnaryCall> call, std::string_view key)
-      : Work(server, std::move(call)), key_(key) {}
+  Unlock(ServiceContext& context, plugin::Ref<UnaryCall> call, std::string_view key)
+      : Work(context, std::move(call)), key_(key) {}
   void start() { then(MethodId::kKVDeleteRange, api::DeleteRangeRequest{.key = key_}, &Unlock::done); }
 
  private:
@@ -292,8 +293,9 @@ class Unlock final : public Work<Unlock> {
 
 class Proclaim final : public Work<Proclaim> {
  public:
-  Proclaim(Server& server, plugin::Ref<UnaryCall> call, const api::LeaderKey& leader, std::string_view value)
-      : Work(server, std::move(call)), key_(leader.key), created_(leader.rev), value_(value) {
+  Proclaim(ServiceContext& context, plugin::Ref<UnaryCall> call, const api::LeaderKey& leader,
+           std::string_view value)
+      : Work(context, std::move(call)), key_(leader.key), created_(leader.rev), value_(value) {
     lease_ = leader.lease;
   }
   void start() { with_lease(lease_, &Proclaim::put); }
@@ -311,8 +313,8 @@ class Proclaim final : public Work<Proclaim> {
 
 class Resign final : public Work<Resign> {
  public:
-  Resign(Server& server, plugin::Ref<UnaryCall> call, const api::LeaderKey& leader)
-      : Work(server, std::move(call)), key_(leader.key), created_(leader.rev) {}
+  Resign(ServiceContext& context, plugin::Ref<UnaryCall> call, const api::LeaderKey& leader)
+      : Work(context, std::move(call)), key_(leader.key), created_(leader.rev) {}
   void start() {
     wire::Arena arena;
     const api::DeleteRangeRequest request{.key = key_};
@@ -338,19 +340,19 @@ class Telling final : public std::enable_shared_from_this<Telling> {
 
   // `done`: in a turn of its own, when the call has ended or its watch is over.
   template <typename Request>
-  void start(Server& server, MethodId method, const Request& request, Done done) {
+  void start(ServiceContext& context, MethodId method, const Request& request, Done done) {
     done_ = std::move(done);
     const auto end = [weak = weak_from_this()](const api::RpcError& error) {
       const auto self = weak.lock();
       if (self && self->done_) std::exchange(self->done_, nullptr)(error, self->teller_.has_told());
     };
-    auto pass = [this, end, executor = server.runtime().executor](const plugin::Buffer& bytes) {
+    auto pass = [this, end, executor = context.runtime().executor](const plugin::Buffer& bytes) {
       if (teller_.is_over()) return;
       teller_.pass(bytes);
       if (teller_.is_over()) executor->post([end] { end({}); });
     };
-    own_ = OwnCall::start(server, method, wire::encode_to_buffer(request), {std::move(pass), end},
-                          {call_.connection(), &call_.writer()});
+    own_ = OwnCall::start(context, call_.caller().internal(), method, wire::encode_to_buffer(request),
+                          {std::move(pass), end}, {call_.connection(), &call_.writer()});
   }
   void on_writable() { own_->on_writable(); }
 
@@ -390,7 +392,7 @@ class ObserveCall final : public ServerStreamCall {
     api::RangeRequest first = first_below(prefix_, prefix_end_, true);
     first.keys_only = true;
     telling_ = nullptr;
-    asked_ = ask<api::RangeResponse>(server(), MethodId::kKVRange, first, connection(),
+    asked_ = ask<api::RangeResponse>(context(), caller(), MethodId::kKVRange, first, connection(),
                                      [this, keep](const auto& error, const auto& response) {
                                        if (ended()) return;
                                        if (!error.ok()) return finish(api::untranslated(error.text));
@@ -403,7 +405,7 @@ class ObserveCall final : public ServerStreamCall {
       return watch({.key = prefix_, .range_end = prefix_end_, .start_revision = next});
     const std::string key(response.kvs[0].key);
     telling_ = std::make_shared<Telling>(*this, LeaderTeller::Source::kRange);
-    telling_->start(server(), MethodId::kKVRange, api::RangeRequest{.key = key, .revision = next - 1},
+    telling_->start(context(), MethodId::kKVRange, api::RangeRequest{.key = key, .revision = next - 1},
                     [this, key, next](const api::RpcError& error, bool has_told) {
                       if (error.ok()) return watch({.key = key, .start_revision = next});
                       if (!has_told && error.text == api::info(api::Error::kCompacted).text) return look();
@@ -418,7 +420,7 @@ class ObserveCall final : public ServerStreamCall {
     request.set_create_request(&create);
     telling_ = std::make_shared<Telling>(
         *this, create.range_end.empty() ? Source::kWatchOfLeader : Source::kWatchOfAll);
-    telling_->start(server(), MethodId::kWatch, request, [this](const api::RpcError& error, bool) {
+    telling_->start(context(), MethodId::kWatch, request, [this](const api::RpcError& error, bool) {
       error.ok() ? look() : finish(api::untranslated(error.text));
     });
   }
@@ -436,65 +438,62 @@ class ObserveCall final : public ServerStreamCall {
 
 namespace locks {
 
-void lock(Server& server, plugin::Ref<UnaryCall> call) {
+void lock(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::LockRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  start<Contender>(server, std::move(call), request.name, request.lease, std::optional<std::string_view>());
+  start<Contender>(context, std::move(call), request.name, request.lease, std::optional<std::string_view>());
 }
 
-void unlock(Server& server, plugin::Ref<UnaryCall> call) {
+void unlock(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::UnlockRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  start<Unlock>(server, std::move(call), request.key);
+  start<Unlock>(context, std::move(call), request.key);
 }
 
 }  // namespace locks
 
 namespace elections {
 
-void campaign(Server& server, plugin::Ref<UnaryCall> call) {
+void campaign(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::CampaignRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  start<Contender>(server, std::move(call), request.name, request.lease, std::optional(request.value));
+  start<Contender>(context, std::move(call), request.name, request.lease, std::optional(request.value));
 }
 
-void proclaim(Server& server, plugin::Ref<UnaryCall> call) {
+void proclaim(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::ProclaimRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (request.leader == nullptr) return call->finish(api::untranslated(kNoLeaderKey));
-  start<Proclaim>(server, std::move(call), *request.leader, request.value);
+  start<Proclaim>(context, std::move(call), *request.leader, request.value);
 }
 
-void leader(Server& server, plugin::Ref<UnaryCall> call) {
+void leader(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::LeaderRequest request;
   if (!decode_call(*call, arena, &request)) return;
   const std::string prefix = below(request.name);
   auto telling = std::make_shared<Telling>(*call, LeaderTeller::Source::kRange);
   call->answer_slowly([telling] { telling->on_writable(); });
-  telling->start(server, MethodId::kKVRange, first_below(prefix, api::prefix_end(prefix), true),
+  telling->start(context, MethodId::kKVRange, first_below(prefix, api::prefix_end(prefix), true),
                  [call](const api::RpcError& error, bool has_told) {
                    if (!error.ok()) return call->finish(api::untranslated(error.text));
                    call->finish(has_told ? api::RpcError() : api::untranslated("election: no leader"));
                  });
 }
 
-void resign(Server& server, plugin::Ref<UnaryCall> call) {
+void resign(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::ResignRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (request.leader == nullptr) return call->finish(api::untranslated(kNoLeaderKey));
-  start<Resign>(server, std::move(call), *request.leader);
+  start<Resign>(context, std::move(call), *request.leader);
 }
 
-plugin::StreamReader* observe(Server& server, const api::Method& method, const plugin::CallInfo& info,
-                              plugin::ServerWriter* writer) {
-  return new ObserveCall(server, method, info, writer);
-}
+plugin::StreamReader* observe(const NewCall& call) { return new ObserveCall(call); }
 
 }  // namespace elections
 }  // namespace quorate::server

@@ -1,8 +1,7 @@
 // The Maintenance and Health services. etcd-surface §1.7.
 #include <algorithm>
 
-#include "server/replication/cluster.h"
-#include "server/server.h"
+#include "server/services/services.h"
 
 namespace quorate::server {
 
@@ -20,17 +19,17 @@ std::string describe(const Alarms::Alarm& alarm) {
 }
 
 // Those of the cluster; and that this member's state is not to be trusted, which concerns nobody else.
-std::vector<Alarms::Alarm> own_alarms(Server& server) {
-  std::vector<Alarms::Alarm> alarms = server.alarms().get(api::AlarmType::kNone);
-  const Alarms::Alarm corrupt{server.membership().self, api::AlarmType::kCorrupt};
-  if (!server.state_is_good() && !server.alarms().has(corrupt)) alarms.push_back(corrupt);
+std::vector<Alarms::Alarm> own_alarms(ServiceContext& context) {
+  std::vector<Alarms::Alarm> alarms = context.alarms().get(api::AlarmType::kNone);
+  const Alarms::Alarm corrupt{context.membership().self, api::AlarmType::kCorrupt};
+  if (!context.admin().state_is_good() && !context.alarms().has(corrupt)) alarms.push_back(corrupt);
   return alarms;
 }
 
-void answer_alarms(Server& server, UnaryCall& call, int64_t revision,
+void answer_alarms(ServiceContext& context, UnaryCall& call, int64_t revision,
                    const std::vector<Alarms::Alarm>& alarms) {
   wire::Arena arena;
-  const api::ResponseHeader header = server.make_header(revision);
+  const api::ResponseHeader header = context.make_header(revision);
   api::AlarmResponse response{.header = &header};
   for (const Alarms::Alarm& a : alarms) {
     response.alarms.push_back(arena, api::AlarmMember{.memberID = a.member, .alarm = a.type});
@@ -39,114 +38,109 @@ void answer_alarms(Server& server, UnaryCall& call, int64_t revision,
 }
 
 template <typename Make>
-void answer_hash(Server& server, plugin::Ref<UnaryCall> call, const mvcc::Store::Hash& hash, Make make) {
-  if (hash.error != mvcc::ReadError::kNone) return call->finish(to_error(hash.error, hash.text));
-  const api::ResponseHeader header = server.make_header(hash.current_revision);
+void answer_hash(ServiceContext& context, plugin::Ref<UnaryCall> call, const mvcc::Store::Hash& hash,
+                 Make make) {
+  if (hash.error != mvcc::ReadError::kNone) return call->finish(context.to_error(hash.error, hash.text));
+  const api::ResponseHeader header = context.make_header(hash.current_revision);
   call->reply(make(header));
 }
 
 }  // namespace
 
-void alarm(Server& server, plugin::Ref<UnaryCall> call) {
+void alarm(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::AlarmRequest request;
   if (!decode_call(*call, arena, &request)) return;
   const bool lists = request.action == api::AlarmRequest::AlarmAction::kGet;
-  if (!server.state_is_good()) {
+  if (!context.admin().state_is_good()) {
     if (!lists) return call->finish(api::rpc_error(api::Error::kCorrupt));
-    return answer_alarms(server, *call, server.store().revision(), own_alarms(server));
+    return answer_alarms(context, *call, context.store().revision(), own_alarms(context));
   }
   // Needs no entry in the log, for which a full disk has no room.
   if (lists) {
-    return server.read_barrier(std::move(call), [&server, type = request.alarm](UnaryCall& c) {
-      answer_alarms(server, c, server.store().revision(), server.alarms().get(type));
+    return context.requests().read_barrier(std::move(call), [&context, type = request.alarm](UnaryCall& c) {
+      answer_alarms(context, c, context.store().revision(), context.alarms().get(type));
     });
   }
-  server.propose(EntryKind::kAlarm, std::move(call), [&server](UnaryCall& c, Outcome& outcome) {
-    answer_alarms(server, c, outcome.revision, outcome.alarms);
+  context.requests().propose(EntryKind::kAlarm, std::move(call), [&context](UnaryCall& c, Outcome& outcome) {
+    answer_alarms(context, c, outcome.revision, outcome.alarms);
   });
 }
 
-void status(Server& server, plugin::Ref<UnaryCall> call) {
+void status(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
-  const api::ResponseHeader header = server.make_header(server.store().revision());
+  const api::ResponseHeader header = context.make_header(context.store().revision());
   const api::DowngradeInfo downgrade;
   api::StatusResponse response{.header = &header};
   response.version = kEtcdVersion;
-  response.dbSize = static_cast<int64_t>(server.disk_size());
+  response.dbSize = static_cast<int64_t>(context.admin().disk_size());
   // Beside the records, the node's own small state: a page, about.
-  response.dbSizeInUse = static_cast<int64_t>(server.store().logical_size() + 4096);
+  response.dbSizeInUse = static_cast<int64_t>(context.store().logical_size() + 4096);
   response.dbSize = std::max(response.dbSize, response.dbSizeInUse);
-  response.dbSizeQuota = server.quota();
-  response.leader = server.raft().leader().value;
-  response.raftIndex = server.raft().commit_index().value;
-  response.raftTerm = server.raft().term().value;
-  response.raftAppliedIndex = server.store().applied().value;
+  response.dbSizeQuota = context.limits().quota();
+  response.leader = context.admin().leader().value;
+  response.raftIndex = context.admin().commit_index().value;
+  response.raftTerm = context.term();
+  response.raftAppliedIndex = context.store().applied().value;
   response.storageVersion = kEtcdMinorVersion;
   response.downgradeInfo = &downgrade;
-  const MemberInfo* self = server.membership().find(server.membership().self);
+  const MemberInfo* self = context.membership().find(context.membership().self);
   response.isLearner = self != nullptr && self->is_learner;
   if (response.leader == 0) response.errors.push_back(arena, api::info(api::Error::kNoLeader).text);
-  for (const Alarms::Alarm& a : own_alarms(server)) {
+  for (const Alarms::Alarm& a : own_alarms(context)) {
     response.errors.push_back(arena, arena.copy(describe(a)));
   }
-  if (server.pipeline().log_full())
-    response.errors.push_back(arena, "the disk of the write-ahead log is full");
-  if (server.pipeline().engine_full()) response.errors.push_back(arena, "the storage engine has no space");
-  if (!server.known_damage().empty())
-    response.errors.push_back(arena,
-                              arena.copy("the storage engine has lost data: " + server.known_damage()));
-  if (server.lacks_snapshot_room())
-    response.errors.push_back(arena, "the disk has no room for the snapshot that this member needs");
+  for (const std::string& error : context.admin().disk_errors())
+    response.errors.push_back(arena, arena.copy(error));
   call->reply(wire::encode_to_buffer(response));
 }
 
-void defragment(Server& server, plugin::Ref<UnaryCall> call) {
+void defragment(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   // A client whose time is over asks again, and would have the whole done several times.
   auto wanted = [call] { return !call->ended(); };
-  server.store().compact_engine(std::move(wanted), [call = std::move(call)](plugin::Status status) {
+  context.store().compact_engine(std::move(wanted), [call = std::move(call)](plugin::Status status) {
     if (!status.ok()) return call->finish(api::untranslated(std::string("etcdserver: ") + status.text()));
     call->reply(wire::encode_to_buffer(api::DefragmentResponse()));
   });
 }
 
-void hash(Server& server, plugin::Ref<UnaryCall> call) {
+void hash(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   auto wanted = [call] { return !call->ended(); };
-  auto answer = [&server, call = std::move(call)](const mvcc::Store::Hash& h) {
-    answer_hash(server, call, h, [&](const api::ResponseHeader& header) {
+  auto answer = [&context, call = std::move(call)](const mvcc::Store::Hash& h) {
+    answer_hash(context, call, h, [&](const api::ResponseHeader& header) {
       return wire::encode_to_buffer(api::HashResponse{.header = &header, .hash = h.hash});
     });
   };
-  server.store().hash_all(std::move(answer), std::move(wanted));
+  context.store().hash_all(std::move(answer), std::move(wanted));
 }
 
-void hash_kv(Server& server, plugin::Ref<UnaryCall> call) {
+void hash_kv(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::HashKVRequest request;
   if (!decode_call(*call, arena, &request)) return;
   const int64_t revision = request.revision;
   auto wanted = [call] { return !call->ended(); };
-  auto answer = [&server, call = std::move(call)](const mvcc::Store::Hash& h) {
-    answer_hash(server, call, h, [&](const api::ResponseHeader& header) {
+  auto answer = [&context, call = std::move(call)](const mvcc::Store::Hash& h) {
+    answer_hash(context, call, h, [&](const api::ResponseHeader& header) {
       return wire::encode_to_buffer(api::HashKVResponse{
           .header = &header, .hash = h.hash, .compact_revision = h.compacted, .hash_revision = h.revision});
     });
   };
-  server.store().hash_kv(revision, std::move(answer), std::move(wanted));
+  context.store().hash_kv(revision, std::move(answer), std::move(wanted));
 }
 
-void move_leader(Server& server, plugin::Ref<UnaryCall> call) {
+void move_leader(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::MoveLeaderRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  if (!server.raft().is_leader()) return call->finish(api::rpc_error(api::Error::kNotLeader));
-  const MemberInfo* target = server.membership().find(request.targetID);
+  if (!context.admin().is_leader()) return call->finish(api::rpc_error(api::Error::kNotLeader));
+  const MemberInfo* target = context.membership().find(request.targetID);
   if (target == nullptr || target->is_learner)
     return call->finish(api::rpc_error(api::Error::kBadLeaderTransferee));
-  if (request.targetID == server.membership().self)
+  if (request.targetID == context.membership().self)
     return call->reply(wire::encode_to_buffer(api::MoveLeaderResponse()));
-  const uint64_t deadline = server.now_ns() + server.request_timeout_ns();
-  const bool began = server.cluster().transfer(MemberId(request.targetID), deadline, [call](bool moved) {
+
+  const bool began = context.admin().transfer_leadership(MemberId(request.targetID), [call](bool moved) {
     if (!moved) return call->finish(api::untranslated(api::kLeaderTransferTooLong));
     call->reply(wire::encode_to_buffer(api::MoveLeaderResponse()));
   });
@@ -162,16 +156,17 @@ using Serving = api::HealthCheckResponse::ServingStatus;
 const api::RpcError kUnknownService{api::GrpcCode::kNotFound, "unknown service"};
 
 // Only the server as a whole has a status; it serves until it stops.
-Serving status_of(Server& server) {
-  return server.stopping() || !server.state_is_good() ? Serving::kNotServing : Serving::kServing;
+Serving status_of(ServiceContext& context) {
+  return context.admin().stopping() || !context.admin().state_is_good() ? Serving::kNotServing
+                                                                        : Serving::kServing;
 }
 
 class WatchCall final : public ServerStreamCall {
  public:
   using ServerStreamCall::ServerStreamCall;
   void on_health() override {
-    if (last_ != Serving::kUnknown && last_ != Serving::kServiceUnknown && last_ != status_of(server()))
-      tell(status_of(server()));
+    if (last_ != Serving::kUnknown && last_ != Serving::kServiceUnknown && last_ != status_of(context()))
+      tell(status_of(context()));
   }
 
  private:
@@ -181,7 +176,7 @@ class WatchCall final : public ServerStreamCall {
     auto error = wire::decode(&request, {message.chars(), message.size()}, arena);
     if (error != wire::DecodeError::kNone)
       return finish(api::undecodable_stream_message(wire::text_of(error)));
-    tell(request.service.empty() ? status_of(server()) : Serving::kServiceUnknown);
+    tell(request.service.empty() ? status_of(context()) : Serving::kServiceUnknown);
   }
   void tell(Serving status) {
     last_ = status;
@@ -192,26 +187,23 @@ class WatchCall final : public ServerStreamCall {
 
 }  // namespace
 
-void check(Server& server, plugin::Ref<UnaryCall> call) {
+void check(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::HealthCheckRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (!request.service.empty()) return call->finish(kUnknownService);
-  call->reply(wire::encode_to_buffer(api::HealthCheckResponse{.status = status_of(server)}));
+  call->reply(wire::encode_to_buffer(api::HealthCheckResponse{.status = status_of(context)}));
 }
 
-void list(Server& server, plugin::Ref<UnaryCall> call) {
+void list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
-  const api::HealthCheckResponse whole{.status = status_of(server)};
+  const api::HealthCheckResponse whole{.status = status_of(context)};
   api::HealthListResponse response;
   response.statuses.push_back(arena, api::HealthListEntry{.key = "", .value = &whole});
   call->reply(wire::encode_to_buffer(response));
 }
 
-plugin::StreamReader* watch(Server& server, const api::Method& method, const plugin::CallInfo& info,
-                            plugin::ServerWriter* writer) {
-  return new WatchCall(server, method, info, writer);
-}
+plugin::StreamReader* watch(const NewCall& call) { return new WatchCall(call); }
 
 }  // namespace health
 }  // namespace quorate::server

@@ -6,8 +6,7 @@
 #include <set>
 
 #include "api/ids.h"
-#include "server/replication/cluster.h"
-#include "server/server.h"
+#include "server/services/services.h"
 
 namespace quorate::server::cluster {
 namespace {
@@ -32,11 +31,11 @@ wire::Repeated<api::Member> list_of(const Membership& membership, wire::Arena& a
   return members;
 }
 
-void answer_members(Server& server, UnaryCall& call) {
+void answer_members(ServiceContext& context, UnaryCall& call) {
   wire::Arena arena;
-  const api::ResponseHeader header = server.make_header(0);
+  const api::ResponseHeader header = context.make_header(0);
   api::MemberListResponse response{.header = &header};
-  response.members = list_of(server.membership(), arena);
+  response.members = list_of(context.membership(), arena);
   call.reply(wire::encode_to_buffer(response));
 }
 
@@ -112,19 +111,19 @@ Judged judge_urls(const Membership& membership, const MemberInfo& wanted) {
 }
 
 // As etcd: first whether the cluster is fit for a change, then whether the change makes sense.
-Judged judge_add(Server& server, const api::MemberAddRequest& request, Change* out) {
-  const Membership& membership = server.membership();
+Judged judge_add(ServiceContext& context, const api::MemberAddRequest& request, Change* out) {
+  const Membership& membership = context.membership();
   auto urls = sorted_urls(request.peerURLs);
   if (!urls) return Error::kMemberBadURLs;
-  if (server.options().strict_reconfig) {
+  if (context.options().strict_reconfig) {
     if (!request.isLearner && !enough_started(membership, 1, false, 0)) return Error::kMemberNotEnoughStarted;
     const uint64_t voters = voters_of(membership);
     // The new member counts as one that is not there.
     if (voters > 1 &&
-        server.cluster().connected_voters(server.now_ns() - kHealthInterval) < (voters + 1) / 2 + 1)
+        context.admin().connected_voters(context.now_ns() - kHealthInterval) < (voters + 1) / 2 + 1)
       return Error::kUnhealthy;
   }
-  const auto now = static_cast<int64_t>(server.runtime().executor->clock().unix_ns() / 1'000'000'000);
+  const auto now = static_cast<int64_t>(context.runtime().executor->clock().unix_ns() / 1'000'000'000);
   out->info = {
       .id = api::member_id(*urls, "", now).value, .peer_urls = *urls, .is_learner = request.isLearner};
   out->item = {request.isLearner ? Kind::kAddLearner : Kind::kAddVoter, MemberId(out->info.id)};
@@ -132,46 +131,43 @@ Judged judge_add(Server& server, const api::MemberAddRequest& request, Change* o
   if (membership.find(out->info.id) != nullptr) return Error::kMemberExist;
   if (auto error = judge_urls(membership, out->info)) return error;
   const uint64_t learners = membership.members().size() - voters_of(membership);
-  if (request.isLearner && learners >= server.options().max_learners) return Error::kTooManyLearners;
+  if (request.isLearner && learners >= context.options().max_learners) return Error::kTooManyLearners;
   return std::nullopt;
 }
 
-Judged judge_remove(Server& server, const api::MemberRemoveRequest& request, Change* out) {
-  const Membership& membership = server.membership();
+Judged judge_remove(ServiceContext& context, const api::MemberRemoveRequest& request, Change* out) {
+  const Membership& membership = context.membership();
   const MemberInfo* known = membership.find(request.ID);
   if (known == nullptr) return Error::kMemberNotFound;
   out->item = {Kind::kRemove, MemberId(request.ID)};
-  if (known->is_learner || !server.options().strict_reconfig) return std::nullopt;
+  if (known->is_learner || !context.options().strict_reconfig) return std::nullopt;
   if (!enough_started(membership, 0, false, request.ID)) return Error::kMemberNotEnoughStarted;
   // One that is down is no loss.
-  if (request.ID != membership.self && server.cluster().connected_since_ns(MemberId(request.ID)) == 0)
+  if (request.ID != membership.self && !context.admin().is_connected(MemberId(request.ID)))
     return std::nullopt;
-  const uint64_t active = server.cluster().connected_voters(server.now_ns() - kHealthInterval);
+  const uint64_t active = context.admin().connected_voters(context.now_ns() - kHealthInterval);
   if (active - 1 < 1 + (voters_of(membership) - 1) / 2) return Error::kUnhealthy;
   return std::nullopt;
 }
 
-Judged judge_update(Server& server, const api::MemberUpdateRequest& request, Change* out) {
-  if (server.membership().find(request.ID) == nullptr) return Error::kMemberNotFound;
+Judged judge_update(ServiceContext& context, const api::MemberUpdateRequest& request, Change* out) {
+  if (context.membership().find(request.ID) == nullptr) return Error::kMemberNotFound;
   auto urls = sorted_urls(request.peerURLs);
   if (!urls) return Error::kMemberBadURLs;
   out->info = {.id = request.ID, .peer_urls = *urls};
   out->item = {Kind::kUpdate, MemberId(request.ID)};
-  return judge_urls(server.membership(), out->info);
+  return judge_urls(context.membership(), out->info);
 }
 
 // In etcd's order: whether the member has the log is asked before whether it is a learner.
-Judged judge_promote(Server& server, const api::MemberPromoteRequest& request, Change* out) {
-  const MemberInfo* known = server.membership().find(request.ID);
+Judged judge_promote(ServiceContext& context, const api::MemberPromoteRequest& request, Change* out) {
+  const MemberInfo* known = context.membership().find(request.ID);
   if (known == nullptr) return Error::kMemberNotFound;
-  const raft::Leader* leader = server.raft().as_leader();
-  const uint64_t last = server.raft().log().last().index.value;
-  auto at = leader->members.find(MemberId(request.ID));
-  uint64_t match = request.ID == server.membership().self ? last : 0;
-  if (at != leader->members.end()) match = at->second.match.value;
+  const uint64_t last = context.admin().last_index().value;
+  const uint64_t match = context.admin().match_index(MemberId(request.ID)).value;
   if (match * 100 < last * kReadyPercent) return Error::kLearnerNotReady;
   if (!known->is_learner) return Error::kMemberNotLearner;
-  if (server.options().strict_reconfig && !enough_started(server.membership(), 1, true, 0))
+  if (context.options().strict_reconfig && !enough_started(context.membership(), 1, true, 0))
     return Error::kMemberNotEnoughStarted;
   out->info = *known;
   out->item = {Kind::kAddVoter, MemberId(request.ID)};
@@ -179,40 +175,40 @@ Judged judge_promote(Server& server, const api::MemberPromoteRequest& request, C
 }
 
 template <typename Request, typename Judge>
-std::optional<api::RpcError> decode_and_judge(Server& server, std::string_view bytes, Judge judge,
+std::optional<api::RpcError> decode_and_judge(ServiceContext& context, std::string_view bytes, Judge judge,
                                               Change* out) {
   wire::Arena arena(kMostDecoded);
   Request request;
   if (auto error = wire::decode(&request, bytes, arena); error != wire::DecodeError::kNone)
     return api::undecodable_request(wire::text_of(error));
-  if (auto error = judge(server, request, out)) return api::rpc_error(*error);
+  if (auto error = judge(context, request, out)) return api::rpc_error(*error);
   return std::nullopt;
 }
 
-std::optional<api::RpcError> judge(Server& server, const AskCall& call, Change* out) {
+std::optional<api::RpcError> judge(ServiceContext& context, const AskCall& call, Change* out) {
   switch (static_cast<MethodId>(call.number)) {
     case MethodId::kClusterMemberAdd:
-      return decode_and_judge<api::MemberAddRequest>(server, call.bytes, judge_add, out);
+      return decode_and_judge<api::MemberAddRequest>(context, call.bytes, judge_add, out);
     case MethodId::kClusterMemberRemove:
-      return decode_and_judge<api::MemberRemoveRequest>(server, call.bytes, judge_remove, out);
+      return decode_and_judge<api::MemberRemoveRequest>(context, call.bytes, judge_remove, out);
     case MethodId::kClusterMemberUpdate:
-      return decode_and_judge<api::MemberUpdateRequest>(server, call.bytes, judge_update, out);
+      return decode_and_judge<api::MemberUpdateRequest>(context, call.bytes, judge_update, out);
     case MethodId::kClusterMemberPromote:
-      return decode_and_judge<api::MemberPromoteRequest>(server, call.bytes, judge_promote, out);
+      return decode_and_judge<api::MemberPromoteRequest>(context, call.bytes, judge_promote, out);
     default:
       return api::RpcError{api::GrpcCode::kInvalidArgument, "no change of members"};
   }
 }
 
 // What the client is told: the change has been applied here.
-void answer_change(Server& server, UnaryCall& call, uint64_t id) {
+void answer_change(ServiceContext& context, UnaryCall& call, uint64_t id) {
   wire::Arena arena;
-  const api::ResponseHeader header = server.make_header(0);
-  const auto members = list_of(server.membership(), arena);
+  const api::ResponseHeader header = context.make_header(0);
+  const auto members = list_of(context.membership(), arena);
   switch (call.method().id) {
     case MethodId::kClusterMemberAdd: {
       api::Member added{.ID = id};
-      if (const MemberInfo* info = server.membership().find(id)) {
+      if (const MemberInfo* info = context.membership().find(id)) {
         added.isLearner = info->is_learner;
         for (const std::string& url : info->peer_urls) added.peerURLs.push_back(arena, url);
       }
@@ -233,54 +229,53 @@ void answer_change(Server& server, UnaryCall& call, uint64_t id) {
 
 }  // namespace
 
-void member_list(Server& server, plugin::Ref<UnaryCall> call) {
+void member_list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::MemberListRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  if (!request.linearizable) return answer_members(server, *call);
-  server.read_barrier(std::move(call), [&server](UnaryCall& c) { answer_members(server, c); });
+  if (!request.linearizable) return answer_members(context, *call);
+  context.requests().read_barrier(std::move(call), [&context](UnaryCall& c) { answer_members(context, c); });
 }
 
 // Without a leader nobody decides. But why the cluster is not fit for a change any member can tell, as in
 // etcd.
-std::optional<api::RpcError> unfit(Server& server, const AskCall& ask) {
+std::optional<api::RpcError> unfit(ServiceContext& context, const AskCall& ask) {
   const auto method = static_cast<MethodId>(ask.number);
-  if (server.raft().leader() || method == MethodId::kClusterMemberPromote) return std::nullopt;
+  if (context.admin().leader() || method == MethodId::kClusterMemberPromote) return std::nullopt;
   Change ignored;
-  const std::optional<api::RpcError> error = judge(server, ask, &ignored);
+  const std::optional<api::RpcError> error = judge(context, ask, &ignored);
   for (Error known : {Error::kUnhealthy, Error::kMemberNotEnoughStarted, Error::kMemberBadURLs}) {
     if (error && *error == api::rpc_error(known)) return error;
   }
   return std::nullopt;  // the list of members may be old
 }
 
-void change_members(Server& server, plugin::Ref<UnaryCall> call) {
+void change_members(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   AskCall ask{Question::kChangeMembers, static_cast<uint64_t>(call->method().id),
               std::string(call->message().chars(), call->message().size())};
-  if (auto error = unfit(server, ask)) return call->finish(*error);
-  server.cluster().ask_leader(std::move(ask), server.now_ns() + server.request_timeout_ns(), false,
-                              [&server, call](const LeaderAnswer& answer) {
-                                if (call->ended()) return;
-                                if (answer.kind == LeaderAnswer::Kind::kFailed)
-                                  return call->finish(answer.error);
-                                server.pipeline().when_applied(
-                                    answer.index, [&server, call, id = static_cast<uint64_t>(answer.number)] {
-                                      if (!call->ended()) answer_change(server, *call, id);
+  if (auto error = unfit(context, ask)) return call->finish(*error);
+  context.requests().ask_leader(std::move(ask), false, [&context, call](const LeaderAnswer& answer) {
+    if (call->ended()) return;
+    if (answer.kind == LeaderAnswer::Kind::kFailed) return call->finish(answer.error);
+    context.requests().when_applied(answer.index,
+                                    [&context, call, id = static_cast<uint64_t>(answer.number)] {
+                                      if (!call->ended()) answer_change(context, *call, id);
                                     });
-                              });
+  });
 }
 
-void decide_change(Server& server, const AskCall& call, UniqueFunction<void(const LeaderAnswer&)> done) {
-  const raft::Leader* leader = server.raft().as_leader();
-  if (leader == nullptr) return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+void decide_change(ServiceContext& context, const AskCall& call,
+                   UniqueFunction<void(const LeaderAnswer&)> done) {
+  if (!context.admin().is_leader()) return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
   // One at a time, each judged by what the one before has made of the cluster.
-  if (leader->pending_change > server.pipeline().applied()) {
-    return server.pipeline().when_applied(
-        leader->pending_change,
-        [&server, call, done = std::move(done)]() mutable { decide_change(server, call, std::move(done)); });
+  if (context.admin().pending_change() > context.store().applied()) {
+    return context.requests().when_applied(context.admin().pending_change(),
+                                           [&context, call, done = std::move(done)]() mutable {
+                                             decide_change(context, call, std::move(done));
+                                           });
   }
   Change change;
-  if (auto error = judge(server, call, &change)) return done({LeaderAnswer::Kind::kFailed, *error, 0, {}});
+  if (auto error = judge(context, call, &change)) return done({LeaderAnswer::Kind::kFailed, *error, 0, {}});
   raft::ConfChange proposal{.items = {change.item}};
   if (change.info.id != 0) {
     const std::string context = encode_member(change.info);
@@ -288,7 +283,7 @@ void decide_change(Server& server, const AskCall& call, UniqueFunction<void(cons
   }
   auto shared = std::make_shared<UniqueFunction<void(const LeaderAnswer&)>>(std::move(done));
   auto index = std::make_shared<Index>();
-  const raft::Proposed proposed = server.pipeline().propose_change(
+  const raft::Proposed proposed = context.admin().propose_change(
       proposal, [shared, index, id = change.item.member.value](Outcome& outcome) {
         if (outcome.error) return (*shared)({LeaderAnswer::Kind::kFailed, *outcome.error, 0, {}});
         (*shared)({LeaderAnswer::Kind::kDone, {}, static_cast<int64_t>(id), *index});

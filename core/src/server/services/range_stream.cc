@@ -7,7 +7,7 @@
 #include "runtime/turns.h"
 #include "server/rpc/kept_bytes.h"
 #include "server/rpc/pieces.h"
-#include "server/server.h"
+#include "server/services/services.h"
 #include "server/state/txn.h"
 #include "wire/reader.h"
 
@@ -63,8 +63,8 @@ class RangeStreamCall final : public ServerStreamCall {
       if (failed) return finish(*failed);
       next();
     };
-    if (request.serializable) return server().when_caught_up(std::move(begin));
-    server().pipeline().read_index(std::move(begin));
+    if (request.serializable) return context().requests().when_caught_up(std::move(begin));
+    context().requests().read_index(std::move(begin));
   }
 
   bool lasts() const override { return false; }
@@ -90,7 +90,7 @@ class RangeStreamCall final : public ServerStreamCall {
       const plugin::Buffer kept = large_->record;
       return give_large({kept.data(), kept.size()});
     }
-    const std::shared_ptr<Turns>& parts = server().parts();
+    const std::shared_ptr<Turns>& parts = context().limits().parts;
     if (parts->take_now()) return read(Seat(parts));
     parts->take([this, parts, keep = plugin::Ref<Call>::share(this)] { read(Seat(parts)); });
   }
@@ -99,14 +99,14 @@ class RangeStreamCall final : public ServerStreamCall {
   void read(Seat seat) {
     if (ended()) return;
     query_.interval = api::Interval::of(key_, range_end_);
-    query_.max_bytes = query_.limit == 1 ? 0 : std::min(kMostBytes, InPieces::most_in_turn());
-    server().store().range(query_, [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat)](
-                                       const mvcc::RangeResult& result) { chunk(result); });
+    query_.max_bytes = query_.limit == 1 ? 0 : std::min(kMostBytes, in_pieces_.most_in_turn());
+    context().store().range(query_, [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat)](
+                                        const mvcc::RangeResult& result) { chunk(result); });
   }
 
   void chunk(const mvcc::RangeResult& result) {
     if (ended()) return;
-    if (result.error != mvcc::ReadError::kNone) return finish(to_error(result.error, result.text));
+    if (result.error != mvcc::ReadError::kNone) return finish(context().to_error(result.error, result.text));
     if (large_ != nullptr) return give_large(result.records.front());
     if (result.cursor != nullptr) {
       query_.limit = std::max<int64_t>(query_.limit / 2, 1);
@@ -130,7 +130,7 @@ class RangeStreamCall final : public ServerStreamCall {
     }
     sent_ += size_of_chunk;
     wire::Writer body;
-    if (done) server().header().write(body, header_revision_, server().term());
+    if (done) context().header().write(body, header_revision_, context().term());
     if (is_large) {
       body.message_header(2, result.records[0].size);
     } else {
@@ -166,7 +166,7 @@ class RangeStreamCall final : public ServerStreamCall {
   void go_on_behind(const mvcc::Record& last, uint64_t size) {
     key_ = key_of(last) + '\0';
     query_.limit = std::min(
-        next_limit(query_.limit, size, std::min(kChunkBytes, 2 * InPieces::most_in_turn())), total_ - sent_);
+        next_limit(query_.limit, size, std::min(kChunkBytes, 2 * in_pieces_.most_in_turn())), total_ - sent_);
     if (has_much_queued()) {
       waiting_ = true;
     } else {
@@ -190,7 +190,8 @@ class RangeStreamCall final : public ServerStreamCall {
     give_large(record);
   }
   void keep_large(const mvcc::Record& record) {
-    if (!large_->share.holds() && large_->share.keep(record.size, server().options().max_request_bytes))
+    if (!large_->share.holds() && large_->share.keep(context().limits().kept_record_bytes, record.size,
+                                                     context().options().max_request_bytes))
       large_->record = plugin::Buffer::copy_of({record.data, record.size});
   }
   void give_large(const mvcc::Record& record) {
@@ -214,7 +215,7 @@ class RangeStreamCall final : public ServerStreamCall {
 
   // Not from within the last chunk's callback: a long range must not become a deep stack.
   void next_soon() {
-    server().runtime().executor->post([this, keep = plugin::Ref<Call>::share(this)] { next(); });
+    context().runtime().executor->post([this, keep = plugin::Ref<Call>::share(this)] { next(); });
   }
 
   struct Large {
@@ -229,14 +230,11 @@ class RangeStreamCall final : public ServerStreamCall {
   std::string key_, range_end_;
   int64_t total_ = 0, sent_ = 0, header_revision_ = 0;
   bool waiting_ = false;
-  const InPieces in_pieces_;
+  const InPieces in_pieces_{context().limits().piecewise_responses};
 };
 
 }  // namespace
 
-plugin::StreamReader* range_stream(Server& server, const api::Method& method, const plugin::CallInfo& info,
-                                   plugin::ServerWriter* writer) {
-  return new RangeStreamCall(server, method, info, writer);
-}
+plugin::StreamReader* range_stream(const NewCall& call) { return new RangeStreamCall(call); }
 
 }  // namespace quorate::server::kv

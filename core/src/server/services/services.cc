@@ -1,7 +1,9 @@
 // Which function answers which method.
-#include "server/server.h"
+#include "server/services/services.h"
 
 namespace quorate::server {
+
+namespace {
 
 Handler handler_of(api::MethodId id) {
   using Id = api::MethodId;
@@ -68,22 +70,25 @@ Handler handler_of(api::MethodId id) {
   }
 }
 
-plugin::StreamReader* make_stream(Server& server, const api::Method& method, const plugin::CallInfo& info,
-                                  plugin::ServerWriter* writer) {
-  switch (method.id) {
+plugin::StreamReader* make_stream(const NewCall& call) {
+  switch (call.method.id) {
     case api::MethodId::kKVRangeStream:
-      return kv::range_stream(server, method, info, writer);
+      return kv::range_stream(call);
     case api::MethodId::kLeaseKeepAlive:
-      return leases::keep_alive(server, method, info, writer);
+      return leases::keep_alive(call);
     case api::MethodId::kWatch:
-      return watches::open(server, method, info, writer);
+      return watches::open(call);
     case api::MethodId::kElectionObserve:
-      return elections::observe(server, method, info, writer);
+      return elections::observe(call);
     case api::MethodId::kHealthWatch:
-      return health::watch(server, method, info, writer);
+      return health::watch(call);
     default:
       return nullptr;
   }
 }
+
+}  // namespace
+
+HandlerTable handler_table() { return {handler_of, make_stream}; }
 
 }  // namespace quorate::server

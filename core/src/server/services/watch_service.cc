@@ -2,18 +2,18 @@
 #include <algorithm>
 
 #include "quorate/plugin/transport_room.h"
-#include "server/server.h"
+#include "server/services/services.h"
+#include "watch/hub.h"
 
 namespace quorate::server::watches {
 namespace {
 
 class WatchCall final : public Call, public watch::StreamSink {
  public:
-  WatchCall(Server& server, const api::Method& method, const plugin::CallInfo& info,
-            plugin::ServerWriter* writer)
-      : Call(server, method, info, writer),
-        connection_(plugin::Ref<plugin::Connection>::share(info.connection)),
-        stream_(std::make_unique<watch::Stream>(server.hub(), *this)) {}
+  WatchCall(const NewCall& call)
+      : Call(call),
+        connection_(plugin::Ref<plugin::Connection>::share(call.info.connection)),
+        stream_(std::make_unique<watch::Stream>(call.context.hub(), *this)) {}
 
   void on_message(plugin::Buffer message) noexcept override {
     if (ended()) return;
@@ -134,9 +134,6 @@ class WatchCall final : public Call, public watch::StreamSink {
 
 }  // namespace
 
-plugin::StreamReader* open(Server& server, const api::Method& method, const plugin::CallInfo& info,
-                           plugin::ServerWriter* writer) {
-  return new WatchCall(server, method, info, writer);
-}
+plugin::StreamReader* open(const NewCall& call) { return new WatchCall(call); }
 
 }  // namespace quorate::server::watches

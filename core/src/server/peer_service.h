@@ -1,0 +1,32 @@
+// Serves what other members ask of this one beyond Raft's own messages: requests that only the leader can
+// answer, proxied client calls, state comparisons and snapshot chunks.
+//
+// [loop]
+#pragma once
+
+#include "server/repair.h"
+#include "server/rpc/service_context.h"
+
+namespace quorate::server {
+
+class PeerService {
+ public:
+  PeerService(Replica& replica, ServiceContext& context, StateRepair& repair)
+      : replica_(replica), context_(context), repair_(repair) {}
+
+  // The hooks for the Cluster, except on_removed and on_fatal, which concern the whole node.
+  Cluster::Hooks cluster_hooks();
+
+ private:
+  void answer_as_leader(const AskCall& call, Cluster::Answered done);
+  LeaderAnswer log_end() const;
+  void confirm_log_end(Cluster::Answered done);
+  void extend_log(Index index);
+  void store_note(const std::string& note);
+
+  Replica& replica_;
+  ServiceContext& context_;
+  StateRepair& repair_;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,183 @@
+#include "server/ready_gate.h"
+
+#include <utility>
+
+#include "server/state/members_record.h"
+
+namespace quorate::server {
+namespace {
+
+// How long a member that has just started waits for a leader before it serves what it has; etcd's default.
+constexpr uint64_t kLeaderWaitNs = 5'000'000'000;
+constexpr uint64_t kPublishRetryNs = 500'000'000;
+
+}  // namespace
+
+void ReadyGate::catch_up() {
+  caught_up_ = false;
+  context_.requests().allow_local_reads(false);
+  arm_early_timer();
+  first_read(++attempts_);
+}
+
+void ReadyGate::first_read(uint64_t attempt) {
+  replica_.pipeline->read_index([this, attempt](const std::optional<api::RpcError>& error) {
+    if (replica_.halted() || attempt != attempts_) return;
+    if (error) return first_read(attempt);
+    if (replica_.cluster->alone()) return on_caught_up();
+    // The log may be of another history with the same terms and indexes. Equal state hashes rule that out.
+    replica_.pipeline->when_applied(replica_.pipeline->applied(), [this, attempt] {
+      repair_.self_check().compare_now(replica_.pipeline->applied(), replica_.store->state_hash(),
+                                       replica_.now_ns(), [this, attempt] {
+                                         if (!replica_.halted() && attempt == attempts_) on_caught_up();
+                                       });
+    });
+  });
+}
+
+void ReadyGate::on_caught_up() {
+  caught_up_ = true;
+  context_.requests().allow_local_reads(true);
+  admit_clients();
+  replica_.runtime.executor->cancel(std::exchange(early_timer_, 0));
+  context_.requests().release_early_reads(std::nullopt);
+  if (publishing_ == 0) publish_self();
+  if (publishing_ == 0 && !replica_.cluster->alone()) mark_start();
+  maybe_ready();
+}
+
+// A member without a leader serves what it has after a while, unless that may be older than what it served
+// before. A member that has lost its log has nothing to serve.
+void ReadyGate::arm_early_timer() {
+  Executor& executor = *replica_.runtime.executor;
+  executor.cancel(early_timer_);
+  early_timer_ = executor.at(replica_.now_ns() + kLeaderWaitNs, [this] {
+    early_timer_ = 0;
+    // These watches came before it was known how far behind the member is.
+    if (replica_.must_proxy()) {
+      context_.calls().finish_if([](const Call& call) { return call.method().id == api::MethodId::kWatch; },
+                                 member_is_behind());
+    }
+    // While no client is admitted, client libraries use the other members. That is better where this member
+    // has a leader and much to apply, or is cut off from members that may have one.
+    if (replica_.must_proxy() || (!replica_.raft->leader() && !replica_.cluster->others_may_lead()))
+      admit_clients();
+    const bool readable = replica_.metadata.config != kRelearns && !may_lack_writes();
+    context_.requests().allow_local_reads(readable);
+    context_.requests().release_early_reads(readable ? std::nullopt
+                                                     : std::optional(api::rpc_error(api::Error::kNoLeader)));
+    if (!readable || !serving_) arm_early_timer();
+  });
+}
+
+// After a crash the engine is behind the log. The entries in between may have been acknowledged, and without
+// a leader it is unknown which of them are committed.
+bool ReadyGate::may_lack_writes() const {
+  const raft::RaftLog& log = replica_.raft->log();
+  const Index applied = replica_.store->applied();
+  if (applied < log.base().index) return true;
+  for (Index i = applied + 1; i <= log.last().index; i = i + 1) {
+    const raft::Entry& entry = log.at(i);
+    if (entry.type != raft::EntryType::kNormal) continue;
+    const std::optional<EntryView> view = decode_entry(entry.data);
+    if (view && view->kind <= EntryKind::kLeaseRevoke) return true;
+  }
+  return false;
+}
+
+void ReadyGate::admit_clients() {
+  if (!std::exchange(serving_, true)) hooks_.on_serving();
+}
+
+void ReadyGate::maybe_ready() {
+  if (ready_ || !caught_up_ || publishing_ != 0) return;
+  ready_ = true;
+  repair_.on_ready();
+  hooks_.on_ready();
+}
+
+void ReadyGate::on_leading(const OpenResult& opened) {
+  drop_members(opened);
+  publish_self();
+  publish_version();
+}
+
+// Publishes this member's name and client URLs, unless the cluster has them.
+void ReadyGate::publish_self() {
+  const MemberInfo* known = replica_.membership.find(replica_.membership.self);
+  if (known == nullptr) return;  // removed, or not applied here yet
+  MemberInfo info = *known;
+  info.name = replica_.options.name;
+  info.client_urls = replica_.options.client_urls;
+  info.node_id = replica_.metadata.node_id;
+  if (info == *known) return;
+  ++publishing_;
+  const auto done = [this](bool published) {
+    if (published) {
+      --publishing_;
+      return maybe_ready();
+    }
+    // There is no leader, or it is busy.
+    publish_timer_ = replica_.runtime.executor->at(replica_.now_ns() + kPublishRetryNs, [this] {
+      publish_timer_ = 0;
+      --publishing_;
+      if (!replica_.halted()) publish_self();
+      maybe_ready();
+    });
+  };
+  const auto error = replica_.pipeline->propose(encode_entry(EntryKind::kPublish, encode_member(info)),
+                                                [this, done](Outcome& outcome) {
+                                                  if (!replica_.halted()) done(!outcome.error);
+                                                });
+  if (error) done(false);
+}
+
+void ReadyGate::publish_version() {
+  if (replica_.membership.cluster_version == kEtcdMinorVersion) return;
+  ++publishing_;
+  const auto done = [this] {
+    --publishing_;
+    maybe_ready();
+  };
+  const auto error = replica_.pipeline->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
+                                                [done](Outcome&) { done(); });
+  if (error) done();
+}
+
+// Each start leaves an entry, as in etcd, even if it changes nothing. The other members remember that this
+// one acknowledged it, and so notice a disk that is rolled back to before this start although no client has
+// written since (promises.h). Nothing waits for it.
+void ReadyGate::mark_start() {
+  if (const MemberInfo* self = replica_.membership.find(replica_.membership.self))
+    (void)replica_.pipeline->propose(encode_entry(EntryKind::kPublish, encode_member(*self)),
+                                     [](Outcome&) {});
+}
+
+// After --force-new-cluster the member is not ready before the engine has synced the removals: a start
+// without the flag would look for the other members again.
+void ReadyGate::drop_members(const OpenResult& opened) {
+  if (opened.dropped_members.members().empty() || std::exchange(drop_proposed_, true)) return;
+  ++publishing_;
+  const auto error = replica_.pipeline->propose(
+      encode_entry(EntryKind::kForgetMembers, encode_forgotten(opened.dropped_members, opened.shared_log)),
+      [this](Outcome& outcome) {
+        if (replica_.halted()) return;
+        if (outcome.error) return hooks_.on_fatal(outcome.error->text);
+        drop_index_ = replica_.store->applied();
+      });
+  if (error) hooks_.on_fatal(error->text);
+}
+
+void ReadyGate::on_synced(Index index) {
+  if (!drop_index_ || index < drop_index_) return;
+  drop_index_ = Index();
+  --publishing_;
+  maybe_ready();
+}
+
+void ReadyGate::close() {
+  for (const TimerId timer : {publish_timer_, early_timer_}) replica_.runtime.executor->cancel(timer);
+  context_.requests().drop_early_reads();
+}
+
+}  // namespace quorate::server

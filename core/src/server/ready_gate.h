@@ -1,0 +1,63 @@
+// Decides when a member serves. After a start or a snapshot it first catches up: it applies everything that
+// was ever acknowledged, and checks its state against the other members'. It is ready once the cluster also
+// knows its name and client URLs.
+//
+// [loop]
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "server/bootstrap.h"
+#include "server/repair.h"
+#include "server/rpc/service_context.h"
+
+namespace quorate::server {
+
+class ReadyGate {
+ public:
+  struct Hooks {
+    std::function<void()> on_serving;  // see NodeEvents; once
+    std::function<void()> on_ready;    // the same
+    std::function<void(const std::string& why)> on_fatal;
+  };
+  ReadyGate(Replica& replica, ServiceContext& context, StateRepair& repair, Hooks hooks)
+      : replica_(replica), context_(context), repair_(repair), hooks_(std::move(hooks)) {}
+
+  // Holds serializable reads back until a read index that is taken from now on is applied.
+  void catch_up();
+  bool caught_up() const { return caught_up_; }
+  // The member leads, and has applied the first entry of its term.
+  void on_leading(const OpenResult& opened);
+  // The engine has synced up to `index`.
+  void on_synced(Index index);
+  void close();
+
+ private:
+  void first_read(uint64_t attempt);
+  void on_caught_up();
+  void arm_early_timer();
+  bool may_lack_writes() const;
+  void admit_clients();
+  void maybe_ready();
+  void publish_self();
+  void publish_version();
+  void mark_start();
+  void drop_members(const OpenResult& opened);
+
+  Replica& replica_;
+  ServiceContext& context_;
+  StateRepair& repair_;
+  const Hooks hooks_;
+  uint64_t attempts_ = 0;    // to catch up; only the latest counts
+  uint32_t publishing_ = 0;  // proposals that readiness waits for
+  TimerId early_timer_ = 0;
+  TimerId publish_timer_ = 0;
+  Index drop_index_;  // of the entry that drops members, until the engine has synced it
+  bool drop_proposed_ = false;
+  bool caught_up_ = false;
+  bool serving_ = false;
+  bool ready_ = false;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,56 @@
+// What handlers may know and ask of the member itself: its status and health, leadership, and membership
+// changes.
+//
+// [loop]
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "raft/raft.h"
+#include "server/state/applier.h"
+
+namespace quorate::server {
+
+struct Replica;
+
+class Admin {
+ public:
+  explicit Admin(Replica& replica) : replica_(replica) {}
+
+  // ---- Status and health
+  MemberId leader() const;  // 0: none is known
+  Index commit_index() const;
+  Index last_index() const;
+  // What the engine has on disk, and what it has been given and has not written yet.
+  uint64_t disk_size() const;
+  // Problems of the member's disks, as texts for Status.errors.
+  std::vector<std::string> disk_errors() const;
+  bool stopping() const;
+  // False: the member's state is invalid, or may be, and clients are refused.
+  bool state_is_good() const;
+
+  // ---- Leadership
+  bool is_leader() const;
+  // It leads and has applied the first entry of its term, so it may decide on leases.
+  bool is_established_leader() const;
+  // `done` learns whether `target` leads within the request timeout. False: the transfer cannot begin.
+  bool transfer_leadership(MemberId target, UniqueFunction<void(bool)> done);
+
+  // ---- Membership changes
+  // The number of voters, this one included, that have been connected since then.
+  size_t connected_voters(uint64_t since_ns) const;
+  bool is_connected(MemberId member) const;
+  // The following REQUIRE is_leader().
+  // How much of the log the member is known to have.
+  Index match_index(MemberId member) const;
+  // The index of the latest proposed change, which may be applied already.
+  Index pending_change() const;
+  raft::Proposed propose_change(const raft::ConfChange& change, UniqueFunction<void(Outcome&)> done);
+
+ private:
+  Replica& replica_;
+};
+
+}  // namespace quorate::server

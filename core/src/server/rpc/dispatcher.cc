@@ -1,0 +1,113 @@
+#include "server/rpc/dispatcher.h"
+
+#include "peer/methods.h"
+#include "server/replication/replica.h"
+#include "server/rpc/service_context.h"
+#include "wire/primitive.h"
+
+namespace quorate::server {
+namespace {
+
+std::string_view text_of(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
+
+api::RpcError not_implemented(const api::Method& method) {
+  return api::unimplemented(std::string("method ") + std::string(method.name()) + " not implemented");
+}
+
+Caller caller_of(const plugin::CallInfo& info) {
+  std::string_view token, authorization, certificate_name;
+  Caller caller;
+  if (info.connection != nullptr) {
+    const plugin::ConnectionInfo& connection = info.connection->info();
+    if (connection.role == plugin::ListenerRole::kPeer) return {Caller::Origin::kPeer, nullptr};
+    certificate_name = text_of(connection.principal);
+  }
+  for (const plugin::Header& header : info.metadata) {
+    const std::string_view name = text_of(header.name);
+    if (name == "token" && token.empty()) token = text_of(header.value);
+    if (name == "authorization" && authorization.empty()) authorization = text_of(header.value);
+  }
+  if (token.empty()) token = authorization;
+  if (constexpr std::string_view kBearer = "Bearer "; token.starts_with(kBearer))
+    token.remove_prefix(kBearer.size());
+  if (!token.empty() || !certificate_name.empty()) {
+    caller.credentials =
+        std::make_shared<Credentials>(Credentials{std::string(token), std::string(certificate_name)});
+  }
+  return caller;
+}
+
+}  // namespace
+
+api::RpcError member_is_behind() {
+  return {api::GrpcCode::kUnavailable, "etcdserver: this member is behind its cluster"};
+}
+
+bool served_with_invalid_state(api::MethodId id) {
+  return id == api::MethodId::kMaintenanceStatus || id == api::MethodId::kMaintenanceAlarm ||
+         id == api::MethodId::kClusterMemberList || id == api::MethodId::kHealthCheck ||
+         id == api::MethodId::kHealthList || id == api::MethodId::kHealthWatch;
+}
+
+void Dispatcher::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
+                         plugin::StreamReader** out) {
+  admit(info, caller_of(info), writer, out);
+}
+
+void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::ServerWriter* writer,
+                       plugin::StreamReader** out) {
+  const auto refuse = [writer](const api::RpcError& error) {
+    writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
+  };
+  // A call whose deadline has as good as passed must have no effect, and the clock stands still during a loop
+  // iteration.
+  constexpr uint64_t kMinTimeNs = 1000;
+  if (info.deadline_ns != 0 && info.deadline_ns <= replica_.now_ns() + kMinTimeNs)
+    return refuse(api::context_deadline_exceeded());
+  if (replica_.halted()) return refuse(api::rpc_error(api::Error::kStopped));
+  if (replica_.joining)
+    return refuse({api::GrpcCode::kUnavailable, "etcdserver: this member is joining its cluster"});
+
+  const std::string_view path = text_of(info.method);
+  const bool from_peer = caller.origin == Caller::Origin::kPeer;
+  if (from_peer && path.starts_with(peer::kServicePrefix))
+    return replica_.cluster->on_call(info, writer, out);
+  // The peer port may be guarded differently, so it serves no client method but MemberList, from which a new
+  // member learns its id.
+  const api::Method* method = api::find_method(path);
+  if (from_peer && method != nullptr && method->id != api::MethodId::kClusterMemberList) method = nullptr;
+  if (method == nullptr) return refuse(api::unknown_method(path));
+  if (const auto error = refusal(info, method, from_peer)) return refuse(*error);
+
+  const NewCall call{context_, *method, info, writer, std::move(caller)};
+  *out = method->kind == api::MethodKind::kUnary ? new UnaryCall(call) : handlers_.stream(call);
+  if (*out == nullptr) refuse(not_implemented(*method));
+}
+
+std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, const api::Method* method,
+                                                 bool from_peer) const {
+  for (const plugin::Header& header : info.metadata) {
+    const std::string_view name = text_of(header.name), value = text_of(header.value);
+    if (name == "client-api-version" && !wire::valid_utf8(value))
+      return api::rpc_error(api::Error::kInvalidClientAPIVersion);
+    // Only once open streams are ended for it, too: an election, or this member's start, is soon over.
+    if (name == "hasleader" && value == "true" && replica_.cluster->leaderless())
+      return api::rpc_error(api::Error::kNoLeader);
+  }
+  if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))
+    return api::rpc_error(api::Error::kCorrupt);
+  if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.is_learner())
+    return api::rpc_error(api::Error::kNotSupportedForLearner);
+  if (method->id == api::MethodId::kWatch && replica_.must_proxy()) return member_is_behind();
+  if (method->kind == api::MethodKind::kUnary && handlers_.unary(method->id) == nullptr)
+    return not_implemented(*method);
+  return std::nullopt;
+}
+
+void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
+  if (replica_.halted()) return call->finish(api::rpc_error(api::Error::kStopped));
+  const Handler handler = handlers_.unary(call->method().id);
+  handler(context_, std::move(call));
+}
+
+}  // namespace quorate::server

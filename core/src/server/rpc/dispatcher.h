@@ -1,0 +1,50 @@
+// The one entrance for calls, whether they come from a client, a peer or the node itself: decides whether a
+// call is served now, and passes it to the handler of its method.
+//
+// [loop]
+#pragma once
+
+#include <optional>
+
+#include "server/rpc/call.h"
+
+namespace quorate::server {
+
+struct Replica;
+
+using Handler = void (*)(ServiceContext&, plugin::Ref<UnaryCall>);
+
+// Each returns null for a method that it does not serve, which is answered with Unimplemented.
+struct HandlerTable {
+  Handler (*unary)(api::MethodId);
+  plugin::StreamReader* (*stream)(const NewCall&);
+};
+
+// The error for a watch on a member that cannot follow the log: its events would come late or never.
+api::RpcError member_is_behind();
+// Whether a member serves the method while its state is invalid.
+bool served_with_invalid_state(api::MethodId id);
+
+class Dispatcher {
+ public:
+  Dispatcher(Replica& replica, ServiceContext& context, HandlerTable handlers)
+      : replica_(replica), context_(context), handlers_(handlers) {}
+
+  // A call from a transport. The contract is that of plugin::CallHandler::on_call.
+  void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out);
+  // The same for a call whose caller is known.
+  void admit(const plugin::CallInfo& info, Caller caller, plugin::ServerWriter* writer,
+             plugin::StreamReader** out);
+  // The request of a unary call has arrived.
+  void dispatch(plugin::Ref<UnaryCall> call);
+
+ private:
+  std::optional<api::RpcError> refusal(const plugin::CallInfo& info, const api::Method* method,
+                                       bool from_peer) const;
+
+  Replica& replica_;
+  ServiceContext& context_;
+  const HandlerTable handlers_;
+};
+
+}  // namespace quorate::server

@@ -1,0 +1,102 @@
+#include "server/rpc/requests.h"
+
+#include <utility>
+
+#include "server/replication/replica.h"
+#include "server/rpc/relay.h"
+#include "wire/primitive.h"
+
+namespace quorate::server {
+namespace {
+
+// etcd compares --max-request-bytes with what it would propose: the request as one field of a message whose
+// other field holds an id that begins with the last bytes of the member's.
+uint64_t proposed_size(size_t request, uint64_t member) {
+  const size_t id = wire::varint_field_size(1, member << 48 | uint64_t{1} << 47);
+  return wire::bytes_field_size(100, id) + wire::bytes_field_size(4, request);
+}
+
+Requests::ReadWaiter waiter_for(plugin::Ref<UnaryCall> call, Requests::Read read) {
+  return [call = std::move(call), read = std::move(read)](const std::optional<api::RpcError>& error) mutable {
+    if (call->ended()) return;
+    if (error) return call->finish(*error);
+    read(*call);
+  };
+}
+
+}  // namespace
+
+void Requests::propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome answer) {
+  plugin::Buffer request = call->message();
+  propose(kind, std::move(request), std::move(call), std::move(answer));
+}
+
+void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call,
+                       OnOutcome answer) {
+  if (proposed_size(request.size(), replica_.membership.self) > replica_.options.max_request_bytes)
+    return call->finish(api::rpc_error(api::Error::kRequestTooLarge));
+  if (replica_.must_proxy()) return relay(std::move(call));
+  Pipeline& pipeline = *replica_.pipeline;
+  if (const auto busy = pipeline.refusal();
+      busy && *busy == api::rpc_error(api::Error::kRequestTooManyRequests)) {
+    // The engine is behind, and usually catches up soon.
+    return call->wait_for_room(
+        0,
+        [this, kind, request = std::move(request), call, answer = std::move(answer)]() mutable {
+          propose(kind, std::move(request), std::move(call), std::move(answer));
+        },
+        *busy);
+  }
+  call->await_outcome(std::move(answer));
+  auto error = pipeline.propose(encode_entry(kind, {request.chars(), request.size()}),
+                                [call](Outcome& outcome) { call->on_outcome(outcome); }, false,
+                                {call.get(), &call->writer(), call->connection(), call->message().data()});
+  if (!error) return;
+  Outcome refused{.error = std::move(error)};
+  call->on_outcome(refused);
+}
+
+void Requests::read_barrier(plugin::Ref<UnaryCall> call, Read read) {
+  if (replica_.is_learner()) return call->finish(api::rpc_error(api::Error::kNotSupportedForLearner));
+  if (replica_.must_proxy()) return relay(std::move(call));
+  read_index(waiter_for(std::move(call), std::move(read)));
+}
+
+void Requests::read_index(ReadWaiter waiter) { replica_.pipeline->read_index(std::move(waiter)); }
+
+void Requests::read_local(plugin::Ref<UnaryCall> call, Read read) {
+  if (local_reads_) return read(*call);
+  early_reads_.push_back(waiter_for(std::move(call), std::move(read)));
+}
+
+void Requests::when_caught_up(ReadWaiter waiter) {
+  if (local_reads_) return waiter(std::nullopt);
+  early_reads_.push_back(std::move(waiter));
+}
+
+void Requests::when_applied(Index index, Task task) {
+  replica_.pipeline->when_applied(index, std::move(task));
+}
+
+void Requests::ask_leader(AskCall call, bool repeatable, UniqueFunction<void(const LeaderAnswer&)> done) {
+  replica_.cluster->ask_leader(std::move(call), replica_.now_ns() + timeout_ns(), repeatable,
+                               std::move(done));
+}
+
+void Requests::call_leader(std::string_view method, plugin::Buffer request,
+                           UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done) {
+  replica_.cluster->call_leader(method, std::move(request), replica_.now_ns() + timeout_ns(),
+                                std::move(done));
+}
+
+uint64_t Requests::timeout_ns() const { return replica_.request_timeout_ns(); }
+
+api::RpcError Requests::timeout_error(uint64_t since_ns) const {
+  return replica_.cluster->timeout_error(since_ns);
+}
+
+void Requests::release_early_reads(const std::optional<api::RpcError>& error) {
+  for (ReadWaiter& waiter : std::exchange(early_reads_, {})) waiter(error);
+}
+
+}  // namespace quorate::server

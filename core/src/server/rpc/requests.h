@@ -1,0 +1,62 @@
+// How a handler gets a request served by the cluster: proposals, linearizable and serializable reads, and
+// requests to the leader. A member that cannot follow the log proxies unary calls to the leader.
+//
+// [loop] Methods that take a call answer its errors themselves, and run their callback only on success.
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "server/replication/leader_call.h"
+#include "server/rpc/call.h"
+#include "server/state/applier.h"
+
+namespace quorate::server {
+
+struct Replica;
+
+class Requests {
+ public:
+  using OnOutcome = UniqueFunction<void(UnaryCall&, Outcome&)>;
+  using Read = UniqueFunction<void(UnaryCall&)>;
+  using ReadWaiter = UniqueFunction<void(const std::optional<api::RpcError>&)>;
+
+  explicit Requests(Replica& replica) : replica_(replica) {}
+
+  // Proposes the call's request, or `request` in its place.
+  void propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome answer);
+  void propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call, OnOutcome answer);
+
+  // Linearizable: runs `read` once everything that was committed before now is applied.
+  void read_barrier(plugin::Ref<UnaryCall> call, Read read);
+  void read_index(ReadWaiter waiter);
+  // Serializable: the state may be stale, but never older than what this member has served before. So after a
+  // start or a snapshot the read waits until the member has caught up.
+  void read_local(plugin::Ref<UnaryCall> call, Read read);
+  void when_caught_up(ReadWaiter waiter);
+  // Runs `task` once the entry at `index` is applied; at once if it is.
+  void when_applied(Index index, Task task);
+
+  // See Cluster::ask_leader and Cluster::call_leader; the deadline is the request timeout.
+  void ask_leader(AskCall call, bool repeatable, UniqueFunction<void(const LeaderAnswer&)> done);
+  void call_leader(std::string_view method, plugin::Buffer request,
+                   UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done);
+
+  // The server's own time limit for a request, and the error for one that began at `since_ns` and reached it.
+  uint64_t timeout_ns() const;
+  api::RpcError timeout_error(uint64_t since_ns) const;
+
+  // ---- For ReadyGate, which decides when serializable reads are served.
+  void allow_local_reads(bool allowed) { local_reads_ = allowed; }
+  // Runs the reads that wait, or fails them with `error`.
+  void release_early_reads(const std::optional<api::RpcError>& error);
+  void drop_early_reads() { early_reads_.clear(); }
+
+ private:
+  Replica& replica_;
+  bool local_reads_ = false;
+  std::vector<ReadWaiter> early_reads_;
+};
+
+}  // namespace quorate::server

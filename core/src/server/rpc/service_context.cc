@@ -1,0 +1,95 @@
+// ServiceContext and Admin: the narrow views of the Replica that handlers get.
+#include "server/rpc/service_context.h"
+
+#include "server/replication/replica.h"
+
+namespace quorate::server {
+
+ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers)
+    : replica_(replica),
+      calls_(*replica.runtime.executor),
+      limits_(replica),
+      requests_(replica),
+      admin_(replica),
+      dispatcher_(replica, *this, handlers) {}
+
+const Runtime& ServiceContext::runtime() const { return replica_.runtime; }
+const NodeOptions& ServiceContext::options() const { return replica_.options; }
+uint64_t ServiceContext::now_ns() const { return replica_.now_ns(); }
+SlowLog& ServiceContext::slow_log() { return replica_.slow_log; }
+api::IdGenerator& ServiceContext::ids() { return *replica_.ids; }
+mvcc::Store& ServiceContext::store() { return *replica_.store; }
+lease::Lessor& ServiceContext::lessor() { return replica_.lessor; }
+watch::Hub& ServiceContext::hub() { return *replica_.hub; }
+const Alarms& ServiceContext::alarms() const { return replica_.alarms; }
+const Membership& ServiceContext::membership() const { return replica_.membership; }
+uint64_t ServiceContext::term() const { return replica_.raft->term().value; }
+
+void ServiceContext::init_header() {
+  header_ = HeaderWriter(replica_.membership.cluster_id, replica_.membership.self);
+}
+
+api::RpcError ServiceContext::to_error(mvcc::ReadError error, const std::string& text) const {
+  switch (error) {
+    case mvcc::ReadError::kNone:
+      return {};
+    case mvcc::ReadError::kCompacted:
+      return api::rpc_error(api::Error::kCompacted);
+    case mvcc::ReadError::kFuture:
+      return api::rpc_error(api::Error::kFutureRev);
+    case mvcc::ReadError::kCorrupt:
+      return {api::GrpcCode::kDataLoss, "etcdserver: " + text};
+    case mvcc::ReadError::kEngine:
+      return {api::GrpcCode::kUnavailable, "etcdserver: " + text};
+    case mvcc::ReadError::kStopped:
+      return api::rpc_error(api::Error::kStopped);
+  }
+  return api::untranslated("etcdserver: unknown read error");
+}
+
+// ---- Admin
+
+MemberId Admin::leader() const { return replica_.raft->leader(); }
+Index Admin::commit_index() const { return replica_.raft->commit_index(); }
+Index Admin::last_index() const { return replica_.raft->log().last().index; }
+uint64_t Admin::disk_size() const { return replica_.store->disk_size() + replica_.store->retained_bytes(); }
+
+std::vector<std::string> Admin::disk_errors() const {
+  std::vector<std::string> errors;
+  if (replica_.pipeline->log_full()) errors.emplace_back("the disk of the write-ahead log is full");
+  if (replica_.pipeline->engine_full()) errors.emplace_back("the storage engine has no space");
+  if (!replica_.known_damage.empty())
+    errors.push_back("the storage engine has lost data: " + replica_.known_damage);
+  if (replica_.lacks_snapshot_room())
+    errors.emplace_back("the disk has no room for the snapshot that this member needs");
+  return errors;
+}
+
+bool Admin::stopping() const { return replica_.stopping; }
+bool Admin::state_is_good() const { return replica_.state_is_good(); }
+bool Admin::is_leader() const { return replica_.raft->is_leader(); }
+bool Admin::is_established_leader() const { return replica_.pipeline->leading(); }
+
+bool Admin::transfer_leadership(MemberId target, UniqueFunction<void(bool)> done) {
+  return replica_.cluster->transfer(target, replica_.now_ns() + replica_.request_timeout_ns(),
+                                    std::move(done));
+}
+
+size_t Admin::connected_voters(uint64_t since_ns) const {
+  return replica_.cluster->connected_voters(since_ns);
+}
+bool Admin::is_connected(MemberId member) const { return replica_.cluster->connected_since_ns(member) != 0; }
+
+Index Admin::match_index(MemberId member) const {
+  const auto& followers = replica_.raft->as_leader()->members;
+  if (const auto at = followers.find(member); at != followers.end()) return at->second.match;
+  return member.value == replica_.membership.self ? last_index() : Index();
+}
+
+Index Admin::pending_change() const { return replica_.raft->as_leader()->pending_change; }
+
+raft::Proposed Admin::propose_change(const raft::ConfChange& change, UniqueFunction<void(Outcome&)> done) {
+  return replica_.pipeline->propose_change(change, std::move(done));
+}
+
+}  // namespace quorate::server

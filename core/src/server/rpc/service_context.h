@@ -1,0 +1,88 @@
+// Everything that the handler of an RPC may use. Raft, the log and the links to other members stay behind
+// Requests and Admin.
+//
+// [loop] Owned by the Server. A callback that may run after the node is gone holds weak().
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "api/ids.h"
+#include "quorate/options.h"
+#include "server/replication/slow_log.h"
+#include "server/rpc/admin.h"
+#include "server/rpc/call_registry.h"
+#include "server/rpc/dispatcher.h"
+#include "server/rpc/limits.h"
+#include "server/rpc/reply.h"
+#include "server/rpc/requests.h"
+
+namespace quorate::watch {
+class Hub;
+}
+
+namespace quorate::server {
+
+class ServiceContext {
+ public:
+  ServiceContext(Replica& replica, HandlerTable handlers);
+  ServiceContext(const ServiceContext&) = delete;
+  ServiceContext& operator=(const ServiceContext&) = delete;
+
+  Requests& requests() { return requests_; }
+  Limits& limits() { return limits_; }
+  Admin& admin() { return admin_; }
+  CallRegistry& calls() { return calls_; }
+  Dispatcher& dispatcher() { return dispatcher_; }
+  std::weak_ptr<ServiceContext> weak() const { return self_; }
+
+  const Runtime& runtime() const;
+  const NodeOptions& options() const;
+  uint64_t now_ns() const;
+  SlowLog& slow_log();
+  api::IdGenerator& ids();
+
+  // ---- The replicated state, as far as it is applied. A snapshot replaces the store: fetch it on each use.
+  mvcc::Store& store();
+  lease::Lessor& lessor();
+  watch::Hub& hub();
+  const Alarms& alarms() const;
+  const Membership& membership() const;
+
+  // ---- Response headers
+  uint64_t term() const;
+  const HeaderWriter& header() const { return header_; }
+  api::ResponseHeader make_header(int64_t revision) const { return header_.make(revision, term()); }
+  // For the Server, once the ids of the cluster and the member are known.
+  void init_header();
+
+  // What a client is told about a failed read of the store.
+  api::RpcError to_error(mvcc::ReadError error, const std::string& text) const;
+
+ private:
+  const std::shared_ptr<ServiceContext> self_{this, [](ServiceContext*) {}};
+  Replica& replica_;
+  HeaderWriter header_;
+  CallRegistry calls_;
+  Limits limits_;
+  Requests requests_;
+  Admin admin_;
+  Dispatcher dispatcher_;
+};
+
+// The most memory that a decoded request may take beside its bytes: an empty element of two bytes decodes to
+// up to a hundred times that.
+inline constexpr size_t kMostDecoded = size_t{8} << 20;
+
+// Decodes a call's request. On an error it ends the call and returns false.
+template <typename Request>
+bool decode_call(UnaryCall& call, wire::Arena& arena, Request* request, size_t max_bytes = kMostDecoded) {
+  arena.limit_to(max_bytes);
+  const wire::DecodeError error =
+      wire::decode(request, {call.message().chars(), call.message().size()}, arena);
+  if (error == wire::DecodeError::kNone) return true;
+  call.finish(api::undecodable_request(wire::text_of(error)));
+  return false;
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,68 @@
+// The handlers of all RPCs, by service. A unary handler ends its call, now or later. A streaming handler
+// returns the new call, with one reference for the transport.
+//
+// [loop]
+#pragma once
+
+#include "server/rpc/service_context.h"
+
+namespace quorate::server {
+
+HandlerTable handler_table();
+
+namespace kv {
+void range(ServiceContext&, plugin::Ref<UnaryCall>);
+void put(ServiceContext&, plugin::Ref<UnaryCall>);
+void remove(ServiceContext&, plugin::Ref<UnaryCall>);
+void txn(ServiceContext&, plugin::Ref<UnaryCall>);
+void compact(ServiceContext&, plugin::Ref<UnaryCall>);
+plugin::StreamReader* range_stream(const NewCall&);
+}  // namespace kv
+namespace leases {
+void grant(ServiceContext&, plugin::Ref<UnaryCall>);
+void revoke(ServiceContext&, plugin::Ref<UnaryCall>);
+void time_to_live(ServiceContext&, plugin::Ref<UnaryCall>);
+void list(ServiceContext&, plugin::Ref<UnaryCall>);
+plugin::StreamReader* keep_alive(const NewCall&);
+// What only the leader knows of a lease; this member leads.
+void answer_for_leader(ServiceContext&, const AskCall&, UniqueFunction<void(const LeaderAnswer&)> done);
+}  // namespace leases
+namespace maintenance {
+void alarm(ServiceContext&, plugin::Ref<UnaryCall>);
+void status(ServiceContext&, plugin::Ref<UnaryCall>);
+void defragment(ServiceContext&, plugin::Ref<UnaryCall>);
+void hash(ServiceContext&, plugin::Ref<UnaryCall>);
+void hash_kv(ServiceContext&, plugin::Ref<UnaryCall>);
+void move_leader(ServiceContext&, plugin::Ref<UnaryCall>);
+}  // namespace maintenance
+namespace cluster {
+void member_list(ServiceContext&, plugin::Ref<UnaryCall>);
+void change_members(ServiceContext&, plugin::Ref<UnaryCall>);
+// Judges and proposes a change; this member leads.
+void decide_change(ServiceContext&, const AskCall&, UniqueFunction<void(const LeaderAnswer&)> done);
+}  // namespace cluster
+namespace auth {
+void status(ServiceContext&, plugin::Ref<UnaryCall>);
+void authenticate(ServiceContext&, plugin::Ref<UnaryCall>);
+}  // namespace auth
+namespace locks {
+void lock(ServiceContext&, plugin::Ref<UnaryCall>);
+void unlock(ServiceContext&, plugin::Ref<UnaryCall>);
+}  // namespace locks
+namespace elections {
+void campaign(ServiceContext&, plugin::Ref<UnaryCall>);
+void proclaim(ServiceContext&, plugin::Ref<UnaryCall>);
+void leader(ServiceContext&, plugin::Ref<UnaryCall>);
+void resign(ServiceContext&, plugin::Ref<UnaryCall>);
+plugin::StreamReader* observe(const NewCall&);
+}  // namespace elections
+namespace health {
+void check(ServiceContext&, plugin::Ref<UnaryCall>);
+void list(ServiceContext&, plugin::Ref<UnaryCall>);
+plugin::StreamReader* watch(const NewCall&);
+}  // namespace health
+namespace watches {
+plugin::StreamReader* open(const NewCall&);
+}
+
+}  // namespace quorate::server
