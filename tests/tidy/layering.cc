@@ -1,7 +1,9 @@
 // Who may include what: design rule, not taste. Core knows no backend, a plugin knows the SDK and its
 // backend, the libraries of the host stay in the host.
 #include <array>
+#include <map>
 #include <optional>
+#include <vector>
 
 #include "tidy/rules.h"
 
@@ -197,6 +199,48 @@ Findings check_layering(const Tree& tree) {
     for (const Include& inc : includes_of(code))
       if (Verdict why = judge(file.path, inc))
         findings.push_back({file.path, inc.line, "layering", std::string(inc.name) + ": " + *why});
+  }
+  return findings;
+}
+
+Findings check_folders(const Tree& tree) {
+  struct Order {
+    std::string_view path, include;         // prefixes
+    std::vector<std::string_view> folders;  // each includes only those after it; files at the top include all
+  };
+  static const Order kOrders[] = {
+      {"core/src/server/", "server/", {"services/", "rpc/", "integrity/", "replication/", "disk/", "state/"}},
+      {"host/", "host/", {"commands/", "config/", "loader/", "net/", "loop/", "log/"}}};
+  constexpr size_t kMaxFiles = 30;
+  constexpr int kUnknown = -1;
+  const auto rank = [](const Order& order, std::string_view name) {
+    if (name.find('/') == std::string_view::npos) return 0;
+    for (size_t i = 0; i < order.folders.size(); ++i)
+      if (starts_with(name, order.folders[i])) return static_cast<int>(i) + 1;
+    return kUnknown;
+  };
+  Findings findings;
+  std::map<std::string, size_t> sizes;
+  for (const File& file : tree.files) {
+    if (!is_cpp(file.path)) continue;
+    if (starts_with(file.path, "core/") || starts_with(file.path, "host/"))
+      ++sizes[std::string(folder_of(file.path))];
+    for (const Order& order : kOrders) {
+      if (!starts_with(file.path, order.path)) continue;
+      const int own = rank(order, std::string_view(file.path).substr(order.path.size()));
+      if (own == kUnknown)
+        findings.push_back({file.path, 0, "folders", "its folder has no place in the order"});
+      const std::string code = code_of(file.content);
+      for (const Include& inc : includes_of(code)) {
+        if (starts_with(inc.name, order.include) && rank(order, inc.name.substr(order.include.size())) < own)
+          findings.push_back(
+              {file.path, inc.line, "folders", std::string(inc.name) + " lies in a higher folder"});
+      }
+    }
+  }
+  for (const auto& [folder, size] : sizes) {
+    if (size > kMaxFiles)
+      findings.push_back({folder, 0, "folders", std::to_string(size) + " source files; the limit is 30"});
   }
   return findings;
 }

@@ -13,6 +13,8 @@ using Findings = std::vector<Finding>;
 // Layering: who may include what.
 Findings check_layering(const Tree& tree);
 Findings check_includes_exist(const Tree& tree);
+// The order of the folders of the server and the host, and the size of every folder of core/ and host/.
+Findings check_folders(const Tree& tree);
 
 // Code: what no source of ours says.
 Findings check_banned_code(const Tree& tree);

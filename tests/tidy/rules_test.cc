@@ -61,6 +61,24 @@ TEST(Layering, CoreKnowsNoBackendAndNoHostLibrary) {
   EXPECT_TRUE(refuses(check_layering, path, "#include \"leveldb/db.h\"\n"));
 }
 
+TEST(Folders, AFolderIncludesOnlyThoseBelowIt) {
+  const char* service = "core/src/server/services/kv.cc";
+  EXPECT_TRUE(refuses(check_folders, service, "#include \"server/server.h\"\n"));
+  EXPECT_TRUE(accepts(check_folders, service, "#include \"server/rpc/call.h\"\n"));
+  EXPECT_TRUE(refuses(check_folders, "core/src/server/state/txn.cc", "#include \"server/rpc/call.h\"\n"));
+  EXPECT_TRUE(refuses(check_folders, "host/net/net.cc", "#include \"host/config/config.h\"\n"));
+  EXPECT_TRUE(accepts(check_folders, "host/main.cc", "#include \"host/config/config.h\"\n"));
+  EXPECT_TRUE(refuses(check_folders, "host/misc/a.cc", "", 0));
+}
+
+TEST(Folders, HoldAtMostThirtySourceFiles) {
+  Tree tree;
+  for (int i = 0; i < 30; ++i) tree.add("core/src/raft/" + std::to_string(i) + ".cc", "");
+  EXPECT_TRUE(check_folders(tree).empty());
+  tree.add("core/src/raft/more.h", "");
+  EXPECT_EQ(check_folders(tree).size(), 1u);
+}
+
 TEST(Layering, TheSdkIsSelfContained) {
   const char* path = "core/include/quorate/plugin/base.h";
   EXPECT_TRUE(refuses(check_layering, path, "#include \"quorate/runtime.h\"\n"));
