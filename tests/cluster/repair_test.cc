@@ -566,7 +566,7 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   node(one).self_check().applied(last, server(one).store->state_hash() ^ 1);
   ASSERT_TRUE(runs_until([&] { return !server(one).state_is_good(); })) << rig.logs();
   (void)get(one, "k1");
-  EXPECT_EQ(last_text, "etcdserver: corrupt cluster");
+  EXPECT_EQ((api::RpcError{last_code, last_text}), server::member_is_repairing());
   auto status = ask<api::StatusResponse>(one, "/etcdserverpb.Maintenance/Status", api::StatusRequest{});
   ASSERT_FALSE(status.errors.empty());
   EXPECT_NE(status.errors[status.errors.size() - 1].find("alarm:CORRUPT"), std::string_view::npos);
@@ -574,7 +574,7 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   EXPECT_EQ(ask<api::AlarmResponse>(one, alarm, api::AlarmRequest()).alarms.size(), 1u);
   (void)ask<api::AlarmResponse>(one, alarm,
                                 api::AlarmRequest{.action = api::AlarmRequest::AlarmAction::kDeactivate});
-  EXPECT_EQ(last_text, "etcdserver: corrupt cluster")
+  EXPECT_EQ((api::RpcError{last_code, last_text}), server::member_is_repairing())
       << "it cannot do that, and must not say that it has (simulator, seed 1072850)";
   EXPECT_EQ(get(other, "k1"), "v") << "the majority serves on: " << last_text;
   ASSERT_TRUE(runs_until([&] { return server(one).state_is_good(); }, 10 * kSecond)) << rig.logs();

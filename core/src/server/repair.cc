@@ -244,7 +244,7 @@ void StateRepair::set_health(StateHealth health, Index index) {
   calls_.for_each([](Call& call) { call.on_health(); });
   if (health == StateHealth::kGood) return;
   calls_.finish_if([](const Call& call) { return !served_with_invalid_state(call.method().id); },
-                   api::rpc_error(api::Error::kCorrupt));
+                   member_is_repairing());
 }
 
 void StateRepair::ask_for_snapshot() {

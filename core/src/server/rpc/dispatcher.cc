@@ -43,6 +43,10 @@ api::RpcError member_is_behind() {
   return {api::GrpcCode::kUnavailable, "etcdserver: this member is behind its cluster"};
 }
 
+api::RpcError member_is_repairing() {
+  return {api::GrpcCode::kUnavailable, "etcdserver: this member is repairing its data; use another member"};
+}
+
 bool served_with_invalid_state(api::MethodId id) {
   return id == api::MethodId::kMaintenanceStatus || id == api::MethodId::kMaintenanceAlarm ||
          id == api::MethodId::kClusterMemberList || id == api::MethodId::kHealthCheck ||
@@ -95,7 +99,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
       return api::rpc_error(api::Error::kNoLeader);
   }
   if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))
-    return api::rpc_error(api::Error::kCorrupt);
+    return member_is_repairing();
   if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
   if (method->id == api::MethodId::kWatch && replica_.must_proxy()) return member_is_behind();

@@ -22,6 +22,9 @@ struct HandlerTable {
 
 // The error for a watch on a member that cannot follow the log: its events would come late or never.
 api::RpcError member_is_behind();
+// The error for calls to a member whose state is invalid. The condition passes and other members may serve,
+// so it is Unavailable, on which clients retry elsewhere.
+api::RpcError member_is_repairing();
 // Whether a member serves the method while its state is invalid.
 bool served_with_invalid_state(api::MethodId id);
 

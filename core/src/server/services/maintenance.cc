@@ -53,7 +53,7 @@ void alarm(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   if (!decode_call(*call, arena, &request)) return;
   const bool lists = request.action == api::AlarmRequest::AlarmAction::kGet;
   if (!context.admin().state_is_good()) {
-    if (!lists) return call->finish(api::rpc_error(api::Error::kCorrupt));
+    if (!lists) return call->finish(member_is_repairing());
     return answer_alarms(context, *call, context.store().revision(), own_alarms(context));
   }
   // Needs no entry in the log, for which a full disk has no room.
