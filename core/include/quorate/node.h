@@ -19,6 +19,8 @@
 
 namespace quorate {
 
+class AuthBackend;
+
 struct NodeEnvironment {
   Runtime runtime;
   plugin::Engine* engine = nullptr;  // outlives the node
@@ -28,6 +30,9 @@ struct NodeEnvironment {
   Clock* stopwatch = nullptr;
   // How the other members are reached. Null: a cluster of one only. Outlives the node.
   Dialer* dialer = nullptr;
+  // Password hashing and the auth plugins (quorate/auth.h). Null: no user can have a password. Outlives the
+  // node.
+  AuthBackend* auth = nullptr;
 };
 
 // [loop]

@@ -52,6 +52,7 @@ struct NodeOptions {
   // The first election after a start does not wait for a whole election timeout.
   bool early_first_election = true;
   uint64_t watch_progress_interval_ns = 600'000'000'000;
+  uint64_t auth_token_ttl_ns = 300'000'000'000;  // a simple token expires when it is unused for so long
 
   // What is logged as slow: entries that take longer to apply and reads that take longer to answer; unary
   // calls.
