@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "host/log/log.h"
-#include "quorate/plugin/host.h"
+#include "quorate/plugin/auth_channel.h"
 
 namespace quorate::host {
 
@@ -16,6 +16,12 @@ class Services final : public plugin::Counted<plugin::HostServices> {
   Services(plugin::Files* files, plugin::Clock* clock, plugin::Random* random, plugin::Ref<plugin::Log> log)
       : files_(files), clock_(clock), random_(random), log_(std::move(log)) {}
 
+  // What only auth plugins get. Borrowed as well.
+  void offer_to_auth(plugin::Offload* offload, plugin::HostNames* names) {
+    offload_ = offload;
+    names_ = names;
+  }
+
   void* query(const char* id) noexcept override {
     std::string_view wanted = id;
     if (wanted == plugin::HostServices::kId) return static_cast<plugin::HostServices*>(this);
@@ -23,6 +29,8 @@ class Services final : public plugin::Counted<plugin::HostServices> {
     if (wanted == plugin::Clock::kId) return clock_;
     if (wanted == plugin::Random::kId) return random_;
     if (wanted == plugin::Log::kId) return log_.get();
+    if (wanted == plugin::Offload::kId) return offload_;
+    if (wanted == plugin::HostNames::kId) return names_;
     return nullptr;
   }
 
@@ -31,6 +39,8 @@ class Services final : public plugin::Counted<plugin::HostServices> {
   plugin::Clock* clock_;
   plugin::Random* random_;
   plugin::Ref<plugin::Log> log_;
+  plugin::Offload* offload_ = nullptr;
+  plugin::HostNames* names_ = nullptr;
 };
 
 }  // namespace quorate::host

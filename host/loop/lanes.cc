@@ -42,7 +42,7 @@ void run_beside_each_other(std::span<Task> work) {
   for (std::thread& t : threads) t.join();
 }
 
-struct Lanes::Queue {
+struct WorkQueue {
   struct Item {
     Task work;
     Task done;
@@ -115,10 +115,21 @@ struct Lanes::Queue {
   }
 };
 
+WorkerPool::WorkerPool(Executor* executor, const char* name, uint32_t max_threads)
+    : queue_(std::make_unique<WorkQueue>()) {
+  queue_->executor = executor;
+  queue_->name = name;
+  queue_->limit = max_threads;
+}
+
+WorkerPool::~WorkerPool() { queue_->stop(); }
+
+void WorkerPool::submit(Task work, Task done) { queue_->submit(std::move(work), std::move(done)); }
+
 Lanes::Lanes(Executor* executor, uint32_t read_threads) {
   constexpr const char* kNames[kLanes] = {"wal", "engine", "engine-sync", "read", "bulk"};
   for (uint32_t i = 0; i < kLanes; ++i) {
-    queues_[i] = std::make_unique<Queue>();
+    queues_[i] = std::make_unique<WorkQueue>();
     queues_[i]->executor = executor;
     queues_[i]->name = kNames[i];
   }

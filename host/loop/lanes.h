@@ -13,6 +13,22 @@ void become_helper_thread(const char* name);
 // Runs each of `work` on a thread of its own, the first on this one, and waits for all.
 void run_beside_each_other(std::span<Task> work);
 
+struct WorkQueue;
+
+// Worker threads with one queue. Threads start as work arrives.
+class WorkerPool {
+ public:
+  // `executor` gets the done tasks, and outlives this. `name` is a literal.
+  WorkerPool(Executor* executor, const char* name, uint32_t max_threads);
+  ~WorkerPool();  // runs what is queued, then joins the threads
+
+  // [thread-safe] Runs `work` on one of the threads, then posts `done`.
+  void submit(Task work, Task done);
+
+ private:
+  const std::unique_ptr<WorkQueue> queue_;
+};
+
 class Lanes {
  public:
   // `executor` gets the done tasks, by post(). Outlives this.
@@ -26,9 +42,8 @@ class Lanes {
   void submit(Lane lane, Task work, Task done);
 
  private:
-  struct Queue;
   static constexpr uint32_t kLanes = 5;
-  std::unique_ptr<Queue> queues_[kLanes];
+  std::unique_ptr<WorkQueue> queues_[kLanes];
 };
 
 }  // namespace quorate::host

@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "base/assert.h"
+#include "host/net/secure_layer.h"
 #include "quorate/plugin/prefetch.h"
 
 namespace quorate::host {
@@ -122,29 +123,50 @@ SocketConnection::~SocketConnection() {
   QUORATE_ASSERT(fd_ < 0, "a connection dies only after it was closed");
 }
 
-bool SocketConnection::accept() {
+Status SocketConnection::register_socket() {
   hub_->add(this);
+  if (hub_->executor->watch(fd_, this)) return {};
+  Status status = socket_error("cannot register the socket with epoll", errno);
+  finish_now(status);
+  return status;
+}
+
+void SocketConnection::count_as_accepted() {
   is_client_ = options_->role == plugin::ListenerRole::kClient;
   counted_in_ = is_client_ ? &hub_->clients : to_peer() ? &hub_->peers : &hub_->metrics;
   ++*counted_in_;
-  if (!hub_->executor->watch(fd_, this)) {
-    finish_now(socket_error("cannot register the socket with epoll", errno));
-    return false;
-  }
-  if (options_->limits.handshake_timeout_ns != 0)
-    set_deadline(now_ns() + options_->limits.handshake_timeout_ns);
-  return true;
 }
 
-Status SocketConnection::connect(const DialOptions& options, Net::Closed closed,
-                                 plugin::ClientSession** session) {
-  hub_->add(this);
-  if (!hub_->executor->watch(fd_, this)) {
-    const Status status = socket_error("cannot register the socket with epoll", errno);
-    finish_now(status);
-    return status;
-  }
-  return call_on(options, std::move(closed), session);
+void SocketConnection::accept() {
+  count_as_accepted();
+  if (!register_socket().ok()) return;
+  if (options_->channel != nullptr)
+    begin_handshake(options_->channel, {}, alpn_of(options_->transports), nullptr);
+  else if (options_->limits.handshake_timeout_ns != 0)
+    set_deadline(now_ns() + options_->limits.handshake_timeout_ns);
+}
+
+void SocketConnection::connect(const DialOptions& options, std::optional<uint64_t> offer_as,
+                               Net::Connected connected, Net::Closed closed) {
+  if (const Status status = register_socket(); !status.ok()) return connected(status, nullptr);
+  Secured begin = [this, options, offer_as, connected = std::move(connected),
+                   closed = std::move(closed)](const Status& secured) mutable {
+    if (!secured.ok())
+      return connected(
+          Status(Code::kRetryable, "dial " + options.address + ": TLS handshake failed: " + secured.text()),
+          nullptr);
+    plugin::ClientSession* session = nullptr;
+    Status status;
+    if (offer_as)
+      offer(*offer_as, std::move(closed));
+    else
+      status = call_on(options, std::move(closed), &session);
+    connected(status, session);
+  };
+  if (options.channel == nullptr) return begin(Status());
+  // On an offered connection the other side chooses the transport, after the handshake.
+  begin_handshake(options.channel, options.server_name, offer_as ? "" : alpn_of({options.transport}),
+                  std::move(begin));
 }
 
 Status SocketConnection::call_on(const DialOptions& options, Net::Closed closed,
@@ -168,20 +190,15 @@ Status SocketConnection::call_on(const DialOptions& options, Net::Closed closed,
   return {};
 }
 
-Status SocketConnection::offer(uint64_t self, Net::Closed over) {
+void SocketConnection::offer(uint64_t self, Net::Closed over) {
   std::string first(kOffer);
   for (int shift = 56; shift >= 0; shift -= 8) first += static_cast<char>(self >> shift);
-  if (::send(fd_, first.data(), first.size(), MSG_NOSIGNAL) != static_cast<ssize_t>(first.size())) {
-    hub_->add(this);
-    const Status status = socket_error("the connection failed", errno);
-    finish_now(status);
-    return status;
-  }
-  if (!accept()) return Status(Code::kRetryable, "cannot register the socket with epoll");
+  const plugin::Buffer bytes = plugin::Buffer::copy_of({first.data(), first.size()});
+  send({&bytes, 1});
+  count_as_accepted();
   is_offer_ = true;
   closed_ = std::move(over);
   set_deadline(now_ns() + kOfferTime + kLingerTimeout);
-  return {};
 }
 
 void SocketConnection::offered(uint64_t member) {
@@ -199,6 +216,11 @@ void SocketConnection::offered(uint64_t member) {
 Status SocketConnection::take(const DialOptions& options, Net::Closed closed,
                               plugin::ClientSession** session) {
   std::erase_if(hub_->offers, [this](const auto& offer) { return offer.second == this; });
+  if (options.channel != nullptr && info_.secure == 0) {
+    Status status(Code::kRetryable, "the member's URL needs TLS, but it offered a plaintext connection");
+    abort(status);
+    return status;
+  }
   is_offer_ = false;
   heard_ = false;  // the offer is no answer
   set_deadline(0);
@@ -217,7 +239,7 @@ void SocketConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
   for (const plugin::Buffer& b : bytes) {
     if (b.empty()) continue;
     add_queued(b.size());
-    out_.push_back(b);
+    secure_ ? send_secured(b) : out_.push_back(b);
   }
   if (queued_ >= most_queued_) over_mark_ = true;
   if (!blocked_) hub_->mark_dirty(this);
@@ -395,8 +417,7 @@ uint64_t SocketConnection::take(const Received& received) {
     if (received.is_short && !end_expected_) readable_ = false;
     if (taken_ < kYoung) taken_ += size;
     if (!to_peer()) hub_->pace.took(size);
-    heard_ = true;
-    deliver({received.bytes, size});
+    secure_ ? run_filter({received.bytes, size}) : deliver_plaintext({received.bytes, size});
     return size;
   }
   const int error = -received.size;
@@ -410,7 +431,8 @@ uint64_t SocketConnection::take(const Received& received) {
   return 0;
 }
 
-void SocketConnection::deliver(ByteView bytes) {
+void SocketConnection::deliver_plaintext(ByteView bytes) {
+  heard_ = true;
   if (state_ == State::kOpen) accept_status(session_->on_data(bytes));
   if (state_ == State::kSniffing) sniff(bytes);
   look_for_many_calls();
@@ -462,6 +484,9 @@ void SocketConnection::refuse(ByteView first) {
                     std::string("add ") + needed +
                         " as a [[transport]] with the listener \"peer\" to this member's plugins.toml, or "
                         "change [peer] transport in the peer's");
+  } else if (!secure_ && first.size >= 2 && first.data[0] == 0x16 && first.data[1] == 3) {
+    hub_->log.write(CauseLog::Cause::kTls, now_ns(), "rejected a TLS connection on a plaintext port", remote_,
+                    "the other side must use an http URL, or this listener an https URL");
   } else {
     hub_->log.write(CauseLog::Cause::kUnknownProtocol, now_ns(),
                     "rejected a connection with an unknown protocol", remote_,
@@ -497,6 +522,8 @@ void SocketConnection::got_eof() {
     accept_status(session_->on_eof());
   else if (state_ == State::kSniffing)
     abort(Status(Code::kOk));
+  else if (state_ == State::kSecuring)
+    eof_in_handshake();
   else if (state_ == State::kLingering)
     close_socket();
 }
@@ -515,7 +542,11 @@ void SocketConnection::accept_status(const Status& status) {
 void SocketConnection::end_of_turn() {
   if (is_lent_) return;  // collect() comes back to it
   flush_session();
-  if (state_ == State::kOpen || state_ == State::kClosing) write_out();
+  if (is_live() || state_ == State::kClosing) write_out();
+  if (state_ == State::kClosing && queued_ == 0 && secure_) {
+    close_filter();
+    write_out();
+  }
   if (state_ == State::kAborting) finish_now(why_);
   if (state_ == State::kClosing && queued_ == 0) linger();
 }
@@ -535,7 +566,7 @@ void SocketConnection::flush_session() {
 bool SocketConnection::end_of_turn_with(SendHelper* helper) {
   if (is_lent_) return false;
   flush_session();
-  if (state_ == State::kOpen && queued_ != 0 && !blocked_) {
+  if (state_ == State::kOpen && queued_ != 0 && !blocked_ && (!secure_ || encrypt_more())) {
     job_.fd = fd_;
     job_.pieces.resize(std::min(out_.size() - out_begin_, kBuffersPerSend));
     gather(job_.pieces.data());
@@ -580,7 +611,7 @@ size_t SocketConnection::gather(iovec* pieces) const {
 }
 
 void SocketConnection::write_out() {
-  while (queued_ != 0 && !blocked_) {
+  while (queued_ != 0 && !blocked_ && (!secure_ || encrypt_more())) {
     iovec pieces[kBuffersPerSend];
     const int64_t n = send_now(fd_, {pieces, gather(pieces)});
     if (n >= 0) {
@@ -624,7 +655,7 @@ void SocketConnection::maybe_writable() {
 }
 
 void SocketConnection::drain() {
-  if (state_ == State::kSniffing)
+  if (state_ == State::kSniffing || state_ == State::kSecuring)
     abort(Status(Code::kOk));
   else if (state_ == State::kOpen)
     session_->drain();
@@ -644,7 +675,8 @@ void SocketConnection::end_session(const Status& reason) {
         Status(Code::kRetryable,
                "the peer closed the connection without a response: it is shutting down, or does not accept " +
                    dialled_with_ +
-                   " on its peer listener (compare [peer] and [[transport]] in both plugins.toml files)");
+                   " on its peer listener (compare [peer] and [[transport]] in both plugins.toml files)" +
+                   (secure_ ? ", or rejected this member's certificate (see its log)" : ""));
   }
   await_helper();
   state_ = State::kLingering;  // whatever the session does now, nothing of it counts
@@ -653,6 +685,7 @@ void SocketConnection::end_session(const Status& reason) {
   out_begin_ = 0;
   charged_by_all() -= std::exchange(charged_, 0);
   count_unread();
+  if (secure_) end_secure_layer(why);
   if (session_) session_->on_closed(why);
   forget(remembered_);  // by calls that were not told
   session_.reset();
@@ -703,6 +736,8 @@ void SocketConnection::on_timer() {
     case State::kOpen:
       accept_status(session_->on_timer(now));  // calls may begin then, too
       return look_for_many_calls();
+    case State::kSecuring:
+      return fail_handshake(Status(Code::kIo, "the TLS handshake timed out"));
     case State::kSniffing:
       if (is_offer_) return abort(Status(Code::kRetryable, "the offered connection was not used"));
       hub_->log.write(CauseLog::Cause::kHandshake, now, "closed a connection after the handshake timeout",

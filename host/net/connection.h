@@ -5,6 +5,8 @@
 //        └───────┴──▶ aborting
 //        ────────────────────────────────────────────────────────────────────────────────────▲
 //
+// A connection with a channel is securing before all that (secure_layer.cc).
+//
 // Sessions are told at the end of the turn (Hub::on_turn_end) or straight from the socket's readiness, so no
 // method here ever calls back into its caller.
 #pragma once
@@ -12,6 +14,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 
 #include "host/net/address.h"
 #include "host/net/net.h"
@@ -23,6 +26,12 @@
 namespace quorate::host {
 
 class SocketConnection;
+
+inline constexpr char kNoFilter[] = "the URL needs TLS, but the auth plugin is configured for plaintext";
+
+// The transports' ALPN names, comma-separated, the preferred one first. That is http/1.1: gRPC clients offer
+// only h2, and a client that offers both (curl, a browser) wants the HTTP endpoints.
+std::string alpn_of(const std::vector<plugin::Transport*>& transports);
 
 // What the connections of one Net share.
 class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
@@ -62,6 +71,9 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
 
   static constexpr uint64_t kReadBuffer = 64u << 10;
   std::unique_ptr<uint8_t[]> read_buffer;
+  std::vector<uint8_t> plaintext;              // what filters decrypt into; kept for its capacity
+  std::map<std::string, uint64_t> handshakes;  // in progress, by role and remote host
+  uint64_t all_handshakes = 0;
 
  private:
   static constexpr size_t kLeastAgain = 16;    // of those that have more go on in every turn
@@ -92,11 +104,13 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
                    const SocketAddress& remote);
   ~SocketConnection() override;
 
-  // Both register with the loop and the hub; false: no memory for it, and the connection is closed already.
-  bool accept();
-  plugin::Status connect(const DialOptions& options, Net::Closed closed, plugin::ClientSession** session);
-  // A dialled one that waits for the other side's calls; and what the other side does with it.
-  plugin::Status offer(uint64_t self, Net::Closed over);
+  // Both register with the loop and the hub, or close the connection.
+  void accept();
+  // `connected` runs after the handshake of the channel, or within this call. With `offer_as`, a member's id,
+  // the connection then waits for the other side's calls.
+  void connect(const DialOptions& options, std::optional<uint64_t> offer_as, Net::Connected connected,
+               Net::Closed closed);
+  // What the other side does with an offered connection.
   plugin::Status take(const DialOptions& options, Net::Closed closed, plugin::ClientSession** session);
 
   // plugin::Connection, and Room
@@ -136,6 +150,10 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void abort(const plugin::Status& why);
   void finish_now(const plugin::Status& why);  // abort, and tell the session before this returns
 
+  // For AuthOffload.
+  void on_filter_job_begun();
+  void on_filter_job_done();
+
   bool is_client() const { return is_client_; }  // one that came to a listener for clients
   bool to_peer() const { return info_.role == plugin::ListenerRole::kPeer; }
   bool is_dirty = false;
@@ -144,12 +162,10 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   size_t position = 0;      // in Hub::all
 
  private:
-  enum class State : uint8_t { kSniffing, kOpen, kClosing, kAborting, kLingering, kClosed };
+  enum class State : uint8_t { kSecuring, kSniffing, kOpen, kClosing, kAborting, kLingering, kClosed };
 
-  bool reads() const {
-    return state_ == State::kSniffing || state_ == State::kOpen || state_ == State::kLingering;
-  }
-  bool is_live() const { return state_ == State::kSniffing || state_ == State::kOpen; }
+  bool reads() const { return is_live() || state_ == State::kLingering; }
+  bool is_live() const { return state_ <= State::kOpen; }
   uint64_t& charged_by_all() const {
     return info_.role == plugin::ListenerRole::kPeer ? hub_->charged_by_peers : hub_->charged;
   }
@@ -168,7 +184,10 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   };
   Received receive(std::span<uint8_t> room) const;
   uint64_t take(const Received& received);
-  void deliver(plugin::ByteView bytes);
+  void deliver_plaintext(plugin::ByteView bytes);
+  plugin::Status register_socket();
+  void count_as_accepted();
+  void offer(uint64_t self, Net::Closed over);
   void look_for_many_calls();
   void sniff(plugin::ByteView bytes);
   void offered(uint64_t member);
@@ -189,6 +208,23 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void set_deadline(uint64_t at_ns);
   void on_timer();
 
+  // In secure_layer.cc.
+  struct SecureLayer;
+  using Secured = UniqueFunction<void(const plugin::Status&)>;
+  // `on_secured` is empty on the server side.
+  void begin_handshake(plugin::Channel* channel, const std::string& server_name, const std::string& alpn,
+                       Secured on_secured);
+  bool count_handshake();
+  void uncount_handshake();
+  void run_filter(plugin::ByteView bytes);
+  void end_handshake();
+  void fail_handshake(const plugin::Status& why);
+  void eof_in_handshake();
+  void send_secured(const plugin::Buffer& piece);
+  bool encrypt_more();
+  void close_filter();
+  void end_secure_layer(const plugin::Status& why);
+
   Hub* const hub_;
   int fd_;
   State state_ = State::kSniffing;
@@ -206,9 +242,10 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
 
   Received ahead_;  // until on_ready
   plugin::Ref<plugin::Session> session_;
+  std::unique_ptr<SecureLayer> secure_;  // null: plaintext
   std::vector<plugin::Buffer> out_;
   size_t out_begin_ = 0;  // buffers before it have been sent
-  uint64_t queued_ = 0;   // bytes of out_ not sent
+  uint64_t queued_ = 0;   // bytes not sent: of out_, and those that secure_ has yet to encrypt
   uint64_t most_queued_;  // as the session was told last: when there are fewer it hears of it
   SendHelper::Job job_;
   bool is_lent_ = false;  // what job_ names is the helper's

@@ -146,12 +146,10 @@ void Dialling::hand_over() {
   }
   auto connection =
       plugin::make<SocketConnection>(hub_.get(), fd, std::move(served), local, addresses_[next_ - 1]);
-  plugin::ClientSession* session = nullptr;
-  const Status status = offer_.served ? connection->offer(offer_.self, std::move(closed_))
-                                      : connection->connect(options_, std::move(closed_), &session);
   auto connected = std::exchange(connected_, nullptr);
   end();
-  connected(status, session);
+  connection->connect(options_, offer_.served ? std::optional(offer_.self) : std::nullopt,
+                      std::move(connected), std::move(closed_));
 }
 
 }  // namespace quorate::host

@@ -205,6 +205,16 @@ class Listener : public std::enable_shared_from_this<Listener> {
   TimerId timer_ = 0;
 };
 
+Status check_channel(const ListenOptions& options) {
+  if (options.channel == nullptr) return {};
+  plugin::ConnectionInfo info;
+  info.role = options.role;
+  info.limits = &options.limits;
+  plugin::Ref<plugin::Filter> filter;
+  const Status status = options.channel->secure(info, plugin::Side::kServer, {}, {}, filter.out());
+  return status.ok() && !filter ? Status(Code::kInvalid, kNoFilter) : status;
+}
+
 // ---- Net
 // ----------------------------------------------------------------------------------------------------------
 
@@ -256,6 +266,8 @@ void Net::serve(plugin::CallHandler* handler) { impl_->hub->handler = handler; }
 Status Net::listen(const ListenOptions& options, std::string* bound) {
   if (options.transports.empty())
     return Status(Code::kInvalid, "listen " + options.address + ": no transport");
+  if (Status s = check_channel(options); !s.ok())
+    return Status(s.code(), "listen " + options.address + ": " + s.text());
   std::vector<SocketAddress> addresses;
   Status status = resolve(options.address, true, &addresses);
   if (!status.ok()) return status;

@@ -1,11 +1,12 @@
 // Sockets: listeners, connections and dialled peers, each handed to a transport plugin. The host's half of
 // quorate/plugin/transport.h.
 //
-// A connection begins by being sniffed: the transports that its listener allows are asked, in order, whether
-// the first bytes are theirs, until one says yes or the handshake's time is up. From then on its session gets
-// the bytes. What a session sends in one turn of the loop leaves at the turn's end, by one system call where
-// the socket takes it. While idle a connection owns no buffer; reads go through one buffer that all of a
-// loop's connections share.
+// On a listener with a channel, a connection begins with the channel's handshake, and all its bytes pass
+// the channel's filter. Then it is sniffed: the transports that its listener allows are asked, in order,
+// whether the first bytes are theirs, until one says yes or the handshake's time is up. From then on its
+// session gets the bytes. What a session sends in one turn of the loop leaves at the turn's end, by one
+// system call where the socket takes it. While idle a connection owns no buffer; reads go through one buffer
+// that all of a loop's connections share.
 //
 // Everything here is [loop] unless said otherwise.
 #pragma once
@@ -16,9 +17,12 @@
 
 #include "host/loop/loop.h"
 #include "host/net/resolver.h"
+#include "quorate/plugin/auth.h"
 #include "quorate/plugin/http.h"
 
 namespace quorate::host {
+
+class AuthOffload;
 
 struct NetOptions {
   // Accepted connections at a time. More wait in the kernel's queue, as etcd lets them wait, so that
@@ -37,6 +41,13 @@ struct NetOptions {
   uint64_t unread_budget = 2u << 20;
   plugin::Log* log = nullptr;  // borrowed; may be null
   Resolver::Lookup lookup = resolve;
+  // What the channels were given as their Offload service. Borrowed; may be null.
+  AuthOffload* offload = nullptr;
+  uint64_t tls_timeout_ns = 5'000'000'000;
+  // Accepted connections' handshakes at a time; further connections are closed. An address that has fewer
+  // than 8 is let in beyond the total.
+  uint64_t max_handshakes = 4096;
+  uint64_t max_handshakes_per_address = 2048;
 };
 
 struct ListenOptions {
@@ -46,10 +57,11 @@ struct ListenOptions {
   plugin::HttpHandler* http = nullptr;         // null: no HTTP here; borrowed, it outlives Net
   bool http_only = false;  // no calls here; every transport must offer plugin::HttpTransport
   plugin::TransportLimits limits;
-  uint64_t budget = 0;        // of one connection, if another than NetOptions::connection_budget
-  bool reuse_address = true;  // SO_REUSEADDR
-  bool reuse_port = false;    // SO_REUSEPORT
-  bool held = false;          // callers wait in the system's queue until Net::admit()
+  uint64_t budget = 0;                 // of one connection, if another than NetOptions::connection_budget
+  bool reuse_address = true;           // SO_REUSEADDR
+  bool reuse_port = false;             // SO_REUSEPORT
+  bool held = false;                   // callers wait in the system's queue until Net::admit()
+  plugin::Channel* channel = nullptr;  // borrowed, it outlives Net; null: plaintext
 };
 
 struct DialOptions {
@@ -61,7 +73,12 @@ struct DialOptions {
   plugin::DialEvents* events = nullptr;  // borrowed until `closed` has run
   plugin::TransportLimits limits;        // handshake_timeout_ns also limits the connecting
   uint64_t budget = 0;                   // as above
+  plugin::Channel* channel = nullptr;    // as above
+  std::string server_name;               // that the other side's certificate must be valid for
 };
+
+// Whether the listener's channel, if it has one, can serve its role: it has a certificate, say.
+plugin::Status check_channel(const ListenOptions& options);
 
 class Net {
  public:

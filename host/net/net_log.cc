@@ -21,6 +21,16 @@ std::string json_quoted(std::string_view text) {
   return out += '"';
 }
 
+// A misconfigured client fails in the same way many times a second. The rate limit bounds the set.
+bool CauseLog::is_repeated(uint64_t now_ns, std::string_view remote, std::string_view error) {
+  constexpr uint64_t kRepeatAfterNs = 10'000'000'000;
+  if (now_ns >= recent_since_ns_ + kRepeatAfterNs) {
+    recent_.clear();
+    recent_since_ns_ = now_ns;
+  }
+  return !recent_.insert(std::string(remote.substr(0, remote.rfind(':'))).append(" ").append(error)).second;
+}
+
 void CauseLog::write(Cause cause, uint64_t now_ns, std::string_view message, std::string_view remote,
                      std::string_view error) {
   if (log_ == nullptr) return;
@@ -30,7 +40,7 @@ void CauseLog::write(Cause cause, uint64_t now_ns, std::string_view message, std
     w.begin_ns = now_ns;
     w.lines = 0;
   }
-  if (w.lines >= rate.lines) {
+  if (w.lines >= rate.lines || (cause == Cause::kTls && is_repeated(now_ns, remote, error))) {
     ++w.left_out;
     return;
   }

@@ -2,6 +2,7 @@
 // [serial]
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -24,6 +25,7 @@ class CauseLog {
     kBacklog,
     kPeerTransport,
     kMostCalls,
+    kTls,
     kCount
   };
   // Writes "message {remote, error}", or counts it as left out; the next line of its cause tells how many
@@ -46,7 +48,11 @@ class CauseLog {
     uint32_t lines = 0;
     uint64_t left_out = 0;
   };
+  bool is_repeated(uint64_t now_ns, std::string_view remote, std::string_view error);
+
   plugin::Log* log_;
+  std::set<std::string> recent_;  // hosts with their TLS errors, since recent_since_ns_
+  uint64_t recent_since_ns_ = 0;
   Window windows_[static_cast<uint32_t>(Cause::kCount)];
 };
 

@@ -1,0 +1,245 @@
+#include "host/net/secure_layer.h"
+
+#include "host/net/auth_offload.h"
+
+namespace quorate::host {
+
+using plugin::Buffer;
+using plugin::ByteView;
+using plugin::Code;
+using plugin::Status;
+
+namespace {
+
+constexpr uint64_t kEncryptAtOnce = 64u << 10;  // bytes
+constexpr size_t kPiecesAtOnce = 256;
+constexpr size_t kPiecesToKeep = 64;
+constexpr uint64_t kFewHandshakes = 8;  // that any address may have, however many others there are
+
+ByteView view_of(const std::string& text) { return {text.data(), text.size()}; }
+
+// By role, so that clients on a member's machine cannot lock that member out.
+std::string source_of(const std::string& address, bool is_peer) {
+  return (is_peer ? "peer " : "client ") + address.substr(0, address.rfind(':'));
+}
+
+// Tells the offload service whose jobs it is given.
+class FilterCall {
+ public:
+  FilterCall(AuthOffload* offload, SocketConnection* connection) : offload_(offload) {
+    if (offload_ != nullptr) offload_->current = connection;
+  }
+  ~FilterCall() {
+    if (offload_ != nullptr) offload_->current = nullptr;
+  }
+  FilterCall(const FilterCall&) = delete;
+  FilterCall& operator=(const FilterCall&) = delete;
+
+ private:
+  AuthOffload* const offload_;
+};
+
+}  // namespace
+
+std::string alpn_of(const std::vector<plugin::Transport*>& transports) {
+  std::string first, rest;
+  for (plugin::Transport* transport : transports) {
+    const ByteView names = transport->alpn();
+    const std::string_view list(names.chars(), names.size);
+    if (!list.empty()) (list.starts_with("http/1.1") ? first : rest).append(list).append(",");
+  }
+  first += rest;
+  if (!first.empty()) first.pop_back();
+  return first;
+}
+
+void SocketConnection::SecureLayer::to_wire(plugin::View<Buffer> bytes) noexcept {
+  if (connection->state_ == State::kLingering) return;
+  for (const Buffer& piece : bytes) {
+    if (piece.empty()) continue;
+    connection->add_queued(piece.size());
+    connection->out_.push_back(piece);
+  }
+}
+
+void SocketConnection::SecureLayer::secured(ByteView protocol, ByteView name) noexcept {
+  if (std::exchange(is_secured, true)) return;
+  alpn.assign(protocol.chars(), protocol.size);
+  principal.assign(name.chars(), name.size);
+}
+
+void SocketConnection::begin_handshake(plugin::Channel* channel, const std::string& server_name,
+                                       const std::string& alpn, Secured on_secured) {
+  const plugin::Side side = on_secured ? plugin::Side::kClient : plugin::Side::kServer;
+  secure_ = std::make_unique<SecureLayer>(this);
+  secure_->on_secured = std::move(on_secured);
+  state_ = State::kSecuring;
+  set_deadline(now_ns() + hub_->options.tls_timeout_ns);
+  if (side == plugin::Side::kServer && !count_handshake())
+    return fail_handshake(Status(Code::kBusy, "too many TLS handshakes are in progress"));
+  Status status;
+  {
+    const FilterCall call(hub_->options.offload, this);
+    status = channel->secure(info_, side, view_of(server_name), view_of(alpn), secure_->filter.out());
+  }
+  if (status.ok() && !secure_->filter) status = Status(Code::kInvalid, kNoFilter);
+  if (!status.ok()) return fail_handshake(status);
+  secure_->end = static_cast<plugin::FilterEnd*>(secure_->filter->query(plugin::FilterEnd::kId));
+  if (side == plugin::Side::kClient) run_filter({});
+}
+
+bool SocketConnection::count_handshake() {
+  const std::string source = source_of(remote_, to_peer());
+  const auto at = hub_->handshakes.find(source);
+  const uint64_t own = at == hub_->handshakes.end() ? 0 : at->second;
+  const NetOptions& o = hub_->options;
+  if (own >= o.max_handshakes_per_address ||
+      (hub_->all_handshakes >= o.max_handshakes && own >= kFewHandshakes))
+    return false;
+  ++hub_->handshakes[source];
+  ++hub_->all_handshakes;
+  secure_->is_counted = true;
+  return true;
+}
+
+void SocketConnection::uncount_handshake() {
+  if (!std::exchange(secure_->is_counted, false)) return;
+  const auto at = hub_->handshakes.find(source_of(remote_, to_peer()));
+  if (--at->second == 0) hub_->handshakes.erase(at);
+  --hub_->all_handshakes;
+}
+
+void SocketConnection::on_filter_job_begun() {
+  if (state_ == State::kSecuring && !secure_->is_secured) paused_ = true;
+}
+
+void SocketConnection::on_filter_job_done() {
+  if (!is_live()) return;
+  if (state_ == State::kSecuring) resume_read();
+  run_filter({});
+}
+
+// Without bytes, it resumes the filter.
+void SocketConnection::run_filter(ByteView bytes) {
+  if (!is_live()) return;
+  SecureLayer& layer = *secure_;
+  if (!bytes.empty()) layer.has_received = true;
+  if (layer.received.empty()) layer.received.swap(hub_->plaintext);  // an idle connection owns no buffer
+  const size_t queued_pieces = out_.size();
+  Status status;
+  {
+    const FilterCall call(hub_->options.offload, this);
+    status = bytes.empty() ? layer.filter->resume(&layer) : layer.filter->from_wire(bytes, &layer);
+  }
+  std::vector<uint8_t> received = std::exchange(layer.received, {});
+  if (out_.size() != queued_pieces && !blocked_) hub_->mark_dirty(this);
+  if (status.ok() && !layer.is_secured && !received.empty())
+    status = Status(Code::kInternal, "the auth plugin delivered data before the end of its handshake");
+  if (status.ok() && state_ == State::kSecuring && layer.is_secured) end_handshake();
+  if (!status.ok()) {
+    heard_ = true;  // the status says more than "closed without a response"
+    state_ == State::kSecuring ? fail_handshake(status) : accept_status(status);
+  } else if (!received.empty()) {
+    deliver_plaintext({received.data(), received.size()});
+  }
+  received.clear();
+  hub_->plaintext.swap(received);
+  if (is_live() && !eof_ && layer.end != nullptr && layer.end->has_ended()) {
+    end_expected_ = true;
+    got_eof();
+  }
+}
+
+void SocketConnection::end_handshake() {
+  uncount_handshake();
+  info_.secure = 1;
+  info_.alpn = view_of(secure_->alpn);
+  info_.principal = view_of(secure_->principal);
+  state_ = State::kSniffing;
+  if (secure_->on_secured) {
+    set_deadline(0);
+    return std::exchange(secure_->on_secured, nullptr)(Status());
+  }
+  const uint64_t timeout = options_->limits.handshake_timeout_ns;
+  set_deadline(timeout == 0 ? 0 : now_ns() + timeout);
+}
+
+// A graceful close, so that the other side gets the alert rather than a reset.
+void SocketConnection::fail_handshake(const Status& why) {
+  uncount_handshake();
+  if (queued_ != 0)
+    close(plugin::CloseMode::kGraceful);
+  else
+    abort(why);
+  if (secure_->on_secured) return std::exchange(secure_->on_secured, nullptr)(why);
+  hub_->log.write(
+      CauseLog::Cause::kTls, now_ns(),
+      to_peer() ? "rejected connection on peer endpoint" : "rejected connection on client endpoint", remote_,
+      why.text());
+}
+
+void SocketConnection::eof_in_handshake() {
+  if (secure_->on_secured)
+    return fail_handshake(
+        Status(Code::kIo, "the peer closed the connection; it may be listening on an http URL"));
+  if (!secure_->has_received) return abort(Status());  // a load balancer's probe
+  fail_handshake(Status(Code::kIo, "the other side closed the connection during the TLS handshake"));
+}
+
+void SocketConnection::send_secured(const Buffer& piece) { secure_->unsent.push_back(piece); }
+
+// Large messages are encrypted piece by piece, so that buffers shared by many watchers are not copied for
+// those who do not read. False: there is nothing for the socket.
+bool SocketConnection::encrypt_more() {
+  SecureLayer& layer = *secure_;
+  std::vector<Buffer>& unsent = layer.unsent;
+  while (out_.empty() && !unsent.empty()) {
+    Buffer* const first = unsent.data() + layer.unsent_begin;
+    const size_t available = std::min(unsent.size() - layer.unsent_begin, kPiecesAtOnce);
+    size_t count = 0;
+    uint64_t bytes = 0;
+    while (count < available && bytes < kEncryptAtOnce) bytes += first[count++].size();
+    Buffer rest;
+    if (bytes > kEncryptAtOnce) {
+      Buffer& last = first[count - 1];
+      const uint64_t over = bytes - kEncryptAtOnce;
+      rest = last.slice(last.size() - over, over);
+      last = last.slice(0, last.size() - over);
+      bytes = kEncryptAtOnce;
+    }
+    add_queued(-bytes);
+    const FilterCall call(hub_->options.offload, this);
+    const Status status = layer.filter->to_wire({first, count}, &layer);
+    std::fill(first, first + count, Buffer());
+    if (!rest.empty()) first[--count] = std::move(rest);
+    layer.unsent_begin += count;
+    if (layer.unsent_begin > unsent.size() / 2) {
+      unsent.erase(unsent.begin(),
+                   unsent.begin() + static_cast<ptrdiff_t>(std::exchange(layer.unsent_begin, 0)));
+      if (unsent.empty() && unsent.capacity() > kPiecesToKeep) unsent = std::vector<Buffer>();
+    }
+    if (!status.ok()) {
+      accept_status(status);
+      return false;
+    }
+  }
+  return !out_.empty();
+}
+
+// Queues the filter's last words, if the connection still sends.
+void SocketConnection::close_filter() {
+  SecureLayer& layer = *secure_;
+  layer.end = nullptr;
+  if (const auto filter = std::exchange(layer.filter, nullptr)) (void)filter->close(&layer);
+}
+
+void SocketConnection::end_secure_layer(const Status& why) {
+  uncount_handshake();
+  close_filter();
+  secure_->unsent = std::vector<Buffer>();
+  if (secure_->on_secured)
+    std::exchange(secure_->on_secured,
+                  nullptr)(why.ok() ? Status(Code::kIo, "the server is shutting down") : why);
+}
+
+}  // namespace quorate::host

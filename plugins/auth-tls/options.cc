@@ -1,0 +1,168 @@
+#include "options.h"
+
+#include <openssl/ssl.h>
+
+#include <charconv>
+#include <map>
+#include <variant>
+
+#include "quorate/plugin/options.h"
+
+namespace quorate::tls {
+namespace {
+
+using plugin::Code;
+using plugin::Status;
+using List = std::vector<std::string>;
+using Table = std::map<std::string, std::variant<NamedFile*, bool*, List*, std::string*>>;
+
+constexpr char kDefaultCiphers[] = "ECDHE+AESGCM:ECDHE+CHACHA20";
+
+Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
+
+List split(std::string_view text) {
+  List items;
+  while (!text.empty()) {
+    std::string_view item = text.substr(0, text.find(','));
+    text.remove_prefix(std::min(text.size(), item.size() + 1));
+    while (item.starts_with(' ')) item.remove_prefix(1);
+    while (item.ends_with(' ')) item.remove_suffix(1);
+    if (!item.empty()) items.emplace_back(item);
+  }
+  return items;
+}
+
+void add_endpoint(EndpointOptions* e, Table* table) {
+  const std::string prefix = e->prefix(), side = e->is_peer ? "peer-" : "client-";
+  const auto add_file = [&](const std::string& option, NamedFile* file) {
+    file->option = option;
+    table->emplace(option, file);
+  };
+  add_file(prefix + "cert-file", &e->cert);
+  add_file(prefix + "key-file", &e->key);
+  add_file(prefix + "client-cert-file", &e->dial_cert);
+  add_file(prefix + "client-key-file", &e->dial_key);
+  add_file(prefix + "trusted-ca-file", &e->ca);
+  add_file(side + "crl-file", &e->crl);
+  table->emplace(prefix + "client-cert-auth", &e->client_cert_auth);
+  table->emplace(side + "cert-allowed-cn", &e->allowed_cns);
+  table->emplace(side + "cert-allowed-hostname", &e->allowed_hostnames);
+  table->emplace(prefix + "auto-tls", &e->auto_tls);
+  table->emplace(prefix + "auto-tls-hosts", &e->auto_tls_hosts);
+}
+
+Status set(const Table& table, const std::string& key, const std::string& value) {
+  const auto at = table.find(key);
+  if (at == table.end()) {
+    const auto nearest = std::min_element(table.begin(), table.end(), [&](const auto& a, const auto& b) {
+      return plugin::OptionTable::distance(key, a.first) < plugin::OptionTable::distance(key, b.first);
+    });
+    return invalid("unknown option '" + key + "'; did you mean '" + nearest->first + "'?");
+  }
+  if (auto* const* file = std::get_if<NamedFile*>(&at->second)) {
+    if (!value.empty() && value[0] != '/') return invalid(key + ": '" + value + "' is not an absolute path");
+    (*file)->path = value;
+  } else if (auto* const* flag = std::get_if<bool*>(&at->second)) {
+    if (value != "true" && value != "false") return invalid(key + ": '" + value + "' is not true or false");
+    **flag = value == "true";
+  } else if (auto* const* list = std::get_if<List*>(&at->second)) {
+    **list = split(value);
+  } else {
+    *std::get<std::string*>(at->second) = value;
+  }
+  return {};
+}
+
+Status check_pair(const NamedFile& cert, const NamedFile& key) {
+  if (cert.path.empty() == key.path.empty()) return {};
+  return invalid("--" + cert.option + " and --" + key.option + " must be given together");
+}
+
+Status check_endpoint(const EndpointOptions& e, const Options& options) {
+  if (Status s = check_pair(e.cert, e.key); !s.ok()) return s;
+  if (Status s = check_pair(e.dial_cert, e.dial_key); !s.ok()) return s;
+  const std::string side = e.is_peer ? "--peer-" : "--client-";
+  if (!e.allowed_cns.empty() && !e.allowed_hostnames.empty())
+    return invalid(side + "cert-allowed-cn and " + side + "cert-allowed-hostname are mutually exclusive");
+  if (!e.is_self_signed()) return {};
+  if (options.auto_tls_years == 0) return invalid("--self-signed-cert-validity must be at least 1 (year)");
+  // etcd starts, and silently accepts any peer.
+  if (e.is_peer && e.requires_client_cert())
+    return invalid(
+        "--peer-auto-tls cannot be combined with --peer-client-cert-auth or --peer-trusted-ca-file: no "
+        "member "
+        "could verify another's self-signed certificate; give --peer-cert-file and --peer-key-file, or drop "
+        "those flags to encrypt without authenticating");
+  return {};
+}
+
+Status parse_version(const char* option, const std::string& text, int* version) {
+  if (text == "TLS1.2") *version = TLS1_2_VERSION;
+  if (text == "TLS1.3") *version = TLS1_3_VERSION;
+  if (text.empty() || text == "TLS1.2" || text == "TLS1.3") return {};
+  return invalid(std::string("--") + option + ": '" + text + "' is neither TLS1.2 nor TLS1.3");
+}
+
+// `suites` has IANA's names, as Go and so etcd use them. As there, the suites of TLS 1.3 are always enabled.
+Status parse_ciphers(const List& suites, ProtocolOptions* out) {
+  if (suites.empty()) {
+    out->ciphers = kDefaultCiphers;
+    return {};
+  }
+  if (out->min_version == TLS1_3_VERSION)
+    return invalid("--cipher-suites: cipher suites cannot be configured when only TLS1.3 is enabled");
+  for (std::string suite : suites) {
+    if (suite.ends_with("_CHACHA20_POLY1305")) suite += "_SHA256";
+    if (suite.find("_RC4_") != std::string::npos || suite.find("_3DES_") != std::string::npos) {
+      out->dropped_ciphers.push_back(suite);
+      continue;
+    }
+    const std::string_view name = OPENSSL_cipher_name(suite.c_str());
+    if (name == "(NONE)" || suite.find("_NULL_") != std::string::npos ||
+        suite.find("_anon_") != std::string::npos)
+      return invalid(std::string("--cipher-suites: unexpected TLS cipher suite '").append(suite).append("'"));
+    if (suite.find("_WITH_") != std::string::npos)
+      out->ciphers.append(out->ciphers.empty() ? "" : ":").append(name);
+  }
+  if (!out->ciphers.empty()) return {};
+  if (out->max_version == TLS1_2_VERSION)
+    return invalid(
+        "--cipher-suites names no secure suite of TLS 1.2, and --tls-max-version excludes TLS 1.3");
+  out->min_version = TLS1_3_VERSION;
+  return {};
+}
+
+}  // namespace
+
+Status parse_options(plugin::View<plugin::Option> given, Options* out) {
+  std::string min_version, max_version, years = "1";
+  List suites;
+  Table table = {{"tls-min-version", &min_version},
+                 {"tls-max-version", &max_version},
+                 {"cipher-suites", &suites},
+                 {"self-signed-cert-validity", &years},
+                 {"auto-tls-dir", &out->auto_tls_dir},
+                 {"peer-skip-client-san-verification", &out->peer.skip_address_check}};
+  out->peer.is_peer = true;
+  add_endpoint(&out->client, &table);
+  add_endpoint(&out->peer, &table);
+  for (const plugin::Option& option : given) {
+    Status s = set(table, {option.key.chars(), option.key.size}, {option.value.chars(), option.value.size});
+    if (!s.ok()) return s;
+  }
+  const auto parsed = std::from_chars(years.data(), years.data() + years.size(), out->auto_tls_years);
+  if (parsed.ec != std::errc() || parsed.ptr != years.data() + years.size())
+    return invalid("--self-signed-cert-validity: '" + years + "' is not a number of years");
+  ProtocolOptions& protocol = out->protocol;
+  protocol.min_version = TLS1_2_VERSION;
+  protocol.max_version = TLS1_3_VERSION;
+  if (Status s = parse_version("tls-min-version", min_version, &protocol.min_version); !s.ok()) return s;
+  if (Status s = parse_version("tls-max-version", max_version, &protocol.max_version); !s.ok()) return s;
+  if (protocol.min_version > protocol.max_version)
+    return invalid("--tls-min-version is greater than --tls-max-version");
+  if (Status s = parse_ciphers(suites, &protocol); !s.ok()) return s;
+  if (Status s = check_endpoint(out->client, *out); !s.ok()) return s;
+  return check_endpoint(out->peer, *out);
+}
+
+}  // namespace quorate::tls

@@ -1,0 +1,89 @@
+// Whom an endpoint presents itself as and whom it accepts, at one moment. Every listener of a role and every
+// transport on it share one Policy; a reload makes a new one.
+#pragma once
+
+#include <mutex>
+
+#include "options.h"
+#include "quorate/plugin/auth_channel.h"
+#include "x509.h"
+
+namespace quorate::tls {
+
+struct KeyPair {
+  std::vector<Certificate> chain;  // the leaf first; empty: none
+  Key key;
+};
+
+// The contents of an endpoint's files.
+struct Credentials {
+  KeyPair serving, dialling;
+  std::vector<Certificate> authorities;    // empty: the system's
+  std::shared_ptr<const Serials> revoked;  // null: no list
+};
+
+// One connection's part in its handshake. The SSL's app data points to it.
+struct Handshake {
+  plugin::Side side = plugin::Side::kServer;
+  std::string server_name;
+  std::string alpn;  // in wire format
+  // Results:
+  std::vector<std::string> serials;  // of the certificates that the other side presented
+  std::string rejection;             // why they were rejected
+};
+
+// [thread-safe]
+class Policy {
+ public:
+  Policy(EndpointOptions options, ProtocolOptions protocol, Credentials credentials)
+      : options_(std::move(options)), protocol_(std::move(protocol)), credentials_(std::move(credentials)) {}
+
+  const EndpointOptions& options() const { return options_; }
+  const Credentials& credentials() const { return credentials_; }
+  bool can_serve() const { return !credentials_.serving.chain.empty(); }
+
+  // OpenSSL's context for that side, owned by this. It is made on first use, which may block, so that a
+  // member without TLS never initializes OpenSSL. Errors: invalid, for a certificate that OpenSSL does not
+  // accept.
+  plugin::Status context(plugin::Side side, SSL_CTX** out);
+
+  // The first of `serials` that is revoked, or null.
+  const std::string* find_revoked(const std::vector<std::string>& serials) const;
+
+  // Whether a peer's verified certificate belongs to the address it connects from. May block for DNS.
+  plugin::Status check_address(X509* certificate, const std::string& address, plugin::HostNames* names) const;
+
+ private:
+  plugin::Status configure(plugin::Side side, SSL_CTX* context);
+  static int verify(X509_STORE_CTX* store, void* policy) noexcept;
+  int verdict(X509_STORE_CTX* store, Handshake* handshake, std::string* why) const;
+  bool is_allowed(X509* certificate) const;
+
+  const EndpointOptions options_;
+  const ProtocolOptions protocol_;
+  const Credentials credentials_;
+  std::mutex mutex_;  // guards the contexts
+  Owned<SSL_CTX, SSL_CTX_free> server_, client_;
+};
+
+// The Policy in force. [thread-safe]
+class CurrentPolicy {
+ public:
+  std::shared_ptr<Policy> get() const {
+    const std::lock_guard lock(mutex_);
+    return policy_;
+  }
+  void set(std::shared_ptr<Policy> policy) {
+    const std::lock_guard lock(mutex_);
+    policy_.swap(policy);
+    ++version_;
+  }
+  uint64_t version() const { return version_.load(); }
+
+ private:
+  mutable std::mutex mutex_;
+  std::shared_ptr<Policy> policy_;
+  std::atomic<uint64_t> version_ = 0;
+};
+
+}  // namespace quorate::tls

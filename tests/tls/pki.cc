@@ -1,0 +1,181 @@
+#include "pki.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <stdexcept>
+
+#include "host/net/address.h"
+#include "support/process.h"
+
+namespace quorate::test {
+namespace {
+
+void must(bool is_ok, const char* what) {
+  if (!is_ok) throw std::runtime_error(std::string(what) + ": " + ERR_error_string(ERR_get_error(), nullptr));
+}
+
+template <typename Print>
+std::string printed(Print print) {
+  const std::shared_ptr<BIO> bio(BIO_new(BIO_s_mem()), BIO_free);
+  must(print(bio.get()) > 0, "print");
+  char* data = nullptr;
+  const long size = BIO_get_mem_data(bio.get(), &data);
+  return {data, static_cast<size_t>(size)};
+}
+
+std::shared_ptr<BIO> reader_of(const std::string& bytes) {
+  return {BIO_new_mem_buf(bytes.data(), static_cast<int>(bytes.size())), BIO_free};
+}
+
+void extend(X509* certificate, int nid, const std::string& value) {
+  if (value.empty()) return;
+  const std::shared_ptr<X509_EXTENSION> extension(X509V3_EXT_conf_nid(nullptr, nullptr, nid, value.c_str()),
+                                                  X509_EXTENSION_free);
+  must(extension && X509_add_ext(certificate, extension.get(), -1) == 1, "extension");
+}
+
+}  // namespace
+
+Credential Credential::make(const CertificateSpec& spec, const Credential* issuer) {
+  static long serial = 1000;
+  Credential made;
+  made.key.reset(spec.is_rsa ? EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", size_t{2048})
+                             : EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"),
+                 EVP_PKEY_free);
+  made.certificate.reset(X509_new(), X509_free);
+  X509* x = made.certificate.get();
+  const Credential& signer = issuer != nullptr ? *issuer : made;
+  X509_set_version(x, X509_VERSION_3);
+  ASN1_INTEGER_set(X509_get_serialNumber(x), ++serial);
+  X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_UTF8,
+                             reinterpret_cast<const unsigned char*>(spec.common_name.data()),
+                             static_cast<int>(spec.common_name.size()), -1, 0);
+  X509_set_issuer_name(x, X509_get_subject_name(signer.certificate.get()));
+  X509_time_adj_ex(X509_getm_notBefore(x), spec.from_days, 0, nullptr);
+  X509_time_adj_ex(X509_getm_notAfter(x), spec.until_days, 0, nullptr);
+  X509_set_pubkey(x, made.key.get());
+  extend(x, NID_basic_constraints, spec.is_ca ? "critical,CA:TRUE" : "critical,CA:FALSE");
+  extend(x, NID_key_usage,
+         spec.is_ca ? "critical,digitalSignature,keyCertSign,cRLSign"
+                    : "critical,digitalSignature,keyEncipherment");
+  if (!spec.is_ca) {
+    extend(x, NID_ext_key_usage, spec.usage);
+    extend(x, NID_subject_alt_name, spec.names);
+  }
+  must(X509_sign(x, signer.key.get(), EVP_sha256()) > 0, "sign");
+  made.cert_pem = printed([&](BIO* bio) { return PEM_write_bio_X509(bio, x); });
+  made.key_pem = printed([&](BIO* bio) {
+    return PEM_write_bio_PrivateKey_traditional(bio, made.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+  });
+  return made;
+}
+
+Credential Credential::authority(const std::string& name, bool is_rsa) {
+  return make({.common_name = name, .until_days = 3650, .is_ca = true, .is_rsa = is_rsa}, nullptr);
+}
+
+std::string Credential::revocation_list(const std::vector<Credential>& revoked, bool as_pem) const {
+  const std::shared_ptr<X509_CRL> list(X509_CRL_new(), X509_CRL_free);
+  const std::shared_ptr<ASN1_TIME> now(X509_gmtime_adj(nullptr, 0), ASN1_TIME_free);
+  X509_CRL_set_version(list.get(), X509_CRL_VERSION_2);
+  X509_CRL_set_issuer_name(list.get(), X509_get_subject_name(certificate.get()));
+  X509_CRL_set1_lastUpdate(list.get(), now.get());
+  for (const Credential& credential : revoked) {
+    X509_REVOKED* entry = X509_REVOKED_new();
+    X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(credential.certificate.get()));
+    X509_REVOKED_set_revocationDate(entry, now.get());
+    X509_CRL_add0_revoked(list.get(), entry);
+  }
+  must(X509_CRL_sign(list.get(), key.get(), EVP_sha256()) > 0, "sign");
+  return printed([&](BIO* bio) {
+    return as_pem ? PEM_write_bio_X509_CRL(bio, list.get()) : i2d_X509_CRL_bio(bio, list.get());
+  });
+}
+
+std::string Credential::write(const std::string& path) const {
+  write_text(path + ".crt", cert_pem);
+  write_text(path + ".key", key_pem);
+  chmod((path + ".key").c_str(), 0600);
+  return path;
+}
+
+TlsClientOptions presenting(const Credential& credential) {
+  return {.cert_pem = credential.cert_pem, .key_pem = credential.key_pem};
+}
+
+TlsClient::TlsClient(const std::string& address, const TlsClientOptions& options) {
+  std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes without MSG_NOSIGNAL
+  const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+  SSL_CTX_set_security_level(context.get(), 0);  // to offer what the server must refuse
+  SSL_CTX_set_min_proto_version(context.get(), options.min_version);
+  SSL_CTX_set_max_proto_version(context.get(), options.max_version);
+  if (!options.ciphers.empty())
+    must(SSL_CTX_set_cipher_list(context.get(), options.ciphers.c_str()) == 1, "ciphers");
+  if (!options.cert_pem.empty()) {
+    const auto chain = reader_of(options.cert_pem);
+    const std::shared_ptr<X509> leaf(PEM_read_bio_X509(chain.get(), nullptr, nullptr, nullptr), X509_free);
+    const std::shared_ptr<EVP_PKEY> key(
+        PEM_read_bio_PrivateKey(reader_of(options.key_pem).get(), nullptr, nullptr, nullptr), EVP_PKEY_free);
+    must(SSL_CTX_use_cert_and_key(context.get(), leaf.get(), key.get(), nullptr, 1) == 1, "certificate");
+    while (X509* next = PEM_read_bio_X509(chain.get(), nullptr, nullptr, nullptr))
+      SSL_CTX_add0_chain_cert(context.get(), next);
+  }
+  ssl_.reset(SSL_new(context.get()), SSL_free);
+  SSL_set_alpn_protos(ssl(), reinterpret_cast<const unsigned char*>(options.alpn.data()),
+                      static_cast<unsigned int>(options.alpn.size()));
+  std::vector<host::SocketAddress> to;
+  must(host::resolve(address, false, &to).ok(), "address");
+  fd_ = socket(to[0].family(), SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const timeval limit{20, 0};
+  setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+  setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+  SSL_set_fd(ssl(), fd_);
+  ERR_clear_error();
+  check(connect(fd_, to[0].raw(), to[0].size) == 0 && SSL_connect(ssl()) == 1);
+}
+
+TlsClient::~TlsClient() { close(fd_); }
+
+bool TlsClient::check(bool is_ok) {
+  if (is_ok || !error_.empty()) return is_ok;
+  const char* reason = ERR_reason_error_string(ERR_get_error());
+  error_ = reason != nullptr ? reason : "closed";
+  ERR_clear_error();
+  return false;
+}
+
+bool TlsClient::write(const std::string& bytes) {
+  return error_.empty() && check(SSL_write(ssl(), bytes.data(), static_cast<int>(bytes.size())) > 0);
+}
+
+std::string TlsClient::read(size_t size) {
+  std::string bytes(size, '\0');
+  size_t filled = 0, got = 0;
+  while (filled < size && error_.empty() &&
+         check(SSL_read_ex(ssl(), bytes.data() + filled, size - filled, &got) == 1))
+    filled += got;
+  bytes.resize(filled);
+  return bytes;
+}
+
+bool TlsClient::is_served(const std::string& preface) { return write(preface) && read(1).size() == 1; }
+
+std::string TlsClient::server_common_name() const {
+  char name[256] = "";
+  if (const X509* certificate = SSL_get0_peer_certificate(ssl()))
+    X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name, sizeof name);
+  return name;
+}
+
+const std::string& http2_preface() {
+  static const std::string preface =
+      "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + std::string("\0\0\0\4\0\0\0\0\0", 9);
+  return preface;
+}
+
+}  // namespace quorate::test
