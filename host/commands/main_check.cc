@@ -9,6 +9,7 @@
 
 #include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
+#include "host/commands/main_tls.h"
 #include "host/commands/service_user.h"
 #include "host/commands/startup_errors.h"
 #include "host/net/address.h"
@@ -161,6 +162,7 @@ int check_config(const Config& config, const PluginsConfig& plugins, LogSink* lo
   Ref<plugin::Engine> engine;
   std::vector<Ref<plugin::Transport>> transports;
   if (status.ok()) status = loaded.create(plugins, &engine, &transports);  // touches nothing
+  if (status.ok()) status = SecureChannel().open(loaded, config, true);
   if (!status.ok()) {
     log->write(LogLevel::kFatal, "host/main", "invalid configuration",
                json_fields({{"error", with_cure(config.values.with_place(status.text()))}}));

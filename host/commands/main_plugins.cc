@@ -4,6 +4,7 @@
 #include <set>
 
 #include "host/loader/config_services.h"
+#include "host/net/host_names.h"
 
 namespace quorate::host {
 
@@ -51,10 +52,13 @@ Machine& machine() {
 
 Plugins::Plugins(LogSink* log) : log_(log), loader_(services("host/plugins")) {}
 
-plugin::HostServices* Plugins::services(const std::string& name) const {
+plugin::HostServices* Plugins::services(const std::string& name, bool is_auth) const {
+  static auto* const names = new SystemHostNames;
   Machine& m = machine();
+  const auto made = plugin::make<Services>(&m.files, &m.clock, &m.random, log_->named(name));
+  if (is_auth) made->offer_to_auth(auth_offload_, names);
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): lasting() keeps a reference
-  return lasting(plugin::make<Services>(&m.files, &m.clock, &m.random, log_->named(name)));
+  return lasting(made);
 }
 
 Status Plugins::load(const PluginsConfig& config) {
@@ -72,6 +76,11 @@ Status Plugins::load(const PluginsConfig& config) {
     transports_.emplace_back();
     if (Status s = load_one(choice, &transports_.back()); !s.ok()) return s;
   }
+  for (const PluginChoice& choice : config.auth) {
+    Status s = load_one(choice, &loaded_auth_.emplace_back());
+    if (s.code() == plugin::Code::kNotFound && choice.is_optional && choice.request.options.empty()) continue;
+    if (!s.ok()) return s;
+  }
   return {};
 }
 
@@ -82,7 +91,22 @@ Status Plugins::create(const PluginsConfig& config, Ref<plugin::Engine>* engine,
     transports->emplace_back();
     if (Status s = create_one(config.transports[i], *transports_[i], &transports->back()); !s.ok()) return s;
   }
+  for (size_t i = 0; i < loaded_auth_.size(); ++i) {
+    if (loaded_auth_[i] == nullptr) continue;
+    if (Status s = create_auth(config.auth[i], *loaded_auth_[i]); !s.ok()) return s;
+  }
   return {};
+}
+
+Status Plugins::create_auth(const PluginChoice& choice, const LoadedPlugin& loaded) {
+  PluginRequest request = choice.request;
+  const std::string name = full_plugin_name(request.kind, request.name);
+  request.host = services(name, true);
+  void* made = nullptr;
+  plugin::Object* root = nullptr;
+  const Status status = loader_.create(loaded, request, nullptr, &made, &root);
+  if (status.ok()) auth_.push_back({name, !request.options.empty(), Ref<plugin::Object>::adopt(root)});
+  return named(choice.where, status);
 }
 
 Status Plugins::make_engine(const PluginChoice& choice, Ref<plugin::Engine>* out, uint64_t* capabilities) {

@@ -7,6 +7,7 @@
 #include "host/config/plugins_toml.h"
 #include "host/loader/loader.h"
 #include "host/log/log.h"
+#include "host/net/auth_offload.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/transport.h"
 #include "runtime/posix_files.h"
@@ -30,6 +31,19 @@ T* lasting(plugin::Ref<T> object) {
   return object.get();
 }
 
+// An entry of the [[auth]] list. Its root object may offer any of the auth interfaces.
+struct AuthPlugin {
+  std::string name;  // "auth-tls"
+  bool has_options = false;
+  plugin::Ref<plugin::Object> root;
+
+  // The interface T, or null. It lives as long as `root`.
+  template <typename T>
+  T* query() const {
+    return static_cast<T*>(root->query(T::kId));
+  }
+};
+
 // The plugins of one node. They are created by their configuration's order, and every error names its place
 // in it.
 class Plugins {
@@ -41,6 +55,10 @@ class Plugins {
   plugin::Status create(const PluginsConfig& config, plugin::Ref<plugin::Engine>* engine,
                         std::vector<plugin::Ref<plugin::Transport>>* transports);
   uint64_t engine_capabilities() const { return storage_->info.capabilities; }
+  // After create(), in the order of the list. They live as long as this.
+  const std::vector<AuthPlugin>& auth() const { return auth_; }
+  // The Offload service of the auth plugins. Whoever has the loop starts and stops it.
+  AuthOffload* auth_offload() const { return auth_offload_; }
 
   // Both, for a storage engine alone.
   plugin::Status make_engine(const PluginChoice& choice, plugin::Ref<plugin::Engine>* out,
@@ -48,15 +66,19 @@ class Plugins {
 
  private:
   // What a plugin is given; its lines in the log bear its name.
-  plugin::HostServices* services(const std::string& name) const;
+  plugin::HostServices* services(const std::string& name, bool is_auth = false) const;
+  plugin::Status create_auth(const PluginChoice& choice, const LoadedPlugin& loaded);
   plugin::Status load_one(const PluginChoice& choice, const LoadedPlugin** out);
   template <typename T>
   plugin::Status create_one(const PluginChoice& choice, const LoadedPlugin& loaded, plugin::Ref<T>* out);
 
   LogSink* log_;
+  AuthOffload* const auth_offload_ = lasting(plugin::make<AuthOffload>());
   Loader loader_;  // one for all: it notices a plugin that is there twice
   const LoadedPlugin* storage_ = nullptr;
   std::vector<const LoadedPlugin*> transports_;
+  std::vector<const LoadedPlugin*> loaded_auth_;  // null: optional, and not installed
+  std::vector<AuthPlugin> auth_;
 };
 
 }  // namespace quorate::host

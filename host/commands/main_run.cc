@@ -15,6 +15,7 @@
 #include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
 #include "host/commands/main_signals.h"
+#include "host/commands/main_tls.h"
 #include "host/commands/memory.h"
 #include "host/commands/notify.h"
 #include "host/commands/peer_dialer.h"
@@ -64,7 +65,8 @@ class Run {
         host_log_(lasting(log->named(kCaller))) {}
 
   int run() {
-    handle_signals(host_log_, [this](const char* name) { on_signal(name); });
+    handle_signals(
+        host_log_, [this](const char* name) { on_signal(name); }, [this] { on_hangup(); });
     Status status;
     try {
       status = start();
@@ -97,6 +99,7 @@ class Run {
         json_fields({{"data-dir", config_.node.data_directory}}));
     if (Status s = plugins_.load(plugin_config_); !s.ok()) return s;
     if (Status s = plugins_.create(plugin_config_, &engine_, &transports_); !s.ok()) return s;
+    if (Status s = channel_.open(plugins_, config_, false); !s.ok()) return s;
     LoopOptions loop;
     loop.log = host_log_;
     executor_ = std::make_unique<AsioExecutor>(loop);
@@ -104,7 +107,10 @@ class Run {
                                config_.node.election_ms * 1'000'000);
     dialer_ = std::make_unique<PeerDialer>(executor_.get(), peer_transport(), peer_limits_,
                                            plugin_config_.peer_transport);
+    dialer_->secure_with(channel_.get());
+    plugins_.auth_offload()->start(executor_.get());
     NetOptions net;
+    net.offload = plugins_.auth_offload();
     net.log = host_log_;
     net.max_connections = max_connections();
     net_ = std::make_unique<Net>(executor_.get(), nullptr, net);
@@ -177,6 +183,7 @@ class Run {
       ListenOptions options;
       options.address = url.address();
       options.role = role;
+      if (Status s = channel_.for_url(url, &options.channel); !s.ok()) return s;
       options.limits = is_peer ? peer_limits_.transport : config_.limits;
       if (is_peer) options.budget = peer_limits_.budget;
       options.reuse_port = config_.reuse_port;
@@ -196,7 +203,7 @@ class Run {
       if (Status s = net_->listen(options, &bound); !s.ok())
         return Status(s.code(), std::string(flag) + s.text());
       listening_.emplace_back(is_peer ? "serving peer traffic" : "serving client traffic", bound);
-      if (!is_peer && !url.is_unix()) insecure_.push_back(bound);
+      if (!is_peer && !url.is_unix() && !url.is_secure()) insecure_.push_back(bound);
     }
     return {};
   }
@@ -248,6 +255,12 @@ class Run {
   }
 
   // On the signals' thread.
+  void on_hangup() {
+    say(LogLevel::kInfo, "received SIGHUP; reloading the TLS files, if any");
+    channel_.reload_now();
+  }
+
+  // On the signals' thread.
   void on_signal(const char* name) {
     say(LogLevel::kInfo, "received signal; shutting down", json_fields({{"signal", name}}));
     notify_systemd("STOPPING=1");
@@ -296,6 +309,8 @@ class Run {
     }
     if (dialer_) dialer_->use(nullptr);
     net_.reset();
+    channel_.stop();
+    plugins_.auth_offload()->stop();
     if (executor_) executor_->finish_lanes();  // a write to the engine may be under way
     if (node_) {
       // No reason to end with an error: a full disk, say, that the node lived with. The log has all of it.
@@ -319,6 +334,7 @@ class Run {
   plugin::Log* log_;
   plugin::Log* host_log_;
   Plugins plugins_{sink_};
+  SecureChannel channel_;
   Ref<plugin::Engine> engine_;
   std::vector<Ref<plugin::Transport>> transports_;
   std::unique_ptr<AsioExecutor> executor_;

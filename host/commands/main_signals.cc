@@ -15,13 +15,15 @@ sigset_t handled() {
   sigemptyset(&set);
   sigaddset(&set, SIGTERM);
   sigaddset(&set, SIGINT);
+  sigaddset(&set, SIGHUP);
   return set;
 }
 
-int wait_for_signal() {
+int wait_for_signal(UniqueFunction<void()>& on_hangup) {
   sigset_t set = handled();
   int number = 0;
-  while (sigwait(&set, &number) != 0) {
+  while (sigwait(&set, &number) != 0 || number == SIGHUP) {
+    if (number == SIGHUP) on_hangup();
   }
   return number;
 }
@@ -41,16 +43,17 @@ void ignore_signals() {
   signal(SIGUSR2, SIG_IGN);
 }
 
-void handle_signals(plugin::Log* log, UniqueFunction<void(const char*)> on_first) {
-  std::thread([log, on_first = std::move(on_first)]() mutable {
+void handle_signals(plugin::Log* log, UniqueFunction<void(const char*)> on_first,
+                    UniqueFunction<void()> on_hangup) {
+  std::thread([log, on_first = std::move(on_first), on_hangup = std::move(on_hangup)]() mutable {
     pthread_setname_np(pthread_self(), "signals");
-    int number = wait_for_signal();
+    int number = wait_for_signal(on_hangup);
     on_first(number == SIGTERM ? "SIGTERM" : "SIGINT");
     // timeout(1) and its like signal the process, and then its group: the same wish, told twice.
     constexpr std::chrono::milliseconds kSameWish(500);
     const auto again = std::chrono::steady_clock::now() + kSameWish;
     do {
-      number = wait_for_signal();
+      number = wait_for_signal(on_hangup);
     } while (std::chrono::steady_clock::now() < again);
     constexpr char kMessage[] = "received a second signal; exiting immediately";
     log->write(plugin::LogLevel::kWarn, {kMessage, sizeof kMessage - 1}, {});

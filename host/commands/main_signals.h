@@ -1,4 +1,4 @@
-// SIGTERM and SIGINT, taken by a thread of its own: also a loop that hangs can be ended.
+// SIGTERM, SIGINT and SIGHUP, taken by a thread of its own: also a loop that hangs can be ended.
 #pragma once
 
 #include "quorate/base/function.h"
@@ -14,7 +14,9 @@ void ignore_signals();
 void block_signals();
 
 // `on_first` runs on the signals' thread, with the signal's name; a second signal, from half a second later
-// on, ends the process with 128 + its number. For the life of the process.
-void handle_signals(plugin::Log* log, UniqueFunction<void(const char* name)> on_first);
+// on, ends the process with 128 + its number. `on_hangup` runs there for each SIGHUP. For the life of the
+// process.
+void handle_signals(plugin::Log* log, UniqueFunction<void(const char* name)> on_first,
+                    UniqueFunction<void()> on_hangup);
 
 }  // namespace quorate::host

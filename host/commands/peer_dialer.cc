@@ -31,10 +31,14 @@ Status PeerDialer::options_for(const std::string& text, plugin::Lane lane, plugi
                                DialOptions* out) const {
   Url url;
   if (Status status = parse_url(text, &url); !status.ok()) return status;
-  if (url.is_secure()) return Status(Code::kUnsupported, "dial " + text + ": there is no TLS yet");
+  if (url.is_secure() && channel_ == nullptr)
+    return Status(Code::kUnsupported,
+                  "dial " + text + ": the URL needs TLS, but the plugin auth-tls is not installed");
   if (net_ == nullptr) return Status(Code::kRetryable, "dial " + text + ": the host stops");
   out->address = url.address();
   out->authority = url.is_unix() ? "localhost" : url.address();
+  out->channel = url.is_secure() ? channel_ : nullptr;
+  out->server_name = url.server_name();
   out->transport = transport_;
   out->transport_name = name_;
   out->lane = lane;

@@ -29,6 +29,8 @@ class PeerDialer final : public Dialer {
 
   // The node is made before the Net that gives it calls, so it gets its dialer first. Null: no more dials.
   void use(Net* net) { net_ = net; }
+  // For https and unixs URLs. Borrowed; without one they cannot be dialled.
+  void secure_with(plugin::Channel* channel) { channel_ = channel; }
 
   void dial(const std::string& url, plugin::Lane lane, plugin::DialEvents* events, Connected connected,
             Closed closed) override;
@@ -45,6 +47,7 @@ class PeerDialer final : public Dialer {
   const PeerLimits limits_;
   const std::string name_;
   Net* net_ = nullptr;
+  plugin::Channel* channel_ = nullptr;
 };
 
 }  // namespace quorate::host

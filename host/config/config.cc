@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "host/config/config_tls.h"
 #include "host/config/system_info.h"
 #include "wire/primitive.h"
 
@@ -80,8 +81,6 @@ Status read_urls(const FlagValues& values, const char* name, bool to_listen, std
   const bool is_only_published = std::string_view(name) == "advertise-client-urls";
   if (Status s = at(values, name, parse_urls(values.text(name), out, is_only_published)); !s.ok()) return s;
   for (const Url& url : *out) {
-    if (to_listen && url.is_secure())
-      return invalid(values.where(name) + ": " + url.text + ": there is no TLS yet; use http or unix");
     Status host = to_listen                            ? check_bind_url(url)
                   : url.is_unix() || !url.host.empty() ? Status()
                                                        : invalid("unexpected empty host (" + url.text + ")");
@@ -532,6 +531,7 @@ Status build_config(Config* config) {
   for (Status (*step)(Config*) : {read_log, check_verdicts, read_places, read_cluster, read_directories,
                                   read_times, read_limits, read_words})
     if (Status s = step(config); !s.ok()) return s;
+  warn_of_plaintext_listeners(config);
   return {};
 }
 

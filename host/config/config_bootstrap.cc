@@ -27,15 +27,11 @@ std::string cluster_text(const Members& members) {
 
 Status check_urls(const Config& config) {
   std::set<std::string> seen;
-  const bool is_alone = config.initial_cluster.size() == 1;
   for (const auto& [name, urls] : config.initial_cluster) {
     for (const Url& url : urls) {
       if (!seen.insert(url.text).second)
         return invalid("--initial-cluster: initial cluster " + cluster_text(config.initial_cluster) +
                        " has duplicate url; give each member its own peer URL");
-      if (url.is_secure() && !is_alone)
-        return invalid("--initial-cluster: " + name + "=" + url.text +
-                       ": there is no TLS yet; use http or unix");
     }
   }
   return {};

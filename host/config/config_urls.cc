@@ -54,6 +54,12 @@ std::string Url::address() const {
   return (host.find(':') == std::string::npos ? host : "[" + host + "]") + ":" + port;
 }
 
+std::string Url::server_name() const {
+  if (!is_unix()) return host;
+  const bool is_authority = path.find('/') == std::string::npos && path.find(':') != std::string::npos;
+  return is_authority ? path.substr(0, path.rfind(':')) : "localhost";
+}
+
 Status parse_url(std::string_view given, Url* out, bool is_only_published) {
   std::string_view text = trimmed(given);
   *out = {};

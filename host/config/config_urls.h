@@ -19,6 +19,8 @@ struct Url {
 
   bool is_unix() const { return scheme == "unix" || scheme == "unixs"; }
   bool is_secure() const { return scheme == "https" || scheme == "unixs"; }
+  // What a certificate must be valid for: the host, "name" of unixs://name:port, "localhost" for a path.
+  std::string server_name() const;
   // As resolve() of address.h takes it.
   std::string address() const;
 };

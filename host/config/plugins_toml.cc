@@ -50,9 +50,10 @@ class Reader {
   Reader(const std::string& file, PluginsConfig* out) : file_(file), out_(out) {}
 
   Status read(const toml::table& root) {
-    if (Status s = check_keys(root, "", {"storage", "transport", "peer"}); !s.ok()) return s;
+    if (Status s = check_keys(root, "", {"storage", "transport", "peer", "auth"}); !s.ok()) return s;
     if (Status s = read_storage(root); !s.ok()) return s;
     if (Status s = read_transports(root); !s.ok()) return s;
+    if (Status s = read_auth(root); !s.ok()) return s;
     const Status status = read_peer(root);
     return status.ok() ? check_clients() : status;
   }
@@ -121,6 +122,32 @@ class Reader {
                        "\"transport-" + choice.request.name + "\" is listed twice");
       out_->transports.push_back(std::move(choice));
     }
+    return {};
+  }
+
+  // The built-in auth-tls stays unless the file lists it, so that adding a plugin never turns TLS off.
+  Status read_auth(const toml::table& root) {
+    const toml::node* node = root.get("auth");
+    if (node == nullptr) return {};
+    if (!node->is_array_of_tables()) return wrong(*node, "auth", "is not a list of tables: [[auth]]");
+    std::vector<PluginChoice> listed;
+    const auto is_listed = [&listed](const PluginChoice& choice) {
+      return std::any_of(listed.begin(), listed.end(), [&](const PluginChoice& other) {
+        return other.request.name == choice.request.name;
+      });
+    };
+    for (const toml::node& item : *node->as_array()) {
+      const toml::table& table = *item.as_table();
+      if (Status s = check_keys(table, "auth.", {"plugin", "path", "sha256", "options"}); !s.ok()) return s;
+      PluginChoice choice;
+      if (Status s = read_plugin(table, "auth", Kind::kAuth, &choice); !s.ok()) return s;
+      if (is_listed(choice))
+        return wrong(*table.get("plugin"), "auth.plugin",
+                     "\"auth-" + choice.request.name + "\" is listed twice");
+      listed.push_back(std::move(choice));
+    }
+    std::erase_if(out_->auth, is_listed);
+    out_->auth.insert(out_->auth.begin(), listed.begin(), listed.end());
     return {};
   }
 
@@ -284,6 +311,7 @@ Status check_only_installed(const PluginsConfig& config, const std::string& shar
   const std::vector<std::string> folders = default_plugin_folders();
   std::vector<PluginChoice> choices = config.transports;
   choices.push_back(config.storage);
+  choices.insert(choices.end(), config.auth.begin(), config.auth.end());
   for (const PluginChoice& choice : choices) {
     const std::string& path = choice.request.path;
     const std::string folder = std::filesystem::path(path).parent_path();
@@ -317,6 +345,8 @@ PluginsConfig builtin_plugins() {
   config.transports.push_back(builtin(Kind::kTransport, "grpc"));
   config.transports.push_back(builtin(Kind::kTransport, "http"));
   config.peer_transport = "transport-grpc";
+  config.auth.push_back(builtin(Kind::kAuth, "tls"));
+  config.auth.back().is_optional = true;
   return config;
 }
 
@@ -389,6 +419,7 @@ std::string describe(const PluginsConfig& config) {
   std::string text = "# plugins: " + config.source + "\n[storage]\n" + describe(config.storage, "storage");
   for (const PluginChoice& transport : config.transports)
     text += "\n[[transport]]\n" + describe(transport, "transport");
+  for (const PluginChoice& auth : config.auth) text += "\n[[auth]]\n" + describe(auth, "auth");
   return text + "\n[peer]\ntransport = " + in_quotes(config.peer_transport) + "\n";
 }
 

@@ -12,6 +12,7 @@ namespace quorate::host {
 struct PluginChoice {
   PluginRequest request;
   std::string where;                      // "plugins.toml:12", or "built in"
+  bool is_optional = false;               // not asked for by name: without options, it need not be installed
   std::vector<std::string> option_where;  // the same, of each of request.options
   // Of a transport: the listeners it serves.
   std::vector<plugin::ListenerRole> roles = {plugin::ListenerRole::kClient, plugin::ListenerRole::kPeer};
@@ -22,9 +23,11 @@ struct PluginsConfig {
   PluginChoice storage;
   std::vector<PluginChoice> transports;  // asked in this order whether a connection is theirs
   std::string peer_transport;            // "transport-grpc"
+  // In the file's order. auth-tls is always among them: last, if the file does not list it.
+  std::vector<PluginChoice> auth;
 };
 
-// RocksDB, gRPC and HTTP/1.1.
+// RocksDB, gRPC, HTTP/1.1 and TLS.
 PluginsConfig builtin_plugins();
 
 // A section that is left out keeps what it has built in. Errors name the file, the line and the key.

@@ -279,7 +279,7 @@ Status Loader::create(const LoadedPlugin& loaded, const PluginRequest& request, 
     return refuse(Refusal::kCreateFailed, loaded.path,
                   {std::string(plugin::code_name(status.code())) + ": " + status.text()});
   if (!owner) return refuse(Refusal::kNoObject, loaded.path);
-  *out = owner->query(interface);
+  *out = interface != nullptr ? owner->query(interface) : owner.get();
   if (*out == nullptr) return refuse(Refusal::kNoInterface, loaded.path, {interface});
   *object = owner.detach();
   return {};

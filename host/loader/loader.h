@@ -65,7 +65,8 @@ class Loader {
   // when the plugin refuses its options, the place in request.options of the one that it refuses, if that can
   // be told; else it is left alone.
   plugin::Status load(const PluginRequest& request, const LoadedPlugin** out, size_t* wrong_option = nullptr);
-  // The plugin's root object, as the interface of its kind. Options as in the request.
+  // The plugin's root object, as the interface of its kind; with a null `interface`, as an Object. Options as
+  // in the request.
   plugin::Status create(const LoadedPlugin& loaded, const PluginRequest& request, const char* interface,
                         void** out, plugin::Object** object);
   // Both. T: plugin::Engine, Transport or Channel.

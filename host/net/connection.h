@@ -29,8 +29,7 @@ class SocketConnection;
 
 inline constexpr char kNoFilter[] = "the URL needs TLS, but the auth plugin is configured for plaintext";
 
-// The transports' ALPN names, comma-separated, the preferred one first. That is http/1.1: gRPC clients offer
-// only h2, and a client that offers both (curl, a browser) wants the HTTP endpoints.
+// The transports' ALPN names, comma-separated. Their order is the server's preference.
 std::string alpn_of(const std::vector<plugin::Transport*>& transports);
 
 // What the connections of one Net share.

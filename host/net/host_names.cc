@@ -30,7 +30,7 @@ bool matches(const std::string& pattern, const std::string& name) {
 
 }  // namespace
 
-std::vector<std::string> system_lookup(const std::string& text, bool reverse) {
+std::vector<std::string> lookup_name_or_address(const std::string& text, bool reverse) {
   std::vector<SocketAddress> addresses;
   std::vector<std::string> found;
   if (!resolve("[" + text + "]:0", false, &addresses).ok()) return found;

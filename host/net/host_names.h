@@ -11,12 +11,12 @@
 namespace quorate::host {
 
 // The addresses of a name, or with `reverse` the name of an address. Blocks; empty if there is none.
-std::vector<std::string> system_lookup(const std::string& text, bool reverse);
+std::vector<std::string> lookup_name_or_address(const std::string& text, bool reverse);
 
 class SystemHostNames final : public plugin::HostNames {
  public:
   using Lookup = std::vector<std::string> (*)(const std::string& text, bool reverse);
-  explicit SystemHostNames(Lookup lookup = system_lookup);
+  explicit SystemHostNames(Lookup lookup = lookup_name_or_address);
 
   bool address_has_name(plugin::ByteView ip, plugin::View<plugin::ByteView> names) noexcept override;
 

@@ -42,15 +42,12 @@ class FilterCall {
 }  // namespace
 
 std::string alpn_of(const std::vector<plugin::Transport*>& transports) {
-  std::string first, rest;
+  std::string all;
   for (plugin::Transport* transport : transports) {
     const ByteView names = transport->alpn();
-    const std::string_view list(names.chars(), names.size);
-    if (!list.empty()) (list.starts_with("http/1.1") ? first : rest).append(list).append(",");
+    if (!names.empty()) all.append(all.empty() ? "" : ",").append(names.chars(), names.size);
   }
-  first += rest;
-  if (!first.empty()) first.pop_back();
-  return first;
+  return all;
 }
 
 void SocketConnection::SecureLayer::to_wire(plugin::View<Buffer> bytes) noexcept {

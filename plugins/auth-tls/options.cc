@@ -158,9 +158,13 @@ Status parse_options(plugin::View<plugin::Option> given, Options* out) {
   protocol.max_version = TLS1_3_VERSION;
   if (Status s = parse_version("tls-min-version", min_version, &protocol.min_version); !s.ok()) return s;
   if (Status s = parse_version("tls-max-version", max_version, &protocol.max_version); !s.ok()) return s;
-  if (protocol.min_version > protocol.max_version)
-    return invalid("--tls-min-version is greater than --tls-max-version");
-  if (Status s = parse_ciphers(suites, &protocol); !s.ok()) return s;
+  Status status = protocol.min_version > protocol.max_version
+                      ? invalid("--tls-min-version is greater than --tls-max-version")
+                      : parse_ciphers(suites, &protocol);
+  // A contradiction does not stop a member that has no certificate.
+  const auto has_certificate = [](const EndpointOptions& e) { return e.auto_tls || !e.cert.path.empty(); };
+  if (!status.ok() && (has_certificate(out->client) || has_certificate(out->peer))) return status;
+  if (!status.ok()) protocol = {protocol.min_version, TLS1_3_VERSION, kDefaultCiphers, {}};
   if (Status s = check_endpoint(out->client, *out); !s.ok()) return s;
   return check_endpoint(out->peer, *out);
 }

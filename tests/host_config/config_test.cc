@@ -182,7 +182,6 @@ struct Wrong {
 };
 
 TEST(Rules, AreEnforced) {
-  const char kNoTls[] = " is refused: there is no TLS yet";
   const Wrong kCases[] = {
       {{"--listen-client-urls=http://127.0.0.1:1"},
        "--advertise-client-urls is required when --listen-client-urls is set explicitly"},
@@ -221,10 +220,6 @@ TEST(Rules, AreEnforced) {
       {{"--listen-peer-urls=unix:/" + std::string(107, 'a')},
        "--listen-peer-urls: unix:/" + std::string(107, 'a') + ": the path is longer than 107 bytes"},
       {{"--listen-peer-urls=unix:"}, "--listen-peer-urls: URL does not name a socket: unix:"},
-      {{"--listen-peer-urls=https://127.0.0.1:1"},
-       "--listen-peer-urls: https://127.0.0.1:1: there is no TLS yet; use http or unix"},
-      {{"--listen-peer-urls=unixs:///s"},
-       "--listen-peer-urls: unixs:///s: there is no TLS yet; use http or unix"},
       {{"--advertise-client-urls=http://:1"}, "--advertise-client-urls: unexpected empty host (http://:1)"},
       {{"--election-timeout=400"},
        "--election-timeout[400ms] should be at least as 5 times as --heartbeat-interval[100ms]"},
@@ -282,8 +277,6 @@ TEST(Rules, AreEnforced) {
     EXPECT_EQ(error.exit_code, 1) << c.arguments[0];
     EXPECT_EQ(error.message, c.message);
   }
-  Config config;
-  EXPECT_EQ(read({"--cert-file=/c"}, &config).message, std::string("--cert-file: \"/c\"") + kNoTls);
 }
 
 TEST(FeatureGates, MayHaveBlanksBetweenThem) {
@@ -366,8 +359,7 @@ TEST(Bootstrap, OfANewCluster) {
       {{"--name=a", "--initial-cluster=a=http://localhost:2380,b=http://localhost:2380"},
        "--initial-cluster: initial cluster a=http://localhost:2380,b=http://localhost:2380 has duplicate "
        "url; give each member its own peer URL"},
-      {{"--name=a", "--initial-cluster=a=http://localhost:2380,b=https://1.1.1.1:2380"},
-       "--initial-cluster: b=https://1.1.1.1:2380: there is no TLS yet; use http or unix"},
+      {{"--name=a", "--initial-cluster=a=http://localhost:2380,b=https://1.1.1.1:2380"}, ""},
       {{"--name=a", "--initial-advertise-peer-urls=http://1.1.1.1:1,http://1.1.1.1:2",
         "--initial-cluster=a=http://1.1.1.1:2,a=http://1.1.1.1:1"},
        ""},
@@ -663,9 +655,9 @@ TEST(Yaml, ReplacesFlagsAndEnvironment) {
   EXPECT_EQ(read({"--config-file=/no/such.yaml"}, &config).message,
             "--config-file: /no/such.yaml: No such file or directory");
   EXPECT_FALSE(has_notice(config, kLoaded));
-  std::string refused = folder.write("tls.yaml", "name: a\npeer-transport-security:\n  auto-tls: true\n");
+  std::string refused = folder.write("tls.yaml", "name: a\n\ntls-min-version: TLS9\n");
   EXPECT_EQ(read({"--config-file=" + refused}, &config).message,
-            "--peer-auto-tls (" + refused + ":3): \"true\" is refused: there is no TLS yet");
+            "--tls-min-version (" + refused + ":3): \"TLS9\" is not one of TLS1.2, TLS1.3");
 }
 
 TEST(Rotation, Json) {

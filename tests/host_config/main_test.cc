@@ -107,7 +107,7 @@ TEST(Program, ErrorsAndTheirExitCodes) {
       {{"--data-dir=" + plain + "/d"}, 1, "\"error\":\"--data-dir: " + plain + "/d: Not a directory; choose"},
       {{data, "--wal-dir=" + plain}, 1, "\"error\":\"--wal-dir: " + plain + ": Not a directory; choose"},
       {{data, "--initial-cluster=b=http://localhost:2380"}, 1, "couldn't find local name \\\"default\\\""},
-      {{"--auto-tls"}, 1, "--auto-tls: \\\"true\\\" is refused: there is no TLS yet"},
+      {{data, "--discovery-fallback=proxy"}, 1, "--discovery-fallback: \\\"proxy\\\" is refused: "},
       {{data, "--log-outputs=/no/such/file"},
        1,
        "--log-outputs: /no/such/file: cannot be opened for the log"},

@@ -151,6 +151,10 @@ TEST(PluginsToml, Errors) {
       {"[[storage]]\n", "f:1: storage: is not a table: [storage]"},
       {"[transport]\n", "f:1: transport: is not a list of tables: [[transport]]"},
       {"transport = []\n", "f:1: transport: is not a list of tables: [[transport]]"},
+      {"[auth]\nplugin='auth-tls'\n", "f:1: auth: is not a list of tables: [[auth]]"},
+      {"[[auth]]\nplugin='tls'\n", "f:2: auth.plugin: \"tls\" is not of the form auth-NAME"},
+      {"[[auth]]\nplugin='auth-a'\n[[auth]]\nplugin='auth-a'\n",
+       "f:4: auth.plugin: \"auth-a\" is listed twice"},
       {"peer = 1\n", "f:1: peer: is not a table: [peer]"},
       {"\n[storage]\npath='x'\n", "f:2: storage.plugin: is missing"},
       {"[storage]\nplugin=7\n", "f:2: storage.plugin: is not a string; put it in quotes"},
@@ -260,6 +264,19 @@ TEST(PluginsToml, DescribesItself) {
   EXPECT_EQ(again.storage.request.name, "memory");
   EXPECT_EQ(again.storage.request.options, config.storage.request.options);
   EXPECT_EQ(again.transports.size(), 2u);
+}
+
+TEST(AuthList, KeepsItsOrderAndAlwaysHasTls) {
+  const auto names = [](const std::string& toml) {
+    PluginsConfig config;
+    EXPECT_TRUE(parse_plugins(toml, "f", &config).ok());
+    std::string all;
+    for (const PluginChoice& choice : config.auth) all.append(choice.request.name).append(" ");
+    return all;
+  };
+  EXPECT_EQ(names(""), "tls ");
+  EXPECT_EQ(names("[[auth]]\nplugin='auth-b'\n[[auth]]\nplugin='auth-a'\n"), "b a tls ");
+  EXPECT_EQ(names("[[auth]]\nplugin='auth-tls'\n[[auth]]\nplugin='auth-a'\n"), "tls a ");
 }
 
 }  // namespace

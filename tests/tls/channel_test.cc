@@ -1,4 +1,5 @@
 // auth-tls under the host's connections, in one process: the handshake, the data path, dialling, and files.
+#include <filesystem>
 #include <future>
 
 #include "host/loader/config_services.h"
@@ -87,6 +88,7 @@ class ChannelTest : public NetTest {
   // The error's text; empty: channels.back() is new.
   std::string try_channel(const Options& options) {
     std::vector<plugin::Option> given;
+    given.reserve(options.size());
     for (const auto& [key, value] : options)
       given.push_back({{key.data(), key.size()}, {value.data(), value.size()}});
     plugin::Object* made = nullptr;
@@ -211,6 +213,32 @@ TEST_F(ChannelTest, LargeDataArrivesWholeThroughASlowReaderAndEndsWithCloseNotif
   }
 }
 
+// A busy loop with this many connections gives the sending to another thread.
+TEST_F(ChannelTest, ManyConnectionsOfABusyLoopGetTheirBytesInOrder) {
+  const std::string address = serve(mutual());
+  std::vector<std::unique_ptr<TlsClient>> clients(24);
+  for (auto& client : clients) {
+    client = connect(address, presenting(alice));
+    ASSERT_TRUE(echoes(*client));
+  }
+  std::vector<std::string> sent(clients.size());
+  for (size_t round = 0; round < 150; ++round) {
+    for (size_t i = 0; i < clients.size(); ++i) {
+      const std::string piece((round + i) % 30 == 0 ? 150'000 : 1 + round * i % 300,
+                              static_cast<char>(round));
+      echo.live[i]->send(piece);
+      sent[i] += piece;
+    }
+    loop.turn(false);
+  }
+  for (size_t i = 0; i < clients.size(); ++i)
+    EXPECT_TRUE(beside_loop([&] { return clients[i]->read(sent[i].size()) == sent[i]; })) << i;
+  std::string threads;
+  for (const auto& task : std::filesystem::directory_iterator("/proc/self/task"))
+    threads += quorate::test::read_text(task.path() / "comm");
+  EXPECT_CONTAINS(threads, "send\n");
+}
+
 TEST_F(ChannelTest, TheCommonNameIsThePrincipalOnlyWithClientCertAuth) {
   const auto principal = [&](const Options& options, ListenerRole role, const Credential& credential) {
     const auto client = connect(serve(options, role), presenting(credential));
@@ -246,8 +274,11 @@ TEST_F(ChannelTest, AlpnComesFromTheListenersTransports) {
   ListenOptions listener;
   listener.transports = {h2.get(), http1.get()};
   const std::string address = serve(mutual(), ListenerRole::kClient, listener);
-  for (const auto& [offered, chosen] :
-       Options{{"\x02h2", "h2"}, {"\x02h2\x08http/1.1", "http/1.1"}, {"\x04spdy", ""}, {"", ""}}) {
+  for (const auto& [offered, chosen] : Options{{"\x02h2", "h2"},
+                                               {"\x08http/1.1\x02h2", "h2"},
+                                               {"\x08http/1.1", "http/1.1"},
+                                               {"\x04spdy", ""},
+                                               {"", ""}}) {
     TlsClientOptions options = presenting(alice);
     options.alpn = offered;
     const auto client = connect(address, options);
