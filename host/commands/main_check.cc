@@ -154,6 +154,7 @@ int check_config(const Config& config, const PluginsConfig& plugins, LogSink* lo
     status = check_writable("--wal-dir", config.node.wal_directory);
   if (status.ok()) status = check_listening("--listen-client-urls", config.listen_client);
   if (status.ok()) status = check_listening("--listen-client-http-urls", config.listen_client_http);
+  if (status.ok()) status = check_listening("--listen-metrics-urls", config.listen_metrics);
   if (status.ok()) status = check_listening("--listen-peer-urls", config.listen_peer);
   if (status.ok()) status = check_log(config);
   if (status.ok()) status = check_engine(config.node.data_directory, plugins.storage.request.name);

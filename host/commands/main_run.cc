@@ -119,6 +119,7 @@ class Run {
     // longer than the start took.
     Status addresses = listen(config_.listen_client, ListenerRole::kClient);
     if (addresses.ok()) addresses = listen(config_.listen_client_http, ListenerRole::kClient, true);
+    if (addresses.ok()) addresses = listen(config_.listen_metrics, ListenerRole::kMetrics, true);
     // What a new member is made with stays in its data for good, and its peer URLs are likely to change when
     // an address cannot be had. Nor has it anything to read before it can answer others.
     if (!is_old && addresses.ok()) addresses = listen(config_.listen_peer, ListenerRole::kPeer);
@@ -179,6 +180,7 @@ class Run {
 
   Status listen(const std::vector<Url>& urls, ListenerRole role, bool http_only = false) {
     bool is_peer = role == ListenerRole::kPeer;
+    const bool is_metrics = role == ListenerRole::kMetrics;
     for (const Url& url : urls) {
       ListenOptions options;
       options.address = url.address();
@@ -187,23 +189,28 @@ class Run {
       options.limits = is_peer ? peer_limits_.transport : config_.limits;
       if (is_peer) options.budget = peer_limits_.budget;
       options.reuse_port = config_.reuse_port;
-      options.held = !is_peer;
+      options.held = role == ListenerRole::kClient;  // probes are answered while the member catches up
       for (size_t i = 0; i < transports_.size(); ++i)
-        if (serves(plugin_config_.transports[i], role)) options.transports.push_back(transports_[i].get());
+        if (serves(plugin_config_.transports[i], is_metrics ? ListenerRole::kClient : role))
+          options.transports.push_back(transports_[i].get());
       // As in etcd, --listen-client-http-urls takes HTTP away from --listen-client-urls.
       if (is_peer || http_only || config_.listen_client_http.empty()) options.http = &router_;
       options.http_only = http_only;
       if (http_only)
         std::erase_if(options.transports,
                       [](plugin::Transport* t) { return t->query(plugin::HttpTransport::kId) == nullptr; });
-      const char* flag = is_peer     ? "--listen-peer-urls: "
-                         : http_only ? "--listen-client-http-urls: "
-                                     : "--listen-client-urls: ";
+      const char* flag = is_peer      ? "--listen-peer-urls: "
+                         : is_metrics ? "--listen-metrics-urls: "
+                         : http_only  ? "--listen-client-http-urls: "
+                                      : "--listen-client-urls: ";
       std::string bound;
       if (Status s = net_->listen(options, &bound); !s.ok())
         return Status(s.code(), std::string(flag) + s.text());
-      listening_.emplace_back(is_peer ? "serving peer traffic" : "serving client traffic", bound);
-      if (!is_peer && !url.is_unix() && !url.is_secure()) insecure_.push_back(bound);
+      listening_.emplace_back(is_peer      ? "serving peer traffic"
+                              : is_metrics ? "serving metrics"
+                                           : "serving client traffic",
+                              bound);
+      if (role == ListenerRole::kClient && !url.is_unix() && !url.is_secure()) insecure_.push_back(bound);
     }
     return {};
   }

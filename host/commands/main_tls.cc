@@ -18,6 +18,7 @@ Status SecureChannel::open(const Plugins& plugins, const Config& config, bool ch
   if (status.ok()) status = check("--listen-client-urls", config.listen_client, ListenerRole::kClient);
   if (status.ok())
     status = check("--listen-client-http-urls", config.listen_client_http, ListenerRole::kClient);
+  if (status.ok()) status = check("--listen-metrics-urls", config.listen_metrics, ListenerRole::kMetrics);
   if (status.ok()) status = check("--listen-peer-urls", config.listen_peer, ListenerRole::kPeer);
   if (status.ok() && !check_only && files != nullptr && files->reload_interval_ns() != 0)
     thread_ = std::thread([this, files] { keep_reloading(files); });

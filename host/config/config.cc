@@ -102,6 +102,11 @@ Status check_listeners_apart(const Config& config) {
     for (const std::vector<Url>* others : {&config.listen_client, &config.listen_peer})
       for (const Url& other : *others)
         if (Status s = at(values, "listen-client-http-urls", check_apart({other, http})); !s.ok()) return s;
+  for (const Url& metrics : config.listen_metrics)
+    for (const std::vector<Url>* others :
+         {&config.listen_client, &config.listen_client_http, &config.listen_peer})
+      for (const Url& other : *others)
+        if (Status s = at(values, "listen-metrics-urls", check_apart({other, metrics})); !s.ok()) return s;
   return {};
 }
 
@@ -142,6 +147,7 @@ Status read_places(Config* config) {
   if (Status s = read_urls(values, "listen-client-urls", true, &config->listen_client); !s.ok()) return s;
   if (Status s = read_urls(values, "listen-client-http-urls", true, &config->listen_client_http); !s.ok())
     return s;
+  if (Status s = read_urls(values, "listen-metrics-urls", true, &config->listen_metrics); !s.ok()) return s;
   if (Status s = check_listeners_apart(*config); !s.ok()) return s;
   if (Status s = read_urls(values, "initial-advertise-peer-urls", false, &config->advertise_peer); !s.ok())
     return s;

@@ -17,6 +17,7 @@ struct Config {
   NodeOptions node;
   std::vector<Url> listen_client;
   std::vector<Url> listen_client_http;
+  std::vector<Url> listen_metrics;
   std::vector<Url> listen_peer;
   plugin::TransportLimits limits;  // of clients
   uint64_t peer_silence_ns = 0;    // --raft-read-timeout

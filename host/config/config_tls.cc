@@ -76,6 +76,7 @@ void add_tls_options(const Config& config, PluginsConfig* plugins) {
       if (values.text(name) != flag_row(name).default_text) set_option(&choice, name, values.text(name));
     std::vector<Url> listen = config.listen_client;
     listen.insert(listen.end(), config.listen_client_http.begin(), config.listen_client_http.end());
+    listen.insert(listen.end(), config.listen_metrics.begin(), config.listen_metrics.end());
     if (values.boolean("auto-tls"))
       set_option(&choice, "auto-tls-hosts", hosts_of(listen, config.node.client_urls));
     if (values.boolean("peer-auto-tls"))

@@ -20,6 +20,9 @@
 namespace quorate {
 
 class AuthBackend;
+namespace telemetry {
+class Monitor;
+}
 
 struct NodeEnvironment {
   Runtime runtime;
@@ -62,6 +65,8 @@ class Node : public plugin::CallHandler {
 
   virtual uint64_t member_id() const = 0;
   virtual uint64_t cluster_id() const = 0;
+  // Health and metrics (telemetry/monitor.h). Lives as long as the node.
+  virtual telemetry::Monitor& monitor() = 0;
 };
 
 }  // namespace quorate

@@ -187,6 +187,7 @@ void Server::end_calls() {
 
 Status Server::close() {
   replica_.stopping = true;
+  monitor_.close();
   bootstrap_.cancel_join();
   if (replica_.pipeline) replica_.pipeline->stop(api::rpc_error(api::Error::kStopped));
   if (replica_.snapshots) replica_.snapshots->stop();

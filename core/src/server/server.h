@@ -3,6 +3,7 @@
 //   Bootstrap        opens the data directory          ServiceContext   what RPC handlers use
 //   Replica          state, log and Raft               StateRepair      checks and replaces the state
 //   PeerService      requests of other members         ReadyGate        when clients are served
+//   NodeMonitor      health checks and metrics
 //
 // [loop]
 #pragma once
@@ -13,6 +14,7 @@
 
 #include "quorate/node.h"
 #include "server/bootstrap.h"
+#include "server/node_monitor.h"
 #include "server/peer_service.h"
 #include "server/ready_gate.h"
 #include "server/repair.h"
@@ -38,6 +40,7 @@ class Server final : public Node {
   plugin::Status close() override;
   uint64_t member_id() const override { return replica_.membership.self; }
   uint64_t cluster_id() const override { return replica_.membership.cluster_id; }
+  telemetry::Monitor& monitor() override { return monitor_; }
 
   // ---- For tests and the simulator
   Replica& replica() { return replica_; }
@@ -66,6 +69,7 @@ class Server final : public Node {
   StateRepair repair_;
   ReadyGate gate_;
   PeerService peer_service_;
+  NodeMonitor monitor_{replica_, context_};
   std::unique_ptr<Compactor> compactor_;
   TimerId housekeeping_timer_ = 0;
   uint64_t last_housekeeping_ns_ = 0;

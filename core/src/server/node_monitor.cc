@@ -1,0 +1,64 @@
+#include "server/node_monitor.h"
+
+#include <utility>
+
+#include "server/replication/replica.h"
+#include "server/rpc/service_context.h"
+
+namespace quorate::server {
+
+using telemetry::Probe;
+
+telemetry::NodeStatus NodeMonitor::status() const {
+  telemetry::NodeStatus status;
+  status.cluster_id = replica_.membership.cluster_id;
+  status.cluster_version = replica_.membership.cluster_version;
+  for (const auto& [id, member] : replica_.membership.members())
+    status.members.push_back({id, member.name, member.peer_urls, member.client_urls, member.is_learner});
+  for (const Alarms::Alarm& alarm : replica_.alarms.get(api::AlarmType::kNone))
+    status.alarms.emplace_back(alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE");
+  status.has_leader = !replica_.joining && replica_.raft->leader();
+  status.is_learner = replica_.is_learner();
+  status.state_is_good = replica_.state_is_good();
+  return status;
+}
+
+void NodeMonitor::probe(Probe probe, ProbeDone done) {
+  if (replica_.halted()) return done(api::rpc_error(api::Error::kStopped).text);
+  if (probe == Probe::kAlive) return done({});
+  if (replica_.joining) return done("etcdserver: this member is joining its cluster");
+  if (!replica_.state_is_good()) return done(member_is_repairing().text);
+  if (probe == Probe::kSerializableRead)
+    return done(context_.requests().serves_local_reads() ? std::string() : member_is_behind().text);
+  if (replica_.cluster->leaderless()) return done(api::rpc_error(api::Error::kNoLeader).text);
+  if (replica_.must_proxy()) return done(member_is_behind().text);
+  await_read_index(std::move(done));
+}
+
+void NodeMonitor::await_read_index(ProbeDone done) {
+  waiting_.push_back(std::move(done));
+  if (timer_ == 0) {
+    timer_ = replica_.runtime.executor->at(replica_.now_ns() + replica_.request_timeout_ns(), [this] {
+      finish_probes(api::rpc_error(api::Error::kTimeout).text);
+    });
+  }
+  if (std::exchange(reading_, true)) return;
+  replica_.pipeline->read_index([this](const std::optional<api::RpcError>& error) {
+    reading_ = false;
+    finish_probes(error ? error->text : std::string());
+  });
+}
+
+void NodeMonitor::finish_probes(const std::string& error) {
+  replica_.runtime.executor->cancel(std::exchange(timer_, 0));
+  for (ProbeDone& done : std::exchange(waiting_, {})) done(error);
+}
+
+void NodeMonitor::close() {
+  replica_.runtime.executor->cancel(std::exchange(timer_, 0));
+  waiting_.clear();
+}
+
+void NodeMonitor::write_metrics(telemetry::MetricsWriter*) const {}
+
+}  // namespace quorate::server

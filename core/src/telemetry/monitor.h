@@ -1,0 +1,54 @@
+// What a node shows to health checks and to Prometheus. Nothing here needs credentials or reads a key.
+//
+// [loop] Owned by the node. Every method works in every phase, also while the member joins or stops.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "quorate/base/function.h"
+
+namespace quorate::telemetry {
+
+class MetricsWriter;
+
+struct NodeStatus {
+  struct Member {
+    uint64_t id = 0;
+    std::string name;
+    std::vector<std::string> peer_urls;
+    std::vector<std::string> client_urls;
+    bool is_learner = false;
+  };
+  uint64_t cluster_id = 0;
+  std::string cluster_version;           // empty: not decided yet
+  std::vector<Member> members;           // ascending by id
+  std::vector<std::string_view> alarms;  // "NOSPACE" or "CORRUPT", of any member
+  bool has_leader = false;
+  bool is_learner = false;
+  bool state_is_good = true;  // false: clients are refused until the state is repaired
+};
+
+enum class Probe : uint32_t {
+  kAlive,             // passes while the member joins, catches up or repairs itself: a restart would not help
+  kSerializableRead,  // the member would serve one now
+  kLinearizableRead,  // a quorum confirms the leader, and the member has applied what is committed
+};
+
+class Monitor {
+ public:
+  // `error` is empty if the probe has passed.
+  using ProbeDone = UniqueFunction<void(const std::string& error)>;
+
+  virtual NodeStatus status() const = 0;
+  // Calls `done` once, perhaps before it returns, and within the request timeout; not after Node::close().
+  virtual void probe(Probe probe, ProbeDone done) = 0;
+  virtual void write_metrics(MetricsWriter* out) const = 0;
+
+ protected:
+  ~Monitor() = default;
+};
+
+}  // namespace quorate::telemetry

@@ -1,0 +1,20 @@
+// Probes, scrapers and real members: the Python scripts of this folder.
+#include <gtest/gtest.h>
+
+#include "support/process.h"
+
+namespace quorate::test {
+namespace {
+
+void expect_success(const std::string& script, const std::string& test) {
+  const Command command{{"/usr/bin/python3", "-B", QUORATE_SOURCE_DIR "/tests/monitoring/" + script,
+                         env_or("QUORATE_BIN", QUORATE_BINARY_DIR "/bin/quorate"), test}};
+  const Ended ended = run(command, Millis(200'000));
+  EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
+}
+
+TEST(Routes, GiveEtcdsResponses) { expect_success("routes_test.py", "plain"); }
+TEST(Routes, GiveEtcdsResponsesOverTls) { expect_success("routes_test.py", "tls"); }
+
+}  // namespace
+}  // namespace quorate::test
