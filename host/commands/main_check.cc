@@ -10,6 +10,7 @@
 #include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
 #include "host/commands/main_tls.h"
+#include "host/commands/restore.h"
 #include "host/commands/service_user.h"
 #include "host/commands/startup_errors.h"
 #include "host/net/address.h"
@@ -28,13 +29,12 @@ using plugin::Status;
 // A member is made with its log: a folder without one may be left of a start that did not get so far.
 bool is_initialized(const Config& config) {
   const NodeOptions& node = config.node;
-  const std::string wal =
-      node.wal_directory.empty() ? node.data_directory + "/member/wal" : node.wal_directory;
+  const std::string wal = server::DataDir::wal_of(machine().files, node.data_directory, node.wal_directory);
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(wal, ignored)) {
     if (entry.path().extension() == ".wal") return true;
   }
-  // Data of etcd: the node itself says what is wrong.
+  // etcd's data, which the start imports.
   struct stat info {};
   return stat((node.data_directory + "/member/snap").c_str(), &info) == 0;
 }
@@ -97,15 +97,12 @@ Status check_listening(const char* flag, const std::vector<Url>& urls) {
 Status check_engine(const std::string& data, const std::string& engine) {
   std::string other;
   std::error_code ignored;
-  for (const auto& entry : std::filesystem::directory_iterator(data + "/member", ignored)) {
+  for (const auto& entry :
+       std::filesystem::directory_iterator(server::DataDir::member_of(machine().files, data), ignored)) {
     const std::string name = entry.path().filename();
     if (!server::DataDir::is_engine(name)) continue;
     if (server::DataDir::engine_of(name) == engine) return {};
     other = server::DataDir::engine_of(name);
-  }
-  if (other.empty() && access((data + "/member/snap/db").c_str(), F_OK) == 0) {
-    return Status(plugin::Code::kIncompatible,
-                  data + " was written by etcd, whose files Quorate cannot read; use an empty --data-dir");
   }
   if (other.empty()) return {};
   return Status(plugin::Code::kIncompatible,
@@ -121,7 +118,7 @@ Status check_log(const Config& config) {
   const auto clock = plugin::make<SystemClock>();
   const auto files = plugin::make<PosixFiles>(clock.get());
   server::LogNote known;
-  const std::string member = node.data_directory + "/member/";
+  const std::string member = server::DataDir::member_of(*files, node.data_directory) + "/";
   if (!server::read_note(*files, member + std::string(server::kIdentity), &known).ok()) return {};
   if (known.log_directory == node.wal_directory) {
     server::Membership members;  // the others have what was in it
@@ -157,6 +154,7 @@ int check_config(const Config& config, const PluginsConfig& plugins, LogSink* lo
   if (status.ok()) status = check_listening("--listen-metrics-urls", config.listen_metrics);
   if (status.ok()) status = check_listening("--listen-peer-urls", config.listen_peer);
   if (status.ok()) status = check_log(config);
+  if (status.ok()) status = check_data_source(config);
   if (status.ok()) status = check_engine(config.node.data_directory, plugins.storage.request.name);
   Plugins loaded(log);
   if (status.ok()) status = loaded.load(plugins);

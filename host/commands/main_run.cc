@@ -19,6 +19,7 @@
 #include "host/commands/memory.h"
 #include "host/commands/notify.h"
 #include "host/commands/peer_dialer.h"
+#include "host/commands/restore.h"
 #include "host/commands/startup_errors.h"
 #include "host/loop/loop.h"
 #include "host/net/address.h"
@@ -91,15 +92,17 @@ class Run {
     if (Status s = check_folders(config_); !s.ok()) return s;
     bool is_old = is_initialized(config_);
     if (Status s = is_old ? Status() : check_bootstrap(config_, {.log = sink_}); !s.ok()) return s;
-    if (Status s = make_folder("--data-dir", config_.node.data_directory); !s.ok()) return s;
-    const std::string& log = config_.node.wal_directory;
-    if (Status s = log.empty() ? Status() : make_folder("--wal-dir", log); !s.ok()) return s;
+    // A restore makes the folders itself, so that one that fails leaves none.
+    if (Status s = config_.values.text("restore-from").empty() ? make_folders() : Status(); !s.ok()) return s;
     // Whose data it is shows when it is opened.
     say(LogLevel::kInfo, is_old ? "opening the data directory" : "initializing a new member",
         json_fields({{"data-dir", config_.node.data_directory}}));
     if (Status s = plugins_.load(plugin_config_); !s.ok()) return s;
     if (Status s = plugins_.create(plugin_config_, &engine_, &transports_); !s.ok()) return s;
     if (Status s = channel_.open(plugins_, config_, false); !s.ok()) return s;
+    const PluginRequest& storage = plugin_config_.storage.request;
+    const EngineChoice engine{engine_, plugins_.engine_capabilities(), storage.options};
+    if (Status s = prepare_data(config_, storage.name, engine, sink_); !s.ok()) return s;
     LoopOptions loop;
     loop.log = host_log_;
     executor_ = std::make_unique<AsioExecutor>(loop);
@@ -139,6 +142,12 @@ class Run {
     return {};
   }
 
+  Status make_folders() const {
+    if (Status s = make_folder("--data-dir", config_.node.data_directory); !s.ok()) return s;
+    const std::string& log = config_.node.wal_directory;
+    return log.empty() ? Status() : make_folder("--wal-dir", log);
+  }
+
   // Raises the limit on open files, and returns how many of them connections may use.
   uint64_t max_connections() {
     uint64_t engine_files =
@@ -162,6 +171,7 @@ class Run {
     environment.engine_capabilities = plugins_.engine_capabilities();
     environment.stopwatch = &machine().clock;
     environment.dialer = dialer_.get();
+    environment.new_sha256 = new_sha256;
     NodeOptions options = config_.node;
     options.engine_name = plugin_config_.storage.request.name;
     options.plugins_file = config_.plugins_file;

@@ -552,7 +552,8 @@ Status read_file(const FlagValues& flags, const Environment& environment, Config
       if (!status.ok()) return status;
     }
   }
-  for (const char* name : {"config-file", "plugins", "check-config"}) {
+  for (const char* name : {"config-file", "plugins", "check-config", "restore-from", "bump-revision",
+                           "mark-compacted", "skip-hash-check"}) {
     const FlagValue& flag = flags.get(name);
     if (!flag.given()) continue;
     Status status = config->values.set(flag_index(name), flag.text, flag.source, flag.where);

@@ -260,7 +260,9 @@ const std::vector<FlagRow> kFlags = {
     {kUnsafe, "unsafe-no-fsync", kBool, "false", kHonoured, "Never call fsync. A power failure loses data."},
 
     {kGeneral, "config-file", kText, "", kHonoured,
-     "A YAML file. Other flags and variables are then ignored, except --plugins and --check-config.", "", ""},
+     "A YAML file. Other flags and variables are then ignored, except --plugins, --check-config and those of "
+     "a restore.",
+     "", ""},
     {kGeneral, "version", kBool, "false", kHonoured, "Print the version and exit.", "", ""},
 
     {kQuorate, "plugins", kText, "", kHonoured,
@@ -275,6 +277,15 @@ const std::vector<FlagRow> kFlags = {
      "client-transport-security.skip-client-san-verification"},
     {kQuorate, "check-config", kBool, "false", kHonoured,
      "Check the configuration and the plugins, print the effective values and exit.", "", ""},
+    {kQuorate, "restore-from", kText, "", kHonoured,
+     "Make a new data directory from this snapshot, etcd database or directory that holds one, then serve.",
+     "", ""},
+    {kQuorate, "bump-revision", kUnsigned, "0", kHonoured,
+     "With --restore-from: add this to the revision. Requires --mark-compacted.", "", ""},
+    {kQuorate, "mark-compacted", kBool, "false", kHonoured,
+     "With --bump-revision: mark the new revision as compacted.", "", ""},
+    {kQuorate, "skip-hash-check", kBool, "false", kHonoured,
+     "With --restore-from: accept a wrong or missing SHA-256.", "", ""},
     {kQuorate, "cache-bytes", kUnsigned, "234881024", kHonoured,
      "Size of the record cache in bytes. The default is at most a quarter of the memory, or of the cgroup's "
      "memory limit."},

@@ -292,8 +292,7 @@ TEST_F(NodeTest, StreamsEndAndCallsAreRefusedWhenItDrains) {
 
 TEST_F(NodeTest, UnknownAndUnbuiltMethodsAreUnimplemented) {
   start();
-  for (const char* path : {"/etcdserverpb.KV/Nope", "/nope.Nope/Nope", "/etcdserverpb.Auth/AuthEnable",
-                           "/etcdserverpb.Maintenance/Snapshot"}) {
+  for (const char* path : {"/etcdserverpb.KV/Nope", "/nope.Nope/Nope", "/etcdserverpb.Auth/AuthEnable"}) {
     auto c = rig_.open(path);
     EXPECT_TRUE(c->ended) << path;
     EXPECT_EQ(c->code, api::GrpcCode::kUnimplemented) << path;

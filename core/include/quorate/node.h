@@ -16,6 +16,7 @@
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/transport.h"
 #include "quorate/runtime.h"
+#include "quorate/sha256.h"
 
 namespace quorate {
 
@@ -36,6 +37,7 @@ struct NodeEnvironment {
   // Password hashing and the auth plugins (quorate/auth.h). Null: no user can have a password. Outlives the
   // node.
   AuthBackend* auth = nullptr;
+  NewSha256 new_sha256 = nullptr;  // null: Maintenance.Snapshot is not served
 };
 
 // [loop]

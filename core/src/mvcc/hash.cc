@@ -150,7 +150,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
             result_.compacted = frozen_.state.compacted;
             const bool ok = status_.ok();
             std::exchange(frozen_done_, nullptr)(status_, std::move(frozen_));
-            if (ok) walk(result_.revision);
+            if (ok && done_) walk(result_.revision);
           }));
     });
   }

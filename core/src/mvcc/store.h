@@ -339,7 +339,7 @@ class Store {
     State state;                         // of that moment; the view holds it, too
   };
   // `frozen` comes first; `hashed`, unless that failed, when HashKV of the frozen state is known (after a
-  // scan of everything). Compactions go on meanwhile: the view does not see them.
+  // scan of everything, which an empty `hashed` saves). The view does not see later compactions.
   virtual void freeze(UniqueFunction<void(const plugin::Status&, Frozen)> frozen,
                       UniqueFunction<void(const Hash&)> hashed) = 0;
 

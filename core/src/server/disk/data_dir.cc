@@ -75,10 +75,22 @@ Status replace_file(FileSystem& files, const std::string& path,
   return written;
 }
 
+std::string DataDir::member_of(FileSystem& files, const std::string& data) {
+  const std::string imported = data + "/member/" + kImported;
+  plugin::FileStat stat;
+  return files.stat(imported.c_str(), &stat).ok() ? imported : data + "/member";
+}
+
+std::string DataDir::wal_of(FileSystem& files, const std::string& data, const std::string& wal) {
+  const std::string member = member_of(files, data);
+  if (wal.empty()) return member + "/wal";
+  return member == data + "/member" ? wal : wal + "/" + kImported;
+}
+
 Status DataDir::open(FileSystem& files, const std::string& data, const std::string& wal) {
   files_ = &files;
-  member_ = data + "/member";
-  wal_ = wal.empty() ? member_ + "/wal" : wal;
+  member_ = member_of(files, data);
+  wal_ = wal_of(files, data, wal);
   for (const std::string& directory : {data, member_}) {
     if (Status s = files.make_dir(directory.c_str()); !s.ok()) return s;
   }
@@ -87,9 +99,7 @@ Status DataDir::open(FileSystem& files, const std::string& data, const std::stri
   if (Status s = list(&engines); !s.ok()) return s;
   if (engines.empty() && files.stat((member_ + "/snap/db").c_str(), &stat).ok()) {
     return Status(Code::kIncompatible,
-                  data +
-                      " was written by etcd, whose files this version cannot take over; start with another "
-                      "--data-dir and copy the keys with etcdctl make-mirror");
+                  data + " was written by etcd; start quorate on it once, which imports it");
   }
   const std::string lock = member_ + "/lock";
   Status locked = files.lock(lock.c_str(), lock_.out());

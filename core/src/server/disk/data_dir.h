@@ -5,6 +5,9 @@
 //   <data>/member/wal/                 the log (or --wal-dir), and its stamp (stamp.h)
 //   <data>/member/<engine>-<number>/   an engine's own files; the log's Base names the one in force
 //
+// After an import from etcd, whose files stay in <data>/member, all of this is in <data>/member/quorate, and
+// a log outside it in <--wal-dir>/quorate.
+//
 // Blocking; used before the loop runs and after it has ended.
 #pragma once
 
@@ -19,6 +22,11 @@ namespace quorate::server {
 
 class DataDir {
  public:
+  static constexpr char kImported[] = "quorate";
+  // Where the member's files and its log are, or will be. `wal`: --wal-dir.
+  static std::string member_of(FileSystem& files, const std::string& data);
+  static std::string wal_of(FileSystem& files, const std::string& data, const std::string& wal);
+
   // Creates what is missing and takes the lock. Errors: busy (another process), incompatible (a directory
   // that etcd wrote), io, no_space.
   plugin::Status open(FileSystem& files, const std::string& data, const std::string& wal);

@@ -9,6 +9,7 @@
 
 #include "api/ids.h"
 #include "quorate/options.h"
+#include "quorate/sha256.h"
 #include "server/replication/slow_log.h"
 #include "server/rpc/admin.h"
 #include "server/rpc/call_registry.h"
@@ -41,6 +42,7 @@ class ServiceContext {
   uint64_t now_ns() const;
   SlowLog& slow_log();
   api::IdGenerator& ids();
+  NewSha256 new_sha256() const;  // may be null
 
   // ---- The replicated state, as far as it is applied. A snapshot replaces the store: fetch it on each use.
   mvcc::Store& store();

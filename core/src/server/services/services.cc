@@ -45,6 +45,8 @@ Handler handler_of(api::MethodId id) {
       return maintenance::hash_kv;
     case Id::kMaintenanceMoveLeader:
       return maintenance::move_leader;
+    case Id::kMaintenanceDowngrade:
+      return maintenance::downgrade;
     case Id::kAuthStatus:
       return auth::status;
     case Id::kAuthenticate:
@@ -76,6 +78,8 @@ plugin::StreamReader* make_stream(const NewCall& call) {
       return kv::range_stream(call);
     case api::MethodId::kLeaseKeepAlive:
       return leases::keep_alive(call);
+    case api::MethodId::kMaintenanceSnapshot:
+      return maintenance::snapshot(call);
     case api::MethodId::kWatch:
       return watches::open(call);
     case api::MethodId::kElectionObserve:

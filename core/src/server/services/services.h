@@ -34,6 +34,8 @@ void defragment(ServiceContext&, plugin::Ref<UnaryCall>);
 void hash(ServiceContext&, plugin::Ref<UnaryCall>);
 void hash_kv(ServiceContext&, plugin::Ref<UnaryCall>);
 void move_leader(ServiceContext&, plugin::Ref<UnaryCall>);
+void downgrade(ServiceContext&, plugin::Ref<UnaryCall>);
+plugin::StreamReader* snapshot(const NewCall&);
 }  // namespace maintenance
 namespace cluster {
 void member_list(ServiceContext&, plugin::Ref<UnaryCall>);

@@ -1,0 +1,24 @@
+// Restore and import with the machine's files, plugins and SHA-256: for the server's start, and for tools.
+#pragma once
+
+#include "host/config/config.h"
+#include "quorate/backup.h"
+
+namespace quorate::host {
+
+std::unique_ptr<Sha256> new_sha256();  // OpenSSL's
+
+// quorate::restore() with an engine from Plugins::make_engine(). Logs its progress and result. Blocks.
+// Creates the parents of the directories. Of `node` it uses the directories, name, initial cluster, token and
+// engine name.
+plugin::Status restore_snapshot(const NodeOptions& node, const EngineChoice& engine,
+                                const RestoreOptions& options, LogSink* log);
+
+// What a start does before it opens the data directory: --restore-from, or the import of etcd's data.
+plugin::Status prepare_data(const Config& config, const std::string& engine_name, const EngineChoice& engine,
+                            LogSink* log);
+
+// For --check-config: whether the file that a restore or an import would read can be opened. Writes nothing.
+plugin::Status check_data_source(const Config& config);
+
+}  // namespace quorate::host
