@@ -202,6 +202,22 @@ TEST_F(PosixOnly, AWriteCutShortIsAnErrorWithPathAndErrno) {
   EXPECT_NE(std::string(s.text()).find("errno 27"), std::string::npos) << s.text();
 }
 
+TEST_F(PosixOnly, NoFreeDescriptorIsBusy) {
+  const std::string path = dir_ + "/file";
+  rlimit before{};
+  ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &before), 0);
+  const rlimit none{0, before.rlim_max};
+  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &none), 0);
+  Ref<File> file;
+  Names names;
+  const std::vector<Code> codes = {files_->open(path.c_str(), kOpenWrite | kOpenCreate, file.out()).code(),
+                                   files_->list(dir_.c_str(), &names).code(),
+                                   files_->sync_dir(dir_.c_str()).code(),
+                                   files_->lock(path.c_str(), file.out()).code()};
+  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &before), 0);
+  EXPECT_EQ(codes, (std::vector<Code>{Code::kBusy, Code::kBusy, Code::kBusy, Code::kIo}));
+}
+
 TEST_F(PosixOnly, CountsBytesAndSyncs) {
   Ref<File> f = opened(files_.get(), dir_ + "/a");
   ASSERT_TRUE(f->append(bytes(std::string(1000, 'x'))).ok());

@@ -235,7 +235,8 @@ TEST_F(WalDamage, ALaterFormatIsRefused) {
   std::string bytes = m_.files->get(segments_[0]);
   SegmentHeader header;
   ASSERT_EQ(decode_segment_header({bytes.data(), bytes.size()}, 0, &header), HeaderCheck::kGood);
-  std::vector<uint8_t> both = encode_segment_header(&header, 2);
+  header.version = kLargeBatchVersion + 1;
+  std::vector<uint8_t> both = encode_segment_header(&header);
   bytes.replace(0, both.size(), reinterpret_cast<char*>(both.data()), both.size());
   m_.files->put(segments_[0], {bytes.data(), bytes.size()});
   EXPECT_EQ(m_.recover().code(), Code::kIncompatible);
@@ -323,8 +324,7 @@ TEST_F(WalDamage, RandomRecordsBehindRightChecksums) {
     header.first_batch = 1;
     header.state.terms.reset({Index(random() % 4), Term(random() % 3)});
     // Half of them as older versions wrote them.
-    std::vector<uint8_t> file =
-        encode_segment_header(&header, kFormatVersion, i % 2 == 0 ? kHeaderPage : kSector);
+    std::vector<uint8_t> file = encode_segment_header(&header, i % 2 == 0 ? kHeaderPage : kSector);
     for (uint64_t number = 1; number <= 1 + random() % 3; ++number) {
       std::vector<uint8_t> batch;
       begin_batch(&batch);

@@ -182,5 +182,111 @@ TEST(WalFault, AFailedRecycleIsTriedAgain) {
   ASSERT_TRUE(m.recover().ok());
 }
 
+// Every open and every directory sync in turn is the first to find no descriptor, while segments are created,
+// begun and recycled.
+TEST(WalFault, AppendsWaitForAFileDescriptor) {
+  for (FileOp op : {FileOp::kOpen, FileOp::kSyncDir}) {
+    for (uint64_t nth = 1; nth <= 9; ++nth) {
+      SCOPED_TRACE(std::string(test::file_op_name(op)) + " " + std::to_string(nth));
+      Machine m;
+      ASSERT_TRUE(m.create().ok());
+      m.files->fail({op, "", nth, true, Code::kBusy});
+      bool waited = false;
+      for (uint64_t index = 1; index <= 200; ++index) {
+        std::optional<Status> answer;
+        Batch b;
+        b.entries = {entry(1, index, std::string(3000, 'x'))};
+        m.wal->append(std::move(b), [&](const Status& s, const Appended&) { answer = s; });
+        m.executor.advance(1'000'000'000);
+        if (!answer) {
+          waited = true;
+          m.files->clear_faults();
+          m.executor.advance(1'000'000'000);
+        }
+        ASSERT_TRUE(answer && answer->ok()) << index;
+        if (index > 1) m.wal->release(Index(index - 1));
+      }
+      EXPECT_TRUE(waited);
+      m.executor.run_until_idle();
+      EXPECT_LE(m.wal->stats().segments, 2u);
+      m.kill();
+      m.files->power_cut(PowerCut::random(nth));
+      ASSERT_TRUE(m.recover().ok());
+      EXPECT_EQ(m.recovered.last.index, Index(200));
+    }
+  }
+}
+
+TEST(WalFault, NoFileDescriptorAtRecoveryIsNotCorruption) {
+  Machine m;
+  ASSERT_TRUE(m.create().ok());
+  m.files->fail({FileOp::kOpen, ".wal", 1, false, Code::kBusy});
+  EXPECT_EQ(m.recover().code(), Code::kBusy);
+  EXPECT_FALSE(m.recovered.corruption);
+  EXPECT_TRUE(m.recover().ok());
+}
+
+// As on btrfs: the segment is preallocated, and a write into it fails halfway all the same.
+TEST(WalFull, NoSpaceInsideASegmentRefusesTheAppendAndWritingResumes) {
+  for (uint64_t seed = 0; seed < 40; ++seed) {
+    SCOPED_TRACE(seed);
+    Machine m(seed);
+    ASSERT_TRUE(m.create().ok());
+    m.wal->allow_inline(seed % 2 == 0);
+    ASSERT_TRUE(m.append({entry(1, 1, "a"), entry(1, 2, "b")}).ok());
+    m.files->fail({FileOp::kWrite, ".wal", 1, true, Code::kNoSpace});
+    std::vector<std::string> answers;
+    const auto note = [&](const Status& s, const Appended&) {
+      answers.emplace_back(plugin::code_name(s.code()));
+    };
+    Batch overwrites = vote(5), follows;
+    overwrites.entries = {entry(5, 2, std::string(9000, 'x'))};
+    follows.entries = {entry(5, 3, "y")};
+    m.wal->append(std::move(overwrites), note);
+    m.wal->append(std::move(follows), note);
+    m.executor.run_until_idle();
+    EXPECT_EQ(answers, (std::vector<std::string>{"no_space", "no_space"}));
+    m.wal->idle_mark();
+    m.executor.run_until_idle();
+    EXPECT_FALSE(m.wal->failed());
+    EXPECT_EQ(m.wal->last(), (Position{Index(2), Term(1)}));
+
+    m.files->clear_faults();
+    std::vector<std::string> expected = {"1:1:a", "1:2:b"};
+    if (seed % 4 != 0) {
+      // Into the next segment, whose header must agree with this one's batches.
+      for (uint64_t index = 3; index < (seed % 4 == 1 ? 4 : 40); ++index) {
+        const raft::Entry e = entry(1, index, std::string(3000, 'z'));
+        ASSERT_TRUE(m.append({e}).ok());
+        expected.push_back(text(e));
+      }
+    }
+    m.kill();
+    m.files->power_cut(PowerCut::random(seed));
+    ASSERT_TRUE(m.recover().ok());
+    EXPECT_EQ(m.texts(), expected);
+    EXPECT_EQ(m.recovered.hard_state.term, Term(0));
+  }
+}
+
+TEST(WalFull, NoSpaceInASyncIsStillFinal) {
+  Machine m;
+  ASSERT_TRUE(m.create().ok());
+  m.files->fail({FileOp::kSync, ".wal", 1, false, Code::kNoSpace});
+  EXPECT_EQ(m.append({entry(1, 1, "a")}).code(), Code::kIo);
+  EXPECT_TRUE(m.wal->failed());
+}
+
+TEST(WalFull, ALargerSegmentThatDoesNotFitGivesItsSpaceBack) {
+  Machine m;
+  m.files->set_quota(6 * (64 << 10));
+  ASSERT_TRUE(m.create().ok());
+  const raft::Entry large = entry(1, 1, std::string(300'000, 'x'));
+  EXPECT_EQ(m.append({large}).code(), Code::kNoSpace);
+  EXPECT_LE(m.files->used(), 3u * (64 << 10));
+  m.files->set_quota(20 * (64 << 10));
+  EXPECT_TRUE(m.append({large}).ok());
+}
+
 }  // namespace
 }  // namespace quorate::wal

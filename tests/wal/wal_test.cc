@@ -75,14 +75,55 @@ TEST(Wal, RefusesWhatContradictsTheLog) {
   EXPECT_EQ(m.append({entry(2, 0, "zero")}).code(), Code::kInvalid);
   EXPECT_EQ(m.append({entry(1, 2, "older")}).code(), Code::kInvalid);
   EXPECT_EQ(m.append({entry(2, 2, "b"), entry(2, 4, "hole")}).code(), Code::kInvalid);
-  EXPECT_EQ(m.append({entry(2, 2, std::string(max_entry_bytes(m.options) + 1, 'x'))}).code(), Code::kInvalid);
+  raft::Entry too_long = entry(2, 2, "x");
+  uint8_t* never_touched = nullptr;
+  too_long.data = plugin::Buffer::allocate(kMaxEntryBytes + 1, &never_touched);
+  EXPECT_EQ(m.append({too_long}).code(), Code::kInvalid);
   Batch b;
   b.members = std::string(60'000, 'm');
   EXPECT_EQ(m.append(std::move(b)).code(), Code::kInvalid);
   EXPECT_EQ(m.wal->last().index, Index(1));
-  EXPECT_TRUE(m.append({entry(2, 2, std::string(max_entry_bytes(m.options), 'x'))}).ok());
+  EXPECT_TRUE(m.append({entry(2, 2, std::string(m.options.segment_bytes, 'x'))}).ok());
   ASSERT_TRUE(m.recover().ok());
   EXPECT_EQ(m.recovered.entries.size(), 2u);
+}
+
+uint32_t version_of_newest_segment(Machine& m) {
+  const std::string bytes = m.files->get(m.newest_segment());
+  SegmentHeader header;
+  EXPECT_EQ(decode_segment_header({bytes.data(), bytes.size()}, 0, &header), HeaderCheck::kGood);
+  return header.version;
+}
+
+TEST(Wal, AnEntryThatExceedsTheSegmentSizeGetsALargerSegment) {
+  Machine m;
+  ASSERT_TRUE(m.create().ok());
+  Texts expected;
+  for (size_t size : {10, 32'680, 32'681, 100'000, 10, 100'000, 100'000, 90'000, 1'000'000, 10}) {
+    Batch b;
+    b.hard_state = raft::HardState{Term(1), MemberId(1)};
+    b.entries = {entry(1, expected.size() + 1, std::string(size, 'x'))};
+    expected.push_back(text(b.entries[0]));
+    ASSERT_TRUE(m.append(std::move(b)).ok()) << size;
+    m.kill();
+    m.files->power_cut(PowerCut::random(size));
+    ASSERT_TRUE(m.recover().ok());
+    ASSERT_TRUE(m.texts() == expected) << size;
+    EXPECT_EQ(version_of_newest_segment(m), kFormatVersion);
+  }
+}
+
+TEST(Wal, OnlyABatchAbove32MiBNeedsVersionTwo) {
+  for (uint64_t excess : {0, 1}) {
+    Machine m;
+    ASSERT_TRUE(m.create().ok());
+    const uint64_t size = kMaxBatchBytes - kBatchFixed - kRecordFixed - 16 + excess;
+    ASSERT_TRUE(m.append({entry(1, 1, std::string(size, 'x'))}).ok());
+    EXPECT_EQ(version_of_newest_segment(m), excess == 0 ? kFormatVersion : kLargeBatchVersion);
+    ASSERT_TRUE(m.recover().ok());
+    ASSERT_EQ(m.recovered.entries.size(), 1u);
+    EXPECT_EQ(m.recovered.entries[0].data.size(), size);
+  }
 }
 
 TEST(Wal, ABaseThatFitsKeepsTheEntriesBehindIt) {

@@ -33,6 +33,9 @@ Code class_of(int error) {
     case ENOSPC:
     case EDQUOT:
       return Code::kNoSpace;
+    case EMFILE:
+    case ENFILE:
+      return Code::kBusy;
     case EEXIST:
     case EINVAL:
     case ENAMETOOLONG:
@@ -310,6 +313,8 @@ Status PosixFiles::sync_dir(const char* path) noexcept {
 Status PosixFiles::lock(const char* path, File** out) noexcept {
   Descriptor fd(
       retried([&] { return ::open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY, 0600); }));
+  // Here busy means that another process holds the lock.
+  if (!fd.ok() && class_of(errno) == Code::kBusy) return failure("open", path, errno, Code::kIo);
   if (!fd.ok()) return failure("open", path, errno);
   struct flock whole {};
   whole.l_type = F_WRLCK;

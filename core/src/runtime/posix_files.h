@@ -3,7 +3,9 @@
 // Files are created with mode 0600, directories with 0700. A file that is opened for writing, created or
 // locked must not be a symbolic link (its directories may be). Every descriptor is closed on exec.
 // Interrupted calls are repeated, short reads and writes are continued. Errors are classed as host.h says; a
-// text reads "open /var/lib/quorate/wal/lock: Permission denied (errno 13)".
+// text reads "open /var/lib/quorate/wal/lock: Permission denied (errno 13)". open(), list() and sync_dir()
+// answer busy when no file descriptor is free (EMFILE, ENFILE): nothing was done, and the call may be
+// repeated.
 //
 // A failed sync is final for its File: the kernel drops the pages it could not write and calls them clean, so
 // a second sync would answer ok over lost data. The File then answers io to everything, and its descriptor is

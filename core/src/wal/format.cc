@@ -182,7 +182,7 @@ void RecordWriter::state(const LogState& state) {
 bool next_record(ByteView* rest, Record* out, const char** error) {
   *error = nullptr;
   if (rest->empty()) return false;
-  if (rest->size < kRecordFixed) return *error = "a record cut short", false;
+  if (rest->size < kRecordFixed) return *error = "a truncated record", false;
   uint64_t length = load<uint32_t>(rest->data + 4);
   if (length > rest->size - kRecordFixed) return *error = "a record longer than its batch", false;
   out->type = static_cast<RecordType>(rest->data[0]);
@@ -193,7 +193,7 @@ bool next_record(ByteView* rest, Record* out, const char** error) {
 }
 
 const char* decode_entry(const Record& record, raft::Entry* out, ByteView* data) {
-  if (record.body.size < 16) return "an entry cut short";
+  if (record.body.size < 16) return "a truncated entry";
   if (record.tag >= raft::kEntryTypes) return "an entry of unknown type";
   out->term = Term(load<uint64_t>(record.body.data));
   out->index = Index(load<uint64_t>(record.body.data + 8));
@@ -252,14 +252,14 @@ uint64_t segment_header_bytes(const LogState& state) {
   return padded(kHeaderFixed + records.size(), kHeaderPage);
 }
 
-std::vector<uint8_t> encode_segment_header(SegmentHeader* header, uint32_t version, uint64_t page) {
+std::vector<uint8_t> encode_segment_header(SegmentHeader* header, uint64_t page) {
   std::vector<uint8_t> copy(kHeaderFixed);
   RecordWriter(&copy).state(header->state);
   auto record_bytes = static_cast<uint32_t>(copy.size() - kHeaderFixed);
   copy.resize(padded(copy.size(), page));
   header->size = static_cast<uint32_t>(copy.size());
   std::memcpy(copy.data(), kSegmentMagic, sizeof kSegmentMagic);
-  store(copy.data() + kVersionAt, version);
+  store(copy.data() + kVersionAt, header->version);
   store(copy.data() + kSizeAt, header->size);
   store(copy.data() + kSaltAt, header->salt);
   store(copy.data() + kSequenceAt, header->sequence);
@@ -314,8 +314,10 @@ HeaderCheck decode_segment_header(ByteView bytes, uint32_t copy, SegmentHeader* 
   if (size == 0 || bytes.size < size) return HeaderCheck::kBad;
   if (load<uint32_t>(bytes.data + kCrcAt) != crc32c(bytes.data + kVersionAt, size - kVersionAt))
     return HeaderCheck::kBad;
-  if (load<uint32_t>(bytes.data + kVersionAt) != kFormatVersion) return HeaderCheck::kLaterVersion;
+  const auto version = load<uint32_t>(bytes.data + kVersionAt);
+  if (version != kFormatVersion && version != kLargeBatchVersion) return HeaderCheck::kLaterVersion;
   *out = {};
+  out->version = version;
   out->size = size;
   out->salt = load<uint64_t>(bytes.data + kSaltAt);
   out->sequence = load<uint64_t>(bytes.data + kSequenceAt);

@@ -15,15 +15,20 @@ namespace quorate::wal {
 constexpr uint64_t kSector = 512;
 // What a copy of a segment header is a multiple of: a page lost to the disk or to its cache is not both.
 constexpr uint64_t kHeaderPage = 4096;
+// A segment has version 2 only if it is made for a batch above kMaxBatchBytes. Nothing else differs, so a log
+// without such a batch stays readable for programs that know only version 1.
 constexpr uint32_t kFormatVersion = 1;
+constexpr uint32_t kLargeBatchVersion = 2;
 constexpr uint64_t kHeaderFixed = 64;
 constexpr uint64_t kBatchFixed = 64;
 constexpr uint64_t kRecordFixed = 8;
-constexpr uint64_t kMaxBatchBytes = 32 << 20;  // with header and padding; and never over half a segment
+constexpr uint64_t kMaxBatchBytes = 32 << 20;  // in version 1, with header and padding
 constexpr uint64_t kMaxHeaderBytes = 2 << 20;  // one copy
 
 constexpr uint64_t padded(uint64_t n, uint64_t to = kSector) { return (n + to - 1) / to * to; }
-constexpr uint64_t batch_limit(uint64_t segment_bytes) { return std::min(kMaxBatchBytes, segment_bytes / 2); }
+constexpr uint64_t batch_limit(uint64_t segment_bytes, uint32_t version) {
+  return version == kFormatVersion ? std::min(kMaxBatchBytes, segment_bytes / 2) : segment_bytes / 2;
+}
 
 std::string segment_name(uint64_t sequence);
 std::optional<uint64_t> segment_sequence(const std::string& name);
@@ -75,6 +80,7 @@ const char* decode_entry(const Record& record, raft::Entry* out, plugin::ByteVie
 const char* apply_record(const Record& record, LogState* state);
 
 struct SegmentHeader {
+  uint32_t version = kFormatVersion;
   uint32_t size = 0;  // of one copy, padded
   uint64_t salt = 0;
   uint64_t sequence = 0;
@@ -82,10 +88,10 @@ struct SegmentHeader {
   uint64_t first_batch = 0;
   LogState state;
   uint64_t data_start() const { return 2 * uint64_t{size}; }
+  uint64_t max_batch_bytes() const { return batch_limit(segment_bytes, version); }
 };
 // Both copies, one behind the other, each a multiple of `page`. Sets header->size.
-std::vector<uint8_t> encode_segment_header(SegmentHeader* header, uint32_t version = kFormatVersion,
-                                           uint64_t page = kHeaderPage);
+std::vector<uint8_t> encode_segment_header(SegmentHeader* header, uint64_t page = kHeaderPage);
 // How large one copy would be.
 uint64_t segment_header_bytes(const LogState& state);
 enum class HeaderCheck { kBad, kGood, kLaterVersion };

@@ -73,7 +73,7 @@ const char* LogState::set_base(Base b, bool restart) {
   if (restart) {
     terms.reset(at);
   } else if (at.index >= terms.start().index) {
-    if (at.index > terms.last().index) return "a base behind the end of the log";
+    if (at.index > terms.last().index) return "a base beyond the end of the log";
     terms.start_at(at);
   }
   base = std::move(b);

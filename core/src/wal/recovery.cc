@@ -67,6 +67,7 @@ class LogReader {
     return Status(code, file + " at offset " + std::to_string(offset) + ": " + what);
   }
   Status unreadable(const std::string& file, uint64_t offset, const Status& s) {
+    if (s.code() == Code::kBusy) return s;  // no free file descriptor: the log is not damaged
     return wrong(file, offset, s.text(), Code::kIo);
   }
 
@@ -99,8 +100,8 @@ class LogReader {
       case HeaderCheck::kGood:
         break;
     }
-    if (out->sequence != sequence) return wrong(path, 0, "the header is that of another segment");
-    if (reader.size() < out->segment_bytes) return wrong(path, reader.size(), "the file is cut short");
+    if (out->sequence != sequence) return wrong(path, 0, "the header belongs to another segment");
+    if (reader.size() < out->segment_bytes) return wrong(path, reader.size(), "the file is truncated");
     if (out->data_start() > out->segment_bytes)
       return wrong(path, 0, "the header is larger than the segment");
     for (uint32_t copy : {0u, 1u}) {
@@ -215,7 +216,7 @@ class LogReader {
                            BatchHeader* batch) {
     return decode_batch_header(sector, header.salt, batch) && batch->number == number &&
            batch->offset == at &&
-           batch->padded_bytes() <= std::min(header.segment_bytes - at, batch_limit(header.segment_bytes));
+           batch->padded_bytes() <= std::min(header.segment_bytes - at, header.max_batch_bytes());
   }
 
   Status take_batch(ByteView raw, const BatchHeader& batch, const std::string& path, uint64_t* bytes) {
@@ -314,8 +315,8 @@ class LogReader {
         (entries.empty() || entries.back().index == terms.last().index))
       return {};
     return wrong(directory_.segment_path(headers_.front().sequence), 0,
-                 "the entries behind index " + std::to_string(terms.start().index.value) +
-                     " are missing: the log's oldest segment is gone");
+                 "the entries after index " + std::to_string(terms.start().index.value) +
+                     " are missing: the oldest segment was deleted");
   }
 
   // Entries that the state does not count: released ones, and those of a log that restarted.

@@ -63,29 +63,40 @@ Status SegmentDirectory::make_spare(uint64_t number, uint64_t bytes) const {
   return s;
 }
 
-Status SegmentDirectory::install(uint64_t spare, SegmentHeader* header, Ref<File>* out) const {
-  std::string from = spare_path(spare);
-  std::string to = segment_path(header->sequence);
+Status SegmentDirectory::write_header(const std::string& spare, SegmentHeader* header) const {
   random_->fill(&header->salt, sizeof header->salt);
   std::vector<uint8_t> bytes = encode_segment_header(header);
   Ref<File> file;
-  if (Status s = files_->open(from.c_str(), plugin::kOpenWrite, file.out()); !s) return s;
+  if (Status s = files_->open(spare.c_str(), plugin::kOpenWrite, file.out()); !s) return s;
+  if (header->segment_bytes > spare_bytes_) {
+    if (Status s = file->allocate(header->segment_bytes); !s) {
+      (void)file->truncate(spare_bytes_);  // a partial allocation would keep the disk full
+      return s;
+    }
+  }
   if (Status s = file->write_at(0, {bytes.data(), bytes.size()}); !s) return s;
-  if (Status s = sync(file.get()); !s) return s;
-  if (Status s = files_->rename(from.c_str(), to.c_str()); !s) return s;
+  return sync(file.get());
+}
+
+Status SegmentDirectory::install(uint64_t spare, SegmentHeader* header, bool* renamed, Ref<File>* out) const {
+  std::string from = spare_path(spare);
+  std::string to = segment_path(header->sequence);
+  if (!*renamed) {
+    if (Status s = write_header(from, header); !s) return s;
+    if (Status s = files_->rename(from.c_str(), to.c_str()); !s) return s;
+    *renamed = true;
+  }
   if (Status s = sync_directory(); !s) return s;
   return files_->open(to.c_str(), plugin::kOpenWrite,
                       out->out());  // anew, so that its errors name the segment
 }
 
 Status SegmentDirectory::recycle(uint64_t sequence, uint64_t spare) const {
-  if (Status s = files_->rename(segment_path(sequence).c_str(), spare_path(spare).c_str()); !s) return s;
-  return sync_directory();
+  return files_->rename(segment_path(sequence).c_str(), spare_path(spare).c_str());
 }
 
 Status SegmentDirectory::remove_segment(uint64_t sequence) const {
-  if (Status s = files_->remove(segment_path(sequence).c_str()); !s) return s;
-  return sync_directory();
+  return files_->remove(segment_path(sequence).c_str());
 }
 
 Status SegmentDirectory::remove_spare(uint64_t number) const {

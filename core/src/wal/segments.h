@@ -19,6 +19,7 @@ class SegmentDirectory {
       : files_(files),
         random_(random),
         directory_(options.directory),
+        spare_bytes_(options.segment_bytes),
         sync_(options.sync),
         zeros_(options.zero_ahead_bytes != 0) {}
 
@@ -32,9 +33,10 @@ class SegmentDirectory {
   // Claims the space, and zero-fills where the zero-filler will not; the file goes again when that fails.
   Status make_spare(uint64_t number, uint64_t bytes) const;
   // Makes a segment of a spare: the header (with a fresh salt) is durable before the name is, and both are
-  // when this returns.
-  Status install(uint64_t spare, SegmentHeader* header, plugin::Ref<File>* out) const;
-  // REQUIRES: the oldest segment. Durable on return, so that the next oldest may follow.
+  // when this returns. The spare grows if the header names a larger size. *renamed (false at first) records
+  // the progress, so that the call can be repeated after `busy`.
+  Status install(uint64_t spare, SegmentHeader* header, bool* renamed, plugin::Ref<File>* out) const;
+  // REQUIRES: the oldest segment. sync_directory() must succeed before the next oldest follows.
   Status recycle(uint64_t sequence, uint64_t spare) const;
   Status remove_segment(uint64_t sequence) const;
   Status remove_spare(uint64_t number) const;
@@ -48,11 +50,13 @@ class SegmentDirectory {
   Status sync_directory() const { return sync_ ? files_->sync_dir(directory_.c_str()) : Status(); }
 
  private:
+  Status write_header(const std::string& spare, SegmentHeader* header) const;
   Status zeros(uint64_t sequence, uint64_t from, uint64_t to, bool always) const;
 
   FileSystem* files_;
   Random* random_;
   std::string directory_;
+  uint64_t spare_bytes_;
   bool sync_;
   bool zeros_;  // Options::zero_ahead_bytes is set
 };

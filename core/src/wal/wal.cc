@@ -59,22 +59,17 @@ Status settle_tail(const SegmentDirectory& directory, const Tail& tail, plugin::
   if (Status s = directory.files()->open(path.c_str(), plugin::kOpenWrite, file->out()); !s) return s;
   if (tail.mended) {
     if (Status s = (*file)->write_at(tail.mended->offset, {&tail.mended->byte, 1}); !s) return s;
-    const std::string text =
-        "a bit of the write-ahead log's last batch had flipped, and was turned back: " + path +
-        " at offset " + std::to_string(tail.mended->offset) + "; check the disk";
+    const std::string text = "repaired a flipped bit in the last batch of the write-ahead log: " + path +
+                             " at offset " + std::to_string(tail.mended->offset) + "; check the disk";
     if (log != nullptr) log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
   }
   if (Status s = directory.sync(file->get()); !s) return s;
   if (Status s = directory.sync_directory(); !s) return s;
-  uint64_t end = std::min(tail.header.segment_bytes, tail.offset + batch_limit(tail.header.segment_bytes));
+  uint64_t end = std::min(tail.header.segment_bytes, tail.offset + tail.header.max_batch_bytes());
   return directory.erase(sequence, tail.offset, end);
 }
 
 }  // namespace
-
-uint64_t max_entry_bytes(const Options& options) {
-  return batch_limit(options.segment_bytes) - kBatchFixed - kRecordFixed - 16;
-}
 
 Status Wal::create(const Runtime& runtime, const Options& options, const Metadata& metadata, const Base& base,
                    const raft::HardState& hard_state, std::unique_ptr<Wal>* out) {
@@ -87,7 +82,7 @@ Status Wal::create(const Runtime& runtime, const Options& options, const Metadat
   std::vector<uint64_t> segments, spares;
   if (Status s = directory.list(&segments, &spares); !s) return s;
   if (!segments.empty())
-    return Status(Code::kInvalid, options.directory + ": there is a write-ahead log already");
+    return Status(Code::kInvalid, options.directory + ": a write-ahead log already exists");
   for (uint64_t number : spares) (void)directory.remove_spare(number);
 
   Tail tail;
@@ -106,7 +101,8 @@ Status Wal::create(const Runtime& runtime, const Options& options, const Metadat
   header.segment_bytes = options.segment_bytes;
   header.first_batch = 1;
   header.state = tail.state;
-  if (Status s = directory.install(next_spare, &header, &file); !s) return s;
+  bool renamed = false;
+  if (Status s = directory.install(next_spare, &header, &renamed, &file); !s) return s;
   tail.offset = header.data_start();
   tail.sealed = true;
   tail.segments.push_back({1, options.segment_bytes, Index(0)});

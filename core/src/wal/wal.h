@@ -22,11 +22,13 @@
 //   append writes
 //              once more. Appends made before this answer came are refused with it, so that an append that
 //              succeeds always vouches for every one before it. Raft's own records (no entries, or one no-op)
-//              have the reserved spare segment and go on; they are refused only behind one that was refused.
+//              have the reserved spare segment and go on; they are refused only behind one that was refused,
+//              or where a copy-on-write file system has no space for a write into the segment.
 //   invalid    the batch contradicts the log or exceeds a limit; nothing was written.
 //   io         a write or sync failed: fail-stop. failed() is true, every waiting and later append answers
 //   io, the file
 //              is never written, synced or acknowledged from again. Only a restart (recover) gets out of it.
+// A lack of file descriptors is no error: appends wait, and the open is retried.
 #pragma once
 
 #include <memory>
@@ -79,8 +81,8 @@ struct Options {
   Clock* clock = nullptr;                     // times syncs, uncached; null: the executor's
 };
 
-// Largest things a log takes, by its segment size; one batch never exceeds half a segment.
-uint64_t max_entry_bytes(const Options& options);
+// The largest things a log takes. An entry that does not fit into half a segment gets a larger segment.
+constexpr uint64_t kMaxEntryBytes = 255 << 20;
 constexpr uint64_t kMaxBlobBytes = 256 << 10;  // each of members, metadata config
 
 // One append, made durable in this order: metadata, base, hard state, members, entries. Entries are
@@ -143,7 +145,8 @@ struct Stats {
       0;  // monotonic; the write in flight began then; 0: none is. For stall detection
   uint64_t segments = 0;
   uint64_t spares = 0;
-  uint64_t bytes_on_disk = 0;  // claimed by segments and spares
+  uint64_t bytes_on_disk = 0;       // claimed by segments and spares
+  uint64_t full_segment_bytes = 0;  // claimed by all segments but the last
   uint64_t rotations = 0;
   uint64_t inline_syncs = 0;
 };

@@ -17,6 +17,8 @@ namespace {
 constexpr uint64_t kEntryFixed = kRecordFixed + 16;
 constexpr size_t kSparesAhead = 2;
 constexpr uint64_t kClaimRetryNs = 1'000'000'000;
+constexpr uint64_t kOpenRetryNs = 50'000'000;
+constexpr uint64_t kWarningIntervalNs = 10'000'000'000;
 constexpr uint64_t kBytesKept = 1 << 20;  // of a batch's memory, for the next one
 
 uint64_t blob_bytes(const Batch& b) {
@@ -40,6 +42,7 @@ Writer::Writer(const Runtime& runtime, const Options& options, Ref<File> lock, R
       file_(std::move(file)),
       segments_(std::move(tail.segments)),
       segment_bytes_(tail.header.segment_bytes),
+      max_batch_bytes_(tail.header.max_batch_bytes()),
       salt_(tail.header.salt),
       offset_(tail.offset),
       next_batch_(tail.next_batch),
@@ -63,6 +66,7 @@ Stats Writer::stats() const {
   s.segments = segments_.size();
   s.spares = spares_.size();
   for (auto& segment : segments_) s.bytes_on_disk += segment.bytes;
+  s.full_segment_bytes = s.bytes_on_disk - segments_.back().bytes;
   s.bytes_on_disk += spares_.size() * options_.segment_bytes;
   return s;
 }
@@ -79,6 +83,27 @@ void Writer::offload(Lane lane, Work work, UniqueFunction<void(const Status&)> d
       [self = shared_from_this(), status, done = std::move(done)]() mutable {
         if (!self->closed_) done(*status);
       });
+}
+
+void Writer::offload_retrying(Lane lane, Work work, UniqueFunction<void(const Status&)> done) {
+  auto shared = std::make_shared<Work>(std::move(work));
+  auto attempt = [shared] { return (*shared)(); };
+  offload(lane, attempt, [this, lane, shared, done = std::move(done)](const Status& s) mutable {
+    if (s.code() != Code::kBusy) return done(s);
+    if (runtime_.log != nullptr && now() >= next_warning_ns_) {
+      next_warning_ns_ = now() + kWarningIntervalNs;
+      const std::string text = std::string("the write-ahead log is waiting for a free file descriptor: ") +
+                               s.text() + "; raise the limit on open files";
+      runtime_.log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
+    }
+    Executor& executor = *runtime_.executor;
+    executor.at(executor.clock().monotonic_ns() + kOpenRetryNs,
+                [weak = weak_from_this(), lane, shared, done = std::move(done)]() mutable {
+                  const auto self = weak.lock();
+                  if (self && !self->closed_)
+                    self->offload_retrying(lane, std::move(*shared), std::move(done));
+                });
+  });
 }
 
 void Writer::answer(AppendDone done, Status status) {
@@ -163,7 +188,7 @@ const char* Writer::blob_objection(const Batch& b) const {
         b.base ? &b.base->members : nullptr, b.base ? &b.base->directory : nullptr,
         b.members ? &*b.members : nullptr}) {
     if (s == nullptr) continue;
-    if (s->size() > kMaxBlobBytes) return "a text of the metadata, base or members is too long";
+    if (s->size() > kMaxBlobBytes) return "a field of the metadata, base or members is too long";
     n += s->size();
   }
   if (n == 0) return nullptr;
@@ -186,9 +211,7 @@ const char* Writer::objection(const Request& r) const {
   Position before = state_.terms.last();
   for (size_t i = 0; i < b.entries.size(); ++i) {
     const raft::Entry& e = b.entries[i];
-    // The next segment has that size; prepare() begins one where this one is of a time of smaller requests.
-    if (kEntryFixed + e.data.size() + kBatchFixed > batch_limit(options_.segment_bytes))
-      return "an entry is too long";
+    if (e.data.size() > kMaxEntryBytes) return "an entry is too long";
     if (i > 0 && e.index != before.index + 1) return "entries that are not contiguous";
     if (i > 0 && e.term < before.term) return "an entry of a lower term than the one before it";
     before = {e.index, e.term};
@@ -207,11 +230,11 @@ uint64_t Writer::front_bytes(const Request& r) const {
   uint64_t n = kBatchFixed;
   if (!r.begun) n += blob_bytes(r.batch);
   if (r.start.index.value != 0) n += kRecordFixed + 16;
-  uint64_t limit = std::min(options_.batch_bytes, batch_limit(segment_bytes_));
+  uint64_t limit = std::min(options_.batch_bytes, max_batch_bytes_);
   for (size_t i = r.written; i < r.batch.entries.size(); ++i) {
     uint64_t entry = kEntryFixed + r.batch.entries[i].data.size();
     bool alone = n == kBatchFixed;
-    if (padded(n + entry) > (alone || i == r.written ? batch_limit(segment_bytes_) : limit)) break;
+    if (padded(n + entry) > (alone || i == r.written ? max_batch_bytes_ : limit)) break;
     n += entry;
   }
   return padded(n);
@@ -232,10 +255,10 @@ void Writer::pump() {
 // True when the front of the queue can be written now; otherwise something is under way that ends in pump().
 bool Writer::prepare(const Request& front) {
   const std::vector<raft::Entry>& entries = front.batch.entries;
-  const bool outgrown =
-      front.written < entries.size() &&
-      padded(kBatchFixed + kEntryFixed + entries[front.written].data.size()) > batch_limit(segment_bytes_) &&
-      segment_bytes_ < options_.segment_bytes;
+  const uint64_t next_entry_batch =
+      front.written < entries.size() ? padded(kBatchFixed + kEntryFixed + entries[front.written].data.size())
+                                     : 0;
+  const bool outgrown = next_entry_batch > max_batch_bytes_;
   // Never behind nothing: a segment holds a batch at least.
   bool full = outgrown || front_bytes(front) > room() || (!sealed_ && buggify("wal: a segment ends early"));
   size_t needed = (full ? 1 : 0) + (front.own() ? 0 : 1);
@@ -244,7 +267,7 @@ bool Writer::prepare(const Request& front) {
     return false;
   }
   if (full) {
-    rotate();
+    rotate(next_entry_batch);
     return false;
   }
   if (!zeroing_ || offset_ + front_bytes(front) <= zeroing_from_) return true;
@@ -259,7 +282,7 @@ bool Writer::prepare(const Request& front) {
 void Writer::make_spare() {
   busy_ = true;
   uint64_t number = next_spare_++;
-  offload(
+  offload_retrying(
       Lane::kWal,
       [d = directory_, number, n = options_.segment_bytes] {
         if (buggify("wal: no space for a moment")) return Status(Code::kNoSpace, "no space for a moment");
@@ -267,30 +290,36 @@ void Writer::make_spare() {
       },
       [this, number](const Status& s) {
         busy_ = false;
-        // Whatever the reason (no space, inodes or descriptors left): nothing was written, and later it may
+        // Whatever the reason (no space or no inodes left): nothing was written, and later it may
         // succeed.
         if (s.ok())
           spares_.push_back({number, false});
         else
-          refuse_all(std::string("no room for another segment: ") + s.text());
+          refuse_all(std::string("cannot create another segment: ") + s.text());
         pump();
       });
 }
 
-void Writer::rotate() {
+// Begins a segment that can take a batch of `batch_bytes`.
+void Writer::rotate(uint64_t batch_bytes) {
   busy_ = true;
   Spare spare = spares_.front();
   spares_.pop_front();
   auto header = std::make_shared<SegmentHeader>();
   header->sequence = segments_.back().sequence + 1;
   header->segment_bytes = options_.segment_bytes;
+  // Entries come from the leader, whose request limit may be higher than this member's.
+  if (batch_bytes > kMaxBatchBytes) header->version = kLargeBatchVersion;
+  if (batch_bytes > header->max_batch_bytes()) header->segment_bytes += padded(2 * batch_bytes, kHeaderPage);
   header->first_batch = next_batch_;
   header->state = state_;
   auto file = std::make_shared<Ref<File>>();
   waiting_since_ = now();
-  offload(
+  offload_retrying(
       Lane::kWal,
-      [d = directory_, spare, header, file] { return d.install(spare.number, header.get(), file.get()); },
+      [d = directory_, spare, header, file, renamed = false]() mutable {
+        return d.install(spare.number, header.get(), &renamed, file.get());
+      },
       [this, spare, header, file](const Status& s) {
         busy_ = false;
         waiting_since_ = 0;
@@ -305,10 +334,11 @@ void Writer::rotate() {
         file_ = std::move(*file);
         segments_.push_back({header->sequence, header->segment_bytes, Index(0)});
         segment_bytes_ = header->segment_bytes;
+        max_batch_bytes_ = header->max_batch_bytes();
         salt_ = header->salt;
         offset_ = header->data_start();
         sealed_ = true;
-        zeroed_to_ = spare.written ? segment_bytes_ : offset_;
+        zeroed_to_ = spare.written ? options_.segment_bytes : offset_;
         zeroing_ = false;
         maintain();
         pump();
@@ -320,6 +350,8 @@ void Writer::rotate() {
 
 void Writer::write_batch() {
   auto write = std::make_shared<Write>();
+  state_before_batch_ = state_;
+  write->was_sealed = sealed_;
   gather(write.get());
   busy_ = true;
   waiting_since_ = now();
@@ -373,7 +405,7 @@ bool Writer::put(Request* r, Write* write, uint64_t left) {
     if (b.hard_state) out.hard_state(*b.hard_state), state_.hard_state = *b.hard_state;
     if (b.members) out.members(*b.members), state_.members = *b.members;
   }
-  uint64_t most = std::min(left, batch_limit(segment_bytes_));
+  uint64_t most = std::min(left, max_batch_bytes_);
   uint64_t limit = std::min(most, options_.batch_bytes);
   for (; r->written < b.entries.size(); ++r->written) {
     const raft::Entry& e = b.entries[r->written];
@@ -392,6 +424,7 @@ bool Writer::put(Request* r, Write* write, uint64_t left) {
 void Writer::perform(Write* write) {
   finish_batch(&write->bytes, write->header);
   write->status = write->file->write_at(write->header.offset, {write->bytes.data(), write->bytes.size()});
+  write->no_space = write->status.code() == Code::kNoSpace;
   if (!write->status || QUORATE_MUTANT(22)) return;
   uint64_t began = now();
   write->status = directory_.sync(write->file.get());
@@ -412,9 +445,24 @@ void Writer::run_write(std::shared_ptr<Write> write) {
       Lane::kWal, [self = shared_from_this(), write] { self->perform(write.get()); }, finish);
 }
 
+// On a copy-on-write file system even a write into preallocated space can run out of space. No sync has
+// failed, so the file is still sound. The next batch takes this one's number and offset and overwrites its
+// header; until then recovery sees a torn tail.
+void Writer::undo_write(Write* write) {
+  state_ = state_before_batch_;
+  sealed_ = write->was_sealed;
+  offset_ = write->header.offset;
+  next_batch_ = write->header.number;
+  full_text_ = write->status.text();
+  for (Answer& a : write->answers) refuse_unwritten(std::move(a.done));
+  refuse_all(write->status.text());
+  pump();
+}
+
 void Writer::finish_write(Write* write) {
   busy_ = false;
   waiting_since_ = 0;
+  if (write->no_space) return undo_write(write);
   if (!write->status.ok()) {
     fail(write->status);
     for (Answer& a : write->answers)
@@ -484,10 +532,15 @@ void Writer::recycle_front() {
   bool keep = spares_.size() < kSparesAhead && front.bytes == options_.segment_bytes &&
               !buggify("wal: a segment is removed instead of recycled");
   uint64_t number = next_spare_++;
-  offload(
+  offload_retrying(
       Lane::kBulk,
-      [d = directory_, front, keep, number] {
-        return keep ? d.recycle(front.sequence, number) : d.remove_segment(front.sequence);
+      [d = directory_, front, keep, number, gone = false]() mutable {
+        if (!gone) {
+          if (Status s = keep ? d.recycle(front.sequence, number) : d.remove_segment(front.sequence); !s)
+            return s;
+          gone = true;
+        }
+        return d.sync_directory();
       },
       [this, keep, number](const Status& s) {
         recycling_ = false;

@@ -61,6 +61,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
     Position last;  // of the log once it is durable
     Position start;
     Status status;
+    bool no_space = false;    // the write was refused, and no sync was attempted
+    bool was_sealed = false;  // the log before this batch
     uint64_t sync_ns = 0;
   };
   struct Spare {
@@ -73,12 +75,13 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void pump();
   bool prepare(const Request& front);
   void make_spare();
-  void rotate();
+  void rotate(uint64_t batch_bytes);
   void write_batch();
   void gather(Write* write);
   bool put(Request* request, Write* write, uint64_t left);
   void run_write(std::shared_ptr<Write> write);
   void finish_write(Write* write);
+  void undo_write(Write* write);
   void perform(Write* write);
 
   const char* objection(const Request& request) const;
@@ -92,6 +95,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void answer(AppendDone done, Status status);
   // Runs `work` on the lane, then `done` with its answer on the loop unless closed meanwhile.
   void offload(Lane lane, Work work, UniqueFunction<void(const Status&)> done);
+  // The same, but `work` is repeated after a pause for as long as it finds no free file descriptor.
+  void offload_retrying(Lane lane, Work work, UniqueFunction<void(const Status&)> done);
 
   // Beside the log's end.
   void maintain();
@@ -110,6 +115,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   plugin::Ref<File> file_;
   std::deque<SegmentInfo> segments_;
   uint64_t segment_bytes_;
+  uint64_t max_batch_bytes_;  // in the current segment
   uint64_t salt_;
   uint64_t offset_;
   uint64_t next_batch_;
@@ -117,7 +123,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
   std::deque<Spare> spares_;
   uint64_t next_spare_;
 
-  LogState state_;  // accepted
+  LogState state_;               // accepted
+  LogState state_before_batch_;  // for undo_write()
   Position durable_;
   Index durable_start_;
   Index released_;
@@ -132,6 +139,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
   uint64_t refusals_unanswered_ = 0;
   std::string full_text_;
   uint64_t waiting_since_ = 0;
+
+  uint64_t next_warning_ns_ = 0;
 
   bool start_queued_ = false;
   bool recycling_ = false;
