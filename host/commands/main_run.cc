@@ -106,8 +106,7 @@ class Run {
     LoopOptions loop;
     loop.log = host_log_;
     executor_ = std::make_unique<AsioExecutor>(loop);
-    peer_limits_ = peer_limits(config_.node.max_request_bytes, config_.peer_silence_ns,
-                               config_.node.election_ms * 1'000'000);
+    peer_limits_ = peer_limits(config_.peer_silence_ns, config_.node.election_ms * 1'000'000);
     dialer_ = std::make_unique<PeerDialer>(executor_.get(), peer_transport(), peer_limits_,
                                            plugin_config_.peer_transport);
     dialer_->secure_with(channel_.get());

@@ -1,7 +1,6 @@
 #include "host/commands/peer_dialer.h"
 
-#include <algorithm>
-
+#include "base/limits.h"
 #include "host/config/config_urls.h"
 #include "peer/link.h"
 
@@ -10,13 +9,13 @@ namespace quorate::host {
 using plugin::Code;
 using plugin::Status;
 
-PeerLimits peer_limits(uint64_t max_request_bytes, uint64_t silence_ns, uint64_t election_ns) {
+PeerLimits peer_limits(uint64_t silence_ns, uint64_t election_ns) {
   constexpr uint64_t kMiB = 1u << 20;
-  constexpr uint64_t kMostOfMessage = (uint64_t{1} << 31) - 1;
   PeerLimits limits;
   plugin::TransportLimits& t = limits.transport;
-  // A frame is sent when it is full, and its last message may be as large as the largest request.
-  t.max_receive_message = std::min(kMostOfMessage, max_request_bytes + peer::kFullFrameBytes + 4 * kMiB);
+  // A frame is sent when it is full, and its last message may be as large as the largest request that any
+  // member accepts. This member's own --max-request-bytes says nothing about that.
+  t.max_receive_message = kRequestCeilingBytes + peer::kFullFrameBytes + 4 * kMiB;
   // One question after a fifth of the time, and the rest for the answer.
   t.keepalive_interval_ns = silence_ns / 5;
   t.keepalive_timeout_ns = silence_ns - t.keepalive_interval_ns;

@@ -18,7 +18,7 @@ struct PeerLimits {
 
 // `silence_ns`: how long a member may say nothing before its connection is given up. `election_ns`: the
 // election timeout, from which the patience of a dial follows as in etcd.
-PeerLimits peer_limits(uint64_t max_request_bytes, uint64_t silence_ns, uint64_t election_ns);
+PeerLimits peer_limits(uint64_t silence_ns, uint64_t election_ns);
 
 class PeerDialer final : public Dialer {
  public:

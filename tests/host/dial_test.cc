@@ -3,6 +3,7 @@
 #include <condition_variable>
 #include <mutex>
 
+#include "base/limits.h"
 #include "host/commands/peer_dialer.h"
 #include "host/net/resolver.h"
 #include "net_fixture.h"
@@ -199,7 +200,7 @@ TEST_F(DialTest, PeersAreReachedByTheirUrls) {
   ListenOptions on_path;
   on_path.address = path;
   listen(on_path);
-  PeerDialer dialer(&loop, transport.get(), peer_limits(1 << 20, 5'000 * kMs, 1'000 * kMs));
+  PeerDialer dialer(&loop, transport.get(), peer_limits(5'000 * kMs, 1'000 * kMs));
   const auto dial = [&](const std::string& url, Outcome* outcome) {
     dialer.dial(
         url, plugin::Lane::kControl, nullptr,
@@ -235,8 +236,8 @@ TEST_F(DialTest, PeersAreReachedByTheirUrls) {
 // Peers carry what the largest request needs, and wait for each other however full the clients have made the
 // host.
 TEST_F(DialTest, PeersHaveRoomOfTheirOwn) {
-  constexpr uint64_t kRequest = 100u << 20;
-  const PeerLimits limits = peer_limits(kRequest, 5'000 * kMs, 1'000 * kMs);
+  constexpr uint64_t kRequest = kRequestCeilingBytes;
+  const PeerLimits limits = peer_limits(5'000 * kMs, 1'000 * kMs);
   EXPECT_GT(limits.transport.max_receive_message, kRequest);
   EXPECT_GT(limits.budget, 2 * kRequest);
   EXPECT_EQ(limits.transport.keepalive_interval_ns + limits.transport.keepalive_timeout_ns, 5'000 * kMs);
@@ -264,7 +265,7 @@ TEST_F(DialTest, OfferedConnectionsAreCalledOn) {
   ListenOptions members;
   members.role = plugin::ListenerRole::kPeer;
   const std::string url = "http://" + listen(members);
-  PeerDialer dialer(&loop, transport.get(), peer_limits(1 << 20, 5'000 * kMs, 1'000 * kMs));
+  PeerDialer dialer(&loop, transport.get(), peer_limits(5'000 * kMs, 1'000 * kMs));
   dialer.use(net.get());
   constexpr uint64_t kSelf = 0xfedcba9876543210;
   std::vector<std::string> over;
@@ -338,7 +339,7 @@ TEST_F(DialTest, TransportsThatDoNotMatchAreNamedOnBothSides) {
   Echo other;
   other.preface = "PRI * HTTP/2.0\r\n\r\n";
   auto grpc = plugin::make<EchoTransport>(&other);
-  PeerDialer dialer(&loop, grpc.get(), peer_limits(1 << 20, 5'000 * kMs, 1'000 * kMs), "transport-grpc");
+  PeerDialer dialer(&loop, grpc.get(), peer_limits(5'000 * kMs, 1'000 * kMs), "transport-grpc");
   dialer.use(net.get());
   std::string why;
   for (int i = 0; i < 20; ++i) {
@@ -374,7 +375,7 @@ TEST_F(DialTest, TransportsThatDoNotMatchAreNamedOnBothSides) {
 // It tries again and again, and says so as often as it finds right.
 TEST_F(DialTest, WhoDialsAloneSaysWhatWentWrong) {
   const std::string bound = listen_for_members();
-  PeerDialer dialer(&loop, transport.get(), peer_limits(1 << 20, 5'000 * kMs, 1'000 * kMs));
+  PeerDialer dialer(&loop, transport.get(), peer_limits(5'000 * kMs, 1'000 * kMs));
   dialer.use(net.get());
   EchoSession* session = nullptr;
   std::string why;
