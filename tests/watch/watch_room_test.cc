@@ -1,6 +1,8 @@
 // What else a client reads over the connection of its watches.
 #include <gtest/gtest.h>
 
+#include <map>
+
 #include "support/fake_connection.h"
 #include "watch/watch_client.h"
 
@@ -63,6 +65,52 @@ TEST_F(WatchRoom, EventsWaitUntilOtherStreamsWereRead) {
   }
   EXPECT_EQ(of_a, "12");
   EXPECT_EQ(of_b, "123");
+}
+
+// 4 MiB is the default receive limit of gRPC clients.
+TEST(WatchResponses, RevisionsAreNotJoinedBeyondFourMiB) {
+  NodeRig rig("memory", 3);
+  rig.options.max_request_bytes = 32u << 20;
+  ASSERT_TRUE(rig.start().ok());
+  WatchClient client(rig);
+  const std::string value(280'000, 'v');  // with the previous values, the fourth revision crosses the limit
+  rig.put("a", value);
+  const int64_t first = rig.put("b", value) + 1;
+  for (bool fragment : {false, true})
+    client.create({.key = "a", .range_end = "c", .prev_kv = true, .fragment = fragment});
+  // Each revision has two events, and all of them are applied in one loop iteration.
+  const api::PutRequest puts[] = {{.key = "a", .value = value}, {.key = "b", .value = value}};
+  wire::Arena arena;
+  api::TxnRequest txn;
+  for (const api::PutRequest& put : puts) {
+    api::RequestOp op;
+    op.set_request_put(&put);
+    txn.success.push_back(arena, op);
+  }
+  constexpr int64_t kRevisions = 16;
+  std::vector<plugin::Ref<ClientCall>> calls;
+  for (int64_t i = 0; i < kRevisions; ++i) calls.push_back(rig.call("/etcdserverpb.KV/Txn", txn, false));
+  std::map<int64_t, int64_t> events;  // by watcher
+  const auto read_all = [&] {
+    for (int round = 0; round < 100; ++round) {
+      rig.executor.advance(kSecond / 10);
+      while (client.has_response()) {
+        const auto r = client.take();
+        EXPECT_LE(client.response_bytes(), 4u << 20);
+        for (const api::Event& e : r.events) EXPECT_EQ(e.kv->mod_revision, first + events[r.watch_id]++ / 2);
+        EXPECT_TRUE(r.fragment || events[r.watch_id] % 2 == 0) << "a revision is split";
+        EXPECT_TRUE(!r.fragment || r.watch_id == 1);
+      }
+      client.read_on();
+    }
+  };
+  read_all();
+  // These catch up: from history, and from the events that are still in memory.
+  for (bool previous : {true, false})
+    client.create({.key = "a", .range_end = "c", .start_revision = first, .prev_kv = previous});
+  read_all();
+  ASSERT_EQ(events.size(), 4u);
+  for (const auto& [id, count] : events) EXPECT_EQ(count, 2 * kRevisions) << id;
 }
 
 }  // namespace

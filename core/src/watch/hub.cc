@@ -34,6 +34,12 @@ EventRef pack(std::span<const EventRef> events, bool previous) {
   return packed;
 }
 
+// An event above Options::pending_bytes is only ever sent in pieces, from history. Another member may have
+// accepted a value that exceeds the memory budget of this member's connections.
+uint64_t size_for(const Watcher& w, const EncodedEvent& event) {
+  return (w.previous ? event.with_previous : event.plain).size();
+}
+
 // Of the bytes of a range those that most have not.
 uint64_t long_part(uint64_t bytes) {
   constexpr uint64_t kUsual = 1024;
@@ -217,7 +223,8 @@ void Hub::forget_recent() {
 void Hub::offer(Watcher& w, const EventRef& event, const std::function<bool(EncodedEvent&)>& add_previous) {
   if (event->is_delete ? !w.wants_deletes : !w.wants_puts) return;
   const bool fits = !w.stream->blocked_ && !has_too_much(w) && !buggify("watch: a watcher falls behind") &&
-                    (!w.previous || !event->with_previous.empty() || add_previous(*event));
+                    (!w.previous || !event->with_previous.empty() || add_previous(*event)) &&
+                    size_for(w, *event) <= options_.pending_bytes;
   if (fits) return owe(w, event);
   if (QUORATE_MUTANT(49)) return;
   // A revision goes whole or not at all: what is pending of this one waits for history, too.
@@ -230,7 +237,7 @@ void Hub::offer(Watcher& w, const EventRef& event, const std::function<bool(Enco
 void Hub::owe(Watcher& w, const EventRef& event) {
   // Who takes part in a scan is sent nothing before the last revision is whole.
   const bool first = w.pending.empty() && !w.scanning;
-  w.pending.push_back(event, (w.previous ? event->with_previous : event->plain).size());
+  w.pending.push_back(event, size_for(w, *event));
   if (const std::span<const EventRef> many = w.pending.to_pack(); !many.empty()) {
     auto same = std::find_if(packs_.begin(), packs_.end(), [&](const Pack& pack) {
       return pack.previous == w.previous &&
@@ -367,7 +374,9 @@ bool Hub::from_recent(Watcher& w) {
   };
   if (w.previous) {
     for (auto at = begin; at != recent_.end(); ++at) {
-      if (wanted(*at) && at->event->with_previous.empty()) return false;  // only history knows
+      if (!wanted(*at)) continue;
+      if (at->event->with_previous.empty()) return false;  // only history knows
+      if (size_for(w, *at->event) > options_.pending_bytes) return false;
     }
   }
   sync(w);

@@ -30,6 +30,24 @@ constexpr int64_t kIdBytes = 48;  // of one that a compaction ended: less than i
 // Room for a response's head without a second allocation: the longest header, and what the writer reserves
 // ahead.
 constexpr size_t kHeadBytes = 96;
+// The events of one response. With its head they stay within 4 MiB, the default receive limit of gRPC
+// clients.
+constexpr uint64_t kMaxJoinedBytes = (4u << 20) - kHeadBytes;
+
+// Where the response that begins with events[begin] ends. It has at least one revision, whatever its size; if
+// the watcher asked for fragments, at least one event.
+size_t end_of_response(const Watcher& w, size_t begin, uint64_t fragment_bytes) {
+  const std::vector<EventRef>& events = w.pending.events();
+  const uint64_t limit = w.fragment ? std::min(fragment_bytes, kMaxJoinedBytes) : kMaxJoinedBytes;
+  uint64_t size = 0;
+  size_t cut = begin;  // the last place where the response may end
+  for (size_t at = begin; at < events.size(); ++at) {
+    if (w.fragment || (at > begin && events[at]->revision != events[at - 1]->revision)) cut = at;
+    size += (w.previous ? events[at]->with_previous : events[at]->plain).size();
+    if (size >= limit && cut > begin) return cut;
+  }
+  return events.size();
+}
 
 }  // namespace
 
@@ -224,15 +242,9 @@ void Stream::send_events(Watcher& w) {
   while (at < events.size()) {
     message.clear();
     message.emplace_back();  // the head, once it is known whether this is all
-    uint64_t size = 0;
-    for (; at < events.size(); ++at) {
-      const plugin::Buffer& event = w.previous ? events[at]->with_previous : events[at]->plain;
-      if (w.fragment && message.size() > 1 && size + event.size() >= hub_.options_.max_response_bytes) break;
-      if (QUORATE_MUTANT(41) && message.size() > 1) break;
-      size += event.size();
-      message.push_back(event);
-    }
-    message[0] = head_of_events(w, at < events.size());
+    const size_t end = QUORATE_MUTANT(41) ? at + 1 : end_of_response(w, at, hub_.options_.max_response_bytes);
+    for (; at < end; ++at) message.push_back(w.previous ? events[at]->with_previous : events[at]->plain);
+    message[0] = head_of_events(w, w.fragment && at < events.size());
     sink_.send({message.data(), message.size()});
     ++hub_.messages_in_round_;
   }
