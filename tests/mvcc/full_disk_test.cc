@@ -113,5 +113,62 @@ TEST_F(FullDisk, IsTriedAgainWhenWhatWasKeptHasRoom) {
   rig_.drop();
 }
 
+TEST_F(FullDisk, AReadWaitsWhileTheEngineLacksFileDescriptors) {
+  for (int i = 0; i < 40; ++i)
+    rig_.put("key" + std::to_string(i), std::string(60'000, 'v'));  // beyond the cache
+  rig_.settle();
+  rig_.disk->write_error = rig_.disk->open_error = Code::kBusy;
+  rig_.disk->write_errors = 1;
+  rig_.disk->open_errors = 3;
+  rig_.put("more", "x");
+  rig_.executor.advance(100'000'000);
+  ASSERT_EQ(rig_.disk->open_errors, 2u);
+  ModelQuery query;
+  query.key = "key0";
+  const ModelAnswer answer = rig_.range(query);
+  EXPECT_EQ(answer.error, ReadError::kNone) << rig_.last_text;
+  EXPECT_EQ(answer.records.size(), 1u);
+  EXPECT_EQ(rig_.disk->open_errors, 0u);
+}
+
+TEST(StoreSpace, CompactedRecordsLeaveTheCache) {
+  for (size_t size : {20, 1000, 100'000}) {
+    StoreRig rig;
+    rig.options.compaction_batch = 1000;
+    ASSERT_TRUE(rig.open().ok());
+    rig.put("stays", "x");
+    for (int i = 0; rig.store->cache_bytes() < 500'000; ++i)
+      rig.put("key" + std::to_string(i), std::string(size, 'v'));
+    rig.remove("key", "kez");
+    rig.compact(rig.store->revision());
+    rig.settle();
+    EXPECT_LE(rig.store->cache_bytes(), 128u << 10) << size;  // the two open slabs
+    ModelQuery query;
+    query.key = "stays";
+    EXPECT_EQ(rig.range(query).records.size(), 1u);
+  }
+}
+
+TEST(StoreSpace, TheSizeIsUpToDateWhenADefragmentationEnds) {
+  for (uint64_t seed = 0; seed < 20; ++seed) {
+    StoreRig rig(seed);
+    ASSERT_TRUE(rig.open().ok());
+    for (int i = 0; i < 40; ++i) {
+      rig.put("key", std::string(10'000, 'v'));
+      if (i == 30) rig.settle();
+    }
+    ASSERT_GT(rig.store->disk_size(), 300'000u);
+    rig.compact(rig.store->revision());
+    std::optional<uint64_t> size;
+    rig.store->compact_engine([] { return true; },
+                              [&](const plugin::Status& status) {
+                                EXPECT_TRUE(status.ok()) << status.text();
+                                size = rig.store->disk_size() + rig.store->retained_bytes();
+                              });
+    rig.settle();
+    EXPECT_LT(size.value_or(UINT64_MAX), 20'000u) << seed;
+  }
+}
+
 }  // namespace
 }  // namespace quorate::test

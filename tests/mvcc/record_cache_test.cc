@@ -32,5 +32,24 @@ TEST(RecordCache, NewRecordsOutliveTheirEvictionAndKeepLittleElse) {
     EXPECT_EQ(std::string(rooms[i].bytes, rooms[i].bytes + kSize), std::string(kSize, static_cast<char>(i)));
 }
 
+TEST(RecordCache, ASlabGoesWhenMostOfItIsDiscarded) {
+  constexpr uint64_t kSlab = 64 << 10, kPerSlab = 16;
+  RecordCache cache(16 * kSlab);
+  const std::string record(kSlab / kPerSlab, 'r');
+  std::vector<CacheRef> refs(3 * kPerSlab);
+  for (CacheRef& ref : refs) ref = cache.add({record.data(), record.size()});
+  for (uint64_t i = 0; i < 13; ++i) cache.discard(refs[kPerSlab + i], record.size());
+  EXPECT_EQ(cache.bytes(), 3 * kSlab);
+  cache.discard(refs[kPerSlab + 13], record.size());
+  EXPECT_EQ(cache.bytes(), 2 * kSlab);
+  for (uint64_t i = 0; i < refs.size(); ++i)
+    EXPECT_EQ(cache.find(refs[i]) == nullptr, i / kPerSlab == 1) << i;
+  // Eviction passes the gap, and old references stay stale.
+  for (uint64_t i = 0; i < 40 * kPerSlab; ++i)
+    ASSERT_NE(cache.find(cache.add({record.data(), record.size()})), nullptr);
+  EXPECT_EQ(cache.bytes(), 16 * kSlab);
+  for (CacheRef ref : refs) EXPECT_EQ(cache.find(ref), nullptr);
+}
+
 }  // namespace
 }  // namespace quorate::mvcc

@@ -79,13 +79,13 @@ TEST(EmptyAnswers, OfAnEngineAreErrors) {
     rig.disk = std::make_shared<FaultDisk>();
     rig.engine = plugin::make<EmptyEngine>(has_store);
     EXPECT_STREQ(rig.open().text(),
-                 has_store ? "the engine's store gave no view" : "the engine opened no store");
+                 has_store ? "the engine returned no read view" : "the engine's open() returned no store");
   }
 }
 
 // Who asks gets an error; what is done all the time waits until there is a view again.
 TEST_F(ScrubTest, AStoreThatGivesNoViewsAnyMoreFailsItsReaders) {
-  const std::string why = "the engine's store gave no view";
+  const std::string why = "the engine returned no read view";
   fill(40);
   stop();
   rig_.options.cache_bytes = 0;
@@ -152,7 +152,7 @@ TEST_F(ScrubTest, AStartNoticesALostLease) {
   EXPECT_NE(text_of_start().find("1 meta record where there should be 2"), std::string::npos);
   rig_.disk->live = good;
   meta()["\1lease/1"] = before[mvcc::kMetaKeyspace].at("\1lease/1");  // the second write was swallowed
-  EXPECT_NE(text_of_start().find("other leases"), std::string::npos);
+  EXPECT_NE(text_of_start().find("leases, members or alarms differ"), std::string::npos);
   rig_.disk->live = good;
   rig_.restart();
 }

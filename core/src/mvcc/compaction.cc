@@ -73,6 +73,7 @@ bool StoreImpl::compact_one(int64_t limit, uint32_t* dropped) {
   index_.trim(item.entry, item.due, [&](const KeyVersion& v) {
     writer_.batch().remove_record(RecordKey(v.mod, v.tombstone));
     logical_size_ -= logical_record_size(v);
+    cache_.discard(v.ref, v.record_size + kChecksumSize);
     ++*dropped;
   });
   return true;
@@ -99,7 +100,21 @@ void StoreImpl::when_scrubbed(Task done) {
 
 void StoreImpl::compact_engine(UniqueFunction<bool()> wanted, UniqueFunction<void(plugin::Status)> done) {
   engine_compactions_.push_back({std::move(wanted), std::move(done)});
-  if (engine_compactions_.size() == 1) compact_next_range();
+  if (engine_compactions_.size() == 1) begin_engine_compaction(state_.compacted);
+}
+
+// The engine can only free what it was told to remove. So the removals of a compaction up to `compacted` are
+// finished and synced first, except those that a running read holds back.
+void StoreImpl::begin_engine_compaction(int64_t compacted) {
+  const int64_t limit = std::min(compacted, pins_.oldest());
+  const auto is_due = [limit](const std::deque<Superseded>& queue) {
+    return !queue.empty() && queue.front().due <= limit;
+  };
+  if (compaction_timer_ == 0 || (doomed_.empty() && !is_due(superseded_) && !is_due(buried_)))
+    return writer_.sync_now([this] { compact_next_range(); });
+  constexpr uint64_t kPollNs = 10'000'000;
+  runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + kPollNs,
+                        guarded([this, compacted] { begin_engine_compaction(compacted); }));
 }
 
 // An engine cannot be told to stop halfway, and all of it may take minutes: so it is given one range of
@@ -144,8 +159,7 @@ void StoreImpl::compact_next_range() {
         guarded([this, job] {
           job->handle = EngineWriter::Handle();
           if (job->status.ok() && !job->is_last) return compact_next_range();
-          writer_.refresh_disk_size();
-          end_engine_compaction(job->status);
+          writer_.refresh_disk_size([this, job] { end_engine_compaction(job->status); });
         }));
   });
 }
@@ -155,7 +169,7 @@ void StoreImpl::end_engine_compaction(const plugin::Status& status) {
   engine_compactions_.pop_front();
   const bool more = !engine_compactions_.empty();  // what `done` asks for begins by itself
   done(status);
-  if (more) compact_next_range();
+  if (more) begin_engine_compaction(state_.compacted);
 }
 
 }  // namespace quorate::mvcc

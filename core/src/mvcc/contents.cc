@@ -65,7 +65,7 @@ std::string describe_difference(const Tally& expected, const Tally& found) {
   if (find_record(missing, &revision)) return "the engine has no record of " + describe(revision);
   if (find_record(needless, &revision))
     return "the engine still has the record of " + describe(revision) + ", which was removed";
-  if (expected.count == found.count) return "the engine holds other records than it was given";
+  if (expected.count == found.count) return "the engine's records differ from those written";
   return "the engine holds " + entries(found.count, "record") + " where " + std::to_string(expected.count) +
          " were written";
 }
@@ -73,7 +73,7 @@ std::string describe_difference(const Tally& expected, const Tally& found) {
 std::string describe_difference(const Contents& expected, const Contents& found) {
   if (expected.records != found.records) return describe_difference(expected.records, found.records);
   if (expected.meta == found.meta) return {};
-  return "the engine holds other leases, members or alarms than it was given: " +
+  return "the engine's leases, members or alarms differ from those written: " +
          entries(found.meta.count, "meta record") + " where there should be " +
          std::to_string(expected.meta.count);
 }

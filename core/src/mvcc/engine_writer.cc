@@ -93,7 +93,7 @@ plugin::Status EngineWriter::open_engine(plugin::Ref<plugin::Store>* store) {
   plugin::Store* out = nullptr;
   plugin::Status status = engine_->open(info, sink_.get(), &out);
   if (!status.ok()) return status;
-  if (out == nullptr) return plugin::Status(plugin::Code::kInternal, "the engine opened no store");
+  if (out == nullptr) return plugin::Status(plugin::Code::kInternal, "the engine's open() returned no store");
   *store = plugin::Ref<plugin::Store>::adopt(out);
   if (limits_.load) status = limits_.load(out);
   if (status.ok()) return status;
@@ -124,7 +124,7 @@ class AnySink final : public plugin::ReadSink {
 plugin::Status EngineWriter::open_view(plugin::Store* store, plugin::Ref<plugin::ReadView>* out) {
   plugin::Status status = store->new_read_view(out->out());
   if (!status.ok() || *out) return status;
-  return plugin::Status(plugin::Code::kInternal, "the engine's store gave no view");
+  return plugin::Status(plugin::Code::kInternal, "the engine returned no read view");
 }
 
 plugin::Status EngineWriter::read_state(plugin::Store* store, State* state, bool* fresh) {
@@ -350,16 +350,37 @@ void EngineWriter::start_sync() {
         job->status = job->store->sync(number);
         job->disk_size = job->store->approximate_size();
       },
-      guarded([this, job, number = written_number_] {
+      guarded([this, job, number = written_number_, refreshes = size_refreshes_] {
         syncing_ = false;
-        disk_size_ = job->disk_size;
+        // A size that was read before a defragmentation ended must not replace the one read after it.
+        if (refreshes == size_refreshes_)
+          disk_size_ = job->disk_size;
+        else
+          refresh_disk_size([] {});
         // A sync on a handle that was found bad meanwhile proves nothing: what it has is learnt by reopening.
         if (job->status.ok() && !poisoned_)
           on_durable(number);
         else if (!job->status.ok())
           fail(job->status);
         arm_sync();
+        for (Task& task : std::exchange(after_sync_, {})) task();
       }));
+}
+
+void EngineWriter::sync_now(Task done) {
+  if (state_ != EngineState::kHealthy) return done();
+  flush();
+  when_written_or_full([this, done = std::move(done)](bool) mutable {
+    if (!syncing_) return sync_written(std::move(done));
+    // The sync in flight may have begun before the last write.
+    after_sync_.emplace_back([this, done = std::move(done)]() mutable { sync_written(std::move(done)); });
+  });
+}
+
+void EngineWriter::sync_written(Task done) {
+  if (written_number_ > synced_number_) start_sync();
+  if (!syncing_) return done();
+  after_sync_.push_back(std::move(done));
 }
 
 void EngineWriter::on_durable(uint64_t number) {
@@ -394,14 +415,17 @@ void EngineWriter::free_later(std::unique_ptr<WriteBatch> batch) {
     if (slot.held && slot.batch) largest_held_ = std::max(largest_held_, slot.batch->bytes());
 }
 
-void EngineWriter::refresh_disk_size() {
-  with_engine([this](Handle handle) {
-    if (handle.get() == nullptr) return;
+void EngineWriter::refresh_disk_size(Task done) {
+  with_engine([this, done = std::move(done)](Handle handle) mutable {
+    if (handle.get() == nullptr) return done();
     auto job = std::make_shared<std::pair<Handle, uint64_t>>(std::move(handle), 0);
     runtime_.executor->offload(
-        Lane::kBulk, [job] { job->second = job->first.get()->approximate_size(); }, guarded([this, job] {
+        Lane::kBulk, [job] { job->second = job->first.get()->approximate_size(); },
+        guarded([this, job, done = std::move(done)]() mutable {
           disk_size_ = job->second;
+          ++size_refreshes_;
           job->first = Handle();
+          done();
         }));
   });
 }
@@ -467,7 +491,7 @@ void EngineWriter::try_reopen() {
         uint64_t free = 0;
         if (job->store && job->space_needed != 0 && runtime_.files != nullptr &&
             runtime_.files->free_space(directory_.c_str(), &free).ok() && free < job->space_needed) {
-          job->status = plugin::Status(plugin::Code::kNoSpace, "too few bytes are free");
+          job->status = plugin::Status(plugin::Code::kNoSpace, "not enough free disk space");
           return;
         }
         if (job->store) (void)job->store->close();
@@ -487,10 +511,11 @@ void EngineWriter::try_reopen() {
 void EngineWriter::on_reopened(Job& job) {
   reopening_ = false;
   store_ = std::move(job.store);
+  lacks_descriptors_ = job.status.code() == plugin::Code::kBusy;
   if (job.written == 0) {
     // What is damaged does not mend itself: whoever has others takes their state. Alone it is tried again.
     if (job.status.code() == plugin::Code::kCorruption)
-      report_damage("the engine cannot be opened again: " + std::string(job.status.text()));
+      report_damage("the engine cannot be reopened: " + std::string(job.status.text()));
     fail(job.status);
   } else {
     uint64_t oldest = kept_.empty() ? filling_->number() : kept_.front().batch->number();
@@ -538,6 +563,11 @@ void EngineWriter::with_engine(UniqueFunction<void(Handle)> use) {
     ++handles_;
   }
   use(std::move(handle));
+}
+
+plugin::Status EngineWriter::not_open() const {
+  return plugin::Status(lacks_descriptors_ ? plugin::Code::kBusy : plugin::Code::kIo,
+                        "the engine is not open: " + why_);
 }
 
 bool EngineWriter::find(Revision revision, plugin::ByteView* record) const {

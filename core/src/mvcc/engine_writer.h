@@ -118,6 +118,8 @@ class EngineWriter {
   void when_written_or_full(UniqueFunction<void(bool written)> done);
   // Makes that happen soon.
   void flush();
+  // Writes and syncs everything up to this moment, then calls `done`; also calls it if the engine fails to.
+  void sync_now(Task done);
 
   EngineState state() const { return state_; }
   const std::string& why() const { return why_; }
@@ -128,7 +130,10 @@ class EngineWriter {
   }
   Index synced_index() const { return synced_index_; }
   uint64_t disk_size() const { return disk_size_; }
-  void refresh_disk_size();  // later
+  // Calls `done` once disk_size() is up to date, or at once if the engine is not open.
+  void refresh_disk_size(Task done);
+  // Why a Handle has no store: busy if the engine is waiting for file descriptors, otherwise io.
+  plugin::Status not_open() const;
 
  private:
   enum class Phase : uint32_t { kSealed, kWriting, kWritten };
@@ -172,6 +177,7 @@ class EngineWriter {
   void await_written(bool waits_for_space, UniqueFunction<void(bool written)> done);
   void arm_sync();
   void start_sync();
+  void sync_written(Task done);
   void on_durable(uint64_t number);
   void release(size_t count);
   void free_later(std::unique_ptr<WriteBatch> batch);
@@ -230,6 +236,9 @@ class EngineWriter {
   EngineState state_ = EngineState::kHealthy;
   std::string why_;
   uint64_t disk_size_ = 0;
+  uint64_t size_refreshes_ = 0;
+  std::vector<Task> after_sync_;    // wait for the sync in flight
+  bool lacks_descriptors_ = false;  // the last attempt to reopen the engine
   bool closed_ = false;
 };
 

@@ -44,7 +44,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       if (!everything_) return walk(result_.revision);
       if (written) return read_engine();
       finish(plugin::Status(plugin::Code::kNoSpace,
-                            "the engine does not hold everything: " + store_.writer_.why()));
+                            "the engine has not stored all writes: " + store_.writer_.why()));
     });
   }
 

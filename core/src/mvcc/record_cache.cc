@@ -13,7 +13,8 @@ namespace quorate::mvcc {
 namespace {
 constexpr uint64_t kPage = 4096;
 constexpr uint64_t kMaxSlab = 1u << 20;
-constexpr uint64_t kSlabsPerBudget = 16;  // so that losing the oldest one loses little
+constexpr uint64_t kSlabsPerBudget = 16;      // so that losing the oldest one loses little
+constexpr size_t kMaxSlabNumbers = 1u << 20;  // bounds the gaps behind an old slab that stays
 uint64_t round_to_page(uint64_t n) { return (n + kPage - 1) / kPage * kPage; }
 }  // namespace
 
@@ -86,13 +87,26 @@ RecordCache::Moved RecordCache::take_over(RecordCache& other) {
 }
 
 void RecordCache::evict_for(uint64_t size) {
-  while (mapped_ + size > budget_) evict_oldest();
+  while (mapped_ + size > budget_ || slabs_.size() > std::max(kMaxSlabNumbers, 2 * (budget_ / kPage)))
+    evict_oldest();
 }
 
-void RecordCache::evict_oldest() {
-  SlabRef slab = std::move(slabs_.front());
-  slabs_.pop_front();
-  ++first_;
+void RecordCache::discard(CacheRef ref, uint64_t size) {
+  if (find(ref) == nullptr) return;
+  SlabRef& slab = slabs_[(ref >> kOffsetBits) - first_];
+  slab->discarded += size;
+  // A slab that is being filled stays until it is nearly full: mapping a new one is costly.
+  const uint64_t whole = slab == adding_ || slab == writing_ ? slab->size : slab->used;
+  if (slab->discarded < whole - whole / 8) return;
+  if (slab == writing_) writing_ = nullptr;
+  unmap(std::exchange(slab, nullptr));
+}
+
+void RecordCache::evict_oldest() { unmap(std::exchange(slabs_.front(), nullptr)); }
+
+// REQUIRES: its place in slabs_ is null already.
+void RecordCache::unmap(SlabRef slab) {
+  for (; !slabs_.empty() && slabs_.front() == nullptr; ++first_) slabs_.pop_front();
   mapped_ -= slab->size;
   if (slab == adding_) adding_ = nullptr;
   if (pins_ != 0) retired_.push_back(std::move(slab));

@@ -47,10 +47,14 @@ class RecordCache {
     uint64_t by_ = 0;
   };
   Moved take_over(RecordCache& other);
+  // The record at `ref` will not be read from there again. A slab of which seven eighths are such records is
+  // unmapped; the rest of its records are then read from the engine. Ends views as add() does.
+  void discard(CacheRef ref, uint64_t size);
   // Null: gone. The caller knows the size.
   const uint8_t* find(CacheRef ref) const {
     uint64_t slab = (ref >> kOffsetBits) - first_;
-    return slab < slabs_.size() ? slabs_[slab]->memory + (ref & kOffsetMask) : nullptr;
+    return slab < slabs_.size() && slabs_[slab] != nullptr ? slabs_[slab]->memory + (ref & kOffsetMask)
+                                                           : nullptr;
   }
   // Whether a record found here is worth adding again: it is in the older half, and slabs are about to go.
   bool aging(CacheRef ref) const {
@@ -85,6 +89,7 @@ class RecordCache {
     uint8_t* const memory;
     uint64_t size;
     uint64_t used = 0;
+    uint64_t discarded = 0;  // bytes of `used`
     uint64_t number = 0;
   };
   using SlabRef = std::shared_ptr<Slab>;
@@ -93,13 +98,14 @@ class RecordCache {
   void push(const SlabRef& slab);
   void evict_for(uint64_t size);
   void evict_oldest();
+  void unmap(SlabRef slab);
 
   uint64_t budget_;
   uint64_t slab_size_;
   uint64_t mapped_ = 0;
-  uint64_t first_ = 1;  // number of slabs_[0]; 0 is no slab's, so that ref 0 is never found
-  std::deque<SlabRef> slabs_;
-  SlabRef adding_;   // that add() fills; one of slabs_, or null
+  uint64_t first_ = 1;         // number of slabs_[0]; 0 is no slab's, so that ref 0 is never found
+  std::deque<SlabRef> slabs_;  // null where discard() has removed one, but never at the front
+  SlabRef adding_;             // that add() fills; one of slabs_, or null
   SlabRef writing_;  // that make_room() fills; when it is evicted half full, it comes back under a new number
   std::vector<SlabRef> retired_;
   uint32_t pins_ = 0;

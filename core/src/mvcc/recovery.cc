@@ -297,7 +297,7 @@ plugin::Status RecoveryRun::take(plugin::ByteView key, plugin::ByteView value) {
   KeyValueView kv;
   if (!decode(record, &kv) || kv.key.empty() || (!v.tombstone && kv.mod != v.mod.main) ||
       record.size > UINT32_MAX)
-    return corrupt("the record of " + describe(v.mod) + " is no key-value of that revision");
+    return corrupt("the record of " + describe(v.mod) + " is not a key-value of that revision");
   if (v.mod.main > state_.revision)
     return corrupt("the record of " + describe(v.mod) + " is above the current revision " +
                    std::to_string(state_.revision));
@@ -376,7 +376,7 @@ void Recovery::load(KeyIndex::Ascent& ascent, std::string_view key, const KeyVer
     const bool deleted = entry->older->at(entry->older->end - 1)->tombstone != 0;
     // Only the first finds something to delete; compaction relies on it.
     if (deleted && v.tombstone)
-      status_ = corrupt("the record of " + describe(v.mod) + " deletes a key that is deleted already");
+      status_ = corrupt("the record of " + describe(v.mod) + " deletes a key that was already deleted");
     if (!deleted) store_.superseded(entry, v.mod.main);
   }
   if (v.tombstone) store_.buried(entry, v.mod.main + 1);

@@ -107,7 +107,7 @@ class Scrub::Part final : public plugin::ReadSink {
     bool tombstone = false;
     plugin::ByteView record;
     if (!parse_record_key(key, &revision, &tombstone) || revision.main < first || revision.main >= end()) {
-      damage = "the engine holds a record under a key that no store writes";
+      damage = "the engine holds a record with an invalid key";
     } else if (!open_record(key, value, &record)) {
       damage = "the record of " + describe(revision) + " fails its checksum";
     } else {

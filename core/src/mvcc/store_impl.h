@@ -132,6 +132,7 @@ class StoreImpl final : public Store {
     int64_t ranges = 1;
     int64_t revision = 0;  // the last one when it began
   };
+  void begin_engine_compaction(int64_t compacted);
   void compact_next_range();
   void end_engine_compaction(const plugin::Status& status);
 

@@ -9,6 +9,7 @@ constexpr uint64_t kMostBytes = 2u << 20;  // of all rounds that run
 // Records that a round begins with at most: of a hundred that are asked for at once, the first are answered
 // while the engine, by several threads, looks for the others.
 constexpr size_t kAtOnce = 16;
+constexpr uint64_t kBusyRetryNs = 50'000'000;
 constexpr uint32_t kMaxTries = 3;  // a view expires when the engine is reopened under it
 
 // Takes the answers of a multi-get, or of single gets from `first` on.
@@ -97,8 +98,8 @@ void ColdReader::run(std::shared_ptr<Round> round) {
   writer_->with_engine([this, round, alive = std::weak_ptr<bool>(alive_)](EngineWriter::Handle handle) {
     round->handle = std::move(handle);
     if (round->handle.get() == nullptr) {
-      round->status = plugin::Status(plugin::Code::kIo, "the engine is not open: " + writer_->why());
-      finish(*round);
+      round->status = writer_->not_open();
+      retry_or_finish(round);
       return;
     }
     executor_->offload(
@@ -109,7 +110,7 @@ void ColdReader::run(std::shared_ptr<Round> round) {
           if (round->status.code() == plugin::Code::kViewExpired && ++round->tries < kMaxTries)
             run(round);
           else
-            finish(*round);
+            retry_or_finish(round);
         });
   });
 }
@@ -139,6 +140,16 @@ void ColdReader::work(Round& round) {
     else if (!status.ok())
       round.answers[i].status = status;
   }
+}
+
+// A table could not be opened for lack of a file descriptor. That passes, whereas a failed read would stop
+// the apply that waits for it.
+void ColdReader::retry_or_finish(const std::shared_ptr<Round>& round) {
+  if (round->status.code() != plugin::Code::kBusy) return finish(*round);
+  executor_->at(executor_->clock().monotonic_ns() + kBusyRetryNs,
+                [this, round, alive = std::weak_ptr<bool>(alive_)] {
+                  if (!alive.expired()) run(round);
+                });
 }
 
 void ColdReader::finish(Round& round) {

@@ -42,6 +42,7 @@ class ColdReader {
   void close_round();
   void start_rounds();
   void run(std::shared_ptr<Round> round);
+  void retry_or_finish(const std::shared_ptr<Round>& round);
   void finish(Round& round);
   static void work(Round& round);
 

@@ -54,6 +54,7 @@ const uint8_t* StoreImpl::find_in_memory(FoundKey& item) {
 void StoreImpl::remember(FoundKey& item, plugin::ByteView record) {
   KeyEntry* entry = item.entry;
   if (entry == nullptr || Revision{entry->main, entry->sub} != item.version.mod) return;
+  cache_.discard(entry->ref, record.size + kChecksumSize);
   CacheRef ref = cache_.add(record);
   if (ref != 0) item.version.ref = entry->ref = ref;
 }

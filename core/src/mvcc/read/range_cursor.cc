@@ -343,7 +343,7 @@ void Cursor::size_list() {
     if (item == nullptr) return make_list();
     FoundKey found{item->entry, {}};
     if (!sees(*found.entry, &found.version))
-      return measured(ReadError::kCorrupt, "a key that was found is gone");
+      return measured(ReadError::kCorrupt, "a key disappeared from the index during a read");
     add(found);
     behind_ = *item;
   }

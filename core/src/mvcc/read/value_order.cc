@@ -43,7 +43,7 @@ void ValueOrder::read() {
   while (group < groups_.size() && versions.size() < kSliceRecords && bytes < kSliceBytes) {
     KeyVersion version;
     if (!visible(*items_[at].entry, position_, &version))
-      return finish(ReadError::kCorrupt, "a key that was found is gone");
+      return finish(ReadError::kCorrupt, "a key disappeared from the index during a read");
     versions.push_back(version);
     bytes += version.record_size;
     if (++at < groups_[group].end) continue;
@@ -60,7 +60,7 @@ void ValueOrder::arrived(const Fetched& fetched) {
     Item& item = items_[at_];
     KeyValueView kv;
     if (fetched.records[i].empty())
-      return finish(ReadError::kCorrupt, "the engine has no record of a key that was found");
+      return finish(ReadError::kCorrupt, "the engine has no record of an indexed key");
     decode(fetched.records[i], &kv);  // its checksum says that it was written so: what fails sorts as empty
     keep_head(item, kv.value);
     if (++at_ < groups_[group_].end) continue;
