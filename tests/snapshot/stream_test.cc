@@ -172,6 +172,26 @@ bool is_taken(const std::vector<std::string>& chunks, std::string* why = nullptr
   return loader.complete();
 }
 
+TEST(LargeValue, IsNotReadAgainForEachChunk) {
+  constexpr uint64_t kValue = 2u << 20;
+  ManualExecutor executor;
+  MemberRig leader(&executor, "rocksdb", 1);
+  leader.create();
+  leader.store->apply(Index(1), Term(2),
+                      [](mvcc::Apply& apply) { apply.put("key", std::string(kValue, 'v'), 0); });
+  executor.advance(10'000'000'000);  // until it is in a table
+  auto frozen = freeze(executor, *leader.store);
+  executor.run_until_idle();
+  ASSERT_TRUE(frozen->hash);
+  Source source(7, std::move(frozen->frozen), three_members(), 64 << 10);
+  const uint64_t before = leader.files->counters().bytes_read;
+  plugin::Buffer chunk;
+  for (uint64_t number = 0; source.last() == 0; ++number)
+    ASSERT_TRUE(source.read(number, frozen->hash, &chunk).ok());
+  EXPECT_GT(source.last(), 32u);
+  EXPECT_LT(leader.files->counters().bytes_read - before, 3 * kValue);
+}
+
 TEST(Damage, LostRepeatedReorderedAndForeignChunksAreNoticed) {
   const std::vector<std::string> good = make_stream(5, 1);
   const std::vector<std::string> other = make_stream(6, 2);
@@ -204,7 +224,7 @@ TEST(Damage, LostRepeatedReorderedAndForeignChunksAreNoticed) {
   }
   std::string why;
   EXPECT_FALSE(is_taken(skipping, &why));
-  EXPECT_EQ(why, "the snapshot ends before everything has come");
+  EXPECT_EQ(why, "the snapshot is incomplete");
 }
 
 TEST(Damage, EveryFlippedBitAndEveryMissingByteIsNoticed) {

@@ -26,9 +26,10 @@ Status Loader::add(ByteView bytes) {
   if (Status s = open_chunk(bytes, &chunk); !s.ok()) return s;
   if (chunk.number != next_ || complete())
     return damaged("sent chunk " + std::to_string(chunk.number) + " where " + std::to_string(next_) +
-                   " was to come");
+                   " was expected");
   if (next_ != 0 && chunk.stream != stream_) return damaged("sent a chunk of another snapshot");
-  if ((chunk.kind == ChunkKind::kHead) != (next_ == 0)) return damaged("does not begin with its one head");
+  if ((chunk.kind == ChunkKind::kHead) != (next_ == 0))
+    return damaged("does not begin with exactly one header chunk");
   Status status;
   if (chunk.kind == ChunkKind::kHead) {
     status = read_head(chunk.body, &head_);
@@ -55,11 +56,11 @@ Status Loader::check_order(const EntryPart& entry) {
   if (part_of_ != 0) {
     const bool goes_on = entry.keyspace == keyspace_ && key == key_ && entry.value_size == part_of_ &&
                          entry.offset == part_.size();
-    return goes_on ? Status() : damaged("breaks a value off");
+    return goes_on ? Status() : damaged("has a truncated value");
   }
   const bool ascends = entry.keyspace > keyspace_ || (entry.keyspace == keyspace_ && key > key_);
   if (!ascends || entry.offset != 0) return damaged("has entries out of order");
-  if (!is_ours(entry.keyspace, entry.key)) return damaged("has an entry that no store writes");
+  if (!is_ours(entry.keyspace, entry.key)) return damaged("has an entry with an invalid key");
   keyspace_ = entry.keyspace;
   key_ = key;
   return {};
@@ -74,7 +75,7 @@ Status Loader::collect(const EntryPart& entry, Batch* batch) {
     part_of_ = entry.value_size;
     if (part_.size() < part_of_) return {};
     // Only one can have begun in an earlier chunk.
-    if (!batch->value.empty()) return damaged("has values in needless parts");
+    if (!batch->value.empty()) return damaged("has a value that is split needlessly");
     batch->value = std::exchange(part_, {});
     part_of_ = 0;
     value = mvcc::bytes_of(batch->value);
@@ -90,7 +91,7 @@ Status Loader::collect(const EntryPart& entry, Batch* batch) {
 Status Loader::finish(ByteView body) {
   Totals totals;
   if (Status s = read_totals(body, &totals); !s.ok()) return s;
-  if (part_of_ != 0 || totals.entries != entries_) return damaged("ends before everything has come");
+  if (part_of_ != 0 || totals.entries != entries_) return damaged("is incomplete");
   // Last of all, and atomic: from here on the engine is a store's.
   mvcc::State state = head_.state;
   state.batch = mark_ + 1;

@@ -35,10 +35,10 @@ Status load_file(File* file, const std::string& path, plugin::Store* store) {
   for (uint64_t offset = sizeof kMagic; !loader.complete();) {
     uint32_t size = 0;
     if (Status s = read_exactly(file, offset, &size, sizeof size, &whole); !s.ok()) return s;
-    if (!whole || size > kMaxChunkBytes) return damaged(path, offset, "the snapshot breaks off");
+    if (!whole || size > kMaxChunkBytes) return damaged(path, offset, "the snapshot is truncated");
     chunk.resize(size);
     if (Status s = read_exactly(file, offset + sizeof size, chunk.data(), size, &whole); !s.ok()) return s;
-    if (!whole) return damaged(path, offset, "the snapshot breaks off");
+    if (!whole) return damaged(path, offset, "the snapshot is truncated");
     if (Status s = loader.add({chunk.data(), size}); !s.ok())
       return s.code() == Code::kCorruption ? damaged(path, offset, s.text()) : s;
     offset += sizeof size + size;
@@ -80,7 +80,8 @@ Status Receiver::open_engine(const Target& target) {
   info.options = {options.data(), options.size()};
   events_ = std::make_unique<NoEvents>();
   const Status status = target.engine->open(info, events_.get(), store_.out());
-  return status.ok() && !store_ ? Status(plugin::Code::kInternal, "the engine opened no store") : status;
+  return status.ok() && !store_ ? Status(plugin::Code::kInternal, "the engine's open() returned no store")
+                                : status;
 }
 
 Status Receiver::open_file(const Target& target) {
@@ -117,8 +118,8 @@ std::function<Status(plugin::Store*)> load_kept(FileSystem* files, const std::st
     if (status.code() == Code::kNotFound && !required) return Status();
     if (status.code() == Code::kNotFound)
       return Status(Code::kCorruption, path +
-                                           " is missing, and the log begins behind it: restore it from a "
-                                           "copy, or remove this member from its cluster and add it anew");
+                                           " is missing, and the log starts after it: restore it from a "
+                                           "copy, or remove this member from its cluster and add it again");
     return status.ok() ? load_file(file.get(), path, store) : status;
   };
 }

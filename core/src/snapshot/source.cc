@@ -18,7 +18,8 @@ constexpr uint64_t kMostAhead = 16;
 // Fills one chunk from a scan, and notes where the next one begins.
 class Source::Sink final : public plugin::ReadSink {
  public:
-  Sink(ChunkWriter* chunk, Place* place) : chunk_(*chunk), place_(*place) {}
+  Sink(ChunkWriter* chunk, Place* place, std::optional<SplitValue>* split)
+      : chunk_(*chunk), place_(*place), split_(*split) {}
 
   uint32_t entry(uint64_t, uint32_t, ByteView key, ByteView value) noexcept override {
     // The state is the head's, and the receiver's engine gets one of its own.
@@ -47,6 +48,8 @@ class Source::Sink final : public plugin::ReadSink {
       if (offset + entry.bytes.size < value.size) {
         place_.key.assign(key.chars(), key.size);
         place_.offset = offset + entry.bytes.size;
+        if (!split_ || !split_->is_at(place_))
+          split_ = SplitValue{place_.keyspace, place_.key, std::string(mvcc::chars_of(value))};
         return stop();
       }
     }
@@ -65,6 +68,7 @@ class Source::Sink final : public plugin::ReadSink {
   }
   ChunkWriter& chunk_;
   Place& place_;
+  std::optional<SplitValue>& split_;
 };
 
 Source::Source(uint64_t stream, mvcc::Store::Frozen frozen, std::string members, uint64_t chunk_bytes)
@@ -100,8 +104,16 @@ Status Source::read(uint64_t number, std::optional<uint32_t> hash_kv, plugin::Bu
 
 Status Source::cut(uint64_t number, Place place, plugin::Buffer* out, Place* next) {
   ChunkWriter chunk(ChunkKind::kEntries, stream_, number, chunk_bytes_);
-  Sink sink(&chunk, &place);
-  while (place.keyspace < mvcc::kKeyspaces) {
+  Sink sink(&chunk, &place, &split_);
+  if (split_ && split_->is_at(place)) {
+    sink.entry(0, 1, mvcc::bytes_of(split_->key), mvcc::bytes_of(split_->value));
+    if (!sink.status.ok()) return sink.status;
+    if (!sink.full) {
+      split_.reset();
+      place.key.push_back('\0');  // the scan goes on after it
+    }
+  }
+  while (!sink.full && place.keyspace < mvcc::kKeyspaces) {
     const std::string begin = place.key;  // the sink moves the place on
     plugin::ScanOptions options;
     options.keyspace = place.keyspace;

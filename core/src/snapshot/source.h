@@ -14,7 +14,7 @@ namespace quorate::snapshot {
 
 // [serial], any thread; read() blocks. The same number gives the same bytes, as often as it is asked for:
 // that is what a transfer resumes by, and what several members may share. Of each chunk seen its first key
-// stays in memory, and nothing else.
+// stays in memory, and so does the one value that is being sent in parts.
 class Source {
  public:
   Source(uint64_t stream, mvcc::Store::Frozen frozen, std::string members,
@@ -39,6 +39,15 @@ class Source {
     uint64_t offset = 0;                               // in its value
     std::array<uint64_t, mvcc::kKeyspaces> entries{};  // sent before
   };
+  // Reading a value from the engine again for each of its chunks would take quadratic time.
+  struct SplitValue {
+    uint32_t keyspace = 0;
+    std::string key;
+    std::string value;
+    bool is_at(const Place& place) const {
+      return place.offset != 0 && place.keyspace == keyspace && place.key == key;
+    }
+  };
   plugin::Status cut(uint64_t number, Place place, plugin::Buffer* out, Place* next);
 
   const uint64_t stream_;
@@ -47,6 +56,7 @@ class Source {
   const uint64_t chunk_bytes_;
   std::vector<Place> places_;  // of chunk i + 1
   uint64_t last_ = 0;
+  std::optional<SplitValue> split_;
 };
 
 }  // namespace quorate::snapshot
