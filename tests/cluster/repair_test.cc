@@ -526,7 +526,8 @@ TEST_F(RepairTest, ASnapshotMayTakeItsTime) {
   const uint64_t began = rig.time.now();
   comes_back(200 * kSecond);
   EXPECT_GT(rig.time.now() - began, 45 * kSecond) << "this is about a long one";
-  EXPECT_EQ(rig.logs().find("the Hello ended", rig.logs().rfind("fetching a snapshot")), std::string::npos)
+  EXPECT_EQ(rig.logs().find("the handshake stream ended", rig.logs().rfind("fetching a snapshot")),
+            std::string::npos)
       << rig.logs();
 }
 

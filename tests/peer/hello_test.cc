@@ -58,13 +58,13 @@ TEST(Hello, RefusalsNameBothSides) {
   EXPECT_EQ(refusal(h), "cluster ID mismatch: the caller's is d, this member's is c");
   h = hello();
   h.to = MemberId(3);
-  EXPECT_EQ(refusal(h), "member 3 was called, and this is member 1");
+  EXPECT_EQ(refusal(h), "member 3 was dialed, but this is member 1");
   h = hello();
   h.from = MemberId(1);
-  EXPECT_EQ(refusal(h), "the caller says that it is member 1, which it cannot be");
+  EXPECT_EQ(refusal(h), "the caller claims to be member 1, which is this member's ID or invalid");
   h = hello();
   h.oldest = 7, h.newest = 9;
-  EXPECT_EQ(refusal(h), "peer protocol versions 7 to 9 are not spoken here, but 1 to 1");
+  EXPECT_EQ(refusal(h), "peer protocol versions 7 to 9 are not supported; this member supports 1 to 1");
   Promised gone;
   EXPECT_EQ(refusal(hello(), &gone), kRemovedText);
   Hello empty = hello();

@@ -342,7 +342,7 @@ TEST_F(PeersTest, NothingIsServedBeforeHello) {
     const plugin::Buffer nonsense = buffer("nonsense");
     writer->write({&nonsense, 1});
     executor.advance(100 * kMillisecond);
-    EXPECT_EQ(reader->text, "this connection has not said Hello");
+    EXPECT_EQ(reader->text, "this connection has not sent a handshake");
   }
   session->drain();
   executor.advance(kSecond);
@@ -381,7 +381,7 @@ TEST_F(PeersTest, AMessageThatNeverEndsIsNoticed) {
     slowest = std::max(slowest, until_heard(1, 2, 60 * kSecond));
   }
   EXPECT_LE(slowest, 6 * kSecond) << lines();
-  EXPECT_NE(lines().find("what was sent did not arrive whole"), std::string::npos) << "no flip hit a length";
+  EXPECT_NE(lines().find("the peer did not receive all frames"), std::string::npos) << "no flip hit a length";
 }
 
 // As after a flipped bit in the size of a window (simulator, seed 1128495): frames wait, and pings go on.
@@ -398,7 +398,7 @@ TEST_F(PeersTest, AWindowThatNeverOpensIsNoticed) {
     send(1, 2, std::move(m));
     executor.advance(100 * kMillisecond);
   }
-  EXPECT_NE(lines().find("the other side takes no more"), std::string::npos) << lines();
+  EXPECT_NE(lines().find("the peer stopped reading"), std::string::npos) << lines();
 }
 
 // Every third chunk of a start has one. A caller was taken for another member so (simulator, seed 1137266);
@@ -417,8 +417,8 @@ TEST_F(PeersTest, NoFlippedBitChangesAHelloOrAWelcome) {
     for (const auto& [from, m] : members[b]->received) ASSERT_EQ(from, uint64_t(a)) << "round " << round;
     stop(1), stop(2);
   }
-  EXPECT_NE(lines().find("the Hello's checksum is wrong"), std::string::npos) << "no flip hit a Hello";
-  EXPECT_NE(lines().find("an answer arrived damaged"), std::string::npos) << "no flip hit a Welcome";
+  EXPECT_NE(lines().find("the handshake has a wrong checksum"), std::string::npos) << "no flip hit a Hello";
+  EXPECT_NE(lines().find("received a corrupt response"), std::string::npos) << "no flip hit a Welcome";
 }
 
 TEST_F(PeersTest, ASlowLinkIsNotTakenForADamagedOne) {
@@ -542,7 +542,7 @@ TEST_F(PeersTest, ADamagedCallIsLostAndNeverMisunderstood) {
   }
   EXPECT_GT(lost, 20u);
   EXPECT_NE(lines().find("a call's checksum is wrong"), std::string::npos) << "no flip hit a question";
-  EXPECT_NE(lines().find("an answer arrived damaged"), std::string::npos) << "no flip hit an answer";
+  EXPECT_NE(lines().find("received a corrupt response"), std::string::npos) << "no flip hit an answer";
 }
 
 // A flipped bit in HTTP/2's own bytes, a stream's number for one, may leave a connection that carries pings

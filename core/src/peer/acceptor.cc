@@ -70,14 +70,14 @@ class Acceptor::HelloStream final : public Stream {
     Hello hello;
     const uint64_t id = connection_->info().id;
     if (owner_->admitted_.count(id) != 0) {
-      return finish_with({GrpcCode::kFailedPrecondition, "this connection has said Hello already"});
+      return finish_with({GrpcCode::kFailedPrecondition, "this connection has already sent its handshake"});
     }
     plugin::Buffer said;
     if (!open_question(kHelloMethod, message, &said)) {
-      return finish_with({GrpcCode::kDataLoss, "the Hello's checksum is wrong"});
+      return finish_with({GrpcCode::kDataLoss, "the handshake has a wrong checksum"});
     }
     if (!decode({said.chars(), said.size()}, &hello)) {
-      return finish_with({GrpcCode::kInvalidArgument, "the Hello is malformed"});
+      return finish_with({GrpcCode::kInvalidArgument, "the handshake is malformed"});
     }
     Welcome welcome;
     if (auto error = owner_->hooks_.on_hello(hello, &welcome)) return finish_with(*error);
@@ -180,7 +180,7 @@ void Acceptor::on_call(const plugin::CallInfo& info, plugin::ServerWriter* write
   }
   auto at = admitted_.find(info.connection->info().id);
   if (at == admitted_.end()) {
-    return finish(writer, {GrpcCode::kFailedPrecondition, "this connection has not said Hello"});
+    return finish(writer, {GrpcCode::kFailedPrecondition, "this connection has not sent a handshake"});
   }
   if (method == kMessagesMethod) {
     *out = new MessagesStream(this, info, writer, at->second.member);

@@ -304,7 +304,7 @@ bool read_frame(const plugin::Buffer& frame, std::vector<Message>* out, const ch
     out->clear();
     return false;
   };
-  if (frame.size() < kHeadBytes) return wrong("the frame is shorter than its head");
+  if (frame.size() < kHeadBytes) return wrong("the frame is shorter than its header");
   uint32_t crc = 0;
   for (uint64_t i = 0; i < kCrcBytes; ++i) crc |= uint32_t{frame.data()[i]} << (8 * i);
   if (crc != crc32c(frame.data() + kCrcBytes, frame.size() - kCrcBytes))

@@ -143,7 +143,7 @@ std::optional<api::RpcError> judge(const Hello& hello, ClusterId cluster, Member
   };
   if (hello.oldest > kNewestVersion || hello.newest < kOldestVersion || hello.oldest > hello.newest) {
     return refuse("peer protocol versions " + std::to_string(hello.oldest) + " to " +
-                  std::to_string(hello.newest) + " are not spoken here, but " +
+                  std::to_string(hello.newest) + " are not supported; this member supports " +
                   std::to_string(kOldestVersion) + " to " + std::to_string(kNewestVersion));
   }
   if (hello.cluster != cluster) {
@@ -151,10 +151,11 @@ std::optional<api::RpcError> judge(const Hello& hello, ClusterId cluster, Member
                   hex(cluster.value));
   }
   if (hello.to != self) {
-    return refuse("member " + hex(hello.to.value) + " was called, and this is member " + hex(self.value));
+    return refuse("member " + hex(hello.to.value) + " was dialed, but this is member " + hex(self.value));
   }
   if (hello.from == self || hello.from == MemberId()) {
-    return refuse("the caller says that it is member " + hex(hello.from.value) + ", which it cannot be");
+    return refuse("the caller claims to be member " + hex(hello.from.value) +
+                  ", which is this member's ID or invalid");
   }
   if (gone != nullptr) {
     const bool left_behind = gone->term && hello.term <= gone->term && hello.last_index <= gone->last_index;

@@ -95,7 +95,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
   }
   // The other side is stopping, or will take no more calls here.
   void on_draining() noexcept override {
-    fail(Status(Code::kRetryable, "the other side is closing the connection"));
+    fail(Status(Code::kRetryable, "the peer is closing the connection"));
   }
 
   void welcomed(const plugin::Buffer& message) {
@@ -104,15 +104,14 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     if (!open_question(kHelloMethod, message, &bytes)) return damaged();
     Welcome welcome;
     if (!decode({bytes.chars(), bytes.size()}, &welcome)) {
-      return fail(Status(Code::kInvalid, "the other side's Welcome is malformed"));
+      return fail(Status(Code::kInvalid, "the peer's handshake response is malformed"));
     }
     if (welcome.version < kOldestVersion || welcome.version > kNewestVersion) {
-      return fail(
-          Status(Code::kInvalid, "the other side chose a version of the protocol that was not offered"));
+      return fail(Status(Code::kInvalid, "the peer chose a protocol version that was not offered"));
     }
     if (link_->hooks_.accept && !link_->hooks_.accept(welcome)) {
       return fail(
-          Status(Code::kInvalid, "the other side runs on a data directory that is not this member's"));
+          Status(Code::kInvalid, "the peer runs on a data directory that does not belong to that member"));
     }
     welcomed_ = true;
     cancel_timer();
@@ -126,7 +125,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
   void hello_ended(const plugin::End& end) {
     if (link_ == nullptr) return;
     if (end.cause != plugin::EndCause::kFinished || end.code == 0) {
-      return fail(Status(Code::kRetryable, "the Hello ended"));
+      return fail(Status(Code::kRetryable, "the handshake stream ended"));
     }
     const api::RpcError error{static_cast<api::GrpcCode>(end.code),
                               std::string(end.text.chars(), end.text.size)};
@@ -152,13 +151,15 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
   plugin::ClientWriter* messages() { return messages_.get(); }
 
   // An answer is not what was sent: nothing on this connection is to be trusted.
-  void damaged() { fail(Status(Code::kCorruption, "an answer arrived damaged; the connection is closed")); }
+  void damaged() { fail(Status(Code::kCorruption, "received a corrupt response; closing the connection")); }
   // Messages were sent, and the other side still waits for the end of one.
   void stuck() {
-    fail(Status(Code::kCorruption, "what was sent did not arrive whole; the connection is closed"));
+    fail(Status(Code::kCorruption, "the peer did not receive all frames; closing the connection"));
   }
-  void deaf() { fail(Status(Code::kCorruption, "no call is answered any more; the connection is closed")); }
-  void blocked() { fail(Status(Code::kRetryable, "the other side takes no more; the connection is closed")); }
+  void deaf() {
+    fail(Status(Code::kCorruption, "the peer stopped responding to calls; closing the connection"));
+  }
+  void blocked() { fail(Status(Code::kRetryable, "the peer stopped reading; closing the connection")); }
   Link* link() const { return link_; }
 
  private:
@@ -172,7 +173,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     timer_ = link_->runtime_.executor->at(link_->runtime_.executor->clock().monotonic_ns() + kGreetingTime,
                                           [self = shared_from_this()] {
                                             self->timer_ = 0;
-                                            self->fail(Status(Code::kRetryable, "no Welcome in time"));
+                                            self->fail(Status(Code::kRetryable, "the handshake timed out"));
                                           });
     greet();
   }
@@ -247,7 +248,7 @@ class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
     if (deadline_ns == 0 || !done_) return;
     timer_ = executor_->at(deadline_ns, [self = Ref<CallReader>::share(this), writer] {
       self->timer_ = 0;
-      self->finish({api::GrpcCode::kDeadlineExceeded, "the other member did not answer in time"}, {});
+      self->finish({api::GrpcCode::kDeadlineExceeded, "the other member did not respond in time"}, {});
       writer->cancel();
     });
   }
@@ -264,7 +265,7 @@ class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
     plugin::Buffer answer;
     answered_ = !message_.empty();
     if (answered_ && !open_answer(method_, message_, &error, &answer)) {
-      error.text = "the answer of the other member arrived damaged";
+      error.text = "the response of the other member is corrupt";
       if (auto attempt = attempt_.lock()) attempt->damaged();
     } else if (message_.empty() && end.text.size != 0) {
       error.text.assign(end.text.chars(), end.text.size);

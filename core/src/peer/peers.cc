@@ -327,7 +327,7 @@ void Peers::call_bulk(MemberId to, std::string_view method, plugin::Buffer reque
   BulkCall call{std::string(method), std::move(request), deadline_ns, std::move(done)};
   if (peer.bulk->is_open()) return start_bulk(to, peer, std::move(call));
   if (peer.for_bulk.size() >= kMostBulkCalls)
-    return lose(runtime_, std::move(call.done), "too many calls wait for the connection");
+    return lose(runtime_, std::move(call.done), "too many calls are waiting for the connection");
   peer.for_bulk.push_back(std::move(call));
   peer.bulk->set_urls(peer.urls);
 }
