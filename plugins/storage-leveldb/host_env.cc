@@ -189,7 +189,7 @@ class HostEnv final : public leveldb::EnvWrapper {
     return LevelStatus::OK();
   }
   LevelStatus NewAppendableFile(const std::string&, leveldb::WritableFile**) override {
-    return LevelStatus::NotSupported("appending to a file of an earlier life");
+    return LevelStatus::NotSupported("appending to an existing file");
   }
 
   bool FileExists(const std::string& path) override {

@@ -1,5 +1,6 @@
 #include "store.h"
 
+#include <memory>
 #include <string_view>
 #include <vector>
 
@@ -14,6 +15,8 @@ using plugin::Mark;
 using plugin::Status;
 
 namespace {
+
+constexpr size_t kMaxKeptBatchBytes = 4u << 20;  // a larger buffer is freed after its write
 
 std::string stored_key(uint32_t keyspace, ByteView key) {
   std::string stored(1, static_cast<char>(keyspace));
@@ -225,10 +228,15 @@ Status LevelStore::write(plugin::View<plugin::WriteOp> batch, Mark mark) noexcep
   return plugin::guarded([&] {
     std::shared_lock lock(database_->gate);
     if (Status s = usable(); !s.ok()) return s;
-    if (mark < marks_.last_written()) return Status(Code::kInvalid, "the mark is below an earlier one");
+    if (mark < marks_.last_written())
+      return Status(Code::kInvalid, "the mark is lower than that of an earlier write");
     batch_.Clear();
     if (Status s = fill(batch); !s.ok()) return s;
     leveldb::Status s = database_->db->Write({}, &batch_);
+    if (batch_.ApproximateSize() > kMaxKeptBatchBytes) {
+      std::destroy_at(&batch_);  // neither Clear() nor assignment frees the buffer
+      std::construct_at(&batch_);
+    }
     if (!s.ok()) return poison_.set(to_plugin(s, "write"));
     marks_.written(log_.load(), mark);  // that log, or an earlier one
     return Status();

@@ -98,9 +98,9 @@ class MemoryStore final : public plugin::Counted<plugin::Store> {
   Status write(View<plugin::WriteOp> batch, Mark mark) noexcept override {
     return plugin::guarded([&] {
       if (closed()) return Status(Code::kInvalid, "the store was closed");
-      if (read_only_) return Status(Code::kInvalid, "the store was opened for reading only");
+      if (read_only_) return Status(Code::kInvalid, "the store is read-only");
       Version next = current();  // an error on the way leaves the published version as it was
-      if (mark < next.mark) return Status(Code::kInvalid, "the mark is below an earlier one");
+      if (mark < next.mark) return Status(Code::kInvalid, "the mark is lower than that of an earlier write");
       for (const plugin::WriteOp& op : batch) {
         if (Status s = change(&next, op); !s.ok()) return s;
       }

@@ -171,7 +171,7 @@ plugin::Status check_table_end(plugin::File* file, const std::string& path) {
   const uint32_t version = end[kVersion] | end[kVersion + 1] << 8 | end[kVersion + 2] << 16 |
                            static_cast<uint32_t>(end[kVersion + 3]) << 24;
   if (end[0] != kTableChecksum || version != kTableFormat)
-    return damaged("its end names another checksum or format than it was written with");
+    return damaged("its footer names an unexpected checksum type or format version");
   uint64_t last_block = 0;  // where it begins, as a varint; RocksDB looks whether that is right
   for (uint32_t i = 0; i < 9; ++i) {
     last_block |= static_cast<uint64_t>(end[1 + i] & 0x7f) << 7 * i;
@@ -179,7 +179,7 @@ plugin::Status check_table_end(plugin::File* file, const std::string& path) {
   }
   if (last_block < kBlockEnd || last_block > size) return {};
   s = file->read_at(last_block - kBlockEnd, number, sizeof number, &got);
-  if (s.ok() && number[3] >= 0x80) return damaged("the block of its properties ends as one of records");
+  if (s.ok() && number[3] >= 0x80) return damaged("its properties block has the trailer of a data block");
   return s;
 }
 

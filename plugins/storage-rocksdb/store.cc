@@ -26,6 +26,8 @@ constexpr rocksdb::CompressionType kCompressions[] = {rocksdb::kNoCompression, r
                                                       rocksdb::kSnappyCompression, rocksdb::kZSTD};
 constexpr const char* kCompressionWords[] = {"none", "lz4", "snappy", "zstd"};
 
+constexpr size_t kMaxKeptBatchBytes = 4u << 20;  // a larger buffer is freed after its write
+
 class Listener final : public rocksdb::EventListener {
  public:
   explicit Listener(RocksStore* store) : store_(store) {}
@@ -221,19 +223,21 @@ Status RocksStore::close() noexcept {
 
 Status RocksStore::usable() const {
   if (Status s = database_->open(); !s.ok()) return s;
-  return read_only_ ? Status(Code::kInvalid, "the store was opened for reading only") : poison_.get();
+  return read_only_ ? Status(Code::kInvalid, "the store is read-only") : poison_.get();
 }
 
 Status RocksStore::write(plugin::View<plugin::WriteOp> batch, Mark mark) noexcept {
   return plugin::guarded([&] {
     std::shared_lock lock(database_->gate);
     if (Status s = usable(); !s.ok()) return s;
-    if (mark < marks_.last_written()) return Status(Code::kInvalid, "the mark is below an earlier one");
+    if (mark < marks_.last_written())
+      return Status(Code::kInvalid, "the mark is lower than that of an earlier write");
     batch_.Clear();
     if (Status s = fill(batch); !s.ok()) return s;
     rocksdb::WriteOptions options;
     options.disableWAL = true;
     rocksdb::Status s = database_->db->Write(options, &batch_);
+    if (batch_.GetDataSize() > kMaxKeptBatchBytes) batch_ = rocksdb::WriteBatch();
     if (!s.ok()) return poison_.set(to_plugin(s, "write"));
     marks_.written(database_->db->GetLatestSequenceNumber(), mark);
     start_compactions();
