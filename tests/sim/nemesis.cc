@@ -144,8 +144,8 @@ void Nemesis::disk(const PlannedFault& f, Dice& dice) {
   const bool loses = f.fault == Fault::kReadError && !victims_.empty();
   ClusterRig::Member& m = loses ? rig_->member(victims_[dice.below(victims_.size())]) : pick(dice);
   test::FaultFiles* files = m.files.get();
-  auto fail = [&](FileOp op, const char* part, bool repeated) {
-    files->fail({.op = op, .path_part = part, .nth = 1 + dice.below(8), .repeated = repeated});
+  auto fail = [&](FileOp op, const char* part, bool repeated, plugin::Code code = plugin::Code::kIo) {
+    files->fail({.op = op, .path_part = part, .nth = 1 + dice.below(8), .repeated = repeated, .code = code});
     after(f.for_ns, [&m] { m.files->clear_faults(); });
   };
   switch (f.fault) {
@@ -167,6 +167,13 @@ void Nemesis::disk(const PlannedFault& f, Dice& dice) {
     case Fault::kReadError:
       return fail(FileOp::kRead, "", false);
     case Fault::kNoSpace:
+      if (dice.chance(250'000)) {  // no space in the table of file descriptors
+        for (FileOp op : {FileOp::kOpen, FileOp::kList, FileOp::kSyncDir})
+          fail(op, "", true, plugin::Code::kBusy);
+        return;
+      }
+      // On a copy-on-write file system, preallocated space does not cover overwrites.
+      if (dice.chance(400'000)) fail(FileOp::kWrite, "/wal/", true, plugin::Code::kNoSpace);
       files->set_quota(files->used() + dice.below(200) * 4096);
       return after(f.for_ns, [&m] { m.files->set_quota(uint64_t{1} << 40); });
     case Fault::kNoSpaceEngine:

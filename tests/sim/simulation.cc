@@ -59,6 +59,19 @@ class Simulation {
       rig_.member(i).disk.sync_ns = dice_.heavy(50'000, 6);
     }
     rig_.net.max_delay_ns = dice_.heavy(200'000, 5);
+    // Limits differ between members during every rolling change. Some refuse what others accept and
+    // replicate.
+    test::Dice dice(plan_.seed ^ 0x6c696d697473);
+    for (size_t i = 0; i < rig_.size(); ++i) {
+      NodeOptions& o = rig_.member(i).options;
+      o.max_request_bytes = dice.heavy(4 << 10, 6);
+      o.max_txn_ops = static_cast<uint32_t>(dice.heavy(3, 4));
+      o.quota_bytes = dice.chance(200'000) ? -1 : static_cast<int64_t>(dice.heavy(64 << 20, 6));
+      o.max_learners = static_cast<uint32_t>(dice.between(1, 3));
+      o.compaction_sleep_ns = dice.between(1, 10) * kMillisecond;
+      o.heartbeat_ms = 10 * dice.between(5, 10);
+      o.election_ms = 100 * dice.between(7, 10);
+    }
   }
 
   // Runs to that time; a violation that shows at once ends it.
@@ -143,11 +156,15 @@ class Simulation {
     std::string violation;
     size_t number = 0;
     // A connection to an earlier life of the member may break when it is used.
-    for (int attempt = 0; attempt < 2 && violation.empty(); ++attempt) {
+    for (int resets = 0; resets < 2 && violation.empty();) {
       number = workload_.history.kv.size();
       workload_.act(Act::kPut, dice_.next());
       violation = wait("a write does not end", 10 * kSecond, [&] { return workload_.in_flight() == 0; });
-      if (workload_.history.kv[number].error != "connection reset by peer") break;
+      const KvRecord& tried = workload_.history.kv[number];
+      const uint64_t limit = rig_.member(member).options.max_request_bytes;
+      if (tried.request.success[0].value.size() > limit / 2 && tried.outcome == Outcome::kRefused) continue;
+      if (tried.error != "connection reset by peer") break;
+      ++resets;
     }
     const KvRecord& record = workload_.history.kv[number];
     if (violation.empty() && record.outcome != Outcome::kOk &&

@@ -163,7 +163,9 @@ Op Workload::random_op(Dice& dice, std::vector<std::string>* used) {
 void Workload::fill_put(Dice& dice, Op* op) {
   op->kind = Op::kPut;
   op->previous = dice.chance(300'000);
-  op->value = "." + std::string(dice.chance(30'000) ? dice.below(20'000) : dice.below(60), 'x');
+  uint64_t size = dice.chance(30'000) ? dice.below(20'000) : dice.below(60);
+  if (size > 18'000) size *= 3;  // more than half of the smallest log segment
+  op->value = "." + std::string(size, 'x');
   if (!leases_.empty() && dice.chance(200'000)) op->lease = leases_[dice.below(leases_.size())];
 }
 
