@@ -105,6 +105,64 @@ TEST_F(NoRoomTest, AFollowerWhoseLogHasNoRoomAsksTheLeader) {
   EXPECT_NE(errors(low)[0].find("log is full"), std::string::npos) << errors(low)[0];
 }
 
+TEST_F(NoRoomTest, TheLeadersOwnLimitsDoNotApplyToAProxiedRequest) {
+  for (size_t i = 0; i < rig.size(); ++i) {
+    ASSERT_TRUE(rig.stop(i));
+    rig.member(i).options.max_request_bytes = i == low ? 1 << 20 : 16 << 10;
+    rig.member(i).options.max_txn_ops = i == low ? 128 : 2;
+  }
+  start_all();
+  if (rig.leader() == low) {
+    ASSERT_TRUE(server(low).raft->transfer_leadership(id(leader)));
+    server(low).pipeline->schedule();
+    ASSERT_TRUE(runs_until([&] { return rig.leader() == leader; }));
+  }
+  ASSERT_TRUE(put(low, "key", "connected")) << last_text;
+  fill({low}, kLog);
+  EXPECT_TRUE(put(low, "key", std::string(700'000, 'v'))) << last_text;
+  EXPECT_FALSE(put(low, "key", std::string(1 << 20, 'v')));
+  EXPECT_EQ(last_text, "etcdserver: request is too large");
+  wire::Arena ops;
+  api::TxnRequest txn;
+  const api::DeleteRangeRequest remove{.key = "none"};
+  api::RequestOp op;
+  op.set_request_delete_range(&remove);
+  for (int i = 0; i < 10; ++i) txn.success.push_back(ops, op);
+  const auto call = rig.call(low, "/etcdserverpb.KV/Txn", txn);
+  EXPECT_TRUE(call->ok()) << call->text;
+  EXPECT_FALSE(rig.call(rig.leader(), "/etcdserverpb.KV/Txn", txn)->ok());
+}
+
+// As on btrfs, where a write into the log's preallocated space fails as well.
+TEST_F(NoRoomTest, FullCopyOnWriteDisksRefuseWritesServeReadsAndRecover) {
+  for (size_t i = 0; i < rig.size(); ++i)
+    rig.member(i).files->fail({.op = FileOp::kWrite, .repeated = true, .code = plugin::Code::kNoSpace});
+  EXPECT_FALSE(put(leader, "other", "undecided"));
+  EXPECT_FALSE(put(leader, "key", "refused"));
+  EXPECT_EQ(last_text, "etcdserver: mvcc: database space exceeded");
+  for (size_t i = 0; i < rig.size(); ++i) {
+    EXPECT_EQ(get(i, "key"), "before") << last_text;
+    EXPECT_EQ(rig.member(i).fatal, "");
+  }
+  for (size_t i = 0; i < rig.size(); ++i) rig.member(i).files->clear_faults();
+  rig.time.run_for(5 * kSecond);
+  for (size_t i = 0; i < rig.size(); ++i) EXPECT_TRUE(put(i, "key", "after")) << last_text << rig.logs();
+}
+
+TEST_F(NoRoomTest, AFollowerWithoutFileDescriptorsCatchesUpLater) {
+  for (FileOp op : {FileOp::kOpen, FileOp::kList, FileOp::kSyncDir})
+    rig.member(low).files->fail({.op = op, .repeated = true, .code = plugin::Code::kBusy});
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(put(leader, "big", std::string(50'000, 'x'))) << last_text;
+  ASSERT_TRUE(put(leader, "key", "after"));
+  rig.time.run_for(10 * kSecond);
+  EXPECT_EQ(get(low, "key", true), "before");
+  EXPECT_EQ(get(low, "key"), "after") << "the leader answers for it: " << last_text;
+  rig.member(low).files->clear_faults();
+  rig.time.run_for(10 * kSecond);
+  EXPECT_EQ(get(low, "key", true), "after") << rig.logs();
+  EXPECT_EQ(rig.member(low).fatal, "");
+}
+
 TEST_F(NoRoomTest, WhatIsTooLargeToBePassedOnIsAskedElsewhere) {
   for (int i = 0; i < 30; ++i) ASSERT_TRUE(put(high, "large" + std::to_string(i), std::string(50'000, 'v')));
   fill({low}, kLog);

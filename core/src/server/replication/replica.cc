@@ -14,18 +14,11 @@ int64_t min_ttl_seconds(const NodeOptions& o) {
   return static_cast<int64_t>((ms + 999) / 1000);
 }
 
-// A batch of the log takes at most half a segment, and a request must fit into a batch.
-NodeOptions with_segment_size(NodeOptions options) {
-  const uint64_t needed = (4 * options.max_request_bytes + 4095) / 4096 * 4096;
-  options.wal_segment_bytes = std::clamp<uint64_t>(needed, options.wal_segment_bytes, 1u << 30);
-  return options;
-}
-
 }  // namespace
 
 Replica::Replica(NodeEnvironment node_environment, NodeOptions node_options)
     : environment(node_environment),
-      options(with_segment_size(std::move(node_options))),
+      options(std::move(node_options)),
       lessor(min_ttl_seconds(options)),
       slow_log(runtime, stopwatch(), options) {}
 

@@ -39,7 +39,7 @@ uint64_t Limits::quota_used() const {
   const uint64_t logical = replica_.store->logical_size();
   if (!replica_.engine_is_volatile()) return logical;
   // With a volatile engine the log is never truncated, so its full segments are what fills the disk.
-  return std::max(logical, (replica_.wal->stats().segments - 1) * replica_.options.wal_segment_bytes);
+  return std::max(logical, replica_.wal->stats().full_segment_bytes);
 }
 
 bool Limits::within_quota(uint64_t cost) {

@@ -4,6 +4,7 @@
 
 #include "server/replication/replica.h"
 #include "server/rpc/relay.h"
+#include "server/rpc/request_limits.h"
 #include "wire/primitive.h"
 
 namespace quorate::server {
@@ -33,7 +34,8 @@ void Requests::propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome an
 
 void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call,
                        OnOutcome answer) {
-  if (proposed_size(request.size(), replica_.membership.self) > replica_.options.max_request_bytes)
+  if (proposed_size(request.size(), replica_.membership.self) >
+      max_request_bytes(replica_.options, call->caller()))
     return call->finish(api::rpc_error(api::Error::kRequestTooLarge));
   if (replica_.must_proxy()) return relay(std::move(call));
   Pipeline& pipeline = *replica_.pipeline;

@@ -2,6 +2,7 @@
 #include "base/buggify.h"
 #include "server/rpc/long_answer.h"
 #include "server/rpc/pieces.h"
+#include "server/rpc/request_limits.h"
 #include "server/services/services.h"
 #include "server/state/txn.h"
 
@@ -117,11 +118,13 @@ void read_range(ServiceContext& context, plugin::Ref<UnaryCall> call, mvcc::Rang
 
 bool decode_txn(ServiceContext& context, UnaryCall& call, wire::Arena& arena, api::TxnRequest* txn) {
   constexpr size_t kOpSize = 1024;  // at most, decoded, without what is nested
-  const uint32_t most = context.options().max_txn_ops;
+  const uint32_t most = max_txn_ops(context.options(), call.caller());
   if (has_too_many_ops({call.message().chars(), call.message().size()}, most)) {
     call.finish(api::rpc_error(api::Error::kTooManyOps));
     return false;
   }
+  if (call.caller().origin == Caller::Origin::kProxied)
+    return decode_call(call, arena, txn, wire::Arena::kDefaultLimit);
   return decode_call(call, arena, txn, kMostDecoded + kOpSize * most);
 }
 
@@ -298,7 +301,7 @@ bool rewrites_much(ServiceContext& context, const plugin::Ref<UnaryCall>& call, 
                    Propose propose) {
   constexpr uint64_t kMuch = 64u << 10, kMost = 16u << 20;
   if (bytes <= kMuch) return false;
-  if (bytes > std::max(kMost, 2 * context.options().max_request_bytes)) {
+  if (bytes > std::max(kMost, 2 * max_request_bytes(context.options(), call->caller()))) {
     call->finish(api::rpc_error(api::Error::kRequestTooLarge));
     return true;
   }
@@ -351,7 +354,7 @@ void txn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::TxnRequest request;
   if (!decode_txn(context, *call, arena, &request)) return;
-  if (auto error = check_txn(request, context.options().max_txn_ops))
+  if (auto error = check_txn(request, max_txn_ops(context.options(), call->caller())))
     return call->finish(api::rpc_error(*error));
   if (is_read_only(request)) {
     const auto read = [&context](UnaryCall& c) {

@@ -1,0 +1,23 @@
+// The limits that apply to one request. A member's flags hold for its own clients only: a proxied request has
+// already passed the limits of the member that took it.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "base/limits.h"
+#include "quorate/options.h"
+#include "server/rpc/caller.h"
+
+namespace quorate::server {
+
+inline uint64_t max_request_bytes(const NodeOptions& options, const Caller& caller) {
+  if (caller.origin == Caller::Origin::kProxied) return kRequestCeilingBytes;
+  return std::min(options.max_request_bytes, kRequestCeilingBytes);
+}
+
+inline uint32_t max_txn_ops(const NodeOptions& options, const Caller& caller) {
+  return caller.origin == Caller::Origin::kProxied ? UINT32_MAX : options.max_txn_ops;
+}
+
+}  // namespace quorate::server
