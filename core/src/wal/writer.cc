@@ -281,6 +281,7 @@ bool Writer::prepare(const Request& front) {
 
 void Writer::make_spare() {
   busy_ = true;
+  waiting_since_ = now();
   uint64_t number = next_spare_++;
   offload_retrying(
       Lane::kWal,
@@ -290,6 +291,7 @@ void Writer::make_spare() {
       },
       [this, number](const Status& s) {
         busy_ = false;
+        waiting_since_ = 0;
         // Whatever the reason (no space or no inodes left): nothing was written, and later it may
         // succeed.
         if (s.ok())
