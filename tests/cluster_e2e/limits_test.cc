@@ -124,9 +124,13 @@ TEST(Limits, MembersWithThreeValuesOfEachFlagPassTheLoadTest) {
   EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
 }
 
-// The parameter is the transport between members.
+// The parameter is the transport between members. The second one runs only in the soak.
 class LargeRequests : public testing::TestWithParam<const char*> {};
-INSTANTIATE_TEST_SUITE_P(, LargeRequests, testing::Values("transport-grpc", "transport-tcp"));
+const std::vector<const char*> kPeerTransports = {"transport-grpc", "transport-tcp"};
+INSTANTIATE_TEST_SUITE_P(, LargeRequests,
+                         testing::ValuesIn(kPeerTransports.begin(),
+                                           kPeerTransports.begin() +
+                                               (env_or("QUORATE_SOAK", "").empty() ? 1 : 2)));
 
 TEST_P(LargeRequests, ReachMembersWithTheDefaultLimit) {
   std::vector<ServerSetup> setups = {setup_of("storage-rocksdb", {"--max-request-bytes=33554432"}),
