@@ -195,9 +195,30 @@ std::vector<Layout> transport_interfaces() {
   };
 }
 
+std::vector<Layout> auth_layouts() {
+  return {
+      {LAYOUT(PrincipalInfo),
+       {FIELD(PrincipalInfo, struct_size), FIELD(PrincipalInfo, name), FIELD(PrincipalInfo, external),
+        FIELD(PrincipalInfo, groups), FIELD(PrincipalInfo, auth_revision),
+        FIELD(PrincipalInfo, expires_unix_s)},
+       {}},
+      {LAYOUT(AuthSetup), {}, {SLOT(AuthSetup, load)}},
+      {LAYOUT(PrincipalSink), {}, {SLOT(PrincipalSink, principal)}},
+      {LAYOUT(Identity), {}, {SLOT(Identity, identify)}},
+      {LAYOUT(Completion), {}, {SLOT(Completion, accept), SLOT(Completion, reject)}},
+      {LAYOUT(PasswordVerifier), {}, {SLOT(PasswordVerifier, verify_password)}},
+      {LAYOUT(TokenVerifier), {}, {SLOT(TokenVerifier, verify_token)}},
+      {LAYOUT(TokenCompletion), {}, {SLOT(TokenCompletion, issue), SLOT(TokenCompletion, reject)}},
+      {LAYOUT(TokenIssuer), {}, {SLOT(TokenIssuer, issue_token)}},
+      {LAYOUT(KeyUse), {FIELD(KeyUse, key), FIELD(KeyUse, range_end), FIELD(KeyUse, write)}, {}},
+      {LAYOUT(Authorizer), {}, {SLOT(Authorizer, authorize)}},
+  };
+}
+
 std::vector<Layout> all_layouts() {
   std::vector<Layout> all;
-  for (auto part : {base_layouts, host_layouts, storage_layouts, transport_values, transport_interfaces})
+  for (auto part :
+       {base_layouts, host_layouts, storage_layouts, transport_values, transport_interfaces, auth_layouts})
     for (Layout& l : part()) all.push_back(std::move(l));
   return all;
 }
