@@ -122,6 +122,9 @@ Verdict judge_plugin(std::string_view plugin, const Include& inc) {
   std::string_view own = backend_of(plugin);
   if (!own.empty() && starts_with(inc.name, own)) return {};
   if (plugin == "transport-grpc" && inc.name == "zlib.h") return {};
+  if (plugin == "auth-jwt" &&
+      (inc.name == "jwt.h" || inc.name == "jansson.h" || starts_with(inc.name, "openssl/")))
+    return {};
   if (plugin == "transport-http" && starts_with(inc.name, "boost/beast/")) return {};
   if (any_prefix(inc.name, kBackends)) return "not this plugin's backend";
   if (any_prefix(inc.name, kHostOnly) || starts_with(inc.name, "boost/"))
@@ -210,7 +213,7 @@ Findings check_folders(const Tree& tree) {
   };
   static const Order kOrders[] = {
       {"core/src/server/", "server/", {"services/", "rpc/", "integrity/", "replication/", "disk/", "state/"}},
-      {"host/", "host/", {"commands/", "config/", "loader/", "net/", "loop/", "log/"}}};
+      {"host/", "host/", {"commands/", "auth/", "config/", "loader/", "net/", "loop/", "log/"}}};
   constexpr size_t kMaxFiles = 30;
   constexpr int kUnknown = -1;
   const auto rank = [](const Order& order, std::string_view name) {
