@@ -3,6 +3,7 @@ set(Boost_USE_STATIC_LIBS ON)
 find_package(Boost 1.81 REQUIRED COMPONENTS program_options)
 find_package(Threads REQUIRED)
 find_library(QUORATE_CRYPTO libcrypto.a REQUIRED)
+find_library(QUORATE_CRYPT libcrypt.a REQUIRED)
 find_library(QUORATE_YAML_CPP libyaml-cpp.a REQUIRED)
 
 # The library holds everything but main(), so that tests link what the binary runs.
@@ -14,7 +15,8 @@ target_compile_definitions(quorate_host PRIVATE BOOST_DLL_USE_STD_FS
   SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY  # Debian has these two as shared libraries only
   QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
 target_link_libraries(quorate_host PUBLIC quorate_core PRIVATE
-  Boost::headers Boost::program_options ${QUORATE_CRYPTO} ${QUORATE_YAML_CPP} Threads::Threads ${CMAKE_DL_LIBS})
+  Boost::headers Boost::program_options ${QUORATE_CRYPTO} ${QUORATE_CRYPT} ${QUORATE_YAML_CPP}
+  Threads::Threads ${CMAKE_DL_LIBS})
 
 find_package(Git QUIET)
 set(git_sha unknown)

@@ -19,6 +19,7 @@
 #include "host/commands/main_signals.h"
 #include "host/commands/service_user.h"
 #include "host/commands/startup_errors.h"
+#include "host/config/config_auth.h"
 #include "host/config/config_tls.h"
 #include "host/loader/loader_seal.h"
 
@@ -133,6 +134,7 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
   Status status = find_plugins(config->plugins_file, config->node.data_directory, plugins);
   if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
   add_tls_options(*config, plugins);
+  add_jwt_options(*config, plugins);
   LogSink* lasting = log.release();  // plugins' threads may write to it until the very end
   int code = config->check_only   ? check_config(*config, *plugins, lasting)
              : migrate_to.empty() ? run_node(*config, *plugins, lasting)

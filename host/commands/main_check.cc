@@ -112,6 +112,13 @@ Status check_engine(const std::string& data, const std::string& engine) {
 }
 
 // The start refuses a member's data without its log, and says more.
+Status check_audit_log(const std::string& path) {
+  LogOptions options;
+  options.outputs = {path};
+  const Status status = path.empty() ? Status() : check_places(options);
+  return status.ok() ? Status() : Status(status.code(), std::string("--audit-log: ") + status.text());
+}
+
 Status check_log(const Config& config) {
   const NodeOptions& node = config.node;
   if (is_initialized(config)) return {};
@@ -155,6 +162,7 @@ int check_config(const Config& config, const PluginsConfig& plugins, LogSink* lo
   if (status.ok()) status = check_listening("--listen-peer-urls", config.listen_peer);
   if (status.ok()) status = check_log(config);
   if (status.ok()) status = check_data_source(config);
+  if (status.ok()) status = check_audit_log(config.values.text("audit-log"));
   if (status.ok()) status = check_engine(config.node.data_directory, plugins.storage.request.name);
   Plugins loaded(log);
   if (status.ok()) status = loaded.load(plugins);

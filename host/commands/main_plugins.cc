@@ -104,9 +104,11 @@ Status Plugins::create_auth(const PluginChoice& choice, const LoadedPlugin& load
   request.host = services(name, true);
   void* made = nullptr;
   plugin::Object* root = nullptr;
-  const Status status = loader_.create(loaded, request, nullptr, &made, &root);
-  if (status.ok()) auth_.push_back({name, !request.options.empty(), Ref<plugin::Object>::adopt(root)});
-  return named(choice.where, status);
+  if (Status s = loader_.create(loaded, request, nullptr, &made, &root); !s.ok())
+    return named(choice.where, s);
+  auth_.push_back({name, !request.options.empty(), Ref<plugin::Object>::adopt(root)});
+  auto* setup = auth_.back().query<plugin::AuthSetup>();
+  return setup == nullptr ? Status() : named(choice.where, named(name, setup->load()));
 }
 
 Status Plugins::make_engine(const PluginChoice& choice, Ref<plugin::Engine>* out, uint64_t* capabilities) {

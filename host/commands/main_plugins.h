@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "host/auth/backend.h"
 #include "host/config/plugins_toml.h"
 #include "host/loader/loader.h"
 #include "host/log/log.h"
@@ -30,19 +31,6 @@ T* lasting(plugin::Ref<T> object) {
   kept->push_back(object);
   return object.get();
 }
-
-// An entry of the [[auth]] list. Its root object may offer any of the auth interfaces.
-struct AuthPlugin {
-  std::string name;  // "auth-tls"
-  bool has_options = false;
-  plugin::Ref<plugin::Object> root;
-
-  // The interface T, or null. It lives as long as `root`.
-  template <typename T>
-  T* query() const {
-    return static_cast<T*>(root->query(T::kId));
-  }
-};
 
 // The plugins of one node. They are created by their configuration's order, and every error names its place
 // in it.

@@ -21,6 +21,7 @@
 #include "host/commands/peer_dialer.h"
 #include "host/commands/restore.h"
 #include "host/commands/startup_errors.h"
+#include "host/config/config_auth.h"
 #include "host/loop/loop.h"
 #include "host/net/address.h"
 #include "host/net/descriptors.h"
@@ -100,6 +101,7 @@ class Run {
     if (Status s = plugins_.load(plugin_config_); !s.ok()) return s;
     if (Status s = plugins_.create(plugin_config_, &engine_, &transports_); !s.ok()) return s;
     if (Status s = channel_.open(plugins_, config_, false); !s.ok()) return s;
+    if (Status s = open_audit_log(); !s.ok()) return s;
     const PluginRequest& storage = plugin_config_.storage.request;
     const EngineChoice engine{engine_, plugins_.engine_capabilities(), storage.options};
     if (Status s = prepare_data(config_, storage.name, engine, sink_); !s.ok()) return s;
@@ -163,8 +165,20 @@ class Run {
     return plan.max_clients;
   }
 
+  Status open_audit_log() {
+    const std::string& path = config_.values.text("audit-log");
+    const Status status = path.empty() ? Status() : audit_log_.open(path, sink_->named("host/audit"));
+    return status.ok() ? Status() : Status(status.code(), std::string("--audit-log: ") + status.text());
+  }
+
   Status start_node() {
+    AuthBackendOptions auth;
+    auth.bcrypt_cost = bcrypt_cost(config_);
+    auth.plugins = plugins_.auth();
+    if (!config_.values.text("audit-log").empty()) auth.audit_log = &audit_log_;
+    auth_ = HostAuthBackend::make(executor_.get(), auth);
     NodeEnvironment environment;
+    environment.auth = auth_.get();
     environment.runtime = {executor_.get(), &machine().files, &machine().random, log_};
     environment.engine = engine_.get();
     environment.engine_capabilities = plugins_.engine_capabilities();
@@ -272,7 +286,8 @@ class Run {
 
   // On the signals' thread.
   void on_hangup() {
-    say(LogLevel::kInfo, "received SIGHUP; reloading the TLS files, if any");
+    say(LogLevel::kInfo, "received SIGHUP; reloading the TLS files and reopening the audit log, if any");
+    audit_log_.reopen();
     channel_.reload_now();
   }
 
@@ -326,6 +341,7 @@ class Run {
     if (dialer_) dialer_->use(nullptr);
     net_.reset();
     channel_.stop();
+    if (auth_) auth_->stop();
     plugins_.auth_offload()->stop();
     if (executor_) executor_->finish_lanes();  // a write to the engine may be under way
     if (node_) {
@@ -338,6 +354,8 @@ class Run {
     node_.reset();
     dialer_.reset();
     executor_.reset();
+    auth_.reset();
+    audit_log_.close();
     engine_.reset();
     transports_.clear();
     if (code == 0) say(LogLevel::kInfo, "closed server", json_fields({{"name", config_.node.name}}));
@@ -356,6 +374,8 @@ class Run {
   std::unique_ptr<AsioExecutor> executor_;
   PeerLimits peer_limits_;
   std::unique_ptr<PeerDialer> dialer_;
+  AuditLog audit_log_;
+  std::unique_ptr<HostAuthBackend> auth_;
   std::unique_ptr<Node> node_;
   gateway::Router router_{http_access(config_)};
   std::unique_ptr<Net> net_;

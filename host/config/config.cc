@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "host/config/config_auth.h"
 #include "host/config/config_tls.h"
 #include "host/config/system_info.h"
 #include "wire/primitive.h"
@@ -535,7 +536,7 @@ Status check_feature_gates(const std::string& text, std::vector<Notice>* notices
 
 Status build_config(Config* config) {
   for (Status (*step)(Config*) : {read_log, check_verdicts, read_places, read_cluster, read_directories,
-                                  read_times, read_limits, read_words})
+                                  read_times, read_limits, read_words, read_auth})
     if (Status s = step(config); !s.ok()) return s;
   warn_of_plaintext_listeners(config);
   return {};

@@ -1,5 +1,5 @@
 // What --check-config prints: the configuration as it takes effect.
-#include "host/config/config.h"
+#include "host/config/config_auth.h"
 
 namespace quorate::host {
 
@@ -73,6 +73,9 @@ constexpr Effect kEffects[] = {
     {"warning-unary-request-duration",
      [](const Config& c) { return duration(c, "warning-unary-request-duration", c.node.warning_unary_ns); }},
     {"auto-compaction-retention", retention},
+    {"bcrypt-cost", [](const Config& c) { return std::to_string(bcrypt_cost(c)); }},
+    {"auth-token-ttl",
+     [](const Config& c) { return std::to_string(c.node.auth_token_ttl_ns / 1'000'000'000); }},
     {"log-outputs", log_outputs},
     {"watch-progress-notify-interval",
      [](const Config& c) {

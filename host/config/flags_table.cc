@@ -34,7 +34,6 @@ constexpr char kNoHttp[] = "there are no metrics yet";
 constexpr char kNoDiscovery[] =
     "discovery is not supported; a new member needs --initial-cluster, one with data needs neither";
 constexpr char kComparing[] = "members compare their state every second";
-constexpr char kNoAuth[] = "users and tokens are not implemented yet";
 constexpr char kNoTracing[] = "traces are not exported";
 constexpr char kLongGone[] = "etcd ignores it, too";
 
@@ -202,9 +201,11 @@ const std::vector<FlagRow> kFlags = {
     {kSecurity, "cors", kText, "*", kHonoured, "Origins that browsers may call from."},
     {kSecurity, "host-whitelist", kText, "*", kHonoured, "Host names that plain HTTP requests may ask for."},
 
-    {kAuth, "auth-token", kText, "simple", kRefused, "Token type: simple, or jwt with its options.", kNoAuth},
-    {kAuth, "bcrypt-cost", kUnsigned, "10", kRefused, "bcrypt cost of password hashes, 4 to 31.", kNoAuth},
-    {kAuth, "auth-token-ttl", kUnsigned, "300", kRefused, "Lifetime of a simple token in seconds.", kNoAuth},
+    {kAuth, "auth-token", kText, "simple", kHonoured,
+     "Token type: simple, or jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=5m."},
+    {kAuth, "bcrypt-cost", kUnsigned, "10", kHonoured, "bcrypt cost of new password hashes, 4 to 31."},
+    {kAuth, "auth-token-ttl", kUnsigned, "300", kHonoured,
+     "Seconds after which an unused simple token expires."},
 
     {kMonitoring, "enable-pprof", kBool, "false", kNoEffect, "Profiles of the Go runtime over HTTP.",
      "there is no Go runtime to profile; use perf"},
@@ -286,6 +287,8 @@ const std::vector<FlagRow> kFlags = {
      "With --bump-revision: mark the new revision as compacted.", "", ""},
     {kQuorate, "skip-hash-check", kBool, "false", kHonoured,
      "With --restore-from: accept a wrong or missing SHA-256.", "", ""},
+    {kQuorate, "audit-log", kText, "", kHonoured,
+     "A file for the audit log, reopened on SIGHUP. Empty: no audit log."},
     {kQuorate, "cache-bytes", kUnsigned, "234881024", kHonoured,
      "Size of the record cache in bytes. The default is at most a quarter of the memory, or of the cgroup's "
      "memory limit."},

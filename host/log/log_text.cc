@@ -3,7 +3,7 @@
 #include <cstdio>
 #include <ctime>
 
-#include "host/log/log.h"
+#include "host/log/log_file.h"
 
 namespace quorate::host {
 
@@ -61,18 +61,6 @@ void append_escaped(std::string* out, char c) {
   char hex[8];
   std::snprintf(hex, sizeof hex, "\\u%04x", byte);
   *out += hex;
-}
-
-// As etcd: 2006-01-02T15:04:05.000000Z0700, in UTC.
-std::string timestamp(uint64_t unix_ns) {
-  auto seconds = static_cast<time_t>(unix_ns / 1'000'000'000);
-  tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[64];
-  std::snprintf(text, sizeof text, "%04d-%02d-%02dT%02d:%02d:%02d.%06uZ", parts.tm_year + 1900,
-                parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
-                static_cast<unsigned>(unix_ns % 1'000'000'000 / 1000));
-  return text;
 }
 
 // The members of a JSON object, without its braces. What is not an object on one line becomes a member
@@ -136,6 +124,17 @@ std::string json_fields(const std::vector<std::pair<std::string, std::string>>& 
     out += json_string(shortened(value));
   }
   return out + "}";
+}
+
+std::string timestamp(uint64_t unix_ns) {
+  auto seconds = static_cast<time_t>(unix_ns / 1'000'000'000);
+  tm parts{};
+  gmtime_r(&seconds, &parts);
+  char text[64];
+  std::snprintf(text, sizeof text, "%04d-%02d-%02dT%02d:%02d:%02d.%06uZ", parts.tm_year + 1900,
+                parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
+                static_cast<unsigned>(unix_ns % 1'000'000'000 / 1000));
+  return text;
 }
 
 std::string format_line(LogFormat format, LogLevel level, uint64_t unix_ns, std::string_view caller,

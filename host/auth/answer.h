@@ -1,0 +1,63 @@
+// How the result of a worker thread or a plugin reaches the loop. What a plugin answers is checked here.
+#pragma once
+
+#include <map>
+#include <memory>
+
+#include "quorate/auth.h"
+#include "quorate/plugin/auth.h"
+#include "quorate/runtime.h"
+
+namespace quorate::host {
+
+struct AuthAnswer {
+  plugin::Status status;
+  std::string text;  // a hash or a token
+  Principal principal;
+  uint64_t expires_unix_s = 0;
+
+  static AuthAnswer of(plugin::Status status);
+  // These two have the status `internal` if the plugin has broken a rule of the SDK.
+  static AuthAnswer of_principal(const plugin::PrincipalInfo& info);
+  static AuthAnswer of_token(plugin::ByteView token);
+};
+
+// The callbacks that wait for an answer. They stay on the loop; other threads hold only a Sender. [loop]
+class PendingAnswers {
+ public:
+  using Done = UniqueFunction<void(AuthAnswer)>;
+  struct Mailbox;
+
+  // [thread-safe] May outlive the PendingAnswers and the executor.
+  class Sender {
+   public:
+    Sender(std::shared_ptr<Mailbox> mailbox, uint64_t id) : mailbox_(std::move(mailbox)), id_(id) {}
+    void send(AuthAnswer answer) const;  // only the first answer has an effect
+
+   private:
+    std::shared_ptr<Mailbox> mailbox_;
+    uint64_t id_;
+  };
+
+  explicit PendingAnswers(Executor* executor);
+  ~PendingAnswers() { stop(); }
+
+  // `done` runs in a later task. After `timeout_ns`, unless that is 0, it gets the status `retryable`.
+  Sender expect(uint64_t timeout_ns, Done done);
+  // Drops the waiting callbacks and all later ones. The executor is not used afterwards.
+  void stop();
+
+ private:
+  struct Waiter {
+    Done done;
+    TimerId timer = 0;
+  };
+  void deliver(uint64_t id, AuthAnswer answer);
+
+  Executor* executor_;  // null after stop()
+  const std::shared_ptr<Mailbox> mailbox_;
+  std::map<uint64_t, Waiter> waiters_;
+  uint64_t last_id_ = 0;
+};
+
+}  // namespace quorate::host

@@ -1,0 +1,43 @@
+// The host's AuthBackend: bcrypt, the plugins of the [[auth]] list, and the audit log.
+#pragma once
+
+#include <memory>
+
+#include "host/log/audit_log.h"
+#include "quorate/auth.h"
+#include "quorate/runtime.h"
+
+namespace quorate::host {
+
+// An entry of the [[auth]] list. Its root object may offer any of the auth interfaces.
+struct AuthPlugin {
+  std::string name;  // "auth-tls"
+  bool has_options = false;
+  plugin::Ref<plugin::Object> root;
+
+  // The interface T, or null. It lives as long as `root`.
+  template <typename T>
+  T* query() const {
+    return static_cast<T*>(root->query(T::kId));
+  }
+};
+
+struct AuthBackendOptions {
+  uint32_t bcrypt_cost = 10;
+  std::vector<AuthPlugin> plugins;  // asked in this order
+  uint64_t plugin_timeout_ns = 5'000'000'000;
+  size_t token_cache_bytes = 16u << 20;
+  AuditLog* audit_log = nullptr;  // borrowed; null: none
+};
+
+class HostAuthBackend : public AuthBackend {
+ public:
+  // `executor` must exist until stop().
+  static std::unique_ptr<HostAuthBackend> make(Executor* executor, const AuthBackendOptions& options);
+
+  // Drops the callbacks that have not run, and all later ones. Call it after the loop's last turn, while what
+  // the callbacks refer to still exists.
+  virtual void stop() = 0;
+};
+
+}  // namespace quorate::host

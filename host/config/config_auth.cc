@@ -1,0 +1,103 @@
+#include "host/config/config_auth.h"
+
+#include <algorithm>
+#include <filesystem>
+
+namespace quorate::host {
+namespace {
+
+using plugin::Code;
+using plugin::Status;
+
+struct TokenFlag {
+  bool is_jwt = false;
+  std::vector<std::pair<std::string, std::string>> options;
+  std::vector<std::string> ignored;  // names of options
+};
+
+// "TYPE,NAME=VALUE,...". An error does not show the flag's value, in case somebody has put a key there.
+Status parse_token_flag(const std::string& text, TokenFlag* out) {
+  if (text.empty()) return {};
+  const std::vector<std::string> parts = split_list(text);
+  out->is_jwt = parts.front() == "jwt";
+  if (!out->is_jwt && parts.front() != "simple")
+    return Status(Code::kInvalid, "the token type is not simple or jwt");
+  for (size_t i = 1; i < parts.size(); ++i) {
+    const size_t equals = parts[i].find('=');
+    if (equals == std::string::npos)
+      return Status(Code::kInvalid, "option " + std::to_string(i) + " is not of the form NAME=VALUE");
+    const std::string name = parts[i].substr(0, equals);
+    if (std::any_of(out->options.begin(), out->options.end(), [&](const auto& o) { return o.first == name; }))
+      return Status(Code::kInvalid, "the option " + in_quotes(name) + " is given twice");
+    if (out->is_jwt && (name == "sign-method" || name == "pub-key" || name == "priv-key" || name == "ttl"))
+      out->options.emplace_back(name, parts[i].substr(equals + 1));
+    else
+      out->ignored.push_back(name);
+  }
+  return {};
+}
+
+void note_adjusted(Config* config, const char* name, uint64_t used) {
+  if (config->values.number(name) == used) return;
+  config->notices.push_back(
+      {Notice::Level::kWarn,
+       "flag value is out of range; using another",
+       {{"flag", name}, {"value", config->values.text(name)}, {"used", std::to_string(used)}}});
+}
+
+}  // namespace
+
+uint32_t bcrypt_cost(const Config& config) {
+  const uint64_t cost = config.values.number("bcrypt-cost");
+  return cost >= 4 && cost <= 31 ? static_cast<uint32_t>(cost) : 10;
+}
+
+Status read_auth(Config* config) {
+  const FlagValues& values = config->values;
+  TokenFlag token;
+  if (Status s = parse_token_flag(values.text("auth-token"), &token); !s.ok())
+    return Status(s.code(), values.where("auth-token") + ": " + s.text() +
+                                "; write simple, or jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=5m");
+  for (const std::string& name : token.ignored)
+    config->notices.push_back(
+        {Notice::Level::kWarn, "key is without effect", {{"key", name}, {"at", "--auth-token"}}});
+  note_adjusted(config, "bcrypt-cost", bcrypt_cost(*config));
+  constexpr uint64_t kMaxTtlSeconds =
+      uint64_t{100} * 365 * 86400;  // a deadline in nanoseconds must not overflow
+  const uint64_t given = values.number("auth-token-ttl");
+  const uint64_t seconds = given == 0 ? 300 : std::min(given, kMaxTtlSeconds);
+  if (given != 0) note_adjusted(config, "auth-token-ttl", seconds);
+  config->node.auth_token_ttl_ns = seconds * 1'000'000'000;
+  return {};
+}
+
+void add_jwt_options(const Config& config, PluginsConfig* plugins) {
+  TokenFlag token;
+  if (!parse_token_flag(config.values.text("auth-token"), &token).ok() || !token.is_jwt) return;
+  const std::string where = config.values.where("auth-token");
+  auto choice = std::find_if(plugins->auth.begin(), plugins->auth.end(),
+                             [](const PluginChoice& c) { return c.request.name == "jwt"; });
+  if (choice == plugins->auth.end()) {
+    choice = plugins->auth.emplace(plugins->auth.begin());
+    choice->request.kind = plugin::Kind::kAuth;
+    choice->request.name = "jwt";
+    choice->where = where;
+  }
+  for (auto& [name, value] : token.options) {
+    if (value.empty()) continue;
+    if (name.ends_with("-key")) {
+      std::error_code error;
+      const std::filesystem::path path = std::filesystem::absolute(value, error);
+      if (!error) value = path.string();
+    }
+    auto& options = choice->request.options;
+    size_t i = 0;
+    while (i < options.size() && options[i].first != name) ++i;
+    options.resize(std::max(options.size(), i + 1));
+    choice->option_where.resize(options.size());
+    options[i] = {name, value};
+    choice->option_where[i] = where;
+  }
+}
+
+}  // namespace quorate::host

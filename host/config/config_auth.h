@@ -1,0 +1,19 @@
+// The flags for passwords, tokens and the audit log.
+#pragma once
+
+#include "host/config/config.h"
+#include "host/config/plugins_toml.h"
+
+namespace quorate::host {
+
+// Checks the flags, and sets config->node.auth_token_ttl_ns.
+plugin::Status read_auth(Config* config);
+
+// --bcrypt-cost; like etcd, the default for a value out of range.
+uint32_t bcrypt_cost(const Config& config);
+
+// For --auth-token=jwt,...: puts auth-jwt first in the [[auth]] list, unless it is there, and gives it the
+// flag's options. They replace the same options of plugins.toml. REQUIRES: read_auth() has succeeded.
+void add_jwt_options(const Config& config, PluginsConfig* plugins);
+
+}  // namespace quorate::host
