@@ -1,0 +1,232 @@
+#include "auth/policy.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace quorate::auth {
+namespace {
+
+using api::Error;
+using Id = api::MethodId;
+
+void add(const api::RangeRequest& r, Access* out) { out->keys.push_back({r.key, r.range_end, false}); }
+
+void add(const api::PutRequest& r, Access* out) {
+  out->keys.push_back({r.key, {}, true});
+  if (r.prev_kv) out->keys.push_back({r.key, {}, false});
+  if (r.lease != 0) out->leases.push_back({r.lease, true});
+}
+
+void add(const api::DeleteRangeRequest& r, Access* out) {
+  out->keys.push_back({r.key, r.range_end, true});
+  if (r.prev_kv) out->keys.push_back({r.key, r.range_end, false});
+}
+
+// Both branches, at every depth. The decoder limits the depth.
+void add(const api::TxnRequest& txn, Access* out) {
+  for (const api::Compare& compare : txn.compare)
+    out->keys.push_back({compare.key, compare.range_end, false});
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const api::RequestOp& op : *branch) {
+#pragma GCC diagnostic push
+#pragma GCC diagnostic error "-Wswitch"
+      switch (op.request_case) {
+        case api::RequestOp::RequestCase::kRequestRange:
+          add(*op.request_range, out);
+          break;
+        case api::RequestOp::RequestCase::kRequestPut:
+          add(*op.request_put, out);
+          break;
+        case api::RequestOp::RequestCase::kRequestDeleteRange:
+          add(*op.request_delete_range, out);
+          break;
+        case api::RequestOp::RequestCase::kRequestTxn:
+          add(*op.request_txn, out);
+          break;
+        case api::RequestOp::RequestCase::kNone:
+          break;
+      }
+#pragma GCC diagnostic pop
+    }
+  }
+}
+
+void add(const api::WatchRequest& r, Access* out) {
+  if (r.request_union_case != api::WatchRequest::RequestUnionCase::kCreateRequest) {
+    out->level = Level::kPublic;  // it concerns only the stream's own watches
+    return;
+  }
+  // The same substitution as in watch::Stream::create.
+  const std::string_view key =
+      r.create_request->key.empty() ? std::string_view("\0", 1) : r.create_request->key;
+  out->keys.push_back({key, r.create_request->range_end, false});
+}
+
+void add(const api::LeaseRevokeRequest& r, Access* out) { out->leases.push_back({r.ID, true}); }
+void add(const api::LeaseKeepAliveRequest& r, Access* out) { out->leases.push_back({r.ID, true}); }
+void add(const api::LeaseTimeToLiveRequest& r, Access* out) {
+  if (r.keys) out->leases.push_back({r.ID, false});
+}
+void add(const api::LeaseLeasesRequest&, Access* out) { out->reads_all_leases = true; }
+
+void add(const api::AlarmRequest& r, Access* out) {
+  if (r.action != api::AlarmRequest::AlarmAction::kGet) out->level = Level::kRoot;
+}
+
+void add(const api::AuthUserGetRequest& r, Access* out) {
+  out->user = r.name;
+  out->allows_subject = true;
+}
+void add(const api::AuthRoleGetRequest& r, Access* out) {
+  out->role = r.role;
+  out->allows_subject = true;
+}
+void add(const api::AuthUserAddRequest& r, Access* out) { out->user = r.name; }
+void add(const api::AuthUserDeleteRequest& r, Access* out) { out->user = r.name; }
+void add(const api::AuthUserChangePasswordRequest& r, Access* out) { out->user = r.name; }
+void add(const api::AuthUserGrantRoleRequest& r, Access* out) { out->user = r.user, out->role = r.role; }
+void add(const api::AuthUserRevokeRoleRequest& r, Access* out) { out->user = r.name, out->role = r.role; }
+void add(const api::AuthRoleAddRequest& r, Access* out) { out->role = r.name; }
+void add(const api::AuthRoleDeleteRequest& r, Access* out) { out->role = r.role; }
+void add(const api::AuthRoleGrantPermissionRequest& r, Access* out) {
+  out->role = r.name;
+  if (r.perm == nullptr) return;
+  out->keys.push_back({r.perm->key, r.perm->range_end, r.perm->permType != api::Permission::Type::kRead});
+}
+void add(const api::AuthRoleRevokePermissionRequest& r, Access* out) {
+  out->role = r.role;
+  out->keys.push_back({r.key, r.range_end, false});
+}
+
+template <typename Request>
+wire::DecodeError by(std::string_view bytes, wire::Arena& arena, Access* out) {
+  Request request;
+  const wire::DecodeError error = wire::decode(&request, bytes, arena);
+  if (error == wire::DecodeError::kNone) add(request, out);
+  return error;
+}
+
+struct Policy {
+  Id method;
+  Level level;
+  // Null: the request's contents do not matter.
+  wire::DecodeError (*expand)(std::string_view, wire::Arena&, Access*) = nullptr;
+};
+
+// Lock and Election consist of KV, Lease and Watch calls, each of which is authorized for the same caller.
+constexpr Policy kPolicies[] = {
+    {Id::kKVRange, Level::kUser, by<api::RangeRequest>},
+    {Id::kKVRangeStream, Level::kUser, by<api::RangeRequest>},
+    {Id::kKVPut, Level::kUser, by<api::PutRequest>},
+    {Id::kKVDeleteRange, Level::kUser, by<api::DeleteRangeRequest>},
+    {Id::kKVTxn, Level::kUser, by<api::TxnRequest>},
+    {Id::kKVCompact, Level::kRoot},
+    {Id::kWatch, Level::kUser, by<api::WatchRequest>},
+    {Id::kLeaseGrant, Level::kUser},
+    {Id::kLeaseRevoke, Level::kUser, by<api::LeaseRevokeRequest>},
+    {Id::kLeaseKeepAlive, Level::kUser, by<api::LeaseKeepAliveRequest>},
+    {Id::kLeaseTimeToLive, Level::kUser, by<api::LeaseTimeToLiveRequest>},
+    {Id::kLeaseLeases, Level::kUser, by<api::LeaseLeasesRequest>},
+    {Id::kClusterMemberAdd, Level::kRoot},
+    {Id::kClusterMemberRemove, Level::kRoot},
+    {Id::kClusterMemberUpdate, Level::kRoot},
+    {Id::kClusterMemberList, Level::kUser},
+    {Id::kClusterMemberPromote, Level::kRoot},
+    {Id::kMaintenanceAlarm, Level::kUser, by<api::AlarmRequest>},
+    {Id::kMaintenanceStatus, Level::kUser},
+    {Id::kMaintenanceDefragment, Level::kRoot},
+    {Id::kMaintenanceHash, Level::kRoot},
+    {Id::kMaintenanceHashKV, Level::kRoot},
+    {Id::kMaintenanceSnapshot, Level::kRoot},
+    {Id::kMaintenanceMoveLeader, Level::kRoot},
+    {Id::kMaintenanceDowngrade, Level::kRoot},
+    {Id::kAuthEnable, Level::kRoot},
+    {Id::kAuthDisable, Level::kRoot},
+    {Id::kAuthStatus, Level::kPublic},
+    {Id::kAuthenticate, Level::kPublic},
+    {Id::kAuthUserAdd, Level::kRoot, by<api::AuthUserAddRequest>},
+    {Id::kAuthUserGet, Level::kRoot, by<api::AuthUserGetRequest>},
+    {Id::kAuthUserList, Level::kRoot},
+    {Id::kAuthUserDelete, Level::kRoot, by<api::AuthUserDeleteRequest>},
+    {Id::kAuthUserChangePassword, Level::kRoot, by<api::AuthUserChangePasswordRequest>},
+    {Id::kAuthUserGrantRole, Level::kRoot, by<api::AuthUserGrantRoleRequest>},
+    {Id::kAuthUserRevokeRole, Level::kRoot, by<api::AuthUserRevokeRoleRequest>},
+    {Id::kAuthRoleAdd, Level::kRoot, by<api::AuthRoleAddRequest>},
+    {Id::kAuthRoleGet, Level::kRoot, by<api::AuthRoleGetRequest>},
+    {Id::kAuthRoleList, Level::kRoot},
+    {Id::kAuthRoleDelete, Level::kRoot, by<api::AuthRoleDeleteRequest>},
+    {Id::kAuthRoleGrantPermission, Level::kRoot, by<api::AuthRoleGrantPermissionRequest>},
+    {Id::kAuthRoleRevokePermission, Level::kRoot, by<api::AuthRoleRevokePermissionRequest>},
+    {Id::kLock, Level::kUser},
+    {Id::kLockUnlock, Level::kUser},
+    {Id::kElectionCampaign, Level::kUser},
+    {Id::kElectionProclaim, Level::kUser},
+    {Id::kElectionLeader, Level::kUser},
+    {Id::kElectionObserve, Level::kUser},
+    {Id::kElectionResign, Level::kUser},
+    {Id::kHealthCheck, Level::kPublic},
+    {Id::kHealthList, Level::kPublic},
+    {Id::kHealthWatch, Level::kPublic},
+};
+
+constexpr bool lists_every_method() {
+  for (size_t i = 0; i < std::size(kPolicies); ++i) {
+    if (static_cast<size_t>(kPolicies[i].method) != i) return false;
+  }
+  return std::size(kPolicies) == api::kMethodCount;
+}
+static_assert(lists_every_method(), "every method needs a policy, in the order of MethodId");
+
+bool covers_lease(const KeySet& granted, const lease::Lessor& lessor, int64_t id) {
+  const lease::Lessor::Keys* keys = lessor.keys(id);
+  return keys == nullptr || granted.covers(*keys);
+}
+
+}  // namespace
+
+Level level_of(Id method) { return kPolicies[static_cast<size_t>(method)].level; }
+
+wire::DecodeError expand(Id method, std::string_view request, wire::Arena& arena, Access* out) {
+  const Policy& policy = kPolicies[static_cast<size_t>(method)];
+  out->level = policy.level;
+  return policy.expand == nullptr ? wire::DecodeError::kNone : policy.expand(request, arena, out);
+}
+
+std::optional<Error> check(const AuthStore& store, const lease::Lessor& lessor, const Identity* identity,
+                           const Access& access) {
+  if (access.level == Level::kPublic) return std::nullopt;
+  if (identity == nullptr) return Error::kUserEmpty;
+  if (identity->system) return std::nullopt;
+  const Principal& principal = identity->principal;
+  const User* user = principal.external ? nullptr : store.find_user(principal.name);
+  // As in etcd, a certificate that names no user is an identity without roles.
+  static const std::vector<std::string> kNoRoles;
+  const std::vector<std::string>& roles = principal.external ? principal.groups
+                                          : user != nullptr  ? user->roles
+                                                             : kNoRoles;
+  const Grants& grants = store.grants_of(roles);
+  if (grants.root) return std::nullopt;
+
+  if (access.level == Level::kRoot) {
+    if (!principal.external && user == nullptr) return Error::kUserNotFound;
+    const bool is_subject = (user != nullptr && access.user == principal.name) ||
+                            std::find(roles.begin(), roles.end(), access.role) != roles.end();
+    return access.allows_subject && is_subject ? std::nullopt : std::optional(Error::kPermissionDenied);
+  }
+  for (const KeyAccess& keys : access.keys) {
+    if (!(keys.write ? grants.write : grants.read).covers(api::Interval::of(keys.key, keys.range_end)))
+      return Error::kPermissionDenied;
+  }
+  for (const Access::Lease& lease : access.leases) {
+    if (!covers_lease(lease.write ? grants.write : grants.read, lessor, lease.id))
+      return Error::kPermissionDenied;
+  }
+  if (access.reads_all_leases) {
+    for (const lease::LeaseId id : lessor.by_remaining_time()) {
+      if (!covers_lease(grants.read, lessor, id)) return Error::kPermissionDenied;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::auth

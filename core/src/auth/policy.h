@@ -1,0 +1,52 @@
+// What each RPC needs, and whether an identity has it. One table lists every method; a request is first
+// expanded into everything that it may touch, and only that is checked.
+//
+// Both functions depend on the request and the replicated state alone, so applying an entry uses them, too.
+#pragma once
+
+#include <boost/container/small_vector.hpp>
+#include <optional>
+#include <string_view>
+
+#include "api/methods.h"
+#include "auth/auth_store.h"
+#include "auth/identity.h"
+#include "lease/lessor.h"
+#include "wire/codec.h"
+
+namespace quorate::auth {
+
+enum class Level : uint8_t {
+  kPublic,  // no identity
+  kUser,    // any identity, with permissions for the keys and leases that the request touches
+  kRoot,    // the role root
+};
+
+// The least that a request of this method needs.
+Level level_of(api::MethodId method);
+
+// Views point into the request.
+struct Access {
+  // The same permission as for each key that is attached to the lease.
+  struct Lease {
+    int64_t id;
+    bool write;
+  };
+  Level level = Level::kRoot;
+  boost::container::small_vector<KeyAccess, 2> keys;
+  boost::container::small_vector<Lease, 1> leases;
+  bool reads_all_leases = false;
+  // The user and the role that an Auth request names.
+  std::string_view user, role;
+  // In spite of kRoot, that user may ask, or a user who has that role.
+  bool allows_subject = false;
+};
+
+// For a stream, `request` is one of its messages. A request that does not decode must be refused.
+wire::DecodeError expand(api::MethodId method, std::string_view request, wire::Arena& arena, Access* out);
+
+// Why the access is denied, if it is. `identity` is null for an anonymous caller. REQUIRES: store.enabled().
+std::optional<api::Error> check(const AuthStore& store, const lease::Lessor& lessor, const Identity* identity,
+                                const Access& access);
+
+}  // namespace quorate::auth
