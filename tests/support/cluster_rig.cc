@@ -93,6 +93,7 @@ ClusterRig::Member& ClusterRig::new_machine() {
   m->peer_url = "http://" + m->name + ":2380";
   m->client_url = "http://" + m->name + ":2379";
   m->machine = std::make_unique<Machine>(&time, m->name, dice_.next());
+  m->auth = std::make_unique<FakeAuth>(m->machine.get());
   m->random = plugin::make<SeededRandom>(dice_.next());
   m->log = plugin::make<MemberLog>(&timeline, m->name);
   m->engine = options_.engine;
@@ -167,6 +168,7 @@ Status ClusterRig::start(size_t i) {
   environment.engine_capabilities = capabilities;
   environment.stopwatch = &m.machine->stopwatch();
   environment.dialer = m.dialer.get();
+  environment.auth = m.auth.get();
   NodeEvents events;
   events.on_serving = [&m] { m.serving = true; };
   events.on_ready = [&m] { m.ready = true; };

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "quorate/node.h"
+#include "support/fake_auth.h"
 #include "support/fault_files.h"
 #include "support/log_engine.h"
 #include "support/manual_executor.h"
@@ -62,6 +63,7 @@ class ClusterRig {
     plugin::Ref<FaultFiles> files = plugin::make<FaultFiles>();
     Disk disk;
     EngineLies lies;
+    std::unique_ptr<FakeAuth> auth;
     plugin::Ref<SeededRandom> random;
     plugin::Ref<plugin::Log> log;
     NodeOptions options;  // for the next start

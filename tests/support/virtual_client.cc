@@ -127,8 +127,10 @@ void VirtualClient::start(plugin::ClientSession* session, RemoteCall* call) {
   plugin::CallInfo info;
   info.method = {call->method_.data(), call->method_.size()};
   info.deadline_ns = call->deadline_ns_;
-  const plugin::Header leader{{"hasleader", 9}, {"true", 4}};
-  if (call->requires_leader) info.metadata = {&leader, 1};
+  std::vector<plugin::Header> metadata;
+  if (call->requires_leader) metadata.push_back({{"hasleader", 9}, {"true", 4}});
+  if (!call->token.empty()) metadata.push_back({{"token", 5}, {call->token.data(), call->token.size()}});
+  info.metadata = {metadata.data(), metadata.size()};
   if (Status s = session->open_call(info, call, call->writer_.out()); !s.ok()) {
     return call->end(api::GrpcCode::kUnavailable, s.text());
   }

@@ -31,6 +31,7 @@ class RemoteCall final : public plugin::Counted<plugin::StreamReader> {
   api::GrpcCode code = api::GrpcCode::kOk;
   std::string text;
   bool requires_leader = false;                         // WithRequireLeader of etcd's client; set it at once
+  std::string token;                                    // set it at once
   bool sent = false;                                    // false after the end: no server has seen it
   bool answered() const { return ended && finished_; }  // the code is the server's own
   bool ok() const { return answered() && code == api::GrpcCode::kOk; }

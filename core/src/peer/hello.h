@@ -15,7 +15,16 @@ namespace quorate::peer {
 // Versions of the peer protocol that this build speaks. A cluster is upgraded member by member: the highest
 // version that both sides know is spoken.
 inline constexpr uint32_t kOldestVersion = 1;
-inline constexpr uint32_t kNewestVersion = 1;
+// The messages of version 1. Its members can also apply entries for users and roles, which older ones would
+// skip.
+inline constexpr uint32_t kAuthVersion = 2;
+inline constexpr uint32_t kNewestVersion = 2;
+
+// Those that a member offers and accepts. The oldest rises once its cluster uses what a later one has added.
+struct Versions {
+  uint32_t oldest = kOldestVersion;
+  uint32_t newest = kNewestVersion;
+};
 
 // What one member can prove, or remembers, to have been promised by a member.
 struct Promised {

@@ -1,5 +1,6 @@
 #include "peer/peers.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -151,7 +152,10 @@ void Peers::forget(MemberId member) {
 
 Hello Peers::hello_to(MemberId member, Lane lane) const {
   const Promised own = hooks_.own_promises();
-  return {.cluster = self_.cluster,
+  const Versions versions = hooks_.versions ? hooks_.versions() : Versions();
+  return {.oldest = versions.oldest,
+          .newest = versions.newest,
+          .cluster = self_.cluster,
           .from = self_.member,
           .to = member,
           .lane = lane,
@@ -270,6 +274,14 @@ std::optional<api::RpcError> Peers::judge_hello(const Hello& hello, Welcome* wel
   const auto gone = removed_.find(hello.from);
   auto error = judge(hello, self_.cluster, self_.member, gone == removed_.end() ? nullptr : &gone->second,
                      &welcome->version);
+  const Versions versions = hooks_.versions ? hooks_.versions() : Versions();
+  welcome->version = std::min(welcome->version, versions.newest);
+  if (!error && welcome->version < std::max(versions.oldest, hello.oldest)) {
+    error = api::RpcError{api::GrpcCode::kFailedPrecondition,
+                          "the cluster uses features that need peer protocol " +
+                              std::to_string(std::max(versions.oldest, hello.oldest)) +
+                              ": upgrade the member that runs an older release"};
+  }
   if (!error && !knows(hello.from, hello.node_id))
     error = api::RpcError{api::GrpcCode::kPermissionDenied, std::string(kOtherDirectoryText)};
   if (!error && acceptor_.knows_another(hello.from, hello.boot))

@@ -266,6 +266,13 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   raft_options.pre_vote = options.pre_vote;
   replica_.runtime.random->fill(&raft_options.seed, sizeof raft_options.seed);
   const Index applied = state_lost ? log.start.index : std::max(recovered.applied, log.base.index);
+  replica_.tokens.ignore_through(log.last.index);
+  replica_.auth_replay_pending =
+      std::any_of(log.entries.begin(), log.entries.end(), [&](const raft::Entry& entry) {
+        if (entry.index <= applied || entry.type != raft::EntryType::kNormal) return false;
+        const std::optional<EntryView> view = decode_entry(entry.data);
+        return view && view->kind == EntryKind::kAuthChange;
+      });
   raft::Restored restored{.hard_state = log.hard_state,
                           .base = {log.start.index, log.start.term},
                           .entries = std::move(log.entries),

@@ -48,6 +48,7 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
                .on_installed =
                    [this] {
                      on_members_changed();
+                     on_auth_changed();
                      gate_.catch_up();  // clients may have seen more than the snapshot holds
                    },
                .on_fatal = [this](const std::string& why) { fatal(why); }}),

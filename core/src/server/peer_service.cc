@@ -18,6 +18,7 @@ Cluster::Hooks PeerService::cluster_hooks() {
     carry_out(context_, request, std::move(answer));
     return true;
   };
+  hooks.versions = [this] { return peer::Versions{replica_.required_protocol(), replica_.newest_protocol}; };
   hooks.on_contradicted = [this] { repair_.on_contradicted(); };
   hooks.on_note = [this](const std::string& note) { store_note(note); };
   hooks.on_leaderless = [this] {

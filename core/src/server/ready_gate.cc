@@ -37,6 +37,7 @@ void ReadyGate::first_read(uint64_t attempt) {
 
 void ReadyGate::on_caught_up() {
   caught_up_ = true;
+  replica_.auth_replay_pending = false;
   context_.requests().allow_local_reads(true);
   admit_clients();
   replica_.runtime.executor->cancel(std::exchange(early_timer_, 0));

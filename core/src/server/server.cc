@@ -43,6 +43,7 @@ Pipeline::Events Server::pipeline_events() {
   };
   events.on_base = [this](Index) { repair_.on_base(); };
   events.on_applied = [this](const raft::Entry& entry) {
+    if (replica_.auth.generation() != auth_generation_) on_auth_changed();
     if (replica_.cluster->alone()) return;
     repair_.self_check().applied(entry.index, replica_.store->state_hash());
     if (gate_.caught_up()) context_.limits().check_applied(entry);
@@ -95,6 +96,11 @@ void Server::on_members_changed() {
   if (replica_.membership.removed().contains(replica_.membership.self)) on_removed();
 }
 
+void Server::on_auth_changed() {
+  auth_generation_ = replica_.auth.generation();
+  context_.calls().for_each([](Call& call) { call.on_auth_change(); });
+}
+
 // The host sends the clients to other members at once, and drains the node.
 void Server::on_removed() {
   if (std::exchange(removed_, true) || replica_.stopping) return;
@@ -124,10 +130,12 @@ void Server::housekeeping() {
 
 void Server::sweep_leases() {
   if (!replica_.pipeline->leading() || replica_.stopping) return;
+  // If authentication is enabled before such an entry is applied, it fails, and is proposed again.
+  const std::string identity = replica_.auth.enabled() ? auth::encode_identity({.system = true}) : "";
   for (lease::LeaseId id : replica_.lessor.take_expired(replica_.now_ns(), kRevokesPerSweep)) {
     const api::LeaseRevokeRequest request{.ID = id};
     auto error = replica_.pipeline->propose(
-        encode_entry(EntryKind::kLeaseRevoke, wire::encode_to_string(request)),
+        encode_entry(EntryKind::kLeaseRevoke, wire::encode_to_string(request), identity),
         [this, id](Outcome& outcome) {
           if (outcome.error) replica_.lessor.revoke_failed(id);
         },

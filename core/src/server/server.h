@@ -57,6 +57,7 @@ class Server final : public Node {
   Pipeline::Events pipeline_events();
   mvcc::Store::Events store_events();
   void on_members_changed();
+  void on_auth_changed();
   void on_removed();
   void housekeeping();
   void sweep_leases();
@@ -75,6 +76,7 @@ class Server final : public Node {
   uint64_t last_housekeeping_ns_ = 0;
   TimerId drain_timer_ = 0;
   Task drained_;
+  uint64_t auth_generation_ = 0;  // that open calls were checked against
   bool removed_ = false;
   uint64_t removed_ns_ = 0;
 };

@@ -188,6 +188,13 @@ class Stream {
   bool create(const api::WatchCreateRequest&);
   void cancel(int64_t id);
   void request_progress();
+  // Answers a request for a watch with a refusal.
+  void refuse(std::string_view reason);
+  // The ids of the watchers whose keys match. The arguments follow etcd's conventions.
+  std::vector<int64_t> find(
+      const std::function<bool(std::string_view key, std::string_view range_end)>& matches) const;
+  // Ends a watcher without sending what is pending for it. REQUIRES: it exists, and !is_busy().
+  void revoke(int64_t id, std::string_view reason);
   // The sink has room again.
   void on_writable();
 
@@ -200,7 +207,7 @@ class Stream {
     return watchers_.find(id) != watchers_.end() || (compacted_ != nullptr && compacted_->contains(id));
   }
   int64_t choose_id();
-  void refuse(std::string_view reason);
+
   void respond(const api::WatchResponse& response);
   void block(bool blocked);
   void send_dirty();

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "api/ranges.h"
@@ -23,6 +24,11 @@ class KeyRange {
   std::string_view begin() const { return {bytes_.get(), begin_size_}; }
   bool is_point() const { return tail_size_ == 0 && common_ == 0; }
   bool contains(std::string_view key) const;
+  // As in a request: empty for a point, a zero byte without an end.
+  std::string range_end() const {
+    if (tail_size_ == 0) return std::string(is_point() ? 0 : 1, '\0');
+    return std::string(head()).append(tail());
+  }
 
   // REQUIRES, all three: no points.
   bool ends_before(std::string_view key) const;  // or with it: the end is exclusive

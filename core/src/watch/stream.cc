@@ -159,6 +159,20 @@ void Stream::drop_compacted(Watcher& w) {
   sink_.charge(kIdBytes);
 }
 
+std::vector<int64_t> Stream::find(
+    const std::function<bool(std::string_view, std::string_view)>& matches) const {
+  std::vector<int64_t> ids;
+  for (const Watcher& watcher : watchers_) {
+    if (matches(watcher.group->keys.begin(), watcher.group->keys.range_end())) ids.push_back(watcher.id);
+  }
+  return ids;
+}
+
+void Stream::revoke(int64_t id, std::string_view reason) {
+  drop(*watchers_.find(id));
+  respond({.watch_id = id, .canceled = true, .cancel_reason = reason});
+}
+
 void Stream::cancel(int64_t id) {
   if (compacted_ != nullptr && compacted_->erase(id) != 0) {
     sink_.charge(-kIdBytes);

@@ -73,6 +73,7 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     const MemberInfo* self = parts_.membership.find(parts_.membership.self);
     return self == nullptr ? std::vector<std::string>() : self->peer_urls;
   };
+  hooks.versions = hooks_.versions;
   hooks.had_leader = [this] { return bool(leader_); };
   hooks.known_node = [this](MemberId member) {
     const MemberInfo* known = parts_.membership.find(member.value);
@@ -426,6 +427,7 @@ void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
 }
 
 void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
+  protocols_[from] = welcome.version;
   const peer::Promised known{welcome.known_term, welcome.known_index};
   if (promises_.compare(known, parts_.raft)) {
     log_error(parts_.runtime.log,

@@ -46,6 +46,7 @@ class Cluster {
     std::function<void(const AskCall&, Answered)> answer;
     // Calls of other members that are not of the raft core's and the leader's business. False: unknown.
     std::function<bool(peer::Request&, peer::Answer&)> on_request;
+    std::function<peer::Versions()> versions;
     std::function<void()> on_removed;       // this member was removed from the cluster
     std::function<void()> on_contradicted;  // a leader has other entries than those committed here
     std::function<void(const std::string&)> on_fatal;
@@ -97,6 +98,11 @@ class Cluster {
   // meanwhile.
   api::RpcError timeout_error(uint64_t since_ns) const;
 
+  // The version of the peer protocol that the member spoke when it was last reached; 0: not since the start.
+  uint32_t protocol_of(MemberId member) const {
+    const auto at = protocols_.find(member);
+    return at == protocols_.end() ? 0 : at->second;
+  }
   // How many voters, this one included, have been connected since then.
   size_t connected_voters(uint64_t since_ns) const;
   uint64_t connected_since_ns(MemberId member) const {
@@ -163,6 +169,7 @@ class Cluster {
   Index members_since_;              // no change of members that is applied stands behind it
   MemberId trusted_;                 // has said that it has everything
   std::map<MemberId, Term> led_in_;  // the latest in which they sent it entries
+  std::map<MemberId, uint32_t> protocols_;
   Receipts receipts_;
   Term receipts_term_;
   std::vector<Transfer> transfers_;

@@ -67,8 +67,10 @@ mvcc::StoreOptions Replica::store_options() const {
 plugin::Status Replica::restore_state(const mvcc::Recovered& recovered) {
   lessor.clear();
   alarms.clear();
-  applier =
-      std::make_unique<Applier>(Applier::State{*store, lessor, alarms, membership}, options.apply_slice_keys);
+  auth.clear();
+  tokens.clear();
+  applier = std::make_unique<Applier>(Applier::State{*store, lessor, alarms, membership, auth, tokens},
+                                      options.apply_slice_keys);
   return applier->restore(recovered, now_ns());
 }
 

@@ -9,6 +9,8 @@
 #include <string>
 
 #include "api/ids.h"
+#include "auth/auth_store.h"
+#include "auth/tokens.h"
 #include "lease/lessor.h"
 #include "mvcc/store.h"
 #include "quorate/node.h"
@@ -46,6 +48,8 @@ struct Replica {
   Membership membership;
   Alarms alarms;
   lease::Lessor lessor;
+  auth::AuthStore auth;
+  auth::TokenTable tokens{options.auth_token_ttl_ns};  // not replicated, but fed by the log
   SlowLog slow_log;
   std::unique_ptr<mvcc::Store> store;
   std::string store_directory;  // its name in the data directory, as the log's Base has it
@@ -65,6 +69,9 @@ struct Replica {
 
   StateHealth health = StateHealth::kGood;
   std::string known_damage;  // what a single-member cluster's engine has lost; empty: nothing is known
+  // The log holds changes of users and roles from before the start, and the member has not caught up.
+  bool auth_replay_pending = false;
+  uint32_t newest_protocol = peer::kNewestVersion;  // tests lower it to act as an older release
   bool joining = false;
   bool stopping = false;
   bool failed = false;
@@ -74,6 +81,10 @@ struct Replica {
   Clock* stopwatch() const;
   // After this time proposals and linearizable reads end with "request timed out".
   uint64_t request_timeout_ns() const { return 5'000'000'000 + 2 * options.election_ms * 1'000'000; }
+  // The oldest peer protocol whose members can apply this cluster's log.
+  uint32_t required_protocol() const {
+    return auth.revision() > 1 ? peer::kAuthVersion : peer::kOldestVersion;
+  }
   bool halted() const { return stopping || failed; }
   bool state_is_good() const { return health == StateHealth::kGood; }
   bool is_learner() const;

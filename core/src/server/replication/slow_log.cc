@@ -169,6 +169,8 @@ void SlowLog::slow_apply(uint64_t took, const plugin::Buffer& entry,
         {EntryKind::kAlarm, "alarm", summary<api::AlarmRequest>},
         {EntryKind::kPublish, "publish", nullptr},
         {EntryKind::kClusterVersion, "cluster_version", nullptr},
+        {EntryKind::kAuthChange, "auth_change", nullptr},
+        {EntryKind::kLogin, "authenticate", nullptr},
     };
     for (const auto& kind : kKinds) {
       if (kind.kind != decoded->kind) continue;

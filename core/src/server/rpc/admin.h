@@ -31,6 +31,11 @@ class Admin {
   // False: the member's state is invalid, or may be, and clients are refused.
   bool state_is_good() const;
 
+  // The gate for features whose entries an older release would skip. Returns an error that names a member,
+  // unless all members are known to speak this version of the peer protocol. `feature`: a plural, for that
+  // error.
+  std::optional<api::RpcError> require_protocol(uint32_t version, std::string_view feature) const;
+
   // ---- Leadership
   bool is_leader() const;
   // It leads and has applied the first entry of its term, so it may decide on leases.

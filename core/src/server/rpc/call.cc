@@ -244,7 +244,27 @@ void UnaryCall::on_half_close() noexcept {
   if (!dispatched_) finish(api::untranslated("EOF"));  // grpc-go's words, as those below
 }
 
-void ServerStreamCall::on_message(plugin::Buffer message) noexcept {
+// Only the first message may wait: until then the transport has no credit for another.
+void StreamCall::on_message(plugin::Buffer message) noexcept {
+  if (ended()) return;
+  deciding_ = true;
+  context().dispatcher().dispatch(*this, std::move(message), !std::exchange(had_message_, true));
+}
+
+void StreamCall::on_decided(plugin::Buffer message, const std::optional<api::RpcError>& denial) {
+  deciding_ = false;
+  const bool half_closed =
+      std::exchange(half_close_pending_, false);  // if so, the Dispatcher holds a reference
+  denial ? on_denied(std::move(message), *denial) : on_request(std::move(message));
+  if (half_closed && !ended()) on_requests_end();
+}
+
+void StreamCall::on_half_close() noexcept {
+  half_close_pending_ = deciding_;
+  if (!deciding_) on_requests_end();
+}
+
+void ServerStreamCall::on_request(plugin::Buffer message) {
   if (ended()) return;
   if (std::exchange(received_, true)) {
     return finish({api::GrpcCode::kInternal,
@@ -255,7 +275,7 @@ void ServerStreamCall::on_message(plugin::Buffer message) noexcept {
   begin(message);
 }
 
-void ServerStreamCall::on_half_close() noexcept {
+void ServerStreamCall::on_requests_end() {
   if (received_ || ended()) return;
   finish({api::GrpcCode::kInternal,
           "cardinality violation: received no request message from non-client-streaming RPC"});

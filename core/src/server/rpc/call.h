@@ -8,6 +8,7 @@
 #include <boost/intrusive/set.hpp>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -42,11 +43,19 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
 
   const api::Method& method() const { return method_; }
   const Caller& caller() const { return caller_; }
+  Caller& caller() { return caller_; }
+  // The AuthStore::generation() that its request was last checked against.
+  bool authorized_at(uint64_t generation) const {
+    return auth_generation_ == static_cast<uint32_t>(generation);
+  }
+  void set_auth_generation(uint64_t generation) { auth_generation_ = static_cast<uint32_t>(generation); }
   ServiceContext& context() { return context_; }
   bool ended() const { return ended_; }
   bool require_leader() const { return require_leader_; }
   // Where the call comes from, until it ends; may be null.
   plugin::Connection* connection() const { return connection_; }
+  // Where the call comes from; empty once the transport has let go of it.
+  plugin::ByteView remote_address() const;
   plugin::ServerWriter& writer() { return *writer_; }
   // Takes a message while it is still being made. Null: this transport needs it whole.
   plugin::LongMessage* long_message() {
@@ -90,6 +99,8 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   virtual bool answers_slowly() const { return false; }
   // The member has begun to serve, or has stopped to: for who watches just that.
   virtual void on_health() {}
+  // Users or roles have changed: for a stream that goes on reading keys.
+  virtual void on_auth_change() {}
 
   void on_headers(plugin::View<plugin::Header>) noexcept override {}
   void on_half_close() noexcept override {}
@@ -108,9 +119,6 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   virtual uint64_t request_size() const { return 0; }
   // The client went away, or finish() was called. Last chance to let go of what the call holds.
   virtual void ended_now() {}
-
-  // Where the call comes from; empty once the transport has let go of it.
-  plugin::ByteView remote_address() const;
 
  private:
   // What only those need that wait for their clients: a watch is a call, and there may be very many.
@@ -135,6 +143,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   uint64_t deadline_ns_ = 0;          // the nearest of all
   uint64_t charged_ = 0;
   std::unique_ptr<Waits> waits_;
+  uint32_t auth_generation_ = 0;
   bool deadline_is_ours_ = false;
   bool require_leader_ = false;
   bool stays_open_ = false;  // as the connection's Room was told
@@ -188,19 +197,41 @@ class UnaryCall final : public Call {
   bool dispatched_ = false;
 };
 
-// A call with one request and any number of answers. A second request ends one that lasts until its client
-// ends it.
-class ServerStreamCall : public Call {
+// A streaming call. Each of its messages passes the Dispatcher, which may make the first one wait.
+class StreamCall : public Call {
  public:
   using Call::Call;
   void on_message(plugin::Buffer message) noexcept final;
   void on_half_close() noexcept final;
+  // The Dispatcher's decision on a message.
+  void on_decided(plugin::Buffer message, const std::optional<api::RpcError>& denial);
+
+ protected:
+  virtual void on_request(plugin::Buffer message) = 0;
+  virtual void on_denied(plugin::Buffer, const api::RpcError& error) { finish(error); }
+  // The client sends no more. Never before on_request() of its last message.
+  virtual void on_requests_end() = 0;
+
+ private:
+  bool had_message_ = false;
+  bool deciding_ = false;
+  bool half_close_pending_ = false;
+};
+
+// A call with one request and any number of answers. A second request ends one that lasts until its client
+// ends it.
+class ServerStreamCall : public StreamCall {
+ public:
+  using StreamCall::StreamCall;
 
  protected:
   virtual void begin(const plugin::Buffer& request) = 0;
   virtual bool lasts() const { return true; }
 
  private:
+  void on_request(plugin::Buffer message) final;
+  void on_requests_end() final;
+
   bool received_ = false;
 };
 

@@ -6,6 +6,10 @@
 #include <memory>
 #include <string>
 
+namespace quorate::auth {
+struct Identity;
+}
+
 namespace quorate::server {
 
 // What a client presented. Either may be empty.
@@ -22,7 +26,9 @@ struct Caller {
     kProxied,   // passed on by another member for its client
   };
   Origin origin = Origin::kClient;
-  std::shared_ptr<const Credentials> credentials;  // null: anonymous
+  std::shared_ptr<const Credentials> credentials;  // null: none
+  // Set by the Authorizer once it is established, and valid for the rest of the call.
+  std::shared_ptr<const auth::Identity> identity;
 
   Caller internal() const {
     Caller caller = *this;

@@ -2,6 +2,7 @@
 
 #include "peer/methods.h"
 #include "server/replication/replica.h"
+#include "server/rpc/relay.h"
 #include "server/rpc/service_context.h"
 #include "wire/primitive.h"
 
@@ -111,7 +112,25 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
 void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
   if (replica_.halted()) return call->finish(api::rpc_error(api::Error::kStopped));
   const Handler handler = handlers_.unary(call->method().id);
-  handler(context_, std::move(call));
+  call->set_auth_generation(replica_.auth.generation());
+  if (!context_.authorizer().applies_to(*call)) return handler(context_, std::move(call));
+  context_.authorizer().authorize(call, call->message(), true,
+                                  [this, call, handler](const Authorizer::Denial& denial) {
+                                    if (!denial) return handler(context_, call);
+                                    // This member's users and roles are stale, and it cannot catch up: the
+                                    // leader decides.
+                                    if (replica_.must_proxy() && can_be_proxied(call->method()))
+                                      return relay(call);
+                                    call->finish(*denial);
+                                  });
+}
+
+void Dispatcher::dispatch(StreamCall& call, plugin::Buffer message, bool is_first) {
+  if (!context_.authorizer().applies_to(call)) return call.on_decided(std::move(message), std::nullopt);
+  const auto held = plugin::Ref<StreamCall>::share(&call);
+  context_.authorizer().authorize(held, message, is_first, [held, message](const Authorizer::Denial& denial) {
+    held->on_decided(message, denial);
+  });
 }
 
 }  // namespace quorate::server

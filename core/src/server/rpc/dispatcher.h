@@ -1,5 +1,5 @@
 // The one entrance for calls, whether they come from a client, a peer or the node itself: decides whether a
-// call is served now, and passes it to the handler of its method.
+// call is served now and is authorized, and passes it to the handler of its method.
 //
 // [loop]
 #pragma once
@@ -40,6 +40,8 @@ class Dispatcher {
              plugin::StreamReader** out);
   // The request of a unary call has arrived.
   void dispatch(plugin::Ref<UnaryCall> call);
+  // A message of a stream has arrived. Unless it is the first, it is decided before this returns.
+  void dispatch(StreamCall& call, plugin::Buffer message, bool is_first);
 
  private:
   std::optional<api::RpcError> refusal(const plugin::CallInfo& info, const api::Method* method,

@@ -11,6 +11,8 @@ namespace {
 constexpr uint32_t kMaxLongReads = 8;
 constexpr uint32_t kMaxLongWrites = 128;
 constexpr uint32_t kMaxParts = 64;
+constexpr uint32_t kMaxPasswordHashes = 4;
+constexpr uint32_t kMaxExternalLogins = 16;
 
 bool adds_data(const raft::Entry& entry) {
   const auto view = entry.type == raft::EntryType::kNormal ? decode_entry(entry.data) : std::nullopt;
@@ -29,6 +31,8 @@ Limits::Limits(Replica& replica)
       long_writes(std::make_shared<Turns>(replica.runtime.executor, kMaxLongWrites)),
       rewrites(std::make_shared<Turns>(replica.runtime.executor)),
       parts(std::make_shared<Turns>(replica.runtime.executor, kMaxParts)),
+      password_hashes(std::make_shared<Turns>(replica.runtime.executor, kMaxPasswordHashes)),
+      external_logins(std::make_shared<Turns>(replica.runtime.executor, kMaxExternalLogins)),
       replica_(replica) {}
 
 int64_t Limits::quota() const {
@@ -63,7 +67,9 @@ void Limits::check_applied(const raft::Entry& entry) {
 }
 
 void Limits::drop_waiters() {
-  for (const Semaphore* semaphore : {&long_reads, &long_writes, &rewrites, &parts}) (*semaphore)->forget();
+  for (const Semaphore* semaphore :
+       {&long_reads, &long_writes, &rewrites, &parts, &password_hashes, &external_logins})
+    (*semaphore)->forget();
 }
 
 }  // namespace quorate::server

@@ -35,6 +35,9 @@ class Limits {
   const Semaphore rewrites;     // small requests that write large values again
   const Semaphore parts;        // parts of large responses that are being read
 
+  const Semaphore password_hashes;  // passwords that are being hashed or checked
+  const Semaphore external_logins;  // passwords that a plugin is verifying
+
   const Counter piecewise_responses = std::make_shared<uint64_t>();  // see InPieces
   const Counter kept_record_bytes = std::make_shared<uint64_t>();    // see KeptRecords
   const Counter kept_request_bytes = std::make_shared<uint64_t>();   // see KeptRequest

@@ -14,6 +14,7 @@ namespace quorate::server {
 
 class ServiceContext;
 
+bool can_be_proxied(const api::Method& method);
 // At the member, which is not the leader. Answers the call.
 void relay(plugin::Ref<UnaryCall> call);
 // At the leader.

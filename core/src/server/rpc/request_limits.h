@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "quorate/options.h"
 #include "server/rpc/caller.h"
+#include "server/rpc/service_context.h"
 
 namespace quorate::server {
 
@@ -18,6 +19,13 @@ inline uint64_t max_request_bytes(const NodeOptions& options, const Caller& call
 
 inline uint32_t max_txn_ops(const NodeOptions& options, const Caller& caller) {
   return caller.origin == Caller::Origin::kProxied ? UINT32_MAX : options.max_txn_ops;
+}
+
+// The memory that a decoded transaction may take, and so any request.
+inline size_t max_decoded_bytes(const NodeOptions& options, const Caller& caller) {
+  constexpr size_t kOpBytes = 1024;  // at most, without what is nested
+  if (caller.origin == Caller::Origin::kProxied) return wire::Arena::kDefaultLimit;
+  return kMostDecoded + kOpBytes * options.max_txn_ops;
 }
 
 }  // namespace quorate::server

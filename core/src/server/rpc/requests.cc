@@ -5,6 +5,7 @@
 #include "server/replication/replica.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/request_limits.h"
+#include "server/rpc/service_context.h"
 #include "wire/primitive.h"
 
 namespace quorate::server {
@@ -21,7 +22,13 @@ Requests::ReadWaiter waiter_for(plugin::Ref<UnaryCall> call, Requests::Read read
   return [call = std::move(call), read = std::move(read)](const std::optional<api::RpcError>& error) mutable {
     if (call->ended()) return;
     if (error) return call->finish(*error);
-    read(*call);
+    ServiceContext& context = call->context();
+    if (call->authorized_at(context.auth().generation()) || !context.authorizer().applies_to(*call))
+      return read(*call);
+    context.authorizer().authorize_again(
+        call, call->message(), [call, read = std::move(read)](const Authorizer::Denial& denial) mutable {
+          denial ? call->finish(*denial) : read(*call);
+        });
   };
 }
 
@@ -50,7 +57,9 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
         *busy);
   }
   call->await_outcome(std::move(answer));
-  auto error = pipeline.propose(encode_entry(kind, {request.chars(), request.size()}),
+  const auto& identity = call->caller().identity;
+  auto error = pipeline.propose(encode_entry(kind, {request.chars(), request.size()},
+                                             identity ? auth::encode_identity(*identity) : std::string()),
                                 [call](Outcome& outcome) { call->on_outcome(outcome); }, false,
                                 {call.get(), &call->writer(), call->connection(), call->message().data()});
   if (!error) return;

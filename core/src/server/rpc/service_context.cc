@@ -11,6 +11,7 @@ ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers)
       limits_(replica),
       requests_(replica),
       admin_(replica),
+      authorizer_(replica),
       dispatcher_(replica, *this, handlers) {}
 
 const Runtime& ServiceContext::runtime() const { return replica_.runtime; }
@@ -24,6 +25,8 @@ lease::Lessor& ServiceContext::lessor() { return replica_.lessor; }
 watch::Hub& ServiceContext::hub() { return *replica_.hub; }
 const Alarms& ServiceContext::alarms() const { return replica_.alarms; }
 const Membership& ServiceContext::membership() const { return replica_.membership; }
+const auth::AuthStore& ServiceContext::auth() const { return replica_.auth; }
+AuthBackend* ServiceContext::auth_backend() const { return replica_.environment.auth; }
 uint64_t ServiceContext::term() const { return replica_.raft->term().value; }
 
 void ServiceContext::init_header() {
@@ -66,6 +69,23 @@ std::vector<std::string> Admin::disk_errors() const {
   if (replica_.lacks_snapshot_room())
     errors.emplace_back("the disk has no room for the snapshot that this member needs");
   return errors;
+}
+
+std::optional<api::RpcError> Admin::require_protocol(uint32_t version, std::string_view feature) const {
+  // From its first use on, older members are refused when they connect.
+  if (replica_.required_protocol() >= version) return std::nullopt;
+  for (const auto& [id, info] : replica_.membership.members()) {
+    const uint32_t spoken = id == replica_.membership.self ? replica_.newest_protocol
+                                                           : replica_.cluster->protocol_of(MemberId(id));
+    if (spoken >= version) continue;
+    std::string text = "etcdserver: ";
+    text.append(feature).append(" need all members to be upgraded, and member ").append(api::to_hex(id));
+    if (!info.name.empty()) text.append(" (").append(info.name).append(")");
+    text +=
+        spoken == 0 ? " has not been reached; start it or remove it" : " runs an older release; upgrade it";
+    return api::RpcError{api::GrpcCode::kFailedPrecondition, std::move(text)};
+  }
+  return std::nullopt;
 }
 
 bool Admin::stopping() const { return replica_.stopping; }

@@ -12,6 +12,7 @@
 #include "quorate/sha256.h"
 #include "server/replication/slow_log.h"
 #include "server/rpc/admin.h"
+#include "server/rpc/authorizer.h"
 #include "server/rpc/call_registry.h"
 #include "server/rpc/dispatcher.h"
 #include "server/rpc/limits.h"
@@ -33,6 +34,7 @@ class ServiceContext {
   Requests& requests() { return requests_; }
   Limits& limits() { return limits_; }
   Admin& admin() { return admin_; }
+  Authorizer& authorizer() { return authorizer_; }
   CallRegistry& calls() { return calls_; }
   Dispatcher& dispatcher() { return dispatcher_; }
   std::weak_ptr<ServiceContext> weak() const { return self_; }
@@ -40,6 +42,7 @@ class ServiceContext {
   const Runtime& runtime() const;
   const NodeOptions& options() const;
   uint64_t now_ns() const;
+  AuthBackend* auth_backend() const;  // may be null
   SlowLog& slow_log();
   api::IdGenerator& ids();
   NewSha256 new_sha256() const;  // may be null
@@ -50,6 +53,7 @@ class ServiceContext {
   watch::Hub& hub();
   const Alarms& alarms() const;
   const Membership& membership() const;
+  const auth::AuthStore& auth() const;
 
   // ---- Response headers
   uint64_t term() const;
@@ -69,6 +73,7 @@ class ServiceContext {
   Limits limits_;
   Requests requests_;
   Admin admin_;
+  Authorizer authorizer_;
   Dispatcher dispatcher_;
 };
 

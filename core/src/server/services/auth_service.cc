@@ -1,19 +1,336 @@
-// The Auth service as far as it exists: there are no users and no roles, and it says so in etcd's words.
-// Clients that are configured with a name and a password go on without a token then, as they do with an etcd
-// whose authentication was never enabled. etcd-surface §1.8.
+// The Auth service. The Dispatcher has authorized each call. Changes go through the log; passwords do not,
+// they are hashed and checked before anything is proposed.
+#include "auth/tokens.h"
+#include "peer/hello.h"
 #include "server/services/services.h"
+#include "wire/base64.h"
 
-namespace quorate::server::auth {
+namespace quorate::server::users {
+namespace {
 
-void status(ServiceContext& context, plugin::Ref<UnaryCall> call) {
-  constexpr uint64_t kNeverChanged = 1;
-  const api::ResponseHeader header = context.make_header(context.store().revision());
-  call->reply(
-      wire::encode_to_buffer(api::AuthStatusResponse{.header = &header, .authRevision = kNeverChanged}));
+using api::Error;
+using auth::Change;
+using plugin::Code;
+using plugin::Ref;
+using plugin::Status;
+
+api::ResponseHeader header_of(ServiceContext& context) {
+  return context.make_header(context.store().revision());
 }
 
-void authenticate(ServiceContext&, plugin::Ref<UnaryCall> call) {
-  call->finish(api::rpc_error(api::Error::kAuthNotEnabled));
+// Runs `work` with a permit, unless the call ends or the node stops while it waits.
+void with_permit(const Limits::Semaphore& semaphore, Ref<UnaryCall> call, UniqueFunction<void(Seat)> work) {
+  auto alive = call->context().weak();
+  semaphore->take(
+      [semaphore, alive = std::move(alive), call = std::move(call), work = std::move(work)]() mutable {
+        Seat permit(semaphore);
+        if (!alive.expired() && !call->ended()) work(std::move(permit));
+      });
 }
 
-}  // namespace quorate::server::auth
+// ---- Changes
+
+void propose_change(ServiceContext& context, Ref<UnaryCall> call, Change change, std::string_view request) {
+  if (const auto error = context.admin().require_protocol(peer::kAuthVersion, "users and roles"))
+    return call->finish(*error);
+  const std::string entry = static_cast<char>(change) + std::string(request);
+  context.requests().propose(EntryKind::kAuthChange, plugin::Buffer::copy_of({entry.data(), entry.size()}),
+                             std::move(call), [&context](UnaryCall& c, Outcome& outcome) {
+                               // The response to every change is a header alone.
+                               const api::ResponseHeader header = context.make_header(outcome.revision);
+                               c.reply(wire::encode_to_buffer(api::AuthEnableResponse{.header = &header}));
+                             });
+}
+
+// Encoded anew, so that unknown fields stay out of the log.
+template <typename Request>
+void propose_request(ServiceContext& context, Ref<UnaryCall> call, Change change) {
+  wire::Arena arena;
+  Request request;
+  if (!decode_call(*call, arena, &request)) return;
+  propose_change(context, std::move(call), change, wire::encode_to_string(request));
+}
+
+bool needs_hash(const api::AuthUserAddRequest& r) {
+  if (r.options != nullptr && r.options->no_password) return false;
+  return !r.password.empty() || r.hashedPassword.empty();
+}
+bool needs_hash(const api::AuthUserChangePasswordRequest& r) { return !r.password.empty(); }
+
+// `hash`: replaces the request's own, unless it is empty.
+template <typename Request>
+void propose_without_password(const Ref<UnaryCall>& call, Change change, std::string_view hash) {
+  wire::Arena arena;
+  Request request;
+  if (!decode_call(*call, arena, &request)) return;
+  std::string base64;
+  wire::append_base64(hash, &base64);
+  if (!hash.empty()) request.hashedPassword = base64;
+  request.password = {};
+  propose_change(call->context(), call, change, wire::encode_to_string(request));
+}
+
+template <typename Request>
+void hash_and_propose(ServiceContext& context, const Ref<UnaryCall>& call, Change change) {
+  wire::Arena arena;
+  Request request;
+  if (!decode_call(*call, arena, &request)) return;
+  if (!needs_hash(request)) return propose_without_password<Request>(call, change, {});
+  if (context.auth_backend() == nullptr)
+    return call->finish(api::unimplemented("this node cannot hash passwords"));
+  // The password lies in the call's message.
+  with_permit(context.limits().password_hashes, call,
+              [&context, call, change, password = request.password](Seat permit) {
+                context.auth_backend()->hash_password(
+                    password, [alive = context.weak(), call, change, permit = std::move(permit)](
+                                  const Status& status, const std::string& hash) {
+                      if (alive.expired() || call->ended()) return;
+                      if (status.ok()) return propose_without_password<Request>(call, change, hash);
+                      const bool is_input = status.code() == Code::kInvalid;
+                      call->finish({is_input ? api::GrpcCode::kInvalidArgument : api::GrpcCode::kUnavailable,
+                                    std::string("etcdserver: ") + status.text()});
+                    });
+              });
+}
+
+// ---- Logins
+
+// "10.0.0.1:4711" → "10.0.0.1"
+std::string host_of(plugin::ByteView address) {
+  const std::string_view text(address.chars(), address.size);
+  return std::string(text.substr(0, text.rfind(':')));
+}
+
+class Login : public std::enable_shared_from_this<Login> {
+ public:
+  // The request's views point into the call's message.
+  Login(Ref<UnaryCall> call, const api::AuthenticateRequest& request)
+      : context_(call->context()),
+        alive_(context_.weak()),
+        call_(std::move(call)),
+        name_(request.name),
+        password_(request.password),
+        address_(host_of(call_->remote_address())) {}
+
+  // The state is current.
+  void start() {
+    if (!context_.auth().enabled()) return call_->finish(api::rpc_error(Error::kAuthNotEnabled));
+    if (is_limited()) return;
+    AuthBackend* backend = context_.auth_backend();
+    if (backend == nullptr) return refuse(api::rpc_error(Error::kAuthFailed));
+    const auth::User* user = context_.auth().find_user(name_);
+    if (user != nullptr && user->no_password) return refuse(api::untranslated(api::kNoPasswordUser));
+    // An unknown user's password is checked against no hash, which takes as long as any other check.
+    const bool external = user == nullptr && backend->verifies_passwords();
+    if (!external) identity_.password_hash = user == nullptr ? std::string() : user->password_hash;
+    // Separate permits, so that a directory that hangs does not hold up the cluster's own users.
+    const Limits& limits = context_.limits();
+    with_permit(
+        external ? limits.external_logins : limits.password_hashes, call_,
+        [self = shared_from_this(), external](Seat permit) { self->verify(std::move(permit), external); });
+  }
+
+ private:
+  bool is_over() const { return alive_.expired() || call_->ended(); }
+
+  bool is_limited() {
+    if (context_.authorizer().may_try_login(address_)) return false;
+    refuse({api::GrpcCode::kResourceExhausted,
+            "etcdserver: too many failed logins from this address; try again in a few seconds"},
+           false);
+    return true;
+  }
+
+  void verify(Seat permit, bool external) {
+    if (is_limited()) return;  // by the logins that this one has waited for
+    permit_ = std::move(permit);
+    AuthBackend& backend = *context_.auth_backend();
+    if (external) {
+      return backend.verify_password(name_, password_,
+                                     [self = shared_from_this()](const Status& status, Principal principal) {
+                                       principal.external = true;
+                                       self->verified(status, std::move(principal));
+                                     });
+    }
+    backend.check_password(
+        password_, *identity_.password_hash, [self = shared_from_this()](const Status& status) {
+          self->verified(status, {.name = std::string(self->name_.substr(0, auth::kMaxNameBytes))});
+        });
+  }
+
+  void verified(const Status& status, Principal principal) {
+    if (alive_.expired()) return;
+    const Seat permit = std::move(permit_);
+    // A wrong password counts even if the client has not waited for the response.
+    if (status.code() == Code::kInvalid || status.code() == Code::kNotFound)
+      return refuse(api::rpc_error(Error::kAuthFailed));
+    if (!status.ok()) return fail("cannot verify the password", status);
+    if (call_->ended()) return;
+    if (!principal.external) {
+      const auth::User* user = context_.auth().find_user(name_);
+      if (user == nullptr || user->password_hash != *identity_.password_hash)  // changed meanwhile
+        return refuse(api::rpc_error(Error::kAuthFailed));
+    }
+    identity_.principal = std::move(principal);
+    context_.auth_backend()->issues_tokens() ? issue_by_plugin() : issue_simple();
+  }
+
+  void issue_by_plugin() {
+    identity_.principal.auth_revision = context_.auth().revision();
+    context_.auth_backend()->issue_token(
+        identity_.principal, [self = shared_from_this()](const Status& status, const std::string& token) {
+          if (self->is_over()) return;
+          status.ok() ? self->succeed(token) : self->fail("cannot issue a token", status);
+        });
+  }
+
+  void issue_simple() {
+    std::string token = auth::make_token(*context_.runtime().random, context_.store().applied());
+    const std::string entry = auth::encode_login(token, identity_);
+    context_.requests().propose(EntryKind::kLogin, plugin::Buffer::copy_of({entry.data(), entry.size()}),
+                                call_,
+                                [self = shared_from_this(), token = std::move(token)](UnaryCall&, Outcome&) {
+                                  self->succeed(token);
+                                });
+  }
+
+  void succeed(std::string_view token) {
+    context_.authorizer().on_login(*call_, address_, identity_.principal.name, std::nullopt, false);
+    const api::ResponseHeader header = header_of(context_);
+    call_->reply(wire::encode_to_buffer(api::AuthenticateResponse{.header = &header, .token = token}));
+  }
+  void refuse(const api::RpcError& error, bool counts = true) {
+    context_.authorizer().on_login(*call_, address_, name_, error, counts);
+    call_->finish(error);
+  }
+  void fail(const std::string& what, const Status& why) {
+    refuse({api::GrpcCode::kUnavailable, "etcdserver: " + what + ": " + why.text()}, false);
+  }
+
+  ServiceContext& context_;
+  const std::weak_ptr<ServiceContext> alive_;
+  const Ref<UnaryCall> call_;
+  const std::string_view name_, password_;
+  const std::string address_;
+  auth::Identity identity_;
+  Seat permit_;
+};
+
+// ---- Reads
+
+// Calls `answer(context, call, request)` once the state is current.
+template <typename Request, typename Answer>
+void read(ServiceContext& context, Ref<UnaryCall> call, Answer answer) {
+  wire::Arena arena;
+  Request request;  // of views into the call's message, and numbers
+  if (!decode_call(*call, arena, &request)) return;
+  context.requests().read_barrier(std::move(call),
+                                  [&context, request, answer](UnaryCall& c) { answer(context, c, request); });
+}
+
+template <typename Map>
+wire::Repeated<std::string_view> names_of(const Map& map, wire::Arena& arena) {
+  wire::Repeated<std::string_view> names;
+  for (const auto& entry : map) names.push_back(arena, entry.first);
+  return names;
+}
+
+void answer_status(ServiceContext& context, UnaryCall& call, const api::AuthStatusRequest&) {
+  const api::ResponseHeader header = header_of(context);
+  call.reply(wire::encode_to_buffer(api::AuthStatusResponse{
+      .header = &header, .enabled = context.auth().enabled(), .authRevision = context.auth().revision()}));
+}
+
+void answer_user(ServiceContext& context, UnaryCall& call, const api::AuthUserGetRequest& request) {
+  const auth::User* user = context.auth().find_user(request.name);
+  if (user == nullptr) return call.finish(api::rpc_error(Error::kUserNotFound));
+  wire::Arena arena;
+  const api::ResponseHeader header = header_of(context);
+  api::AuthUserGetResponse response{.header = &header};
+  for (const std::string& role : user->roles) response.roles.push_back(arena, role);
+  call.reply(wire::encode_to_buffer(response));
+}
+
+void answer_users(ServiceContext& context, UnaryCall& call, const api::AuthUserListRequest&) {
+  wire::Arena arena;
+  const api::ResponseHeader header = header_of(context);
+  call.reply(wire::encode_to_buffer(
+      api::AuthUserListResponse{.header = &header, .users = names_of(context.auth().users(), arena)}));
+}
+
+void answer_role(ServiceContext& context, UnaryCall& call, const api::AuthRoleGetRequest& request) {
+  const auto role = context.auth().roles().find(request.role);
+  if (role == context.auth().roles().end()) return call.finish(api::rpc_error(Error::kRoleNotFound));
+  wire::Arena arena;
+  const api::ResponseHeader header = header_of(context);
+  api::AuthRoleGetResponse response{.header = &header};
+  if (request.role == auth::kRoot) {
+    response.perm.push_back(
+        arena, api::Permission{.permType = api::Permission::Type::kReadWrite, .range_end = {"\0", 1}});
+  } else {
+    for (const auth::Permission& p : role->second.permissions)
+      response.perm.push_back(arena,
+                              api::Permission{.permType = p.type, .key = p.key, .range_end = p.range_end});
+  }
+  call.reply(wire::encode_to_buffer(response));
+}
+
+void answer_roles(ServiceContext& context, UnaryCall& call, const api::AuthRoleListRequest&) {
+  wire::Arena arena;
+  const api::ResponseHeader header = header_of(context);
+  call.reply(wire::encode_to_buffer(
+      api::AuthRoleListResponse{.header = &header, .roles = names_of(context.auth().roles(), arena)}));
+}
+
+void log_in(ServiceContext&, UnaryCall& call, const api::AuthenticateRequest& request) {
+  std::make_shared<Login>(Ref<UnaryCall>::share(&call), request)->start();
+}
+
+}  // namespace
+
+void serve(ServiceContext& context, Ref<UnaryCall> call) {
+  using Id = api::MethodId;
+  switch (call->method().id) {
+    case Id::kAuthStatus:
+      return read<api::AuthStatusRequest>(context, std::move(call), answer_status);
+    case Id::kAuthenticate:
+      return read<api::AuthenticateRequest>(context, std::move(call), log_in);
+    case Id::kAuthUserGet:
+      return read<api::AuthUserGetRequest>(context, std::move(call), answer_user);
+    case Id::kAuthUserList:
+      return read<api::AuthUserListRequest>(context, std::move(call), answer_users);
+    case Id::kAuthRoleGet:
+      return read<api::AuthRoleGetRequest>(context, std::move(call), answer_role);
+    case Id::kAuthRoleList:
+      return read<api::AuthRoleListRequest>(context, std::move(call), answer_roles);
+    case Id::kAuthEnable:
+      return propose_request<api::AuthEnableRequest>(context, std::move(call), Change::kEnable);
+    case Id::kAuthDisable:
+      return propose_request<api::AuthDisableRequest>(context, std::move(call), Change::kDisable);
+    case Id::kAuthUserAdd:
+      return hash_and_propose<api::AuthUserAddRequest>(context, call, Change::kUserAdd);
+    case Id::kAuthUserChangePassword:
+      return hash_and_propose<api::AuthUserChangePasswordRequest>(context, call, Change::kUserChangePassword);
+    case Id::kAuthUserDelete:
+      return propose_request<api::AuthUserDeleteRequest>(context, std::move(call), Change::kUserDelete);
+    case Id::kAuthUserGrantRole:
+      return propose_request<api::AuthUserGrantRoleRequest>(context, std::move(call), Change::kUserGrantRole);
+    case Id::kAuthUserRevokeRole:
+      return propose_request<api::AuthUserRevokeRoleRequest>(context, std::move(call),
+                                                             Change::kUserRevokeRole);
+    case Id::kAuthRoleAdd:
+      return propose_request<api::AuthRoleAddRequest>(context, std::move(call), Change::kRoleAdd);
+    case Id::kAuthRoleDelete:
+      return propose_request<api::AuthRoleDeleteRequest>(context, std::move(call), Change::kRoleDelete);
+    case Id::kAuthRoleGrantPermission:
+      return propose_request<api::AuthRoleGrantPermissionRequest>(context, std::move(call),
+                                                                  Change::kRoleGrantPermission);
+    case Id::kAuthRoleRevokePermission:
+      return propose_request<api::AuthRoleRevokePermissionRequest>(context, std::move(call),
+                                                                   Change::kRoleRevokePermission);
+    default:
+      return call->finish(api::unknown_method(call->method().path));
+  }
+}
+
+}  // namespace quorate::server::users

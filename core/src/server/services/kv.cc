@@ -117,15 +117,12 @@ void read_range(ServiceContext& context, plugin::Ref<UnaryCall> call, mvcc::Rang
 }
 
 bool decode_txn(ServiceContext& context, UnaryCall& call, wire::Arena& arena, api::TxnRequest* txn) {
-  constexpr size_t kOpSize = 1024;  // at most, decoded, without what is nested
   const uint32_t most = max_txn_ops(context.options(), call.caller());
   if (has_too_many_ops({call.message().chars(), call.message().size()}, most)) {
     call.finish(api::rpc_error(api::Error::kTooManyOps));
     return false;
   }
-  if (call.caller().origin == Caller::Origin::kProxied)
-    return decode_call(call, arena, txn, wire::Arena::kDefaultLimit);
-  return decode_call(call, arena, txn, kMostDecoded + kOpSize * most);
+  return decode_call(call, arena, txn, max_decoded_bytes(context.options(), call.caller()));
 }
 
 // What many reads find takes some tens of KB, and whether its client reads the answer shows only then.

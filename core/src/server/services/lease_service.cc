@@ -127,12 +127,12 @@ namespace {
 // one stream for all, and the way to the leader and on to a quorum may be long. The leader extends a lease
 // after a quorum round that began after the question came: one that was deposed without knowing extends
 // nothing.
-class KeepAliveCall final : public Call {
+class KeepAliveCall final : public StreamCall {
  public:
-  explicit KeepAliveCall(const NewCall& call) : Call(call) { ++*streams_; }
+  explicit KeepAliveCall(const NewCall& call) : StreamCall(call) { ++*streams_; }
   ~KeepAliveCall() override { --*streams_; }
 
-  void on_message(plugin::Buffer message) noexcept override {
+  void on_request(plugin::Buffer message) override {
     if (ended()) return;
     wire::Arena arena(kMostDecoded);
     api::LeaseKeepAliveRequest request;
@@ -152,7 +152,7 @@ class KeepAliveCall final : public Call {
           answer_in_order();
         });
   }
-  void on_half_close() noexcept override {
+  void on_requests_end() override {
     half_closed_ = true;
     if (asked_.empty()) finish_ok();
   }

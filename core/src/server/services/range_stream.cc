@@ -46,6 +46,11 @@ class RangeStreamCall final : public ServerStreamCall {
     if (waiting_) next();
   }
 
+  void on_auth_change() override {
+    if (key_.empty()) return;  // its request has not been admitted yet
+    if (const auto denial = context().authorizer().check_read(*this, key_, range_end_)) finish(*denial);
+  }
+
  private:
   void begin(const plugin::Buffer& message) override {
     wire::Arena arena(kMostDecoded);

@@ -47,10 +47,6 @@ Handler handler_of(api::MethodId id) {
       return maintenance::move_leader;
     case Id::kMaintenanceDowngrade:
       return maintenance::downgrade;
-    case Id::kAuthStatus:
-      return auth::status;
-    case Id::kAuthenticate:
-      return auth::authenticate;
     case Id::kLock:
       return locks::lock;
     case Id::kLockUnlock:
@@ -68,7 +64,7 @@ Handler handler_of(api::MethodId id) {
     case Id::kHealthList:
       return health::list;
     default:
-      return nullptr;
+      return api::method(id).service() == "etcdserverpb.Auth" ? users::serve : nullptr;
   }
 }
 

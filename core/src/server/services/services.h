@@ -43,10 +43,10 @@ void change_members(ServiceContext&, plugin::Ref<UnaryCall>);
 // Judges and proposes a change; this member leads.
 void decide_change(ServiceContext&, const AskCall&, UniqueFunction<void(const LeaderAnswer&)> done);
 }  // namespace cluster
-namespace auth {
-void status(ServiceContext&, plugin::Ref<UnaryCall>);
-void authenticate(ServiceContext&, plugin::Ref<UnaryCall>);
-}  // namespace auth
+namespace users {
+// Every method of the Auth service.
+void serve(ServiceContext&, plugin::Ref<UnaryCall>);
+}  // namespace users
 namespace locks {
 void lock(ServiceContext&, plugin::Ref<UnaryCall>);
 void unlock(ServiceContext&, plugin::Ref<UnaryCall>);

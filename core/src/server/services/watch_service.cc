@@ -8,14 +8,14 @@
 namespace quorate::server::watches {
 namespace {
 
-class WatchCall final : public Call, public watch::StreamSink {
+class WatchCall final : public StreamCall, public watch::StreamSink {
  public:
   WatchCall(const NewCall& call)
-      : Call(call),
+      : StreamCall(call),
         connection_(plugin::Ref<plugin::Connection>::share(call.info.connection)),
         stream_(std::make_unique<watch::Stream>(call.context.hub(), *this)) {}
 
-  void on_message(plugin::Buffer message) noexcept override {
+  void on_request(plugin::Buffer message) override {
     if (ended()) return;
     if (stream_->is_busy()) {
       late().held = std::move(message);  // the only one: no more were asked for
@@ -45,8 +45,35 @@ class WatchCall final : public Call, public watch::StreamSink {
     }
     ask_for_more();
   }
+  // As in etcd, only that watch is refused.
+  void on_denied(plugin::Buffer message, const api::RpcError& error) override {
+    if (error.grpc_code == api::GrpcCode::kUnavailable) return finish(error);
+    if (stream_->is_busy()) {
+      late().held = std::move(message);
+      return;
+    }
+    stream_->refuse(api::to_string(error));
+    ask_for_more();
+  }
+  void on_auth_change() override {
+    if (!context().auth().enabled()) return;
+    const api::RpcError denied = api::rpc_error(api::Error::kPermissionDenied);
+    bool needs_login = false;
+    const std::vector<int64_t> ids = stream_->find([&](std::string_view key, std::string_view range_end) {
+      const auto denial = context().authorizer().check_read(*this, key, range_end);
+      needs_login = needs_login || (denial && *denial != denied);
+      return denial.has_value();
+    });
+    // A client that has credentials reconnects with them, and resumes its watches.
+    if (needs_login)
+      return finish({api::GrpcCode::kUnavailable, "etcdserver: authentication was enabled; watch again"});
+    if (!ids.empty() && stream_->is_busy()) return finish(denied);
+    for (const int64_t id : ids) {
+      if (!ended()) stream_->revoke(id, api::to_string(denied));
+    }
+  }
   // The client sends no more; its watches go on until it leaves.
-  void on_half_close() noexcept override {}
+  void on_requests_end() override {}
   void on_writable() noexcept override {
     if (ended()) return;
     if (late_ != nullptr && std::exchange(late_->paused, false)) writer().request(1);

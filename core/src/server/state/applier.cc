@@ -4,6 +4,8 @@
 
 #include "api/ids.h"
 #include "api/messages.h"
+#include "auth/policy.h"
+#include "auth/tokens.h"
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "server/state/members_record.h"
@@ -51,6 +53,7 @@ struct Applier::Sliced {
   api::RequestOp op;
   TxnOutcome removed;
   std::optional<Execution> execution;
+  bool authorized = false;
 };
 
 Applier::Applier(State state, uint64_t slice_keys) : state_(state), slice_keys_(slice_keys) {}
@@ -83,6 +86,8 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
         return damaged(key);
       alarm.type = static_cast<AlarmType>(type);
       if (!QUORATE_MUTANT(31)) state_.alarms.activate(alarm);
+    } else if (name.starts_with(auth::kRecordPrefix)) {
+      if (!state_.auth.restore(name, value)) return damaged(key);
     } else if (name == kClusterVersionKey) {
       state_.membership.cluster_version = value;
     }
@@ -151,7 +156,7 @@ std::span<const mvcc::Event> Applier::apply(Index index, Term term, const plugin
   auto events = state_.store.apply(index, term, [&](mvcc::Apply& apply) {
     // Nonsense in the log is refused on every member alike, and changes nothing.
     if (auto entry = decode_entry(data)) {
-      dispatch(apply, *entry, answer, now_ns, out);
+      if (!denied(*entry, out)) dispatch(apply, index, *entry, answer, now_ns, out);
     } else {
       out->error = api::untranslated("etcdserver: malformed log entry");
     }
@@ -205,7 +210,56 @@ void Applier::remove_member(mvcc::Apply& apply, uint64_t id, const peer::Promise
                  std::to_string(shared.term.value) + " " + std::to_string(shared.last_index.value));
 }
 
-void Applier::dispatch(mvcc::Apply& apply, const EntryView& entry, bool answer, uint64_t now_ns,
+// The member that admitted the request may have had stale users and roles, and a lease's keys may have
+// changed.
+bool Applier::denied(const EntryView& entry, Outcome* out) const {
+  if (!state_.auth.enabled()) return false;
+  api::MethodId method = api::MethodId::kAuthDisable;  // stands for every change: all need root
+  if (entry.kind == EntryKind::kPut) {
+    method = api::MethodId::kKVPut;
+  } else if (entry.kind == EntryKind::kDeleteRange) {
+    method = api::MethodId::kKVDeleteRange;
+  } else if (entry.kind == EntryKind::kTxn) {
+    method = api::MethodId::kKVTxn;
+  } else if (entry.kind == EntryKind::kLeaseRevoke) {
+    method = api::MethodId::kLeaseRevoke;
+  } else if (entry.kind != EntryKind::kAuthChange) {
+    return false;
+  }
+  wire::Arena arena;
+  auth::Access access;
+  auth::Identity identity;
+  const bool known = auth::decode_identity(entry.identity, &identity);
+  if (auth::expand(method, entry.request, arena, &access) != wire::DecodeError::kNone) {
+    out->error = api::untranslated("etcdserver: malformed request in a log entry");
+  } else if (const auto error =
+                 auth::check(state_.auth, state_.lessor, known ? &identity : nullptr, access)) {
+    out->error = api::rpc_error(*error);
+  }
+  return out->error.has_value();
+}
+
+void Applier::change_auth(mvcc::Apply& apply, std::string_view request, Outcome* out) {
+  const auto change = static_cast<auth::Change>(request.empty() ? 0 : request.front());
+  out->error = state_.auth.apply(
+      change, request.substr(request.empty() ? 0 : 1),
+      [&apply](std::string_view key, std::string_view value) { apply.set_meta(key, value); });
+  if (!state_.auth.enabled()) state_.tokens.clear();
+}
+
+void Applier::log_in(Index index, std::string_view request, uint64_t now_ns, Outcome* out) {
+  std::string digest;
+  auth::Identity identity;
+  if (!auth::decode_login(request, &digest, &identity)) {
+    out->error = api::untranslated("etcdserver: malformed request in a log entry");
+  } else if (!state_.auth.enabled()) {
+    out->error = api::rpc_error(Error::kAuthNotEnabled);
+  } else {
+    state_.tokens.add(index, digest, std::move(identity), now_ns);
+  }
+}
+
+void Applier::dispatch(mvcc::Apply& apply, Index index, const EntryView& entry, bool answer, uint64_t now_ns,
                        Outcome* out) {
   switch (entry.kind) {
     case EntryKind::kPut:
@@ -229,6 +283,10 @@ void Applier::dispatch(mvcc::Apply& apply, const EntryView& entry, bool answer, 
       return cluster_version(apply, entry.request, out);
     case EntryKind::kForgetMembers:
       return forget_members(apply, entry.request, out);
+    case EntryKind::kAuthChange:
+      return change_auth(apply, entry.request, out);
+    case EntryKind::kLogin:
+      return log_in(index, entry.request, now_ns, out);
   }
 }
 
@@ -415,6 +473,7 @@ Applier::Progress Applier::apply_slice(Index index, Term term, const plugin::Buf
 std::vector<mvcc::KeyVersion> Applier::wanted() const { return sliced_->execution->wanted(); }
 
 Applier::Progress Applier::slice(mvcc::Apply& apply, const EntryView& entry, bool answer, Outcome* out) {
+  if (!std::exchange(sliced_->authorized, true) && denied(entry, out)) return Progress::kDone;
   if (entry.kind == EntryKind::kLeaseRevoke)
     return revoke(apply, entry.request, slice_keys_, out) ? Progress::kDone : Progress::kMore;
   Sliced& s = *sliced_;

@@ -22,6 +22,11 @@
 #include "server/state/membership.h"
 #include "server/state/txn.h"
 
+namespace quorate::auth {
+class AuthStore;
+class TokenTable;
+}  // namespace quorate::auth
+
 namespace quorate::server {
 
 // What a client that waits for the entry is told.
@@ -43,6 +48,8 @@ class Applier {
     lease::Lessor& lessor;
     Alarms& alarms;
     Membership& membership;
+    auth::AuthStore& auth;
+    auth::TokenTable& tokens;  // local: what is applied does not depend on it
   };
   // `slice_keys`: more than so many keys are not looked at in one turn of the loop. What is applied does not
   // depend on it.
@@ -80,7 +87,11 @@ class Applier {
   void apply_change(const raft::Entry&, const char* refused, Outcome* out);
 
  private:
-  void dispatch(mvcc::Apply&, const EntryView&, bool answer, uint64_t now_ns, Outcome* out);
+  // Checks the entry against the users and roles that are applied; true: refused.
+  bool denied(const EntryView&, Outcome* out) const;
+  void change_auth(mvcc::Apply&, std::string_view request, Outcome* out);
+  void log_in(Index, std::string_view request, uint64_t now_ns, Outcome* out);
+  void dispatch(mvcc::Apply&, Index, const EntryView&, bool answer, uint64_t now_ns, Outcome* out);
   void put(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);
   void remove(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);
   void txn(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);

@@ -5,8 +5,10 @@
 namespace quorate::server {
 namespace {
 
-constexpr uint8_t kHasOrigin = 0x80;  // in the byte of kind
+constexpr uint8_t kHasOrigin = 0x80;    // in the byte of kind
+constexpr uint8_t kHasIdentity = 0x40;  // its size in four bytes, then the identity, behind the origin
 constexpr size_t kOriginSize = 16;
+constexpr size_t kIdentitySizeBytes = 4;
 
 void store(uint64_t value, uint8_t* into) {
   for (int i = 7; i >= 0; --i, value >>= 8) into[i] = static_cast<uint8_t>(value);
@@ -19,11 +21,18 @@ uint64_t load(const uint8_t* from) {
 
 }  // namespace
 
-plugin::Buffer encode_entry(EntryKind kind, std::string_view request) {
+plugin::Buffer encode_entry(EntryKind kind, std::string_view request, std::string_view identity) {
+  const size_t head = identity.empty() ? 1 : 1 + kIdentitySizeBytes + identity.size();
   uint8_t* fill = nullptr;
-  plugin::Buffer data = plugin::Buffer::allocate(1 + request.size(), &fill);
+  plugin::Buffer data = plugin::Buffer::allocate(head + request.size(), &fill);
   fill[0] = static_cast<uint8_t>(kind);
-  if (!request.empty()) std::memcpy(fill + 1, request.data(), request.size());
+  if (!identity.empty()) {
+    fill[0] |= kHasIdentity;
+    for (size_t i = 0; i < kIdentitySizeBytes; ++i)
+      fill[kIdentitySizeBytes - i] = static_cast<uint8_t>(identity.size() >> (8 * i));
+    std::memcpy(fill + 1 + kIdentitySizeBytes, identity.data(), identity.size());
+  }
+  if (!request.empty()) std::memcpy(fill + head, request.data(), request.size());
   return data;
 }
 
@@ -46,12 +55,18 @@ std::optional<EntryView> decode_entry(const plugin::Buffer& data) {
   if (data.empty()) return std::nullopt;
   const size_t head = (data.data()[0] & kHasOrigin) != 0 ? 1 + kOriginSize : 1;
   if (data.size() < head) return std::nullopt;
-  const uint8_t kind = data.data()[0] & ~kHasOrigin;
-  if (kind < static_cast<uint8_t>(EntryKind::kPut) ||
-      kind > static_cast<uint8_t>(EntryKind::kForgetMembers)) {
+  const uint8_t kind = data.data()[0] & ~(kHasOrigin | kHasIdentity);
+  if (kind < static_cast<uint8_t>(EntryKind::kPut) || kind > static_cast<uint8_t>(EntryKind::kLogin)) {
     return std::nullopt;
   }
-  return EntryView{static_cast<EntryKind>(kind), {data.chars() + head, data.size() - head}};
+  std::string_view rest(data.chars() + head, data.size() - head);
+  if ((data.data()[0] & kHasIdentity) == 0) return EntryView{static_cast<EntryKind>(kind), rest, {}};
+  if (rest.size() < kIdentitySizeBytes) return std::nullopt;
+  size_t size = 0;
+  for (size_t i = 0; i < kIdentitySizeBytes; ++i) size = size << 8 | static_cast<uint8_t>(rest[i]);
+  rest.remove_prefix(kIdentitySizeBytes);
+  if (size > rest.size()) return std::nullopt;
+  return EntryView{static_cast<EntryKind>(kind), rest.substr(size), rest.substr(0, size)};
 }
 
 }  // namespace quorate::server

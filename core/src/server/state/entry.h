@@ -22,9 +22,13 @@ enum class EntryKind : uint8_t {
   kPublish = 8,  // api::Member: a member's name and client URLs
   kClusterVersion = 9,
   kForgetMembers = 10,  // api::MemberListResponse: members that are gone for good (--force-new-cluster)
+  // ---- Peer protocol 2
+  kAuthChange = 11,  // one byte of auth::Change, then its request
+  kLogin = 12,       // auth::encode_login()
 };
 
-plugin::Buffer encode_entry(EntryKind kind, std::string_view request);
+// `identity`: auth::encode_identity() of who asked, while authentication is enabled; otherwise empty.
+plugin::Buffer encode_entry(EntryKind kind, std::string_view request, std::string_view identity = {});
 
 // Who waits for the outcome: a member, and the number that it gave the request.
 struct Origin {
@@ -40,6 +44,7 @@ Origin origin_of(const plugin::Buffer& entry);
 struct EntryView {
   EntryKind kind;
   std::string_view request;
+  std::string_view identity;  // empty: anonymous
 };
 // Nothing if it is none of ours: applied as a failed request that changes nothing.
 std::optional<EntryView> decode_entry(const plugin::Buffer& data);

@@ -1,0 +1,1 @@
+quorate_add_tests(auth DEPENDS storage-memory transport-grpc)

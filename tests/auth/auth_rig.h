@@ -1,0 +1,125 @@
+// Three members on virtual time, and a client that logs in.
+#pragma once
+
+#include <gtest/gtest.h>
+
+#include "api/messages.h"
+#include "server/server.h"
+#include "support/cluster_rig.h"
+
+namespace quorate::test {
+
+using Id = api::MethodId;
+using Type = api::Permission::Type;
+using CallRef = plugin::Ref<RemoteCall>;
+
+inline constexpr uint64_t kSecond = 1'000'000'000;
+inline constexpr std::string_view kNoEnd("\0", 1);
+inline constexpr char kDenied[] = "etcdserver: permission denied";
+inline constexpr char kAnonymous[] = "etcdserver: user name is empty";
+inline constexpr char kBadToken[] = "etcdserver: invalid auth token";
+inline constexpr char kBadLogin[] = "etcdserver: authentication failed, invalid user ID or password";
+
+class AuthTest : public testing::Test {
+ protected:
+  void start() {
+    rig.start_all();
+    ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+  }
+  // Starts the cluster, enables authentication and logs root in.
+  void start_secured() {
+    start();
+    add_user("root");
+    ASSERT_EQ(as("", Id::kAuthUserGrantRole, api::AuthUserGrantRoleRequest{.user = "root", .role = "root"}),
+              "");
+    ASSERT_EQ(as("", Id::kAuthEnable, api::AuthEnableRequest()), "");
+    root = login("root");
+  }
+  server::Replica& replica(size_t i) { return static_cast<server::Server&>(*rig.member(i).node).replica(); }
+
+  CallRef open(const std::string& token, Id method) {
+    CallRef call = rig.client().open(rig.member(member).client_url, api::method(method).path);
+    call->token = token;
+    return call;
+  }
+  // Runs a call until its end, or a stream's first message. Returns the error's text; empty: success.
+  std::string send(const std::string& token, Id method, const plugin::Buffer& request) {
+    last = open(token, method);
+    last->write(request);
+    const bool unary = api::method(method).kind == api::MethodKind::kUnary;
+    if (api::method(method).kind != api::MethodKind::kBidi) last->half_close();
+    if (!wait([&] { return last->ended || (!unary && !last->messages.empty()); })) return "no response";
+    if (method == Id::kWatch && !last->ended) {
+      const std::string_view reason = last->reply<api::WatchResponse>(arena).cancel_reason;
+      return std::string(reason.empty() ? reason : reason.substr(reason.find("etcdserver")));
+    }
+    return last->text;
+  }
+  template <typename Request>
+  std::string as(const std::string& token, Id method, const Request& request) {
+    return send(token, method, wire::encode_to_buffer(request));
+  }
+  std::string put(const std::string& token, std::string_view key, int64_t lease = 0) {
+    return as(token, Id::kKVPut, api::PutRequest{.key = key, .value = "secret value", .lease = lease});
+  }
+  std::string get(const std::string& token, std::string_view key, std::string_view end = {}) {
+    return as(token, Id::kKVRange, api::RangeRequest{.key = key, .range_end = end});
+  }
+  std::string watch(const std::string& token, std::string_view key, std::string_view end = {}) {
+    return send(token, Id::kWatch, watch_request(key, end));
+  }
+  static plugin::Buffer watch_request(std::string_view key, std::string_view end = {}) {
+    const api::WatchCreateRequest create{.key = key, .range_end = end};
+    api::WatchRequest request;
+    request.set_create_request(&create);
+    return wire::encode_to_buffer(request);
+  }
+  bool wait(const std::function<bool()>& condition, uint64_t timeout = 10 * kSecond) {
+    return rig.time.run_until(condition, timeout);
+  }
+
+  static std::string password_of(std::string_view user) { return std::string("canary-of-").append(user); }
+  std::string try_login(std::string_view user, std::string_view password) {
+    return as("", Id::kAuthenticate, api::AuthenticateRequest{.name = user, .password = password});
+  }
+  std::string token() { return std::string(last->reply<api::AuthenticateResponse>(arena).token); }
+  std::string login(std::string_view user) {
+    EXPECT_EQ(try_login(user, password_of(user)), "");
+    return token();
+  }
+  void add_user(std::string_view name) {
+    EXPECT_EQ(
+        as(root, Id::kAuthUserAdd, api::AuthUserAddRequest{.name = name, .password = password_of(name)}), "");
+  }
+  void grant(std::string_view role, Type type, std::string_view key, std::string_view end = {}) {
+    const api::Permission permission{.permType = type, .key = key, .range_end = end};
+    EXPECT_EQ(as(root, Id::kAuthRoleGrantPermission,
+                 api::AuthRoleGrantPermissionRequest{.name = role, .perm = &permission}),
+              "");
+  }
+  void revoke(std::string_view role, std::string_view key, std::string_view end = {}) {
+    EXPECT_EQ(as(root, Id::kAuthRoleRevokePermission,
+                 api::AuthRoleRevokePermissionRequest{.role = role, .key = key, .range_end = end}),
+              "");
+  }
+  // A user with an empty role of the same name. Returns a token.
+  std::string user_with_role(std::string_view name) {
+    add_user(name);
+    EXPECT_EQ(as(root, Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = name}), "");
+    EXPECT_EQ(as(root, Id::kAuthUserGrantRole, api::AuthUserGrantRoleRequest{.user = name, .role = name}),
+              "");
+    return login(name);
+  }
+  void lease_with_key(int64_t id, std::string_view key, int64_t ttl = 3600) {
+    EXPECT_EQ(as(root, Id::kLeaseGrant, api::LeaseGrantRequest{.TTL = ttl, .ID = id}), "");
+    EXPECT_EQ(put(root, key, id), "");
+  }
+
+  ClusterRig rig{{.seed = 7}};
+  size_t member = 0;  // that is called
+  std::string root;   // token
+  CallRef last;
+  wire::Arena arena;
+};
+
+}  // namespace quorate::test

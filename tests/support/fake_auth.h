@@ -1,0 +1,76 @@
+// An AuthBackend on virtual time, with a hash that is cheap and plugins that tests set up.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "quorate/auth.h"
+#include "quorate/runtime.h"
+
+namespace quorate::test {
+
+class FakeAuth final : public AuthBackend {
+ public:
+  explicit FakeAuth(Executor* executor) : executor_(executor) {}
+
+  std::optional<Principal> connections_are;    // what identify() says
+  std::map<std::string, Principal> passwords;  // external users, by "name:password"
+  std::map<std::string, Principal> tokens;
+  std::function<bool(std::string_view method, std::span<const KeyAccess>)> denies;
+  bool keeps_records = false;
+  std::vector<std::string> records;
+  uint64_t checks = 0;  // of passwords against hashes
+
+  void hash_password(std::string_view password, TextDone done) override {
+    later([done = std::move(done), hash = digest(password) + std::to_string(++salt_)]() mutable {
+      done({}, hash);
+    });
+  }
+  void check_password(std::string_view password, std::string_view hash,
+                      UniqueFunction<void(const plugin::Status&)> done) override {
+    ++checks;
+    later([done = std::move(done), ok = hash.starts_with(digest(password))]() mutable {
+      done(plugin::Status(ok ? plugin::Code::kOk : plugin::Code::kInvalid));
+    });
+  }
+  plugin::Status identify(const plugin::ConnectionInfo&, Principal* out) override {
+    if (!connections_are) return plugin::Status(plugin::Code::kNotFound);
+    *out = *connections_are;
+    return {};
+  }
+  bool verifies_passwords() const override { return !passwords.empty(); }
+  void verify_password(std::string_view name, std::string_view password, PrincipalDone done) override {
+    look_up(passwords, std::string(name).append(":").append(password), std::move(done));
+  }
+  bool verifies_tokens() const override { return !tokens.empty(); }
+  void verify_token(std::string_view token, PrincipalDone done) override {
+    look_up(tokens, std::string(token), std::move(done));
+  }
+  plugin::Status authorize(const Principal&, std::string_view method,
+                           std::span<const KeyAccess> keys) override {
+    return plugin::Status(denies && denies(method, keys) ? plugin::Code::kInvalid : plugin::Code::kOk);
+  }
+  bool audits() const override { return keeps_records; }
+  void audit(std::string_view record) override { records.emplace_back(record); }
+
+ private:
+  static std::string digest(std::string_view password) {
+    return std::to_string(std::hash<std::string_view>()(password)).append("$");
+  }
+  void later(Task task) { executor_->at(executor_->clock().monotonic_ns() + 1'000'000, std::move(task)); }
+  void look_up(const std::map<std::string, Principal>& known, const std::string& key, PrincipalDone done) {
+    const auto at = known.find(key);
+    later([done = std::move(done),
+           found = at == known.end() ? std::nullopt : std::optional(at->second)]() mutable {
+      done(plugin::Status(found ? plugin::Code::kOk : plugin::Code::kInvalid), found.value_or(Principal()));
+    });
+  }
+
+  Executor* const executor_;
+  uint64_t salt_ = 0;
+};
+
+}  // namespace quorate::test
