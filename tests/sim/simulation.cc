@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "auth_changes.h"
 #include "check.h"
 #include "consensus.h"
 #include "nemesis.h"
@@ -101,6 +102,7 @@ class Simulation {
         return std::string("the first start fails: ") + std::string(s.text());
     }
     std::string violation = wait("no leader at the start", 10 * kSecond, [&] { return all_ready(); });
+    auth_changes_.start();
     workload_.start_monitors(std::min<size_t>(rig_.size(), 2));
     const uint64_t began = rig_.time.now();
     size_t a = 0, f = 0;
@@ -130,6 +132,7 @@ class Simulation {
   // Nothing is wrong any more: everybody comes back, everything comes to an end, and all agree.
   std::string rest() {
     sites_.end();
+    auth_changes_.stop();
     nemesis_.heal();
     workload_.rest();
     std::string violation =
@@ -345,6 +348,7 @@ class Simulation {
   OwnClocks clocks_{&rig_.time};
   Nemesis nemesis_;
   Workload workload_;
+  AuthChanges auth_changes_{&rig_, plan_.seed};
   std::vector<Watched> watched_;
   raft::ClusterInvariants invariants_;
   Consensus consensus_;
