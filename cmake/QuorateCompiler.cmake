@@ -24,6 +24,14 @@ add_compile_options(-Wall -Wextra -Wno-unused-parameter -Wno-missing-field-initi
 # Nobody replaces our functions at load time. Unless told so, gcc inlines none of them in position-independent code.
 add_compile_options(-fno-semantic-interposition -fno-plt)
 
+# What ships is hardened: position-independent, with a stack protector and read-only relocations.
+if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
+  include(CheckPIESupported)
+  check_pie_supported()
+  add_compile_options(-fstack-protector-strong)
+  add_link_options(-Wl,-z,relro,-z,now)
+endif()
+
 # quorate_optimise_at_link(<target>...): inlining across files, for what a request passes through. Libraries get
 # ordinary code as well, with which each test links in a second.
 option(QUORATE_LTO "Link-time optimisation of the program and its transports (gcc only)" OFF)

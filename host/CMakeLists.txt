@@ -43,4 +43,8 @@ if(NOT QUORATE_SANITIZE)
   target_link_libraries(quorate PRIVATE ${QUORATE_JEMALLOC})
 endif()
 target_link_libraries(quorate PRIVATE quorate_host)
+# Where the tarball keeps its shared libraries. Unlike RUNPATH, RPATH also serves the plugins and what they link.
+target_link_options(quorate PRIVATE -Wl,--disable-new-dtags)
+set_target_properties(quorate PROPERTIES
+  BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/quorate/deps")
 install(TARGETS quorate RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

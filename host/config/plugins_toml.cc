@@ -333,7 +333,10 @@ std::string installed_file() {
   std::error_code error;
   std::filesystem::path binary = std::filesystem::read_symlink("/proc/self/exe", error);
   if (error) return {};
-  return (binary.parent_path().parent_path() / "etc/quorate/plugins.toml").string();
+  const std::filesystem::path prefix = binary.parent_path().parent_path(), file = "etc/quorate/plugins.toml";
+  // The configuration of what is installed in /usr belongs in /etc.
+  return (prefix == "/usr" && !std::filesystem::exists(prefix / file, error) ? "/" / file : prefix / file)
+      .string();
 }
 
 }  // namespace

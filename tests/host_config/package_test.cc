@@ -1,0 +1,57 @@
+// What scripts/package makes. scripts/soak.d/50-packages installs both in a minimal system.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+
+#include "host_config/process.h"
+
+namespace quorate::test {
+namespace {
+
+TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
+  TempFolder folder;
+  const auto output_of = [&](const std::string& command) {
+    const std::string script = "cd '" + (folder / "") + "' && (" + command + ") >out 2>&1";
+    EXPECT_EQ(std::system(script.c_str()), 0) << command << "\n" << read_file(folder / "out");
+    return read_file(folder / "out");
+  };
+  const auto expect_parts = [](const std::string& text, std::initializer_list<const char*> parts) {
+    for (const char* part : parts) EXPECT_NE(text.find(part), std::string::npos) << part << "\n" << text;
+  };
+  output_of("'" QUORATE_SOURCE_DIR "/scripts/package' '" QUORATE_BINARY_DIR "' .");
+
+  output_of(
+      "mkdir 'a b' links && tar -C 'a b' --strip-components=1 -xf *.tar.gz && ln -s '../a b/quorate' "
+      "links/etcd");
+  expect_parts(output_of("LD_DEBUG=libs PATH=\"$PWD/links\" etcd --check-config --data-dir data"),
+               {"a b/lib/quorate/plugins/libstorage-rocksdb.so", "a b/etc/quorate/plugins.toml"});
+  expect_parts(
+      output_of("LD_DEBUG=libs links/etcd --check-config --data-dir data 2>&1 | grep 'calling init'"),
+      {"/lib/quorate/deps/librocksdb", "/lib/quorate/deps/libsnappy", "/lib/quorate/deps/libnghttp2"});
+
+  expect_parts(output_of("dpkg-deb -f *.deb Depends"), {"adduser", "librocksdb", "libssl3"});
+  expect_parts(
+      output_of(
+          "dpkg-deb -x *.deb deb && cat deb/lib/systemd/system/quorate.service deb/etc/quorate/plugins.toml"),
+      {"User=quorate", "[storage]"});
+  expect_parts(output_of("zcat deb/usr/share/man/man1/quorate.1.gz"),
+               {".TP\n.B \\-\\-data\\-dir", ".SS Member"});
+}
+
+TEST(Package, TheProgramAndItsPluginsAreHardened) {
+  TempFolder folder;
+  if (read_file(QUORATE_BINARY_DIR "/CMakeCache.txt").find("CMAKE_BUILD_TYPE:STRING=Debug") !=
+      std::string::npos)
+    GTEST_SKIP() << "debug builds are not hardened";
+  for (const char* file : {"/bin/quorate", "/lib/quorate/plugins/libtransport-grpc.so"}) {
+    const std::string command =
+        "readelf -Wlhd --dyn-syms '" QUORATE_BINARY_DIR + (file + ("' >" + (folder / "out")));
+    ASSERT_EQ(std::system(command.c_str()), 0);
+    const std::string text = read_file(folder / "out");
+    for (const char* part : {"DYN (", "GNU_RELRO", "BIND_NOW", "__stack_chk_fail"})
+      EXPECT_NE(text.find(part), std::string::npos) << part << " in " << file;
+  }
+}
+
+}  // namespace
+}  // namespace quorate::test
