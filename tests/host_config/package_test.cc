@@ -29,6 +29,9 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
       output_of("LD_DEBUG=libs links/etcd --check-config --data-dir data 2>&1 | grep 'calling init'"),
       {"/lib/quorate/deps/librocksdb", "/lib/quorate/deps/libsnappy", "/lib/quorate/deps/libnghttp2"});
 
+  EXPECT_EQ(output_of("ls 'a b'/lib/quorate/deps").find("libm.so"), std::string::npos)
+      << "it must match the system's libc";
+
   expect_parts(output_of("dpkg-deb -f *.deb Depends"), {"adduser", "librocksdb", "libssl3"});
   expect_parts(
       output_of(
