@@ -10,8 +10,9 @@ using plugin::Ref;
 using plugin::Status;
 
 void AuthOffload::start(Executor* executor) {
-  // Half of the cores stay with the loop and the disk. A peer's handshake may wait for DNS.
-  const uint32_t threads = std::clamp(std::thread::hardware_concurrency() / 2, 1u, 4u);
+  // On a large machine, half of the cores stay with the loop and the disk. A peer's handshake may wait for
+  // DNS.
+  const uint32_t threads = std::clamp(std::thread::hardware_concurrency() / 2, 2u, 8u);
   constexpr uint32_t kPeerThreads = 16;
   client_handshakes_ = std::make_unique<WorkerPool>(executor, "tls-client", threads);
   peer_handshakes_ = std::make_unique<WorkerPool>(executor, "tls-peer", kPeerThreads);

@@ -1,5 +1,7 @@
 #include "pki.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -108,10 +110,10 @@ TlsClientOptions presenting(const Credential& credential) {
   return {.cert_pem = credential.cert_pem, .key_pem = credential.key_pem};
 }
 
-TlsClient::TlsClient(const std::string& address, const TlsClientOptions& options) {
-  std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes without MSG_NOSIGNAL
-  const std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-  SSL_CTX_set_security_level(context.get(), 0);  // to offer what the server must refuse
+std::shared_ptr<SSL_CTX> client_context(const TlsClientOptions& options) {
+  std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+  SSL_CTX_set_security_level(context.get(), 0);                   // to offer what the server must refuse
+  SSL_CTX_set1_groups_list(context.get(), "X25519:P-256:P-384");  // in the order of gRPC's clients
   SSL_CTX_set_min_proto_version(context.get(), options.min_version);
   SSL_CTX_set_max_proto_version(context.get(), options.max_version);
   if (!options.ciphers.empty())
@@ -125,15 +127,21 @@ TlsClient::TlsClient(const std::string& address, const TlsClientOptions& options
     while (X509* next = PEM_read_bio_X509(chain.get(), nullptr, nullptr, nullptr))
       SSL_CTX_add0_chain_cert(context.get(), next);
   }
-  ssl_.reset(SSL_new(context.get()), SSL_free);
-  SSL_set_alpn_protos(ssl(), reinterpret_cast<const unsigned char*>(options.alpn.data()),
-                      static_cast<unsigned int>(options.alpn.size()));
+  SSL_CTX_set_alpn_protos(context.get(), reinterpret_cast<const unsigned char*>(options.alpn.data()),
+                          static_cast<unsigned int>(options.alpn.size()));
+  return context;
+}
+
+TlsClient::TlsClient(SSL_CTX* context, const std::string& address) : ssl_(SSL_new(context), SSL_free) {
+  std::signal(SIGPIPE, SIG_IGN);  // OpenSSL writes without MSG_NOSIGNAL
   std::vector<host::SocketAddress> to;
   must(host::resolve(address, false, &to).ok(), "address");
   fd_ = socket(to[0].family(), SOCK_STREAM | SOCK_CLOEXEC, 0);
   const timeval limit{20, 0};
   setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   setsockopt(fd_, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+  const int on = 1;
+  setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   SSL_set_fd(ssl(), fd_);
   ERR_clear_error();
   check(connect(fd_, to[0].raw(), to[0].size) == 0 && SSL_connect(ssl()) == 1);

@@ -39,12 +39,15 @@ struct TlsClientOptions {
   std::string ciphers;  // of TLS 1.2 and older, in OpenSSL's notation
 };
 TlsClientOptions presenting(const Credential& credential);
+std::shared_ptr<SSL_CTX> client_context(const TlsClientOptions& options);
 
 // Blocks, for at most 20 s a call. Does not verify the server.
 class TlsClient {
  public:
   // Connects to "127.0.0.1:port" or "unix:/path", and handshakes.
-  TlsClient(const std::string& address, const TlsClientOptions& options);
+  TlsClient(const std::string& address, const TlsClientOptions& options)
+      : TlsClient(client_context(options).get(), address) {}
+  TlsClient(SSL_CTX* context, const std::string& address);
   ~TlsClient();
   TlsClient(const TlsClient&) = delete;
   TlsClient& operator=(const TlsClient&) = delete;

@@ -464,11 +464,12 @@ TEST_F(TlsServer, FlagsReplaceTheOptionsOfPluginsToml) {
 
 // A benchmark: test_tls --gtest_also_run_disabled_tests --gtest_filter='*Benchmark*'
 TEST_F(TlsServer, DISABLED_BenchmarkAnEstablishedClientBesideNewConnections) {
-  constexpr int kSeconds = 10, kDiallers = 4;
+  constexpr int kSeconds = 10, kDiallers = 16;
   make_certificates(true);
   ASSERT_TRUE(start(1, mutual()));
   const auto channel = connect(0);
   ASSERT_EQ(put(channel, "k"), "");
+  const auto context = client_context(presenting(client));
   for (const int rate : {0, 200}) {
     const Clock::time_point begin = Clock::now(), end = begin + std::chrono::seconds(kSeconds);
     std::atomic<int> next = 0, served = 0;
@@ -477,7 +478,7 @@ TEST_F(TlsServer, DISABLED_BenchmarkAnEstablishedClientBesideNewConnections) {
       diallers.emplace_back([&] {
         for (int n = next++; n < rate * kSeconds && Clock::now() < end; n = next++) {
           std::this_thread::sleep_until(begin + std::chrono::microseconds(int64_t{n} * 1'000'000 / rate));
-          served += TlsClient(members[0]->endpoint(), presenting(client)).is_served(http2_preface()) ? 1 : 0;
+          served += TlsClient(context.get(), members[0]->endpoint()).is_served(http2_preface()) ? 1 : 0;
         }
       });
     }
@@ -487,6 +488,7 @@ TEST_F(TlsServer, DISABLED_BenchmarkAnEstablishedClientBesideNewConnections) {
       ms.push_back(std::chrono::duration<double, std::milli>(Clock::now() - sent).count());
     }
     diallers.clear();
+    EXPECT_GE(served, rate * kSeconds * 99 / 100) << "this machine did not reach the rate";
     std::sort(ms.begin(), ms.end());
     std::printf("%d new connections a second: %zu puts, p50 %.2f ms, p99 %.2f ms, max %.2f ms\n",
                 served / kSeconds, ms.size(), ms[ms.size() / 2], ms[ms.size() * 99 / 100], ms.back());
