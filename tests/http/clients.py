@@ -194,6 +194,21 @@ class Memory(MemberTest):
         self.assert_bounded("unread ranges", 50, self.request("kv/range", **keys))
         self.assert_bounded("unread watches", 10, self.request("watch", create_request={**keys, "start_revision": 1}))
 
+    def test_unread_events_are_shared(self):
+        before = self.member.resident_bytes()
+        self.crowd(200, self.request("watch", create_request={"key": b64(b"k")}))
+        watcher = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.member.port)))
+        watcher.request("POST", "/v3/watch", json.dumps({"create_request": {"key": b64(b"k")}}))
+        events = watcher.getresponse()
+        events.readline()
+        for _ in range(3):
+            value = b64(os.urandom(MIB))
+            self.call("kv/put", key=b64(b"k"), value=value)
+            self.assertEqual(json.loads(events.readline())["result"]["events"][0]["kv"]["value"], value)
+        growth = self.member.resident_bytes() - before
+        print(f"unread events: 200 clients, {growth / MIB:.1f} MiB")
+        self.assertLess(growth, self.BOUND)
+
     def test_a_client_that_leaves_frees_its_lock_request(self):
         def waiters():
             return self.call("kv/range", key=b64(b"lock/"), range_end=b64(b"lock0")).get("count")
