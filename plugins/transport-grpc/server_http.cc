@@ -37,6 +37,7 @@ class HttpCall final : public plugin::Counted<plugin::HttpWriter> {
     call_->session->written(call_.get());
   }
   void write_part(View<Buffer> data) noexcept override { write(data); }
+  void begin_message(uint64_t) noexcept override {}
   void finish() noexcept override {
     if (!call_->open() || call_->wants_shed) return;
     if (!call_->started) return abort();

@@ -98,11 +98,20 @@ void Exchange::add_framing(uint32_t status, uint64_t body_size, std::string* hea
   }
 }
 
+void Exchange::begin_message(uint64_t size) noexcept {
+  if (!is_open() || framing_ != Framing::kChunked || size == 0) return;
+  if (unsent_body_ != 0) return abort();
+  unsent_body_ = size;
+  session_->output_.add(chunk_header(size));
+}
+
 void Exchange::write_body(plugin::View<plugin::Buffer> data, bool ends_message) {
   if (!is_open() || framing_ == Framing::kNoBody) return;
   uint64_t size = 0;
   for (const plugin::Buffer& piece : data) size += piece.size();
-  if (!is_started() || (framing_ == Framing::kLength && size > unsent_body_)) return abort();
+  if (unsent_body_ == 0) begin_message(size);
+  const bool is_counted = framing_ == Framing::kLength || framing_ == Framing::kChunked;
+  if (!is_started() || (is_counted && size > unsent_body_)) return abort();
   OutputQueue& output = session_->output_;
   if (is_websocket()) {
     const bool continues = std::exchange(is_inside_message_, !ends_message);
@@ -110,16 +119,15 @@ void Exchange::write_body(plugin::View<plugin::Buffer> data, bool ends_message) 
   } else if (size == 0) {
     return;  // an empty chunk would end the body
   }
-  if (framing_ == Framing::kLength) unsent_body_ -= size;
-  if (framing_ == Framing::kChunked) output.add(chunk_header(size));
+  if (is_counted) unsent_body_ -= size;
   for (const plugin::Buffer& piece : data) output.add(piece);
-  if (framing_ == Framing::kChunked) output.add("\r\n");
+  if (framing_ == Framing::kChunked && unsent_body_ == 0) output.add("\r\n");
   session_->written();
 }
 
 void Exchange::finish() noexcept {
   if (!is_open()) return;
-  if (!is_started() || (framing_ == Framing::kLength && unsent_body_ != 0)) return abort();
+  if (!is_started() || (framing_ != Framing::kNoBody && unsent_body_ != 0)) return abort();
   is_finished_ = true;
   in_work_ = 0;
   message_.take();

@@ -25,6 +25,7 @@ class Exchange final : public plugin::Counted<plugin::HttpWriter> {
   void respond(uint32_t status, plugin::View<plugin::Header> headers, uint64_t body_size) noexcept override;
   void write(plugin::View<plugin::Buffer> data) noexcept override { write_body(data, true); }
   void write_part(plugin::View<plugin::Buffer> data) noexcept override { write_body(data, false); }
+  void begin_message(uint64_t size) noexcept override;
   void finish() noexcept override;
   void abort() noexcept override;
   uint64_t queued_bytes() noexcept override;
@@ -50,7 +51,7 @@ class Exchange final : public plugin::Counted<plugin::HttpWriter> {
   MessageBuffer message_;
   uint64_t credit_ = 1;
   uint64_t unread_body_;      // bytes; the largest value if the request is chunked
-  uint64_t unsent_body_ = 0;  // bytes, for kLength
+  uint64_t unsent_body_ = 0;  // bytes of the body (kLength), or of the chunk that has begun (kChunked)
   uint64_t in_work_ = 0;      // bytes of a large message that core is processing
   Framing framing_ = Framing::kNotStarted;
   bool is_head_;

@@ -31,6 +31,8 @@ void as_response(const wire::MessageTable& table, std::string_view text, size_t 
   MessageBuffer message(table);
   if (!wire::from_json(table, message.get(), text, arena).ok) return;
   EXPECT_EQ(transcode(table, message.encoded(), piece), message.json());
+  const plugin::Buffer binary = test::buffer(message.encoded());
+  EXPECT_EQ(gateway::JsonTranscoder::measure(table, {&binary, 1}, binary.size()), message.json().size());
   EXPECT_EQ(gateway::syntax_error(text), "");
 }
 

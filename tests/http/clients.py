@@ -197,7 +197,8 @@ class Memory(MemberTest):
     def test_unread_events_are_shared(self):
         before = self.member.resident_bytes()
         self.crowd(200, self.request("watch", create_request={"key": b64(b"k")}))
-        watcher = self.enterContext(contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.member.port)))
+        watcher = http.client.HTTPConnection("127.0.0.1", self.member.port, timeout=60)
+        self.addCleanup(watcher.close)
         watcher.request("POST", "/v3/watch", json.dumps({"create_request": {"key": b64(b"k")}}))
         events = watcher.getresponse()
         events.readline()

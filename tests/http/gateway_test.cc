@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "api/messages.h"
+#include "api/methods.h"
 #include "http/rig.h"
 #include "wire/codec.h"
 #include "wire/json.h"
@@ -117,6 +118,40 @@ TEST(Gateway, AStreamHasOneChunkPerMessageAndEndsWithItsError) {
           "\n") +
           chunk(""));
   EXPECT_EQ(call.reader->order(), "message message end");
+}
+
+TEST(Gateway, QueuedMessagesKeepTheirChunksAndPrecedeTheError) {
+  HttpRig rig;
+  rig.send(post("/v3/watch", "{}"));
+  ServerSide& call = *rig.server.calls.at(0);
+  std::string expected;
+  for (const size_t size : {300'000, 1, 70'001, 2}) {
+    const std::string value(size, 'v');
+    const api::KeyValue kv{.key = "k", .value = value};
+    const api::Event event{.kv = &kv};
+    const api::WatchResponse response{.events = {&event, 1}};
+    write(call.writer.get(), wire::encode_to_string(response));
+    expected += chunk("{\"result\":" + wire::to_json(response) + "}\n");
+  }
+  EXPECT_GT(call.writer->queued_bytes(), 370'000u);
+  EXPECT_LT(rig.client->charged(), 400'000) << "most of it is not JSON yet";
+  finish(call.writer.get(), 14, "stopped");
+  expected += chunk("{\"error\":{\"code\":14,\"message\":\"stopped\"}}\n") + chunk("");
+  EXPECT_TRUE(body_of(rig.receive()) == expected);
+  EXPECT_EQ(call.reader->order(), "message half_close end");
+  EXPECT_EQ(rig.client->charged(), 0);
+}
+
+TEST(Gateway, EveryRouteReachesItsMethod) {
+  HttpRig rig;
+  rig.server.hook = [](ServerSide& call) { finish(call.writer.get(), 5, call.method); };
+  for (const api::Method& method : api::methods()) {
+    for (const std::string_view path : method.gateway) {
+      if (path.empty()) continue;
+      EXPECT_TRUE(has(rig.send(post(std::string(path), "{}")), method.path)) << path;
+    }
+  }
+  EXPECT_EQ(rig.server.count, 51u);
 }
 
 TEST(Gateway, DeepNestingIsRefused) {

@@ -78,11 +78,7 @@ void Exchange::abort() {
   if (is_open()) std::exchange(writer_, nullptr)->abort();
 }
 
-bool Exchange::is_congested() const {
-  if (!is_open()) return false;
-  const uint64_t mark = connection_->info().limits->send_mark;
-  return mark != 0 && writer_->queued_bytes() > mark / 2;
-}
+bool Exchange::is_congested() const { return is_open() && gateway::is_congested(connection_, writer_.get()); }
 
 // A callback may hold a Ref to this object, so none is kept beyond on_end.
 void Exchange::set_on_writable(UniqueFunction<void()> callback) {

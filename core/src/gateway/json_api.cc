@@ -7,6 +7,7 @@
 
 #include "api/errors.h"
 #include "api/methods.h"
+#include "gateway/json_queue.h"
 #include "gateway/json_syntax.h"
 #include "gateway/json_transcoder.h"
 #include "wire/base64.h"
@@ -30,7 +31,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
       : method_(method),
         http_(plugin::Ref<plugin::HttpWriter>::share(http)),
         allow_origin_(request.allow_origin),
-        max_request_(request.head.connection->info().limits->max_receive_message) {}
+        connection_(request.head.connection) {}
 
   void retain() noexcept override { Counted::retain(); }
   void release() noexcept override { Counted::release(); }
@@ -47,13 +48,13 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
   // Returns the reader for the transport, or null if the server has answered already.
   plugin::HttpReader* start(plugin::CallHandler* calls, const plugin::CallInfo& info) {
     calls->on_call(info, this, server_.out());
-    if (!server_) return refuse(GrpcCode::kInternal, "no handler accepted the call");
+    if (!server_ && !ending_) return refuse(GrpcCode::kInternal, "no handler accepted the call");
     retain();
     return this;
   }
   // Fails a request that the server never sees.
   plugin::HttpReader* refuse(GrpcCode code, std::string_view why) {
-    send_error(code, why, false);
+    end_response(code, why, false);
     return nullptr;
   }
 
@@ -63,7 +64,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
   }
   void on_headers(View<plugin::Header>) noexcept override {}
   void on_message(Buffer message) noexcept override {
-    if (!http_) return;
+    if (!is_open()) return;
     const std::string_view json = skip_blank(text(message.view()));
     if (json.empty() || (has_request_ && !is_bidi())) return http_->request(1);
     std::optional<Buffer> request = decode(json);
@@ -73,96 +74,126 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
     server_->on_message(std::move(*request));
   }
   void on_half_close() noexcept override {
-    if (http_ && !is_bidi() && !std::exchange(has_request_, true)) server_->on_message(Buffer());  // as "{}"
-    if (http_) server_->on_half_close();
+    if (is_open() && !is_bidi() && !std::exchange(has_request_, true))
+      server_->on_message(Buffer());  // as "{}"
+    if (is_open()) server_->on_half_close();
   }
   void on_writable() noexcept override {
-    if (http_) server_->on_writable();
+    if (queue_) send_queued();
+    if (is_open() && !is_congested(connection_, http_.get())) server_->on_writable();
   }
   void on_end(const plugin::End& end) noexcept override {
+    queue_.reset();
     http_.reset();
     if (server_) std::exchange(server_, nullptr)->on_end(end);
   }
 
   // ---- The response --------------------
   void headers(View<plugin::Header>) noexcept override {}
-  uint64_t queued_bytes() noexcept override { return http_ ? http_->queued_bytes() : 0; }
+  uint64_t queued_bytes() noexcept override {
+    return (http_ ? http_->queued_bytes() : 0) + (queue_ ? queue_->bytes() : 0);
+  }
   void request(uint64_t messages) noexcept override {
-    if (http_) http_->request(messages);
+    if (is_open()) http_->request(messages);
   }
   void write(View<Buffer> message) noexcept override {
-    if (!http_ || long_message_) return;
-    uint64_t size = 0;
-    for (const Buffer& piece : message) size += piece.size();
-    std::string json = begin_json(size);
-    JsonTranscoder transcoder(*method_->response, size, &json);
-    if (!transcode(&transcoder, message, &json)) return;
-    if (!transcoder.is_done()) return abort();
-    end_json(&json);
-    start_response(200, is_stream() ? plugin::HttpWriter::kStreamed : json.size());
-    send_body(http_.get(), json);
+    constexpr uint64_t kSmall = 8u << 10;  // bytes; converted at once if the client keeps up
+    if (!is_open() || long_left_ != 0) return;
+    const uint64_t size = size_of(message);
+    if (size <= kSmall && !queue_ && !is_congested(connection_, http_.get())) return send_now(message, size);
+    const uint64_t text_size = envelope().prefix.size() +
+                               JsonTranscoder::measure(*method_->response, message, size) +
+                               envelope().suffix.size();
+    begin_queued(size, text_size);
+    add_queued(message);
   }
   void finish(uint32_t code, plugin::ByteView why, View<plugin::Header>) noexcept override {
-    if (!http_) return;
-    if (long_message_) return abort();
-    if (code != 0) return send_error(static_cast<GrpcCode>(code), text(why), is_stream());
-    start_response(200, 0);
-    std::exchange(http_, nullptr)->finish();
+    end_response(static_cast<GrpcCode>(code), text(why), is_stream());
   }
 
  private:
+  // How the response ends once its queued messages are sent.
+  struct Ending {
+    GrpcCode code;
+    std::string why;
+    bool in_envelope;
+  };
+
+  static uint64_t size_of(View<Buffer> pieces) {
+    uint64_t size = 0;
+    for (const Buffer& piece : pieces) size += piece.size();
+    return size;
+  }
+  bool is_open() const { return http_ && !ending_; }
   bool is_stream() const { return method_->kind != api::MethodKind::kUnary; }
   bool is_bidi() const { return method_->kind == api::MethodKind::kBidi; }
+  std::string_view envelope_end() const { return is_websocket_ ? "}" : "}\n"; }
+  Envelope envelope() const { return is_stream() ? Envelope{"{\"result\":", envelope_end()} : Envelope(); }
 
   void begin(uint64_t size) noexcept override {
-    if (!http_ || long_message_) return;
-    start_response(200, plugin::HttpWriter::kStreamed);
-    std::string json = begin_json(0);
-    long_message_ = std::make_unique<JsonTranscoder>(*method_->response, size, &json);
-    send_part(&json);
+    if (!is_open() || long_left_ != 0) return;
+    long_left_ = size;
+    begin_queued(size, plugin::HttpWriter::kStreamed);
+    send_queued();
   }
   void piece(View<Buffer> data) noexcept override {
-    if (!http_ || !long_message_) return;
-    std::string json;
-    if (transcode(long_message_.get(), data, &json)) send_part(&json);
-  }
-  void send_part(std::string* json) {
-    if (long_message_->is_done()) {
-      long_message_.reset();
-      end_json(json);
-      return send_body(http_.get(), *json);
-    }
-    const Buffer part = Buffer::copy_of(bytes(*json));
-    http_->write_part({&part, 1});
+    const uint64_t size = size_of(data);
+    if (!is_open() || size == 0) return;
+    if (size > long_left_) return abort();
+    long_left_ -= size;
+    add_queued(data);
   }
 
-  bool transcode(JsonTranscoder* transcoder, View<Buffer> data, std::string* json) {
-    for (const Buffer& piece : data) {
-      if (transcoder->feed(text(piece.view()), json)) continue;
-      abort();
-      return false;
-    }
-    return true;
-  }
-  std::string begin_json(uint64_t binary_size) const {
+  void send_now(View<Buffer> message, uint64_t size) {
     std::string json;
-    json.reserve(binary_size + binary_size / 2 + 160);
-    if (is_stream()) json += "{\"result\":";
-    return json;
+    json.reserve(size + size / 2 + 160);
+    json += envelope().prefix;
+    JsonTranscoder transcoder(*method_->response, size, &json);
+    for (const Buffer& piece : message)
+      if (!transcoder.feed(text(piece.view()), &json)) return abort();
+    if (!transcoder.is_done()) return abort();
+    json += envelope().suffix;
+    start_response(json.size());
+    send_body(http_.get(), json);
   }
-  void end_json(std::string* json) const {
-    if (is_stream()) *json += is_websocket_ ? "}" : "}\n";
+  void begin_queued(uint64_t size, uint64_t text_size) {
+    start_response(text_size);
+    if (!queue_) queue_ = std::make_unique<JsonQueue>(*method_->response, envelope(), connection_);
+    queue_->begin(size, text_size);
   }
-  void start_response(uint32_t status, uint64_t size) {
+  void add_queued(View<Buffer> data) { queue_->add(data) ? send_queued() : abort(); }
+  void send_queued() {
+    if (!queue_->send(http_.get())) return abort();
+    if (!queue_->is_done()) return;
+    queue_.reset();
+    if (const std::unique_ptr<Ending> ending = std::move(ending_))
+      end_response(ending->code, ending->why, ending->in_envelope);
+  }
+
+  // `size` is that of the first message.
+  void start_response(uint64_t size) {
     static constexpr Field kFields[] = {{"content-type", kJson},
                                         {"grpc-metadata-content-type", "application/grpc"}};
-    if (!std::exchange(is_started_, true)) send_head(http_.get(), allow_origin_, status, kFields, size);
+    if (std::exchange(is_started_, true)) return;
+    send_head(http_.get(), allow_origin_, 200, kFields, is_stream() ? plugin::HttpWriter::kStreamed : size);
   }
-  void abort() { std::exchange(http_, nullptr)->abort(); }
+  void abort() {
+    queue_.reset();
+    std::exchange(http_, nullptr)->abort();
+  }
 
+  void end_response(GrpcCode code, std::string_view why, bool in_envelope) {
+    if (!is_open()) return;
+    const bool can_send_error = !is_started_ || in_envelope || is_websocket_;
+    if (long_left_ != 0 || (code != GrpcCode::kOk && !can_send_error)) return abort();
+    if (queue_) {
+      ending_ = std::make_unique<Ending>(Ending{code, std::string(why), in_envelope});
+      return;
+    }
+    code == GrpcCode::kOk ? start_response(0) : send_error(code, why, in_envelope);
+    std::exchange(http_, nullptr)->finish();
+  }
   void send_error(GrpcCode code, std::string_view why, bool in_envelope) {
-    if (!http_) return;
-    if (is_started_ && !in_envelope && !is_websocket_) return abort();
     std::string json = in_envelope ? "{\"error\":{\"code\":" : "{\"code\":";
     json += std::to_string(static_cast<int>(code));
     if (!why.empty()) {
@@ -170,24 +201,23 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
       wire::append_json_string(why, &json);
     }
     json += '}';
-    if (in_envelope) end_json(&json);
+    if (in_envelope) json += envelope_end();
     if (!std::exchange(is_started_, true)) {
       const Field fields[] = {{"content-type", kJson}, {"www-authenticate", why}};
       send_head(http_.get(), allow_origin_, static_cast<uint32_t>(api::http_status(code)),
                 std::span(fields, code == GrpcCode::kUnauthenticated ? 2 : 1), json.size());
     }
     send_body(http_.get(), json);
-    std::exchange(http_, nullptr)->finish();
   }
 
   // Ends the call for the client and for the server.
   std::nullopt_t reject(GrpcCode code, std::string_view why, bool in_envelope) {
-    send_error(code, why, in_envelope);
+    end_response(code, why, in_envelope);
     plugin::End end;
     end.cause = plugin::EndCause::kProtocolError;
     end.code = static_cast<uint32_t>(code);
     end.text = bytes(why);
-    on_end(end);
+    std::exchange(server_, nullptr)->on_end(end);
     return std::nullopt;
   }
 
@@ -203,19 +233,22 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
     }
     wire::Writer binary;
     wire::encode(table, message, binary);
-    if (max_request_ == 0 || binary.size() <= max_request_) return binary.take();
+    const uint64_t limit = connection_->info().limits->max_receive_message;
+    if (limit == 0 || binary.size() <= limit) return binary.take();
     return reject(GrpcCode::kResourceExhausted,
                   "grpc: received message larger than max (" + std::to_string(binary.size()) + " vs. " +
-                      std::to_string(max_request_) + ")",
+                      std::to_string(limit) + ")",
                   is_stream());
   }
 
   const api::Method* const method_;           // null for an unknown path, which is refused
   plugin::Ref<plugin::HttpWriter> http_;      // null once the response is complete or the request has ended
   plugin::Ref<plugin::StreamReader> server_;  // holds this object in turn, until on_end
-  std::unique_ptr<JsonTranscoder> long_message_;
+  std::unique_ptr<JsonQueue> queue_;          // null while nothing waits
+  std::unique_ptr<Ending> ending_;
   const std::string allow_origin_;
-  const uint64_t max_request_;
+  plugin::Connection* const connection_;  // valid while http_ is set
+  uint64_t long_left_ = 0;                // bytes of a long message that the server has yet to supply
   JsonSplitter splitter_;
   bool is_websocket_ = false;
   bool is_started_ = false;

@@ -65,6 +65,20 @@ bool JsonTranscoder::feed(std::string_view data, std::string* out) {
   return true;
 }
 
+uint64_t JsonTranscoder::measure(const wire::MessageTable& table, plugin::View<plugin::Buffer> message,
+                                 uint64_t size) {
+  uint64_t total = 0;
+  std::string json;
+  JsonTranscoder transcoder(table, size, &json);
+  transcoder.skipped_ = &total;
+  for (const plugin::Buffer& piece : message) {
+    transcoder.feed({piece.chars(), piece.size()}, &json);
+    total += json.size();
+    json.clear();
+  }
+  return total + json.size();
+}
+
 bool JsonTranscoder::read_header(std::string_view* data, std::string* out) {
   constexpr size_t kMaxHeader = 15;
   uint32_t tag = 0;
@@ -105,6 +119,10 @@ bool JsonTranscoder::begin_field(uint32_t tag, uint64_t value, std::string* out)
     append_scalar(*field, value, out);
   } else if (value == 0) {
     *out += "\"\"";
+  } else if (skipped_ != nullptr && field->kind == Kind::kBytes) {
+    *skipped_ += (value + 2) / 3 * 4 + 2;
+    payload_ = nullptr;
+    payload_left_ = value;
   } else {
     payload_left_ = value;
     if (field->kind == Kind::kBytes) *out += '"';

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "quorate/plugin/base.h"
 #include "wire/table.h"
 
 namespace quorate::gateway {
@@ -19,6 +20,10 @@ class JsonTranscoder {
   // Appends the JSON for the next bytes. False: they do not belong to a valid message of that size.
   bool feed(std::string_view data, std::string* out);
   bool is_done() const { return open_.empty(); }
+
+  // The size of the JSON for a whole, valid message, without producing it.
+  static uint64_t measure(const wire::MessageTable& table, plugin::View<plugin::Buffer> message,
+                          uint64_t size);
 
  private:
   struct Message {
@@ -34,6 +39,7 @@ class JsonTranscoder {
   void close_messages(std::string* out);
 
   std::vector<Message> open_;
+  uint64_t* skipped_ = nullptr;  // while measuring: counts base64 text in place of writing it
   uint64_t position_ = 0;
   uint64_t payload_left_ = 0;             // bytes of the current string, bytes or unknown field
   const wire::Field* payload_ = nullptr;  // null: it is unknown and skipped

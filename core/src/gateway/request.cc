@@ -45,6 +45,11 @@ void send_text(plugin::HttpWriter* writer, std::string_view allow_origin, uint32
   send_response(writer, allow_origin, status, kFields, std::string(message) + "\n");
 }
 
+bool is_congested(plugin::Connection* connection, plugin::HttpWriter* writer) {
+  const uint64_t mark = connection->info().limits->send_mark;
+  return mark != 0 && writer->queued_bytes() > mark / 2;
+}
+
 bool percent_decode(std::string_view encoded, bool plus_is_space, std::string* out) {
   out->clear();
   for (size_t i = 0; i < encoded.size(); ++i) {

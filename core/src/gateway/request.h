@@ -50,6 +50,9 @@ void send_response(plugin::HttpWriter* writer, std::string_view allow_origin, ui
 void send_text(plugin::HttpWriter* writer, std::string_view allow_origin, uint32_t status,
                std::string_view message);
 
+// Whether the transport holds so much output that on_writable will follow.
+bool is_congested(plugin::Connection* connection, plugin::HttpWriter* writer);
+
 // False if an escape is invalid. `plus_is_space` holds in queries and forms.
 bool percent_decode(std::string_view encoded, bool plus_is_space, std::string* out);
 // The pairs of a query or of an application/x-www-form-urlencoded body, in order. A pair with an invalid
