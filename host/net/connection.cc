@@ -342,6 +342,8 @@ uint64_t SocketConnection::queued_bytes() noexcept {
   if (!is_client_ || mark == 0) return queued_;
   const uint64_t room = kQueuedForAll - std::min(kQueuedForAll, hub_->queued);
   most_queued_ = std::min(mark, std::max(room, kLeastQueued));
+  // The share may have shrunk since the last send(). A session that is told to wait must be woken.
+  if (queued_ >= most_queued_) over_mark_ = true;
   return std::max(queued_, mark - (most_queued_ - std::min(most_queued_, queued_)));
 }
 

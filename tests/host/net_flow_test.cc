@@ -503,6 +503,17 @@ TEST_F(TwoClients, WhereMuchIsQueuedEachHasLittleAtATime) {
   EXPECT_TRUE(until([&] { return two_->connection->queued_bytes() == 0; }));
 }
 
+TEST_F(TwoClients, ASessionWhoseShareShrinksIsWoken) {
+  ASSERT_NO_FATAL_FAILURE(greet_two({}));
+  bool is_woken = false;
+  echo.on_writable = [&](EchoSession* me) { is_woken = is_woken || me == two_; };
+  two_->send(std::string(10'000, 'y'));
+  one_->send(std::string(10'000'000, 'x'));
+  ASSERT_GE(two_->connection->queued_bytes(), two_->connection->info().limits->send_mark);
+  EXPECT_TRUE(until([&] { return is_woken; }));
+  echo.on_writable = nullptr;
+}
+
 TEST_F(TwoClients, OfACrowdNobodyHasTwoAnswersRemembered) {
   NetOptions options;
   options.unread_budget = 1 << 20;
