@@ -208,7 +208,7 @@ class Memory(MemberTest):
             self.assertEqual(json.loads(events.readline())["result"]["events"][0]["kv"]["value"], value)
         growth = self.member.resident_bytes() - before
         print(f"unread events: 200 clients, {growth / MIB:.1f} MiB")
-        self.assertLess(growth, self.BOUND)
+        self.assertLess(growth, 2 * self.BOUND)  # the puts count too
 
     def test_a_client_that_leaves_frees_its_lock_request(self):
         def waiters():

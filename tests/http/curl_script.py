@@ -1,8 +1,8 @@
 """Sends curl requests over every route of the JSON gateway and compares the responses with etcd 3.7.1's.
 
-usage: curl_script.py BINARY api|auth http1|http2|tls [--record]
+usage: curl_script.py BINARY api|auth http1|http2|tls|tls-http1 [--record]
 
---record, with an etcd as BINARY, writes testdata/<script>.jsonl. The same recording holds for all three modes.
+--record, with an etcd as BINARY, writes testdata/<script>.jsonl. The same recording holds for all modes.
 """
 import base64
 import json
@@ -260,8 +260,9 @@ def is_unimplemented(entry):
 
 
 def main(binary, script, mode, option=None):
-    flags = {"http1": ["--http1.1"], "http2": ["--http2-prior-knowledge"], "tls": []}[mode]
-    with Member(binary, ["--bcrypt-cost=4"] if script == "auth" else [], tls=mode == "tls") as member:
+    flags = {"http1": ["--http1.1"], "http2": ["--http2-prior-knowledge"],
+             "tls": [], "tls-http1": ["--http1.1"]}[mode]
+    with Member(binary, ["--bcrypt-cost=4"] if script == "auth" else [], tls="tls" in mode) as member:
         session = Session(member, flags + member.curl_flags)
         {"api": api, "auth": auth}[script](session)
     actual = list(session.lines())

@@ -142,6 +142,14 @@ TEST(Gateway, QueuedMessagesKeepTheirChunksAndPrecedeTheError) {
   EXPECT_EQ(rig.client->charged(), 0);
 }
 
+TEST(Gateway, AStreamTakesOnlyObjects) {
+  for (const uint64_t piece : {1, 1000}) {
+    const std::string output = HttpRig().send(post("/v3/watch", "\"text\""), piece);
+    EXPECT_EQ(status_of(output), "400");
+    EXPECT_TRUE(has(output, "must be a JSON object")) << output;
+  }
+}
+
 TEST(Gateway, EveryRouteReachesItsMethod) {
   HttpRig rig;
   rig.server.hook = [](ServerSide& call) { finish(call.writer.get(), 5, call.method); };

@@ -56,7 +56,8 @@ class Member(contextlib.AbstractContextManager):
         if client_certificates:
             command += ["--client-cert-auth", "--trusted-ca-file", self.ca[0]]
         with open(f"{self.folder}/log", "wb") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log)
+            # It must not outlive a test that is killed.
+            self.process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command], stdout=log, stderr=log)
         try:
             wait_until(self.is_ready, "the member to start")
         except BaseException:

@@ -18,6 +18,8 @@ void expect_success(const std::string& script, const std::vector<std::string>& a
 
 TEST(Curl, GetsEtcdsResponsesOverHttp1) { expect_success("curl_script.py", {"api", "http1"}); }
 TEST(Curl, GetsEtcdsResponsesOverHttp2) { expect_success("curl_script.py", {"api", "http2"}); }
+TEST(Curl, GetsEtcdsResponsesOverTls) { expect_success("curl_script.py", {"api", "tls"}); }
+TEST(Curl, GetsEtcdsResponsesOverHttp1InTls) { expect_success("curl_script.py", {"api", "tls-http1"}); }
 
 TEST(Clients, Etcd3gw) { expect_success("clients.py", {"Etcd3gw"}); }
 TEST(Clients, WebSocket) { expect_success("clients.py", {"WebSocket"}); }

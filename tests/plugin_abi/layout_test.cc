@@ -8,6 +8,7 @@
 
 #include "abi_fixture.h"
 #include "quorate/plugin/auth.h"
+#include "quorate/plugin/http.h"
 #include "sdk_source.h"
 
 namespace quorate::host::test {
@@ -159,6 +160,23 @@ std::vector<Layout> transport_values() {
   };
 }
 
+std::vector<Layout> http_layouts() {
+  return {
+      {LAYOUT(HttpRequest),
+       {FIELD(HttpRequest, struct_size), FIELD(HttpRequest, method), FIELD(HttpRequest, target),
+        FIELD(HttpRequest, authority), FIELD(HttpRequest, headers), FIELD(HttpRequest, connection),
+        FIELD(HttpRequest, is_websocket), FIELD(HttpRequest, reserved)},
+       {}},
+      {LAYOUT(HttpReader), {}, {SLOT(HttpReader, find_message_end)}},
+      {LAYOUT(HttpWriter),
+       {},
+       {SLOT(HttpWriter, respond), SLOT(HttpWriter, write_part), SLOT(HttpWriter, finish),
+        SLOT(HttpWriter, abort), SLOT(HttpWriter, begin_message)}},
+      {LAYOUT(HttpHandler), {}, {SLOT(HttpHandler, on_request)}},
+      {LAYOUT(HttpTransport), {}, {SLOT(HttpTransport, serve_http)}},
+  };
+}
+
 std::vector<Layout> transport_interfaces() {
   return {
       {LAYOUT(Connection),
@@ -217,8 +235,8 @@ std::vector<Layout> auth_layouts() {
 
 std::vector<Layout> all_layouts() {
   std::vector<Layout> all;
-  for (auto part :
-       {base_layouts, host_layouts, storage_layouts, transport_values, transport_interfaces, auth_layouts})
+  for (auto part : {base_layouts, host_layouts, storage_layouts, transport_values, http_layouts,
+                    transport_interfaces, auth_layouts})
     for (Layout& l : part()) all.push_back(std::move(l));
   return all;
 }

@@ -60,7 +60,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
 
   // ---- The request --------------------
   uint64_t find_message_end(plugin::ByteView data) noexcept override {
-    return is_bidi() || is_websocket_ ? splitter_.find_end(text(data)) : 0;
+    return has_object_stream() ? splitter_.find_end(text(data)) : 0;
   }
   void on_headers(View<plugin::Header>) noexcept override {}
   void on_message(Buffer message) noexcept override {
@@ -127,6 +127,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
   bool is_open() const { return http_ && !ending_; }
   bool is_stream() const { return method_->kind != api::MethodKind::kUnary; }
   bool is_bidi() const { return method_->kind == api::MethodKind::kBidi; }
+  bool has_object_stream() const { return is_bidi() || is_websocket_; }
   std::string_view envelope_end() const { return is_websocket_ ? "}" : "}\n"; }
   Envelope envelope() const { return is_stream() ? Envelope{"{\"result\":", envelope_end()} : Envelope(); }
 
@@ -224,6 +225,8 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
   // What follows the first object is ignored, as in etcd.
   std::optional<Buffer> decode(std::string_view json) {
     constexpr size_t kForStructure = 8u << 20;  // bytes; an empty object takes some hundred
+    if (has_object_stream() && !json.starts_with('{'))
+      return reject(GrpcCode::kInvalidArgument, "each request of a stream must be a JSON object", is_bidi());
     const wire::MessageTable& table = *method_->request;
     wire::Arena arena(2 * json.size() + kForStructure);
     void* message = std::memset(arena.allocate(table.size), 0, table.size);
