@@ -15,8 +15,9 @@ using plugin::ListenerRole;
 TEST(Router, RoutesByRoleAndLongestPath) {
   HttpRig rig;
   for (const char* path : {"/a", "/a/", "/a/b/"})
-    rig.router.add(ListenerRole::kPeer, path,
-                   [path](const auto& e) { e->respond(200, "", path + (" " + e->path())); });
+    rig.router.add(ListenerRole::kPeer, path, [path](const auto& e) {
+      e->respond(200, "", std::string(path).append(" ").append(e->path()));
+    });
   EXPECT_EQ(status_of(rig.send(get("/a"))), "404");
   rig.reconnect(ListenerRole::kPeer);
   EXPECT_EQ(body_of(rig.send(get("/a?x"))), "/a /a");
@@ -131,7 +132,7 @@ TEST(Gateway, QueuedMessagesKeepTheirChunksAndPrecedeTheError) {
     const api::Event event{.kv = &kv};
     const api::WatchResponse response{.events = {&event, 1}};
     write(call.writer.get(), wire::encode_to_string(response));
-    expected += chunk("{\"result\":" + wire::to_json(response) + "}\n");
+    expected += chunk(wire::to_json(response).insert(0, "{\"result\":").append("}\n"));
   }
   EXPECT_GT(call.writer->queued_bytes(), 370'000u);
   EXPECT_LT(rig.client->charged(), 400'000) << "most of it is not JSON yet";
