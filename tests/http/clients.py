@@ -8,6 +8,7 @@ import http.client
 import json
 import os
 import socket
+import ssl
 import subprocess
 import sys
 import unittest
@@ -15,7 +16,7 @@ import unittest
 import etcd3gw
 import websocket
 
-from member import Member, free_ports, wait_until
+from member import Member, free_ports, make_certificate, wait_until
 
 MIB = 1 << 20
 BINARY = sys.argv.pop(1)
@@ -107,6 +108,45 @@ class WebSocket(MemberTest):
         self.assertEqual([event["prev_kv"]["value"] for event in json.loads(ws.recv())["result"]["events"]], values)
         ws.send(json.dumps({"cancel_request": {"watch_id": 0}, "padding": "p" * 70_000}))
         self.assertTrue(json.loads(ws.recv())["result"]["canceled"])
+
+
+class Identity(unittest.TestCase):
+    def setUp(self):
+        self.member = self.enterContext(Member(BINARY, ["--bcrypt-cost=4"], tls=True, client_certificates=True))
+        self.tls = ssl.create_default_context(cafile=self.member.ca[0])
+        self.tls.load_cert_chain(*make_certificate(self.member.folder, "root", "/CN=root", self.member.ca))
+        for route, body in (("user/add", {"name": "root", "password": "r"}), ("role/add", {"name": "root"}),
+                            ("user/grant", {"user": "root", "role": "root"}),
+                            ("user/add", {"name": "guest", "password": "g"}), ("enable", {})):
+            self.assertEqual(self.call("auth/" + route, body)[0], 200)
+        self.guest_token = self.call("auth/authenticate", {"name": "guest", "password": "g"})[1]["token"]
+
+    def call(self, route, body, **headers):
+        connection = http.client.HTTPSConnection("127.0.0.1", self.member.port, timeout=60, context=self.tls)
+        with contextlib.closing(connection):
+            connection.request("POST", "/v3/" + route, json.dumps(body), headers)
+            response = connection.getresponse()
+            return response.status, json.load(response)
+
+    def test_the_certificate_names_the_user_unless_there_is_a_token_or_a_foreign_origin(self):
+        def put(**headers):
+            return self.call("kv/put", {"key": b64(b"k")}, **headers)[0]
+
+        self.assertEqual(put(), 200)
+        self.assertEqual(put(Authorization=self.guest_token), 403)
+        self.assertEqual(put(Origin="https://elsewhere"), 403)
+        self.assertEqual(put(Origin="https://elsewhere", Authorization="made up"), 401)
+
+    def test_a_websocket_carries_a_token(self):
+        def is_allowed(**options):
+            ws = websocket.create_connection(f"wss://127.0.0.1:{self.member.port}/v3/watch", timeout=60,
+                                             sslopt={"context": self.tls}, suppress_origin=True, **options)
+            with contextlib.closing(ws):
+                ws.send(json.dumps({"create_request": {"key": b64(b"k")}}))
+                return "canceled" not in json.loads(ws.recv())["result"]
+
+        self.assertTrue(is_allowed())
+        self.assertFalse(is_allowed(subprotocols=["Bearer", self.guest_token]))
 
 
 class Flags(unittest.TestCase):

@@ -20,7 +20,10 @@ TEST(Curl, GetsEtcdsResponsesOverHttp1) { expect_success("curl_script.py", {"api
 TEST(Curl, GetsEtcdsResponsesOverHttp2) { expect_success("curl_script.py", {"api", "http2"}); }
 TEST(Curl, GetsEtcdsResponsesOverTls) { expect_success("curl_script.py", {"api", "tls"}); }
 TEST(Curl, GetsEtcdsResponsesOverHttp1InTls) { expect_success("curl_script.py", {"api", "tls-http1"}); }
+TEST(Curl, GetsEtcdsResponsesWithTokens) { expect_success("curl_script.py", {"auth", "http1"}); }
+TEST(Curl, GetsEtcdsResponsesWithTokensOverTls) { expect_success("curl_script.py", {"auth", "tls"}); }
 
+TEST(Clients, Identity) { expect_success("clients.py", {"Identity"}); }
 TEST(Clients, Etcd3gw) { expect_success("clients.py", {"Etcd3gw"}); }
 TEST(Clients, WebSocket) { expect_success("clients.py", {"WebSocket"}); }
 TEST(Clients, Flags) { expect_success("clients.py", {"Flags"}); }

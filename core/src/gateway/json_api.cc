@@ -283,7 +283,8 @@ std::string_view token_of(const Request& request) {
   std::string_view token = request.header("authorization");
   if (token.empty()) token = request.header("token");
   if (token.empty() && request.head.is_websocket != 0) token = websocket_token(request);
-  return token.starts_with(kScheme) ? token.substr(kScheme.size()) : token;
+  while (token.starts_with(kScheme)) token.remove_prefix(kScheme.size());
+  return token;
 }
 
 // The token and the Grpc-Metadata-* headers. Returns what is wrong with them, or nothing.
