@@ -1,4 +1,5 @@
 #include "mvcc/scrub.h"
+#include "telemetry/log.h"
 
 #include <algorithm>
 #include <string>
@@ -237,7 +238,7 @@ void Scrub::mend(const std::shared_ptr<Part>& part, const std::string& wrong) {
         if (written != 0 && runtime_.log != nullptr) {
           const std::string text = "the storage engine had lost data: " + wrong + "; " +
                                    std::to_string(written) + " records were written again from memory";
-          runtime_.log->write(LogLevel::kError, {text.data(), text.size()}, {});
+          log_error(runtime_.log, text);
         }
         if (!lost.empty())
           writer_.report_damage(lost);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "telemetry/log.h"
 #include "wal/writer.h"
 
 namespace quorate::wal {
@@ -61,7 +62,7 @@ Status settle_tail(const SegmentDirectory& directory, const Tail& tail, plugin::
     if (Status s = (*file)->write_at(tail.mended->offset, {&tail.mended->byte, 1}); !s) return s;
     const std::string text = "repaired a flipped bit in the last batch of the write-ahead log: " + path +
                              " at offset " + std::to_string(tail.mended->offset) + "; check the disk";
-    if (log != nullptr) log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
+    log_warn(log, text);
   }
   if (Status s = directory.sync(file->get()); !s) return s;
   if (Status s = directory.sync_directory(); !s) return s;

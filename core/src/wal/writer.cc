@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/buggify.h"
 #include "base/mutant.h"
+#include "telemetry/log.h"
 
 namespace quorate::wal {
 
@@ -94,7 +95,7 @@ void Writer::offload_retrying(Lane lane, Work work, UniqueFunction<void(const St
       next_warning_ns_ = now() + kWarningIntervalNs;
       const std::string text = std::string("the write-ahead log is waiting for a free file descriptor: ") +
                                s.text() + "; raise the limit on open files";
-      runtime_.log->write(LogLevel::kWarn, {text.data(), text.size()}, {});
+      log_warn(runtime_.log, text);
     }
     Executor& executor = *runtime_.executor;
     executor.at(executor.clock().monotonic_ns() + kOpenRetryNs,
@@ -139,8 +140,7 @@ void Writer::idle_mark() {
 void Writer::fail(const Status& why) {
   std::string text = "the write-ahead log has failed: ";
   failure_ = Status(Code::kIo, text + why.text());
-  if (runtime_.log != nullptr)
-    runtime_.log->write(LogLevel::kError, {failure_.text(), failure_.text_size()}, {});
+  log_error(runtime_.log, failure_.text());
   for (Request& request : std::exchange(queue_, {})) answer(std::move(request.done), failure_);
 }
 
@@ -549,7 +549,7 @@ void Writer::recycle_front() {
         if (!s.ok()) {
           // Nothing is lost: the segment stays, and the next batch tries again. A directory that cannot be
           // synced shows at the next rotation at the latest.
-          if (runtime_.log != nullptr) runtime_.log->write(LogLevel::kWarn, {s.text(), s.text_size()}, {});
+          log_warn(runtime_.log, s.text());
           return;
         }
         segments_.pop_front();

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/buggify.h"
 #include "base/mutant.h"
+#include "telemetry/log.h"
 #include "watch/events.h"
 #include "watch/large_revision.h"
 
@@ -414,7 +415,7 @@ void Hub::on_history(mvcc::Store::History history) {
   }
   if (history.error != mvcc::ReadError::kNone) {
     give_up_scan();
-    runtime_.log->write(LogLevel::kError, {"watchers cannot read history", 28}, {});
+    log_error(runtime_.log, "watchers cannot read history", {{"error", history.text}});
     runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + 100'000'000, [this, alive = alive_] {
       if (*alive) schedule_catch_up();
     });

@@ -4,6 +4,7 @@
 
 #include "backup/save.h"
 #include "server/services/services.h"
+#include "telemetry/log.h"
 
 namespace quorate::server::maintenance {
 namespace {
@@ -116,9 +117,7 @@ class SnapshotCall final : public ServerStreamCall {
     finish({damaged ? api::GrpcCode::kDataLoss : api::GrpcCode::kUnavailable, "etcdserver: " + text});
   }
 
-  void log(LogLevel level, std::string_view text) {
-    context().runtime().log->write(level, mvcc::bytes_of(text), {});
-  }
+  void log(LogLevel level, std::string_view text) { log_at(context().runtime().log, level, text); }
 
   void ended_now() override { job_.reset(); }  // releases the engine's view
 
