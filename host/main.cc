@@ -135,6 +135,10 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
   if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
   add_tls_options(*config, plugins);
   add_jwt_options(*config, plugins);
+  if (!config->check_only && migrate_to.empty()) {
+    log->write(plugin::LogLevel::kInfo, kCaller, "starting quorate",
+               json_fields({{"version", QUORATE_VERSION}, {"git-sha", QUORATE_GIT_SHA}}));
+  }
   LogSink* lasting = log.release();  // plugins' threads may write to it until the very end
   int code = config->check_only   ? check_config(*config, *plugins, lasting)
              : migrate_to.empty() ? run_node(*config, *plugins, lasting)

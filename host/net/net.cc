@@ -265,7 +265,9 @@ void Net::serve(plugin::CallHandler* handler) { impl_->hub->handler = handler; }
 
 Status Net::listen(const ListenOptions& options, std::string* bound) {
   if (options.transports.empty())
-    return Status(Code::kInvalid, "listen " + options.address + ": no transport");
+    return Status(Code::kInvalid, "listen " + options.address +
+                                      ": no transport in plugins.toml serves this listener; HTTP needs a "
+                                      "[[transport]] with plugin = \"transport-http\"");
   if (Status s = check_channel(options); !s.ok())
     return Status(s.code(), "listen " + options.address + ": " + s.text());
   std::vector<SocketAddress> addresses;

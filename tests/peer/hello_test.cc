@@ -55,7 +55,7 @@ TEST(Hello, RefusalsNameBothSides) {
   EXPECT_EQ(refusal(hello()), "");
   Hello h = hello();
   h.cluster = ClusterId(0xd);
-  EXPECT_EQ(refusal(h), "cluster ID mismatch: the caller's is d, this member's is c");
+  EXPECT_EQ(refusal(h), "cluster ID mismatch: member 2 is in cluster d, member 1 in cluster c");
   h = hello();
   h.to = MemberId(3);
   EXPECT_EQ(refusal(h), "member 3 was dialed, but this is member 1");

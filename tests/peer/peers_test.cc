@@ -284,7 +284,8 @@ TEST_F(PeersTest, WrongClusterIsRefusedByName) {
   meet(1, 2);
   executor.advance(3 * kSecond);
   EXPECT_EQ(members[1]->peers->connected_since_ns(MemberId(2)), 0u);
-  EXPECT_NE(lines().find("cluster ID mismatch: the caller's is c, this member's is d"), std::string::npos)
+  EXPECT_NE(lines().find("cluster ID mismatch: member 1 is in cluster c, member 2 in cluster d"),
+            std::string::npos)
       << lines();
   send(1, 2, raft::TimeoutNow{Term(9)});
   executor.advance(kSecond);

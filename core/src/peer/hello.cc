@@ -147,7 +147,8 @@ std::optional<api::RpcError> judge(const Hello& hello, ClusterId cluster, Member
                   std::to_string(kOldestVersion) + " to " + std::to_string(kNewestVersion));
   }
   if (hello.cluster != cluster) {
-    return refuse("cluster ID mismatch: the caller's is " + hex(hello.cluster.value) + ", this member's is " +
+    return refuse("cluster ID mismatch: member " + hex(hello.from.value) + " is in cluster " +
+                  hex(hello.cluster.value) + ", member " + hex(self.value) + " in cluster " +
                   hex(cluster.value));
   }
   if (hello.to != self) {
