@@ -86,6 +86,7 @@ class Runner {
     std::string line = script_line;
     replace_all(&line, "$MEMBER", std::to_string(identity_.member));
     replace_all(&line, "$ADDED", std::to_string(added_));
+    replace_all(&line, "$TOKEN", token_);
     const Words words = cut(line, 2);
     const std::string rest = words.size() > 1 ? words[1] : "";
     if (words[0] == "RangeStream") return range_stream(rest);
@@ -133,6 +134,9 @@ class Runner {
     if (auto* added = dynamic_cast<api::MemberAddResponse*>(result.message.get());
         added && result.status.ok())
       normaliser_.add_id(added_ = added->member().id(), "ADDED");
+    if (auto* login = dynamic_cast<api::AuthenticateResponse*>(result.message.get());
+        login && result.status.ok())
+      token_ = std::exchange(*login->mutable_token(), "TOKEN");
     return answer(result.status, *result.message);
   }
 
@@ -340,6 +344,7 @@ class Runner {
   std::map<std::string, std::unique_ptr<Observer>> observers_;
   std::map<std::string, std::future<std::string>> calls_;
   std::multimap<std::string, std::string> metadata_;
+  std::string token_;
 };
 
 }  // namespace

@@ -17,7 +17,8 @@
 //   raw PATH [hex]               any path, any bytes
 //   expire ID                    waits until the lease is gone
 //   fill PREFIX COUNT SIZE       puts that many values of that size
-// $MEMBER stands for the member's id, $ADDED for that of the member that was added last.
+// $MEMBER stands for the member's id, $ADDED for that of the member that was added last, $TOKEN for the token
+// of the last login.
 #pragma once
 
 #include "e2e/scripts.h"
