@@ -7,6 +7,7 @@
 #include "api/ids.h"
 #include "backup/database.h"
 #include "host/commands/main_plugins.h"
+#include "host/commands/notify.h"
 #include "host/loop/loop.h"
 #include "server/disk/data_dir.h"
 
@@ -57,6 +58,7 @@ Status run(const NodeOptions& node, const EngineChoice& engine, LogSink* log, co
     const uint64_t now = machine().clock.monotonic_ns();
     if (phase == logged_phase && now - logged_at < kProgressIntervalNs) return;
     logged_at = now;
+    notify_systemd("EXTEND_TIMEOUT_USEC=600000000");  // or a long import is killed, and begun again, for ever
     logged_phase = phase;
     log->write(
         LogLevel::kInfo, kCaller, "progress",

@@ -21,6 +21,7 @@ using plugin::Code;
 using plugin::Status;
 using Entries = std::map<std::string, std::string>;
 
+constexpr char kRecorded[] = QUORATE_SOURCE_DIR "/tests/backup/testdata/etcd-3.7.1.tar.gz";
 constexpr size_t kPage = BoltWriter::kPageBytes;
 
 std::unique_ptr<Sha256> new_sha256() {
@@ -123,8 +124,7 @@ TEST(Bolt, DamageIsNamed) {
 const TempDir& recorded() {
   static const TempDir folder;
   static const Ended unpacked =
-      run({{find_program("tar"), "--no-same-owner", "-xzf",
-            QUORATE_SOURCE_DIR "/tests/backup/testdata/etcd-3.7.1.tar.gz", "-C", folder.path()}});
+      run({{find_program("tar"), "--no-same-owner", "-xzf", kRecorded, "-C", folder.path()}});
   EXPECT_EQ(unpacked.code, 0) << unpacked.err;
   return folder;
 }
@@ -334,8 +334,8 @@ TEST(Restore, RefusesBadInputAndLeavesNothing) {
     return Entries::value_type(mvcc::chars_of(mvcc::RecordKey({revision, 0}, tombstone).view()),
                                mvcc::chars_of(mvcc::encode(kv).view()));
   };
-  const auto with_keys = [](const Entries& keys) {
-    const std::string file = bolt_file({{"key", keys}, {"meta", {}}});
+  const auto with_keys = [](const Entries& keys, const Entries& roles = {}) {
+    const std::string file = bolt_file({{"authRoles", roles}, {"key", keys}, {"meta", {}}});
     const auto sha256 = new_sha256();
     sha256->add(file);
     return file + sha256->finish();
@@ -349,6 +349,7 @@ TEST(Restore, RefusesBadInputAndLeavesNothing) {
       {good.substr(0, good.size() / 2), {.skip_hash_check = true}, "truncated"},
       {bare, {}, "does not end with a SHA-256"},
       {flipped, {}, "SHA-256 does not match"},
+      {with_keys({}, {{"r", "\x0a\x01r\x12\x01\xff"}}), {}, "'authRoles' has a malformed entry"},
       {gap, {}, "revision 3 is missing"},
       {with_keys({{record(2, false).first, "\xff"}}), {}, "is malformed"},
       {with_keys({record(2, false), record(3, true), record(4, true)}), {}, "deleted already"},

@@ -205,6 +205,8 @@ TEST_P(BackupOfEngine, MovesFromEtcdAndBackUnderLoad) {
   ASSERT_TRUE(ours.start()) << ours.log();
   EXPECT_TRUE(contains(ours.log(), R"("phase":"loading")")) << ours.log();
   EXPECT_EQ(state_of(ours), state_of(first, revision));
+  EXPECT_EQ(users_of(ours), users_of(first));
+  ctl(ours, {"user", "add", "bob:other"});
   EXPECT_EQ(ours.stop(), 0);
   expect_refusal(ours, {"already has data", "start without --restore-from"});
   ours.setup().flags.clear();
@@ -217,18 +219,47 @@ TEST_P(BackupOfEngine, MovesFromEtcdAndBackUnderLoad) {
   restore_with_etcd(file_, last);
   ASSERT_TRUE(last.start()) << last.log();
   EXPECT_EQ(state_of(last), state_of(ours, revision));
-  EXPECT_EQ(users_of(last), users_of(first));
-  // etcd can also change the tree that we wrote, and the password came through.
+  EXPECT_EQ(users_of(last), users_of(ours));
+  // etcd can also change the tree that we wrote.
   ctl(last, {"del", "--prefix", "key/1"});
   ctl(last, {"compaction", "--physical", std::to_string(revision + 1)});
   save(last);
-  ctl(last, {"user", "add", "root:root"});
-  ctl(last, {"auth", "enable"});
-  EXPECT_TRUE(contains(ctl(last, {"--user=alice:secret", "get", "key/0", "--keys-only"}), "key/0"));
 }
 
 INSTANTIATE_TEST_SUITE_P(All, BackupOfEngine, testing::Values("rocksdb", "leveldb", "memory"),
                          [](const auto& test) { return test.param; });
+
+TEST_F(Backup, AuthenticationStaysOnInBothDirections) {
+  const auto expect_enforced = [&](const Server& server, const std::string& reader) {
+    const auto code_of = [&](Words words) {
+      words.insert(words.begin(), {etcdctl(), "--endpoints", server.endpoint(), "--dial-timeout=30s"});
+      return run({words, {}, {}}).code;
+    };
+    EXPECT_EQ(ctl(server, {reader, "get", "open"}), "open\n1\n");
+    EXPECT_NE(code_of({reader, "get", "closed"}), 0);
+    EXPECT_NE(code_of({reader, "snapshot", "save", folder_ / "refused.db"}), 0);
+    EXPECT_NE(code_of({"snapshot", "save", folder_ / "refused.db"}), 0);
+  };
+  Server server(program_, {.flags = {"--bcrypt-cost=4"}});
+  ASSERT_TRUE(server.start()) << server.log();
+  for (const char* line :
+       {"put open 1", "role add reader", "role grant-permission reader read open", "user add alice:a",
+        "user grant-role alice reader", "user add root:r", "auth enable"})
+    ctl(server, shell_words(line));
+  expect_enforced(server, "--user=alice:a");
+  server.stop();
+  program_ = quorate();
+  ASSERT_TRUE(server.start()) << server.log();
+  expect_enforced(server, "--user=alice:a");
+  ctl(server, {"--user=root:r", "user", "add", "bob:b"});
+  ctl(server, {"--user=root:r", "user", "grant-role", "bob", "reader"});
+  ctl(server, {"--user=root:r", "snapshot", "save", file_});
+
+  Server theirs(etcd());
+  restore_with_etcd(file_, theirs);
+  ASSERT_TRUE(theirs.start()) << theirs.log();
+  expect_enforced(theirs, "--user=bob:b");
+}
 
 TEST_F(Backup, ThreeMembersAreSavedDestroyedAndRestoredInBothWays) {
   Cluster cluster(
@@ -471,6 +502,13 @@ TEST(Downgrade, EveryTargetIsUnsupported) {
   EXPECT_EQ(call<api::DowngradeResponse>(caller, "Downgrade", "action: CANCEL").version(), "3.7");
 }
 
+double cpu_seconds(pid_t pid) {
+  clockid_t clock = 0;
+  timespec time{};
+  EXPECT_TRUE(clock_getcpuclockid(pid, &clock) == 0 && clock_gettime(clock, &time) == 0);
+  return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_nsec) / 1e9;
+}
+
 // QUORATE_BACKUP_MIB of incompressible 4 KiB values are saved beside a writer, then restored. Prints figures.
 TEST_F(Backup, Benchmark) {
   const uint64_t mib = std::stoull(env_or("QUORATE_BACKUP_MIB", "0"));
@@ -507,11 +545,13 @@ TEST_F(Backup, Benchmark) {
   const uint64_t resident = resident_bytes(server.process().pid());
   uint64_t peak = resident;
   Writer during(server, Millis(1));
+  double save_cpu = -cpu_seconds(server.process().pid());
   auto began = Clock::now();
   Process saving({{etcdctl(), "--endpoints", server.endpoint(), "snapshot", "save", file_}, {}, {}},
                  folder_ / "save");
   while (!saving.wait(Millis(20))) peak = std::max(peak, resident_bytes(server.process().pid()));
   const double save_seconds = seconds_since(began), p99_during = during.stop();
+  save_cpu += cpu_seconds(server.process().pid());
   ASSERT_EQ(saving.wait(Millis(0)), 0) << saving.err();
   ASSERT_EQ(server.stop(), 0);
   fs::remove_all(server.data_dir());
@@ -528,7 +568,9 @@ TEST_F(Backup, Benchmark) {
   std::cout << "file: " << megabytes << " MB\nsave: " << megabytes / save_seconds << " MB/s, "
             << ((peak - resident) >> 20) << " MiB of extra memory\nput p99: " << p99_before << " ms before, "
             << p99_during << " ms during the save (" << during.count()
-            << " puts)\nrestore, until it serves: " << megabytes / restore_seconds << " MB/s\n";
+            << " puts)\nrestore, until it serves: " << megabytes / restore_seconds
+            << " MB/s\nserver CPU time: " << save_cpu << " s to save, " << cpu_seconds(server.process().pid())
+            << " s to restore\n";
 }
 
 }  // namespace

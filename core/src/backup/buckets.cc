@@ -157,7 +157,7 @@ bool to_state_record(std::string_view bucket, std::string_view key, std::string_
   } else if (bucket == kUsersBucket || bucket == kRolesBucket) {
     *name = std::string(bucket == kUsersBucket ? kUserRecord : kRoleRecord).append(key);
     *record = value;
-    return is_named(value, key);
+    return is_named(value, key) && auth::AuthStore().restore(*name, value);
   } else if (bucket == kAuthBucket && key == kAuthEnabled) {
     if (value == "\1") *name = auth::kEnabledRecord;
     *record = "1";
