@@ -352,7 +352,7 @@ TEST(Restore, RefusesBadInputAndLeavesNothing) {
       {with_keys({}, {{"r", "\x0a\x01r\x12\x01\xff"}}), {}, "'authRoles' has a malformed entry"},
       {gap, {}, "revision 3 is missing"},
       {with_keys({{record(2, false).first, "\xff"}}), {}, "is malformed"},
-      {with_keys({record(2, false), record(3, true), record(4, true)}), {}, "deleted already"},
+      {with_keys({record(2, false), record(3, true), record(4, true)}), {}, "revision 4/0 deletes a key"},
       {good, {.bump_revision = 1}, "requires --mark-compacted"},
       {good, {.mark_compacted = true}, "requires --bump-revision"},
       {good, {"", UINT64_MAX, true}, "too large"}};

@@ -7,6 +7,7 @@
 
 #include "api/ids.h"
 #include "api/messages.h"
+#include "auth/auth_store.h"
 #include "base/crc32c.h"
 #include "wire/codec.h"
 #include "wire/reader.h"
@@ -325,6 +326,8 @@ class Evaluation {
       case 9:  // revoke {1 id}
         leases_[Fields(message).number[1]] = false;
         return false;
+      case 1000:  // enable authentication
+        return !records_.contains(std::string(auth::kEnabledRecord));
       default: {
         // A range, compaction, alarm, lease checkpoint, the header, a login, reads of users and roles, and
         // cluster attributes: none holds a client's data.
