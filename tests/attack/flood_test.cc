@@ -141,8 +141,9 @@ TEST_F(Attack, SlowLoris) {
   });
 }
 
-// Each stops in a field that it has announced with 60,000 bytes of Huffman's code: just where that is still
-// waited for, or shortly before its end.
+// Each stops in a field that it has announced with 60,000 bytes of Huffman's code: in its first half, or
+// shortly before its end. That is within the header limit, so the stall or the header timeout of 10 s ends
+// it.
 TEST_F(Attack, SlowLorisInALongField) {
   for (const int frames : {2, 4}) {
     std::string script = client_hello() + call_of(1, "KV/Put", 0) +
@@ -154,7 +155,7 @@ TEST_F(Attack, SlowLorisInALongField) {
         all.push_back(std::make_unique<RawClient>(server_->port()));
         all.back()->send(script);
       }
-      EXPECT_EQ(all.back()->closed_within(Millis(frames == 2 ? 1000 : 5000)), frames == 4);
+      EXPECT_EQ(all.back()->closed_within(Millis(frames == 2 ? 1000 : 15000)), frames == 4);
     });
   }
 }
