@@ -290,9 +290,9 @@ TEST_F(NodeTest, StreamsEndAndCallsAreRefusedWhenItDrains) {
   EXPECT_EQ(late->text, "etcdserver: server stopped");
 }
 
-TEST_F(NodeTest, UnknownAndUnbuiltMethodsAreUnimplemented) {
+TEST_F(NodeTest, UnknownMethodsAreUnimplemented) {
   start();
-  for (const char* path : {"/etcdserverpb.KV/Nope", "/nope.Nope/Nope", "/etcdserverpb.Auth/AuthEnable"}) {
+  for (const char* path : {"/etcdserverpb.KV/Nope", "/nope.Nope/Nope"}) {
     auto c = rig_.open(path);
     EXPECT_TRUE(c->ended) << path;
     EXPECT_EQ(c->code, api::GrpcCode::kUnimplemented) << path;
