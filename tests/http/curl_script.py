@@ -254,11 +254,6 @@ def auth(s):
     s("auth/disable", {})
 
 
-def is_unimplemented(entry):
-    """The routes whose RPC docs/compatibility.md may list as missing."""
-    return entry["path"] in ("maintenance/snapshot", "maintenance/downgrade") and entry["status"] == 501
-
-
 def main(binary, script, mode, option=None):
     flags = {"http1": ["--http1.1"], "http2": ["--http2-prior-knowledge"],
              "tls": [], "tls-http1": ["--http1.1"]}[mode]
@@ -272,8 +267,7 @@ def main(binary, script, mode, option=None):
             file.writelines(line + "\n" for line in actual)
     with open(recording) as file:
         expected = file.read().splitlines()
-    different = [(want, got) for want, got in zip(expected, actual, strict=True)
-                 if want != got and not is_unimplemented(json.loads(got))]
+    different = [(want, got) for want, got in zip(expected, actual, strict=True) if want != got]
     for want, got in different:
         print(f"etcd: {want}\nours: {got}\n")
     print(f"{len(actual)} requests, {len(different)} differences")
