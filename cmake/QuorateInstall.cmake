@@ -2,6 +2,8 @@
 # prefix: `cmake --install build/release --prefix DIR`, and DIR may be moved afterwards.
 install(FILES ${PROJECT_SOURCE_DIR}/plugins.toml DESTINATION etc/quorate)
 install(FILES ${PROJECT_SOURCE_DIR}/packaging/quorate.service DESTINATION lib/systemd/system)
+install(FILES ${PROJECT_SOURCE_DIR}/packaging/prometheus-alerts.yml
+  ${PROJECT_SOURCE_DIR}/packaging/grafana-dashboard.json DESTINATION share/quorate/monitoring)
 # The documents lie to each other as in the tree: their links lead on, to the plugins' options among others.
 foreach(document README.md CONTRIBUTING.md LICENSE NOTICE Procfile plugins.toml)
   install(FILES ${PROJECT_SOURCE_DIR}/${document} DESTINATION share/doc/quorate)

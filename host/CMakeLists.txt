@@ -14,6 +14,7 @@ target_include_directories(quorate_host PUBLIC ${PROJECT_SOURCE_DIR})
 target_compile_definitions(quorate_host PRIVATE BOOST_DLL_USE_STD_FS
   SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY  # Debian has these two as shared libraries only
   QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
+set_property(SOURCE commands/host_metrics.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(quorate_host PUBLIC quorate_core PRIVATE
   Boost::headers Boost::program_options ${QUORATE_CRYPTO} ${QUORATE_CRYPT} ${QUORATE_YAML_CPP}
   Threads::Threads ${CMAKE_DL_LIBS})

@@ -9,9 +9,12 @@ gateway::AccessOptions http_access(const Config& config) {
   return {config.values.list("cors"), config.values.list("host-whitelist")};
 }
 
-void add_http_routes(gateway::Router* router, const Config& config, Node* node) {
+void add_http_routes(gateway::Router* router, const Config& config, Node* node, HostMetrics host_metrics) {
   if (config.values.boolean("enable-grpc-gateway")) gateway::add_json_api(router, node);
-  gateway::add_monitoring_routes(router, &node->monitor());
+  if (config.values.text("metrics") == "extensive") node->monitor().enable_extensive_metrics();
+  gateway::add_monitoring_routes(
+      router, &node->monitor(),
+      [host_metrics](telemetry::MetricsWriter* out) mutable { host_metrics.write(out); });
 }
 
 }  // namespace quorate::host

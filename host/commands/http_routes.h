@@ -2,6 +2,7 @@
 #pragma once
 
 #include "gateway/router.h"
+#include "host/commands/host_metrics.h"
 #include "host/config/config.h"
 #include "quorate/node.h"
 
@@ -11,6 +12,6 @@ namespace quorate::host {
 gateway::AccessOptions http_access(const Config& config);
 
 // Called once, after the node has been opened and before the loop runs. `node` outlives all connections.
-void add_http_routes(gateway::Router* router, const Config& config, Node* node);
+void add_http_routes(gateway::Router* router, const Config& config, Node* node, HostMetrics host_metrics);
 
 }  // namespace quorate::host

@@ -84,6 +84,14 @@ Status Plugins::load(const PluginsConfig& config) {
   return {};
 }
 
+std::vector<const LoadedPlugin*> Plugins::loaded() const {
+  std::vector<const LoadedPlugin*> all = {storage_};
+  all.insert(all.end(), transports_.begin(), transports_.end());
+  all.insert(all.end(), loaded_auth_.begin(), loaded_auth_.end());
+  std::erase(all, nullptr);
+  return all;
+}
+
 Status Plugins::create(const PluginsConfig& config, Ref<plugin::Engine>* engine,
                        std::vector<Ref<plugin::Transport>>* transports) {
   if (Status s = create_one(config.storage, *storage_, engine); !s.ok()) return s;

@@ -43,6 +43,8 @@ class Plugins {
   plugin::Status create(const PluginsConfig& config, plugin::Ref<plugin::Engine>* engine,
                         std::vector<plugin::Ref<plugin::Transport>>* transports);
   uint64_t engine_capabilities() const { return storage_->info.capabilities; }
+  // After load(): the engine, the transports and the auth plugins.
+  std::vector<const LoadedPlugin*> loaded() const;
   // After create(), in the order of the list. They live as long as this.
   const std::vector<AuthPlugin>& auth() const { return auth_; }
   // The Offload service of the auth plugins. Whoever has the loop starts and stops it.

@@ -414,6 +414,10 @@ Status read_words(Config* config) {
                       {"write-only", "write-only-skip-check", "write-only-drop-data", "gone"});
     if (!s.ok()) return s;
   }
+  if (const std::string& level = values.text("metrics"); level != "basic" && level != "extensive")
+    config->notices.push_back({Notice::Level::kWarn,
+                               "the value is neither basic nor extensive; using basic",
+                               {{"flag", "metrics"}, {"value", level}}});
   return at(values, "feature-gates", check_feature_gates(values.text("feature-gates"), &config->notices));
 }
 

@@ -30,7 +30,6 @@ constexpr char kQuorate[] = "Quorate";
 constexpr char kLegacy[] = "Legacy";
 
 constexpr char kBbolt[] = "it tunes bbolt; an engine's options are in plugins.toml";
-constexpr char kNoHttp[] = "there are no metrics yet";
 constexpr char kNoDiscovery[] =
     "discovery is not supported; a new member needs --initial-cluster, one with data needs neither";
 constexpr char kComparing[] = "members compare their state every second";
@@ -209,7 +208,8 @@ const std::vector<FlagRow> kFlags = {
 
     {kMonitoring, "enable-pprof", kBool, "false", kNoEffect, "Profiles of the Go runtime over HTTP.",
      "there is no Go runtime to profile; use perf"},
-    {kMonitoring, "metrics", kText, "basic", kNoEffect, "basic or extensive.", kNoHttp},
+    {kMonitoring, "metrics", kText, "basic", kHonoured,
+     "basic, or extensive, which adds a latency histogram for each RPC."},
     {kMonitoring, "listen-metrics-urls", kUrls, "", kHonoured,
      "More URLs that serve only /metrics, /health, /livez and /readyz."},
     {kMonitoring, "enable-distributed-tracing", kBool, "false", kNoEffect, "Export traces.", kNoTracing},

@@ -23,6 +23,8 @@ TEST(Install, APrefixMayBeMoved) {
     EXPECT_NE(text.find(moved + part), std::string::npos) << part << "\n" << text;
   for (const char* document : {"NOTICE", "docs/operations.md", "plugins/storage-rocksdb/README.md"})
     EXPECT_TRUE(std::filesystem::exists(moved + "/share/doc/quorate/" + document)) << document;
+  for (const char* file : {"prometheus-alerts.yml", "grafana-dashboard.json"})
+    EXPECT_TRUE(std::filesystem::exists(moved + "/share/quorate/monitoring/" + file)) << file;
 }
 
 }  // namespace

@@ -15,6 +15,10 @@ void expect_success(const std::string& script, const std::string& test) {
 
 TEST(Routes, GiveEtcdsResponses) { expect_success("routes_test.py", "plain"); }
 TEST(Routes, GiveEtcdsResponsesOverTls) { expect_success("routes_test.py", "tls"); }
+TEST(Metrics, HaveEtcdsNamesLabelsAndBuckets) { expect_success("metrics_test.py", "Families"); }
+TEST(Metrics, CountWhatClientsDo) { expect_success("metrics_test.py", "Counts"); }
+TEST(Metrics, ServeEtcdctlCheckDatascale) { expect_success("metrics_test.py", "Datascale"); }
+TEST(Kubeadm, ClusterIsProbedAndScraped) { expect_success("metrics_test.py", "Kubeadm"); }
 
 }  // namespace
 }  // namespace quorate::test

@@ -64,6 +64,16 @@ class Script:
             self.ask(alarm, first, "metrics", HEALTH)
             first.call("maintenance/alarm", {"action": "DEACTIVATE", **request})
 
+        first.call("auth/user/add", {"name": "root", "password": "secret"})
+        first.call("auth/user/grant", {"user": "root", "role": "root"})
+        first.call("auth/enable", {})
+        token = first.call("auth/authenticate", {"name": "root", "password": "secret"})["token"]
+        for state, headers in (("no token", {}), ("token", {"Authorization": token}),
+                               ("wrong token", {"Authorization": "wrong"})):
+            self.ask(state, first, "client", ["/health", "/livez", "/readyz?verbose", "/version"], headers=headers)
+            assert first.get("/metrics", "client", headers=headers)[0] == 200
+        first.call("auth/disable", {}, {"Authorization": token})
+
         learner = self.cluster.add_learner()
         self.ask("learner added", first, "peer", ["/members"])
         learner.start("--initial-cluster-state=existing")
@@ -71,8 +81,8 @@ class Script:
         self.ask("learner started", first, "peer", ["/members"])
         self.ask("learner", learner, "metrics", HEALTH)
 
-        learner_id = json.loads(first.get("/members", "peer")[2])
-        promote = json.dumps({"ID": str(next(m["id"] for m in learner_id if "isLearner" in m))})
+        members = json.loads(first.get("/members", "peer")[2])
+        promote = json.dumps({"ID": str(next(m["id"] for m in members if "isLearner" in m))})
         wait_until(lambda: first.get("/v3/cluster/member/promote", "client", method="POST", body=promote)[0] == 200,
                    "the promotion")
         learner.kill()
@@ -83,7 +93,7 @@ class Script:
 
 def main(binary, mode):
     tls = mode == "tls"
-    with Cluster(binary, 1, ["--election-timeout=500"], tls, "https" if tls else "http") as cluster:
+    with Cluster(binary, 1, ["--election-timeout=500", "--bcrypt-cost=4"], tls, "https" if tls else "http") as cluster:
         script = Script(cluster)
         script.run()
     if mode == "record":

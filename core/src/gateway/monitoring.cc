@@ -7,6 +7,7 @@
 
 #include "api/ids.h"
 #include "quorate/options.h"
+#include "telemetry/metrics.h"
 #include "wire/json.h"
 
 namespace quorate::gateway {
@@ -145,6 +146,22 @@ class Health {
     run_next(pending);
   }
 
+  void write_metrics(telemetry::MetricsWriter* out) const {
+    out->counter("etcd_server_health_success", "Requests for /health that passed.", health_.passed);
+    out->counter("etcd_server_health_failures", "Requests for /health that failed.", health_.failed);
+    for (size_t i = 0; i < kChecks.size(); ++i) {
+      if (results_[i].passed + results_[i].failed == 0) continue;
+      out->gauge("etcd_server_healthcheck", "1 if the check passed the last time.", results_[i].last_passed,
+                 {{"name", kChecks[i].name}, {"type", kChecks[i].type}});
+    }
+    for (size_t i = 0; i < kChecks.size(); ++i) {
+      for (const auto& [status, count] :
+           {std::pair{"error", results_[i].failed}, {"success", results_[i].passed}})
+        out->counter("etcd_server_healthchecks_total", "Runs of a check.", count,
+                     {{"name", kChecks[i].name}, {"status", status}, {"type", kChecks[i].type}});
+    }
+  }
+
  private:
   void finish_health(Exchange& exchange, const std::string& reason) {
     ++(reason.empty() ? health_.passed : health_.failed);
@@ -185,10 +202,17 @@ class Health {
 
 }  // namespace
 
-void add_monitoring_routes(Router* router, Monitor* monitor) {
+void add_monitoring_routes(Router* router, Monitor* monitor, const MetricsSource& host_metrics) {
   const auto health = std::make_shared<Health>(monitor);
   for (const ListenerRole role : {ListenerRole::kClient, ListenerRole::kMetrics}) {
     router->add(role, "/health", get_only([health](Ref<Exchange> e) { health->serve_health(std::move(e)); }));
+    router->add(role, "/metrics", [=](const Ref<Exchange>& exchange) {
+      telemetry::MetricsWriter out;
+      monitor->write_metrics(&out);
+      health->write_metrics(&out);
+      host_metrics(&out);
+      exchange->respond(200, telemetry::MetricsWriter::kContentType, out.text());
+    });
     const auto add_checks = [&](std::string_view type, std::string_view name) {
       router->add(role, std::string("/").append(type).append(name.empty() ? "" : "/").append(name),
                   get_only([=](Ref<Exchange> e) { health->serve_checks(type, name, std::move(e)); }));

@@ -1,6 +1,7 @@
 // The routes for probes and monitoring, with etcd 3.7's responses. None of them needs credentials.
 //
-//   client listeners    /health, /livez, /readyz, /version
+//   client listeners    /health, /livez, /readyz, /metrics, /version
+//   metrics listeners   /health, /livez, /readyz, /metrics
 //   peer listeners      /members, /version
 //
 // [loop]
@@ -11,7 +12,8 @@
 
 namespace quorate::gateway {
 
-// `monitor` must outlive the sessions that use `router`.
-void add_monitoring_routes(Router* router, telemetry::Monitor* monitor);
+// `monitor` must outlive the sessions that use `router`. `host_metrics` adds to each scrape.
+using MetricsSource = std::function<void(telemetry::MetricsWriter*)>;
+void add_monitoring_routes(Router* router, telemetry::Monitor* monitor, const MetricsSource& host_metrics);
 
 }  // namespace quorate::gateway

@@ -110,6 +110,8 @@ std::optional<KeyVersion> ApplyImpl::put(std::string_view key, std::string_view 
     return v;
   });
   chain(kPut, chars_of(record));
+  ++store_.writer_.metrics().puts;
+  store_.writer_.metrics().put_bytes += key.size() + value.size();
   if (previous) store_.superseded(entry, v.mod.main);
   store_.logical_size_ += logical_record_size(v);
   if (!store_.collect_events_) return previous;
@@ -150,6 +152,7 @@ void ApplyImpl::bury(KeyEntry* entry) {
   v.tombstone = true;
   plugin::ByteView record = write({entry->key(), {}, 0, 0, 0, 0}, &v);
   chain(kDelete, chars_of(record));
+  ++store_.writer_.metrics().deletes;
   store_.index_.bury(entry, v);
   store_.superseded(entry, v.mod.main);
   store_.buried(entry, v.mod.main + 1);
@@ -181,6 +184,7 @@ void ApplyImpl::set_meta(std::string_view key, std::string_view value) {
 }
 
 Apply::Found ApplyImpl::range(const RangeQuery& query) const {
+  ++store_.writer_.metrics().ranges;
   Found out;
   int64_t at = query.revision <= 0 ? revision() : query.revision;
   if (at > revision()) out.error = ReadError::kFuture;

@@ -11,6 +11,7 @@ namespace quorate::mvcc {
 
 void StoreImpl::compact(Apply& apply, int64_t revision) {
   static_cast<ApplyImpl&>(apply).compact(revision);
+  if (!compaction_began_ns_) compaction_began_ns_ = writer_.stopwatch().monotonic_ns();
   schedule_compaction(0);
 }
 
@@ -35,6 +36,7 @@ void StoreImpl::schedule_compaction(uint64_t delay_ns) {
 }
 
 void StoreImpl::compaction_slice() {
+  const uint64_t began_ns = writer_.stopwatch().monotonic_ns();
   const uint32_t most = buggify("mvcc: a compaction of one record") ? 1 : options_.compaction_batch;
   uint32_t dropped = 0;
   while (!doomed_.empty() && dropped < most) {
@@ -50,6 +52,8 @@ void StoreImpl::compaction_slice() {
   while (!more && dropped < most && compact_one(limit, &dropped)) {
   }
   if (dropped != 0) writer_.end_changes();
+  writer_.metrics().compacted_records += dropped;
+  writer_.metrics().compaction_pause.observe(writer_.stopwatch().monotonic_ns() - began_ns);
   more = more || (!superseded_.empty() && superseded_.front().due <= state_.compacted) ||
          (!buried_.empty() && buried_.front().due <= state_.compacted);
   if (more)
@@ -80,6 +84,10 @@ bool StoreImpl::compact_one(int64_t limit, uint32_t* dropped) {
 }
 
 void StoreImpl::compaction_done() {
+  if (const std::optional<uint64_t> began_ns = std::exchange(compaction_began_ns_, std::nullopt)) {
+    writer_.metrics().compaction_duration.observe(writer_.stopwatch().monotonic_ns() - *began_ns);
+    writer_.metrics().last_compaction_unix_ns = writer_.stopwatch().unix_ns();
+  }
   if (scrubbed_ == state_.compacted && when_scrubbed_.empty()) return;
   writer_.when_written([this, compacted = state_.compacted] {
     scrubbed_ = std::max(scrubbed_, compacted);
@@ -128,6 +136,7 @@ void StoreImpl::compact_next_range() {
     if (compaction.range == 0) {
       if (!compaction.wanted()) return end_engine_compaction({});
       compaction.revision = state_.revision;
+      compaction.began_ns = writer_.stopwatch().monotonic_ns();
       compaction.ranges = 1 + static_cast<int64_t>(writer_.disk_size() / options_.engine_range);
     }
     scrub_.release_view();
@@ -165,6 +174,8 @@ void StoreImpl::compact_next_range() {
 }
 
 void StoreImpl::end_engine_compaction(const plugin::Status& status) {
+  if (const EngineCompaction& ended = engine_compactions_.front(); ended.range != 0)
+    writer_.metrics().defrag_duration.observe(writer_.stopwatch().monotonic_ns() - ended.began_ns);
   auto done = std::move(engine_compactions_.front().done);
   engine_compactions_.pop_front();
   const bool more = !engine_compactions_.empty();  // what `done` asks for begins by itself

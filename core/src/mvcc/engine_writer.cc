@@ -1,6 +1,7 @@
 #include "mvcc/engine_writer.h"
 
 #include <algorithm>
+#include <charconv>
 
 #include "base/assert.h"
 #include "base/buggify.h"
@@ -12,6 +13,24 @@ constexpr uint64_t kFirstRetryNs = 50'000'000;
 constexpr uint64_t kLastRetryNs = 2'000'000'000;
 constexpr uint64_t kSpareBytes = 1u << 20;   // a reopened engine needs room for more than the kept batches
 constexpr uint64_t kWriteAtOnce = 8u << 20;  // bytes of one trip to the helper
+
+// Blocking.
+Store::EngineStatistics read_statistics(plugin::Store* store) {
+  struct Sink final : plugin::StatisticsSink {
+    void statistic(plugin::ByteView name, plugin::ByteView value) noexcept override {
+      constexpr size_t kMaxCount = 256, kMaxNameBytes = 128;
+      double number = 0;
+      const char* end = value.chars() + value.size;
+      const auto parsed = std::from_chars(value.chars(), end, number);
+      if (parsed.ec == std::errc() && parsed.ptr == end && found.size() < kMaxCount &&
+          name.size <= kMaxNameBytes)
+        found[std::string(name.chars(), name.size)] = number;
+    }
+    Store::EngineStatistics found;
+  } sink;
+  store->statistics(&sink);
+  return std::move(sink.found);
+}
 }  // namespace
 
 // What one trip to a helper thread brings back.
@@ -24,6 +43,7 @@ struct EngineWriter::Job {
   bool fresh = false;
   uint64_t disk_size = 0;
   uint64_t space_needed = 0;
+  uint64_t took_ns = 0;
 };
 
 // Called by the engine's own threads.
@@ -67,7 +87,10 @@ EngineWriter::EngineWriter(Runtime runtime, plugin::Engine* engine, std::string 
       limits_(store_options),
       events_(std::move(events)),
       sink_(std::make_unique<EventSink>(runtime.executor, this)),
-      retry_delay_ns_(kFirstRetryNs) {}
+      retry_delay_ns_(kFirstRetryNs) {
+  if (limits_.metrics == nullptr) limits_.metrics = std::make_shared<telemetry::StoreMetrics>();
+  if (limits_.stopwatch == nullptr) limits_.stopwatch = &runtime.executor->clock();
+}
 
 EngineWriter::~EngineWriter() {
   // Where there are none, it may be another thread that frees this.
@@ -165,6 +188,7 @@ plugin::Status EngineWriter::open(State* state, bool* fresh) {
   written_number_ = synced_number_ = state->batch;
   filling_ = std::make_unique<WriteBatch>(state->batch + 1);
   disk_size_ = store_->approximate_size();
+  statistics_ = read_statistics(store_.get());
   if (!limits_.is_volatile) synced_index_ = state->applied;  // what an engine opens with survives a power cut
   return {};
 }
@@ -245,7 +269,8 @@ void EngineWriter::start_write() {
   job->store = store_;
   runtime_.executor->offload(
       Lane::kEngine,
-      [job] {
+      [job, clock = limits_.stopwatch] {
+        const uint64_t began = clock->monotonic_ns();
         for (const WriteBatch* batch : job->batches) {
           const plugin::View<plugin::WriteOp> all = batch->operations();  // the state record is the last
           if (QUORATE_MUTANT(26)) (void)job->store->write({&all.data[all.size - 1], 1}, batch->number());
@@ -254,6 +279,7 @@ void EngineWriter::start_write() {
           if (!job->status.ok()) return;
           ++job->written;
         }
+        job->took_ns = clock->monotonic_ns() - began;
       },
       guarded([this, job] { on_written(*job); }));
 }
@@ -273,6 +299,7 @@ void EngineWriter::on_written(Job& job) {
   if (!job.status.ok()) {
     fail(job.status);
   } else {
+    metrics().write_duration.observe(job.took_ns);
     retry_delay_ns_ = kFirstRetryNs;
     if (state_ != EngineState::kHealthy && !poisoned_) set_state(EngineState::kHealthy, "");
     if (buggify("mvcc: the engine is reopened", 2'000)) fail(plugin::Status(plugin::Code::kIo, "for a test"));
@@ -346,12 +373,15 @@ void EngineWriter::start_sync() {
   job->store = store_;
   runtime_.executor->offload(
       Lane::kEngineSync,
-      [job, number = written_number_] {
+      [job, number = written_number_, clock = limits_.stopwatch] {
+        const uint64_t began = clock->monotonic_ns();
         job->status = job->store->sync(number);
+        job->took_ns = clock->monotonic_ns() - began;
         job->disk_size = job->store->approximate_size();
       },
       guarded([this, job, number = written_number_, refreshes = size_refreshes_] {
         syncing_ = false;
+        metrics().sync_duration.observe(job->took_ns);
         // A size that was read before a defragmentation ended must not replace the one read after it.
         if (refreshes == size_refreshes_)
           disk_size_ = job->disk_size;
@@ -426,6 +456,25 @@ void EngineWriter::refresh_disk_size(Task done) {
           ++size_refreshes_;
           job->first = Handle();
           done();
+        }));
+  });
+}
+
+void EngineWriter::refresh_statistics() {
+  if (closed_ || std::exchange(reading_statistics_, true)) return;
+  with_engine([this](Handle handle) {
+    reading_statistics_ = handle.get() != nullptr;
+    if (!reading_statistics_) return;
+    struct Reading {
+      Handle handle;
+      Store::EngineStatistics statistics;
+    };
+    auto job = std::make_shared<Reading>(Reading{std::move(handle), {}});
+    runtime_.executor->offload(
+        Lane::kRead, [job] { job->statistics = read_statistics(job->handle.get()); }, guarded([this, job] {
+          reading_statistics_ = false;
+          statistics_ = std::move(job->statistics);
+          job->handle = Handle();
         }));
   });
 }

@@ -23,6 +23,7 @@
 #include "mvcc/records.h"
 #include "mvcc/store.h"
 #include "mvcc/write_batch.h"
+#include "telemetry/node_metrics.h"
 
 namespace quorate::mvcc {
 
@@ -134,6 +135,11 @@ class EngineWriter {
   void refresh_disk_size(Task done);
   // Why a Handle has no store: busy if the engine is waiting for file descriptors, otherwise io.
   plugin::Status not_open() const;
+  const Store::EngineStatistics& statistics() const { return statistics_; }
+  void refresh_statistics();  // later
+
+  telemetry::StoreMetrics& metrics() const { return *limits_.metrics; }
+  Clock& stopwatch() const { return *limits_.stopwatch; }
 
  private:
   enum class Phase : uint32_t { kSealed, kWriting, kWritten };
@@ -239,6 +245,8 @@ class EngineWriter {
   uint64_t size_refreshes_ = 0;
   std::vector<Task> after_sync_;    // wait for the sync in flight
   bool lacks_descriptors_ = false;  // the last attempt to reopen the engine
+  Store::EngineStatistics statistics_;
+  bool reading_statistics_ = false;
   bool closed_ = false;
 };
 

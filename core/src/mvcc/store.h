@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -27,6 +28,10 @@
 #include "quorate/base/function.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/runtime.h"
+
+namespace quorate::telemetry {
+struct StoreMetrics;
+}
 
 namespace quorate::mvcc {
 
@@ -213,6 +218,8 @@ struct StoreOptions {
   bool beside_loop = false;        // open() runs on a helper thread while the loop goes on
   // Given each newly opened engine before anything is read from it: for a volatile one, what core has kept.
   std::function<plugin::Status(plugin::Store*)> load;
+  std::shared_ptr<telemetry::StoreMetrics> metrics;  // counted on the loop; may be null
+  Clock* stopwatch = nullptr;                        // times work for them; null: the executor's clock
 };
 
 // What writes to the engine meet. Below kFailed the store goes on: batches are kept, reads answered, and the
@@ -353,8 +360,14 @@ class Store {
   // that was applied in parts, so that this keeps nobody else from writing.
   virtual uint64_t retained_bytes() const = 0;
   virtual EngineState engine_state() const = 0;
+  // Those of the engine's statistics that are numbers, as of open() or the last refresh. A refresh runs on a
+  // worker thread.
+  using EngineStatistics = std::map<std::string, double>;
+  virtual const EngineStatistics& engine_statistics() const = 0;
+  virtual void refresh_engine_statistics() = 0;
   // Defragment: gives space back, online; one after the other, if `wanted` still says so when it is its turn.
   virtual void compact_engine(UniqueFunction<bool()> wanted, UniqueFunction<void(plugin::Status)> done) = 0;
+  virtual bool is_compacting_engine() const = 0;
 
   // Writes and syncs everything, then closes the engine. Blocking; after the loop has ended.
   virtual plugin::Status close() = 0;

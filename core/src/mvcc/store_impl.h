@@ -99,7 +99,10 @@ class StoreImpl final : public Store {
   Index synced_index() const override { return writer_.synced_index(); }
   uint64_t retained_bytes() const override { return writer_.kept_beside_largest(); }
   EngineState engine_state() const override { return writer_.state(); }
+  const EngineStatistics& engine_statistics() const override { return writer_.statistics(); }
+  void refresh_engine_statistics() override { writer_.refresh_statistics(); }
   void compact_engine(UniqueFunction<bool()> wanted, UniqueFunction<void(plugin::Status)> done) override;
+  bool is_compacting_engine() const override { return !engine_compactions_.empty(); }
   plugin::Status close() override;
   void end_callbacks();  // for retire()
 
@@ -131,6 +134,7 @@ class StoreImpl final : public Store {
     int64_t range = 0;  // the next one, of:
     int64_t ranges = 1;
     int64_t revision = 0;  // the last one when it began
+    uint64_t began_ns = 0;
   };
   void begin_engine_compaction(int64_t compacted);
   void compact_next_range();
@@ -206,6 +210,7 @@ class StoreImpl final : public Store {
   std::deque<Doomed> doomed_;
   int64_t scrubbed_ = -1;  // up to here everything superseded is gone
   TimerId compaction_timer_ = 0;
+  std::optional<uint64_t> compaction_began_ns_;  // of the one that is under way
   std::vector<std::pair<int64_t, Task>> when_scrubbed_;
   std::deque<EngineCompaction> engine_compactions_;  // the first is under way
 };

@@ -112,6 +112,7 @@ class Acceptor::MessagesStream final : public Stream {
   void on_message(plugin::Buffer message) noexcept override {
     if (owner_ == nullptr) return;
     writer_->request(1);
+    owner_->hooks_.on_traffic(from_, message.size(), 0);
     std::vector<raft::Message> messages;
     const char* error = nullptr;
     if (!read_frame(message, &messages, &error)) {
@@ -139,6 +140,7 @@ class Acceptor::UnaryStream final : public Stream {
   void on_message(plugin::Buffer message) noexcept override {
     if (owner_ == nullptr || std::exchange(asked_, true)) return;
     auto self = Ref<UnaryStream>::share(this);
+    owner_->hooks_.on_traffic(from_, message.size(), 0);
     plugin::Buffer question;
     if (!open_question(method_, message, &question)) {
       owner_->hooks_.on_damage(from_, "a call's checksum is wrong");
@@ -157,6 +159,7 @@ class Acceptor::UnaryStream final : public Stream {
  private:
   void answer(const RpcError& error, plugin::Buffer reply) {
     if (owner_ == nullptr) return;
+    owner_->hooks_.on_traffic(from_, 0, reply.size());
     const Sealed message = seal_answer(method_, error, std::move(reply));
     writer_->write({message.data(), message.size()});
     finish_with({});

@@ -39,6 +39,8 @@ class Acceptor {
     std::function<void(MemberId from)> on_left;
     // A frame that was not what was sent. The connection is aborted.
     std::function<void(MemberId from, const char* what)> on_damage;
+    // For the metrics: bytes of a message, received or sent.
+    std::function<void(MemberId, uint64_t received, uint64_t sent)> on_traffic;
   };
   explicit Acceptor(Hooks hooks) : hooks_(std::move(hooks)) {}
   ~Acceptor();

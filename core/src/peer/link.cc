@@ -239,8 +239,13 @@ void Link::MessagesReader::on_end(const plugin::End& end) noexcept {
 // A unary call; gives its answer when the call has ended, or its time is over.
 class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
  public:
-  CallReader(std::string_view method, std::weak_ptr<Attempt> attempt, Executor* executor, Reply done)
-      : method_(method), attempt_(std::move(attempt)), executor_(executor), done_(std::move(done)) {}
+  CallReader(std::string_view method, std::weak_ptr<Attempt> attempt, Executor* executor,
+             std::shared_ptr<telemetry::PeerMetrics> metrics, Reply done)
+      : method_(method),
+        attempt_(std::move(attempt)),
+        executor_(executor),
+        metrics_(std::move(metrics)),
+        done_(std::move(done)) {}
 
   // Transports tell the other side of the deadline, and leave keeping it to us: a flipped bit may have made
   // the answer another call's.
@@ -276,6 +281,10 @@ class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
  private:
   void finish(const api::RpcError& error, plugin::Buffer answer) {
     if (!done_) return;
+    metrics_->received_bytes += message_.size();
+    // Every member asks every other one each second, and is answered from memory.
+    if (answered_ && method_ == kStateHashMethod)
+      metrics_->round_trip.observe(executor_->clock().monotonic_ns() - began_ns_);
     if (timer_ != 0) executor_->cancel(std::exchange(timer_, 0));
     const auto attempt = answered_ ? nullptr : attempt_.lock();
     if (attempt && attempt->link() != nullptr) attempt->link()->on_unanswered();
@@ -285,14 +294,22 @@ class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
   const std::string method_;
   const std::weak_ptr<Attempt> attempt_;
   Executor* const executor_;
+  const std::shared_ptr<telemetry::PeerMetrics> metrics_;
+  const uint64_t began_ns_ = executor_->clock().monotonic_ns();
   Reply done_;
   plugin::Buffer message_;
   bool answered_ = false;
   TimerId timer_ = 0;
 };
 
-Link::Link(const Runtime& runtime, Dialer& dialer, MemberId member, plugin::Lane lane, Hooks hooks)
-    : runtime_(runtime), dialer_(dialer), member_(member), lane_(lane), hooks_(std::move(hooks)) {}
+Link::Link(const Runtime& runtime, Dialer& dialer, MemberId member, plugin::Lane lane, Hooks hooks,
+           std::shared_ptr<telemetry::PeerMetrics> metrics)
+    : runtime_(runtime),
+      dialer_(dialer),
+      member_(member),
+      lane_(lane),
+      hooks_(std::move(hooks)),
+      metrics_(std::move(metrics)) {}
 
 Link::~Link() {
   runtime_.executor->cancel(timer_);
@@ -420,7 +437,10 @@ void Link::write_frame() {
   std::vector<plugin::Buffer> pieces = frame_.take();
   attempt_->messages()->write({pieces.data(), pieces.size()});
   ++sent_;
-  for (const plugin::Buffer& piece : pieces) flow_.written += piece.size();
+  for (const plugin::Buffer& piece : pieces) {
+    flow_.written += piece.size();
+    metrics_->sent_bytes += piece.size();
+  }
   if (!checking_) check_later(kCheckAfter);
 }
 
@@ -492,12 +512,13 @@ void Link::on_arrival(const api::RpcError& error, const plugin::Buffer& reply, u
 }
 
 void Link::call(std::string_view method, plugin::Buffer request, uint64_t deadline_ns, Reply done) {
-  auto reader = plugin::make<CallReader>(method, attempt_, runtime_.executor, std::move(done));
+  auto reader = plugin::make<CallReader>(method, attempt_, runtime_.executor, metrics_, std::move(done));
   Ref<plugin::ClientWriter> writer;
   Status status = open_ && !buggify("peer: a call is lost")
                       ? attempt_->open(method, deadline_ns, reader.get(), &writer)
                       : Status(Code::kRetryable, "there is no connection");
   if (!status.ok()) {
+    ++metrics_->send_failures;
     // As if the call had been made and lost at once; not inside this call.
     return runtime_.executor->post([reader] {
       plugin::End end;
@@ -505,6 +526,7 @@ void Link::call(std::string_view method, plugin::Buffer request, uint64_t deadli
       reader->on_end(end);
     });
   }
+  metrics_->sent_bytes += request.size();
   const Sealed message = seal_question(method, std::move(request));
   writer->write({message.data(), message.size()});
   writer->half_close();

@@ -29,6 +29,7 @@
 #include "peer/hello.h"
 #include "quorate/dialer.h"
 #include "quorate/runtime.h"
+#include "telemetry/node_metrics.h"
 
 namespace quorate::peer {
 
@@ -48,7 +49,8 @@ class Link {
     std::function<void(const api::RpcError&)> on_refused;  // the other member does not want us
   };
   // `runtime` and `dialer` are borrowed. Dials once it has URLs.
-  Link(const Runtime& runtime, Dialer& dialer, MemberId member, plugin::Lane lane, Hooks hooks);
+  Link(const Runtime& runtime, Dialer& dialer, MemberId member, plugin::Lane lane, Hooks hooks,
+       std::shared_ptr<telemetry::PeerMetrics> metrics);
   ~Link();
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
@@ -100,6 +102,7 @@ class Link {
   const MemberId member_;
   const plugin::Lane lane_;
   const Hooks hooks_;
+  const std::shared_ptr<telemetry::PeerMetrics> metrics_;
   std::vector<std::string> urls_;
   std::vector<std::string> said_;  // and not in urls_
   size_t next_url_ = 0;            // of both

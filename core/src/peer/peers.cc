@@ -51,6 +51,7 @@ struct Peers::BulkCall {
 };
 
 struct Peers::Peer {
+  const std::shared_ptr<telemetry::PeerMetrics> metrics = std::make_shared<telemetry::PeerMetrics>();
   std::vector<std::string> urls;
   std::unique_ptr<Link> control;
   std::unique_ptr<Link> append;
@@ -85,6 +86,14 @@ Peers::Peers(const Runtime& runtime, Dialer& dialer, Self self, Hooks hooks)
                [this](MemberId from, const char* what) {
                  log_error(runtime_.log, "received a damaged frame from a member; closing the connection",
                            {{kPeerField, from}, {"detail", what}});
+                 if (auto* metrics = counters(from)) ++metrics->receive_failures;
+               },
+           .on_traffic =
+               [this](MemberId member, uint64_t received, uint64_t sent) {
+                 auto* metrics = counters(member);
+                 if (metrics == nullptr) return;
+                 metrics->received_bytes += received;
+                 metrics->sent_bytes += sent;
                }}) {
   runtime_.random->fill(&boot_, sizeof boot_);
 }
@@ -191,7 +200,8 @@ std::unique_ptr<Link> Peers::link_to(MemberId member, Lane lane) {
   };
   hooks.on_refused = [this, member](const api::RpcError& error) { refused(member, error); };
   hooks.accept = [this, member](const Welcome& welcome) { return knows(member, welcome.node_id); };
-  return std::make_unique<Link>(runtime_, dialer_, member, lane, std::move(hooks));
+  return std::make_unique<Link>(runtime_, dialer_, member, lane, std::move(hooks),
+                                peers_.at(member)->metrics);
 }
 
 // A member that this one reaches, and that does not call, cannot dial this one: its URL is wrong, or a
@@ -235,6 +245,7 @@ void Peers::link_down(MemberId member, Lane lane, const Status& why, bool was_op
   if (at == peers_.end()) return;
   Peer& peer = *at->second;
   if (lane == Lane::kControl) peer.connected_since_ns = 0;
+  if (lane == Lane::kControl && was_open) ++peer.metrics->disconnects;
   peer.is_down = is_refused;
   if (std::exchange(peer.last_complaint, why.text()) != why.text()) {
     log_warn(runtime_.log, was_open ? "lost the connection to a member" : "no connection to a member",
@@ -312,8 +323,10 @@ void Peers::send(raft::Envelope envelope) {
   if (at == peers_.end()) return;
   const bool appends = std::holds_alternative<raft::AppendEntries>(envelope.message);
   Link& link = appends ? *at->second->append : *at->second->control;
+  if (link.send(envelope.message)) return;
+  ++at->second->metrics->send_failures;
   // Raft probes again by itself after a heartbeat's answer; what the append lane lost it should know at once.
-  if (!link.send(envelope.message) && appends && hooks_.on_unreachable) hooks_.on_unreachable(envelope.to);
+  if (appends && hooks_.on_unreachable) hooks_.on_unreachable(envelope.to);
 }
 
 void Peers::flush() {
@@ -386,6 +399,11 @@ void Peers::close_bulk(Peer& peer) {
 uint64_t Peers::connected_since_ns(MemberId member) const {
   auto at = peers_.find(member);
   return at == peers_.end() ? 0 : at->second->connected_since_ns;
+}
+
+telemetry::PeerMetrics* Peers::counters(MemberId member) const {
+  auto at = peers_.find(member);
+  return at == peers_.end() ? nullptr : at->second->metrics.get();
 }
 
 bool Peers::is_down(MemberId member) const {

@@ -77,6 +77,8 @@ class Peers {
   uint64_t connected_since_ns(MemberId member) const;
   // Whether its machine said, when it was called last, that nobody listens there. False: who knows.
   bool is_down(MemberId member) const;
+  // Null: it is not known.
+  const telemetry::PeerMetrics* metrics(MemberId member) const { return counters(member); }
 
   // Calls of other members (methods.h), from listeners of role peer.
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out) {
@@ -102,6 +104,7 @@ class Peers {
   void link_down(MemberId member, plugin::Lane lane, const plugin::Status& why, bool was_open, bool refused);
   void refused(MemberId member, const api::RpcError& error);
   bool knows(MemberId member, const std::string& node_id) const;
+  telemetry::PeerMetrics* counters(MemberId member) const;
   void forget(MemberId member);
 
   const Runtime runtime_;

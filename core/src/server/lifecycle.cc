@@ -104,6 +104,7 @@ void Server::assemble() {
                                                  .applier = replica_.applier.get(),
                                                  .store = replica_.store.get(),
                                                  .slow = replica_.slow_log,
+                                                 .metrics = *replica_.metrics,
                                                  .retained_limit = Replica::kRetainedLimit,
                                                  .patience_ns = replica_.request_timeout_ns(),
                                                  .first_request = uint64_t{first_request} << 24},
@@ -117,8 +118,8 @@ void Server::assemble() {
   hooks.on_fatal = [this](const std::string& why) { fatal(why); };
   replica_.cluster = std::make_unique<Cluster>(
       Cluster::Parts{runtime, replica_.environment.dialer, *replica_.raft, *replica_.pipeline, *replica_.wal,
-                     replica_.membership, options, replica_.metadata.node_id, replica_.metadata.config,
-                     replica_.stamp->is_copy()},
+                     replica_.membership, options, *replica_.metrics, replica_.metadata.node_id,
+                     replica_.metadata.config, replica_.stamp->is_copy()},
       std::move(hooks));
   repair_.assemble(bootstrap_.result().replay_until, bootstrap_.result().damaged_store);
   compactor_ = std::make_unique<Compactor>(*runtime.executor, options.compaction_mode,

@@ -59,6 +59,4 @@ void NodeMonitor::close() {
   waiting_.clear();
 }
 
-void NodeMonitor::write_metrics(telemetry::MetricsWriter*) const {}
-
 }  // namespace quorate::server

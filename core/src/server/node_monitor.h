@@ -10,14 +10,17 @@ namespace quorate::server {
 
 struct Replica;
 class ServiceContext;
+class StateRepair;
 
 class NodeMonitor final : public telemetry::Monitor {
  public:
-  NodeMonitor(Replica& replica, ServiceContext& context) : replica_(replica), context_(context) {}
+  NodeMonitor(Replica& replica, ServiceContext& context, StateRepair& repair)
+      : replica_(replica), context_(context), repair_(repair) {}
 
   telemetry::NodeStatus status() const override;
   void probe(telemetry::Probe probe, ProbeDone done) override;
-  void write_metrics(telemetry::MetricsWriter* out) const override;
+  void write_metrics(telemetry::MetricsWriter* out) override;  // node_metrics.cc
+  void enable_extensive_metrics() override;
   // Drops the probes that wait.
   void close();
 
@@ -27,6 +30,7 @@ class NodeMonitor final : public telemetry::Monitor {
 
   Replica& replica_;
   ServiceContext& context_;
+  StateRepair& repair_;
   // Probes share one read index, so that nothing piles up in a member that cannot apply.
   std::vector<ProbeDone> waiting_;
   bool reading_ = false;

@@ -55,6 +55,7 @@ void StateRepair::close() {
 }
 
 void StateRepair::on_proof(const mvcc::Proof& proof) {
+  ++replica_.metrics->scrubbed_ranges;
   if (contents_check_ && !replica_.cluster->alone() && !replica_.stopping) contents_check_->compare(proof);
 }
 
@@ -160,6 +161,7 @@ void StateRepair::install(Received received) {
   self_check_->reset();
   replica_.pipeline->install({received.meta, replica_.store_directory, received.members},
                              replica_.applier.get(), replica_.store.get());
+  ++replica_.metrics->installed_snapshots;
   hooks_.on_installed();
   set_health(StateHealth::kGood, received.meta.index);
 }
@@ -199,6 +201,7 @@ void StateRepair::on_verdict(Verdict verdict, Index index) {
 void StateRepair::rebuild(std::string_view why, Index index) {
   if (replica_.health == StateHealth::kRebuilding || replica_.halted()) return;
   log_error(replica_.runtime.log, why);
+  ++replica_.metrics->repairs;
   set_health(StateHealth::kRebuilding, index);
   replica_.raft->rebuild();
   ask_for_snapshot();
@@ -217,6 +220,7 @@ void StateRepair::on_contradicted() {
 // What is on this member's disk is not what was written there. Alone there is nothing better to be had: who
 // asks for a record that is damaged or missing is told, everything else is served.
 void StateRepair::on_damage(const std::string& why) {
+  ++replica_.metrics->damage_reports;
   if (replica_.cluster && !replica_.cluster->alone()) return rebuild(why, replica_.pipeline->applied());
   if (std::exchange(replica_.known_damage, why) == why) return;
   const std::string text = "the storage engine has lost data: " + why +

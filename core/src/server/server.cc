@@ -20,6 +20,7 @@ Pipeline::Events Server::pipeline_events() {
   Pipeline::Events events;
   events.on_events = [this](std::span<const mvcc::Event> changes) { replica_.hub->publish(changes); };
   events.on_role = [this](const raft::SoftState& role) {
+    if (std::exchange(leader_, role.leader) != role.leader && role.leader) ++replica_.metrics->leader_changes;
     if (role.role != raft::RoleKind::kLeader) {
       replica_.lessor.follow();
       repair_.on_not_leader();
@@ -137,7 +138,8 @@ void Server::sweep_leases() {
     auto error = replica_.pipeline->propose(
         encode_entry(EntryKind::kLeaseRevoke, wire::encode_to_string(request), identity),
         [this, id](Outcome& outcome) {
-          if (outcome.error) replica_.lessor.revoke_failed(id);
+          if (outcome.error) return replica_.lessor.revoke_failed(id);
+          ++replica_.metrics->expired_leases;
         },
         // Another leader may have renewed the lease: it judges for itself.
         true);

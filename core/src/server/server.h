@@ -70,7 +70,7 @@ class Server final : public Node {
   StateRepair repair_;
   ReadyGate gate_;
   PeerService peer_service_;
-  NodeMonitor monitor_{replica_, context_};
+  NodeMonitor monitor_{replica_, context_, repair_};
   std::unique_ptr<Compactor> compactor_;
   TimerId housekeeping_timer_ = 0;
   uint64_t last_housekeeping_ns_ = 0;
@@ -79,6 +79,7 @@ class Server final : public Node {
   uint64_t auth_generation_ = 0;  // that open calls were checked against
   bool removed_ = false;
   uint64_t removed_ns_ = 0;
+  MemberId leader_;  // as Raft last reported it; 0: none
 };
 
 }  // namespace quorate::server

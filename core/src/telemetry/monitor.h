@@ -45,7 +45,9 @@ class Monitor {
   virtual NodeStatus status() const = 0;
   // Calls `done` once, perhaps before it returns, and within the request timeout; not after Node::close().
   virtual void probe(Probe probe, ProbeDone done) = 0;
-  virtual void write_metrics(MetricsWriter* out) const = 0;
+  virtual void write_metrics(MetricsWriter* out) = 0;
+  // Also times every call for grpc_server_handling_seconds. Call it before the first one.
+  virtual void enable_extensive_metrics() = 0;
 
  protected:
   ~Monitor() = default;

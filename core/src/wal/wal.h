@@ -39,6 +39,10 @@
 #include "quorate/runtime.h"
 #include "raft/types.h"
 
+namespace quorate::telemetry {
+struct WalMetrics;
+}
+
 namespace quorate::wal {
 
 using plugin::Status;
@@ -79,6 +83,7 @@ struct Options {
   uint64_t inline_sync_limit_ns = 1'000'000;  // no inline sync while many of the latest took longer
   bool sync = true;                           // false: --unsafe-no-fsync, a power cut may lose anything
   Clock* clock = nullptr;                     // times syncs, uncached; null: the executor's
+  telemetry::WalMetrics* metrics = nullptr;   // may be null; outlives the Wal
 };
 
 // The largest things a log takes. An entry that does not fit into half a segment gets a larger segment.

@@ -7,6 +7,7 @@
 #include "base/buggify.h"
 #include "base/mutant.h"
 #include "telemetry/log.h"
+#include "telemetry/node_metrics.h"
 
 namespace quorate::wal {
 
@@ -425,10 +426,12 @@ bool Writer::put(Request* r, Write* write, uint64_t left) {
 // The blocking part: one write, one sync.
 void Writer::perform(Write* write) {
   finish_batch(&write->bytes, write->header);
+  const uint64_t write_began = now();
   write->status = write->file->write_at(write->header.offset, {write->bytes.data(), write->bytes.size()});
   write->no_space = write->status.code() == Code::kNoSpace;
   if (!write->status || QUORATE_MUTANT(22)) return;
   uint64_t began = now();
+  write->write_ns = began - write_began;
   write->status = directory_.sync(write->file.get());
   write->sync_ns = now() - began;
 }
@@ -476,6 +479,10 @@ void Writer::finish_write(Write* write) {
   stats_.bytes_written += write->bytes.size();
   if (write->bytes.capacity() <= kBytesKept) idle_bytes_ = std::move(write->bytes);
   stats_.last_sync_ns = write->sync_ns;
+  if (options_.metrics != nullptr) {
+    options_.metrics->write_duration.observe(write->write_ns);
+    options_.metrics->sync_duration.observe(write->sync_ns);
+  }
   recent_max_.add(now(), write->sync_ns);
   inline_gate_.add(write->sync_ns);
   durable_ = write->last;

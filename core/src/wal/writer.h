@@ -64,6 +64,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
     bool no_space = false;    // the write was refused, and no sync was attempted
     bool was_sealed = false;  // the log before this batch
     uint64_t sync_ns = 0;
+    uint64_t write_ns = 0;
   };
   struct Spare {
     uint64_t number = 0;

@@ -31,6 +31,7 @@ EventRef pack(std::span<const EventRef> events, bool previous) {
     out.append(text_of((previous ? event->with_previous : event->plain).view()));
   auto packed = std::make_shared<EncodedEvent>();
   packed->revision = events.front()->revision;
+  packed->count = static_cast<uint32_t>(events.size());
   packed->plain = packed->with_previous = out.take();
   return packed;
 }
@@ -251,6 +252,24 @@ void Hub::owe(Watcher& w, const EventRef& event) {
     w.pending.pack(same->all);
   }
   if (first) mark_dirty(w);
+}
+
+uint64_t Hub::pending_events() const {
+  uint64_t count = 0;
+  for (const Stream* stream : dirty_) {
+    if (stream == nullptr) continue;
+    for (const Watcher* w : stream->dirty_) {
+      if (w == nullptr || w->pending.empty()) continue;
+      for (const EventRef& event : w->pending.events()) count += event->count;
+    }
+  }
+  return count;
+}
+
+int64_t Hub::lag() const {
+  int64_t lag = 0;
+  for (const Watcher& w : unsynced_) lag = std::max(lag, store_->revision() + 1 - w.next);
+  return lag;
 }
 
 void Hub::mark_dirty(Watcher& w) {

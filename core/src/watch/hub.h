@@ -69,6 +69,7 @@ struct Options {
 struct EncodedEvent {
   int64_t revision = 0;
   bool is_delete = false;
+  uint32_t count = 1;  // of events
   plugin::Buffer plain;
   plugin::Buffer with_previous;  // empty until a watcher asked for it, and where it equals `plain`
 };
@@ -263,6 +264,9 @@ class Hub {
 
   uint64_t watchers() const { return watcher_count_; }
   uint64_t unsynced() const { return unsynced_.size(); }
+  uint64_t sent_events() const { return sent_events_; }
+  uint64_t pending_events() const;  // that the next round sends
+  int64_t lag() const;              // revisions that the slowest watcher has not been given
 
  private:
   friend class LargeRevision;
@@ -332,6 +336,7 @@ class Hub {
   bool held_back_ = false;
   uint64_t next_round_ns_ = 0;  // not before
   uint64_t messages_in_round_ = 0;
+  uint64_t sent_events_ = 0;
   std::vector<plugin::Buffer> message_;  // being put together; kept for its memory
 
   struct Recent {

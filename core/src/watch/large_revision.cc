@@ -76,6 +76,7 @@ void LargeRevision::on_history(mvcc::Store::History history) {
 
 void LargeRevision::measure(const mvcc::Store::History& history) {
   seat_ = Seat();
+  hub_.sent_events_ += history.events.size();  // here, since a part may be read again while it is sent
   for (const mvcc::Event& event : history.events)
     size_ += encoded_event_size(event.is_delete, event.record.size(),
                                 event.previous ? event.previous->record_size : 0);

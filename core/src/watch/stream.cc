@@ -250,6 +250,7 @@ void Stream::send_events(Watcher& w) {
   if (w.pending.empty() || w.scanning) return;
   const std::vector<EventRef>& events = w.pending.events();
   w.next = std::max(w.next, events.back()->revision + 1);
+  for (const EventRef& event : events) hub_.sent_events_ += event->count;
   w.quiet = false;
   std::vector<plugin::Buffer>& message = hub_.message_;
   size_t at = 0;

@@ -41,6 +41,7 @@ const uint8_t* StoreImpl::find_in_memory(FoundKey& item) {
   const KeyVersion& v = item.version;
   const uint8_t* data = buggify("mvcc: a cold read", 300'000) ? nullptr : cache_.find(v.ref);
   if (data != nullptr) {
+    ++writer_.metrics().cache_hits;
     if (item.entry == nullptr || !cache_.aging(v.ref)) return data;
     RecordCache::Pin while_copied(cache_);
     remember(item, {data, v.record_size});
@@ -48,7 +49,9 @@ const uint8_t* StoreImpl::find_in_memory(FoundKey& item) {
     return moved != nullptr ? moved : data;
   }
   plugin::ByteView record;
-  return writer_.find(v.mod, &record) ? record.data : nullptr;
+  const bool is_kept = writer_.find(v.mod, &record);
+  ++(is_kept ? writer_.metrics().cache_hits : writer_.metrics().cache_misses);
+  return is_kept ? record.data : nullptr;
 }
 
 void StoreImpl::remember(FoundKey& item, plugin::ByteView record) {

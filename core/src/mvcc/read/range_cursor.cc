@@ -565,6 +565,7 @@ std::shared_ptr<Cursor> StoreImpl::make_cursor(const RangeQuery& query, int64_t 
 std::shared_ptr<RangeCursor> StoreImpl::cursor(const RangeQuery& query) { return make_cursor(query); }
 
 void StoreImpl::range(const RangeQuery& query, RangeDone done, UniqueFunction<bool()> wanted) {
+  ++writer_.metrics().ranges;
   // One key whose record is in memory: by far the most frequent read takes no detour.
   if (query.interval.is_point() && !query.keys_only && query.before.main == 0 && !RangePlan(query).filtered) {
     RangeResult result;

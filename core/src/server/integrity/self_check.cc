@@ -152,6 +152,7 @@ void SelfCheck::judge(bool last) {
   // Nobody answered: nothing new is known.
   if (verdict == Verdict::kAgreed && (!last || answers_.empty())) return;
   const Index index = std::exchange(asked_, Index());
+  ++verdicts_[static_cast<size_t>(verdict)];
   if (std::exchange(verdict_, verdict) != verdict || verdict == Verdict::kDiverged)
     hooks_.on_verdict(verdict, index);
 }

@@ -4,6 +4,7 @@
 // verdict as soon as one is certain.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <map>
 #include <memory>
@@ -42,6 +43,8 @@ class SelfCheck {
   void on_request(const peer::Request& request, peer::Answer& answer, bool trusted) const;
   // The state machine is another from now on.
   void reset();
+  // How many comparisons have ended with that verdict.
+  uint64_t count(Verdict verdict) const { return verdicts_[static_cast<size_t>(verdict)]; }
 
  private:
   void ask(Index index, uint64_t deadline_ns);
@@ -69,6 +72,7 @@ class SelfCheck {
   size_t unanswered_ = 0;
   Task on_compared_;  // of compare_now()
   Verdict verdict_ = Verdict::kAgreed;
+  std::array<uint64_t, 3> verdicts_{};
 };
 
 }  // namespace quorate::server

@@ -231,6 +231,9 @@ void Cluster::restrict_core(uint64_t now) {
 void Cluster::tick() {
   const uint64_t now = now_ns();
   const uint64_t due = (now - last_tick_ns_) / kTickNs;
+  if (due * kTickMs >= 2 * std::max<uint64_t>(parts_.options.heartbeat_ms, kTickMs) &&
+      parts_.raft.is_leader())
+    ++parts_.metrics.late_heartbeats;
   last_tick_ns_ = due > kMaxTicks ? now : last_tick_ns_ + due * kTickNs;
   for (uint64_t i = std::min(due, kMaxTicks); i > 0; --i) parts_.raft.tick();
   if (promises_.in_doubt()) ask_how_much();

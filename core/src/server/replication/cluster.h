@@ -36,6 +36,7 @@ class Cluster {
     wal::Wal& wal;
     Membership& membership;
     const NodeOptions& options;
+    telemetry::NodeMetrics& metrics;
     std::string node_id;  // of the log
     std::string note;     // of Promises and Remembered, as the log has it
     bool copy = false;    // the log is one (stamp.h)

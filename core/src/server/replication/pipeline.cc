@@ -17,6 +17,7 @@ constexpr uint64_t kMillisecond = 1'000'000;
 constexpr uint64_t kMaxQueuedBytes = 64u << 20;
 constexpr uint64_t kRetryNs = 200 * kMillisecond;   // after the disk of the log was full
 constexpr uint64_t kHangNs = 1'000 * kMillisecond;  // that a write to the log takes
+constexpr uint64_t kSlowReadIndexNs = 500 * kMillisecond;
 // Handed to the leader in one call, and without an answer so far.
 constexpr uint64_t kHandOverBytes = 1u << 20;
 constexpr uint64_t kMaxHandingOver = 16u << 20;
@@ -201,6 +202,7 @@ void Pipeline::expire_reads() {
                          [now](const Read& read) { return read.expires_ns > now; });
   std::vector<Read> expired(std::make_move_iterator(read_queue_.begin()), std::make_move_iterator(at));
   read_queue_.erase(read_queue_.begin(), at);
+  parts_.metrics.failed_read_indexes += expired.size();
   for (Read& read : expired) read.waiter(timeout());
 }
 
@@ -368,7 +370,10 @@ void Pipeline::handle(raft::Ready ready) {
 void Pipeline::handle_reads(raft::Ready& ready) {
   for (const raft::ReadState& read : ready.reads) {
     for (Reads& waiting : reads_) {
-      if (waiting.context == read.context) waiting.index = read.index;
+      if (waiting.context != read.context) continue;
+      waiting.index = read.index;
+      const uint64_t asked_ns = waiting.waiters.front().expires_ns - parts_.patience_ns;
+      if (now_ns() - asked_ns > kSlowReadIndexNs) ++parts_.metrics.slow_read_indexes;
     }
   }
   for (uint64_t context : ready.reads_failed) {
@@ -559,7 +564,7 @@ void Pipeline::apply_slice() {
       s.entry.index, s.entry.term, s.entry.data, s.waiter.has_value(), &s.outcome, events_.on_events);
   if (progress == Applier::Progress::kDone) {
     const std::unique_ptr<Sliced> done = std::move(sliced_);
-    parts_.slow.applied(done->began_ns, done->entry.data, done->outcome.error);
+    record_apply(done->entry, done->began_ns, done->outcome);
     return applied(done->entry, done->waiter, done->outcome);
   }
   let_others_first();
@@ -594,7 +599,7 @@ void Pipeline::apply_entry(const raft::Entry& entry, bool answer, Outcome* outco
   if (entry.type == raft::EntryType::kNormal) {
     const uint64_t began = parts_.slow.now_ns();
     auto events = parts_.applier->apply(entry.index, entry.term, entry.data, answer, now_ns(), outcome);
-    parts_.slow.applied(began, entry.data, outcome->error);
+    record_apply(entry, began, *outcome);
     if (!events.empty()) events_.on_events(events);
     return;
   }
@@ -605,6 +610,18 @@ void Pipeline::apply_entry(const raft::Entry& entry, bool answer, Outcome* outco
   parts_.applier->apply_change(entry, changes_.front().error, outcome);
   changes_.pop_front();
   events_.on_change();
+}
+
+void Pipeline::record_apply(const raft::Entry& entry, uint64_t began_ns, const Outcome& outcome) {
+  telemetry::NodeMetrics& metrics = parts_.metrics;
+  const uint64_t took = parts_.slow.applied(began_ns, entry.data, outcome.error);
+  if (parts_.slow.is_slow_apply(took)) ++metrics.slow_applies;
+  const std::optional<EntryView> view = decode_entry(entry.data);
+  if (!view) return;
+  if (const auto kind = static_cast<size_t>(view->kind); kind < metrics.applied.size())
+    metrics.applied[kind].duration.observe(!outcome.error, took);
+  if (view->kind == EntryKind::kLeaseGrant && !outcome.error)
+    metrics.lease_ttl.observe(static_cast<uint64_t>(outcome.lease_ttl));
 }
 
 // Entries that nobody will ask for leave memory.

@@ -31,6 +31,7 @@
 #include "server/replication/slow_log.h"
 #include "server/replication/waiters.h"
 #include "server/state/applier.h"
+#include "telemetry/node_metrics.h"
 #include "wal/wal.h"
 
 namespace quorate::server {
@@ -60,6 +61,7 @@ class Pipeline {
     Applier* applier;
     mvcc::Store* store;
     SlowLog& slow;
+    telemetry::NodeMetrics& metrics;
     // Of batches that the engine has not synced: at three quarters proposals are refused, and a follower
     // stops applying at the whole.
     uint64_t retained_limit = 0;
@@ -130,6 +132,7 @@ class Pipeline {
 
   Index applied() const { return parts_.store->applied(); }
   bool leading() const { return leading_; }
+  size_t pending() const { return queue_.size() + waiters_.size(); }  // proposals without an outcome
   // A follower whose engine does not keep up applies nothing for now.
   bool paused() const;
   // The log's disk is full: nothing is appended for now.
@@ -198,6 +201,7 @@ class Pipeline {
   void apply_slice();
   void apply_entry(const raft::Entry& entry, bool answer, Outcome* outcome);
   void applied(const raft::Entry& entry, std::optional<Waiter>& waiter, Outcome& outcome);
+  void record_apply(const raft::Entry& entry, uint64_t began_ns, const Outcome& outcome);
   void trim_log(Index applied);
   void answer_reads();
   bool much_kept() const;

@@ -45,7 +45,8 @@ wal::Options Replica::wal_options() const {
   return {.directory = data_dir.wal_directory(),
           .segment_bytes = options.wal_segment_bytes,
           .sync = !options.unsafe_no_fsync,
-          .clock = stopwatch()};
+          .clock = stopwatch(),
+          .metrics = &metrics->wal};
 }
 
 mvcc::StoreOptions Replica::store_options() const {
@@ -61,6 +62,8 @@ mvcc::StoreOptions Replica::store_options() const {
     out.sync_pause_ns = 0;
   }
   out.is_volatile = engine_is_volatile();
+  out.metrics = {metrics, &metrics->store};
+  out.stopwatch = stopwatch();
   return out;
 }
 

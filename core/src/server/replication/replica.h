@@ -21,6 +21,7 @@
 #include "server/replication/slow_log.h"
 #include "server/replication/snapshots.h"
 #include "server/state/applier.h"
+#include "telemetry/node_metrics.h"
 #include "watch/hub.h"
 
 namespace quorate::server {
@@ -43,6 +44,8 @@ struct Replica {
   const Runtime& runtime = environment.runtime;
   const NodeOptions options;
   DataDir data_dir;
+  // Shared with stores, which may outlive the node on a worker thread.
+  const std::shared_ptr<telemetry::NodeMetrics> metrics = std::make_shared<telemetry::NodeMetrics>();
 
   // ---- The replicated state. Installing a snapshot replaces `store` and `applier`: fetch them on each use.
   Membership membership;

@@ -38,18 +38,23 @@ class SlowLog {
 
   uint64_t now_ns() const { return stopwatch_.monotonic_ns(); }
 
-  // A unary call is over. `request` and `response` are encoded; no response: it failed.
-  void unary(const api::Method& method, uint64_t began_ns, const plugin::Buffer& request,
-             const Answer* response, plugin::ByteView remote) {
+  // A unary call is over. `request` and `response` are encoded; no response: it failed. Returns how long it
+  // took.
+  uint64_t unary(const api::Method& method, uint64_t began_ns, const plugin::Buffer& request,
+                 const Answer* response, plugin::ByteView remote) {
     const uint64_t took = since(began_ns);
     if (took > unary_ns_) slow_unary(method, took, request, response, remote);
     if (took > apply_ns_) slow_read(method, took, request, response);
+    return took;
   }
-  // An entry (as it is in the log) was applied.
-  void applied(uint64_t began_ns, const plugin::Buffer& entry, const std::optional<api::RpcError>& error) {
+  // An entry (as it is in the log) was applied. Returns how long that took.
+  uint64_t applied(uint64_t began_ns, const plugin::Buffer& entry,
+                   const std::optional<api::RpcError>& error) {
     const uint64_t took = since(began_ns);
-    if (took > apply_ns_) slow_apply(took, entry, error);
+    if (is_slow_apply(took)) slow_apply(took, entry, error);
+    return took;
   }
+  bool is_slow_apply(uint64_t took_ns) const { return took_ns > apply_ns_; }
 
  private:
   uint64_t since(uint64_t began_ns) const {

@@ -81,6 +81,7 @@ class Snapshots::Outgoing : public std::enable_shared_from_this<Outgoing> {
 
   struct Member {
     uint64_t seen_ns = 0;  // it asked for something, or was offered it
+    uint64_t added_ns = 0;
     bool has_all = false;
     bool offered = false;
     bool fetches = false;
@@ -88,7 +89,8 @@ class Snapshots::Outgoing : public std::enable_shared_from_this<Outgoing> {
 
   void freeze(mvcc::Store* store);
   void add(MemberId member) {
-    members_[member] = {.seen_ns = now()};
+    members_[member] = {.seen_ns = now(), .added_ns = now()};
+    owner_.sent_.try_emplace(member);
     if (source_) offer(member);
   }
   // Of what a member needs that asks, maybe again: then it has what was offered and the log behind it is
@@ -112,6 +114,10 @@ class Snapshots::Outgoing : public std::enable_shared_from_this<Outgoing> {
   bool tidy();
   void end(const Status& why);
   bool over() const { return over_; }
+  bool is_sending(MemberId member) const {
+    const auto at = members_.find(member);
+    return at != members_.end() && !at->second.has_all;
+  }
   Index pin() const { return pin_; }
 
  private:
@@ -232,7 +238,11 @@ void Snapshots::Outgoing::answered(Call call, const Status& status, plugin::Buff
   member->second.seen_ns = now();
   if (status.ok()) {
     // It may still ask for one again: the source stays until nobody wants it.
-    if (source_->last() == call.number && call.number != 0) member->second.has_all = true;
+    if (source_->last() == call.number && call.number != 0 && !std::exchange(member->second.has_all, true)) {
+      telemetry::TransferMetrics& sent = owner_.sent_[call.from];
+      ++sent.succeeded;
+      sent.duration.observe(now() - member->second.added_ns);
+    }
     return call.answer({}, std::move(chunk));
   }
   if (status.code() == Code::kBusy) {
@@ -263,6 +273,7 @@ bool Snapshots::Outgoing::tidy() {
     const bool wants = owner_.hooks_.wants(at->first);
     const bool is_silent = wants && time - at->second.seen_ns > patience;
     if (is_silent) silent.push_back(at->first);
+    if (is_silent && !at->second.has_all) ++owner_.sent_[at->first].failed;
     at = wants && !is_silent ? std::next(at) : members_.erase(at);
   }
   for (MemberId member : silent) owner_.refuse(member);
@@ -278,6 +289,7 @@ void Snapshots::Outgoing::end(const Status& why) {
     call.answer({GrpcCode::kNotFound, "the snapshot is not on offer any more"}, {});
   drop_source();
   for (const auto& [member, state] : std::exchange(members_, {})) {
+    if (!state.has_all) ++owner_.sent_[member].failed;
     if (!why.ok())
       log_warn(owner_.runtime_.log, "a snapshot for a member failed",
                {{"remote-peer-id", member}, {"detail", why.text()}});
@@ -367,6 +379,13 @@ Index Snapshots::pinned() const {
   return oldest;
 }
 
+bool Snapshots::is_sending(MemberId member) const {
+  return std::any_of(outgoing_.begin(), outgoing_.end(),
+                     [&](const auto& outgoing) { return outgoing->is_sending(member); });
+}
+
+bool Snapshots::is_receiving(MemberId member) const { return incoming_ && incoming_->offer().from == member; }
+
 void Snapshots::release_all() {
   for (auto& outgoing : std::exchange(outgoing_, {})) outgoing->end({});
 }
@@ -376,6 +395,8 @@ void Snapshots::fetch(const raft::SnapshotOffer& offer) {
   if (incoming_) std::exchange(incoming_, nullptr)->cancel();
   log_info(runtime_.log, "fetching a snapshot from a member",
            {{"remote-peer-id", offer.from}, {"index", offer.snapshot.index}});
+  fetch_began_ns_ = runtime_.executor->clock().monotonic_ns();
+  received_.try_emplace(offer.from);
   incoming_ = std::make_shared<SnapshotFetch>(
       SnapshotFetch::Parts{runtime_, directory_, options_, hooks_}, offer,
       [this](const Status& status, Received received) { fetched(status, std::move(received)); });
@@ -396,7 +417,10 @@ void Snapshots::led_by(MemberId leader) {
 // one is of what there is then.
 void Snapshots::fetched(const Status& status, Received received) {
   const raft::SnapshotOffer of = std::exchange(incoming_, nullptr)->offer();
+  telemetry::TransferMetrics& metrics = received_[of.from];
+  ++(status.ok() ? metrics.succeeded : metrics.failed);
   if (status.ok()) {
+    metrics.duration.observe(runtime_.executor->clock().monotonic_ns() - fetch_began_ns_);
     failures_ = 0;
     no_room_for_ = Index();
     log_info(runtime_.log, "a snapshot has arrived",

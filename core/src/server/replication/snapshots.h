@@ -28,6 +28,7 @@
 #include "quorate/runtime.h"
 #include "raft/raft.h"
 #include "server/disk/data_dir.h"
+#include "telemetry/node_metrics.h"
 
 namespace quorate::server {
 
@@ -107,6 +108,13 @@ class Snapshots {
   // that wait in the store are dropped unanswered. No store: it could not be opened.
   void discard(std::unique_ptr<mvcc::Store> store, std::string directory);
 
+  // For the metrics, by the other member.
+  using Transfers = std::map<MemberId, telemetry::TransferMetrics>;
+  const Transfers& sent() const { return sent_; }
+  const Transfers& received() const { return received_; }
+  bool is_sending(MemberId member) const;
+  bool is_receiving(MemberId member) const;
+
   // Everything ends; no hook is called any more. To be called before the loop ends; the destructor may run
   // after it, when helper threads have finished.
   void stop();
@@ -125,6 +133,8 @@ class Snapshots {
   const Hooks hooks_;
   std::vector<std::shared_ptr<Outgoing>> outgoing_;
   std::shared_ptr<SnapshotFetch> incoming_;
+  uint64_t fetch_began_ns_ = 0;
+  Transfers sent_, received_;
   uint32_t failures_ = 0;  // of fetching, one after the other
   Index no_room_for_;
   TimerId pause_timer_ = 0;  // after a failure

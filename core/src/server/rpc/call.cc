@@ -18,24 +18,45 @@ Call::Call(const NewCall& call)
     : context_(call.context),
       method_(call.method),
       caller_(call.caller),
+      metrics_(call.caller.origin == Caller::Origin::kClient ? &context_.metrics().rpc : nullptr),
+      started_ns_(context_.now_ns()),
       writer_(plugin::Ref<plugin::ServerWriter>::share(call.writer)),
       connection_(call.info.connection) {
+  std::string_view api_version;
   for (const plugin::Header& h : call.info.metadata) {
     std::string_view name(h.name.chars(), h.name.size);
     if (name == "hasleader" && std::string_view(h.value.chars(), h.value.size) == "true")
       require_leader_ = true;
+    if (name == "client-api-version") api_version = {h.value.chars(), h.value.size};
   }
+  if (metrics_ != nullptr) metrics_->on_start(method_, api_version);
   deadline_ns_ = clients_deadline_ns_ = call.info.deadline_ns;
   context_.calls().add(*this);
 }
 
 Call::~Call() {
   connection_ = nullptr;  // it may be gone before a call that was never told its end
-  if (!ended_) end();
+  if (!ended_) end({api::GrpcCode::kCanceled, {}});
 }
 
-void Call::end() {
+void Call::count_received(const plugin::Buffer& message) {
+  if (metrics_ == nullptr) return;
+  ++metrics_->of(method_.id).received;
+  metrics_->received_bytes += message.size();
+}
+
+void Call::count_sent(uint64_t bytes) {
+  if (metrics_ == nullptr) return;
+  ++metrics_->of(method_.id).sent;
+  metrics_->sent_bytes += bytes;
+}
+
+void Call::end(const api::RpcError& result) {
   ended_ = true;
+  if (metrics_ != nullptr) {
+    metrics_->on_end(method_, result);
+    if (metrics_->is_timed(method_)) metrics_->on_timed(method_, context_.slow_log().now_ns() - started_ns_);
+  }
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
   if (OpenHook::is_linked()) OpenHook::unlink();
   ended_now();
@@ -72,7 +93,9 @@ void Call::charge(uint64_t bytes) {
 }
 
 void Call::send(plugin::Buffer message) {
-  if (!ended_) writer_->write({&message, 1});
+  if (ended_) return;
+  count_sent(message.size());
+  writer_->write({&message, 1});
 }
 
 bool Call::has_much_queued() {
@@ -126,7 +149,7 @@ void Call::finish(const api::RpcError& error) {
   if (ended_) return;
   auto self = plugin::Ref<Call>::share(this);
   plugin::Ref<plugin::ServerWriter> writer = writer_;
-  end();
+  end(error);
   writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
 }
 
@@ -157,14 +180,21 @@ plugin::ByteView Call::remote_address() const {
   return connection_ == nullptr ? plugin::ByteView() : connection_->info().remote_address;
 }
 
-void Call::on_end(const plugin::End&) noexcept {
-  if (!ended_) end();  // may still say whose call it was
+void Call::on_end(const plugin::End& how) noexcept {
+  if (!ended_ && metrics_ != nullptr && how.cause == plugin::EndCause::kConnectionLost)
+    ++metrics_->of(method_.id).broken;
+  // After a protocol error, such as an oversized request, the transport has sent its own status.
+  const bool was_refused = how.cause == plugin::EndCause::kProtocolError && how.code != 0;
+  if (!ended_)
+    end({was_refused ? static_cast<api::GrpcCode>(how.code) : api::GrpcCode::kCanceled,
+         {}});  // may still say whose call it was
   connection_ = nullptr;
 }
 
 void UnaryCall::on_message(plugin::Buffer message) noexcept {
   if (dispatched_ || ended()) return;
   dispatched_ = true;
+  count_received(message);
   began_ns_ = context().now_ns();
   message_ = std::move(message);
   limit_time();
@@ -174,12 +204,14 @@ void UnaryCall::on_message(plugin::Buffer message) noexcept {
 void UnaryCall::on_outcome(Outcome& outcome) {
   auto answer = std::move(answer_);
   if (ended()) return;
+  if (outcome.error && outcome.revision == 0) ++context().metrics().failed_proposals;  // it was not applied
   if (outcome.error) return finish(*outcome.error);
   answer(*this, outcome);
 }
 
 void UnaryCall::reply(plugin::Buffer message) {
   if (ended()) return;
+  count_sent(message.size());
   writer().write({&message, 1});
   const Answer answer{message, message.size()};
   response_ = &answer;
@@ -188,6 +220,7 @@ void UnaryCall::reply(plugin::Buffer message) {
 
 void UnaryCall::finish_slowly(const plugin::Buffer& outline, uint64_t size, int64_t records) {
   if (ended()) return;
+  count_sent(size);
   const Answer answer{outline, size, records};
   response_ = &answer;
   finish_ok();
@@ -196,6 +229,7 @@ void UnaryCall::finish_slowly(const plugin::Buffer& outline, uint64_t size, int6
 void UnaryCall::reply(plugin::Buffer message, plugin::Buffer shared) {
   if (shared.empty()) return reply(std::move(message));
   if (ended()) return;
+  count_sent(message.size() + shared.size());
   if (plugin::LongMessage* long_one = long_message()) {
     long_one->begin(message.size() + shared.size());
     long_one->piece({&message, 1});
@@ -237,7 +271,10 @@ void UnaryCall::ended_now() {
   more_ = nullptr;
   work_ = nullptr;
   const Answer* const response = std::exchange(response_, nullptr);
-  if (dispatched_) context().slow_log().unary(method(), began_ns_, message_, response, remote_address());
+  if (!dispatched_) return;
+  if (answer_) ++context().metrics().failed_proposals;  // timed out or cancelled
+  const uint64_t took = context().slow_log().unary(method(), began_ns_, message_, response, remote_address());
+  if (metrics() != nullptr) metrics()->on_unary(method(), response != nullptr, took);
 }
 
 void UnaryCall::on_half_close() noexcept {
@@ -247,6 +284,7 @@ void UnaryCall::on_half_close() noexcept {
 // Only the first message may wait: until then the transport has no credit for another.
 void StreamCall::on_message(plugin::Buffer message) noexcept {
   if (ended()) return;
+  count_received(message);
   deciding_ = true;
   context().dispatcher().dispatch(*this, std::move(message), !std::exchange(had_message_, true));
 }

@@ -19,6 +19,10 @@
 #include "server/rpc/caller.h"
 #include "server/rpc/kept_bytes.h"
 
+namespace quorate::telemetry {
+struct RpcMetrics;
+}
+
 namespace quorate::server {
 
 class ServiceContext;
@@ -66,6 +70,8 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   void send(plugin::Buffer message);
   void finish(const api::RpcError& error);  // an ok error: success
   void finish_ok() { finish(api::RpcError()); }
+  // For the metrics: a message that was given to writer() or long_message(), and not to send().
+  void count_sent(uint64_t bytes);
 
   // What follows waits until the client has read some of it: on_writable() says when.
   bool has_much_queued();
@@ -109,6 +115,9 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
 
  protected:
   ~Call() override;
+  void count_received(const plugin::Buffer& message);
+  // Null unless a client made the call.
+  telemetry::RpcMetrics* metrics() const { return metrics_; }
   // From now on the server's own time limit counts, too: as in etcd, once the request is there.
   void limit_time();
   // It counts no more; the client's does.
@@ -131,12 +140,14 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
     if (waits_ == nullptr) waits_ = std::make_unique<Waits>();
     return *waits_;
   }
-  void end();
+  void end(const api::RpcError& result);
   bool keep_request();
 
   ServiceContext& context_;
   const api::Method& method_;
   Caller caller_;
+  telemetry::RpcMetrics* const metrics_;
+  const uint64_t started_ns_;
   plugin::Ref<plugin::ServerWriter> writer_;
   plugin::Connection* connection_;    // borrowed from the transport until on_end; may be null
   uint64_t clients_deadline_ns_ = 0;  // 0: none

@@ -61,7 +61,8 @@ void Dispatcher::on_call(const plugin::CallInfo& info, plugin::ServerWriter* wri
 
 void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::ServerWriter* writer,
                        plugin::StreamReader** out) {
-  const auto refuse = [writer](const api::RpcError& error) {
+  const auto refuse = [&, origin = caller.origin](const api::RpcError& error) {
+    if (origin == Caller::Origin::kClient) replica_.metrics->rpc.on_refused(text_of(info.method), error);
     writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
   };
   // A call whose deadline has as good as passed must have no effect, and the clock stands still during a loop

@@ -22,6 +22,7 @@ class Limits {
 
   // In bytes; negative: there is none.
   int64_t quota() const;
+  uint64_t quota_used() const;
   // Whether a write of that cost fits under the quota. If not, the NOSPACE alarm is proposed.
   bool within_quota(uint64_t cost);
   // Members may have different quotas, and another one may have admitted this entry. As in etcd, the smallest
@@ -44,8 +45,6 @@ class Limits {
   const Counter keep_alive_streams = std::make_shared<uint64_t>();
 
  private:
-  uint64_t quota_used() const;
-
   Replica& replica_;
   bool alarm_proposed_ = false;
 };

@@ -18,6 +18,7 @@ const Runtime& ServiceContext::runtime() const { return replica_.runtime; }
 const NodeOptions& ServiceContext::options() const { return replica_.options; }
 uint64_t ServiceContext::now_ns() const { return replica_.now_ns(); }
 SlowLog& ServiceContext::slow_log() { return replica_.slow_log; }
+telemetry::NodeMetrics& ServiceContext::metrics() { return *replica_.metrics; }
 api::IdGenerator& ServiceContext::ids() { return *replica_.ids; }
 NewSha256 ServiceContext::new_sha256() const { return replica_.environment.new_sha256; }
 mvcc::Store& ServiceContext::store() { return *replica_.store; }

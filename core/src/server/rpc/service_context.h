@@ -18,6 +18,7 @@
 #include "server/rpc/limits.h"
 #include "server/rpc/reply.h"
 #include "server/rpc/requests.h"
+#include "telemetry/node_metrics.h"
 
 namespace quorate::watch {
 class Hub;
@@ -44,6 +45,7 @@ class ServiceContext {
   uint64_t now_ns() const;
   AuthBackend* auth_backend() const;  // may be null
   SlowLog& slow_log();
+  telemetry::NodeMetrics& metrics();
   api::IdGenerator& ids();
   NewSha256 new_sha256() const;  // may be null
 

@@ -52,6 +52,7 @@ void LeaderTeller::begin_field(uint64_t tag, uint64_t value) {
   front.message_field(kHeader, header_);
   front.message_header(kRecord, left_);
   unbegun_ = front.size() + left_;
+  call_.count_sent(unbegun_);
   pieces_.push_back(front.take());
   has_told_ = true;
 }

@@ -220,6 +220,7 @@ void answer_for_leader(ServiceContext& context, const AskCall& ask,
         LeaderAnswer answer{LeaderAnswer::Kind::kDone, {}, 0, context.store().applied()};
         if (renews) {
           answer.number = lessor.renew(id, context.now_ns());
+          if (answer.number > 0) ++context.metrics().renewed_leases;
         } else {
           answer.number = lessor.exists(id) ? lessor.remaining_seconds(id, context.now_ns()) : -1;
         }

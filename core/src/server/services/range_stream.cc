@@ -186,6 +186,7 @@ class RangeStreamCall final : public ServerStreamCall {
     wire::Writer message;
     message.message_header(1, begin.size() + record.size + end.size());
     message.append(begin);
+    count_sent(message.size() + record.size + end.size());
     long_message()->begin(message.size() + record.size + end.size());
     add(message.take());
     large_ = std::make_unique<Large>();

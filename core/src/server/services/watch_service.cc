@@ -81,10 +81,15 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   }
 
   void send(plugin::View<plugin::Buffer> message) override {
-    if (!ended()) writer().write(message);
+    if (ended()) return;
+    uint64_t size = 0;
+    for (const plugin::Buffer& piece : message) size += piece.size();
+    count_sent(size);
+    writer().write(message);
   }
   bool begin(uint64_t size) override {
     if (plugin::LongMessage* message = long_message()) {
+      count_sent(size);
       message->begin(size);
       return true;
     }
@@ -105,7 +110,8 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   }
   void fail(std::string_view why) override { finish({api::GrpcCode::kUnavailable, std::string(why)}); }
   void on_idle() override {
-    if (late_ != nullptr && late_->held) on_message(*std::exchange(late_->held, std::nullopt));
+    if (ended() || late_ == nullptr || !late_->held) return;
+    context().dispatcher().dispatch(*this, *std::exchange(late_->held, std::nullopt), false);
   }
   uint64_t queued_bytes() override { return ended() ? 0 : writer().queued_bytes(); }
   // Large events leave some room to what else the client asks for, and to streams that have little to say.

@@ -1,0 +1,246 @@
+// NodeMonitor's metrics: what the components have counted, and their figures as of now.
+#include <algorithm>
+#include <numeric>
+
+#include "server/node_monitor.h"
+#include "server/repair.h"
+#include "server/rpc/service_context.h"
+#include "telemetry/node_metrics.h"
+
+namespace quorate::server {
+namespace {
+
+using telemetry::Histogram;
+using telemetry::Label;
+using telemetry::MetricsWriter;
+using telemetry::NodeMetrics;
+using telemetry::PeerMetrics;
+
+// The label `op`, as etcd names its requests.
+std::string operation_name(size_t kind) {
+  constexpr std::array<std::string_view, 13> kNames = {"unknown",
+                                                       "Put",
+                                                       "DeleteRange",
+                                                       "Txn",
+                                                       "Compaction",
+                                                       "LeaseGrant",
+                                                       "LeaseRevoke",
+                                                       "Alarm",
+                                                       "ClusterMemberAttrSet",
+                                                       "ClusterVersionSet",
+                                                       "ForgetMembers",
+                                                       "AuthChange",
+                                                       "Authenticate"};
+  return kind < kNames.size() ? std::string(kNames[kind]) : std::to_string(kind);
+}
+
+const telemetry::ByResult& applies(const NodeMetrics& metrics, EntryKind kind) {
+  return metrics.applied[static_cast<size_t>(kind)].duration;
+}
+
+// These exist while the member joins, too.
+void write_identity(const Replica& replica, MetricsWriter* out) {
+  const Membership& membership = replica.membership;
+  const std::string self = api::to_hex(membership.self);
+  out->gauge("etcd_server_version", "The etcd version whose API is served.", 1,
+             {{"server_version", kEtcdVersion}});
+  if (const std::string& version = membership.cluster_version; !version.empty())
+    out->gauge("etcd_cluster_version", "The cluster's version.", 1,
+               {{"cluster_version", version.substr(0, version.rfind('.'))}});
+  if (membership.self != 0) out->gauge("etcd_server_id", "This member's id.", 1, {{"server_id", self}});
+  out->gauge("etcd_server_has_leader", "1 if a leader is known.", !replica.joining && replica.raft->leader());
+  out->gauge("etcd_server_is_leader", "1 if this member leads.",
+             !replica.joining && replica.raft->is_leader());
+  out->gauge("etcd_server_is_learner", "1 if this member is a learner.", replica.is_learner());
+  for (const auto& [id, member] : membership.members())
+    out->gauge("etcd_network_known_peers", "1 for each member.", 1,
+               {{"Local", self}, {"Remote", api::to_hex(id)}});
+  for (const Alarms::Alarm& alarm : replica.alarms.get(api::AlarmType::kNone)) {
+    if (alarm.type != api::AlarmType::kCorrupt && alarm.type != api::AlarmType::kNoSpace) continue;
+    out->gauge("etcd_debugging_server_alarms", "1 for each active alarm.", 1,
+               {{"alarm_type", alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE"},
+                {"server_id", api::to_hex(alarm.member)}});
+  }
+}
+
+void write_raft(const Replica& replica, MetricsWriter* out) {
+  const NodeMetrics& m = *replica.metrics;
+  out->counter("etcd_server_leader_changes_seen_total", "Leader changes.", m.leader_changes);
+  out->counter("etcd_server_heartbeat_send_failures_total", "Heartbeats sent an interval or more late.",
+               m.late_heartbeats);
+  out->gauge("etcd_server_proposals_committed_total", "The commit index.",
+             replica.raft->commit_index().value);
+  out->gauge("etcd_server_proposals_applied_total", "The applied index.", replica.store->applied().value);
+  out->gauge("etcd_server_proposals_pending", "Proposals that await their outcome.",
+             replica.pipeline->pending());
+  out->counter("etcd_server_proposals_failed_total", "Proposals refused, lost, timed out or cancelled.",
+               m.failed_proposals);
+  out->counter("etcd_server_read_indexes_failed_total", "Linearizable reads that got no read index in time.",
+               m.failed_read_indexes);
+  out->counter("etcd_server_slow_read_indexes_total", "Read indexes that took more than 500 ms.",
+               m.slow_read_indexes);
+  out->counter("etcd_server_slow_apply_total", "Applies slower than --warning-apply-duration.",
+               m.slow_applies);
+  out->gauge("etcd_debugging_auth_revision", "The revision of users and roles.", replica.auth.revision());
+  out->gauge("quorate_raft_term", "The current term.", replica.raft->term().value);
+  for (size_t kind = 0; kind < m.applied.size(); ++kind) {
+    const std::string op = operation_name(kind);
+    m.applied[kind].duration.for_each([&](const Histogram& histogram, Label success) {
+      out->histogram("etcd_server_apply_duration_seconds", "Time to apply an entry.", histogram,
+                     {{"op", op}, success, {"version", "v3"}});
+    });
+  }
+  const wal::Stats wal = replica.wal->stats();
+  out->histogram("etcd_disk_wal_fsync_duration_seconds", "Time to sync the WAL.", m.wal.sync_duration);
+  out->histogram("etcd_disk_wal_write_duration_seconds", "Time to write a WAL batch.", m.wal.write_duration);
+  out->gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", wal.bytes_written);
+  out->gauge("quorate_wal_size_bytes", "Disk space of the WAL's segments and spares.", wal.bytes_on_disk);
+  out->gauge("quorate_disk_full", "1 while the disk of the WAL or of the engine is full.",
+             replica.pipeline->out_of_space());
+}
+
+void write_store(const Replica& replica, ServiceContext& context, MetricsWriter* out) {
+  const Limits& limits = context.limits();
+  const mvcc::Store& store = *replica.store;
+  replica.metrics->store.write(out);
+  out->counter("etcd_mvcc_txn_total", "Transactions applied from the log.",
+               applies(*replica.metrics, EntryKind::kTxn).succeeded.count());
+  out->gauge("etcd_debugging_mvcc_current_revision", "The current revision.", store.revision());
+  out->gauge("etcd_debugging_mvcc_compact_revision", "The compacted revision.", store.compacted());
+  out->gauge("etcd_debugging_mvcc_keys_total", "Live keys.", store.keys());
+  const uint64_t in_use = store.logical_size() + 4096;  // both sizes as Maintenance.Status has them
+  out->gauge("etcd_mvcc_db_total_size_in_bytes", "Disk space of the storage engine.",
+             std::max(context.admin().disk_size(), in_use));
+  out->gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of the records that are not compacted.",
+             in_use);
+  out->gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.", store.is_compacting_engine());
+  out->gauge("etcd_server_quota_backend_bytes", "The storage quota; negative: none.", limits.quota());
+  out->gauge("quorate_quota_used_bytes", "What counts against the storage quota.", limits.quota_used());
+  out->gauge("quorate_cache_size_bytes", "Memory of the record cache.", store.cache_bytes());
+  out->gauge("quorate_cache_limit_bytes", "The budget of the record cache.", replica.options.cache_bytes);
+  out->gauge("quorate_engine_healthy", "1 if the storage engine accepts writes.",
+             store.engine_state() == mvcc::EngineState::kHealthy);
+  out->gauge("quorate_engine_unsynced_bytes", "Batches kept in memory until the engine has synced them.",
+             store.retained_bytes());
+  for (const auto& [name, value] : store.engine_statistics())
+    out->gauge("quorate_engine_statistic", "The storage engine's own figures, as of the previous scrape.",
+               value, {{"engine", replica.options.engine_name}, {"name", name}});
+}
+
+void write_leases_and_watches(const Replica& replica, MetricsWriter* out) {
+  const NodeMetrics& m = *replica.metrics;
+  out->counter("etcd_debugging_lease_granted_total", "Leases granted.", m.lease_ttl.count());
+  out->counter("etcd_debugging_lease_revoked_total", "Leases revoked, expired ones included.",
+               applies(m, EntryKind::kLeaseRevoke).succeeded.count());
+  out->counter("etcd_debugging_lease_renewed_total", "Leases renewed as the leader.", m.renewed_leases);
+  out->counter("etcd_debugging_server_lease_expired_total", "Leases expired as the leader.",
+               m.expired_leases);
+  out->histogram("etcd_debugging_lease_ttl_total", "Granted TTLs in seconds.", m.lease_ttl);
+  out->gauge("quorate_leases", "Leases that exist.", replica.lessor.size());
+
+  const watch::Hub& hub = *replica.hub;
+  const telemetry::RpcMetrics::Method& calls = m.rpc.of(api::MethodId::kWatch);
+  out->gauge("etcd_debugging_mvcc_watch_stream_total", "Open watch streams.",
+             calls.started - std::accumulate(calls.handled.begin(), calls.handled.end(), uint64_t{0}));
+  out->gauge("etcd_debugging_mvcc_watcher_total", "Watchers.", hub.watchers());
+  out->gauge("etcd_debugging_mvcc_slow_watcher_total", "Watchers that are catching up.", hub.unsynced());
+  out->counter("etcd_debugging_mvcc_events_total", "Events sent to watchers.", hub.sent_events());
+  out->gauge("etcd_debugging_mvcc_pending_events_total", "Events that await the next round of sending.",
+             hub.pending_events());
+  out->gauge("quorate_watch_lag_revisions", "How far the slowest watcher is behind.", hub.lag());
+}
+
+void write_peers(const Replica& replica, MetricsWriter* out) {
+  peer::Peers* peers = replica.cluster->peers();
+  if (peers == nullptr) return;
+  const std::string self = api::to_hex(replica.membership.self);
+  const auto for_each = [&](const auto& visit) {
+    for (const auto& [id, member] : replica.membership.members())
+      if (const PeerMetrics* m = peers->metrics(MemberId(id))) visit(MemberId(id), api::to_hex(id), *m);
+  };
+  const auto counter = [&](std::string_view name, std::string_view help, std::string_view label,
+                           uint64_t PeerMetrics::*field) {
+    for_each([&](MemberId, const std::string& id, const PeerMetrics& m) {
+      out->counter(name, help, m.*field, {{label, id}});
+    });
+  };
+  counter("etcd_network_peer_sent_bytes_total", "Bytes sent to a member.", "To", &PeerMetrics::sent_bytes);
+  counter("etcd_network_peer_received_bytes_total", "Bytes received from a member.", "From",
+          &PeerMetrics::received_bytes);
+  counter("etcd_network_peer_sent_failures_total", "Messages that could not be sent to a member.", "To",
+          &PeerMetrics::send_failures);
+  counter("etcd_network_peer_received_failures_total", "Damaged messages from a member.", "From",
+          &PeerMetrics::receive_failures);
+  for_each([&](MemberId member, const std::string& id, const PeerMetrics&) {
+    out->gauge("etcd_network_active_peers", "1 while connected to a member.",
+               peers->connected_since_ns(member) != 0, {{"Local", self}, {"Remote", id}});
+  });
+  for_each([&](MemberId, const std::string& id, const PeerMetrics& m) {
+    out->counter("etcd_network_disconnected_peers_total", "Lost connections to a member.", m.disconnects,
+                 {{"Local", self}, {"Remote", id}});
+  });
+  for_each([&](MemberId, const std::string& id, const PeerMetrics& m) {
+    out->histogram("etcd_network_peer_round_trip_time_seconds", "Round trips to a member.", m.round_trip,
+                   {{"To", id}});
+  });
+}
+
+// `direction`: "send" or "receive".
+void write_transfers(const std::string& direction, std::string_view label,
+                     const Snapshots::Transfers& transfers, const std::function<bool(MemberId)>& is_active,
+                     MetricsWriter* out) {
+  const std::string prefix = "etcd_network_snapshot_" + direction;
+  const std::string success = prefix + "_success", failures = prefix + "_failures",
+                    active = prefix + "_inflights_total", duration = prefix + "_total_duration_seconds";
+  for (const auto& [id, m] : transfers)
+    out->counter(success, "Snapshots transferred.", m.succeeded, {{label, api::to_hex(id.value)}});
+  for (const auto& [id, m] : transfers)
+    out->counter(failures, "Snapshot transfers that failed.", m.failed, {{label, api::to_hex(id.value)}});
+  for (const auto& [id, m] : transfers)
+    out->gauge(active, "1 during a snapshot transfer.", is_active(id), {{label, api::to_hex(id.value)}});
+  for (const auto& [id, m] : transfers)
+    out->histogram(duration, "Time to transfer a snapshot.", m.duration, {{label, api::to_hex(id.value)}});
+}
+
+void write_integrity(const Replica& replica, const SelfCheck& check, MetricsWriter* out) {
+  const NodeMetrics& m = *replica.metrics;
+  const Snapshots& snapshots = *replica.snapshots;
+  write_transfers(
+      "send", "To", snapshots.sent(), [&](MemberId id) { return snapshots.is_sending(id); }, out);
+  write_transfers(
+      "receive", "From", snapshots.received(), [&](MemberId id) { return snapshots.is_receiving(id); }, out);
+  out->gauge("etcd_server_snapshot_apply_in_progress_total", "1 while a snapshot is fetched and installed.",
+             snapshots.fetching());
+  out->counter("quorate_snapshots_installed_total", "Snapshots that replaced the local state.",
+               m.installed_snapshots);
+  out->gauge("quorate_state_valid", "0 while clients are refused because the state is or may be wrong.",
+             replica.state_is_good());
+  for (const auto& [name, verdict] : {std::pair{"agreed", Verdict::kAgreed},
+                                      {"diverged", Verdict::kDiverged},
+                                      {"unsettled", Verdict::kUnsettled}})
+    out->counter("quorate_state_checks_total", "Comparisons of the state hash with other members.",
+                 check.count(verdict), {{"result", name}});
+  out->counter("quorate_scrubbed_ranges_total", "Revision ranges read back from the engine and found intact.",
+               m.scrubbed_ranges);
+  out->counter("quorate_storage_damage_total", "Reports of damaged or missing records.", m.damage_reports);
+  out->counter("quorate_state_repairs_total", "Times that the local state was given up for a snapshot.",
+               m.repairs);
+}
+
+}  // namespace
+
+void NodeMonitor::enable_extensive_metrics() { replica_.metrics->rpc.extensive = true; }
+
+void NodeMonitor::write_metrics(MetricsWriter* out) {
+  write_identity(replica_, out);
+  replica_.metrics->rpc.write(out);
+  if (replica_.joining) return;
+  write_raft(replica_, out);
+  write_store(replica_, context_, out);
+  write_leases_and_watches(replica_, out);
+  write_peers(replica_, out);
+  write_integrity(replica_, repair_.self_check(), out);
+  if (!replica_.halted()) replica_.store->refresh_engine_statistics();
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,29 @@
+// The metrics that only the host knows: the process, the plugins and the certificates. [loop]
+#pragma once
+
+#include <cstdint>
+
+#include "host/commands/main_plugins.h"
+#include "quorate/plugin/auth.h"
+#include "telemetry/metrics.h"
+
+namespace quorate::host {
+
+class HostMetrics {
+ public:
+  // Both are borrowed; `channel` may be null.
+  HostMetrics(const Plugins* plugins, plugin::Channel* channel);
+  void write(telemetry::MetricsWriter* out);
+
+ private:
+  void write_process(telemetry::MetricsWriter* out);
+  uint64_t open_files();
+
+  const Plugins* plugins_;
+  plugin::Channel* channel_;
+  double start_unix_s_;
+  uint64_t open_files_ = 0;
+  uint64_t next_count_ns_ = 0;
+};
+
+}  // namespace quorate::host

@@ -1,0 +1,122 @@
+# Prometheus alerting rules for Quorate. They expect one scrape job for each cluster, with "quorate" in its name.
+groups:
+  - name: quorate-availability
+    rules:
+      - alert: QuorateMemberDown
+        expr: up{job=~".*quorate.*"} == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped."
+          description: Check the process and its log. The cluster tolerates one failure fewer.
+      - alert: QuorateNoLeader
+        expr: etcd_server_has_leader{job=~".*quorate.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no leader."
+          description: It serves no writes or linearizable reads. Check that a majority is running and connected.
+      - alert: QuorateQuorumLost
+        expr: >-
+          sum by (job) (up{job=~".*quorate.*"}) <= count by (job) (up{job=~".*quorate.*"}) / 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No majority of {{ $labels.job }} can be scraped."
+          description: Restart the missing members. Learners count as members here.
+      - alert: QuorateFrequentElections
+        expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*quorate.*"}[15m])) > 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader of {{ $labels.job }} changes often."
+          description: Look for slow disks, CPU starvation or packet loss.
+      - alert: QuoratePeerDisconnected
+        expr: etcd_network_active_peers{job=~".*quorate.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach member {{ $labels.Remote }}."
+          description: The member's log gives the reason. Check peer URLs, firewalls and certificates.
+      - alert: QuorateRequestsFailing
+        expr: >-
+          sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary",
+            grpc_code=~"Unavailable|DeadlineExceeded|ResourceExhausted|Internal|DataLoss"}[5m]))
+          / sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary"}[5m])) > 0.02
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
+          description: The labels of grpc_server_handled_total show which methods and codes.
+      - alert: QuorateCertificateExpiresSoon
+        expr: quorate_certificate_expiry_timestamp_seconds{job=~".*quorate.*"} - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate in {{ $labels.path }} on {{ $labels.instance }} expires within 14 days."
+          description: Replace the file; the member reloads it without a restart.
+
+  - name: quorate-storage
+    rules:
+      - alert: QuorateAlarmActive
+        expr: max by (job, alarm_type) (etcd_debugging_server_alarms{job=~".*quorate.*"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has the alarm {{ $labels.alarm_type }} and refuses writes."
+          description: Remove the cause, then run etcdctl alarm disarm.
+      - alert: QuorateQuotaNearlyUsed
+        expr: >-
+          quorate_quota_used_bytes{job=~".*quorate.*"} / (etcd_server_quota_backend_bytes > 0) > 0.85
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
+          description: Delete keys and compact, or raise --quota-backend-bytes.
+      - alert: QuorateStorageRefusesWrites
+        expr: quorate_disk_full{job=~".*quorate.*"} == 1 or quorate_engine_healthy{job=~".*quorate.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full or failing."
+          description: Free space or replace the disk. The member's log names the error.
+      - alert: QuorateStateInvalid
+        expr: quorate_state_valid{job=~".*quorate.*"} == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses clients because its state is or may be wrong."
+          description: It has not been able to repair itself. Read its log.
+      - alert: QuorateDataDamaged
+        expr: >-
+          increase(quorate_storage_damage_total{job=~".*quorate.*"}[1h]) > 0
+          or increase(quorate_state_repairs_total{job=~".*quorate.*"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found damaged or diverged data."
+          description: Check its disk and memory. A single member cannot repair itself; restore it from a backup.
+
+  - name: quorate-latency
+    rules:
+      - alert: QuorateSlowWalSync
+        expr: >-
+          histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~".*quorate.*"}[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "1% of the WAL syncs on {{ $labels.instance }} take over {{ $value | humanizeDuration }}."
+          description: Every write waits for a sync. Give --wal-dir a faster or less busy disk.
+      - alert: QuorateSlowPeerLink
+        expr: >-
+          histogram_quantile(0.9, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*quorate.*"}[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Round trips from {{ $labels.instance }} to member {{ $labels.To }} are slow."
+          description: Check the network, or raise --heartbeat-interval and --election-timeout.
+      - alert: QuorateWatchersBehind
+        expr: quorate_watch_lag_revisions{job=~".*quorate.*"} > 10000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A watcher on {{ $labels.instance }} is {{ $value }} revisions behind."
+          description: Its client reads too slowly. A compaction past its position cancels the watch.
