@@ -115,6 +115,22 @@ TEST_F(AuthTest, AnObserverEndsWithItsPermission) {
   EXPECT_EQ(stream->text, kDenied);
 }
 
+TEST_F(AuthTest, ACandidateThatLosesItsPermissionLeavesNoKey) {
+  start_secured();
+  const std::string user = user_with_role("user");
+  grant("user", Type::kReadWrite, "e/", "e0");
+  lease_with_key(1, "e/1");
+  ASSERT_EQ(as(root, Id::kLeaseGrant, api::LeaseGrantRequest{.TTL = 3600, .ID = 2}), "");
+  const CallRef campaign = open(user, Id::kElectionCampaign);
+  campaign->send(api::CampaignRequest{.name = "e", .lease = 2});
+  campaign->half_close();
+  rig.time.run_for(kSecond);
+  ASSERT_TRUE(replica(0).store->get("e/2"));
+  revoke("user", "e/", "e0");
+  ASSERT_TRUE(wait([&] { return campaign->ended && !replica(0).store->get("e/2"); }));
+  EXPECT_EQ(campaign->text, kDenied);
+}
+
 TEST_F(AuthTest, LeasesExpireWhileAuthenticationIsEnabled) {
   start_secured();
   lease_with_key(1, "a", 2);
@@ -266,6 +282,10 @@ TEST_F(AuthTest, TheAuditLogHasKeysAndDecisionsButNoValues) {
   EXPECT_TRUE(backend.records[1].ends_with(R"("allowed":false,"error":"etcdserver: permission denied",)"
                                            R"("keys":[{"key":"a","range-end":"b","access":"read"}]})"))
       << backend.records[1];
+  grant("user", Type::kReadWrite, "a");
+  EXPECT_TRUE(backend.records.back().ends_with(R"("target-role":"user","keys":[{"key":"a","access":"read"},)"
+                                               R"({"key":"a","access":"write"}]})"))
+      << backend.records.back();
 }
 
 }  // namespace

@@ -91,11 +91,13 @@ void add(const api::AuthRoleDeleteRequest& r, Access* out) { out->role = r.role;
 void add(const api::AuthRoleGrantPermissionRequest& r, Access* out) {
   out->role = r.name;
   if (r.perm == nullptr) return;
-  out->keys.push_back({r.perm->key, r.perm->range_end, r.perm->permType != api::Permission::Type::kRead});
+  using Type = api::Permission::Type;
+  if (r.perm->permType != Type::kWrite) out->keys.push_back({r.perm->key, r.perm->range_end, false});
+  if (r.perm->permType != Type::kRead) out->keys.push_back({r.perm->key, r.perm->range_end, true});
 }
 void add(const api::AuthRoleRevokePermissionRequest& r, Access* out) {
   out->role = r.role;
-  out->keys.push_back({r.key, r.range_end, false});
+  for (const bool write : {false, true}) out->keys.push_back({r.key, r.range_end, write});
 }
 
 template <typename Request>

@@ -199,7 +199,7 @@ Authorizer::Denial Authorizer::check(const Call& call, const auth::Access& acces
 // REQUIRES: the caller has an identity.
 Authorizer::Denial Authorizer::ask_plugins(const Call& call, const auth::Access& access) {
   AuthBackend* backend = replica_.environment.auth;
-  if (backend == nullptr) return std::nullopt;
+  if (backend == nullptr || call.caller().identity->system) return std::nullopt;
   const Principal& principal = call.caller().identity->principal;
   const plugin::Status status =
       backend->authorize(principal, call.method().path, {access.keys.data(), access.keys.size()});

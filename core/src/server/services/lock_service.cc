@@ -61,7 +61,13 @@ api::RangeRequest first_below(std::string_view prefix, std::string_view prefix_e
 template <typename Response>
 void forget(const api::RpcError&, const Response&) {}
 
-void remove_created(ServiceContext& context, const Caller& caller, std::string_view key, int64_t revision) {
+// Removes the key that a call has made for itself. The caller may have lost its permission since, and would
+// then hold the lock without knowing it.
+void remove_created(ServiceContext& context, Caller caller, std::string_view key, int64_t revision) {
+  if (caller.identity) {
+    caller.identity = std::make_shared<const auth::Identity>(auth::Identity{
+        .principal = caller.identity->principal, .system = true, .method = caller.identity->method});
+  }
   wire::Arena arena;
   const api::DeleteRangeRequest remove{.key = key};
   RequestOp op;
