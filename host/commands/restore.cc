@@ -98,6 +98,10 @@ Status read_restore_flags(const Config& config, RestoreOptions* out) {
   const FlagValues& values = config.values;
   *out = {values.text("restore-from"), values.number("bump-revision"), values.boolean("mark-compacted"),
           values.boolean("skip-hash-check")};
+  // Ignoring it would serve an empty store in place of the restored one.
+  if (out->path.empty() && values.get("restore-from").source == FlagSource::kFlag)
+    return {Code::kInvalid, "--restore-from is empty; name a snapshot, or remove the flag"};
+
   if (out->path.empty() && (out->bump_revision != 0 || out->mark_compacted || out->skip_hash_check))
     return {Code::kInvalid, "--bump-revision, --mark-compacted and --skip-hash-check require --restore-from"};
   return {};

@@ -550,7 +550,8 @@ namespace {
 
 // --config-file, and the flags that count beside it. A service may have variables only, so those count, too.
 Status read_file(const FlagValues& flags, const Environment& environment, Config* config) {
-  for (const char* flag : {"plugins", "check-config"}) {
+  for (const char* flag :
+       {"plugins", "check-config", "restore-from", "bump-revision", "mark-compacted", "skip-hash-check"}) {
     for (const auto& [name, value] : environment) {
       if (value.empty() || name != env_name(flag_row(flag))) continue;
       Status status = config->values.set(flag_index(flag), value, FlagSource::kEnvironment, name);

@@ -151,6 +151,9 @@ FlagError apply_environment(const Environment& environment, FlagValues* values,
            (env_name(kFlags[index]) != name || kFlags[index].type == FlagType::kIgnored))
       ++index;
     if (index == kFlags.size()) {
+      // Ignoring it would serve an empty store in place of the restored one.
+      if (name == "ETCD_RESTORE_FROM")
+        return {1, "ETCD_RESTORE_FROM is not a setting; use QUORATE_RESTORE_FROM", {}};
       // QUORATE_* may also be a script's own.
       if (!ours)
         notices->push_back({Notice::Level::kWarn,

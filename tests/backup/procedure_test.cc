@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <atomic>
 #include <filesystem>
+#include <fstream>
 #include <iostream>
 #include <random>
 #include <set>
+#include <sstream>
 
 #include "cluster_e2e/cluster.h"
 #include "support/process_server/api_client.h"
@@ -268,6 +270,11 @@ TEST_F(Backup, ThreeMembersAreSavedDestroyedAndRestoredInBothWays) {
   ASSERT_TRUE(cluster.start()) << cluster.log();
   fill(cluster[0]);
   const std::string members = ctl(cluster[0], {"member", "list"});
+  const auto cluster_id = [&] {
+    const std::string fields = ctl(cluster[0], {"endpoint", "status", "-w", "fields"});
+    return fields.substr(0, fields.find('\n'));
+  };
+  const std::string id_of_empty_members = cluster_id();
   for (bool with_etcd : {false, true}) {
     SCOPED_TRACE(with_etcd ? "snapshot restore" : "--restore-from");
     const std::string state = state_of(cluster[1]);
@@ -288,6 +295,8 @@ TEST_F(Backup, ThreeMembersAreSavedDestroyedAndRestoredInBothWays) {
       if (!with_etcd) cluster[i].setup().flags.pop_back();
     }
     EXPECT_EQ(ctl(cluster[2], {"member", "list"}), members);
+    EXPECT_EQ(cluster_id() == id_of_empty_members, with_etcd)
+        << "a member that was not restored must be refused";
     // A member that has lost its engine's files gets the restored data from the others.
     ctl(cluster[2], {"put", "after", with_etcd ? "etcd" : "ours"});
     if (!with_etcd) continue;
@@ -352,6 +361,28 @@ TEST_F(Backup, AStoppedEtcdIsServedInPlaceAndStartsAgain) {
   fs::remove_all(server.data_dir() + "/member/snap");
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(ctl(server, {"get", "ours"}), "ours\n1\n");
+}
+
+TEST_F(Backup, ARestoreThatWasAskedForWronglyServesNoEmptyStore) {
+  Server empty_flag(quorate(), {.flags = {"--restore-from="}});
+  expect_refusal(empty_flag, {"--restore-from is empty"});
+
+  std::ofstream(folder_ / "config.yaml") << "data-dir: " << folder_ / "data"
+                                         << "\n";
+  const auto check_with = [&](const std::string& variable) {
+    const std::string command = variable + "=" + file_ +
+                                " '" QUORATE_BINARY_DIR "/bin/quorate' --check-config " +
+                                (variable.starts_with("ETCD") ? "--data-dir=" + folder_ / "data"
+                                                              : "--config-file=" + folder_ / "config.yaml") +
+                                " >" + folder_ / "out" + " 2>&1";
+    EXPECT_NE(std::system(command.c_str()), 0) << command;
+    std::stringstream output;
+    output << std::ifstream(folder_ / "out").rdbuf();
+    return output.str();
+  };
+  EXPECT_TRUE(contains(check_with("ETCD_RESTORE_FROM"), "use QUORATE_RESTORE_FROM"));
+  EXPECT_TRUE(contains(check_with("QUORATE_RESTORE_FROM"), "cannot restore from"))
+      << "the file does not exist";
 }
 
 // An older database beside the log is what a crash leaves.

@@ -55,9 +55,10 @@ struct Restored {
 };
 
 // Makes the data of a founding member of a new cluster, whose ids follow from `node`'s name, initial cluster
-// and token. The parents of the data and WAL directories must exist. After an error nothing is left of the
-// attempt; after a crash the same call succeeds. Errors: invalid (the options, or the directory has data),
-// busy, not_found, corruption, incompatible, no_space, io.
+// and token; the id of a cluster of several also from the snapshot. The parents of the data and WAL
+// directories must exist. After an error nothing is left of the attempt; after a crash the same call
+// succeeds. Errors: invalid (the options, or the directory has data), busy, not_found, corruption,
+// incompatible, no_space, io.
 plugin::Status restore(const RestoreEnvironment& environment, const NodeOptions& node,
                        const RestoreOptions& options, Restored* out);
 

@@ -252,7 +252,9 @@ Status BoltReader::read_meta(uint64_t size) {
                        meta.page_bytes <= kMaxPageBytes && (offset == 0 || offset == meta.page_bytes);
     if (valid && (!best || meta.transaction > best->transaction)) best = meta;
   }
-  if (!has_magic) return {Code::kIncompatible, "it is not an etcd snapshot or database (no bbolt header)"};
+  if (!has_magic)
+    return {Code::kIncompatible,
+            "it is not an etcd snapshot or database (no bbolt header); if it is compressed, unpack it first"};
   if (!best) return {Code::kCorruption, "the database is damaged: neither of its two headers is valid"};
   if (best->pages > size / best->page_bytes) {
     return {Code::kCorruption, "the file is truncated: it has " + std::to_string(size / best->page_bytes) +

@@ -32,7 +32,7 @@ LogField advice_for(std::string_view refusal) {
       "alone "
       "before, make the flags equal and delete the data directory of the member that was started wrongly "
       "(save "
-      "its keys first if clients wrote to it)";
+      "its keys first if clients wrote to it). After a restore, restore all members from the same file";
   const bool other_cluster = refusal.find("cluster ID mismatch") != std::string_view::npos;
   return LogField::if_present("action", other_cluster ? kOtherCluster : std::string_view());
 }

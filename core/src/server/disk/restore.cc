@@ -71,7 +71,7 @@ Status find_database(FileSystem& files, const std::string& directory, std::strin
   if (!status.ok()) return status;
   if (names.size() != 1) {
     return {Code::kNotFound, "the directory has no member/snap/db, and " + std::to_string(names.size()) +
-                                 " files named *.db; name the snapshot file itself"};
+                                 " files named *.db; name a file that `etcdctl snapshot save` wrote"};
   }
   *file = directory + "/" + names[0];
   return {};
@@ -120,7 +120,7 @@ Status check_digest(const RestoreEnvironment& environment, const backup::Databas
 }
 
 Status restore_member(const RestoreEnvironment& environment, const NodeOptions& node,
-                      const RestoreOptions& options, const server::Membership& membership, Restored* out) {
+                      const RestoreOptions& options, server::Membership membership, Restored* out) {
   FileSystem& files = *environment.runtime.files;
   NewMember member(environment, node, node.data_directory + "/member", node.wal_directory);
   if (Status s = member.begin(); !s.ok()) return s;
@@ -161,6 +161,13 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
                                  "--restore-from " +
                                  shell_word(file)};
     }
+  }
+  // A member that started empty, or from another file, has a history of its own with the same terms and
+  // indexes. In one cluster, either would replace the other. With different cluster ids they refuse each
+  // other.
+  if (membership.members().size() > 1) {
+    const std::string origin = fingerprint(database, records) + " " + std::to_string(options.bump_revision);
+    membership.cluster_id ^= uint64_t{crc32c(origin.data(), origin.size())} << 1 | 1;
   }
   return member.commit(membership, out);
 }
@@ -279,7 +286,7 @@ Status restore(const RestoreEnvironment& environment, const NodeOptions& node, c
   Status status = files.make_dir(data.c_str());
   if (status.ok() && is_new)
     status = files.sync_dir((parent_of(data).empty() ? "/" : parent_of(data)).c_str());
-  if (status.ok()) status = restore_member(environment, node, options, membership, out);
+  if (status.ok()) status = restore_member(environment, node, options, std::move(membership), out);
   if (!status.ok() && is_new) (void)files.remove(data.c_str());
   return about("cannot restore from " + options.path, status);
 }
@@ -314,10 +321,12 @@ Status check_restored_directory(FileSystem& files, const NodeOptions& node) {
   if (!etcd_has_new_writes(files, node, note)) return {};
   return {Code::kIncompatible,
           "etcd's data in " + member +
-              " has changed since Quorate imported it. To import it again and drop what " +
-              "Quorate has written, delete " + imported +
+              " has changed since Quorate imported it: etcd was started again. To keep Quorate's data, "
+              "disable etcd and move " +
+              member + "/snap away. To drop everything that Quorate has written and import again, move " +
+              imported +
               (node.wal_directory.empty() ? "" : " and " + node.wal_directory + "/" + DataDir::kImported) +
-              "; to keep Quorate's data instead, move " + member + "/snap away"};
+              " away"};
 }
 
 }  // namespace quorate
