@@ -24,7 +24,7 @@ std::string refusal(const Hello& h, const Promised* gone = nullptr) {
   uint32_t version = 0;
   auto error = judge(h, ClusterId(0xc), MemberId(1), gone, &version);
   if (!error) {
-    EXPECT_EQ(version, kNewestVersion);
+    EXPECT_EQ(version, std::min(h.newest, kNewestVersion));
   }
   return error ? error->text : "";
 }
