@@ -75,9 +75,9 @@ bool is_http1(ByteView first) {
   return false;
 }
 constexpr std::string_view kNoHttp1 =
-    "HTTP/1.1 501 Not Implemented\r\nContent-Type: text/plain\r\nContent-Length: 62\r\nConnection: "
+    "HTTP/1.1 501 Not Implemented\r\nContent-Type: text/plain\r\nContent-Length: 101\r\nConnection: "
     "close\r\n\r\n"
-    "no transport of this port speaks HTTP/1.1; use gRPC (etcdctl)\n";
+    "no transport of this port speaks HTTP/1.1; add transport-http to plugins.toml, or use gRPC (etcdctl)\n";
 
 plugin::Match match_offer(ByteView first) {
   const std::string_view bytes(first.chars(), std::min<uint64_t>(first.size, kOffer.size()));

@@ -9,8 +9,10 @@ using plugin::Status;
 
 constexpr uint64_t kExchangeCost = 1024;         // bytes: the objects of a request here and in core
 constexpr uint64_t kMaxChunkFraming = 8u << 10;  // bytes of a chunk header or of trailers
-// After the client has shut down its side, a response gets this long: `nc` still waits for it. Any other
-// client is gone, and its request must be cancelled.
+// A client such as `nc` shuts down its side right after its request, and still waits for the response, which
+// gets kEofGrace. A client that does so later has given up, and must not be granted a lock that it never
+// hears of.
+constexpr uint64_t kPromptEof = 50'000'000;
 constexpr uint64_t kEofGrace = 1'000'000'000;
 constexpr uint32_t kGrpcCancelled = 1;
 
@@ -48,6 +50,7 @@ Status Session::on_data(plugin::ByteView data) noexcept {
   if (!connection_ || is_closing_) return {};
   return plugin::guarded([&] {
     heard(data.size);
+    last_data_ns_ = connection_->now_ns();
     if (input_.empty()) {
       input_ = text(data).substr(read(text(data)));
     } else {
@@ -96,7 +99,9 @@ Status Session::on_timer(uint64_t now_ns) noexcept {
 
 Status Session::on_eof() noexcept {
   if (!connection_ || is_closed_) return {};
-  if (exchange_ && exchange_->is_open() && exchange_->is_started()) {
+  const bool gave_up =
+      exchange_ && exchange_->parser_ == nullptr && connection_->now_ns() - last_data_ns_ > kPromptEof;
+  if (exchange_ && exchange_->is_open() && (exchange_->is_started() || gave_up)) {
     end_exchange(EndCause::kCancelled, "context canceled");
     is_closing_ = true;
   } else if (exchange_ && exchange_->parser_ != nullptr && !is_blocked_) {

@@ -124,6 +124,7 @@ class Session final : public plugin::Counted<plugin::Session>,
   OutputQueue output_;
   uint64_t charged_ = 0;
   uint64_t head_deadline_ = 0;
+  uint64_t last_data_ns_ = 0;
   uint64_t eof_deadline_ = 0;
   uint64_t look_deadline_ = 0;  // for Intake::look()
   uint64_t armed_ = 0;

@@ -171,6 +171,17 @@ TEST(Http1, ARequestIsCancelledWhenItsClientLeaves) {
   }
 }
 
+TEST(Http1, ARequestIsCancelledAtOnceWhenItsClientGivesUpWaiting) {
+  HttpRig rig;
+  int cancelled = 0;
+  rig.send(get("/later"));
+  rig.waiting.at(0)->set_on_cancel([&] { ++cancelled; });
+  rig.client->advance(kSecond / 10);
+  rig.client->eof();
+  rig.receive();
+  EXPECT_EQ(cancelled, 1);
+}
+
 TEST(Http1, AClientThatShutsDownItsSideGetsItsResponse) {
   HttpRig rig;
   rig.send(get("/later"));
