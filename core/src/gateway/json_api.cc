@@ -338,6 +338,7 @@ plugin::HttpReader* serve(plugin::CallHandler* calls, const Request& request, pl
   info.metadata = {metadata.data(), metadata.size()};
   info.connection = connection;
   if (is_websocket) call->accept_websocket(request.header("sec-websocket-protocol").starts_with("Bearer"));
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): the analyzer does not follow reference counts
   return call->start(calls, info);
 }
 

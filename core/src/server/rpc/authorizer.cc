@@ -153,11 +153,10 @@ void Authorizer::verify_token(std::unique_ptr<Pending> pending) {
 
 // Sets the caller's identity, as far as that needs no waiting. An anonymous caller gets none, and no denial.
 Authorizer::Denial Authorizer::identify(Call& call) {
-  Caller& caller = call.caller();
-  if (caller.identity) return std::nullopt;
+  if (call.caller().identity) return std::nullopt;
   if (const std::string_view token = token_of(call); !token.empty()) {
-    if (auth::index_of_token(token)) caller.identity = replica_.tokens.find(token, replica_.now_ns());
-    return caller.identity ? Denial() : api::rpc_error(Error::kInvalidAuthToken);
+    if (auth::index_of_token(token)) call.set_identity(replica_.tokens.find(token, replica_.now_ns()));
+    return call.caller().identity ? Denial() : api::rpc_error(Error::kInvalidAuthToken);
   }
   if (AuthBackend* backend = replica_.environment.auth; backend != nullptr && call.connection() != nullptr) {
     Principal principal;
@@ -168,6 +167,7 @@ Authorizer::Denial Authorizer::identify(Call& call) {
       return api::RpcError{api::GrpcCode::kUnauthenticated, std::string("etcdserver: ") + status.text()};
     }
   }
+  const Caller& caller = call.caller();
   if (!caller.credentials || caller.credentials->certificate_name.empty()) return std::nullopt;
   return adopt(call, {.name = caller.credentials->certificate_name}, "certificate");
 }
@@ -180,7 +180,7 @@ Authorizer::Denial Authorizer::adopt(Call& call, Principal principal, std::strin
     if (const auth::User* user = replica_.auth.find_user(identity.principal.name))
       identity.password_hash = user->password_hash;
   }
-  call.caller().identity = std::make_shared<const auth::Identity>(std::move(identity));
+  call.set_identity(std::make_shared<const auth::Identity>(std::move(identity)));
   return std::nullopt;
 }
 

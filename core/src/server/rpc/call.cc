@@ -16,12 +16,12 @@ constexpr uint64_t kLargeRequest = plugin::Intake::kLargeRequest;
 
 Call::Call(const NewCall& call)
     : context_(call.context),
-      method_(call.method),
-      caller_(call.caller),
-      metrics_(call.caller.origin == Caller::Origin::kClient ? &context_.metrics().rpc : nullptr),
       started_ns_(context_.now_ns()),
       writer_(plugin::Ref<plugin::ServerWriter>::share(call.writer)),
-      connection_(call.info.connection) {
+      connection_(call.info.connection),
+      method_(call.method.id) {
+  if (call.caller.origin != Caller::Origin::kClient || call.caller.credentials || call.caller.identity)
+    waits().caller = call.caller;
   std::string_view api_version;
   for (const plugin::Header& h : call.info.metadata) {
     std::string_view name(h.name.chars(), h.name.size);
@@ -29,9 +29,18 @@ Call::Call(const NewCall& call)
       require_leader_ = true;
     if (name == "client-api-version") api_version = {h.value.chars(), h.value.size};
   }
-  if (metrics_ != nullptr) metrics_->on_start(method_, api_version);
+  if (metrics() != nullptr) metrics()->on_start(method(), api_version);
   deadline_ns_ = clients_deadline_ns_ = call.info.deadline_ns;
   context_.calls().add(*this);
+}
+
+const Caller& Call::caller() const {
+  static constinit const Caller kAnonymousClient;
+  return waits_ != nullptr ? waits_->caller : kAnonymousClient;
+}
+
+telemetry::RpcMetrics* Call::metrics() const {
+  return caller().origin == Caller::Origin::kClient ? &context_.metrics().rpc : nullptr;
 }
 
 Call::~Call() {
@@ -40,22 +49,23 @@ Call::~Call() {
 }
 
 void Call::count_received(const plugin::Buffer& message) {
-  if (metrics_ == nullptr) return;
-  ++metrics_->of(method_.id).received;
-  metrics_->received_bytes += message.size();
+  if (metrics() == nullptr) return;
+  ++metrics()->of(method().id).received;
+  metrics()->received_bytes += message.size();
 }
 
 void Call::count_sent(uint64_t bytes) {
-  if (metrics_ == nullptr) return;
-  ++metrics_->of(method_.id).sent;
-  metrics_->sent_bytes += bytes;
+  if (metrics() == nullptr) return;
+  ++metrics()->of(method().id).sent;
+  metrics()->sent_bytes += bytes;
 }
 
 void Call::end(const api::RpcError& result) {
   ended_ = true;
-  if (metrics_ != nullptr) {
-    metrics_->on_end(method_, result);
-    if (metrics_->is_timed(method_)) metrics_->on_timed(method_, context_.slow_log().now_ns() - started_ns_);
+  if (metrics() != nullptr) {
+    metrics()->on_end(method(), result);
+    if (metrics()->is_timed(method()))
+      metrics()->on_timed(method(), context_.slow_log().now_ns() - started_ns_);
   }
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
   if (OpenHook::is_linked()) OpenHook::unlink();
@@ -70,7 +80,9 @@ void Call::end(const api::RpcError& result) {
 
 void Call::stay_open() {
   plugin::Room* const room = room_of(connection_);
-  if (room != nullptr && !ended_ && !std::exchange(stays_open_, true)) room->keep_calls(1);
+  if (room == nullptr || ended_ || stays_open_) return;
+  stays_open_ = true;
+  room->keep_calls(1);
 }
 
 bool Call::keep_request() {
@@ -154,14 +166,15 @@ void Call::finish(const api::RpcError& error) {
 }
 
 void Call::forget_limit() {
-  if (!std::exchange(deadline_is_ours_, false)) return;
+  if (!deadline_is_ours_) return;
+  deadline_is_ours_ = false;
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
   deadline_ns_ = clients_deadline_ns_;
   if (deadline_ns_ != 0 && !ended_) context_.calls().watch_deadline(*this);
 }
 
 void Call::limit_time() {
-  if (method_.work == api::Work::kLocal) return;
+  if (method().work == api::Work::kLocal) return;
   const uint64_t ours = context_.now_ns() + context_.requests().timeout_ns();
   if (deadline_ns_ != 0 && deadline_ns_ <= ours) return;
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
@@ -181,8 +194,8 @@ plugin::ByteView Call::remote_address() const {
 }
 
 void Call::on_end(const plugin::End& how) noexcept {
-  if (!ended_ && metrics_ != nullptr && how.cause == plugin::EndCause::kConnectionLost)
-    ++metrics_->of(method_.id).broken;
+  if (!ended_ && metrics() != nullptr && how.cause == plugin::EndCause::kConnectionLost)
+    ++metrics()->of(method().id).broken;
   // After a protocol error, such as an oversized request, the transport has sent its own status.
   const bool was_refused = how.cause == plugin::EndCause::kProtocolError && how.code != 0;
   if (!ended_)
@@ -286,13 +299,15 @@ void StreamCall::on_message(plugin::Buffer message) noexcept {
   if (ended()) return;
   count_received(message);
   deciding_ = true;
-  context().dispatcher().dispatch(*this, std::move(message), !std::exchange(had_message_, true));
+  const bool is_first = !had_message_;
+  had_message_ = true;
+  context().dispatcher().dispatch(*this, std::move(message), is_first);
 }
 
 void StreamCall::on_decided(plugin::Buffer message, const std::optional<api::RpcError>& denial) {
   deciding_ = false;
-  const bool half_closed =
-      std::exchange(half_close_pending_, false);  // if so, the Dispatcher holds a reference
+  const bool half_closed = half_close_pending_;  // if so, the Dispatcher holds a reference
+  half_close_pending_ = false;
   denial ? on_denied(std::move(message), *denial) : on_request(std::move(message));
   if (half_closed && !ended()) on_requests_end();
 }

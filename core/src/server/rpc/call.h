@@ -45,9 +45,11 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
  public:
   explicit Call(const NewCall& call);
 
-  const api::Method& method() const { return method_; }
-  const Caller& caller() const { return caller_; }
-  Caller& caller() { return caller_; }
+  const api::Method& method() const { return api::method(method_); }
+  const Caller& caller() const;
+  void set_identity(std::shared_ptr<const auth::Identity> identity) {
+    waits().caller.identity = std::move(identity);
+  }
   // The AuthStore::generation() that its request was last checked against.
   bool authorized_at(uint64_t generation) const {
     return auth_generation_ == static_cast<uint32_t>(generation);
@@ -117,7 +119,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   ~Call() override;
   void count_received(const plugin::Buffer& message);
   // Null unless a client made the call.
-  telemetry::RpcMetrics* metrics() const { return metrics_; }
+  telemetry::RpcMetrics* metrics() const;
   // From now on the server's own time limit counts, too: as in etcd, once the request is there.
   void limit_time();
   // It counts no more; the client's does.
@@ -135,6 +137,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
     uint64_t since_ns = 0;  // for room; 0: it has not
     uint64_t to_remember = 0, remembered = 0;
     KeptRequest request;
+    Caller caller;  // unless it is an anonymous client
   };
   Waits& waits() {
     if (waits_ == nullptr) waits_ = std::make_unique<Waits>();
@@ -144,9 +147,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   bool keep_request();
 
   ServiceContext& context_;
-  const api::Method& method_;
-  Caller caller_;
-  telemetry::RpcMetrics* const metrics_;
+
   const uint64_t started_ns_;
   plugin::Ref<plugin::ServerWriter> writer_;
   plugin::Connection* connection_;    // borrowed from the transport until on_end; may be null
@@ -154,11 +155,14 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   uint64_t deadline_ns_ = 0;          // the nearest of all
   uint64_t charged_ = 0;
   std::unique_ptr<Waits> waits_;
+  // Packed, with StreamCall's flags, into eight bytes: the next size class of the allocator is 32 bytes
+  // larger.
   uint32_t auth_generation_ = 0;
-  bool deadline_is_ours_ = false;
-  bool require_leader_ = false;
-  bool stays_open_ = false;  // as the connection's Room was told
-  bool ended_ = false;
+  const api::MethodId method_;
+  bool deadline_is_ours_ : 1 = false;
+  bool require_leader_ : 1 = false;
+  bool stays_open_ : 1 = false;  // as the connection's Room was told
+  bool ended_ : 1 = false;
 };
 
 struct Answer;
@@ -224,9 +228,9 @@ class StreamCall : public Call {
   virtual void on_requests_end() = 0;
 
  private:
-  bool had_message_ = false;
-  bool deciding_ = false;
-  bool half_close_pending_ = false;
+  bool had_message_ : 1 = false;
+  bool deciding_ : 1 = false;
+  bool half_close_pending_ : 1 = false;
 };
 
 // A call with one request and any number of answers. A second request ends one that lasts until its client
