@@ -28,7 +28,6 @@ Status Saver::step(std::string_view* bytes) {
   options.keyspace = pass_->keyspace;
   options.begin = mvcc::bytes_of(begin);
   options.fill_cache = 0;
-  options.read_ahead = kStepBytes / 4;  // what is read beyond the step's end is read again by the next
   Status status = view_->scan(options, this);
   if (!status_.ok()) return status_;
   if (!status.ok()) return status;

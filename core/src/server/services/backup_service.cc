@@ -9,7 +9,8 @@
 namespace quorate::server::maintenance {
 namespace {
 
-constexpr size_t kBlobBytes = 32u << 10;     // as etcd's
+constexpr size_t kBlobBytes = 256u << 10;    // etcd's 32 KiB cost the client much more CPU
+constexpr size_t kQueuedBlobs = 5;           // about one step: the next is made while these are sent
 constexpr uint64_t kMemoryBytes = 4u << 20;  // of a call: the saver's step, and two steps of messages
 
 plugin::Buffer encode_blob(std::string_view blob, uint64_t remaining) {
@@ -90,8 +91,9 @@ class SnapshotCall final : public ServerStreamCall {
       queue_.pop_front();
     }
     pumping_ = false;
-    if (ended() || working_ || !queue_.empty()) return;
+    if (ended() || working_ || queue_.size() > kQueuedBlobs) return;
     if (job_->saver.done()) {
+      if (!queue_.empty()) return;
       log(LogLevel::kInfo, "sent a snapshot of revision " + std::to_string(revision_) + ", " +
                                std::to_string(job_->produced) + " bytes");
       return finish_ok();
