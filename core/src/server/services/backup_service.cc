@@ -9,7 +9,7 @@
 namespace quorate::server::maintenance {
 namespace {
 
-constexpr size_t kBlobBytes = 256u << 10;    // etcd's 32 KiB cost the client much more CPU
+constexpr size_t kBlobBytes = 256u << 10;    // well below the 4 MiB that a gRPC client accepts
 constexpr size_t kQueuedBlobs = 5;           // about one step: the next is made while these are sent
 constexpr uint64_t kMemoryBytes = 4u << 20;  // of a call: the saver's step, and two steps of messages
 
