@@ -318,7 +318,7 @@ void SessionCore::give_back() {
 // ---- For calls --------------------
 
 void SessionCore::written(Call* call) {
-  call->updates_due = 2;
+  call->updates_due = 4;  // a client that reads quickly opens a window in several steps
   if (limits_.send_mark != 0 && call->out.bytes() > limits_.send_mark / 2) call->above_mark = true;
   account(call);
   charge_output(call);
