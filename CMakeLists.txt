@@ -16,6 +16,8 @@ option(QUORATE_TESTS "Build the tests" ON)
 
 # What a node needs to run, and nothing else: the host and the installed plugins.
 add_custom_target(quorate_node ALL)
+# The other programs and libraries that are installed.
+add_custom_target(quorate_tools ALL)
 
 add_subdirectory(core)
 add_subdirectory(plugins)
