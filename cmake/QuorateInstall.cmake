@@ -1,6 +1,7 @@
 # What a prefix holds beside the binaries and plugins, which their own folders install. Nothing in it names the
-# prefix: `cmake --install build/release --prefix DIR`, and DIR may be moved afterwards.
-install(FILES ${PROJECT_SOURCE_DIR}/plugins.toml DESTINATION etc/quorate)
+# prefix: `cmake --install build/release --prefix DIR`, and DIR may be moved afterwards. The components `node`
+# (the server and its plugins) and `sdk` are all that the author of a plugin needs.
+install(FILES ${PROJECT_SOURCE_DIR}/plugins.toml DESTINATION etc/quorate COMPONENT node)
 install(FILES ${PROJECT_SOURCE_DIR}/packaging/quorate.service DESTINATION lib/systemd/system)
 install(FILES ${PROJECT_SOURCE_DIR}/packaging/prometheus-alerts.yml
   ${PROJECT_SOURCE_DIR}/packaging/grafana-dashboard.json DESTINATION share/quorate/monitoring)
@@ -8,12 +9,20 @@ install(FILES ${PROJECT_SOURCE_DIR}/packaging/prometheus-alerts.yml
 foreach(document README.md CONTRIBUTING.md LICENSE NOTICE Procfile plugins.toml)
   install(FILES ${PROJECT_SOURCE_DIR}/${document} DESTINATION share/doc/quorate)
 endforeach()
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION share/doc/quorate)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION share/doc/quorate COMPONENT sdk)
 foreach(folder plugins packaging scripts/soak.d)
   get_filename_component(parent share/doc/quorate/${folder} DIRECTORY)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/${folder} DESTINATION ${parent} FILES_MATCHING PATTERN README.md)
 endforeach()
 # The SDK, for plugins that are built outside this tree.
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/core/include/quorate/plugin DESTINATION include/quorate
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/core/include/quorate/plugin DESTINATION include/quorate COMPONENT sdk
   FILES_MATCHING PATTERN "*.h")
-install(FILES ${PROJECT_SOURCE_DIR}/cmake/quorate_plugin.map DESTINATION share/quorate)
+install(FILES ${PROJECT_SOURCE_DIR}/cmake/quorate_plugin.map DESTINATION share/quorate COMPONENT sdk)
+include(CMakePackageConfigHelpers)
+set(sdk_folder ${CMAKE_INSTALL_LIBDIR}/cmake/QuorateSDK)
+file(RELATIVE_PATH sdk_to_prefix /prefix/${sdk_folder} /prefix)
+configure_file(${PROJECT_SOURCE_DIR}/cmake/QuorateSDKConfig.cmake.in sdk/QuorateSDKConfig.cmake @ONLY)
+write_basic_package_version_file(sdk/QuorateSDKConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
+install(FILES ${PROJECT_BINARY_DIR}/sdk/QuorateSDKConfig.cmake ${PROJECT_BINARY_DIR}/sdk/QuorateSDKConfigVersion.cmake
+  ${PROJECT_SOURCE_DIR}/cmake/QuoratePlugin.cmake ${PROJECT_SOURCE_DIR}/cmake/quorate_plugin.map
+  DESTINATION ${sdk_folder} COMPONENT sdk)

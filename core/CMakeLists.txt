@@ -1,4 +1,5 @@
 add_library(quorate_sdk INTERFACE)
+add_library(QuorateSDK::sdk ALIAS quorate_sdk)
 target_include_directories(quorate_sdk INTERFACE ${CMAKE_CURRENT_SOURCE_DIR}/include)
 
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc)

@@ -48,4 +48,4 @@ target_link_libraries(quorate PRIVATE quorate_host)
 target_link_options(quorate PRIVATE -Wl,--disable-new-dtags)
 set_target_properties(quorate PROPERTIES
   BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/quorate/deps")
-install(TARGETS quorate RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+install(TARGETS quorate RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)
