@@ -21,6 +21,7 @@
 #include "host/commands/startup_errors.h"
 #include "host/config/config_auth.h"
 #include "host/config/config_tls.h"
+#include "host/gateway/gateway.h"
 #include "host/loader/loader_seal.h"
 
 namespace quorate::host {
@@ -194,5 +195,7 @@ int main(int argc, char** argv) {
   quorate::host::ignore_signals();
   if (!arguments.empty() && arguments[0] == "plugin") return quorate::host::run_plugin_command(arguments);
   if (!arguments.empty() && arguments[0] == "migrate") return quorate::host::migrate(arguments);
+  if (!arguments.empty() && arguments[0] == "gateway")
+    return quorate::host::run_gateway({arguments.begin() + 1, arguments.end()});
   return quorate::host::start(arguments);
 }

@@ -98,6 +98,7 @@ std::string usage_text() {
          "       quorate --config-file FILE       start it from an etcd YAML file\n"
          "       quorate --check-config [...]     check and print the effective configuration\n"
          "       quorate migrate --to ENGINE      move a stopped node's data to another storage engine\n"
+         "       quorate gateway start [...]      forward a local address to the members of a cluster\n"
          "       quorate plugin inspect FILE      print a plugin's name, version and ABI\n"
          "       quorate plugin seal FILE...      write a plugin's checksum into its file\n"
          "       quorate --version | --help\n";

@@ -42,6 +42,8 @@ std::string advice_for_word(const std::string& word) {
   if (flag_index(word) != kNoFlag || word == kHelp) return "write --" + word;
   for (const char* suffix : {".yml", ".yaml", ".conf"})
     if (word.ends_with(suffix)) return "to read a configuration file, use --config-file";
+  if (const std::string command = nearest(word, {"gateway", "migrate", "plugin"}); !command.empty())
+    return "did you mean `quorate " + command + "`? A command comes before the flags";
   return "flags begin with --, and lists have no spaces; see quorate --help";
 }
 
