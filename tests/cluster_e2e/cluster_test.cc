@@ -48,6 +48,22 @@ TEST(Cluster, MembersOfDifferentKinds) {
   EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
 }
 
+TEST(Cluster, TheThreeDurableEnginesHaveEqualHashes) {
+  Cluster cluster(quorate(), {{{}, "storage-rocksdb"}, {{}, "storage-leveldb"}, {{}, "storage-lmdb"}});
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  Load load(cluster.endpoints());
+  for (size_t i = 0; i < cluster.size(); ++i) {
+    ASSERT_TRUE(load.progress(200)) << cluster.log();
+    cluster[i].kill9();
+    ASSERT_TRUE(load.progress(200)) << cluster.name(i) << " was killed\n" << cluster.log();
+    ASSERT_TRUE(cluster.restart(i)) << cluster.log();
+  }
+  ASSERT_TRUE(cluster.move_leader(2).empty()) << cluster.log();
+  ASSERT_TRUE(load.progress(200)) << cluster.log();
+  load.stop();
+  EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
+}
+
 // Each member in turn, the leader too. Clients see nothing that does not mean "try again".
 TEST(Cluster, RollingRestart) {
   Cluster cluster(quorate(), std::vector<ServerSetup>(3));

@@ -80,7 +80,8 @@ TEST_P(KillLoop, LosesNothingAcknowledged) {
   EXPECT_EQ(server.stop(), 0) << server.log();
 }
 
-INSTANTIATE_TEST_SUITE_P(Engines, KillLoop, testing::Values("storage-rocksdb", "storage-leveldb"),
+INSTANTIATE_TEST_SUITE_P(Engines, KillLoop,
+                         testing::Values("storage-rocksdb", "storage-leveldb", "storage-lmdb"),
                          [](const auto& info) { return info.param.substr(sizeof "storage-" - 1); });
 
 // ---- Ordinary ends and starts
