@@ -1,0 +1,35 @@
+find_package(OpenSSL 3 REQUIRED)
+find_package(nlohmann_json 3 REQUIRED)
+find_library(QUORATE_BENCH_NGHTTP2 nghttp2 REQUIRED)
+find_file(QUORATE_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED)
+
+# The library holds everything but main(), for the tests.
+file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
+list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
+add_library(quorate_bench STATIC ${sources})
+target_compile_definitions(quorate_bench PRIVATE
+  QUORATE_VERSION="${PROJECT_VERSION}" QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
+# In every build: the client shares its cores with the server that it measures.
+target_compile_options(quorate_bench PRIVATE -O2)
+# gcc 12 sees overlapping copies in a string's operator+ and assign (its bug 105651).
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+  target_compile_options(quorate_bench PRIVATE -Wno-restrict)
+endif()
+target_link_libraries(quorate_bench PRIVATE OpenSSL::SSL nlohmann_json::nlohmann_json ${QUORATE_BENCH_NGHTTP2})
+
+# The assembler embeds the report's page and Chart.js. Their hashes tell a compiler cache when they change.
+set(page ${CMAKE_CURRENT_SOURCE_DIR}/report.html)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page} ${QUORATE_CHART_JS})
+file(MD5 ${page} page_hash)
+file(MD5 ${QUORATE_CHART_JS} chart_hash)
+set_property(SOURCE embedded.cc PROPERTY COMPILE_DEFINITIONS QUORATE_REPORT_PAGE="${page}"
+  QUORATE_CHART_JS="${QUORATE_CHART_JS}" QUORATE_EMBEDDED_HASH="${page_hash}${chart_hash}")
+
+add_executable(quorate-bench main.cc)
+target_compile_definitions(quorate-bench PRIVATE QUORATE_VERSION="${PROJECT_VERSION}")
+target_link_libraries(quorate-bench PRIVATE quorate_bench)
+target_link_options(quorate-bench PRIVATE -Wl,--disable-new-dtags)
+set_target_properties(quorate-bench PROPERTIES
+  BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/quorate/deps")
+add_dependencies(quorate_tools quorate-bench)
+install(TARGETS quorate-bench RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

@@ -1,0 +1,276 @@
+#include "cluster.h"
+
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstring>
+#include <filesystem>
+#include <set>
+
+#include "proto.h"
+
+namespace quorate::bench {
+namespace {
+
+namespace fs = std::filesystem;
+
+// From below the ephemeral range, where no outgoing connection takes a port before its server does.
+std::vector<int> free_ports(size_t count) {
+  const int ephemeral = atoi(read_file("/proc/sys/net/ipv4/ip_local_port_range").c_str());
+  const int limit = ephemeral > 11000 ? ephemeral : 32768;
+  Random random(now_ns() ^ getpid());
+  std::set<int> ports;
+  for (int attempt = 0; ports.size() < count; ++attempt) {
+    if (attempt == 10000) throw Failure("no free port on 127.0.0.1");
+    const int port = 10000 + static_cast<int>(random.below(limit - 10000));
+    const sockaddr_in address{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) ports.insert(port);
+    close(fd);
+  }
+  return {ports.begin(), ports.end()};
+}
+
+std::string tail_of(const std::string& log) {
+  const std::vector<std::string> lines = split(read_file(log), '\n');
+  std::string tail;
+  for (size_t i = lines.size() - std::min<size_t>(lines.size(), 5); i < lines.size(); ++i)
+    tail.append("\n    ").append(printable(lines[i].substr(0, 400)));
+  return tail;
+}
+
+uint64_t proc_number(pid_t pid, const char* file, const char* field) {
+  return std::strtoull(field_of(read_file(format("/proc/%d/%s", pid, file)), field).c_str(), nullptr, 10);
+}
+
+}  // namespace
+
+ScratchDirectory::ScratchDirectory(const std::string& parent)
+    : path_(fs::absolute(parent) / ("quorate-bench-" + std::string(6, 'X'))) {
+  if (mkdtemp(path_.data()) == nullptr)
+    throw Failure(format("cannot create a directory in %s: %s", parent.c_str(), strerror(errno)));
+}
+
+ScratchDirectory::~ScratchDirectory() {
+  std::error_code error;
+  fs::remove_all(path_, error);
+  if (error) fprintf(stderr, "warning: cannot remove %s: %s\n", path_.c_str(), error.message().c_str());
+}
+
+Process::Process(const std::vector<std::string>& argv, const std::string& log) {
+  std::vector<char*> arguments, environment;
+  arguments.reserve(argv.size() + 1);
+  for (const std::string& word : argv) arguments.push_back(const_cast<char*>(word.c_str()));
+  arguments.push_back(nullptr);
+  // Variables such as ETCD_WAL_DIR would point the server at somebody's data.
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string_view variable = *entry;
+    const bool configures = variable.starts_with("ETCD_") || variable.starts_with("QUORATE_");
+    if (!configures || variable.starts_with("ETCD_UNSUPPORTED_ARCH=")) environment.push_back(*entry);
+  }
+  environment.push_back(nullptr);
+  const pid_t parent = getpid();
+  pid_ = fork();
+  if (pid_ < 0) throw Failure(format("fork: %s", strerror(errno)));
+  if (pid_ > 0) return;
+  setsid();  // Ctrl-C is for this program, which then cleans up in order
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  prctl(PR_SET_TIMERSLACK, 50'000);  // the kernel's default, not the client's
+  if (getppid() != parent) _exit(127);
+  std::signal(SIGPIPE, SIG_DFL);
+  const int output = open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+  dup2(output, STDOUT_FILENO);
+  dup2(output, STDERR_FILENO);
+  execvpe(arguments[0], arguments.data(), environment.data());
+  dprintf(STDERR_FILENO, "cannot run it: %s\n", strerror(errno));
+  _exit(127);
+}
+
+Process::~Process() {
+  if (ended_) return;
+  kill(-pid_, SIGKILL);
+  kill(pid_, SIGKILL);  // it may not have its own process group yet
+  while (waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) continue;
+}
+
+bool Process::running() {
+  if (!ended_) ended_ = waitpid(pid_, &status_, WNOHANG) == pid_;
+  return !ended_;
+}
+
+void Process::terminate() {
+  if (running()) kill(pid_, SIGTERM);
+}
+
+bool Process::wait(uint64_t timeout_ns) {
+  for (const uint64_t deadline = now_ns() + timeout_ns; running(); sleep_ns(5 * kMillisecond))
+    if (now_ns() > deadline) return false;
+  return true;
+}
+
+std::string Process::ending() const {
+  if (WIFSIGNALED(status_)) return format("was ended by signal %d", WTERMSIG(status_));
+  return format("exited with status %d", WEXITSTATUS(status_));
+}
+
+std::string output_of(const std::vector<std::string>& argv, const std::string& scratch) {
+  const ScratchDirectory directory(scratch);
+  const std::string log = directory.path() + "/output";
+  Process process(argv, log);
+  if (!process.wait(30 * kSecond))
+    throw Failure(format("%s %s does not end", argv[0].c_str(), argv[1].c_str()));
+  if (process.ending() != "exited with status 0")
+    throw Failure(format("%s %s:%s", argv[0].c_str(), process.ending().c_str(), tail_of(log).c_str()));
+  return read_file(log);
+}
+
+Cluster::Cluster(const Server& server, size_t members, bool tls, const std::string& parent)
+    : directory_(parent), members_(members) {
+  const std::string& root = directory_.path();
+  const std::vector<int> ports = free_ports(2 * members);
+  const auto peer_url = [&](size_t i) { return format("http://127.0.0.1:%d", ports[members + i]); };
+  std::string peers;
+  for (size_t i = 0; i < members; ++i)
+    peers += format("%sm%zu=%s", i == 0 ? "" : ",", i, peer_url(i).c_str());
+  std::vector<std::string> shared = {"--initial-cluster=" + peers, "--initial-cluster-state=new",
+                                     "--initial-cluster-token=" + fs::path(root).filename().string()};
+  if (tls) {
+    certificate_ = root + "/cert.pem";
+    write_certificate(certificate_, root + "/key.pem");
+    shared.insert(shared.end(), {"--cert-file=" + certificate_, "--key-file=" + root + "/key.pem"});
+  }
+  if (!server.plugins.empty()) {
+    write_file(root + "/plugins.toml", server.plugins);
+    chmod((root + "/plugins.toml").c_str(), 0600);  // whatever the umask: the loader checks it
+    shared.push_back("--plugins=" + root + "/plugins.toml");
+  }
+  for (size_t i = 0; i < members; ++i) {
+    Member& member = members_[i];
+    member.url = format("%s://127.0.0.1:%d", tls ? "https" : "http", ports[i]);
+    member.data = format("%s/m%zu", root.c_str(), i);
+    member.log = member.data + ".log";
+    member.argv = {server.binary,
+                   format("--name=m%zu", i),
+                   "--data-dir=" + member.data,
+                   "--listen-client-urls=" + member.url,
+                   "--advertise-client-urls=" + member.url,
+                   "--listen-peer-urls=" + peer_url(i),
+                   "--initial-advertise-peer-urls=" + peer_url(i)};
+    member.argv.insert(member.argv.end(), shared.begin(), shared.end());
+    member.argv.insert(member.argv.end(), server.flags.begin(), server.flags.end());
+  }
+}
+
+double Cluster::start(uint64_t timeout_ns) {
+  const uint64_t began = now_ns();
+  for (Member& member : members_) member.process = std::make_unique<Process>(member.argv, member.log);
+  std::string read;
+  RangeRequest{.key = kAllKeys}.append_to(read);
+  for (size_t ready = 0; ready < members_.size();) {
+    try {
+      Target probe = target({});
+      probe.endpoints = {probe.endpoints[ready]};
+      probe.leader_only = false;
+      probe.timeout = probe.dial_timeout = 2 * kSecond;
+      Session(probe).call(Method::kRange, read);
+      ++ready;
+    } catch (const Failure& failure) {
+      check_alive();
+      if (now_ns() > began + timeout_ns) {
+        throw Failure(format("the server did not start in %g s: %s%s", to_seconds(timeout_ns), failure.what(),
+                             tail_of(members_[ready].log).c_str()));
+      }
+      sleep_ns(3 * kMillisecond);
+    }
+  }
+  return to_seconds(now_ns() - began);
+}
+
+void Cluster::stop(uint64_t timeout_ns) {
+  check_alive();
+  for (Member& member : members_) member.process->terminate();
+  for (Member& member : members_)
+    if (!member.process->wait(timeout_ns))
+      throw Failure(format("the server still runs %g s after SIGTERM", to_seconds(timeout_ns)));
+}
+
+void Cluster::settle(uint64_t timeout_ns) {
+  constexpr uint64_t kStep = 200 * kMillisecond;
+  for (const uint64_t deadline = now_ns() + timeout_ns; now_ns() < deadline;) {
+    const uint64_t cpu = cpu_ns(), written = written_bytes();
+    sleep_ns(kStep);
+    if (cpu_ns() - cpu < members_.size() * kStep / 20 && written_bytes() < written + (1 << 20)) return;
+  }
+}
+
+void Cluster::check_alive() {
+  for (Member& member : members_)
+    if (!member.process->running())
+      throw Failure(
+          format("the server %s:%s", member.process->ending().c_str(), tail_of(member.log).c_str()));
+}
+
+Target Cluster::target(Target options) const {
+  for (const Member& member : members_) options.endpoints.emplace_back(member.url, false);
+  options.tls.cacert = certificate_;
+  options.leader_only = members_.size() > 1;
+  return options;
+}
+
+uint64_t Cluster::cpu_ns() const {
+  uint64_t sum = 0;
+  for (const Member& member : members_) {
+    clockid_t clock = 0;
+    if (clock_getcpuclockid(member.process->pid(), &clock) != 0) throw Failure("the server has ended");
+    sum += clock_ns(clock);
+  }
+  return sum;
+}
+
+uint64_t Cluster::memory_bytes(const char* field) const {
+  uint64_t sum = 0;
+  for (const Member& member : members_) sum += proc_number(member.process->pid(), "status", field) << 10;
+  return sum;
+}
+
+uint64_t Cluster::written_bytes() const {
+  uint64_t sum = 0;
+  for (const Member& member : members_) sum += proc_number(member.process->pid(), "io", "write_bytes");
+  return sum;
+}
+
+std::optional<uint64_t> Cluster::device_written_bytes() const {
+  const int fd = open(directory_.path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return {};
+  struct stat status {};
+  fstat(fd, &status);
+  const std::string path = format("/sys/dev/block/%u:%u/stat", major(status.st_dev), minor(status.st_dev));
+  if (access(path.c_str(), R_OK) == 0) syncfs(fd);
+  close(fd);
+  const std::vector<std::string> fields = split(read_file(path), ' ');
+  if (fields.size() < 7) return {};
+  return std::strtoull(fields[6].c_str(), nullptr, 10) * 512;
+}
+
+uint64_t Cluster::disk_bytes() const {
+  uint64_t sum = 0;
+  for (const Member& member : members_) {
+    std::error_code error;  // the server deletes files meanwhile
+    for (fs::recursive_directory_iterator entry(member.data, error), end; entry != end;
+         entry.increment(error)) {
+      struct stat status {};
+      if (lstat(entry->path().c_str(), &status) == 0) sum += status.st_blocks * 512;
+    }
+  }
+  return sum;
+}
+
+}  // namespace quorate::bench

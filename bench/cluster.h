@@ -1,0 +1,91 @@
+// Server processes on loopback ports, started and measured by `compare`.
+#pragma once
+
+#include <sys/types.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "session.h"
+
+namespace quorate::bench {
+
+// A new directory with a random name, removed with its contents. Nothing else is ever deleted.
+class ScratchDirectory {
+ public:
+  explicit ScratchDirectory(const std::string& parent);
+  ~ScratchDirectory();
+  ScratchDirectory(const ScratchDirectory&) = delete;
+  ScratchDirectory& operator=(const ScratchDirectory&) = delete;
+  const std::string& path() const { return path_; }
+
+ private:
+  std::string path_;
+};
+
+// A child process with its output in a file. It is killed by the destructor, or when this process dies.
+class Process {
+ public:
+  Process(const std::vector<std::string>& argv, const std::string& log);
+  ~Process();
+  Process(const Process&) = delete;
+  Process& operator=(const Process&) = delete;
+
+  pid_t pid() const { return pid_; }
+  bool running();
+  void terminate();
+  bool wait(uint64_t timeout_ns);
+  std::string ending() const;  // once it has ended: "exited with status 1"
+
+ private:
+  pid_t pid_;
+  bool ended_ = false;
+  int status_ = 0;
+};
+
+// What a short command prints. Throws Failure unless it succeeds.
+std::string output_of(const std::vector<std::string>& argv, const std::string& scratch);
+
+// One of the things that are compared.
+struct Server {
+  std::string name, binary, version;
+  std::vector<std::string> flags;
+  std::string plugins;  // the text of plugins.toml; empty for etcd
+};
+
+class Cluster {
+ public:
+  Cluster(const Server& server, size_t members, bool tls, const std::string& parent);
+
+  // Returns the seconds until every member has answered a linearizable read.
+  double start(uint64_t timeout_ns);
+  void stop(uint64_t timeout_ns);
+  // Waits for background work such as flushes and compactions, at most this long.
+  void settle(uint64_t timeout_ns);
+  // Throws Failure with the end of its log if a member has ended.
+  void check_alive();
+  // `options` with the endpoints filled in, for load on the leader.
+  Target target(Target options) const;
+
+  // Sums over all members.
+  uint64_t cpu_ns() const;
+  uint64_t memory_bytes(const char* field) const;  // of /proc/PID/status
+  uint64_t written_bytes() const;
+  uint64_t disk_bytes() const;
+  // What the block device under the data has written for anybody, after a sync. Empty if there is none.
+  std::optional<uint64_t> device_written_bytes() const;
+
+ private:
+  struct Member {
+    std::string url, data, log;
+    std::vector<std::string> argv;
+    std::unique_ptr<Process> process;
+  };
+
+  ScratchDirectory directory_;  // before members_: they must end before it is removed
+  std::string certificate_;
+  std::vector<Member> members_;
+};
+
+}  // namespace quorate::bench

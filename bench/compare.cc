@@ -1,0 +1,427 @@
+#include "compare.h"
+
+#include <linux/magic.h>
+#include <sched.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "json_output.h"
+#include "load.h"
+#include "proto.h"
+#include "servers.h"
+#include "workloads.h"
+
+namespace quorate::bench {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* kDefaultWorkloads = "put,get,overwrite-4k,ycsb-a,ycsb-e,kubernetes";
+constexpr uint64_t kStartTimeout = 600 * kSecond;
+constexpr double kMebibyte = 1 << 20;
+
+const std::vector<NamedWorkload>& named_workloads() {
+  const auto put = [](const char* flags) {
+    return format("put --key-space-size=1000000 --val-size=256 %s", flags);
+  };
+  const auto get = [](const char* keys) {
+    return format("get --keys=%s --prefix= --conns=100 --clients=100", keys);
+  };
+  const auto ycsb = [](char mix, const char* description) {
+    return NamedWorkload{format("ycsb-%c", mix),
+                         format("YCSB %c on 100,000 keys: %s", toupper(mix), description),
+                         format("ycsb %c --conns=10 --clients=100", mix)};
+  };
+  static const std::vector<NamedWorkload> workloads = {
+      {"put", "256-byte puts from 100 clients", put("--conns=100 --clients=100")},
+      {"put-1", "256-byte puts from one client", put("--conns=1 --clients=1")},
+      {"put-rate", "256-byte puts at a fixed 1,000 a second", put("--conns=10 --clients=1000 --rate=1000")},
+      {"put-tls", "256-byte puts from 100 clients over TLS", put("--conns=100 --clients=100 --tls")},
+      {"put-json", "256-byte puts from 100 clients over JSON", put("--clients=100 --protocol=json")},
+      {"put-100k", "100 kB puts from 16 clients",
+       "put --key-space-size=2000 --val-size=100000 --conns=4 --clients=16"},
+      {"overwrite-4k", "4 KiB overwrites of 20,000 keys, 100 in flight, compacted every 2 s",
+       "put --preload --key-space-size=20000 --val-size=4096 --conns=10 --clients=100 --compact-interval=2s "
+       "--warmup=1s --duration=6s"},
+      {"get", "Point reads of 100,000 keys from 100 clients", get("100000")},
+      {"get-1m", "Point reads of 1 million keys from 100 clients", get("1000000")},
+      {"get-10m", "Point reads of 10 million keys from 100 clients", get("10000000")},
+      {"list-4k", "Pages of 500 values of 4 KiB, from 600 MB",
+       "list --keys=150000 --val-size=4096 --limit=500 --conns=4 --clients=4"},
+      {"watch-latency", "Events for 100 watchers on 10 connections, at 500 puts a second",
+       "watch-latency --conns=10 --streams=100 --watchers-per-stream=1 --clients=100 --put-rate=500 "
+       "--val-size=256"},
+      {"lease-expiry", "100,000 leases that expire together, beside 1,000 puts a second",
+       "lease-expiry --leases=100000 --conns=10 --clients=1000"},
+      {"kubernetes", "A Kubernetes-like mix on 30,000 pods: 60,000 operations",
+       "kubernetes --pods=30000 --nodes=1000 --total=60000 --compact-every=25000 --compact-index-delta=20000 "
+       "--conns=4 --clients=100"},
+      ycsb('a', "50 % reads, 50 % updates"),
+      ycsb('b', "95 % reads, 5 % updates"),
+      ycsb('c', "reads"),
+      ycsb('d', "95 % reads of recent keys, 5 % inserts"),
+      ycsb('e', "95 % scans, 5 % inserts"),
+      ycsb('f', "50 % reads, 50 % read-modify-write"),
+  };
+  return workloads;
+}
+
+std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
+  std::vector<NamedWorkload> chosen;
+  if (arguments.given("workloads") || !arguments.given("custom")) {
+    for (const std::string& name : split(arguments.text("workloads"), ',')) {
+      const size_t before = chosen.size();
+      for (const NamedWorkload& workload : named_workloads())
+        if (workload.name == name || name == "all") chosen.push_back(workload);
+      if (chosen.size() == before) throw UsageError(format("unknown workload '%s'", name.c_str()));
+    }
+  }
+  for (const std::string& text : arguments.all("custom")) {
+    const size_t equals = text.find('=');
+    if (equals == 0 || equals == std::string::npos || text.find(" --") < equals)
+      throw UsageError("--custom takes NAME=COMMAND, as in --custom='big=put --val-size=65536'");
+    chosen.push_back({text.substr(0, equals), text.substr(equals + 1), text.substr(equals + 1)});
+  }
+  if (chosen.empty()) throw UsageError("--workloads is empty");
+  return chosen;
+}
+
+// A workload's own command line, with what the flags of `compare` add to it.
+struct Plan {
+  Plan(const NamedWorkload& workload, const Arguments& compare, size_t round)
+      : arguments(parse(workload, round)) {
+    for (const char* flag : {"keys", "key-space-size", "pods", "nodes", "leases", "total", "put-total",
+                             "compact-every", "compact-index-delta"})
+      arguments.scale(flag, compare.real("scale"));
+    shape = shape_of(arguments);
+    if (!arguments.has("duration") || arguments.given("total") || arguments.given("put-total")) return;
+    shape.total = 0;
+    if (compare.given("duration") || !arguments.given("duration"))
+      shape.duration = compare.duration("duration");
+    if (compare.given("warmup") || !arguments.given("warmup")) shape.warmup = compare.duration("warmup");
+  }
+
+  static Arguments parse(const NamedWorkload& workload, size_t round) {
+    static const std::vector<Command> commands = load_commands();
+    Flags flags = {{"tls", Flag::kSwitch, "false", ""}};
+    for (const Flag& flag : connection_flags())
+      for (const char* name : {"conns", "clients", "protocol", "dial-timeout", "timeout", "seed"})
+        if (flag.name == name) flags.push_back(flag);
+    std::vector<std::string> words = split(workload.command, ' ');
+    words.insert(words.begin(), format("--seed=%zu", round + 1));
+    Arguments parsed(words, commands, flags);
+    if (parsed.help || parsed.version) throw UsageError("--custom needs a load command");
+    return parsed;
+  }
+
+  Arguments arguments;
+  LoadShape shape;
+};
+
+// Measures one workload on a new cluster.
+class Trial {
+ public:
+  Trial(const Plan& plan, const Arguments& compare, const Server& server, const std::string& scratch)
+      : plan_(plan),
+        members_(compare.number("members")),
+        settle_(compare.duration("settle")),
+        restarts_(compare.on("restart") && plan.arguments.command->name != "lease-expiry"),
+        workload_(plan.arguments.command->make_workload(plan.arguments)),
+        cluster_(server, members_, plan.arguments.on("tls"), scratch) {}
+
+  void run(Sample& sample) {
+    cluster_.start(kStartTimeout);
+    try {
+      measure(sample);
+    } catch (const Failure&) {
+      sleep_ns(100 * kMillisecond);  // a crash closes the connections before the process has ended
+      cluster_.check_alive();
+      throw;
+    }
+    sample.figures = std::move(figures_);
+  }
+
+ private:
+  // Preparation and checks always use gRPC.
+  Session helper_session() const { return Session(cluster_.target({.timeout = kStartTimeout})); }
+  void add(const char* id, const char* label, double value) { figures_.push_back({id, label, value}); }
+
+  uint64_t count_keys() const {
+    std::string request;
+    RangeRequest{.key = kAllKeys, .end = kAllKeys, .count_only = true}.append_to(request);
+    return number_of(helper_session().call(Method::kRange, request), 4);
+  }
+
+  double restart() {
+    const uint64_t keys = count_keys();
+    cluster_.stop(kStartTimeout);
+    const double seconds = cluster_.start(kStartTimeout);
+    if (const uint64_t after = count_keys(); after != keys)
+      throw Failure(format("%lu keys before the restart, but %lu after it", keys, after));
+    return seconds;
+  }
+
+  void measure(Sample& sample) {
+    {
+      Session session = helper_session();
+      workload_->preload(session, false);
+    }
+    if (workload_->puts > 0) cluster_.settle(settle_);
+    // Reads follow the restart: they then depend neither on what the preload left in memory, nor on its
+    // backlog.
+    const std::string& command = plan_.arguments.command->name;
+    const bool restarts_first = restarts_ && (command == "get" || command == "list");
+    double restart_seconds = 0;
+    if (restarts_first) {
+      restart_seconds = restart();
+      cluster_.settle(settle_);
+    }
+
+    const std::optional<uint64_t> device_before = cluster_.device_written_bytes();
+    const uint64_t written_before = cluster_.written_bytes(), put_before = workload_->put_bytes;
+    const Result result = load();
+    add_load_figures(result);
+    add("memory_mib", "Memory, MiB", cluster_.memory_bytes("RssAnon") / kMebibyte / members_);
+    add("peak_rss_mib", "Peak RSS, MiB", cluster_.memory_bytes("VmHWM") / kMebibyte / members_);
+    cluster_.settle(settle_);
+    const double written = cluster_.written_bytes() - written_before, disk = cluster_.disk_bytes();
+    if (const uint64_t put = workload_->put_bytes - put_before; put > 0 && written > 0) {
+      // The device's count includes other programs. The process's count rounds up to whole cached folios.
+      const double device =
+          device_before ? cluster_.device_written_bytes().value_or(0) - *device_before : written;
+      add("write_amplification", "Write amplification", device / members_ / put);
+      add("process_write_amplification", "Write amplification, by process", written / members_ / put);
+    }
+    add("disk_mib", "Disk, MiB", disk / kMebibyte / members_);
+    // With less data, the figure shows only the size of preallocated files.
+    if (const uint64_t live = workload_->live_bytes(count_keys()); live >= 1 << 20)
+      add("space_amplification", "Space amplification", disk / members_ / live);
+    if (restarts_) add("restart_s", "Restart, s", restarts_first ? restart_seconds : restart());
+    cluster_.check_alive();
+    sample.timeline = result.timeline;
+    sample.warnings = result.warnings;
+  }
+
+  Result load() {
+    LoadShape shape = plan_.shape;
+    shape.server_cpu = [this] { return cluster_.cpu_ns(); };
+    Session session(cluster_.target(target_options(plan_.arguments)));
+    Result result = bench::run(session, *workload_, shape);
+    if (!result.errors.empty()) {
+      const auto& [error, count] = *result.errors.begin();
+      throw Failure(format("%lu times: %s", count, error.c_str()));
+    }
+    if (result.latency.count() == 0) throw Failure("no operation was measured; raise --duration");
+    return result;
+  }
+
+  void add_load_figures(const Result& result) {
+    figures_ = result.figures;
+    add("ops_per_s", "Operations/s", result.rate());
+    add("p50_ms", "Latency p50, ms", result.latency.quantile(0.5) / 1e6);
+    add("p99_ms", "Latency p99, ms", result.latency.quantile(0.99) / 1e6);
+    add("p999_ms", "Latency p99.9, ms", result.latency.quantile(0.999) / 1e6);
+    add("longest_stall_ms", "Longest stall, ms", result.longest_stall / 1e6);
+    add("server_cpu_us", "Server CPU, us/op", result.per_operation_us(result.server_cpu));
+    add("client_cpu_us", "Client CPU, us/op", result.per_operation_us(result.client_cpu));
+  }
+
+  const Plan& plan_;
+  const size_t members_;
+  const uint64_t settle_;
+  const bool restarts_;
+  const std::unique_ptr<Workload> workload_;
+  Cluster cluster_;
+  std::vector<Figure> figures_;
+};
+
+// Sets the rate of get-10m against that of get-1m on the same server in the same round.
+void add_scaling(const Comparison& comparison, Sample& sample) {
+  const auto rate = [](const Sample& of) {
+    for (const Figure& figure : of.figures)
+      if (figure.id == "ops_per_s") return figure.value;
+    return 0.0;
+  };
+  if (comparison.workloads[sample.workload].name != "get-10m" || rate(sample) == 0) return;
+  for (const Sample& other : comparison.samples) {
+    if (comparison.workloads[other.workload].name == "get-1m" && other.server == sample.server &&
+        other.round == sample.round && rate(other) > 0)
+      return sample.figures.push_back(
+          {"rate_to_1m", "Rate / own rate in get-1m", rate(sample) / rate(other)});
+  }
+}
+
+std::string time_text(const char* pattern) {
+  const time_t now = time(nullptr);
+  tm parts{};
+  char text[64];
+  return {text, strftime(text, sizeof text, pattern, gmtime_r(&now, &parts))};
+}
+
+// The type and device of the file system that holds `path`.
+std::string file_system_of(const std::string& path) {
+  struct stat status {};
+  stat(path.c_str(), &status);
+  const std::string device = format("%u:%u", major(status.st_dev), minor(status.st_dev));
+  for (const std::string& line : split(read_file("/proc/self/mountinfo"), '\n')) {
+    const std::vector<std::string> fields = split(line, ' ');
+    const auto dash = std::find(fields.begin(), fields.end(), "-");
+    if (fields.end() - dash > 2 && fields[2] == device)
+      return format("%s on %s", dash[1].c_str(), dash[2].c_str());
+  }
+  return "unknown";
+}
+
+void describe_environment(Comparison& comparison, const std::vector<std::string>& command_line,
+                          const std::string& scratch) {
+  std::string command = "quorate-bench";
+  for (const std::string& word : command_line)
+    command += format(word.find(' ') == std::string::npos ? " %s" : " '%s'", word.c_str());
+  utsname system{};
+  uname(&system);
+  cpu_set_t cpus;
+  CPU_ZERO(&cpus);
+  sched_getaffinity(0, sizeof cpus, &cpus);
+  std::string release = field_of(read_file("/etc/os-release"), "PRETTY_NAME=");
+  std::erase(release, '"');
+  comparison.environment = {{"command", command},
+                            {"quorate_bench", QUORATE_VERSION},
+                            {"started", time_text("%Y-%m-%dT%H:%M:%SZ")},
+                            {"cpu", field_of(read_file("/proc/cpuinfo"), "model name")},
+                            {"cpus", std::to_string(CPU_COUNT(&cpus))},
+                            {"memory", field_of(read_file("/proc/meminfo"), "MemTotal")},
+                            {"system", release},
+                            {"kernel", format("%s %s %s", system.sysname, system.release, system.machine)},
+                            {"file_system", file_system_of(scratch)},
+                            {"load_average", read_file("/proc/loadavg").substr(0, 4)}};
+  struct statfs volume {};
+  if (statfs(scratch.c_str(), &volume) == 0 && (volume.f_type == TMPFS_MAGIC || volume.f_type == RAMFS_MAGIC))
+    comparison.warnings.emplace_back(
+        "the work directory is on a tmpfs, where fsync is free; set --work-dir to a disk");
+}
+
+// Refuses a directory with contents, so that no file is overwritten.
+std::string results_directory(const Arguments& arguments) {
+  std::string path =
+      arguments.given("out") ? arguments.text("out") : time_text("quorate-bench-%Y%m%d-%H%M%S");
+  std::error_code error;
+  if (!fs::create_directories(path, error) && !error && !fs::is_empty(path, error))
+    throw UsageError(format("%s is not empty; give --out a new directory", path.c_str()));
+  if (error || access(path.c_str(), W_OK) != 0)
+    throw Failure(format("cannot write to the directory '%s'; check --out", path.c_str()));
+  return path;
+}
+
+void run_rounds(Comparison& comparison, const Arguments& arguments, const std::string& scratch) {
+  const size_t servers = comparison.servers.size();
+  const size_t total = comparison.rounds * comparison.workloads.size() * servers;
+  for (size_t i = 0; i < total; ++i) {
+    Sample sample{i / servers % comparison.workloads.size(), i % servers,
+                  i / servers / comparison.workloads.size()};
+    // Every other round runs backwards, which cancels a steady drift of the machine's speed.
+    if (sample.round % 2 == 1) sample.server = servers - 1 - sample.server;
+    const NamedWorkload& workload = comparison.workloads[sample.workload];
+    const Server& server = comparison.servers[sample.server];
+    fprintf(stderr, "[%zu/%zu] round %zu, %s, %s\n", i + 1, total, sample.round + 1, workload.name.c_str(),
+            server.name.c_str());
+    try {
+      const Plan plan(workload, arguments, sample.round);
+      Trial(plan, arguments, server, scratch).run(sample);
+    } catch (const Failure& failure) {
+      sample.error = failure.what();
+      fprintf(stderr, "error: %s\n", failure.what());
+    }
+    comparison.samples.push_back(std::move(sample));
+  }
+}
+
+}  // namespace
+
+Command compare_command() {
+  return {
+      "compare",
+      "",
+      "Start clusters, run the same workloads on each, and write a report",
+      0,
+      0,
+      {{"engines", Flag::kRepeated, "",
+        "Engines, separated by commas, each NAME or NAME:OPTION=VALUE:...; by default all durable ones"},
+       {"transports", Flag::kRepeated, "", "Transports between members, in the same form: grpc, tcp"},
+       {"etcd", Flag::kRepeated, "", "[LABEL=]PATH of an etcd to compare with; ratios are then to it"},
+       {"quorate", Flag::kRepeated, "", "[LABEL=]PATH of a server; by default the one beside this program"},
+       {"members", Flag::kPositive, "1", "Members of each cluster; the load goes to the leader"},
+       {"no-cache", Flag::kSwitch, "false",
+        "Turn Quorate's record cache off, so that reads reach the engine"},
+       {"server-flag", Flag::kRepeated, "",
+        "A flag for all servers, as in --server-flag=--snapshot-count=500"},
+       {"quorate-flag", Flag::kRepeated, "", "A flag for Quorate only"},
+       {"etcd-flag", Flag::kRepeated, "", "A flag for etcd only"},
+       {"workloads", Flag::kText, kDefaultWorkloads, "Names from the list below, or all"},
+       {"custom", Flag::kRepeated, "", "NAME=COMMAND: a load command with its flags; --tls turns TLS on"},
+       {"rounds", Flag::kPositive, "3", "How often each workload runs on each server"},
+       {"duration", Flag::kDuration, "2s", "Measured time of each workload that has no fixed total"},
+       {"warmup", Flag::kDuration, "500ms", "Time under load before that"},
+       {"scale", Flag::kReal, "1", "Multiplies the numbers of keys, pods and leases, and fixed totals"},
+       {"settle", Flag::kDuration, "5s", "Longest wait for background work after the preload and the load"},
+       {"restart", Flag::kSwitch, "true", "With =false: do not restart the servers"},
+       {"work-dir", Flag::kText, "/var/tmp", "The servers' data goes into a temporary directory in it"},
+       {"out", Flag::kText, "",
+        "A new or empty directory for the results; by default quorate-bench-DATE-TIME"}},
+      {}};
+}
+
+std::string describe_named_workloads() {
+  std::string out;
+  for (const NamedWorkload& workload : named_workloads())
+    out += format("  %-15s %s\n%18s%s\n", workload.name.c_str(), workload.description.c_str(), "",
+                  workload.command.c_str());
+  return out;
+}
+
+int run_compare(const Arguments& arguments, const std::vector<std::string>& command_line) {
+  Comparison comparison;
+  comparison.rounds = arguments.number("rounds");
+  comparison.members = arguments.number("members");
+  if (comparison.members > 15 || comparison.rounds > 10000)
+    throw UsageError("--members must be at most 15, and --rounds at most 10000");
+  if (arguments.duration("duration") == 0) throw UsageError("--duration must be more than 0");
+  comparison.workloads = workloads_of(arguments);
+  for (const NamedWorkload& workload : comparison.workloads) {  // so that no usage error comes late
+    const Plan plan(workload, arguments, 0);
+    plan.arguments.command->make_workload(plan.arguments);
+    target_options(plan.arguments);
+  }
+  const ScratchDirectory scratch(arguments.text("work-dir"));
+  comparison.servers = servers_of(arguments, scratch.path());
+  const std::string out = results_directory(arguments);
+  describe_environment(comparison, command_line, scratch.path());
+  if (arguments.given("transports") && comparison.members == 1)
+    comparison.warnings.emplace_back("a single member uses no transport between members; add --members=3");
+  for (const std::string& warning : comparison.warnings) fprintf(stderr, "warning: %s\n", warning.c_str());
+
+  int status = 0;
+  try {
+    run_rounds(comparison, arguments, scratch.path());
+  } catch (const Interrupted& interrupted) {
+    status = 128 + interrupted.signal;
+    comparison.warnings.emplace_back("the comparison was interrupted, so some runs are missing");
+    fprintf(stderr, "\nwarning: %s\n", comparison.warnings.back().c_str());
+  }
+  for (Sample& sample : comparison.samples) {
+    add_scaling(comparison, sample);
+    if (!sample.error.empty() && status == 0) status = 1;
+  }
+  printf("\n%s", comparison.text().c_str());
+  write_file(out + "/results.csv", comparison.csv());
+  write_file(out + "/manifest.json", manifest_json(comparison));
+  write_file(out + "/report.html", report_html(comparison));
+  printf("\nWrote report.html, results.csv and manifest.json to %s\n", out.c_str());
+  return status;
+}
+
+}  // namespace quorate::bench

@@ -1,0 +1,122 @@
+#include "comparison.h"
+
+namespace quorate::bench {
+namespace {
+
+std::optional<Spread> spread_of(std::vector<double> values) {
+  if (values.empty()) return {};
+  std::sort(values.begin(), values.end());
+  return Spread{(values[(values.size() - 1) / 2] + values[values.size() / 2]) / 2, values.front(),
+                values.back()};
+}
+
+// Three significant digits, without an exponent.
+std::string rounded(double value) {
+  if (value == 0) return "0";
+  return format("%.*f", std::clamp(2 - static_cast<int>(std::floor(std::log10(std::abs(value)))), 0, 5),
+                value);
+}
+
+std::string with_range(const std::optional<Spread>& spread, const char* unit) {
+  if (!spread) return "-";
+  std::string text = rounded(spread->median) + unit;
+  if (spread->min != spread->max)
+    text += format(" (%s-%s)", rounded(spread->min).c_str(), rounded(spread->max).c_str());
+  return text;
+}
+
+std::string aligned(const std::vector<std::vector<std::string>>& table) {
+  std::vector<size_t> widths(table[0].size());
+  for (const auto& cells : table)
+    for (size_t i = 0; i < cells.size(); ++i) widths[i] = std::max(widths[i], cells[i].size());
+  std::string out;
+  for (const auto& cells : table) {
+    for (size_t i = 0; i < cells.size(); ++i) {
+      out.append("  ").append(cells[i]);
+      if (i + 1 < cells.size()) out.append(widths[i] - cells[i].size(), ' ');
+    }
+    out += '\n';
+  }
+  return out;
+}
+
+// Quoted, and never a formula for a spreadsheet.
+std::string csv_text(std::string_view text) {
+  std::string out = text.find_first_of("=+-@\t\r") == 0 ? "\"'" : "\"";
+  for (const char c : text) out.append(c == '"' ? 2 : 1, c);
+  return out + '"';
+}
+
+}  // namespace
+
+std::vector<Row> Comparison::rows(size_t workload) const {
+  std::vector<Row> rows;
+  std::map<std::string, std::vector<std::map<size_t, double>>> values;  // by figure, server and round
+  for (const Sample& sample : samples) {
+    if (sample.workload != workload) continue;
+    for (const Figure& figure : sample.figures) {
+      const auto [entry, added] = values.try_emplace(figure.id, servers.size());
+      if (added) rows.push_back({figure.id, figure.label, {}, {}});
+      entry->second[sample.server][sample.round] = figure.value;
+    }
+  }
+  for (Row& row : rows) {
+    const std::map<size_t, double>& baseline = values[row.id][0];
+    for (const std::map<size_t, double>& by_round : values[row.id]) {
+      std::vector<double> own, ratios;
+      for (const auto& [round, value] : by_round) {
+        own.push_back(value);
+        const auto base = baseline.find(round);
+        if (&by_round != &baseline && base != baseline.end() && base->second > 0)
+          ratios.push_back(value / base->second);
+      }
+      row.values.push_back(spread_of(own));
+      row.ratios.push_back(spread_of(ratios));
+    }
+  }
+  return rows;
+}
+
+std::string Comparison::text() const {
+  std::string out = format("Median (lowest-highest) of %zu round(s), %zu member(s). Ratios are to %s.\n",
+                           rounds, members, servers[0].name.c_str());
+  for (size_t workload = 0; workload < workloads.size(); ++workload) {
+    std::vector<std::vector<std::string>> table = {{""}};
+    for (size_t server = 0; server < servers.size(); ++server) {
+      table[0].push_back(servers[server].name);
+      if (server > 0) table[0].emplace_back("ratio");
+    }
+    for (const Row& row : rows(workload)) {
+      std::vector<std::string>& cells = table.emplace_back(1, row.label);
+      for (size_t server = 0; server < servers.size(); ++server) {
+        cells.push_back(with_range(row.values[server], ""));
+        if (server > 0) cells.push_back(with_range(row.ratios[server], "x"));
+      }
+    }
+    out += format("\n%s: %s\n", workloads[workload].name.c_str(), workloads[workload].description.c_str());
+    out += aligned(table);
+    for (const Sample& sample : samples) {
+      if (sample.workload != workload) continue;
+      const std::string where =
+          format("%s, round %zu", servers[sample.server].name.c_str(), sample.round + 1);
+      for (const std::string& warning : sample.warnings)
+        out += format("  warning: %s: %s\n", where.c_str(), warning.c_str());
+      if (!sample.error.empty()) out += format("  ERROR: %s: %s\n", where.c_str(), sample.error.c_str());
+    }
+  }
+  return out;
+}
+
+std::string Comparison::csv() const {
+  std::string out = "workload,server,round,figure,value\n";
+  for (const Sample& sample : samples) {
+    for (const Figure& figure : sample.figures) {
+      out += format("%s,%s,%zu,%s,%.10g\n", csv_text(workloads[sample.workload].name).c_str(),
+                    csv_text(servers[sample.server].name).c_str(), sample.round + 1, figure.id.c_str(),
+                    figure.value);
+    }
+  }
+  return out;
+}
+
+}  // namespace quorate::bench

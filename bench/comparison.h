@@ -1,0 +1,52 @@
+// The plan and the measurements of `compare`, and the tables made from them.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cluster.h"
+#include "result.h"
+
+namespace quorate::bench {
+
+struct NamedWorkload {
+  std::string name, description;
+  std::string command;  // a load command with its flags, separated by spaces
+};
+
+// One workload on one server in one round.
+struct Sample {
+  size_t workload, server, round;
+  std::vector<Figure> figures;
+  std::vector<Result::Interval> timeline;
+  std::vector<std::string> warnings;
+  std::string error;  // if not empty, there are no figures
+};
+
+struct Spread {
+  double median, min, max;
+};
+
+// One figure of one workload, by server.
+struct Row {
+  std::string id, label;
+  std::vector<std::optional<Spread>> values;
+  std::vector<std::optional<Spread>> ratios;  // to the first server, taken within each round
+};
+
+struct Comparison {
+  std::vector<std::pair<std::string, std::string>> environment;  // versions and hardware
+  std::vector<std::string> warnings;
+  std::vector<Server> servers;
+  std::vector<NamedWorkload> workloads;
+  size_t rounds = 0, members = 0;
+  std::vector<Sample> samples;
+
+  std::vector<Row> rows(size_t workload) const;
+  std::string text() const;
+  std::string csv() const;
+};
+
+}  // namespace quorate::bench

@@ -1,0 +1,181 @@
+#include "flags.h"
+
+#include <charconv>
+#include <optional>
+
+namespace quorate::bench {
+namespace {
+
+constexpr uint64_t kMaxCount = 1'000'000'000'000;
+constexpr uint64_t kMaxSize = 128 << 20;
+
+template <typename T>
+std::optional<T> parse(std::string_view text) {
+  T value{};
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), value);
+  return error == std::errc() && end == text.end() ? std::optional(value) : std::nullopt;
+}
+
+// As in Go: "1m30s", "250ms", "0".
+std::optional<uint64_t> parse_duration(std::string_view text) {
+  static const std::map<std::string_view, double> kUnits = {{"ns", 1e-9}, {"us", 1e-6}, {"ms", 1e-3},
+                                                            {"s", 1},     {"m", 60},    {"h", 3600}};
+  if (text == "0") return 0;
+  double seconds = 0;
+  do {
+    const size_t digits = std::min(text.find_first_not_of("0123456789."), text.size());
+    const size_t end = std::min(text.find_first_of("0123456789.", digits), text.size());
+    const std::optional<double> amount = parse<double>(text.substr(0, digits));
+    const auto unit = kUnits.find(text.substr(digits, end - digits));
+    if (!amount || unit == kUnits.end()) return {};
+    seconds += *amount * unit->second;
+    text.remove_prefix(end);
+  } while (!text.empty());
+  return seconds < 1e9 ? std::optional(to_ns(seconds)) : std::nullopt;
+}
+
+// What the value should have been, or null if it is valid.
+const char* expectation(Flag::Type type, const std::string& value) {
+  const uint64_t count = parse<uint64_t>(value).value_or(UINT64_MAX);
+  const double real = parse<double>(value).value_or(-1);
+  switch (type) {
+    case Flag::kSwitch:
+      return value == "true" || value == "false" ? nullptr : "true or false";
+    case Flag::kCount:
+      return count <= kMaxCount ? nullptr : "a whole number from 0 to 10^12";
+    case Flag::kPositive:
+      return count >= 1 && count <= kMaxCount ? nullptr : "a whole number from 1 to 10^12";
+    case Flag::kSize:
+      return count <= kMaxSize ? nullptr : "a number of bytes up to 134217728";
+    case Flag::kReal:
+      return real >= 0 && real <= 1e6 ? nullptr : "a number from 0 to 1000000";
+    case Flag::kDuration:
+      return parse_duration(value) ? nullptr : "a duration such as 500ms, 10s or 1m30s";
+    default:
+      return nullptr;
+  }
+}
+
+const Flag* find_flag(const Flags& flags, std::string_view name) {
+  for (const Flag& flag : flags)
+    if (flag.name == name) return &flag;
+  return nullptr;
+}
+
+// The index of the first word that is neither a flag nor a flag's value.
+size_t find_command(const std::vector<std::string>& words, const std::vector<Command>& commands,
+                    const Flags& connection_flags) {
+  size_t i = 0;
+  for (; i < words.size() && words[i].starts_with('-'); ++i) {
+    const std::string name = words[i].substr(std::min<size_t>(2, words[i].size()));
+    const Flag* flag = find_flag(connection_flags, name);
+    for (const Command& command : commands)
+      if (flag == nullptr) flag = find_flag(command.flags, name);
+    if (flag != nullptr && flag->type != Flag::kSwitch) ++i;
+  }
+  return i;
+}
+
+}  // namespace
+
+Arguments::Arguments(const std::vector<std::string>& words, const std::vector<Command>& commands,
+                     const Flags& connection_flags) {
+  for (const std::string& word : words) {
+    if (word == "--") break;
+    help = help || word == "--help" || word == "-h";
+    version = version || word == "--version";
+  }
+  size_t position = find_command(words, commands, connection_flags);
+  if (position < words.size() && words[position] == "help") {
+    help = true;
+    ++position;
+  }
+  for (const Command& candidate : commands)
+    if (position < words.size() && candidate.name == words[position]) command = &candidate;
+  if (help || version) return;
+  if (position >= words.size()) throw UsageError("no command given");
+  if (command == nullptr) throw UsageError(format("unknown command '%s'", words[position].c_str()));
+
+  Flags flags = command->flags;
+  if (command->make_workload) flags.insert(flags.end(), connection_flags.begin(), connection_flags.end());
+  for (const Flag& flag : flags) values_.emplace(flag.name, flag.fallback);
+  bool only_operands = false;
+  for (size_t i = 0; i < words.size(); ++i) {
+    const std::string& word = words[i];
+    if (i == position) continue;
+    if (only_operands || !word.starts_with('-')) {
+      operands.push_back(word);
+      continue;
+    }
+    only_operands = word == "--";
+    if (only_operands) continue;
+    const size_t equals = std::min(word.find('='), word.size());
+    const Flag* flag = word.starts_with("--") ? find_flag(flags, word.substr(2, equals - 2)) : nullptr;
+    if (flag == nullptr)
+      throw UsageError(format("%s has no flag %s", command->name.c_str(), word.substr(0, equals).c_str()));
+    if (equals < word.size())
+      set(*flag, word.substr(equals + 1));
+    else if (flag->type == Flag::kSwitch)
+      set(*flag, "true");
+    else if (++i < words.size())
+      set(*flag, words[i]);
+    else
+      throw UsageError(format("%s needs a value", word.c_str()));
+  }
+  if (operands.size() < command->min_operands)
+    throw UsageError(format("%s needs %s", command->name.c_str(), command->operands.c_str()));
+  if (operands.size() > command->max_operands)
+    throw UsageError(format("unexpected argument '%s'", operands[command->max_operands].c_str()));
+}
+
+void Arguments::set(const Flag& flag, const std::string& value) {
+  if (const char* expected = expectation(flag.type, value))
+    throw UsageError(format("--%s must be %s, not '%s'", flag.name.c_str(), expected, value.c_str()));
+  values_[flag.name] = value;
+  given_[flag.name].push_back(value);
+}
+
+std::vector<std::string> Arguments::all(const std::string& name) const {
+  return given(name) ? given_.at(name) : std::vector<std::string>();
+}
+
+bool Arguments::on(const std::string& name) const { return text(name) == "true"; }
+uint64_t Arguments::number(const std::string& name) const { return parse<uint64_t>(text(name)).value(); }
+double Arguments::real(const std::string& name) const { return parse<double>(text(name)).value(); }
+uint64_t Arguments::duration(const std::string& name) const { return parse_duration(text(name)).value(); }
+
+bool Arguments::choice(const std::string& name, std::string_view no, std::string_view yes) const {
+  if (text(name) == no || text(name) == yes) return text(name) == yes;
+  throw UsageError(format("--%s must be %s or %s, not '%s'", name.c_str(), std::string(no).c_str(),
+                          std::string(yes).c_str(), text(name).c_str()));
+}
+
+void Arguments::scale(const std::string& name, double factor) {
+  if (!has(name) || number(name) == 0) return;
+  values_[name] =
+      std::to_string(static_cast<uint64_t>(std::clamp<double>(number(name) * factor, 1, kMaxCount)));
+}
+
+std::string describe(const Flags& flags) {
+  constexpr const char* kValues[] = {"", "=N", "=N", "=X", "=TIME", "=BYTES", "=TEXT", "=TEXT"};
+  std::string out;
+  for (const Flag& flag : flags) {
+    const bool shown = !flag.fallback.empty() && flag.fallback != "0" && flag.type != Flag::kSwitch;
+    std::string line = format("  --%s%s", flag.name.c_str(), kValues[flag.type]);
+    std::string help = flag.help;
+    if (shown) help += format(" (default %s)", flag.fallback.c_str());
+    if (flag.type == Flag::kRepeated) help += " (may be repeated)";
+    line.resize(std::max<size_t>(line.size() + 1, 30), ' ');
+    for (const std::string& word : split(help, ' ')) {
+      if (line.size() + word.size() >= 100) {
+        out.append(line).append("\n");
+        line.assign(30, ' ');
+      }
+      line.append(" ").append(word);
+    }
+    out.append(line).append("\n");
+  }
+  return out;
+}
+
+}  // namespace quorate::bench

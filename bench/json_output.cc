@@ -1,0 +1,135 @@
+#include "json_output.h"
+
+#include <nlohmann/json.hpp>
+
+// From embedded.cc.
+extern "C" const char quorate_report_page[], quorate_chart_js[];
+
+namespace quorate::bench {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+std::string dump(const Json& json, int indent) {
+  return json.dump(indent, ' ', true, Json::error_handler_t::replace);
+}
+
+Json latency_json(const Histogram& latency) {
+  Json json;
+  json["count"] = latency.count();
+  json["min_ms"] = latency.min() / 1e6;
+  json["mean_ms"] = latency.mean() / 1e6;
+  json["p50_ms"] = latency.quantile(0.5) / 1e6;
+  json["p90_ms"] = latency.quantile(0.9) / 1e6;
+  json["p99_ms"] = latency.quantile(0.99) / 1e6;
+  json["p999_ms"] = latency.quantile(0.999) / 1e6;
+  json["max_ms"] = latency.max() / 1e6;
+  return json;
+}
+
+Json timeline_json(const std::vector<Result::Interval>& timeline) {
+  Json operations = Json::array(), latencies = Json::array(), json;
+  for (const Result::Interval& interval : timeline) {
+    operations.push_back(interval.operations);
+    latencies.push_back(interval.max_latency / 1e6);
+  }
+  json["interval_s"] = to_seconds(Result::kInterval);
+  json["operations"] = operations;
+  json["max_latency_ms"] = latencies;
+  return json;
+}
+
+Json spreads_json(const std::vector<std::optional<Spread>>& spreads) {
+  Json list = Json::array();
+  for (const std::optional<Spread>& spread : spreads) {
+    Json& json = list.emplace_back();
+    if (!spread) continue;
+    json["median"] = spread->median;
+    json["min"] = spread->min;
+    json["max"] = spread->max;
+  }
+  return list;
+}
+
+Json manifest(const Comparison& comparison, bool with_timelines) {
+  Json json;
+  for (const auto& [name, value] : comparison.environment) json["environment"][name] = value;
+  json["rounds"] = comparison.rounds;
+  json["members"] = comparison.members;
+  json["warnings"] = comparison.warnings;
+  for (const Server& server : comparison.servers) {
+    Json& entry = json["servers"].emplace_back();
+    entry["name"] = server.name;
+    entry["binary"] = server.binary;
+    entry["version"] = server.version;
+    entry["flags"] = server.flags;
+    entry["plugins_toml"] = server.plugins;
+  }
+  for (size_t i = 0; i < comparison.workloads.size(); ++i) {
+    Json figures = Json::array(), runs = Json::array();
+    for (const Row& row : comparison.rows(i)) {
+      Json& figure = figures.emplace_back();
+      figure["id"] = row.id;
+      figure["label"] = row.label;
+      figure["values"] = spreads_json(row.values);
+      figure["ratios"] = spreads_json(row.ratios);
+    }
+    for (const Sample& sample : comparison.samples) {
+      if (sample.workload != i) continue;
+      Json& run = runs.emplace_back();
+      run["server"] = sample.server;
+      run["round"] = sample.round + 1;
+      run["warnings"] = sample.warnings;
+      run["error"] = sample.error;
+      if (with_timelines) run["timeline"] = timeline_json(sample.timeline);
+    }
+    Json& entry = json["workloads"].emplace_back();
+    entry["name"] = comparison.workloads[i].name;
+    entry["description"] = comparison.workloads[i].description;
+    entry["command"] = comparison.workloads[i].command;
+    entry["figures"] = figures;
+    entry["runs"] = runs;
+  }
+  return json;
+}
+
+}  // namespace
+
+std::string result_json(const std::string& command, const Result& result) {
+  Json json;
+  json["command"] = command;
+  json["seconds"] = result.seconds;
+  json["operations"] = result.operations;
+  json["ops_per_s"] = result.rate();
+  json["latency"] = latency_json(result.latency);
+  for (const Result::Kind& kind : result.kinds)
+    if (kind.latency.count() > 0) json["by_operation"][kind.name] = latency_json(kind.latency);
+  json["longest_stall_ms"] = result.longest_stall / 1e6;
+  for (const Figure& figure : result.figures) json[figure.id] = figure.value;
+  json["client_cpu_us_per_op"] = result.per_operation_us(result.client_cpu);
+  json["client_busy"] = result.client_busy;
+  json["client_limited"] = result.client_limited;
+  json["warnings"] = result.warnings;
+  json["errors"] = Json::object();
+  for (const auto& [error, count] : result.errors) json["errors"][error] = count;
+  json["timeline"] = timeline_json(result.timeline);
+  return dump(json, -1);
+}
+
+std::string manifest_json(const Comparison& comparison) {
+  return dump(manifest(comparison, false), 2) + "\n";
+}
+
+std::string report_html(const Comparison& comparison) {
+  // Without a "<", no text can end the script element that holds the data.
+  std::string data;
+  for (const char c : dump(manifest(comparison, true), -1)) data += c == '<' ? "\\u003c" : std::string(1, c);
+  std::string page = quorate_report_page;
+  constexpr std::string_view kLibrary = "@CHART_JS@", kData = "@DATA@";
+  // The later marker first, so that neither is searched for in inserted text.
+  page.replace(page.find(kData), kData.size(), data);
+  page.replace(page.find(kLibrary), kLibrary.size(), quorate_chart_js);
+  return page;
+}
+
+}  // namespace quorate::bench

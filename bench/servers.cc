@@ -1,0 +1,165 @@
+#include "servers.h"
+
+#include <unistd.h>
+
+#include <filesystem>
+#include <set>
+
+namespace quorate::bench {
+namespace {
+
+namespace fs = std::filesystem;
+
+// Flags that say where a server keeps its data and whom it talks to. Changing one could reach a real cluster.
+bool is_reserved(std::string_view name) {
+  if (name.starts_with("experimental-")) name.remove_prefix(13);
+  for (const std::string_view start : {"listen-", "advertise-", "initial-cluster", "initial-advertise-",
+                                       "discovery", "restore-", "migrate-", "log-output", "proxy"})
+    if (name.starts_with(start)) return true;
+  return name == "name" || name == "data-dir" || name == "wal-dir" || name == "config-file" ||
+         name == "plugins";
+}
+
+std::vector<std::string> extra_flags(const Arguments& arguments, const char* option) {
+  std::vector<std::string> flags = arguments.all(option);
+  for (std::string& flag : flags) {
+    flag.erase(0, flag.find_first_not_of('-'));
+    const std::string name = flag.substr(0, flag.find('='));
+    if (name.empty() || name.find(' ') != std::string::npos)
+      throw UsageError(format("--%s takes one flag, as in --%s=--snapshot-count=1000", option, option));
+    if (is_reserved(name))
+      throw UsageError(format("--%s: compare manages --%s itself", option, name.c_str()));
+    flag.insert(0, "--");
+  }
+  return flags;
+}
+
+std::string find_binary(const std::string& name) {
+  std::vector<std::string> folders = {"."};
+  if (const char* path = getenv("PATH"); path != nullptr && name.find('/') == std::string::npos)
+    folders = split(path, ':');
+  for (const std::string& folder : folders) {
+    const fs::path candidate = fs::path(folder) / name;
+    std::error_code error;
+    if (access(candidate.c_str(), X_OK) == 0 && fs::is_regular_file(candidate, error))
+      return fs::canonical(candidate);
+  }
+  throw UsageError(format("no program '%s'; check --quorate and --etcd", name.c_str()));
+}
+
+// Every value is written as a string, as plugins receive it.
+std::string toml_string(std::string_view text) {
+  std::string out = "\"";
+  for (const char c : text) {
+    const bool plain = c != '"' && c != '\\' && c != 0x7f && static_cast<uint8_t>(c) >= ' ';
+    out += plain ? std::string(1, c) : format("\\u%04x", c);
+  }
+  return out + '"';
+}
+
+// NAME or NAME:KEY=VALUE:KEY=VALUE, with or without the kind before the name.
+struct PluginChoice {
+  PluginChoice(const std::string& kind, const std::string& text)
+      : label(text.starts_with(kind) ? text.substr(kind.size()) : text) {
+    const std::vector<std::string> parts = split(label, ':');
+    if (parts.empty()) throw UsageError(format("'%s' names no plugin", text.c_str()));
+    plugin = kind + parts[0];
+    std::string options;
+    for (size_t i = 1; i < parts.size(); ++i) {
+      const size_t equals = parts[i].find('=');
+      if (equals == std::string::npos)
+        throw UsageError(format("the option '%s' of %s must be KEY=VALUE", parts[i].c_str(), plugin.c_str()));
+      options += format("%s%s = %s", i == 1 ? "" : ", ", toml_string(parts[i].substr(0, equals)).c_str(),
+                        toml_string(parts[i].substr(equals + 1)).c_str());
+    }
+    toml = format("plugin = %s\n", toml_string(plugin).c_str());
+    if (!options.empty()) toml += format("options = { %s }\n", options.c_str());
+  }
+
+  std::string label, plugin, toml;
+};
+
+// Clients always need gRPC and HTTP; the chosen transport is the one between members.
+std::string plugins_toml(const PluginChoice& engine, const PluginChoice& transport) {
+  std::string toml = "[storage]\n" + engine.toml + "[[transport]]\n" + transport.toml;
+  for (const char* plugin : {"transport-grpc", "transport-http"})
+    if (transport.plugin != plugin) toml += format("[[transport]]\nplugin = \"%s\"\n", plugin);
+  return toml + "[peer]\ntransport = " + toml_string(transport.plugin) + "\n";
+}
+
+std::vector<std::string> durable_engines(const std::string& binary, const std::string& scratch) {
+  const fs::path folder = fs::path(binary).parent_path().parent_path() / QUORATE_INSTALL_PLUGINS;
+  std::set<std::string> names;
+  std::error_code error;
+  for (const fs::directory_entry& entry : fs::directory_iterator(folder, error)) {
+    const std::string stem = entry.path().stem();
+    if (!stem.starts_with("libstorage-") || entry.path().extension() != ".so") continue;
+    const std::string description = output_of({binary, "plugin", "inspect", entry.path()}, scratch);
+    if (field_of(description, "capabilities").find("volatile") == std::string::npos)
+      names.insert(stem.substr(11));
+  }
+  if (names.empty())
+    throw Failure(format("no durable engine in %s; name one with --engines", folder.c_str()));
+  std::vector<std::string> engines;
+  if (names.erase("rocksdb") == 1) engines.emplace_back("rocksdb");  // the default is the baseline
+  engines.insert(engines.end(), names.begin(), names.end());
+  return engines;
+}
+
+std::vector<std::string> list_of(const Arguments& arguments, const char* flag) {
+  std::vector<std::string> items;
+  for (const std::string& list : arguments.all(flag))
+    for (const std::string& item : split(list, ',')) items.push_back(item);
+  return items;
+}
+
+// [LABEL=]PATH, with the flags that all servers get.
+Server base_server(const std::string& text, const std::string& fallback_name, const Arguments& arguments,
+                   const char* own_flags, const std::string& scratch) {
+  const size_t equals = text.find('=');
+  const bool labelled = equals != std::string::npos && equals < text.find('/');
+  Server server;
+  server.name = labelled ? text.substr(0, equals) : fallback_name;
+  server.flags = {"--log-level=error", "--quota-backend-bytes=68719476736"};
+  for (const char* option : {"server-flag", own_flags})
+    for (const std::string& flag : extra_flags(arguments, option)) server.flags.push_back(flag);
+  server.binary = find_binary(labelled ? text.substr(equals + 1) : text);
+  for (const std::string& line : split(output_of({server.binary, "--version"}, scratch), '\n'))
+    server.version.append(server.version.empty() ? "" : "; ").append(line);
+  return server;
+}
+
+}  // namespace
+
+std::vector<Server> servers_of(const Arguments& arguments, const std::string& scratch) {
+  std::vector<Server> servers;
+  for (const std::string& etcd : arguments.all("etcd"))
+    servers.push_back(base_server(etcd, "etcd", arguments, "etcd-flag", scratch));
+  std::vector<std::string> binaries = arguments.all("quorate");
+  if (binaries.empty()) binaries.push_back(fs::read_symlink("/proc/self/exe").replace_filename("quorate"));
+  std::vector<std::string> transports = list_of(arguments, "transports");
+  if (transports.empty()) transports.emplace_back("grpc");
+  for (size_t i = 0; i < binaries.size(); ++i) {
+    Server base = base_server(binaries[i], binaries.size() > 1 ? format("quorate%zu", i + 1) : "", arguments,
+                              "quorate-flag", scratch);
+    if (arguments.on("no-cache")) base.flags.emplace_back("--cache-bytes=0");
+    std::vector<std::string> engines = list_of(arguments, "engines");
+    if (engines.empty()) engines = durable_engines(base.binary, scratch);
+    for (const std::string& engine_text : engines) {
+      for (const std::string& transport_text : transports) {
+        const PluginChoice engine("storage-", engine_text), transport("transport-", transport_text);
+        Server& server = servers.emplace_back(base);
+        server.plugins = plugins_toml(engine, transport);
+        server.name.append(base.name.empty() ? "" : " ").append(engine.label);
+        if (arguments.given("transports")) server.name.append(" ").append(transport.label);
+      }
+    }
+  }
+  // The same server twice shows how noisy the machine is.
+  std::map<std::string, int> uses;
+  for (Server& server : servers)
+    if (const int use = ++uses[server.name]; use > 1) server.name += format(" (%d)", use);
+  return servers;
+}
+
+}  // namespace quorate::bench

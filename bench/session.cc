@@ -1,0 +1,143 @@
+#include "session.h"
+
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+
+#include "proto.h"
+
+namespace quorate::bench {
+namespace {
+
+struct BlockingCall final : Call {
+  void on_message(std::string_view message, uint64_t) override { response = message; }
+  void on_end(const std::string& why, uint64_t) override {
+    error = why;
+    ended = true;
+  }
+  std::string response, error;
+  bool ended = false;
+};
+
+// epoll_pwait2 needs Linux 5.11. Without it, an open loop is paced in milliseconds.
+int wait_for_events(int epoll, std::span<epoll_event> events, uint64_t ns) {
+  static bool precise = true;
+  if (precise) {
+    const timespec timeout{static_cast<time_t>(ns / kSecond), static_cast<long>(ns % kSecond)};
+    const int count = epoll_pwait2(epoll, events.data(), events.size(), &timeout, nullptr);
+    if (count >= 0 || (errno != ENOSYS && errno != EPERM)) return count;
+    precise = false;
+  }
+  return epoll_wait(epoll, events.data(), events.size(), (ns + kMillisecond - 1) / kMillisecond);
+}
+
+}  // namespace
+
+Session::Session(Target target)
+    : target_(std::move(target)),
+      epoll_(new int(epoll_create1(EPOLL_CLOEXEC)),
+             [](const int* fd) {
+               close(*fd);
+               delete fd;
+             }),
+      load_endpoints_(target_.endpoints) {
+  if (*epoll_ < 0) throw Failure(format("epoll_create1: %s", strerror(errno)));
+  if (!target_.user.empty()) {
+    std::string login;
+    append_bytes(login, 1, target_.user);
+    append_bytes(login, 2, target_.password);
+    const std::string response = call(target_.endpoints[0], Method::kAuthenticate, login);
+    token_ = bytes_of(response, 2);
+    if (token_.size() > 16000) throw Failure("the login token exceeds 16000 bytes");
+  }
+  if (target_.leader_only) load_endpoints_ = {find_leader()};
+}
+
+// Prefers a given endpoint, because the leader's advertised URL may not be reachable from here.
+Endpoint Session::find_leader() {
+  uint64_t leader = 0;
+  for (const Endpoint& endpoint : target_.endpoints) {
+    const std::string status = call(endpoint, Method::kStatus, "");
+    leader = number_of(status, 4);
+    if (leader != 0 && leader == number_of(bytes_of(status, 1), 2)) return endpoint;
+  }
+  const std::string members = call(target_.endpoints[0], Method::kMemberList, "");
+  for (FieldReader reader(members); reader.next();) {
+    if (reader.field == 2 && number_of(reader.bytes, 1) == leader && !bytes_of(reader.bytes, 4).empty())
+      return {std::string(bytes_of(reader.bytes, 4)), false};
+  }
+  throw Failure("--target-leader: the cluster has no leader");
+}
+
+Connection& Session::connect() { return connect(load_endpoints_[next_endpoint_++ % load_endpoints_.size()]); }
+
+Connection& Session::control() {
+  if (control_ == nullptr) control_ = &connect(load_endpoints_[0]);
+  return *control_;
+}
+
+Connection& Session::connect(const Endpoint& endpoint) {
+  if (endpoint.tls && !tls_) tls_ = make_tls_context(target_.tls);
+  const auto dial = target_.json ? connect_json : connect_grpc;
+  Connection& connection = *connections_.emplace_back(dial(endpoint, tls_, token_, target_.dial_timeout));
+  epoll_event event{EPOLLIN, {.ptr = &connection}};
+  if (epoll_ctl(*epoll_, EPOLL_CTL_ADD, connection.fd(), &event) != 0)
+    throw Failure(format("epoll_ctl: %s", strerror(errno)));
+  flush(connection);
+  return connection;
+}
+
+void Session::disconnect(Connection& connection) {
+  epoll_ctl(*epoll_, EPOLL_CTL_DEL, connection.fd(), nullptr);
+  std::erase_if(connections_, [&](const auto& owned) { return owned.get() == &connection; });
+}
+
+void Session::flush(Connection& connection) {
+  const bool blocked = !connection.flush();
+  if (blocked == connection.awaits_writable) return;
+  connection.awaits_writable = blocked;
+  epoll_event event{EPOLLIN | (blocked ? EPOLLOUT : 0u), {.ptr = &connection}};
+  epoll_ctl(*epoll_, EPOLL_CTL_MOD, connection.fd(), &event);
+}
+
+void Session::poll(uint64_t deadline) {
+  throw_if_interrupted();
+  const uint64_t now = now_ns();
+  epoll_event events[256];
+  const int count =
+      wait_for_events(*epoll_, events, deadline > now ? std::min(deadline - now, kSecond / 10) : 0);
+  if (count < 0 && errno != EINTR) throw Failure(format("epoll_wait: %s", strerror(errno)));
+  for (int i = 0; i < count; ++i) {
+    Connection& connection = *static_cast<Connection*>(events[i].data.ptr);
+    if (events[i].events & ~EPOLLOUT) connection.receive();
+    flush(connection);
+  }
+}
+
+void Session::poll_until(const char* what, const std::function<bool()>& condition) {
+  for (const uint64_t deadline = now_ns() + target_.timeout; !condition(); poll(deadline)) {
+    if (now_ns() > deadline)
+      throw Failure(format("waited %g s for %s; see --timeout", to_seconds(target_.timeout), what));
+  }
+}
+
+std::string Session::call(const Endpoint& endpoint, Method method, const std::string& request) {
+  Connection& connection = connect(endpoint);
+  std::string response = call(connection, method, request);
+  disconnect(connection);
+  return response;
+}
+
+std::string Session::call(Connection& connection, Method method, const std::string& request) {
+  BlockingCall call;
+  call.method = method;
+  connection.start(call, {&request, 1});
+  flush(connection);
+  poll_until("a response", [&] { return call.ended; });
+  if (!call.error.empty()) throw Failure(call.error);
+  return call.response;
+}
+
+}  // namespace quorate::bench

@@ -1,0 +1,45 @@
+// Watches that check that their events arrive once and in order.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "driver.h"
+#include "proto.h"
+
+namespace quorate::bench {
+
+class Watchers {
+ public:
+  std::function<void(const KeyValue& entry, uint64_t now)> on_event;
+
+  // An encoded request that creates a watch. An empty `end` watches one key.
+  static std::string request(std::string_view key, std::string_view end, bool previous_value);
+
+  // Opens a stream with the watches of these requests. Over JSON, a stream needs its own connection.
+  void open(Session& session, Connection& connection, Recorder& recorder,
+            const std::vector<std::string>& requests);
+  void wait_until_created(Session& session);
+  uint64_t events() const { return events_; }
+  // Reports any events beyond those expected.
+  void check_total(uint64_t expected, Result& result) const;
+
+ private:
+  struct WatchStream final : Call {
+    WatchStream(Watchers& watchers, Recorder& errors) : owner(watchers), recorder(errors) {}
+    void on_message(std::string_view message, uint64_t now) override;
+    void on_end(const std::string& error, uint64_t now) override;
+
+    Watchers& owner;
+    Recorder& recorder;
+    std::unordered_map<uint64_t, uint64_t> revisions;  // of the last event, by watch id
+  };
+
+  std::deque<WatchStream> streams_;
+  uint64_t requested_ = 0, created_ = 0, events_ = 0;
+};
+
+}  // namespace quorate::bench
