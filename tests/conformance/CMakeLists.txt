@@ -1,2 +1,14 @@
-quorate_add_tests(conformance TIMEOUT 300 LIBRARIES ${CMAKE_DL_LIBS}
-  DEPENDS storage-memory storage-rocksdb storage-leveldb)
+# Plugins with a planted fault, which quorate-plugin-check must find.
+set(folder ${CMAKE_CURRENT_BINARY_DIR}/plugins)
+add_library(broken_engine OBJECT broken/engine.cc)
+target_link_libraries(broken_engine PRIVATE quorate_sdk)
+set(broken "")
+foreach(fault sound loses tears unordered)
+  quorate_add_plugin(storage-${fault} NO_INSTALL OUTPUT_DIRECTORY ${folder}
+    SOURCES broken/descriptor.cc LIBRARIES broken_engine)
+  target_compile_definitions(storage-${fault} PRIVATE FAULT="${fault}")
+  list(APPEND broken storage-${fault})
+endforeach()
+
+quorate_add_tests(conformance TIMEOUT 600 LIBRARIES quorate_check ${CMAKE_DL_LIBS}
+  DEPENDS quorate_node quorate-plugin-check ${broken})

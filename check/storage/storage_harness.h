@@ -1,8 +1,6 @@
 // What the storage suites share: a plugin opened on some Files, a model, and batches made from a seed.
 #pragma once
 
-#include <gtest/gtest.h>
-
 #include <atomic>
 #include <map>
 #include <mutex>
@@ -11,15 +9,15 @@
 #include <string>
 #include <vector>
 
+#include "check/suite.h"
 #include "quorate/plugin/storage.h"
-#include "support/plugin_host.h"
+#include "support/fault_files.h"
 
-namespace quorate::test {
+namespace quorate::check {
+
+using test::FaultFiles;
 
 inline plugin::ByteView bytes(const std::string& s) { return {s.data(), s.size()}; }
-
-// True in the long runs.
-bool soak();
 
 constexpr uint32_t kKeyspaces = 3;
 constexpr uint32_t kRecords = 0;  // ascending keys; old ones are deleted
@@ -87,32 +85,48 @@ class Events final : public plugin::StorageEvents {
   std::atomic<uint64_t> errors_{0};
 };
 
-// A plugin with a host around some Files. The directory must exist.
+// Where a store keeps its files.
+struct Disk {
+  plugin::Ref<FaultFiles> files;  // null: the real disk
+  std::string directory;          // exists on the real disk too, so that direct I/O does no harm
+};
+// An empty one: simulated, unless the plugin declares kCapOwnIo. [thread-safe]
+Disk new_disk(const Target& target);
+Disk new_real_disk(const Target& target);
+// End the check as not proved if the plugin's capabilities rule it out.
+void needs_durability(const Target& target);
+void needs_simulated_disk(const Target& target);
+
+// An engine with a host around one disk.
 class Subject {
  public:
-  // `options` make it work harder; an engine that does not know them goes without.
-  Subject(const std::string& plugin_name, plugin::Ref<plugin::Files> files, std::string directory,
-          std::initializer_list<std::pair<std::string, std::string>> options = {});
+  Subject(const Target& target, Disk disk);
+  explicit Subject(const Target& target) : Subject(target, new_disk(target)) {}
   ~Subject();
   Subject(const Subject&) = delete;
 
-  bool is_volatile() const { return (descriptor_.capabilities & plugin::kCapVolatile) != 0; }
-  bool delete_range() const { return (descriptor_.capabilities & plugin::kCapDeleteRange) != 0; }
+  bool is_volatile() const { return (capabilities_ & plugin::kCapVolatile) != 0; }
+  bool delete_range() const { return (capabilities_ & plugin::kCapDeleteRange) != 0; }
+  const Disk& disk() const { return disk_; }
   plugin::Engine* engine() { return engine_; }
   Events& events() { return *events_; }  // of the last open()
   plugin::Store* store() { return store_.get(); }
-  LogLines& log() { return *log_; }
 
   plugin::Status open(uint32_t keyspaces = kKeyspaces, bool read_only = false);
   plugin::Status close();
   plugin::Status write(const Batch& batch, plugin::Mark mark);
+
+  // These fail the check on an error.
   plugin::Ref<plugin::ReadView> view();
+  void must_open() { require_ok(open(), "open()"); }
+  void must_close() { require_ok(close(), "close()"); }
+  void must_write(const Batch& batch, plugin::Mark mark) { require_ok(write(batch, mark), "write()"); }
+  void must_sync(plugin::Mark mark) { require_ok(store_->sync(mark), "sync()"); }
 
  private:
-  const plugin::Descriptor& descriptor_;
-  plugin::Ref<LogLines> log_ = plugin::make<LogLines>();
-  plugin::Ref<PluginHost> host_;
-  std::string directory_;
+  const uint64_t capabilities_;
+  const Disk disk_;
+  plugin::Ref<Host> host_ = plugin::make<Host>();
   plugin::Ref<plugin::Object> root_;
   plugin::Engine* engine_ = nullptr;
   std::unique_ptr<Events> events_;
@@ -121,13 +135,13 @@ class Subject {
 
 // Everything a view holds, by scans; not ok: the first error.
 plugin::Status read_all(plugin::ReadView* view, Model* out);
-// Fails the test unless the store holds exactly the first n batches for some n >= `least`; returns n.
+// Fails the check unless the view holds exactly `expected`. `what` begins the message.
+void require_contents(plugin::ReadView* view, const Model& expected, const std::string& what);
+// Fails the check unless the store holds exactly the first n batches for some n >= `least`; returns n.
 uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t most,
                       uint64_t size_factor = 1);
 
-// The suites run once for each of these.
-inline const std::vector<std::string> kStoragePlugins = {"storage-memory", "storage-rocksdb",
-                                                         "storage-leveldb"};
-std::string suite_name(const testing::TestParamInfo<std::string>& info);
+// Runs job(0) to job(count - 1) on several threads: some engines pause for a second after an error.
+void in_parallel(uint64_t count, const std::function<void(uint64_t)>& job);
 
-}  // namespace quorate::test
+}  // namespace quorate::check

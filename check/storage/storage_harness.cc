@@ -1,10 +1,10 @@
-#include "conformance/storage_harness.h"
+#include "check/storage/storage_harness.h"
 
 #include <cstdlib>
+#include <filesystem>
+#include <thread>
 
-#include "support/process.h"
-
-namespace quorate::test {
+namespace quorate::check {
 
 using plugin::ByteView;
 using plugin::Mark;
@@ -29,9 +29,26 @@ std::string random_bytes(std::mt19937_64& random, uint64_t size) {
   return s;
 }
 
-}  // namespace
+// The first difference in words; empty if there is none.
+std::string difference(const Model& found, const Model& expected) {
+  for (uint32_t keyspace = 0; keyspace < kKeyspaces; ++keyspace) {
+    const Model::Map& map = found.keyspace(keyspace);
+    const std::string where = " of keyspace " + std::to_string(keyspace);
+    for (const auto& [key, value] : expected.keyspace(keyspace)) {
+      const auto at = map.find(key);
+      if (at == map.end()) return "key " + quote(key) + where + " is missing";
+      if (at->second != value)
+        return "key " + quote(key) + where + " has the value " + quote(at->second) + ", not " + quote(value);
+    }
+    for (const auto& [key, value] : map) {
+      if (!expected.keyspace(keyspace).contains(key))
+        return "key " + quote(key) + where + " should not exist";
+    }
+  }
+  return "";
+}
 
-bool soak() { return std::getenv("QUORATE_SOAK") != nullptr; }
+}  // namespace
 
 std::vector<plugin::WriteOp> view_of(const Batch& batch) {
   std::vector<plugin::WriteOp> ops;
@@ -115,27 +132,50 @@ void Events::on_durable(Mark mark) noexcept {
 }
 void Events::on_background_error(const Status&) noexcept { errors_.fetch_add(1); }
 uint64_t Events::errors_after_a_refusal() const {
-  wait_until(Millis(10'000), [this] { return errors() != 0; });
+  eventually([this] { return errors() != 0; });
   return errors();
 }
 
 bool Events::becomes_durable(plugin::Mark mark) const {
-  return wait_until(Millis(10'000), [&] { return durable() >= mark; });
+  return eventually([&] { return durable() >= mark; });
 }
 
 // ---- Subject
 // ---------------------------------------------------------------------------------------------------
 
-Subject::Subject(const std::string& plugin_name, Ref<plugin::Files> files, std::string directory,
-                 std::initializer_list<std::pair<std::string, std::string>> options)
-    : descriptor_(load_plugin(plugin_path(QUORATE_BINARY_DIR, plugin_name))),
-      host_(plugin::make<PluginHost>(files.get(), log_.get())),
-      directory_(std::move(directory)) {
-  OptionList list(options);
-  const bool known = descriptor_.check_options(list.view()).ok();
-  Status s = descriptor_.create(host_.get(), known ? list.view() : OptionList().view(), root_.out());
-  EXPECT_TRUE(s.ok()) << s.text();
-  if (root_) engine_ = static_cast<plugin::Engine*>(root_->query(plugin::Engine::kId));
+Disk new_real_disk(const Target& target) {
+  static std::atomic<uint64_t> count{0};
+  Disk disk{nullptr, target.directory + "/" + std::to_string(++count)};
+  std::error_code error;
+  if (!std::filesystem::create_directory(disk.directory, error))
+    fail("the checker cannot create " + disk.directory + ": " + error.message());
+  return disk;
+}
+
+Disk new_disk(const Target& target) {
+  Disk disk = new_real_disk(target);
+  if (target.declares(plugin::kCapOwnIo)) return disk;
+  disk.files = plugin::make<FaultFiles>();
+  disk.files->make_dirs(disk.directory);
+  return disk;
+}
+
+void needs_durability(const Target& target) {
+  if (target.declares(plugin::kCapVolatile)) skip("the plugin declares kCapVolatile, so it keeps no data");
+}
+
+void needs_simulated_disk(const Target& target) {
+  needs_durability(target);
+  if (target.declares(plugin::kCapOwnIo))
+    skip("the plugin declares kCapOwnIo; only I/O through the host's Files can be simulated");
+}
+
+Subject::Subject(const Target& target, Disk disk)
+    : capabilities_(target.descriptor->capabilities), disk_(std::move(disk)) {
+  if (disk_.files) host_->offer<plugin::Files>(disk_.files.get());
+  root_ = target.create(host_.get());
+  engine_ = static_cast<plugin::Engine*>(root_->query(plugin::Engine::kId));
+  require(engine_ != nullptr, "query(Engine::kId) returned null; the root object must return its Engine");
 }
 
 Subject::~Subject() { (void)close(); }
@@ -143,10 +183,12 @@ Subject::~Subject() { (void)close(); }
 Status Subject::open(uint32_t keyspaces, bool read_only) {
   events_ = std::make_unique<Events>();
   plugin::OpenInfo info;
-  info.directory = directory_.c_str();
+  info.directory = disk_.directory.c_str();
   info.keyspaces = keyspaces;
   info.read_only = read_only;
-  return engine_->open(info, events_.get(), store_.out());
+  Status s = engine_->open(info, events_.get(), store_.out());
+  require(!s.ok() || store_, "open() returned ok without a store");
+  return s;
 }
 
 Status Subject::close() {
@@ -163,8 +205,8 @@ Status Subject::write(const Batch& batch, Mark mark) {
 
 Ref<plugin::ReadView> Subject::view() {
   Ref<plugin::ReadView> view;
-  Status s = store_->new_read_view(view.out());
-  EXPECT_TRUE(s.ok()) << s.text();
+  require_ok(store_->new_read_view(view.out()), "new_read_view()");
+  require(view.get() != nullptr, "new_read_view() returned ok without a view");
   return view;
 }
 
@@ -180,22 +222,37 @@ Status read_all(plugin::ReadView* view, Model* out) {
   return Status();
 }
 
-uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t most, uint64_t size_factor) {
-  Ref<plugin::ReadView> view = subject->view();
+void require_contents(plugin::ReadView* view, const Model& expected, const std::string& what) {
   Model found;
-  if (!view) return 0;
-  Status s = read_all(view.get(), &found);
-  EXPECT_TRUE(s.ok()) << s.text();
+  require_ok(read_all(view, &found), "scan()");
+  if (found != expected) fail(what + ": " + difference(found, expected));
+}
+
+uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t most, uint64_t size_factor) {
+  Model found;
+  require_ok(read_all(subject->view().get(), &found), "scan()");
   const uint64_t n = found.applied();
-  EXPECT_GE(n, least) << "a synced batch was lost; seed " << seed;
-  EXPECT_LE(n, most) << "seed " << seed;
-  bool exact = n <= most && found == model_after(seed, n, subject->delete_range(), size_factor);
-  EXPECT_TRUE(exact) << "not a prefix of the batches: applied " << n << ", seed " << seed;
+  const std::string last = std::to_string(n);
+  require(n >= least, "a write was lost: the store ends with batch " + last + ", but batch " +
+                          std::to_string(least) + " was confirmed");
+  require(n <= most,
+          "the store holds batch " + last + ", but only " + std::to_string(most) + " were written");
+  const Model expected = model_after(seed, n, subject->delete_range(), size_factor);
+  if (found != expected)
+    fail("a batch is torn: the store must hold exactly the first " + last + " batches, but " +
+         difference(found, expected));
   return n;
 }
 
-std::string suite_name(const testing::TestParamInfo<std::string>& info) {
-  return info.param.substr(info.param.find('-') + 1);
+void in_parallel(uint64_t count, const std::function<void(uint64_t)>& job) {
+  constexpr uint64_t kMaxThreads = 12;
+  std::atomic<uint64_t> next{0};
+  std::vector<std::jthread> threads;
+  while (threads.size() < std::min(count, kMaxThreads)) {
+    threads.emplace_back([&] {
+      for (uint64_t i = next++; i < count; i = next++) job(i);
+    });
+  }
 }
 
-}  // namespace quorate::test
+}  // namespace quorate::check

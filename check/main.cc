@@ -1,0 +1,244 @@
+// quorate-plugin-check: runs the conformance suite of one kind on a plugin.
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <stdexcept>
+
+#include "check/runner.h"
+#include "check/suite.h"
+#include "host/loader/loader.h"
+
+namespace quorate::check {
+namespace {
+
+constexpr int kBroken = 1;
+constexpr int kCannotCheck = 2;
+
+struct KindOfSuite {
+  plugin::Kind kind;
+  Suite (*make)();
+};
+constexpr KindOfSuite kSuites[] = {
+    {plugin::Kind::kStorage, storage_suite},
+};
+
+constexpr char kUsage[] = R"(usage: quorate-plugin-check KIND FILE.so [KEY=VALUE...] [FLAG...]
+
+Checks that a plugin keeps the contracts of its KIND: storage, transport or auth.
+Each KEY=VALUE is an option of the plugin, as in plugins.toml.
+
+  --only NAME[,NAME...]  run only these checks
+  --timeout SECONDS      how long one step of a check may take (default 30)
+  --long                 run many more rounds, for minutes
+  --verbose              print the plugin's log
+  --help, --version
+
+Files are written below $TMPDIR, or else /var/tmp.
+Exit code: 0 no contract is broken, 1 one is broken, 2 the plugin could not be checked.
+)";
+
+struct Invocation {
+  host::PluginRequest request;
+  Suite suite;
+  Target target;
+  std::vector<std::string> only;
+  int timeout_seconds = 30;
+};
+
+[[noreturn]] void usage_error(const std::string& text) {
+  throw std::runtime_error(text + "; see quorate-plugin-check --help");
+}
+
+void print_help() {
+  std::fputs(kUsage, stdout);
+  for (const KindOfSuite& entry : kSuites) {
+    const Suite suite = entry.make();
+    std::printf("\nChecks of %s plugins:\n", plugin::kind_name(entry.kind));
+    for (const Check& check : suite.checks)
+      std::printf("  %-22s %s\n", check.name.c_str(), check.contract.c_str());
+    if (!suite.settings.empty()) std::printf("\nFlags for %s plugins:\n", plugin::kind_name(entry.kind));
+    for (const Setting& setting : suite.settings)
+      std::printf("  --%-20s %s\n", (setting.name + " VALUE").c_str(), setting.help.c_str());
+  }
+}
+
+void select_checks(std::string_view names, Invocation* in) {
+  for (size_t begin = 0; begin <= names.size();) {
+    const size_t end = std::min(names.find(',', begin), names.size());
+    const std::string_view name = names.substr(begin, end - begin);
+    if (std::ranges::none_of(in->suite.checks, [&](const Check& check) { return check.name == name; }))
+      usage_error("there is no check " + quote(name));
+    in->only.emplace_back(name);
+    begin = end + 1;
+  }
+}
+
+void set_flag(const std::string& name, const std::string& value, Invocation* in) {
+  if (name == "only") {
+    select_checks(value, in);
+  } else if (name == "timeout") {
+    const char* end = value.data() + value.size();
+    const auto parsed = std::from_chars(value.data(), end, in->timeout_seconds);
+    if (parsed.ec != std::errc() || parsed.ptr != end || in->timeout_seconds <= 0)
+      usage_error("--timeout takes a positive number of seconds, not " + quote(value));
+  } else {
+    in->target.settings[name] = value;
+  }
+}
+
+// Takes the flag at *at, and its value if that is the next argument.
+void take_flag(const std::vector<std::string>& arguments, size_t* at, Invocation* in) {
+  const std::string& argument = arguments[*at];
+  const size_t equals = argument.find('=');
+  const std::string name = argument.substr(2, equals == std::string::npos ? equals : equals - 2);
+  if (argument == "--long") {
+    in->target.thorough = true;
+  } else if (argument == "--verbose") {
+    print_plugin_log();
+  } else if (name != "only" && name != "timeout" &&
+             std::ranges::none_of(in->suite.settings, [&](const Setting& s) { return s.name == name; })) {
+    usage_error("unknown flag " + quote(argument.substr(0, equals)) + " (a plugin's option is KEY=VALUE)");
+  } else if (equals != std::string::npos) {
+    set_flag(name, argument.substr(equals + 1), in);
+  } else if (++*at < arguments.size()) {
+    set_flag(name, arguments[*at], in);
+  } else {
+    usage_error(argument + " needs a value");
+  }
+}
+
+Invocation parse(const std::vector<std::string>& arguments) {
+  if (arguments.size() < 2) usage_error("KIND and FILE.so are needed");
+  const auto* entry = std::ranges::find_if(
+      kSuites, [&](const KindOfSuite& suite) { return arguments[0] == plugin::kind_name(suite.kind); });
+  if (entry == std::end(kSuites))
+    usage_error("KIND is storage, transport or auth, not " + quote(arguments[0]));
+  Invocation in;
+  in.request.kind = entry->kind;
+  in.suite = entry->make();
+  for (size_t at = 1; at < arguments.size(); ++at) {
+    const std::string& argument = arguments[at];
+    const size_t equals = argument.find('=');
+    if (argument.starts_with("--"))
+      take_flag(arguments, &at, &in);
+    else if (in.request.path.empty())
+      in.request.path = argument;
+    else if (equals == std::string::npos || equals == 0)
+      usage_error(quote(argument) + " is not an option of the form KEY=VALUE");
+    else
+      in.target.options.emplace_back(argument.substr(0, equals), argument.substr(equals + 1));
+  }
+  if (in.request.path.empty()) usage_error("FILE.so is needed");
+  in.request.options = in.target.options;
+  return in;
+}
+
+class ScratchDirectory {
+ public:
+  ScratchDirectory() {
+    const char* given = std::getenv("TMPDIR");
+    const std::string parent = given != nullptr && *given != 0 ? given : "/var/tmp";
+    path_ = std::filesystem::weakly_canonical(std::filesystem::absolute(parent)) / "quorate-check-XXXXXX";
+    if (mkdtemp(path_.data()) == nullptr)
+      throw std::runtime_error("cannot create a directory in " + parent + ": " + std::strerror(errno) +
+                               "; set TMPDIR");
+  }
+  ~ScratchDirectory() {
+    std::error_code ignored;
+    std::filesystem::remove_all(path_, ignored);
+  }
+  const std::string& path() const { return path_; }
+
+ private:
+  std::string path_;
+};
+
+// Only children run the plugin's code.
+Outcome run_check(const Invocation& in, const std::function<void(const Target&)>& check) {
+  const ScratchDirectory directory;
+  const auto in_child = [&] {
+    step("loading the plugin");
+    static Host* const services = plugin::make<Host>().detach();
+    const host::LoadedPlugin* loaded = nullptr;
+    if (const plugin::Status s = host::Loader(services).load(in.request, &loaded); !s.ok()) fail(s.text());
+    Target target = in.target;
+    target.descriptor = loaded->descriptor;
+    target.directory = directory.path();
+    step("");
+    check(target);
+  };
+  Outcome outcome = run_in_child(in_child, in.timeout_seconds);
+  if (outcome.verdict == Outcome::kInterrupted) throw std::runtime_error("interrupted");
+  return outcome;
+}
+
+// Throws if the server would refuse the file.
+void identify(Invocation* in) {
+  host::DescriptorInfo info;
+  std::string sha256;
+  const std::string& path = in->request.path;
+  if (const plugin::Status s = host::inspect_plugin(path, &info, &sha256); !s.ok())
+    throw std::runtime_error(s.text());
+  if (info.kind != in->request.kind)
+    throw std::runtime_error("plugin " + path + ": is of kind " + plugin::kind_name(info.kind) + ", not " +
+                             plugin::kind_name(in->request.kind) + "; run quorate-plugin-check " +
+                             plugin::kind_name(info.kind));
+  in->request.name = info.name;
+  const Outcome loaded = run_check(*in, [](const Target&) {});
+  if (loaded.verdict != Outcome::kProved)
+    throw std::runtime_error(loaded.why.starts_with("plugin ") ? loaded.why
+                                                               : "loading " + path + ": " + loaded.why);
+  std::printf("%s\n", host::describe_plugin(info, sha256).c_str());
+}
+
+int run_suite(const Invocation& in) {
+  const std::string plugin_name = host::full_plugin_name(in.request.kind, in.request.name);
+  int proved = 0, not_proved = 0;
+  for (const Check& check : in.suite.checks) {
+    if (!in.only.empty() && std::ranges::find(in.only, check.name) == in.only.end()) continue;
+    const Outcome outcome = run_check(in, check.run);
+    const char* name = check.name.c_str();
+    if (outcome.verdict == Outcome::kProved) {
+      ++proved;
+      std::printf("proved      %s: %s\n", name, check.contract.c_str());
+    } else if (outcome.verdict == Outcome::kNotProved) {
+      ++not_proved;
+      std::printf("not proved  %s: %s\n", name, outcome.why.c_str());
+    } else {
+      std::printf("BROKEN      %s: %s\n", name, check.contract.c_str());
+      if (!outcome.step.empty()) std::printf("  during:   %s\n", outcome.step.c_str());
+      std::printf("  found:    %s\n", outcome.why.c_str());
+      std::printf("\n%s breaks the contract \"%s\". Repeat this check with --only %s.\n", plugin_name.c_str(),
+                  name, name);
+      return kBroken;
+    }
+  }
+  std::printf("\n%s passes: %d proved, %d not proved.\n", plugin_name.c_str(), proved, not_proved);
+  return 0;
+}
+
+int run(const std::vector<std::string>& arguments) {
+  const auto has = [&](const char* flag) { return std::ranges::find(arguments, flag) != arguments.end(); };
+  if (has("--help") || has("-h")) return print_help(), 0;
+  if (has("--version")) return std::puts("quorate-plugin-check " QUORATE_VERSION), 0;
+  Invocation in = parse(arguments);
+  identify(&in);
+  return run_suite(in);
+}
+
+}  // namespace
+}  // namespace quorate::check
+
+int main(int argc, char** argv) {
+  try {
+    return quorate::check::run({argv + std::min(argc, 1), argv + argc});
+  } catch (const std::exception& error) {
+    std::fflush(stdout);
+    std::fprintf(stderr, "quorate-plugin-check: %s\n", error.what());
+    return quorate::check::kCannotCheck;
+  }
+}

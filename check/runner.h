@@ -1,0 +1,19 @@
+// Runs a check in a child process and says how it ended. Implements fail(), skip() and step() of suite.h.
+#pragma once
+
+#include <functional>
+#include <string>
+
+namespace quorate::check {
+
+struct Outcome {
+  enum Verdict { kProved, kNotProved, kBroken, kInterrupted } verdict = kBroken;
+  std::string why;
+  std::string step;  // the last one that the check named
+};
+
+// The caller has one thread. The child and its own children are killed when one step takes longer than
+// `timeout_seconds`, or when this process gets SIGINT, SIGTERM or SIGHUP (kInterrupted).
+Outcome run_in_child(const std::function<void()>& check, int timeout_seconds);
+
+}  // namespace quorate::check

@@ -1,0 +1,167 @@
+// quorate-plugin-check as a user runs it: on the shipped plugins, on broken ones, and on the wrong files.
+#include <filesystem>
+#include <set>
+#include <stdexcept>
+
+#include "conformance/engine.h"
+
+namespace quorate::check {
+
+// In this program the harness reports to GoogleTest, which catches exceptions.
+void fail(const std::string& why) { throw std::runtime_error(why); }
+void skip(const std::string& why) { throw std::runtime_error(why); }
+void step(const std::string&) {}
+
+namespace {
+
+using Names = std::set<std::string>;
+using test::Ended;
+
+std::string shipped(const std::string& name) { return test::plugin_path(QUORATE_BINARY_DIR, name); }
+std::string broken(const std::string& name) {
+  return QUORATE_BINARY_DIR "/tests/conformance/plugins/lib" + name + ".so";
+}
+
+Ended run_checker(std::vector<std::string> arguments) {
+  const test::TempDir scratch;
+  arguments.insert(arguments.begin(), QUORATE_BINARY_DIR "/bin/quorate-plugin-check");
+  Ended ended = test::run({arguments, {"TMPDIR=" + scratch.path()}}, std::chrono::hours(1));
+  EXPECT_TRUE(std::filesystem::is_empty(scratch.path())) << "it left files behind";
+  return ended;
+}
+
+Names with_verdict(const Ended& ended, const std::string& verdict) {
+  constexpr size_t kNameColumn = 12;
+  Names names;
+  for (const std::string& line : test::split_lines(ended.out)) {
+    if (line.starts_with(verdict)) names.insert(line.substr(kNameColumn, line.find(':') - kNameColumn));
+  }
+  return names;
+}
+
+// Passes, and leaves exactly these checks unproved.
+void expect_pass(std::vector<std::string> arguments, const Names& not_proved) {
+  arguments.emplace_back("--timeout=120");  // the machine may be busy, or the build instrumented
+  if (!test::env_or("QUORATE_SOAK", "").empty()) arguments.emplace_back("--long");
+  const Ended ended = run_checker(arguments);
+  EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
+  EXPECT_EQ(with_verdict(ended, "not proved"), not_proved) << ended.out;
+  EXPECT_FALSE(with_verdict(ended, "proved").empty());
+}
+
+void expect_broken(const std::vector<std::string>& arguments, const std::string& contract,
+                   const std::string& text) {
+  const Ended ended = run_checker(arguments);
+  ASSERT_EQ(ended.code, 1) << ended.out << ended.err;
+  EXPECT_EQ(with_verdict(ended, "BROKEN"), Names{contract}) << ended.out;
+  EXPECT_NE(ended.out.find(text), std::string::npos) << ended.out;
+  EXPECT_EQ(ended.out.find("passes"), std::string::npos) << ended.out;
+}
+
+void expect_refused(const std::vector<std::string>& arguments, const std::string& text) {
+  const Ended ended = run_checker(arguments);
+  EXPECT_EQ(ended.code, 2) << text;
+  EXPECT_NE(ended.err.find(text), std::string::npos) << ended.err;
+  EXPECT_EQ(ended.out, "");
+}
+
+// The folders of plugins/, so that a new plugin cannot be forgotten.
+std::vector<std::string> shipped_of_kind(const std::string& kind) {
+  Names names;
+  for (const auto& entry : std::filesystem::directory_iterator(QUORATE_SOURCE_DIR "/plugins")) {
+    const std::string name = entry.path().filename();
+    if (name.starts_with(kind)) names.insert(name);
+  }
+  return {names.begin(), names.end()};
+}
+
+class ShippedStorage : public testing::TestWithParam<std::string> {};
+INSTANTIATE_TEST_SUITE_P(, ShippedStorage, testing::ValuesIn(shipped_of_kind("storage")), suite_name);
+
+TEST_P(ShippedStorage, PassesTheChecker) {
+  const Engine engine(GetParam());
+  const Target& target = engine.target;
+  Names not_proved;
+  if (!target.declares(plugin::kCapDeleteRange)) not_proved.insert("delete-range");
+  if (target.declares(plugin::kCapVolatile | plugin::kCapOwnIo))
+    not_proved.insert({"synced-writes", "atomic-batches", "durable-open", "power-cuts", "disk-full",
+                       "io-errors", "bit-flips"});
+  if (target.declares(plugin::kCapVolatile)) not_proved.insert({"reopen", "lock", "kills"});
+  if (target.declares(plugin::kCapOwnIo)) not_proved.insert("host-files");
+  if (GetParam() == "storage-leveldb") not_proved.insert("read-only");
+  expect_pass({"storage", shipped(GetParam())}, not_proved);
+}
+
+// Small sizes make flushes and compactions happen by themselves, and give a table many blocks.
+TEST(Checker, LsmEnginesPassWithSmallTables) {
+  for (const char* name : {"storage-rocksdb", "storage-leveldb"}) {
+    expect_pass({"storage", shipped(name), "memtable=1MiB", "file_size=1MiB", "--only=kills,power-cuts"}, {});
+    expect_pass({"storage", shipped(name), "block_size=1KiB", "--only", "bit-flips"}, {});
+  }
+}
+
+TEST(Checker, TheEngineThatTheBrokenOnesAreMadeOfPasses) {
+  expect_pass({"storage", broken("storage-sound"),
+               "--only=scan-order,synced-writes,atomic-batches,durable-open,kills,disk-full,io-errors"},
+              {});
+}
+
+TEST(Checker, NamesAnEngineThatLosesASyncedWrite) {
+  expect_broken({"storage", broken("storage-loses")}, "synced-writes", "a write was lost");
+}
+
+TEST(Checker, NamesAnEngineThatTearsABatch) {
+  expect_broken({"storage", broken("storage-tears")}, "atomic-batches", "a batch is torn");
+}
+
+TEST(Checker, NamesAnEngineThatScansOutOfOrder) {
+  expect_broken({"storage", broken("storage-unordered")}, "scan-order", "ordered as unsigned bytes");
+}
+
+TEST(Checker, EachCheckOfDurabilityFindsItsFaultAlone) {
+  expect_broken({"storage", broken("storage-loses"), "--only=power-cuts"}, "power-cuts", "a write was lost");
+  const std::string file = broken("storage-sound");
+  expect_broken({"storage", file, "fault=buffers", "--only=kills"}, "kills", "a write was lost");
+  expect_broken({"storage", file, "fault=trusts-cache", "--only=durable-open"}, "durable-open",
+                "a write was lost");
+  expect_broken({"storage", file, "fault=ignores-errors", "--only=io-errors"}, "io-errors",
+                "a write was lost");
+  expect_broken({"storage", file, "fault=own-io"}, "host-files", "declare kCapOwnIo");
+}
+
+TEST(Checker, ReportsAPluginThatCrashesHangsThrowsOrExits) {
+  const std::string file = broken("storage-sound");
+  expect_broken({"storage", file, "fault=crashes"}, "host-files", "the plugin crashed: Aborted");
+  expect_broken({"storage", file, "fault=throws"}, "host-files", "guarded()");
+  expect_broken({"storage", file, "fault=exits"}, "host-files", "ended the process with exit code 0");
+  expect_broken({"storage", file, "fault=hangs", "--only=reads", "--timeout=3"}, "reads", "the plugin hangs");
+}
+
+TEST(Checker, RefusesWhatItCannotCheckByName) {
+  const test::TempDir folder;
+  test::write_text(folder / "notes.so", std::string(100, 'x'));
+  expect_refused({"storage", folder / "notes.so"}, folder / "notes.so: is not an ELF library");
+  expect_refused({"storage", folder / "absent.so"}, folder / "absent.so: cannot be opened");
+  expect_refused({"storage", shipped("transport-tcp")},
+                 "libtransport-tcp.so: is of kind transport, not storage");
+  expect_refused({"storage", shipped("storage-memory"), "colour=red"}, "unknown option 'colour'");
+
+  std::filesystem::copy_file(shipped("storage-memory"), folder / "open.so");
+  std::filesystem::permissions(folder / "open.so", std::filesystem::perms::all);
+  expect_refused({"storage", folder / "open.so"}, "chmod go-w");
+}
+
+TEST(Checker, ExplainsAWrongCommandLine) {
+  const std::string file = shipped("storage-memory");
+  expect_refused({}, "KIND and FILE.so are needed");
+  expect_refused({"disk", file}, "KIND is storage, transport or auth");
+  expect_refused({"storage", file, "memtable"}, "KEY=VALUE");
+  expect_refused({"storage", file, "--memtable=1"}, "unknown flag \"--memtable\"");
+  expect_refused({"storage", file, "--only=reads,nothing"}, "there is no check \"nothing\"");
+  expect_refused({"storage", file, "--timeout=0"}, "positive number");
+  expect_refused({"storage", file, "--timeout"}, "needs a value");
+  EXPECT_NE(run_checker({"--help"}).out.find("power-cuts"), std::string::npos);
+}
+
+}  // namespace
+}  // namespace quorate::check
