@@ -17,43 +17,26 @@ endif()
 # The API as protobuf and gRPC see it, for tests to compare with and to call a node as any client would.
 #   quorate_test_proto  the messages             #include "rpc.pb.h"
 #   quorate_test_grpc   and the services' clients #include "rpc.grpc.pb.h"
-find_package(Protobuf REQUIRED)
-# Not by pkg-config: CMake would ask it twenty times, and it takes seconds to walk all that Debian's grpc++ needs.
-find_package(gRPC CONFIG REQUIRED)
-# It asks for -pthread by way of re2, with which the precompiled header would not fit. Debian's libc needs none.
-set_property(TARGET re2::re2 PROPERTY INTERFACE_COMPILE_OPTIONS "")
-find_program(QUORATE_GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
-set(proto_dir ${CMAKE_CURRENT_SOURCE_DIR}/proto)
-set(proto_out ${CMAKE_CURRENT_BINARY_DIR}/proto)
-file(MAKE_DIRECTORY ${proto_out})
-set(proto_sources "")
-set(grpc_sources "")
-set(proto_all "")
-foreach(name kv auth rpc v3lock v3election health)
-  list(APPEND proto_all ${proto_dir}/${name}.proto)
-endforeach()
-foreach(name kv auth rpc v3lock v3election health)
-  set(outputs ${proto_out}/${name}.pb.cc ${proto_out}/${name}.pb.h
-              ${proto_out}/${name}.grpc.pb.cc ${proto_out}/${name}.grpc.pb.h)
-  add_custom_command(OUTPUT ${outputs}
-    COMMAND protobuf::protoc -I${proto_dir} --cpp_out=${proto_out} --grpc_out=${proto_out}
-            --plugin=protoc-gen-grpc=${QUORATE_GRPC_CPP_PLUGIN} ${name}.proto
-    DEPENDS ${proto_all} WORKING_DIRECTORY ${proto_dir} VERBATIM)
-  list(APPEND proto_sources ${proto_out}/${name}.pb.cc)
-  list(APPEND grpc_sources ${proto_out}/${name}.grpc.pb.cc)
-endforeach()
-add_custom_target(quorate_test_proto_gen DEPENDS ${proto_sources} ${grpc_sources})
+add_library(quorate_test_proto INTERFACE)
+target_link_libraries(quorate_test_proto INTERFACE quorate_client_proto)
 
-add_library(quorate_test_proto STATIC EXCLUDE_FROM_ALL ${proto_sources})
-target_include_directories(quorate_test_proto SYSTEM PUBLIC ${proto_out})
-target_link_libraries(quorate_test_proto PUBLIC protobuf::libprotobuf)
-target_compile_options(quorate_test_proto PRIVATE -w)
-add_dependencies(quorate_test_proto quorate_test_proto_gen)
+find_program(QUORATE_GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
+set(proto_dir ${PROJECT_SOURCE_DIR}/client/proto)
+set(proto_out ${CMAKE_CURRENT_BINARY_DIR}/stubs)
+set(stubs ${proto_out}/quorate/client/proto)
+file(MAKE_DIRECTORY ${stubs})
+file(GLOB protos CONFIGURE_DEPENDS ${proto_dir}/*.proto)
+list(TRANSFORM protos REPLACE "^.*/(.*)\\.proto$" "${stubs}/\\1.grpc.pb.cc" OUTPUT_VARIABLE grpc_sources)
+list(TRANSFORM grpc_sources REPLACE "\\.cc$" ".h" OUTPUT_VARIABLE grpc_headers)
+add_custom_command(OUTPUT ${grpc_sources} ${grpc_headers}
+  COMMAND protobuf::protoc -Iquorate/client/proto=${proto_dir} --grpc_out=${proto_out}
+          --plugin=protoc-gen-grpc=${QUORATE_GRPC_CPP_PLUGIN} ${protos}
+  DEPENDS ${protos} VERBATIM)
 
 add_library(quorate_test_grpc STATIC EXCLUDE_FROM_ALL ${grpc_sources})
+target_include_directories(quorate_test_grpc SYSTEM PUBLIC ${proto_out} ${stubs})
 target_link_libraries(quorate_test_grpc PUBLIC quorate_test_proto gRPC::grpc++)
 target_compile_options(quorate_test_grpc PRIVATE -w)
-add_dependencies(quorate_test_grpc quorate_test_proto_gen)
 
 # Servers as processes, ours and etcd's, and clients of theirs: support/process_server/
 file(GLOB server_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/process_server/*.cc)

@@ -147,6 +147,16 @@ Verdict judge_tool(const Include& inc) {
   return {};
 }
 
+// The client library stands alone, and its users need not compile gRPC's or protobuf's headers.
+Verdict judge_client(std::string_view path, const Include& inc) {
+  const bool is_source = starts_with(path, "client/src/");
+  if (inc.angled && (is_std(inc.name) || is_system_header(inc.name))) return {};
+  if (starts_with(inc.name, "quorate/client/") && (is_source || !ends_with(inc.name, ".pb.h"))) return {};
+  if (!inc.angled && inc.name.find('/') == std::string_view::npos) return {};
+  if (path == "client/src/channel.cc" && starts_with(inc.name, "grpc")) return {};
+  return "the client includes its own headers and the standard library; gRPC stays in channel.cc";
+}
+
 Verdict judge(std::string_view path, const Include& inc) {
   if (starts_with(path, "core/include/quorate/plugin/")) return judge_sdk(inc);
   if (starts_with(path, "core/")) return judge_core(path, inc);
@@ -155,6 +165,8 @@ Verdict judge(std::string_view path, const Include& inc) {
     return judge_plugin(rest.substr(0, rest.find('/')), inc);
   }
   if (starts_with(path, "host/")) return judge_host(inc);
+  if (starts_with(path, "client/") || starts_with(path, "docs/examples/client/"))
+    return judge_client(path, inc);
   if (starts_with(path, "ctl/") || starts_with(path, "bench/")) return judge_tool(inc);
   return {};
 }
@@ -187,6 +199,7 @@ bool is_generated(const Tree& tree, std::string_view name) {
 
 bool include_exists(const Tree& tree, std::string_view path, std::string_view name) {
   if (tree.has(join(folder_of(path), name))) return true;
+  if (starts_with(name, "quorate/client/") && tree.has(join("client/include", name))) return true;
   for (const std::string& root : include_roots(path))
     if (tree.has(join(root, name))) return true;
   return is_generated(tree, name);

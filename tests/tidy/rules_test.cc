@@ -79,6 +79,15 @@ TEST(Folders, HoldAtMostThirtySourceFiles) {
   EXPECT_EQ(check_folders(tree).size(), 1u);
 }
 
+TEST(Layering, TheClientKeepsGrpcInOneFile) {
+  const char* header = "client/include/quorate/client/client.h";
+  EXPECT_TRUE(accepts(check_layering, "client/src/channel.cc", "#include <grpcpp/grpcpp.h>\n"));
+  EXPECT_TRUE(refuses(check_layering, "client/src/watch.cc", "#include <grpcpp/grpcpp.h>\n"));
+  EXPECT_TRUE(refuses(check_layering, "client/src/watch.cc", "#include \"base/assert.h\"\n"));
+  EXPECT_TRUE(accepts(check_layering, header, "#include \"quorate/client/status.h\"\n"));
+  EXPECT_TRUE(refuses(check_layering, header, "#include \"quorate/client/proto/rpc.pb.h\"\n"));
+}
+
 TEST(Layering, TheSdkIsSelfContained) {
   const char* path = "core/include/quorate/plugin/base.h";
   EXPECT_TRUE(refuses(check_layering, path, "#include \"quorate/runtime.h\"\n"));

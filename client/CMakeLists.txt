@@ -1,0 +1,45 @@
+# The client library (docs/client.md), installed as the component "client".
+#   quorate_client_proto  the messages of etcd's API: "quorate/client/proto/rpc.pb.h", or "rpc.pb.h" in this tree
+#   quorate_client        the library, with the messages
+find_package(Protobuf REQUIRED GLOBAL)
+# Not by pkg-config: CMake would ask it twenty times, and it takes seconds to walk all that Debian's grpc++ needs.
+find_package(gRPC CONFIG REQUIRED GLOBAL)
+# It asks for -pthread by way of re2, with which the tests' precompiled header would not fit. Debian's libc needs none.
+set_property(TARGET re2::re2 PROPERTY INTERFACE_COMPILE_OPTIONS "")
+
+# Protobuf aborts a program that has two files of one name, so ours are registered under this folder.
+set(folder quorate/client/proto)
+set(generated ${CMAKE_CURRENT_BINARY_DIR}/generated)
+file(MAKE_DIRECTORY ${generated}/${folder})
+file(GLOB protos CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/proto/*.proto)
+list(TRANSFORM protos REPLACE "^.*/(.*)\\.proto$" "${generated}/${folder}/\\1.pb.cc" OUTPUT_VARIABLE proto_sources)
+list(TRANSFORM proto_sources REPLACE "\\.cc$" ".h" OUTPUT_VARIABLE proto_headers)
+add_custom_command(OUTPUT ${proto_sources} ${proto_headers}
+  COMMAND protobuf::protoc -I${folder}=${CMAKE_CURRENT_SOURCE_DIR}/proto --cpp_out=${generated} ${protos}
+  DEPENDS ${protos} VERBATIM)
+
+add_library(quorate_client_proto STATIC ${proto_sources})
+target_include_directories(quorate_client_proto SYSTEM PUBLIC
+  $<BUILD_INTERFACE:${generated}> $<BUILD_INTERFACE:${generated}/${folder}>)
+target_link_libraries(quorate_client_proto PUBLIC protobuf::libprotobuf)
+target_compile_options(quorate_client_proto PRIVATE -w)
+
+file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc)
+add_library(quorate_client STATIC ${sources})
+target_include_directories(quorate_client PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
+target_compile_features(quorate_client PUBLIC cxx_std_20)
+target_link_libraries(quorate_client PUBLIC quorate_client_proto PRIVATE gRPC::grpc++ Threads::Threads)
+add_dependencies(quorate_tools quorate_client)
+
+set(package ${CMAKE_INSTALL_LIBDIR}/cmake/QuorateClient)
+set_target_properties(quorate_client PROPERTIES EXPORT_NAME client)
+set_target_properties(quorate_client_proto PROPERTIES EXPORT_NAME client_proto)
+install(TARGETS quorate_client quorate_client_proto EXPORT QuorateClientTargets
+  ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT client INCLUDES DESTINATION include)
+install(EXPORT QuorateClientTargets NAMESPACE Quorate:: DESTINATION ${package} COMPONENT client)
+install(DIRECTORY include/quorate DESTINATION include COMPONENT client)
+install(FILES ${proto_headers} DESTINATION include/${folder} COMPONENT client)
+include(CMakePackageConfigHelpers)
+write_basic_package_version_file(QuorateClientConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
+install(FILES QuorateClientConfig.cmake ${CMAKE_CURRENT_BINARY_DIR}/QuorateClientConfigVersion.cmake
+  DESTINATION ${package} COMPONENT client)

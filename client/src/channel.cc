@@ -1,0 +1,357 @@
+#include "channel.h"
+
+#include <grpc/support/log.h>
+#include <grpcpp/create_channel.h>
+#include <grpcpp/generic/generic_stub.h>
+#include <grpcpp/security/credentials.h>
+
+#include <algorithm>
+#include <atomic>
+#include <climits>
+#include <condition_variable>
+#include <mutex>
+#include <thread>
+
+namespace quorate::client {
+namespace {
+
+// The latest TLS error in gRPC's log, which is the only place where gRPC reports the cause.
+struct TlsLog {
+  std::mutex mutex;
+  std::string error;
+};
+
+TlsLog& tls_log() {
+  static auto* log = new TlsLog;  // gRPC's threads may log during exit
+  return *log;
+}
+
+void on_grpc_log(gpr_log_func_args* entry) {
+  if (entry->severity != GPR_LOG_SEVERITY_ERROR) return;
+  if (std::string_view(entry->file).find("ssl_transport_security") == std::string_view::npos) return;
+  std::string_view text = entry->message;
+  if (const size_t at = text.rfind(':'); at != std::string_view::npos) text.remove_prefix(at + 1);
+  if (text.ends_with('.')) text.remove_suffix(1);
+  const std::lock_guard lock(tls_log().mutex);
+  tls_log().error = text;
+}
+
+// The tag of an operation on the completion queue.
+class Tag {
+ public:
+  virtual ~Tag() = default;
+  virtual void complete(bool ok) = 0;
+  void* tag() { return this; }
+};
+
+class Waiter final : public Tag {
+ public:
+  void complete(bool ok) override {
+    const std::lock_guard lock(mutex_);  // held while notifying: the waiter may destroy this at once
+    result_ = ok;
+    completed_.notify_one();
+  }
+  bool wait_until(Deadline deadline) {
+    std::unique_lock lock(mutex_);
+    return completed_.wait_until(lock, deadline, [&] { return result_.has_value(); });
+  }
+  bool wait() {
+    std::unique_lock lock(mutex_);
+    completed_.wait(lock, [&] { return result_.has_value(); });
+    return *result_;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::condition_variable completed_;
+  std::optional<bool> result_;
+};
+
+grpc::ByteBuffer to_buffer(const std::string& bytes) {
+  const grpc::Slice slice(bytes);
+  return {&slice, 1};
+}
+
+void copy_bytes(const grpc::ByteBuffer& buffer, std::string& bytes) {
+  bytes.clear();
+  std::vector<grpc::Slice> slices;
+  if (!buffer.Dump(&slices).ok()) return;
+  bytes.reserve(buffer.Length());
+  for (const grpc::Slice& slice : slices)
+    bytes.append(reinterpret_cast<const char*>(slice.begin()), slice.size());
+}
+
+Status to_status(const grpc::Status& status) {
+  if (status.error_code() == grpc::DEADLINE_EXCEEDED && status.error_message() == "Deadline Exceeded")
+    return timed_out();
+  return {static_cast<Code>(status.error_code()), status.error_message()};
+}
+
+// A ClientContext that a stop token cancels.
+class Context {
+ public:
+  explicit Context(const Attempt& attempt) : on_stop_(attempt.stop, [this] { cancel(); }) {
+    if (attempt.deadline != kNever)
+      context_.set_deadline(std::chrono::system_clock::now() + time_until(attempt.deadline));
+    if (!attempt.token.empty()) context_.AddMetadata("token", attempt.token);
+    if (attempt.require_leader) context_.AddMetadata("hasleader", "true");
+  }
+  grpc::ClientContext* get() { return &context_; }
+  void cancel() {
+    canceled_ = true;
+    context_.TryCancel();
+  }
+  Status result(const grpc::Status& status) const {
+    return canceled_ && status.error_code() == grpc::CANCELLED ? canceled() : to_status(status);
+  }
+
+ private:
+  grpc::ClientContext context_;
+  std::atomic<bool> canceled_ = false;
+  std::stop_callback<std::function<void()>> on_stop_;
+};
+
+struct UnaryCall {
+  explicit UnaryCall(const Attempt& attempt) : context(attempt) {}
+  void start(grpc::GenericStub& stub, grpc::CompletionQueue& queue, const std::string& method,
+             const std::string& request, Tag& done) {
+    reader = stub.PrepareUnaryCall(context.get(), method, to_buffer(request), &queue);
+    reader->StartCall();
+    reader->Finish(&response, &status, done.tag());
+  }
+
+  Context context;
+  std::unique_ptr<grpc::GenericClientAsyncResponseReader> reader;
+  grpc::ByteBuffer response;
+  grpc::Status status;
+};
+
+// Deletes itself when it completes.
+struct BackgroundCall final : Tag {
+  BackgroundCall(const Attempt& attempt, std::function<void(const Status&)> callback)
+      : call(attempt), done(std::move(callback)) {}
+  void complete(bool) override {
+    done(call.context.result(call.status));
+    delete this;
+  }
+
+  UnaryCall call;
+  std::function<void(const Status&)> done;
+};
+
+class GrpcStream final : public RawStream {
+ public:
+  GrpcStream(grpc::GenericStub& stub, grpc::CompletionQueue& queue, const Attempt& attempt)
+      : context_(attempt), call_(stub.PrepareCall(context_.get(), attempt.method, &queue)) {
+    Waiter started;
+    call_->StartCall(started.tag());
+    writable_ = started.wait();
+  }
+  ~GrpcStream() override {
+    if (finished_) return;
+    cancel();
+    (void)finish();
+  }
+
+  bool write(const std::string& request) override {
+    const std::lock_guard lock(write_mutex_);
+    if (!writable_) return false;
+    Waiter written;
+    call_->Write(to_buffer(request), written.tag());
+    writable_ = written.wait();
+    return writable_;
+  }
+
+  void close_writes() override {
+    const std::lock_guard lock(write_mutex_);
+    if (!std::exchange(writable_, false)) return;
+    Waiter closed;
+    call_->WritesDone(closed.tag());
+    closed.wait();
+  }
+
+  bool read(std::string& response, Deadline deadline) override {
+    grpc::ByteBuffer buffer;
+    Waiter arrived;
+    call_->Read(&buffer, arrived.tag());
+    if (deadline != kNever && !arrived.wait_until(deadline)) {
+      expired_ = true;
+      cancel();
+    }
+    if (!arrived.wait() || expired_) return false;
+    copy_bytes(buffer, response);
+    return true;
+  }
+
+  Status finish() override {
+    grpc::Status status;
+    Waiter ended;
+    call_->Finish(&status, ended.tag());
+    ended.wait();
+    finished_ = true;
+    return expired_ ? timed_out() : context_.result(status);
+  }
+
+  void cancel() override { context_.cancel(); }
+
+ private:
+  Context context_;
+  std::unique_ptr<grpc::GenericClientAsyncReaderWriter> call_;
+  std::mutex write_mutex_;
+  bool writable_ = false;
+  bool expired_ = false;
+  bool finished_ = false;
+};
+
+class GrpcChannel final : public Channel {
+ public:
+  GrpcChannel(std::shared_ptr<grpc::Channel> channel, bool tls, grpc::CompletionQueue& queue,
+              std::stop_token closing)
+      : channel_(std::move(channel)),
+        stub_(channel_),
+        tls_(tls),
+        queue_(queue),
+        closing_(std::move(closing)) {}
+
+  bool connected() override { return channel_->GetState(true) == GRPC_CHANNEL_READY; }
+
+  std::string failure() override {
+    if (channel_->GetState(false) != GRPC_CHANNEL_TRANSIENT_FAILURE) return "no response";
+    // gRPC tells the cause only to a call that fails for it.
+    std::string ignored;
+    const Status status = call({"/grpc.health.v1.Health/Check", deadline_after(Duration(100))}, {}, ignored);
+    if (status.ok() || status.code == Code::kDeadlineExceeded) return "no response";
+    std::string cause = status.message;
+    for (const std::string_view noise : {"last error: ", "UNKNOWN: ", "UNAVAILABLE: ", "remote host: "}) {
+      if (const size_t at = cause.find(noise); at != std::string::npos) cause.erase(0, at + noise.size());
+    }
+    if (cause.ends_with("Socket closed") || cause.ends_with("reset by peer"))
+      cause += tls_ ? " (does the server use TLS, and accept this client's certificate?)"
+                    : " (does the server require TLS?)";
+    const std::lock_guard lock(tls_log().mutex);
+    if (tls_ && !tls_log().error.empty() && !cause.ends_with("refused")) cause += ": " + tls_log().error;
+    return cause;
+  }
+
+  Status call(const Attempt& attempt, const std::string& request, std::string& response) override {
+    UnaryCall call(attempt);
+    Waiter done;
+    call.start(stub_, queue_, attempt.method, request, done);
+    done.wait();
+    if (!call.status.ok()) return call.context.result(call.status);
+    if (!call.response.Valid()) return {Code::kUnavailable, "the server ended the call without a response"};
+    copy_bytes(call.response, response);
+    return {};
+  }
+
+  void start_call(const Attempt& attempt, const std::string& request,
+                  std::function<void(const Status&)> done) override {
+    Attempt bounded = attempt;
+    bounded.stop = closing_;
+    auto* background = new BackgroundCall(bounded, std::move(done));
+    background->call.start(stub_, queue_, attempt.method, request, *background);
+  }
+
+  std::unique_ptr<RawStream> stream(const Attempt& attempt) override {
+    return std::make_unique<GrpcStream>(stub_, queue_, attempt);
+  }
+
+ private:
+  std::shared_ptr<grpc::Channel> channel_;
+  grpc::GenericStub stub_;
+  bool tls_;
+  grpc::CompletionQueue& queue_;
+  std::stop_token closing_;
+};
+
+int milliseconds(Duration duration) {
+  return static_cast<int>(std::clamp<int64_t>(duration.count(), 1, INT_MAX));
+}
+
+grpc::ChannelArguments channel_arguments(const Options& options) {
+  grpc::ChannelArguments arguments;
+  const size_t max_receive = options.max_receive_bytes == 0 ? INT_MAX : options.max_receive_bytes;
+  arguments.SetMaxReceiveMessageSize(static_cast<int>(std::min<size_t>(max_receive, INT_MAX)));
+  arguments.SetUserAgentPrefix("quorate-client");
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  // A retry policy from DNS could repeat writes.
+  arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
+  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1000);
+  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
+  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
+  // Despite its name, the time limit of one attempt to connect.
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
+                   milliseconds(std::max(options.dial_timeout, Duration(5000))));
+  if (options.keepalive_time > Duration::zero()) {
+    arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, milliseconds(options.keepalive_time));
+    arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, milliseconds(options.keepalive_timeout));
+    arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+  }
+  return arguments;
+}
+
+std::shared_ptr<grpc::ChannelCredentials> tls_credentials(const Pem& pem, bool verify) {
+  if (verify) return grpc::SslCredentials({pem.ca, pem.key, pem.cert});
+  namespace tls = grpc::experimental;
+  tls::TlsChannelCredentialsOptions options;
+  options.set_verify_server_certs(false);
+  options.set_check_call_host(false);
+  options.set_certificate_verifier(std::make_shared<tls::NoOpCertificateVerifier>());
+  if (!pem.cert.empty()) {
+    options.set_certificate_provider(std::make_shared<tls::StaticDataCertificateProvider>(
+        std::vector<tls::IdentityKeyCertPair>{{pem.key, pem.cert}}));
+    options.watch_identity_key_cert_pairs();
+  }
+  return tls::TlsCredentials(options);
+}
+
+class GrpcTransport final : public Transport {
+ public:
+  GrpcTransport(const Options& options, Pem pem)
+      : arguments_(channel_arguments(options)),
+        pem_(std::move(pem)),
+        verify_(!options.tls.insecure_skip_verify),
+        thread_([this] { run(); }) {}
+  ~GrpcTransport() override {
+    closing_.request_stop();
+    queue_.Shutdown();
+    thread_.join();
+  }
+
+  std::unique_ptr<Channel> open(const Address& address) override {
+    grpc::ChannelArguments arguments = arguments_;
+    if (address.tls && !address.server_name.empty()) arguments.SetSslTargetNameOverride(address.server_name);
+    const auto credentials =
+        address.tls ? tls_credentials(pem_, verify_) : grpc::InsecureChannelCredentials();
+    return std::make_unique<GrpcChannel>(grpc::CreateCustomChannel(address.target, credentials, arguments),
+                                         address.tls, queue_, closing_.get_token());
+  }
+
+ private:
+  void run() {
+    void* tag = nullptr;
+    bool ok = false;
+    while (queue_.Next(&tag, &ok)) static_cast<Tag*>(tag)->complete(ok);
+  }
+
+  grpc::CompletionQueue queue_;
+  const grpc::ChannelArguments arguments_;
+  const Pem pem_;
+  const bool verify_;
+  std::stop_source closing_;
+  std::thread thread_;
+};
+
+}  // namespace
+
+void capture_grpc_log() { gpr_set_log_function(on_grpc_log); }
+
+std::unique_ptr<Transport> Transport::create(const Options& options, const Pem& pem) {
+  // gRPC is never shut down: doing so with the last client blocks, and races with the process's exit.
+  static std::once_flag once;
+  std::call_once(once, grpc_init);
+  return std::make_unique<GrpcTransport>(options, pem);
+}
+
+}  // namespace quorate::client

@@ -1,0 +1,18 @@
+// Validation of Options.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "channel.h"
+
+namespace quorate::client {
+
+// Errors are kInvalidArgument.
+Status check_options(const Options& options);
+Result<Address> parse_endpoint(const std::string& endpoint, const TlsOptions& tls);
+Result<Pem> read_pem(const TlsOptions& tls);
+// gRPC aborts the process on any other header value.
+bool is_printable(std::string_view text);
+
+}  // namespace quorate::client
