@@ -22,6 +22,7 @@
 #include "host/config/config_auth.h"
 #include "host/config/config_tls.h"
 #include "host/gateway/gateway.h"
+#include "host/loader/guarded_engine.h"
 #include "host/loader/loader_seal.h"
 
 namespace quorate::host {
@@ -176,6 +177,7 @@ int migrate(std::vector<std::string> arguments) {
     _exit(1);
   } catch (...) {
   }
+  quorate::host::exit_if_in_storage_call();
   __gnu_cxx::__verbose_terminate_handler();
   std::abort();
 }

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "host/loader/config_services.h"
+#include "host/loader/guarded_engine.h"
 #include "host/net/host_names.h"
 
 namespace quorate::host {
@@ -50,7 +51,8 @@ Machine& machine() {
   return *made;
 }
 
-Plugins::Plugins(LogSink* log) : log_(log), loader_(services("host/plugins")) {}
+Plugins::Plugins(LogSink* log, uint64_t storage_timeout_ns)
+    : log_(log), storage_timeout_ns_(storage_timeout_ns), loader_(services("host/plugins")) {}
 
 plugin::HostServices* Plugins::services(const std::string& name, bool is_auth) const {
   static auto* const names = new SystemHostNames;
@@ -94,7 +96,7 @@ std::vector<const LoadedPlugin*> Plugins::loaded() const {
 
 Status Plugins::create(const PluginsConfig& config, Ref<plugin::Engine>* engine,
                        std::vector<Ref<plugin::Transport>>* transports) {
-  if (Status s = create_one(config.storage, *storage_, engine); !s.ok()) return s;
+  if (Status s = create_engine(config.storage, *storage_, engine); !s.ok()) return s;
   for (size_t i = 0; i < transports_.size(); ++i) {
     transports->emplace_back();
     if (Status s = create_one(config.transports[i], *transports_[i], &transports->back()); !s.ok()) return s;
@@ -123,7 +125,16 @@ Status Plugins::make_engine(const PluginChoice& choice, Ref<plugin::Engine>* out
   const LoadedPlugin* loaded = nullptr;
   if (Status s = load_one(choice, &loaded); !s.ok()) return s;
   *capabilities = loaded->info.capabilities;
-  return create_one(choice, *loaded, out);
+  return create_engine(choice, *loaded, out);
+}
+
+Status Plugins::create_engine(const PluginChoice& choice, const LoadedPlugin& loaded,
+                              Ref<plugin::Engine>* out) {
+  Ref<plugin::Engine> engine;
+  if (Status s = create_one(choice, loaded, &engine); !s.ok()) return s;
+  *out = guard_engine(std::move(engine), full_plugin_name(choice.request.kind, choice.request.name),
+                      storage_timeout_ns_, log_);
+  return {};
 }
 
 Status Plugins::load_one(const PluginChoice& choice, const LoadedPlugin** out) {

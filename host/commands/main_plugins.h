@@ -36,7 +36,8 @@ T* lasting(plugin::Ref<T> object) {
 // in it.
 class Plugins {
  public:
-  explicit Plugins(LogSink* log);
+  // Engines are given out behind guard_engine(), with this timeout.
+  explicit Plugins(LogSink* log, uint64_t storage_timeout_ns = 0);
 
   // Everything but create().
   plugin::Status load(const PluginsConfig& config);
@@ -61,8 +62,11 @@ class Plugins {
   plugin::Status load_one(const PluginChoice& choice, const LoadedPlugin** out);
   template <typename T>
   plugin::Status create_one(const PluginChoice& choice, const LoadedPlugin& loaded, plugin::Ref<T>* out);
+  plugin::Status create_engine(const PluginChoice& choice, const LoadedPlugin& loaded,
+                               plugin::Ref<plugin::Engine>* out);
 
   LogSink* log_;
+  const uint64_t storage_timeout_ns_;
   AuthOffload* const auth_offload_ = lasting(plugin::make<AuthOffload>());
   Loader loader_;  // one for all: it notices a plugin that is there twice
   const LoadedPlugin* storage_ = nullptr;

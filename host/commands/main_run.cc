@@ -367,7 +367,8 @@ class Run {
   LogSink* sink_;
   plugin::Log* log_;
   plugin::Log* host_log_;
-  Plugins plugins_{sink_};
+  Plugins plugins_{sink_, static_cast<uint64_t>(
+                              std::max<int64_t>(config_.values.signed_number("storage-call-timeout"), 0))};
   SecureChannel channel_;
   Ref<plugin::Engine> engine_;
   std::vector<Ref<plugin::Transport>> transports_;

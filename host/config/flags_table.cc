@@ -292,6 +292,10 @@ const std::vector<FlagRow> kFlags = {
     {kQuorate, "cache-bytes", kUnsigned, "234881024", kHonoured,
      "Size of the record cache in bytes. The default is at most a quarter of the memory, or of the cgroup's "
      "memory limit."},
+    {kQuorate, "storage-call-timeout", kDuration, "2m0s", kHonoured,
+     "Exit if a call to the storage plugin takes longer. Opening, closing and defragmenting may take 60 "
+     "times "
+     "as long. 0: never."},
 
     {kLegacy, "cluster-active-size", kIgnored, "", kNoEffect, "", kLongGone, ""},
     {kLegacy, "cluster-remove-delay", kIgnored, "", kNoEffect, "", kLongGone, ""},

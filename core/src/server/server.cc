@@ -75,7 +75,7 @@ mvcc::Store::Events Server::store_events() {
   // Not inside the read: who reads is still to be answered.
   events.on_damage = [this](const std::string& what) {
     replica_.runtime.executor->post([this, what] {
-      if (!replica_.halted()) repair_.on_damage(what);
+      if (!replica_.halted()) repair_.on_damage(what + " (storage-" + replica_.options.engine_name + ")");
     });
   };
   events.on_proof = [this](const mvcc::Proof& proof) { repair_.on_proof(proof); };

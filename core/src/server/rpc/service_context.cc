@@ -45,7 +45,8 @@ api::RpcError ServiceContext::to_error(mvcc::ReadError error, const std::string&
     case mvcc::ReadError::kCorrupt:
       // In a cluster the read has started a repair, and the other members have the record.
       if (!replica_.cluster->alone()) return member_is_repairing();
-      return {api::GrpcCode::kDataLoss, "etcdserver: " + text};
+      return {api::GrpcCode::kDataLoss,
+              "etcdserver: " + text + " (storage-" + replica_.options.engine_name + ")"};
     case mvcc::ReadError::kEngine:
       return {api::GrpcCode::kUnavailable, "etcdserver: " + text};
     case mvcc::ReadError::kStopped:
