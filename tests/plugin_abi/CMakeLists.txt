@@ -19,22 +19,9 @@ foreach(name storage-unresolved storage-library)
   list(APPEND fixtures ${name})
 endforeach()
 
-# The example of the plugin guide, as it stands there.
-set(guide ${PROJECT_SOURCE_DIR}/docs/plugin-guide.md)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${guide})
-file(READ ${guide} text)
-string(FIND "${text}" "```cpp\n#include" begin)
-if(begin EQUAL -1)
-  message(FATAL_ERROR "docs/plugin-guide.md has no example that begins with an #include")
-endif()
-math(EXPR begin "${begin} + 7")
-string(SUBSTRING "${text}" ${begin} -1 text)
-string(FIND "${text}" "\n```" end)
-string(SUBSTRING "${text}" 0 ${end} text)
-set(example ${CMAKE_CURRENT_BINARY_DIR}/guide_example.cc)
-file(CONFIGURE OUTPUT ${example} CONTENT "${text}\n" @ONLY)
-# Whoever follows the guide in this tree has a target of the plugin's name.
-quorate_add_plugin(guide-storage-map NO_INSTALL OUTPUT_DIRECTORY ${folder} SOURCES ${example})
+# The plugin guide's template. Whoever follows the guide in this tree has a target of the plugin's name.
+quorate_add_plugin(guide-storage-map NO_INSTALL OUTPUT_DIRECTORY ${folder}
+  SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/storage-plugin/plugin.cc)
 set_target_properties(guide-storage-map PROPERTIES OUTPUT_NAME storage-map)
 list(APPEND fixtures guide-storage-map)
 

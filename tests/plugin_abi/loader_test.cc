@@ -4,6 +4,8 @@
 #include <iostream>
 
 #include "abi_fixture.h"
+#include "support/fault_files.h"
+#include "support/plugin_host.h"
 
 namespace quorate::host::test {
 namespace {
@@ -39,13 +41,17 @@ TEST_F(AbiTest, PluginsOfSeveralCompilersLiveInOneHost) {
   }
 }
 
-// docs/plugin-guide.md promises a complete engine: the example is built as it stands there.
+// docs/plugin-guide.md promises a complete engine: its template, docs/examples/storage-plugin.
 TEST_F(AbiTest, TheExampleOfTheGuideIsAnEngine) {
-  Loader loader(nullptr, {fixture_folder()});
+  const auto files = plugin::make<quorate::test::FaultFiles>();
+  files->make_dirs("/data");
+  const auto host = plugin::make<quorate::test::PluginHost>(files.get());
+  Loader loader(host.get(), {fixture_folder()});
   Ref<Engine> engine;
   Status status = loader.make(request("", "map"), &engine);
   ASSERT_TRUE(status.ok()) << status.text();
   OpenInfo info;
+  info.directory = "/data";
   info.keyspaces = 2;
   Ref<plugin::Store> store;
   ASSERT_TRUE(engine->open(info, nullptr, store.out()).ok());
