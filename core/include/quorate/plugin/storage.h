@@ -26,8 +26,8 @@ enum class WriteKind : uint32_t { kPut = 1, kDelete = 2, kDeleteRange = 3 };
 struct WriteOp {
   WriteKind kind = WriteKind::kPut;
   uint32_t keyspace = 0;
-  ByteView key;
-  ByteView value;
+  ByteView key;    // of any size, also empty; keys are ordered as by memcmp, a prefix first
+  ByteView value;  // of any size, also empty
 };
 static_assert(sizeof(WriteOp) == 40);
 
@@ -35,14 +35,14 @@ struct OpenInfo {
   uint64_t struct_size = sizeof(OpenInfo);
   const char* directory = nullptr;  // absolute, exists, is the engine's alone
   uint32_t keyspaces = 0;           // numbered 0 .. keyspaces-1; the same number at every open
-  uint32_t read_only = 0;
-  View<Option> options;
+  uint32_t read_only = 0;           // an engine may return unsupported for it
+  View<Option> options;             // override those of create()
 };
 
 // What happens inside the engine by itself. [thread-safe, no-block]; outlives the store.
 class StorageEvents {
  public:
-  // Everything up to the mark survives a power cut (also from flushes that nobody asked for).
+  // Everything up to the mark survives a power cut (after sync(), and after flushes that nobody asked for).
   virtual void on_durable(Mark mark) noexcept = 0;
   // A flush or compaction failed: writes on the handle are poisoned from now on. Told by the thread that
   // failed, so a write may answer the error a moment before.
@@ -75,7 +75,7 @@ struct ScanOptions {
   uint32_t fill_cache = 1;  // 0: do not displace the engine's cache
 };
 
-// A frozen point in time. [serial], may change threads.
+// A frozen point in time. [serial], may change threads (also for its release), and may outlive its store.
 // Errors: view_expired (the store was closed or reopened: take a new view and resume behind the last key),
 // corruption (that record; the handle stays good), io.
 class ReadView : public Object {
