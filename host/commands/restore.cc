@@ -112,7 +112,7 @@ Status read_restore_flags(const Config& config, RestoreOptions* out) {
 std::unique_ptr<Sha256> new_sha256() { return std::make_unique<OpensslSha256>(); }
 
 Status restore_snapshot(const NodeOptions& node, const EngineChoice& engine, const RestoreOptions& options,
-                        LogSink* log) {
+                        LogSink* log, const decltype(RestoreEnvironment::progress)& progress) {
   std::error_code error;
   RestoreOptions resolved = options;
   // Only the folder is resolved: whether a file needs a SHA-256 depends on the name that it was given by.
@@ -131,7 +131,8 @@ Status restore_snapshot(const NodeOptions& node, const EngineChoice& engine, con
   log->write(LogLevel::kInfo, kCaller, "restoring",
              json_fields({{"from", resolved.path}, {"data-dir", node.data_directory}}));
   return run(node, engine, log, "restored",
-             [&](const RestoreEnvironment& environment, const NodeOptions& same, Restored* out) {
+             [&](RestoreEnvironment environment, const NodeOptions& same, Restored* out) {
+               if (progress) environment.progress = progress;
                return restore(environment, same, resolved, out);
              });
 }

@@ -10,9 +10,10 @@ std::unique_ptr<Sha256> new_sha256();  // OpenSSL's
 
 // quorate::restore() with an engine from Plugins::make_engine(). Logs its progress and result. Blocks.
 // Creates the parents of the directories. Of `node` it uses the directories, name, initial cluster, token and
-// engine name.
+// engine name. `progress`, if set, is called as RestoreEnvironment::progress is, in place of logging.
 plugin::Status restore_snapshot(const NodeOptions& node, const EngineChoice& engine,
-                                const RestoreOptions& options, LogSink* log);
+                                const RestoreOptions& options, LogSink* log,
+                                const decltype(RestoreEnvironment::progress)& progress = {});
 
 // What a start does before it opens the data directory: --restore-from, or the import of etcd's data.
 plugin::Status prepare_data(const Config& config, const std::string& engine_name, const EngineChoice& engine,
