@@ -39,6 +39,10 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
       {"User=quorate", "[storage]"});
   expect_parts(output_of("zcat deb/usr/share/man/man1/quorate.1.gz"),
                {".TP\n.B \\-\\-data\\-dir", ".SS Member"});
+  expect_parts(output_of("zcat deb/usr/share/man/man1/quoratectl.1.gz"), {"quoratectl lease grant SECONDS"});
+  expect_parts(output_of("cat deb/usr/share/bash-completion/completions/quoratectl"), {"complete -F"});
+  expect_parts(output_of("LD_DEBUG=libs 'a b/quoratectl' version 2>&1 | grep -E 'calling init|^quoratectl'"),
+               {"/lib/quorate/deps/libgrpc++", "quoratectl version: "});
 }
 
 TEST(Package, TheProgramAndItsPluginsAreHardened) {

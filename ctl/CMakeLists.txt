@@ -1,0 +1,22 @@
+set(Boost_USE_STATIC_LIBS ON)
+find_package(Boost 1.81 REQUIRED COMPONENTS program_options)
+find_package(CURL REQUIRED)
+
+# The library holds everything but main(), so that tests link what the program runs.
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
+list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
+add_library(quorate_ctl STATIC ${sources})
+target_include_directories(quorate_ctl PUBLIC ${PROJECT_SOURCE_DIR})
+set_property(SOURCE commands.cc main.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
+# The host brings the offline snapshot commands, and the parsers of flag values.
+target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_host Boost::program_options CURL::libcurl resolv)
+# The host's static OpenSSL must not replace parts of the shared one that gRPC and curl use.
+target_link_options(quorate_ctl INTERFACE -Wl,--exclude-libs,libcrypto.a)
+
+add_executable(quoratectl main.cc)
+target_link_libraries(quoratectl PRIVATE quorate_ctl)
+target_link_options(quoratectl PRIVATE -Wl,--disable-new-dtags)
+set_target_properties(quoratectl PROPERTIES
+  BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/quorate/deps")
+add_dependencies(quorate_tools quoratectl)
+install(TARGETS quoratectl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

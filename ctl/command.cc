@@ -1,0 +1,353 @@
+#include "ctl/command.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <boost/program_options.hpp>
+#include <numeric>
+
+#include "ctl/help.h"
+#include "ctl/terminal.h"
+#include "ctl/text.h"
+#include "host/config/flags_values.h"
+
+namespace quorate::ctl {
+namespace {
+
+namespace po = boost::program_options;
+
+constexpr Flag kHelpFlag{"help", FlagType::kBool, "", "", 'h'};
+constexpr char kDashes[] = "--";  // the key of the pseudo-option that holds the words after "--"
+
+// The edits that turn one text into the other. Swapping two neighbours is one edit.
+size_t edit_distance(std::string_view a, std::string_view b) {
+  std::vector<size_t> before, previous, row(b.size() + 1);
+  std::iota(row.begin(), row.end(), 0);
+  for (size_t i = 1; i <= a.size(); ++i) {
+    before = std::exchange(previous, row);
+    row[0] = i;
+    for (size_t j = 1; j <= b.size(); ++j) {
+      row[j] = std::min({previous[j] + 1, row[j - 1] + 1, previous[j - 1] + (a[i - 1] == b[j - 1] ? 0 : 1)});
+      if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
+        row[j] = std::min(row[j], before[j - 2] + 1);
+    }
+  }
+  return row.back();
+}
+
+std::string_view group_of(const Command& command) {
+  const size_t blank = command.name.rfind(' ');
+  return command.name.substr(0, blank == std::string_view::npos ? 0 : blank);
+}
+
+std::string invocation_of(const Program& program, const Command* command) {
+  std::string text(program.invocation);
+  return command == nullptr ? text : text.append(" ").append(command->name);
+}
+
+// What a value of the flag must look like, or null if `text` is one.
+const char* expected_instead(const Flag& flag, const std::string& text) {
+  if (flag.type == FlagType::kBool && !host::parse_bool(text)) return "true or false";
+  if (flag.type == FlagType::kInt && !host::parse_signed(text)) return "an integer";
+  if (flag.type == FlagType::kDuration && !host::parse_duration(text))
+    return "a duration such as 5s or 500ms";
+  return nullptr;
+}
+
+Failure unknown_command(const Program& program, const Command* group, const std::string& word) {
+  std::vector<std::string> names;
+  if (group == nullptr) names.emplace_back("help");
+  for (const Command* command : subcommands(program, group)) names.emplace_back(last_word(*command));
+  std::string hint = suggestion(word, names);
+  if (hint.empty() && group != nullptr) hint = "; choose one of " + join(names, ", ");
+  if (hint.empty()) hint = "; see \"" + invocation_of(program, nullptr) + " --help\"";
+  return {1, "unknown command " + go_quote(word) + " for " + go_quote(invocation_of(program, group)) + hint};
+}
+
+void check_operands(const Program& program, Arguments* arguments) {
+  const Command& command = *arguments->command;
+  std::vector<std::string>& operands = arguments->operands;
+  const bool too_few = std::ssize(operands) < command.min_operands;
+  if (!too_few && (command.max_operands == kAnyNumber || std::ssize(operands) <= command.max_operands))
+    return;
+  const std::string problem =
+      too_few ? "missing argument" : "unexpected argument " + go_quote(operands[command.max_operands]);
+  const std::string message = problem + "; usage: " + usage_of(program, command);
+  if (too_few || !command.ignores_extra_operands) throw Failure(program.operands_exit_code, message);
+  print_error("Warning: ignoring " + message + "\n");
+  operands.resize(command.max_operands);
+}
+
+}  // namespace
+
+class Parser {
+ public:
+  Parser(const Program& program, const std::vector<std::string>& words) : program_(program), words_(words) {}
+
+  Arguments parse() {
+    // Each word of the command's name brings more flags into scope, so the line is read again after it.
+    size_t name_words = 0;
+    do {
+      enter_scope();
+    } while (descend(&name_words));
+
+    for (const Flag* flag : flags_) result_.values_[std::string(flag->name)].text = flag->default_value;
+    for (const po::option& option : options_) {
+      if (option.string_key == kDashes) {
+        result_.operands_before_dashes = result_.operands.size();
+        result_.operands.insert(result_.operands.end(), option.value.begin(), option.value.end());
+      } else if (option.unregistered) {
+        throw unknown_flag(option);
+      } else if (const Flag* flag = find_flag(option.string_key)) {
+        set(*flag, option.value.at(0), "--" + option.string_key);
+      } else if (name_words > 0) {
+        --name_words;
+      } else {
+        result_.operands.push_back(option.value.at(0));
+      }
+    }
+    if (help_command_) result_.values_["help"].text = "true";
+    if (result_.boolean("help") || result_.command == nullptr || !result_.command->run) return result_;
+    read_environment();
+    check_operands(program_, &result_);
+    return result_;
+  }
+
+ private:
+  void enter_scope() {
+    flags_ = flags_of(program_, result_.command);
+    for (const Flag& flag : program_.flags) flags_.push_back(&flag);
+    flags_.push_back(&kHelpFlag);
+    po::options_description description;
+    for (const Flag* flag : flags_) {
+      std::string name(flag->name);
+      if (find_flag(name) != flag) continue;  // the command's flag hides a global one
+      if (flag->letter != 0 && find_flag({&flag->letter, 1}) == flag) name.append({',', flag->letter});
+      description.add_options()(name.c_str(), po::value<std::string>());
+    }
+    namespace style = po::command_line_style;
+    try {
+      options_ =
+          po::command_line_parser(words_)
+              .options(description)
+              .style(style::unix_style & ~(style::allow_guessing | style::allow_sticky))
+              .extra_style_parser([this](std::vector<std::string>& rest) { return take_go_flag(&rest); })
+              .allow_unregistered()
+              .run()
+              .options;
+    } catch (const po::error& error) {
+      throw Failure(1, error.what());
+    }
+  }
+
+  // Takes the forms in which Go's flag syntax differs from Boost's: a switch with an optional "=value", an
+  // empty value, a value that starts with a dash, "-w=json", "-long" and "--".
+  std::vector<po::option> take_go_flag(std::vector<std::string>* rest) const {
+    const std::string word = rest->front();
+    if (word == kDashes) {
+      const po::option option(kDashes, {rest->begin() + 1, rest->end()});
+      rest->clear();
+      return {option};
+    }
+    if (word.size() < 2 || word[0] != '-') return {};
+    const size_t dashes = word[1] == '-' ? 2 : 1, equals = word.find('=');
+    const std::string name = word.substr(dashes, equals - dashes);
+    const Flag* flag =
+        (dashes == 1) == (name.size() == 1) || program_.single_dash_flags ? find_flag(name) : nullptr;
+    po::option option;
+    option.original_tokens = {word};
+    if (flag == nullptr) {
+      const Flag* letter = dashes == 1 ? find_flag(word.substr(1, 1)) : nullptr;
+      // "-wjson", but not a misspelt "-write-out".
+      if (letter != nullptr && letter->type != FlagType::kBool && !program_.single_dash_flags &&
+          !find_flag(name))
+        return {};
+      option.string_key = "unknown flag";
+    } else {
+      option.string_key = flag->name;
+      if (equals != word.npos) {
+        option.value = {word.substr(equals + 1)};
+      } else if (flag->type == FlagType::kBool) {
+        option.value = {"true"};
+      } else if (rest->size() == 1) {
+        throw Failure(1, "the flag " + word + " needs a value");
+      } else if (name.size() == 1 || dashes == 1 || (*rest)[1].starts_with('-')) {
+        option.value = {(*rest)[1]};
+        rest->erase(rest->begin());
+      } else {
+        return {};
+      }
+    }
+    rest->erase(rest->begin());
+    return {option};
+  }
+
+  // Reads one more word of the command's name. False if the name is complete.
+  bool descend(size_t* name_words) {
+    const Command* group = result_.command;
+    if (group != nullptr && group->run) return false;
+    const po::option* unknown = nullptr;
+    size_t seen = 0;
+    for (const po::option& option : options_) {
+      if (option.unregistered && unknown == nullptr) unknown = &option;
+      if (!option.string_key.empty() || seen++ < *name_words) continue;
+      const std::string& word = option.value.at(0);
+      ++*name_words;
+      if (group == nullptr && word == "help") return help_command_ = true;
+      result_.command = find_subcommand(program_, group, word);
+      if (result_.command != nullptr) return true;
+      // The word may be the value of a misspelt flag.
+      throw unknown != nullptr ? unknown_flag(*unknown) : unknown_command(program_, group, word);
+    }
+    return false;
+  }
+
+  const Flag* find_flag(std::string_view name) const {
+    for (const Flag* flag : flags_)
+      if (flag->name == name || (name.size() == 1 && flag->letter == name[0])) return flag;
+    return nullptr;
+  }
+
+  Failure unknown_flag(const po::option& option) const {
+    const std::string& word = option.original_tokens.at(0);
+    const std::string name = word.substr(0, word.find('='));
+    std::vector<std::string> names;
+    names.reserve(flags_.size());
+    for (const Flag* flag : flags_) names.push_back("--" + std::string(flag->name));
+    std::string hint = suggestion(name.starts_with("--") ? name : "-" + name, names);
+    if (hint.empty() && !name.starts_with("--")) hint = "; put -- before an argument that starts with a dash";
+    if (hint.empty()) hint = "; see \"" + invocation_of(program_, result_.command) + " --help\"";
+    return {1, "unknown flag " + go_quote(name) + hint};
+  }
+
+  void set(const Flag& flag, const std::string& text, const std::string& source) {
+    if (const char* expected = expected_instead(flag, text))
+      throw Failure(1, "invalid value " + go_quote(text) + " for " + source + "; expected " + expected);
+    Arguments::Value& value = result_.values_[std::string(flag.name)];
+    value.text = flag.type == FlagType::kList && value.given ? value.text + "," + text : text;
+    value.given = true;
+  }
+
+  void read_environment() {
+    if (program_.environment_prefix.empty()) return;
+    for (const Flag& flag : program_.flags) {
+      const std::string variable = variable_of(program_, flag), name = "--" + std::string(flag.name);
+      const char* text = getenv(variable.c_str());
+      if (text == nullptr || *text == 0) continue;
+      if (!result_.given(flag.name))
+        set(flag, text, variable);
+      else if (!program_.flag_overrides_environment)
+        throw Failure(1, join({"both", name, "and", variable, "are set; remove one of them"}, " "));
+    }
+  }
+
+  const Program& program_;
+  const std::vector<std::string>& words_;
+  std::vector<const Flag*> flags_;  // in scope, innermost first
+  std::vector<po::option> options_;
+  bool help_command_ = false;
+  Arguments result_;
+};
+
+const Arguments::Value& Arguments::value(std::string_view flag) const {
+  const auto found = values_.find(flag);
+  if (found == values_.end()) throw std::logic_error("the command has no flag " + std::string(flag));
+  return found->second;
+}
+
+bool Arguments::given(std::string_view flag) const { return value(flag).given; }
+bool Arguments::boolean(std::string_view flag) const { return host::parse_bool(text(flag)).value_or(false); }
+int64_t Arguments::integer(std::string_view flag) const { return host::parse_signed(text(flag)).value_or(0); }
+const std::string& Arguments::text(std::string_view flag) const { return value(flag).text; }
+
+std::chrono::nanoseconds Arguments::duration(std::string_view flag) const {
+  return std::chrono::nanoseconds(host::parse_duration(text(flag)).value_or(0));
+}
+
+std::vector<std::string> Arguments::list(std::string_view flag) const {
+  std::vector<std::string> items;
+  for (const std::string& item : split(text(flag), ','))
+    if (!trim(item).empty()) items.emplace_back(trim(item));
+  return items;
+}
+
+Arguments parse(const Program& program, const std::vector<std::string>& words) {
+  return Parser(program, words).parse();
+}
+
+int run_program(const Program& program, const std::vector<std::string>& words) {
+  try {
+    const Arguments arguments = parse(program, words);
+    const Command* command = arguments.command;
+    if (command != nullptr && command->run && !arguments.boolean("help")) return command->run(arguments);
+    print(help_text(program, command));
+    return 0;
+  } catch (const Failure& failure) {
+    if (*failure.what() != 0) print_error("Error: " + std::string(failure.what()) + "\n");
+    return failure.exit_code();
+  }
+}
+
+std::string suggestion(std::string_view word, const std::vector<std::string>& candidates) {
+  constexpr size_t kMaxWord = 200;
+  const std::string typed = upper(word.substr(0, kMaxWord));
+  const size_t letters = typed.size() - std::min(typed.find_first_not_of('-'), typed.size());
+  size_t best = letters / 3 + 2;  // exclusive
+  std::vector<std::string> nearest;
+  for (const std::string& candidate : candidates) {
+    const std::string name = upper(candidate);
+    size_t distance = edit_distance(typed, name);
+    if (letters > 0 && name.starts_with(typed))
+      distance = 0;
+    else if (name.size() > 2 && typed.starts_with(name))
+      distance = std::min<size_t>(distance, 2);
+    else if (distance >= letters)
+      continue;
+    if (distance < best) nearest.clear();
+    if (distance < best || (distance == best && !nearest.empty() && nearest.size() < 3)) {
+      best = distance;
+      nearest.push_back(go_quote(candidate));
+    }
+  }
+  return nearest.empty() ? "" : "; did you mean " + join(nearest, " or ") + "?";
+}
+
+std::vector<const Command*> subcommands(const Program& program, const Command* group) {
+  std::vector<const Command*> found;
+  for (const Command& command : program.commands)
+    if (group_of(command) == (group == nullptr ? "" : group->name)) found.push_back(&command);
+  return found;
+}
+
+const Command* find_subcommand(const Program& program, const Command* group, std::string_view word) {
+  if (word.empty()) return nullptr;
+  std::vector<const Command*> abbreviated;
+  for (const Command* command : subcommands(program, group)) {
+    if (last_word(*command) == word || command->alias == word) return command;
+    if (last_word(*command).starts_with(word)) abbreviated.push_back(command);
+  }
+  return abbreviated.size() == 1 ? abbreviated[0] : nullptr;
+}
+
+std::string_view last_word(const Command& command) {
+  return command.name.substr(command.name.rfind(' ') + 1);
+}
+
+std::vector<const Flag*> flags_of(const Program& program, const Command* command) {
+  std::vector<const Flag*> flags;
+  if (command == nullptr) return flags;
+  for (const Flag& flag : command->flags) flags.push_back(&flag);
+  for (const Command& group : program.commands) {
+    if (group.name != group_of(*command)) continue;
+    for (const Flag& flag : group.flags) flags.push_back(&flag);
+  }
+  return flags;
+}
+
+std::string variable_of(const Program& program, const Flag& flag) {
+  std::string name = std::string(program.environment_prefix) + upper(flag.name);
+  std::replace(name.begin(), name.end(), '-', '_');
+  return name;
+}
+
+}  // namespace quorate::ctl

@@ -1,0 +1,121 @@
+#include "ctl/endpoints.h"
+
+#include <arpa/nameser.h>
+#include <resolv.h>
+
+#include <algorithm>
+#include <map>
+
+#include "ctl/command.h"
+#include "ctl/text.h"
+
+namespace quorate::ctl {
+namespace {
+
+constexpr char kDefaultPort[] = ":2379";
+
+bool is_port(std::string_view text) {
+  const uint64_t port = to_uint(text).value_or(0);
+  return port > 0 && port <= 65535;
+}
+
+bool is_host(std::string_view text) {
+  const bool is_ipv6 = text.starts_with('[') && text.ends_with(']');
+  return std::all_of(text.begin(), text.end(), [&](unsigned char c) {
+    return isalnum(c) != 0 ||
+           std::string_view(is_ipv6 ? "[]:.%-_" : ".-_").find(static_cast<char>(c)) != text.npos;
+  });
+}
+
+std::vector<std::string> lookup_srv(const std::string& name) {
+  std::string response(NS_MAXMSG, '\0');
+  const int size = res_query(name.c_str(), ns_c_in, ns_t_srv,
+                             reinterpret_cast<unsigned char*>(response.data()), NS_MAXMSG);
+  response.resize(std::clamp(size, 0, NS_MAXMSG));
+  return parse_srv_response(response);
+}
+
+}  // namespace
+
+std::string check_endpoint(const std::string& endpoint, int exit_code) {
+  const auto invalid = [&](const std::string& problem, const std::string& meant) {
+    return Failure(exit_code, "invalid endpoint " + go_quote(endpoint) + ": " + problem +
+                                  (meant.empty() ? "; write HOST:PORT or a URL"
+                                                 : "; did you mean " + go_quote(meant) + "?"));
+  };
+  if (endpoint.starts_with("unix:") || endpoint.starts_with("unixs:")) return endpoint;
+
+  std::string scheme, address = endpoint;
+  if (const size_t slash = endpoint.find('/'); slash != endpoint.npos) {
+    const std::string word = endpoint.substr(0, std::min(endpoint.find(':'), slash));
+    const size_t after = std::min(endpoint.find_first_not_of('/', slash), endpoint.size());
+    if (slash == 0) throw invalid("a path needs a scheme", "unix://" + endpoint);
+    if (endpoint[slash - 1] == ':' || after > slash + 1) {
+      scheme = endpoint.substr(0, after);
+      address = endpoint.substr(after);
+      const char* meant = upper(word).find('S') != word.npos ? "https://" : "http://";
+      if (upper(word).starts_with('U')) meant = "unix://";
+      if (upper(scheme) != upper(meant)) throw invalid("unknown scheme", meant + address);
+      scheme = meant;
+    }
+  }
+  address.resize(std::min(address.find('/'), address.size()));  // etcd's clients ignore a path
+
+  const size_t colon = address.ends_with(']') ? address.npos : address.rfind(':');
+  const std::string host = address.substr(0, colon);
+  if (colon == address.npos) {
+    const size_t mark = address.find_last_not_of("0123456789");
+    if (is_port(address)) throw invalid("no host", scheme + "127.0.0.1:" + address);
+    if (mark != address.npos && !is_host(address.substr(mark, 1)) && is_port(address.substr(mark + 1)))
+      throw invalid("no port", scheme + address.replace(mark, 1, ":"));
+    if (address.empty() || !is_host(address)) throw invalid("bad host name", "");
+    if (scheme == "https://") return scheme + address + ":443";
+    throw invalid("no port", scheme + address + kDefaultPort);
+  }
+  if (!is_host(host)) {
+    const bool is_bare_ipv6 = host.find_first_not_of("0123456789abcdefABCDEF:") == host.npos;
+    throw invalid("bad host name", is_bare_ipv6 ? scheme + "[" + host + "]" + address.substr(colon) : "");
+  }
+  if (!is_port(address.substr(colon + 1))) throw invalid("bad port", scheme + host + kDefaultPort);
+  return scheme + (host.empty() ? "localhost" : "") + address;
+}
+
+std::vector<std::string> parse_srv_response(const std::string& response) {
+  constexpr int kNameOffset = 6;  // after priority, weight and port
+  ns_msg message;
+  const auto* bytes = reinterpret_cast<const unsigned char*>(response.data());
+  if (ns_initparse(bytes, static_cast<int>(response.size()), &message) != 0) return {};
+  std::multimap<unsigned, std::string> by_priority;
+  for (int i = 0; i < ns_msg_count(message, ns_s_an); ++i) {
+    ns_rr record;
+    if (ns_parserr(&message, ns_s_an, i, &record) != 0) break;
+    if (ns_rr_type(record) != ns_t_srv || ns_rr_rdlen(record) <= kNameOffset) continue;
+    const unsigned char* data = ns_rr_rdata(record);
+    char host[NS_MAXDNAME];
+    if (dn_expand(bytes, bytes + response.size(), data + kNameOffset, host, sizeof host) < 0 || host[0] == 0)
+      continue;
+    by_priority.emplace(ns_get16(data),
+                        std::string(host).append(":").append(std::to_string(ns_get16(data + 4))));
+  }
+  std::vector<std::string> targets;
+  targets.reserve(by_priority.size());
+  for (const auto& entry : by_priority) targets.push_back(entry.second);
+  return targets;
+}
+
+std::vector<std::string> discover_endpoints(const std::string& domain, const std::string& name,
+                                            bool insecure) {
+  const std::string suffix = (name.empty() ? "" : "-" + name) + "._tcp." + domain;
+  const std::string secure_name = "_etcd-client-ssl" + suffix, plain_name = "_etcd-client" + suffix;
+  std::vector<std::string> urls;
+  for (const std::string& target : lookup_srv(secure_name)) urls.push_back("https://" + target);
+  if (insecure) {
+    for (const std::string& target : lookup_srv(plain_name)) urls.push_back("http://" + target);
+  }
+  if (urls.empty())
+    throw Failure(1, "--discovery-srv: DNS has no usable SRV record for " + go_quote(secure_name) +
+                         (insecure ? " or " + go_quote(plain_name) : ""));
+  return urls;
+}
+
+}  // namespace quorate::ctl
