@@ -10,6 +10,7 @@
 #include "host/auth/answer.h"
 #include "host/auth/bcrypt.h"
 #include "host/auth/detached_pool.h"
+#include "host/auth/exception_barrier.h"
 #include "host/auth/token_cache.h"
 
 namespace quorate::host {
@@ -86,19 +87,59 @@ class IssuerCompletion final : public CompletionBase<plugin::TokenCompletion> {
   void issue(ByteView token) noexcept override { answer(AuthAnswer::of_token(token)); }
 };
 
+// Set once an exception has escaped from a plugin. Shared by all of its interfaces, and by their threads.
+using HasThrown = std::shared_ptr<std::atomic<bool>>;
+
+// An interface of one plugin that is called on the loop.
+template <typename Interface>
+struct LoopPlugin {
+  // An exception may have left one of the plugin's locks locked. A worker thread that waits for it only makes
+  // a request time out, but the loop must not risk it.
+  template <typename Call>
+  Status ask(const Call& call) const {
+    if (*has_thrown)
+      return Status(Code::kInternal, "let an exception escape earlier, and is not asked until a restart");
+    Status status;
+    Status escaped = call_behind_barrier([&] { status = call(methods); });
+    if (escaped.ok()) return status;
+    *has_thrown = true;
+    return escaped;
+  }
+
+  std::string name;
+  Interface* methods;
+  HasThrown has_thrown;
+};
+
 // One asynchronous interface of one plugin. It has its own threads, so that a directory that is down delays
 // neither tokens nor other plugins.
 struct AsyncPlugin {
-  explicit AsyncPlugin(AuthPlugin entry) : plugin(std::move(entry)) {}
+  AsyncPlugin(AuthPlugin entry, HasThrown flag) : plugin(std::move(entry)), has_thrown(std::move(flag)) {}
   const AuthPlugin plugin;
+  const HasThrown has_thrown;
   DetachedPool pool{"auth-plugin", kPluginThreads};
 };
 using Chain = std::deque<AsyncPlugin>;
 
+// Where a worker thread's call of a plugin reports to.
+struct Reply {
+  template <typename Completion, typename Call>
+  void call_with(const Call& call) const {
+    const auto completion = plugin::make<Completion>(sender);
+    const Status escaped = call_behind_barrier([&] { call(completion.get()); });
+    if (escaped.ok()) return;
+    *has_thrown = true;
+    completion->reject(escaped);
+  }
+
+  PendingAnswers::Sender sender;
+  HasThrown has_thrown;
+};
+
 // A request on its way through a Chain.
 struct ChainRequest {
-  std::function<void(const AuthPlugin&, const PendingAnswers::Sender&)> call;  // on a worker thread
-  std::function<Status(const AuthAnswer&)> check;  // of an answer that is ok; may be empty
+  std::function<void(const AuthPlugin&, const Reply&)> call;  // on a worker thread
+  std::function<Status(const AuthAnswer&)> check;             // of an answer that is ok; may be empty
   PendingAnswers::Done done;
 };
 
@@ -111,12 +152,15 @@ class Backend final : public HostAuthBackend {
         cache_(options.token_cache_bytes),
         pending_(executor) {
     for (const AuthPlugin& entry : options_.plugins) {
-      if (auto* identity = entry.query<plugin::Identity>()) identities_.emplace_back(entry.name, identity);
+      const auto has_thrown = std::make_shared<std::atomic<bool>>(false);
+      if (auto* identity = entry.query<plugin::Identity>())
+        identities_.push_back({entry.name, identity, has_thrown});
       if (auto* authorizer = entry.query<plugin::Authorizer>())
-        authorizers_.emplace_back(entry.name, authorizer);
-      if (entry.query<plugin::PasswordVerifier>() != nullptr) password_verifiers_.emplace_back(entry);
-      if (entry.query<plugin::TokenVerifier>() != nullptr) token_verifiers_.emplace_back(entry);
-      if (entry.query<plugin::TokenIssuer>() != nullptr) token_issuers_.emplace_back(entry);
+        authorizers_.push_back({entry.name, authorizer, has_thrown});
+      if (entry.query<plugin::PasswordVerifier>() != nullptr)
+        password_verifiers_.emplace_back(entry, has_thrown);
+      if (entry.query<plugin::TokenVerifier>() != nullptr) token_verifiers_.emplace_back(entry, has_thrown);
+      if (entry.query<plugin::TokenIssuer>() != nullptr) token_issuers_.emplace_back(entry, has_thrown);
     }
   }
 
@@ -150,9 +194,11 @@ class Backend final : public HostAuthBackend {
       }
       std::optional<AuthAnswer> answer;
     };
-    for (const auto& [name, identity] : identities_) {
+    for (const auto& identity : identities_) {
+      const std::string& name = identity.name;
       Sink sink;
-      const Status status = identity->identify(connection, &sink);
+      const Status status =
+          identity.ask([&](plugin::Identity* asked) { return asked->identify(connection, &sink); });
       if (status.code() == Code::kNotFound) continue;
       if (!status.ok()) return named(name, status);
       if (!sink.answer) return named(name, Status(Code::kInternal, "answered ok without a principal"));
@@ -169,10 +215,11 @@ class Backend final : public HostAuthBackend {
     // LDAP takes an empty password for an anonymous login, and answers that it succeeded.
     if (password.empty()) return refuse(Status(Code::kInvalid, "the password is empty"), std::move(done));
     ChainRequest request;
-    request.call = [name = std::string(name), password = std::string(password)](
-                       const AuthPlugin& entry, const PendingAnswers::Sender& sender) {
-      entry.query<plugin::PasswordVerifier>()->verify_password(
-          view(name), view(password), plugin::make<VerifierCompletion>(sender).get());
+    request.call = [name = std::string(name), password = std::string(password)](const AuthPlugin& entry,
+                                                                                const Reply& reply) {
+      reply.call_with<VerifierCompletion>([&](plugin::Completion* completion) {
+        entry.query<plugin::PasswordVerifier>()->verify_password(view(name), view(password), completion);
+      });
     };
     request.check = [](const AuthAnswer& answer) {
       return answer.principal.external
@@ -204,9 +251,11 @@ class Backend final : public HostAuthBackend {
 
   void issue_token(const Principal& principal, TextDone done) override {
     ChainRequest request;
-    request.call = [principal](const AuthPlugin& entry, const PendingAnswers::Sender& sender) {
-      entry.query<plugin::TokenIssuer>()->issue_token(PrincipalView(principal).info(),
-                                                      plugin::make<IssuerCompletion>(sender).get());
+    request.call = [principal](const AuthPlugin& entry, const Reply& reply) {
+      const PrincipalView who(principal);
+      reply.call_with<IssuerCompletion>([&](plugin::TokenCompletion* completion) {
+        entry.query<plugin::TokenIssuer>()->issue_token(who.info(), completion);
+      });
     };
     request.done = [done = std::move(done)](AuthAnswer answer) mutable {
       // The login was right, so the error must not say that the credentials are wrong.
@@ -225,9 +274,11 @@ class Backend final : public HostAuthBackend {
     uses.reserve(keys.size());
     for (const KeyAccess& key : keys)
       uses.push_back({view(key.key), view(key.range_end), key.write ? 1u : 0u});
-    for (const auto& [name, authorizer] : authorizers_) {
-      const Status status = authorizer->authorize(who.info(), view(method_path), {uses.data(), uses.size()});
-      if (!status.ok()) return named(name, status);
+    for (const auto& authorizer : authorizers_) {
+      const Status status = authorizer.ask([&](plugin::Authorizer* asked) {
+        return asked->authorize(who.info(), view(method_path), {uses.data(), uses.size()});
+      });
+      if (!status.ok()) return named(authorizer.name, status);
     }
     return {};
   }
@@ -264,9 +315,10 @@ class Backend final : public HostAuthBackend {
 
   void start_verifying(const std::string& token) {
     ChainRequest request;
-    request.call = [token](const AuthPlugin& entry, const PendingAnswers::Sender& sender) {
-      entry.query<plugin::TokenVerifier>()->verify_token(view(token),
-                                                         plugin::make<VerifierCompletion>(sender).get());
+    request.call = [token](const AuthPlugin& entry, const Reply& reply) {
+      reply.call_with<VerifierCompletion>([&](plugin::Completion* completion) {
+        entry.query<plugin::TokenVerifier>()->verify_token(view(token), completion);
+      });
     };
     request.check = [this](const AuthAnswer& answer) {
       const bool has_expired = answer.expires_unix_s != 0 && answer.expires_unix_s <= now_unix_s();
@@ -297,16 +349,17 @@ class Backend final : public HostAuthBackend {
                         });
     const auto deadline =
         std::chrono::steady_clock::now() + std::chrono::nanoseconds(options_.plugin_timeout_ns);
-    submit(&asked.pool, sender, [call = std::move(call), entry = asked.plugin, sender, deadline] {
-      // A plugin that recovers does not start with the requests that timed out meanwhile.
-      if (std::chrono::steady_clock::now() < deadline) call(entry, sender);
-    });
+    submit(&asked.pool, sender,
+           [call = std::move(call), entry = asked.plugin, has_thrown = asked.has_thrown, sender, deadline] {
+             // A plugin that recovers does not start with the requests that timed out meanwhile.
+             if (std::chrono::steady_clock::now() < deadline) call(entry, {sender, has_thrown});
+           });
   }
 
   Executor* const executor_;
   const AuthBackendOptions options_;
-  std::vector<std::pair<std::string, plugin::Identity*>> identities_;
-  std::vector<std::pair<std::string, plugin::Authorizer*>> authorizers_;
+  std::vector<LoopPlugin<plugin::Identity>> identities_;
+  std::vector<LoopPlugin<plugin::Authorizer>> authorizers_;
   Chain password_verifiers_, token_verifiers_, token_issuers_;
   DetachedPool bcrypt_;
   TokenCache cache_;

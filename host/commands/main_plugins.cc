@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <set>
 
+#include "host/auth/exception_barrier.h"
 #include "host/loader/config_services.h"
 #include "host/loader/guarded_engine.h"
 #include "host/net/host_names.h"
@@ -118,7 +119,10 @@ Status Plugins::create_auth(const PluginChoice& choice, const LoadedPlugin& load
     return named(choice.where, s);
   auth_.push_back({name, !request.options.empty(), Ref<plugin::Object>::adopt(root)});
   auto* setup = auth_.back().query<plugin::AuthSetup>();
-  return setup == nullptr ? Status() : named(choice.where, named(name, setup->load()));
+  if (setup == nullptr) return {};
+  Status status;
+  const Status escaped = call_behind_barrier([&] { status = setup->load(); });
+  return named(choice.where, named(name, escaped.ok() ? status : escaped));
 }
 
 Status Plugins::make_engine(const PluginChoice& choice, Ref<plugin::Engine>* out, uint64_t* capabilities) {

@@ -205,7 +205,10 @@ Authorizer::Denial Authorizer::ask_plugins(const Call& call, const auth::Access&
       backend->authorize(principal, call.method().path, {access.keys.data(), access.keys.size()});
   if (status.ok()) return std::nullopt;
   warn(call, "an auth plugin denied a request", status.text(), principal.name);
-  return api::rpc_error(Error::kPermissionDenied);
+  api::RpcError denial = api::rpc_error(Error::kPermissionDenied);
+  // Clients compare the text, so only a fault of the plugin adds to it.
+  if (status.code() == plugin::Code::kInternal) denial.text.append(": ").append(status.text());
+  return denial;
 }
 
 Authorizer::Denial Authorizer::check_read(Call& call, std::string_view key, std::string_view range_end) {
