@@ -1,0 +1,238 @@
+// auth-file: verifies passwords and tokens against a text file, and maps groups to roles. See README.md.
+#include <crypt.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <quorate/plugin/auth.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <memory>
+#include <set>
+#include <sstream>
+#include <string>
+#include <vector>
+
+namespace {
+
+namespace plugin = quorate::plugin;
+using plugin::ByteView;
+using plugin::Code;
+using plugin::Completion;
+using plugin::Status;
+
+constexpr uint64_t kMaxFileBytes = 4u << 20;
+constexpr uint64_t kTokenCacheSeconds = 10;  // a removed token works for at most this long
+
+std::string text_of(ByteView bytes) { return {bytes.chars(), bytes.size}; }
+
+std::vector<std::string> words_of(std::string text) {
+  std::replace(text.begin(), text.end(), ',', ' ');
+  std::istringstream stream(text);
+  std::vector<std::string> words;
+  for (std::string word; stream >> word;) words.push_back(word);
+  return words;
+}
+
+// ---- Options
+
+struct Options {
+  std::string file;
+  std::map<std::string, std::vector<std::string>> roles_by_group;
+};
+
+// The host may pass any subset of the options, so a missing one is reported by create().
+Status parse_options(plugin::View<plugin::Option> given, Options* out) {
+  for (const plugin::Option& option : given) {
+    const std::string key = text_of(option.key), value = text_of(option.value);
+    if (key == "file") {
+      out->file = value;
+    } else if (key.starts_with("roles.") && key != "roles.") {
+      for (const std::string& group : words_of(value)) out->roles_by_group[group].push_back(key.substr(6));
+    } else {
+      return Status(Code::kInvalid, "unknown option '" + key + "'; known: file, roles.ROLE");
+    }
+  }
+  return {};
+}
+
+// ---- Hashes
+
+bool password_matches(const std::string& password, const std::string& hash) {
+  if (password.empty() || password.find('\0') != std::string::npos) return false;  // crypt() stops at a NUL
+  const auto scratch = std::make_unique<crypt_data>();
+  const char* computed = crypt_rn(password.c_str(), hash.c_str(), scratch.get(), sizeof(crypt_data));
+  return computed != nullptr && std::strlen(computed) == hash.size() &&
+         CRYPTO_memcmp(computed, hash.data(), hash.size()) == 0;
+}
+
+// A token is long and random, so a fast hash without a salt protects it.
+std::string sha256_hex(ByteView token) {
+  unsigned char digest[32];
+  if (EVP_Digest(token.data, token.size, digest, nullptr, EVP_sha256(), nullptr) != 1)
+    throw std::runtime_error("OpenSSL cannot compute SHA-256");
+  std::string hex;
+  for (const unsigned char byte : digest)
+    hex.append({"0123456789abcdef"[byte >> 4], "0123456789abcdef"[byte & 15]});
+  return hex;
+}
+
+// ---- The file
+
+struct Account {
+  std::string name, hash;
+  std::vector<std::string> groups;
+};
+
+struct Accounts {
+  std::map<std::string, Account> users;   // by name
+  std::map<std::string, Account> tokens;  // by hash
+};
+
+// Returns what is wrong, or null. It never quotes the line, which might hold a password.
+const char* parse_line(const std::string& line, Accounts* out) {
+  std::istringstream stream(line);  // skips spaces, tabs and carriage returns
+  std::string kind, groups;
+  Account account;
+  if (!(stream >> kind) || kind.starts_with('#')) return nullptr;
+  if (!(stream >> account.name >> account.hash) || (kind != "user" && kind != "token"))
+    return "expected `user NAME HASH GROUPS` or `token NAME HASH GROUPS`";
+  std::getline(stream, groups, '#');
+  account.groups = words_of(groups);
+  if (kind == "user") {
+    if (crypt_checksalt(account.hash.c_str()) != CRYPT_SALT_OK)
+      return "not a strong password hash; make one with `openssl passwd -6`";
+    return out->users.emplace(account.name, account).second ? nullptr : "the user is listed twice";
+  }
+  for (char& c : account.hash) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  if (account.hash.size() != 64 || account.hash.find_first_not_of("0123456789abcdef") != std::string::npos)
+    return "not a SHA-256 hash; make one with `printf %s TOKEN | sha256sum`";
+  return out->tokens.emplace(account.hash, account).second ? nullptr : "the token is listed twice";
+}
+
+// Every error is kIo: kNotFound or kInvalid would tell the host that the client's credentials are at fault.
+Status read_accounts(plugin::Files* files, const std::string& path, Accounts* out) {
+  plugin::Ref<plugin::File> file;
+  uint64_t size = 0;
+  Status status = files->open(path.c_str(), plugin::kOpenRead, file.out());
+  if (status.ok()) status = file->size(&size);
+  if (size > kMaxFileBytes) return Status(Code::kIo, path + " is larger than 4 MiB");
+  std::string text(size, '\0');
+  if (status.ok()) status = file->read_at(0, text.data(), text.size(), &size);
+  if (!status.ok()) return Status(Code::kIo, status.text());
+  text.resize(size);
+  if (text.find('\0') != std::string::npos) return Status(Code::kIo, path + " is not UTF-8; save it as such");
+  if (text.starts_with("\xef\xbb\xbf")) text.erase(0, 3);  // a byte order mark
+
+  std::istringstream lines(text);
+  size_t number = 1;
+  for (std::string line; std::getline(lines, line); ++number)
+    if (const char* problem = parse_line(line, out))
+      return Status(Code::kIo, path + ":" + std::to_string(number) + ": " + problem);
+  return {};
+}
+
+// ---- The plugin
+
+// The verifiers run on several of the host's worker threads at once, and may block. This class needs no lock,
+// because it reads the file for each request and changes nothing.
+class FilePlugin final : public plugin::Counted<plugin::Object>,
+                         public plugin::AuthSetup,
+                         public plugin::PasswordVerifier,
+                         public plugin::TokenVerifier {
+ public:
+  FilePlugin(Options options, plugin::Files* files, plugin::Clock* clock)
+      : options_(std::move(options)), files_(files), clock_(clock) {}
+
+  void* query(const char* id) noexcept override {
+    const std::string_view wanted = id;
+    if (wanted == AuthSetup::kId) return static_cast<AuthSetup*>(this);
+    if (wanted == PasswordVerifier::kId) return static_cast<PasswordVerifier*>(this);
+    if (wanted == TokenVerifier::kId) return static_cast<TokenVerifier*>(this);
+    return nullptr;
+  }
+
+  // A mistake in the file stops the start and --check-config, rather than the first login.
+  Status load() noexcept override {
+    return plugin::guarded([&] {
+      Accounts accounts;
+      return read_accounts(files_, options_.file, &accounts);
+    });
+  }
+
+  // kNotFound passes the request to the next plugin. kInvalid refuses it.
+  void verify_password(ByteView name, ByteView password, Completion* completion) noexcept override {
+    const Status status = plugin::guarded([&] {
+      Accounts accounts;
+      if (Status s = read_accounts(files_, options_.file, &accounts); !s.ok()) return s;
+      const auto user = accounts.users.find(text_of(name));
+      if (user == accounts.users.end()) return Status(Code::kNotFound, "no such user");
+      if (!password_matches(text_of(password), user->second.hash))
+        return Status(Code::kInvalid, "wrong password");
+      return accept(user->second, 0, completion);
+    });
+    if (!status.ok()) completion->reject(status);
+  }
+
+  void verify_token(ByteView token, Completion* completion) noexcept override {
+    const Status status = plugin::guarded([&] {
+      Accounts accounts;
+      if (Status s = read_accounts(files_, options_.file, &accounts); !s.ok()) return s;
+      const auto found = accounts.tokens.find(sha256_hex(token));
+      if (token.empty() || found == accounts.tokens.end()) return Status(Code::kNotFound, "no such token");
+      return accept(found->second, clock_->unix_ns() / 1'000'000'000 + kTokenCacheSeconds, completion);
+    });
+    if (!status.ok()) completion->reject(status);
+  }
+
+ private:
+  // The host takes a principal's groups for the names of roles, `root` included. So pass only mapped ones.
+  Status accept(const Account& account, uint64_t expires_unix_s, Completion* completion) const {
+    std::set<std::string> roles;
+    for (const std::string& group : account.groups)
+      if (const auto mapped = options_.roles_by_group.find(group); mapped != options_.roles_by_group.end())
+        roles.insert(mapped->second.begin(), mapped->second.end());
+    if (roles.empty()) return Status(Code::kInvalid, "none of the account's groups is mapped to a role");
+    std::vector<ByteView> views;
+    views.reserve(roles.size());
+    for (const std::string& role : roles) views.emplace_back(role.data(), role.size());
+    plugin::PrincipalInfo principal;
+    principal.name = {account.name.data(), account.name.size()};
+    principal.groups = {views.data(), views.size()};
+    principal.expires_unix_s = expires_unix_s;
+    completion->accept(principal);  // copies it
+    return {};
+  }
+
+  const Options options_;
+  plugin::Files* const files_;
+  plugin::Clock* const clock_;
+};
+
+// Must not read files or start threads.
+Status create(plugin::HostServices* host, plugin::View<plugin::Option> given, plugin::Object** out) noexcept {
+  return plugin::guarded([&] {
+    Options options;
+    if (Status s = parse_options(given, &options); !s.ok()) return s;
+    if (options.file.empty()) return Status(Code::kInvalid, "the option file is missing");
+    if (options.roles_by_group.empty()) return Status(Code::kInvalid, "the option roles.ROLE is missing");
+    options.file = std::filesystem::absolute(options.file).lexically_normal();  // as Files takes paths
+    auto* files = plugin::service<plugin::Files>(host);
+    auto* clock = plugin::service<plugin::Clock>(host);
+    if (files == nullptr || clock == nullptr)
+      return Status(Code::kUnsupported, "the host offers no files or clock");
+    *out = new FilePlugin(std::move(options), files, clock);
+    return Status();
+  });
+}
+
+Status check_options(plugin::View<plugin::Option> given) noexcept {
+  return plugin::guarded([&] {
+    Options options;
+    return parse_options(given, &options);
+  });
+}
+
+}  // namespace
+
+QUORATE_PLUGIN(kAuth, "file", "1.0.0", 0, create, check_options);
