@@ -24,6 +24,7 @@ struct KindOfSuite {
 };
 constexpr KindOfSuite kSuites[] = {
     {plugin::Kind::kStorage, storage_suite},
+    {plugin::Kind::kAuth, auth_suite},
 };
 
 constexpr char kUsage[] = R"(usage: quorate-plugin-check KIND FILE.so [KEY=VALUE...] [FLAG...]
