@@ -125,6 +125,10 @@ Verdict judge_plugin(std::string_view plugin, const Include& inc) {
   if (plugin == "auth-jwt" &&
       (inc.name == "jwt.h" || inc.name == "jansson.h" || starts_with(inc.name, "openssl/")))
     return {};
+  // It talks to a directory on threads and sockets of its own, and hashes the passwords that it caches.
+  constexpr std::array<std::string_view, 8> kOfLdap = {
+      "ldap.h", "openldap.h", "openssl/", "netdb.h", "netinet/tcp.h", "poll.h", "sys/socket.h", "unistd.h"};
+  if (plugin == "auth-ldap" && any_prefix(inc.name, kOfLdap)) return {};
   if (plugin == "transport-http" && starts_with(inc.name, "boost/beast/")) return {};
   if (any_prefix(inc.name, kBackends)) return "not this plugin's backend";
   if (any_prefix(inc.name, kHostOnly) || starts_with(inc.name, "boost/"))

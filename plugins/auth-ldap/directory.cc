@@ -1,0 +1,181 @@
+#include "directory.h"
+
+#include <deque>
+
+namespace quorate::ldap {
+namespace {
+
+using plugin::Code;
+using plugin::Status;
+using std::chrono::steady_clock;
+
+// Servers limit the requests that a connection has outstanding; slapd's lowest default is 100.
+constexpr size_t kMaxOutstandingSearches = 32;
+
+// Whether the directory has decided, so that no other server is asked.
+bool is_verdict(const Status& status) {
+  return status.ok() || status.code() == Code::kInvalid || status.code() == Code::kNotFound;
+}
+
+Status bind_user(Connection* connection, const std::string& dn, std::string_view password) {
+  const int result = connection->bind(dn, password);
+  if (result == LDAP_SUCCESS) return {};
+  if (result == LDAP_INVALID_CREDENTIALS || result == LDAP_INAPPROPRIATE_AUTH ||
+      result == LDAP_INVALID_DN_SYNTAX || result == LDAP_NO_SUCH_OBJECT)
+    return Status(Code::kInvalid, "wrong name or password");
+  return connection->failure("the user's bind", result);
+}
+
+}  // namespace
+
+Status Directory::read_file(const std::string& option, const std::string& path, std::string* text) const {
+  constexpr uint64_t kMaxBytes = 16u << 20;
+  plugin::Ref<plugin::File> file;
+  uint64_t size = 0;
+  Status status = files_->open(path.c_str(), plugin::kOpenRead, file.out());
+  if (status.ok()) status = file->size(&size);
+  if (status.ok() && size > kMaxBytes) status = Status(Code::kInvalid, path + " is larger than 16 MiB");
+  if (status.ok()) {
+    text->resize(size);
+    status = file->read_at(0, text->data(), size, &size);
+    text->resize(size);
+  }
+  // Neither not_found nor invalid, which would blame the user who logs in.
+  return status.ok() ? status : Status(Code::kIo, option + ": " + status.text());
+}
+
+Status Directory::read_bind_password(std::string* password) const {
+  if (Status s = read_file("bind-password-file", options_.bind_password_file, password); !s.ok()) return s;
+  if (password->starts_with("\xef\xbb\xbf")) password->erase(0, 3);
+  password->erase(password->find_last_not_of("\r\n") + 1);
+  if (password->empty()) return Status(Code::kIo, "bind-password-file is empty");
+  if (password->find_first_of(std::string_view("\0\n", 2)) != std::string::npos)
+    return Status(Code::kIo, "bind-password-file must hold one line of UTF-8");
+  return {};
+}
+
+Status Directory::load() const {
+  std::string text;
+  if (Status s = read_file("ca-file", options_.ca_file, &text); !s.ok()) return s;
+  if (text.find("-----BEGIN CERTIFICATE-----") == std::string::npos)
+    return Status(Code::kInvalid, "ca-file: " + options_.ca_file +
+                                      " holds no certificate in PEM form; convert it with `openssl x509`");
+  if (!options_.cert_file.empty()) {
+    if (Status s = read_file("cert-file", options_.cert_file, &text); !s.ok()) return s;
+    if (Status s = read_file("key-file", options_.key_file, &text); !s.ok()) return s;
+  }
+  if (!options_.bind_dn.empty()) {
+    if (Status s = read_bind_password(&text); !s.ok()) return s;
+  }
+  return check_with_libldap(options_);
+}
+
+Status Directory::bind_service_account(Connection* connection) const {
+  if (options_.bind_dn.empty()) return {};
+  std::string password;
+  if (Status s = read_bind_password(&password); !s.ok()) return s;
+  const int result = connection->bind(options_.bind_dn, password);
+  return result == LDAP_SUCCESS ? Status() : connection->failure("the bind as bind-dn", result);
+}
+
+Status Directory::find_user(Connection* connection, const std::string& base, int scope, std::string_view name,
+                            User* user) const {
+  const std::string filter =
+      options_.user_filter.empty() ? "(objectClass=*)" : expand(options_.user_filter, name);
+  std::vector<std::string> found;
+  int id = 0;
+  int result = connection->start_search(base, scope, filter, &id);
+  if (result == LDAP_SUCCESS) result = connection->finish_search(id, &found);
+  if (found.size() > 1) {
+    warn("refused an LDAP login: user-filter matches several entries", "entry", found.front());
+    return Status(Code::kInvalid, "the name is ambiguous");
+  }
+  if (result != LDAP_SUCCESS) return connection->failure("the search for the user", result);
+  if (found.empty()) return Status(Code::kNotFound, "no such user");
+  user->dn = found.front();
+  return {};
+}
+
+// Leaves the connection bound as the service account if there is one, and otherwise as the user.
+Status Directory::authenticate(Connection* connection, std::string_view name, std::string_view password,
+                               User* user) const {
+  if (options_.user_dn.empty()) {
+    Status status = bind_service_account(connection);
+    if (status.ok()) status = find_user(connection, options_.user_base, LDAP_SCOPE_SUBTREE, name, user);
+    if (status.ok()) status = bind_user(connection, user->dn, password);
+    return status.ok() ? bind_service_account(connection) : status;
+  }
+  const std::string dn = expand(options_.user_dn, name);
+  Status status = bind_user(connection, dn, password);
+  if (status.ok()) status = bind_service_account(connection);
+  return status.ok() ? find_user(connection, dn, LDAP_SCOPE_BASE, name, user) : status;
+}
+
+// Asks about each mapped group instead of listing the user's groups. So the server compares the DNs, by its
+// own rules, and it does not matter how many other groups the user is in.
+Status Directory::find_roles(Connection* connection, std::string_view name, User* user) const {
+  const std::string filter = expand(options_.group_filter, name, user->dn);
+  std::deque<int> outstanding;
+  auto unsent = options_.roles_by_group.begin();
+  for (const auto& [group, roles] : options_.roles_by_group) {
+    for (; unsent != options_.roles_by_group.end() && outstanding.size() < kMaxOutstandingSearches;
+         ++unsent) {
+      const int sent =
+          connection->start_search(unsent->first, LDAP_SCOPE_BASE, filter, &outstanding.emplace_back());
+      if (sent != LDAP_SUCCESS) return connection->failure("the search for a group", sent);
+    }
+    std::vector<std::string> found;
+    const int result = connection->finish_search(outstanding.front(), &found);
+    outstanding.pop_front();
+    if (result == LDAP_NO_SUCH_OBJECT)
+      warn("an LDAP group does not exist or may not be read", "group", group);
+    else if (result != LDAP_SUCCESS)
+      return connection->failure("the search for a group", result);
+    else if (!found.empty())
+      user->roles.insert(roles.begin(), roles.end());
+  }
+  if (!user->roles.empty()) return {};
+  warn("refused an LDAP login: the user is in no group that is mapped to a role", "user", user->dn);
+  return Status(Code::kInvalid, "the user has no role");
+}
+
+Status Directory::log_in(std::string_view name, std::string_view password, User* user) {
+  const Deadline deadline = steady_clock::now() + std::chrono::milliseconds(options_.timeout_ms);
+  const size_t count = options_.servers.size(), first = preferred_server_;
+  Status status;
+  std::string errors;
+  for (size_t tried = 0; tried < count; ++tried) {
+    const size_t index = (first + tried) % count;
+    const Server& server = options_.servers[index];
+    const auto now = steady_clock::now();
+    Connection connection(now + (deadline - now) / static_cast<int>(count - tried));
+    *user = {};
+    status = connection.open(server, options_);
+    if (status.ok()) status = authenticate(&connection, name, password, user);
+    if (status.ok()) status = find_roles(&connection, name, user);
+    if (is_verdict(status)) {
+      preferred_server_ = index;
+      if (!errors.empty()) warn("switched to another LDAP server", "error", errors);
+      return status;
+    }
+    errors.append(errors.empty() ? "" : "; ").append(server.url).append(": ").append(status.text());
+  }
+  return Status(status.code(), errors);
+}
+
+void Directory::warn(std::string_view message, std::string_view field, std::string_view value) const {
+  constexpr char kHex[] = "0123456789abcdef";
+  std::string json = "{\"";
+  json.append(field).append("\":\"");
+  for (const char c : value.substr(0, 1024)) {
+    const auto byte = static_cast<uint8_t>(c);
+    if (byte < ' ' || byte > '~' || c == '"' || c == '\\')
+      json.append("\\\\").append({kHex[byte >> 4], kHex[byte & 15]});  // \XX, as in a DN
+    else
+      json += c;
+  }
+  json += "\"}";
+  log_->write(plugin::LogLevel::kWarn, {message.data(), message.size()}, {json.data(), json.size()});
+}
+
+}  // namespace quorate::ldap
