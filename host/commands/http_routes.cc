@@ -2,6 +2,8 @@
 
 #include "gateway/json_api.h"
 #include "gateway/monitoring.h"
+#include "gateway/v2_api.h"
+#include "host/commands/restore.h"
 
 namespace quorate::host {
 
@@ -9,8 +11,14 @@ gateway::AccessOptions http_access(const Config& config) {
   return {config.values.list("cors"), config.values.list("host-whitelist")};
 }
 
-void add_http_routes(gateway::Router* router, const Config& config, Node* node, HostMetrics host_metrics) {
+void add_http_routes(gateway::Router* router, const Config& config, Node* node, Executor* executor,
+                     HostMetrics host_metrics) {
   if (config.values.boolean("enable-grpc-gateway")) gateway::add_json_api(router, node);
+  if (config.values.boolean("enable-v2")) {
+    gateway::add_v2_api(router, node, executor, new_sha256);
+  } else {
+    gateway::add_disabled_v2_api(router);
+  }
   if (config.values.text("metrics") == "extensive") node->monitor().enable_extensive_metrics();
   gateway::add_monitoring_routes(
       router, &node->monitor(),

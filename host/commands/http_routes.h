@@ -12,6 +12,7 @@ namespace quorate::host {
 gateway::AccessOptions http_access(const Config& config);
 
 // Called once, after the node has been opened and before the loop runs. `node` outlives all connections.
-void add_http_routes(gateway::Router* router, const Config& config, Node* node, HostMetrics host_metrics);
+void add_http_routes(gateway::Router* router, const Config& config, Node* node, Executor* executor,
+                     HostMetrics host_metrics);
 
 }  // namespace quorate::host

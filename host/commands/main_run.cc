@@ -131,7 +131,7 @@ class Run {
     // Another process on the same data has the address, too: the data is what is to be named then.
     if (Status s = start_node(); !s.ok()) return s;
     net_->serve(node_.get());
-    add_http_routes(&router_, config_, node_.get(), HostMetrics(&plugins_, channel_.get()));
+    add_http_routes(&router_, config_, node_.get(), executor_.get(), HostMetrics(&plugins_, channel_.get()));
     dialer_->use(net_.get());
     if (is_old && addresses.ok()) addresses = listen(config_.listen_peer, ListenerRole::kPeer);
     if (!addresses.ok()) return addresses;

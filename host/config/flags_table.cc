@@ -238,6 +238,7 @@ const std::vector<FlagRow> kFlags = {
      "Log a request that takes longer. Values are not logged."},
 
     {kBehaviour, "enable-grpc-gateway", kBool, "true", kHonoured, "Serve the API as JSON over HTTP."},
+    {kBehaviour, "enable-v2", kBool, "false", kHonoured, "Serve the v2 API under /v2."},
     {kBehaviour, "corrupt-check-time", kDuration, "0s", kNoEffect,
      "How often to compare hashes with other members.", kComparing},
     {kBehaviour, "compact-hash-check-time", kDuration, "1m", kNoEffect,
@@ -315,7 +316,6 @@ const std::vector<FlagRow> kFlags = {
 };
 
 const std::vector<RemovedFlag> kRemovedFlags = {
-    {"enable-v2", "leave it out: it was removed in etcd 3.6"},
     {"experimental-enable-v2v3", "it was removed in etcd 3.6"},
     {"proxy", "the v2 proxy was removed in etcd 3.6"},
     {"proxy-failure-wait", "the v2 proxy was removed in etcd 3.6"},

@@ -1,7 +1,7 @@
-"""Two Patroni nodes with PostgreSQL use one member as their `etcd3:` store. They elect a leader and replicate; the
-leader is killed; the replica takes over when the leader's lease expires.
+"""Two Patroni nodes with PostgreSQL use one member as their store. They elect a leader and replicate; the
+leader is killed; the replica takes over when the leader's key expires.
 
-usage: patroni_failover.py BINARY
+usage: patroni_failover.py BINARY etcd3|etcd   (Patroni's name for the v3 or the v2 API)
 """
 import contextlib
 import glob
@@ -22,13 +22,13 @@ os.environ["no_proxy"] = "*"
 
 
 class Node(contextlib.AbstractContextManager):
-    def __init__(self, folder, name, store_port):
+    def __init__(self, folder, name, api_name, store_port):
         self.api_port, self.sql_port = free_ports(2)
         self.data = f"{folder}/{name}"
         self.log = f"{folder}/{name}.log"
         api, sql = f"127.0.0.1:{self.api_port}", f"127.0.0.1:{self.sql_port}"
         config = {
-            "scope": "soak", "name": name, "etcd3": {"host": f"127.0.0.1:{store_port}"},
+            "scope": "soak", "name": name, api_name: {"host": f"127.0.0.1:{store_port}"},
             "restapi": {"listen": api, "connect_address": api},
             "bootstrap": {"dcs": {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}, "initdb": ["no-sync"]},
             "postgresql": {
@@ -74,13 +74,13 @@ class Node(contextlib.AbstractContextManager):
                 print(log.read()[-4000:])
 
 
-def main(binary):
+def main(binary, api_name):
     with contextlib.ExitStack() as stack:
-        member = stack.enter_context(Member(binary))
+        member = stack.enter_context(Member(binary, ["--enable-v2"] if api_name == "etcd" else []))
         folder = stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp"))
         if USER:
             shutil.chown(folder, USER)
-        nodes = [stack.enter_context(Node(folder, name, member.port)) for name in ("a", "b")]
+        nodes = [stack.enter_context(Node(folder, name, api_name, member.port)) for name in ("a", "b")]
         leader, = wait_until(lambda: [n for n in nodes if n.has_role("primary")], "a leader", 180, pause=0.5)
         replica, = (n for n in nodes if n is not leader)
         wait_until(lambda: leader.sql("create table t as select 1 as n") == "", "a write", pause=0.5)
@@ -89,8 +89,8 @@ def main(binary):
         leader.kill()
         wait_until(lambda: replica.has_role("primary"), "the failover", 120, pause=0.5)
         wait_until(lambda: replica.sql("insert into t values (2); select sum(n) from t") == "3", "a write", pause=0.5)
-    print("patroni: elected a leader, replicated and failed over")
+    print(f"patroni with {api_name}: elected a leader, replicated and failed over")
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(*sys.argv[1:])

@@ -26,7 +26,7 @@ RULES = f"{HERE}/../../packaging/prometheus-alerts.yml"
 DASHBOARD = f"{HERE}/../../packaging/grafana-dashboard.json"
 # What docs/monitoring.md lists as absent.
 ABSENT = ["go_*", "promhttp_*", "process_network_*", "etcd_server_go_version", "etcd_server_feature_enabled",
-          "etcd_grpc_proxy_*", "etcd_debugging_store_*", "etcd_snap_*", "etcd_debugging_snap_*",
+          "etcd_grpc_proxy_*", "etcd_snap_*", "etcd_debugging_snap_*",
           "etcd_debugging_disk_backend_commit_*", "etcd_mvcc_db_open_read_transactions",
           "etcd_debugging_mvcc_index_compaction_*", "etcd_debugging_server_watch_send_loop_*"]
 

@@ -118,6 +118,13 @@ constexpr std::array<Method, kMethodCount> kMethods = {{
 }};
 #undef M
 
+constexpr std::array<Method, kV2MethodCount> kV2Methods = {{
+    {MethodId::kV2Read, "/quorate.V2/Read", MethodKind::kUnary, Work::kRead, OnLearner::kIfSerializable},
+    {MethodId::kV2Write, "/quorate.V2/Write", MethodKind::kUnary, Work::kReplicated, OnLearner::kNo},
+    {MethodId::kV2Watch, "/quorate.V2/Watch", MethodKind::kServerStream, Work::kLocal, OnLearner::kNo},
+    {MethodId::kV2Statistics, "/quorate.V2/Statistics", MethodKind::kUnary, Work::kLocal, OnLearner::kYes},
+}};
+
 // Paths by hash, probed linearly: a lookup touches one or two slots and compares one path.
 constexpr size_t kSlots = 256;
 constexpr uint8_t kFree = 0xff;
@@ -169,8 +176,14 @@ const std::array<Method, kMethodCount>& methods() { return kMethods; }
 
 const Method& method(MethodId id) {
   auto i = static_cast<size_t>(id);
-  QUORATE_ASSERT(i < kMethodCount, "a method id is one of the enum");
-  return kMethods[i];
+  QUORATE_ASSERT(i < kMethodCount + kV2MethodCount, "a method id is one of the enum");
+  return i < kMethodCount ? kMethods[i] : kV2Methods[i - kMethodCount];
+}
+
+const Method* find_v2_method(std::string_view path) {
+  for (const Method& m : kV2Methods)
+    if (m.path == path) return &m;
+  return nullptr;
 }
 
 const Method* find_method(std::string_view path) {

@@ -63,8 +63,20 @@ enum class MethodId : uint8_t {
   kHealthCheck,
   kHealthList,
   kHealthWatch,
+  // The calls that the gateway makes for the v2 API. They are no RPCs: see find_v2_method().
+  kV2Read,
+  kV2Write,
+  kV2Watch,
+  kV2Statistics,
 };
+// Of the RPCs.
 inline constexpr size_t kMethodCount = static_cast<size_t>(MethodId::kHealthWatch) + 1;
+inline constexpr size_t kV2MethodCount = 4;
+inline constexpr bool is_v2(MethodId id) { return id >= MethodId::kV2Read; }
+inline constexpr bool is_watch(MethodId id) { return id == MethodId::kWatch || id == MethodId::kV2Watch; }
+// A client's call may have a v2 method only if its writer answers query() for this id, which no transport
+// does.
+inline constexpr char kV2CallerId[] = "quorate.core.v2_caller";
 
 enum class MethodKind : uint8_t { kUnary, kServerStream, kBidi };
 
@@ -102,5 +114,8 @@ const Method& method(MethodId id);
 // Null for a path that is served by nobody: gRPC's Unimplemented, the gateway's Not Found. [thread-safe]
 const Method* find_method(std::string_view path);
 const Method* find_gateway(std::string_view path);
+// These methods have no message tables, and are neither in methods() nor found by find_method().
+// [thread-safe]
+const Method* find_v2_method(std::string_view path);
 
 }  // namespace quorate::api

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "v2/request.h"
+
 namespace quorate::auth {
 namespace {
 
@@ -108,6 +110,28 @@ wire::DecodeError by(std::string_view bytes, wire::Arena& arena, Access* out) {
   return error;
 }
 
+// A path is checked as a key, and what lies below it as a prefix. A write returns the previous node, so it
+// reads, too, unless it is unconditional and omits the nodes.
+wire::DecodeError by_v2(std::string_view bytes, wire::Arena& arena, Access* out) {
+  using v2::Action;
+  v2::Request r;
+  if (!v2::decode(bytes, &r)) return wire::DecodeError::kMalformed;
+  const bool appends = r.action == Action::kAppend;
+  const bool is_blind =
+      appends || (r.omits_nodes &&
+                  (r.action == Action::kSet || r.action == Action::kCreate || r.action == Action::kUpdate));
+  const auto add_range = [&](std::string_view key, std::string_view range_end) {
+    if (r.action != Action::kGet) out->keys.push_back({key, range_end, true});
+    if (!is_blind) out->keys.push_back({key, range_end, false});
+  };
+  if (!appends) add_range(arena.copy(r.path), {});
+  if (appends || r.recursive || (r.directory && r.action != Action::kGet)) {
+    const std::string prefix = v2::child_prefix(r.path);
+    add_range(arena.copy(prefix), arena.copy(api::prefix_end(prefix)));
+  }
+  return wire::DecodeError::kNone;
+}
+
 struct Policy {
   Id method;
   Level level;
@@ -169,13 +193,17 @@ constexpr Policy kPolicies[] = {
     {Id::kHealthCheck, Level::kPublic},
     {Id::kHealthList, Level::kPublic},
     {Id::kHealthWatch, Level::kPublic},
+    {Id::kV2Read, Level::kUser, by_v2},
+    {Id::kV2Write, Level::kUser, by_v2},
+    {Id::kV2Watch, Level::kUser, by_v2},
+    {Id::kV2Statistics, Level::kUser},
 };
 
 constexpr bool lists_every_method() {
   for (size_t i = 0; i < std::size(kPolicies); ++i) {
     if (static_cast<size_t>(kPolicies[i].method) != i) return false;
   }
-  return std::size(kPolicies) == api::kMethodCount;
+  return std::size(kPolicies) == api::kMethodCount + api::kV2MethodCount;
 }
 static_assert(lists_every_method(), "every method needs a policy, in the order of MethodId");
 

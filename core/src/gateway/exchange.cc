@@ -70,6 +70,10 @@ void Exchange::write(std::string_view chunk) {
   if (is_open()) send_body(writer_.get(), chunk);
 }
 
+void Exchange::write_shared(const plugin::Buffer& chunk) {
+  if (is_open()) writer_->write({&chunk, 1});
+}
+
 void Exchange::finish() {
   if (is_open()) std::exchange(writer_, nullptr)->finish();
 }

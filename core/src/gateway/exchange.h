@@ -52,6 +52,7 @@ class Exchange final : public plugin::Counted<plugin::HttpReader> {
   // A streamed response: begin(), which sends the head at once, any number of write(), then finish().
   void begin(uint32_t status, std::string_view content_type, Fields fields = {});
   void write(std::string_view chunk);
+  void write_shared(const plugin::Buffer& chunk);  // without a copy
   void finish();
   void abort();  // the client sees an incomplete response
   // The client is behind. Write no more until the on_writable callback runs.

@@ -18,7 +18,9 @@ inline constexpr uint32_t kOldestVersion = 1;
 // The messages of version 1. Its members can also apply entries for users and roles, which older ones would
 // skip.
 inline constexpr uint32_t kAuthVersion = 2;
-inline constexpr uint32_t kNewestVersion = 2;
+// The same, and entries for the keys of the v2 API.
+inline constexpr uint32_t kV2ApiVersion = 3;
+inline constexpr uint32_t kNewestVersion = 3;
 
 // Those that a member offers and accepts. The oldest rises once its cluster uses what a later one has added.
 struct Versions {

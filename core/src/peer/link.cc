@@ -283,8 +283,11 @@ class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
     if (!done_) return;
     metrics_->received_bytes += message_.size();
     // Every member asks every other one each second, and is answered from memory.
-    if (answered_ && method_ == kStateHashMethod)
-      metrics_->round_trip.observe(executor_->clock().monotonic_ns() - began_ns_);
+    if (answered_ && method_ == kStateHashMethod) {
+      const uint64_t took = executor_->clock().monotonic_ns() - began_ns_;
+      metrics_->round_trip.observe(took);
+      metrics_->round_trip_spread.observe(static_cast<double>(took));
+    }
     if (timer_ != 0) executor_->cancel(std::exchange(timer_, 0));
     const auto attempt = answered_ ? nullptr : attempt_.lock();
     if (attempt && attempt->link() != nullptr) attempt->link()->on_unanswered();

@@ -88,6 +88,8 @@ void Server::assemble() {
   const Runtime& runtime = replica_.runtime;
   const NodeOptions& options = replica_.options;
   context_.init_header();
+  replica_.metrics->started_unix_ns = replica_.metrics->leader_since_unix_ns =
+      runtime.executor->clock().unix_ns();
   watch::Options watch_options{.progress_interval_ns = options.watch_progress_interval_ns,
                                .max_response_bytes = options.max_request_bytes + (512u << 10),
                                .piecewise_responses = context_.limits().piecewise_responses};

@@ -18,7 +18,7 @@ using telemetry::PeerMetrics;
 
 // The label `op`, as etcd names its requests.
 std::string operation_name(size_t kind) {
-  constexpr std::array<std::string_view, 13> kNames = {"unknown",
+  constexpr std::array<std::string_view, 15> kNames = {"unknown",
                                                        "Put",
                                                        "DeleteRange",
                                                        "Txn",
@@ -30,7 +30,9 @@ std::string operation_name(size_t kind) {
                                                        "ClusterVersionSet",
                                                        "ForgetMembers",
                                                        "AuthChange",
-                                                       "Authenticate"};
+                                                       "Authenticate",
+                                                       "V2Write",
+                                                       "V2Expire"};
   return kind < kNames.size() ? std::string(kNames[kind]) : std::to_string(kind);
 }
 
@@ -87,7 +89,7 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
     const std::string op = operation_name(kind);
     m.applied[kind].duration.for_each([&](const Histogram& histogram, Label success) {
       out->histogram("etcd_server_apply_duration_seconds", "Time to apply an entry.", histogram,
-                     {{"op", op}, success, {"version", "v3"}});
+                     {{"op", op}, success, {"version", op.starts_with("V2") ? "v2" : "v3"}});
     });
   }
   const wal::Stats wal = replica.wal->stats();
@@ -185,6 +187,27 @@ void write_peers(const Replica& replica, MetricsWriter* out) {
   });
 }
 
+void write_v2(v2::Store& store, MetricsWriter* out) {
+  using v2::Action;
+  using Results = v2::Counters::Results;
+  const auto by_action = [&](std::string_view name, std::string_view help,
+                             std::initializer_list<Action> actions, uint64_t Results::*field) {
+    for (const Action action : actions)
+      out->counter(name, help, store.counters().of(action).*field, {{"action", v2::name_of(action)}});
+  };
+  const auto writes = {Action::kSet,    Action::kCreate,          Action::kUpdate, Action::kCompareAndSwap,
+                       Action::kDelete, Action::kCompareAndDelete};
+  by_action("etcd_debugging_store_reads_total", "Successful v2 reads.", {Action::kGet}, &Results::succeeded);
+  by_action("etcd_debugging_store_reads_failed_total", "Failed v2 reads.", {Action::kGet}, &Results::failed);
+  by_action("etcd_debugging_store_writes_total", "Successful v2 writes.", writes, &Results::succeeded);
+  by_action("etcd_debugging_store_writes_failed_total", "Failed v2 writes.", writes, &Results::failed);
+  out->counter("etcd_debugging_store_expires_total", "Expired v2 keys.", store.counters().expired);
+  out->counter("etcd_debugging_store_watch_requests_total", "v2 watches begun.",
+               store.counters().watch_requests);
+  out->gauge("etcd_debugging_store_watchers", "Open v2 watches.", store.watchers().size());
+  out->gauge("quorate_v2_nodes", "Keys and directories of the v2 API.", store.nodes());
+}
+
 // `direction`: "send" or "receive".
 void write_transfers(const std::string& direction, std::string_view label,
                      const Snapshots::Transfers& transfers, const std::function<bool(MemberId)>& is_active,
@@ -238,6 +261,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_raft(replica_, out);
   write_store(replica_, context_, out);
   write_leases_and_watches(replica_, out);
+  write_v2(replica_.v2, out);
   write_peers(replica_, out);
   write_integrity(replica_, repair_.self_check(), out);
   if (!replica_.halted()) replica_.store->refresh_engine_statistics();

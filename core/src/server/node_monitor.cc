@@ -17,7 +17,10 @@ telemetry::NodeStatus NodeMonitor::status() const {
     status.members.push_back({id, member.name, member.peer_urls, member.client_urls, member.is_learner});
   for (const Alarms::Alarm& alarm : replica_.alarms.get(api::AlarmType::kNone))
     status.alarms.emplace_back(alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE");
-  status.has_leader = !replica_.joining && replica_.raft->leader();
+  for (const auto& [id, log] : replica_.membership.removed()) status.removed.push_back(id);
+  status.leader = replica_.joining ? 0 : replica_.raft->leader().value;
+  status.has_leader = status.leader != 0;
+  status.auth_enabled = replica_.auth.enabled();
   status.is_learner = replica_.is_learner();
   status.state_is_good = replica_.state_is_good();
   return status;

@@ -56,7 +56,7 @@ void ReadyGate::arm_early_timer() {
     early_timer_ = 0;
     // These watches came before it was known how far behind the member is.
     if (replica_.must_proxy()) {
-      context_.calls().finish_if([](const Call& call) { return call.method().id == api::MethodId::kWatch; },
+      context_.calls().finish_if([](const Call& call) { return api::is_watch(call.method().id); },
                                  member_is_behind());
     }
     // While no client is admitted, client libraries use the other members. That is better where this member
@@ -81,7 +81,7 @@ bool ReadyGate::may_lack_writes() const {
     const raft::Entry& entry = log.at(i);
     if (entry.type != raft::EntryType::kNormal) continue;
     const std::optional<EntryView> view = decode_entry(entry.data);
-    if (view && view->kind <= EntryKind::kLeaseRevoke) return true;
+    if (view && (view->kind <= EntryKind::kLeaseRevoke || view->kind >= EntryKind::kV2Write)) return true;
   }
   return false;
 }

@@ -20,7 +20,10 @@ Pipeline::Events Server::pipeline_events() {
   Pipeline::Events events;
   events.on_events = [this](std::span<const mvcc::Event> changes) { replica_.hub->publish(changes); };
   events.on_role = [this](const raft::SoftState& role) {
-    if (std::exchange(leader_, role.leader) != role.leader && role.leader) ++replica_.metrics->leader_changes;
+    if (std::exchange(leader_, role.leader) != role.leader && role.leader) {
+      ++replica_.metrics->leader_changes;
+      replica_.metrics->leader_since_unix_ns = replica_.runtime.executor->clock().unix_ns();
+    }
     if (role.role != raft::RoleKind::kLeader) {
       replica_.lessor.follow();
       repair_.on_not_leader();
@@ -119,6 +122,7 @@ void Server::housekeeping() {
   // wait, too.
   if (gap > 2 * kHousekeeping) replica_.lessor.add_stall(gap - kHousekeeping);
   sweep_leases();
+  sweep_v2_keys();
   replica_.wal->idle_mark();
   if (!replica_.cluster->alone()) {
     repair_.self_check().tick(now);
@@ -145,6 +149,27 @@ void Server::sweep_leases() {
         true);
     if (error) replica_.lessor.revoke_failed(id);
   }
+}
+
+// The entry carries this leader's time, so every member removes the same keys.
+void Server::sweep_v2_keys() {
+  if (sweeping_v2_keys_ || replica_.v2.nodes() == 0 || !replica_.pipeline->leading() || replica_.stopping)
+    return;
+  const uint64_t now = replica_.runtime.executor->clock().unix_ns();
+  if (!replica_.v2.has_expired(now)) return;
+  sweeping_v2_keys_ = true;
+  const auto error = replica_.pipeline->propose(
+      encode_entry(EntryKind::kV2Expire, std::to_string(now)),
+      [this, now](Outcome& outcome) {
+        sweeping_v2_keys_ = false;
+        if (outcome.error || !replica_.v2.has_expired(now)) return;
+        // One entry removes a limited number.
+        replica_.runtime.executor->post([this, alive = context_.weak()] {
+          if (!alive.expired()) sweep_v2_keys();
+        });
+      },
+      true);
+  if (error) sweeping_v2_keys_ = false;
 }
 
 void Server::fatal(const std::string& why) {

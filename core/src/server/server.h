@@ -61,6 +61,7 @@ class Server final : public Node {
   void on_removed();
   void housekeeping();
   void sweep_leases();
+  void sweep_v2_keys();
   void fatal(const std::string& why);
 
   NodeEvents events_;
@@ -76,7 +77,8 @@ class Server final : public Node {
   uint64_t last_housekeeping_ns_ = 0;
   TimerId drain_timer_ = 0;
   Task drained_;
-  uint64_t auth_generation_ = 0;  // that open calls were checked against
+  uint64_t auth_generation_ = 0;   // that open calls were checked against
+  bool sweeping_v2_keys_ = false;  // an entry that expires keys awaits its outcome
   bool removed_ = false;
   uint64_t removed_ns_ = 0;
   MemberId leader_;  // as Raft last reported it; 0: none

@@ -26,7 +26,10 @@ struct NodeStatus {
   std::string cluster_version;           // empty: not decided yet
   std::vector<Member> members;           // ascending by id
   std::vector<std::string_view> alarms;  // "NOSPACE" or "CORRUPT", of any member
+  std::vector<uint64_t> removed;         // former members
+  uint64_t leader = 0;                   // 0: none is known
   bool has_leader = false;
+  bool auth_enabled = false;
   bool is_learner = false;
   bool state_is_good = true;  // false: clients are refused until the state is repaired
 };

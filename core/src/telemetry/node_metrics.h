@@ -2,6 +2,7 @@
 // read from a component at any time are not here: server/node_monitor.cc fetches them for each scrape. [loop]
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <string_view>
@@ -92,11 +93,25 @@ struct StoreMetrics {
   Histogram defrag_duration{kDefragBuckets};
 };
 
+// What /v2/stats shows of a series.
+struct Spread {
+  void observe(double value) {
+    min = count++ == 0 ? value : std::min(min, value);
+    max = std::max(max, value);
+    last = value;
+    sum += value;
+    square_sum += value * value;
+  }
+  uint64_t count = 0;
+  double last = 0, min = 0, max = 0, sum = 0, square_sum = 0;
+};
+
 // Towards one other member.
 struct PeerMetrics {
   uint64_t sent_bytes = 0, received_bytes = 0;
   uint64_t send_failures = 0, receive_failures = 0, disconnects = 0;
   Histogram round_trip{kRoundTripBuckets};
+  Spread round_trip_spread;
 };
 
 // Snapshots to or from one other member.
@@ -120,6 +135,8 @@ struct NodeMetrics {
   uint64_t renewed_leases = 0, expired_leases = 0;
   Histogram lease_ttl{kLeaseTtlBuckets};  // seconds
   uint64_t scrubbed_ranges = 0, damage_reports = 0, repairs = 0, installed_snapshots = 0;
+  uint64_t sent_appends = 0, received_appends = 0;  // Raft messages
+  uint64_t started_unix_ns = 0, leader_since_unix_ns = 0;
 };
 
 }  // namespace quorate::telemetry

@@ -212,7 +212,8 @@ Status import_member(const RestoreEnvironment& environment, const NodeOptions& n
                                    ", whose other members may have newer writes");
   }
   if (log.has_v2_keys)
-    return refuse_import(node, "it holds keys of the v2 API, which no import or snapshot carries");
+    return refuse_import(node,
+                         "it holds keys of the v2 API, which neither an import nor etcd's snapshot carries");
 
   const std::string suffix = std::string("/") + DataDir::kImported;
   NewMember member(environment, node, node.data_directory + "/member" + suffix,

@@ -356,6 +356,7 @@ bool Cluster::others_can_elect() const {
 // --------------------------------------------------------------------------------------------------------
 
 void Cluster::send(raft::Envelope envelope) {
+  if (std::holds_alternative<raft::AppendEntries>(envelope.message)) ++parts_.metrics.sent_appends;
   if (peers_) peers_->send(std::move(envelope));
 }
 void Cluster::flush() {
@@ -367,6 +368,7 @@ void Cluster::flush() {
 }
 
 void Cluster::on_message(MemberId from, raft::Message message) {
+  if (std::holds_alternative<raft::AppendEntries>(message)) ++parts_.metrics.received_appends;
   if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected)
     remembered_.add(from, {m->term, m->index});
   if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(*m);

@@ -72,7 +72,8 @@ plugin::Status Replica::restore_state(const mvcc::Recovered& recovered) {
   alarms.clear();
   auth.clear();
   tokens.clear();
-  applier = std::make_unique<Applier>(Applier::State{*store, lessor, alarms, membership, auth, tokens},
+  v2.clear();
+  applier = std::make_unique<Applier>(Applier::State{*store, lessor, alarms, membership, auth, tokens, v2},
                                       options.apply_slice_keys);
   return applier->restore(recovered, now_ns());
 }

@@ -22,6 +22,7 @@
 #include "server/replication/snapshots.h"
 #include "server/state/applier.h"
 #include "telemetry/node_metrics.h"
+#include "v2/store.h"
 #include "watch/hub.h"
 
 namespace quorate::server {
@@ -53,6 +54,7 @@ struct Replica {
   lease::Lessor lessor;
   auth::AuthStore auth;
   auth::TokenTable tokens{options.auth_token_ttl_ns};  // not replicated, but fed by the log
+  v2::Store v2;
   SlowLog slow_log;
   std::unique_ptr<mvcc::Store> store;
   std::string store_directory;  // its name in the data directory, as the log's Base has it
@@ -86,6 +88,7 @@ struct Replica {
   uint64_t request_timeout_ns() const { return 5'000'000'000 + 2 * options.election_ms * 1'000'000; }
   // The oldest peer protocol whose members can apply this cluster's log.
   uint32_t required_protocol() const {
+    if (v2.was_written()) return peer::kV2ApiVersion;
     return auth.revision() > 1 ? peer::kAuthVersion : peer::kOldestVersion;
   }
   bool halted() const { return stopping || failed; }

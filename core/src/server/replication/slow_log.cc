@@ -171,6 +171,8 @@ void SlowLog::slow_apply(uint64_t took, const plugin::Buffer& entry,
         {EntryKind::kClusterVersion, "cluster_version", nullptr},
         {EntryKind::kAuthChange, "auth_change", nullptr},
         {EntryKind::kLogin, "authenticate", nullptr},
+        {EntryKind::kV2Write, "v2_write", nullptr},
+        {EntryKind::kV2Expire, "v2_expire", nullptr},
     };
     for (const auto& kind : kKinds) {
       if (kind.kind != decoded->kind) continue;

@@ -11,6 +11,10 @@
 #include "raft/raft.h"
 #include "server/state/applier.h"
 
+namespace quorate::telemetry {
+struct PeerMetrics;
+}
+
 namespace quorate::server {
 
 struct Replica;
@@ -27,6 +31,8 @@ class Admin {
   uint64_t disk_size() const;
   // Problems of the member's disks, as texts for Status.errors.
   std::vector<std::string> disk_errors() const;
+  // Null unless it is another member.
+  const telemetry::PeerMetrics* peer_metrics(MemberId member) const;
   bool stopping() const;
   // False: the member's state is invalid, or may be, and clients are refused.
   bool state_is_good() const;

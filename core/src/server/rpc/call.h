@@ -118,7 +118,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
  protected:
   ~Call() override;
   void count_received(const plugin::Buffer& message);
-  // Null unless a client made the call.
+  // Null unless it is a client's RPC.
   telemetry::RpcMetrics* metrics() const;
   // From now on the server's own time limit counts, too: as in etcd, once the request is there.
   void limit_time();

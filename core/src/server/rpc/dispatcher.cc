@@ -81,6 +81,9 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
   // The peer port may be guarded differently, so it serves no client method but MemberList, from which a new
   // member learns its id.
   const api::Method* method = api::find_method(path);
+  if (method == nullptr &&
+      (caller.origin == Caller::Origin::kProxied || writer->query(api::kV2CallerId) != nullptr))
+    method = api::find_v2_method(path);
   if (from_peer && method != nullptr && method->id != api::MethodId::kClusterMemberList) method = nullptr;
   if (method == nullptr) return refuse(api::unknown_method(path));
   if (const auto error = refusal(info, method, from_peer)) return refuse(*error);
@@ -104,7 +107,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     return member_is_repairing();
   if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
-  if (method->id == api::MethodId::kWatch && replica_.must_proxy()) return member_is_behind();
+  if (api::is_watch(method->id) && replica_.must_proxy()) return member_is_behind();
   if (method->kind == api::MethodKind::kUnary && handlers_.unary(method->id) == nullptr)
     return not_implemented(*method);
   return std::nullopt;

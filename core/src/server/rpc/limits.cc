@@ -17,6 +17,8 @@ constexpr uint32_t kMaxExternalLogins = 16;
 bool adds_data(const raft::Entry& entry) {
   const auto view = entry.type == raft::EntryType::kNormal ? decode_entry(entry.data) : std::nullopt;
   if (!view) return false;
+  if (v2::Request request; view->kind == EntryKind::kV2Write)
+    return v2::decode(view->request, &request) && !request.deletes();
   if (view->kind != EntryKind::kTxn)
     return view->kind == EntryKind::kPut || view->kind == EntryKind::kLeaseGrant;
   wire::Arena arena;
@@ -40,7 +42,7 @@ int64_t Limits::quota() const {
 }
 
 uint64_t Limits::quota_used() const {
-  const uint64_t logical = replica_.store->logical_size();
+  const uint64_t logical = replica_.store->logical_size() + replica_.v2.bytes();
   if (!replica_.engine_is_volatile()) return logical;
   // With a volatile engine the log is never truncated, so its full segments are what fills the disk.
   return std::max(logical, replica_.wal->stats().full_segment_bytes);

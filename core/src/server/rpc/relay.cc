@@ -59,6 +59,7 @@ void carry_out(ServiceContext& context, const peer::Request& request,
     if (fields.number() == 5 && fields.is_bytes()) identity_bytes = fields.bytes();
   }
   const api::Method* method = api::find_method(path);
+  if (method == nullptr) method = api::find_v2_method(path);
   const bool known = fields.ok() && method != nullptr && can_be_proxied(*method);
   if (!known) return answer({api::GrpcCode::kInvalidArgument, "the call is malformed"}, {});
   if (!context.admin().is_leader()) return answer(api::rpc_error(api::Error::kLeaderChanged), {});

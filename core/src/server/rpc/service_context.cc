@@ -27,6 +27,7 @@ watch::Hub& ServiceContext::hub() { return *replica_.hub; }
 const Alarms& ServiceContext::alarms() const { return replica_.alarms; }
 const Membership& ServiceContext::membership() const { return replica_.membership; }
 const auth::AuthStore& ServiceContext::auth() const { return replica_.auth; }
+v2::Store& ServiceContext::v2() { return replica_.v2; }
 AuthBackend* ServiceContext::auth_backend() const { return replica_.environment.auth; }
 uint64_t ServiceContext::term() const { return replica_.raft->term().value; }
 
@@ -88,6 +89,11 @@ std::optional<api::RpcError> Admin::require_protocol(uint32_t version, std::stri
     return api::RpcError{api::GrpcCode::kFailedPrecondition, std::move(text)};
   }
   return std::nullopt;
+}
+
+const telemetry::PeerMetrics* Admin::peer_metrics(MemberId member) const {
+  const peer::Peers* peers = replica_.cluster->peers();
+  return peers == nullptr ? nullptr : peers->metrics(member);
 }
 
 bool Admin::stopping() const { return replica_.stopping; }

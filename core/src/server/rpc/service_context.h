@@ -56,6 +56,7 @@ class ServiceContext {
   const Alarms& alarms() const;
   const Membership& membership() const;
   const auth::AuthStore& auth() const;
+  v2::Store& v2();
 
   // ---- Response headers
   uint64_t term() const;

@@ -63,6 +63,12 @@ Handler handler_of(api::MethodId id) {
       return health::check;
     case Id::kHealthList:
       return health::list;
+    case Id::kV2Read:
+      return v2_api::read;
+    case Id::kV2Write:
+      return v2_api::write;
+    case Id::kV2Statistics:
+      return v2_api::statistics;
     default:
       return api::method(id).service() == "etcdserverpb.Auth" ? users::serve : nullptr;
   }
@@ -82,6 +88,8 @@ plugin::StreamReader* make_stream(const NewCall& call) {
       return elections::observe(call);
     case api::MethodId::kHealthWatch:
       return health::watch(call);
+    case api::MethodId::kV2Watch:
+      return v2_api::watch(call);
     default:
       return nullptr;
   }

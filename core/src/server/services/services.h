@@ -63,6 +63,12 @@ void check(ServiceContext&, plugin::Ref<UnaryCall>);
 void list(ServiceContext&, plugin::Ref<UnaryCall>);
 plugin::StreamReader* watch(const NewCall&);
 }  // namespace health
+namespace v2_api {
+void read(ServiceContext&, plugin::Ref<UnaryCall>);
+void write(ServiceContext&, plugin::Ref<UnaryCall>);
+void statistics(ServiceContext&, plugin::Ref<UnaryCall>);
+plugin::StreamReader* watch(const NewCall&);
+}  // namespace v2_api
 namespace watches {
 plugin::StreamReader* open(const NewCall&);
 }

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "server/state/members_record.h"
+#include "v2/store.h"
 #include "wire/codec.h"
 
 namespace quorate::server {
@@ -88,6 +89,8 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
       if (!QUORATE_MUTANT(31)) state_.alarms.activate(alarm);
     } else if (name.starts_with(auth::kRecordPrefix)) {
       if (!state_.auth.restore(name, value)) return damaged(key);
+    } else if (name.starts_with(v2::kRecordPrefix)) {
+      if (!state_.v2.restore(name, value)) return damaged(key);
     } else if (name == kClusterVersionKey) {
       state_.membership.cluster_version = value;
     }
@@ -215,7 +218,16 @@ void Applier::remove_member(mvcc::Apply& apply, uint64_t id, const peer::Promise
 bool Applier::denied(const EntryView& entry, Outcome* out) const {
   if (!state_.auth.enabled()) return false;
   api::MethodId method = api::MethodId::kAuthDisable;  // stands for every change: all need root
-  if (entry.kind == EntryKind::kPut) {
+  std::string_view request = entry.request;
+  std::string recursive;
+  if (entry.kind == EntryKind::kV2Write) {
+    method = api::MethodId::kV2Write;
+    if (v2::Request r;
+        v2::decode(request, &r) && r.reaches_into_directory() && state_.v2.is_directory(r.path)) {
+      r.recursive = true;
+      request = recursive = v2::encode(r);
+    }
+  } else if (entry.kind == EntryKind::kPut) {
     method = api::MethodId::kKVPut;
   } else if (entry.kind == EntryKind::kDeleteRange) {
     method = api::MethodId::kKVDeleteRange;
@@ -230,7 +242,7 @@ bool Applier::denied(const EntryView& entry, Outcome* out) const {
   auth::Access access;
   auth::Identity identity;
   const bool known = auth::decode_identity(entry.identity, &identity);
-  if (auth::expand(method, entry.request, arena, &access) != wire::DecodeError::kNone) {
+  if (auth::expand(method, request, arena, &access) != wire::DecodeError::kNone) {
     out->error = api::untranslated("etcdserver: malformed request in a log entry");
   } else if (const auto error =
                  auth::check(state_.auth, state_.lessor, known ? &identity : nullptr, access)) {
@@ -256,6 +268,27 @@ void Applier::log_in(Index index, std::string_view request, uint64_t now_ns, Out
     out->error = api::rpc_error(Error::kAuthNotEnabled);
   } else {
     state_.tokens.add(index, digest, std::move(identity), now_ns);
+  }
+}
+
+void Applier::write_v2(mvcc::Apply& apply, std::string_view bytes, bool answer, Outcome* out) {
+  v2::Request request;
+  if (!v2::decode(bytes, &request) || request.action == v2::Action::kGet) {
+    out->error = api::untranslated("etcdserver: malformed request in a log entry");
+  } else if (!refused(!request.deletes(), out)) {
+    v2::Response response = state_.v2.apply(
+        request, [&apply](std::string_view key, std::string_view value) { apply.set_meta(key, value); });
+    if (answer) out->v2 = std::make_shared<v2::Response>(std::move(response));
+  }
+}
+
+void Applier::expire_v2(mvcc::Apply& apply, std::string_view bytes, Outcome* out) {
+  int64_t time_ns = 0;
+  if (!parse_decimal(bytes, &time_ns) || time_ns < 0) {
+    out->error = api::untranslated("etcdserver: malformed request in a log entry");
+  } else if (!refused(false, out)) {
+    state_.v2.expire(static_cast<uint64_t>(time_ns),
+                     [&apply](std::string_view key, std::string_view value) { apply.set_meta(key, value); });
   }
 }
 
@@ -287,6 +320,10 @@ void Applier::dispatch(mvcc::Apply& apply, Index index, const EntryView& entry, 
       return change_auth(apply, entry.request, out);
     case EntryKind::kLogin:
       return log_in(index, entry.request, now_ns, out);
+    case EntryKind::kV2Write:
+      return write_v2(apply, entry.request, answer, out);
+    case EntryKind::kV2Expire:
+      return expire_v2(apply, entry.request, out);
   }
 }
 

@@ -27,6 +27,11 @@ class AuthStore;
 class TokenTable;
 }  // namespace quorate::auth
 
+namespace quorate::v2 {
+class Store;
+struct Response;
+}  // namespace quorate::v2
+
 namespace quorate::server {
 
 // What a client that waits for the entry is told.
@@ -38,6 +43,7 @@ struct Outcome {
   int64_t lease_id = 0;
   int64_t lease_ttl = 0;
   std::vector<Alarms::Alarm> alarms;
+  std::shared_ptr<const v2::Response> v2;
 };
 
 class Applier {
@@ -50,6 +56,7 @@ class Applier {
     Membership& membership;
     auth::AuthStore& auth;
     auth::TokenTable& tokens;  // local: what is applied does not depend on it
+    v2::Store& v2;
   };
   // `slice_keys`: more than so many keys are not looked at in one turn of the loop. What is applied does not
   // depend on it.
@@ -91,6 +98,8 @@ class Applier {
   bool denied(const EntryView&, Outcome* out) const;
   void change_auth(mvcc::Apply&, std::string_view request, Outcome* out);
   void log_in(Index, std::string_view request, uint64_t now_ns, Outcome* out);
+  void write_v2(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);
+  void expire_v2(mvcc::Apply&, std::string_view request, Outcome* out);
   void dispatch(mvcc::Apply&, Index, const EntryView&, bool answer, uint64_t now_ns, Outcome* out);
   void put(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);
   void remove(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);

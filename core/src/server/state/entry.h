@@ -25,6 +25,9 @@ enum class EntryKind : uint8_t {
   // ---- Peer protocol 2
   kAuthChange = 11,  // one byte of auth::Change, then its request
   kLogin = 12,       // auth::encode_login()
+  // ---- Peer protocol 3
+  kV2Write = 13,   // v2::Request
+  kV2Expire = 14,  // the leader's wall clock in nanoseconds, in decimal
 };
 
 // `identity`: auth::encode_identity() of who asked, while authentication is enabled; otherwise empty.

@@ -1,0 +1,142 @@
+#include "v2/response.h"
+
+#include <chrono>
+#include <cstdio>
+#include <utility>
+
+#include "v2/request.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace quorate::v2 {
+namespace {
+
+enum Field : uint32_t { kStatus = 1, kIndex, kRaftIndex, kRaftTerm, kBody };
+
+// The HTTP status and the message, which clients compare.
+std::pair<uint32_t, std::string_view> describe(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::kKeyNotFound:
+      return {404, "Key not found"};
+    case ErrorCode::kCompareFailed:
+      return {412, "Compare failed"};
+    case ErrorCode::kNotAFile:
+      return {403, "Not a file"};
+    case ErrorCode::kNotADirectory:
+      return {400, "Not a directory"};
+    case ErrorCode::kKeyExists:
+      return {412, "Key already exists"};
+    case ErrorCode::kRootIsReadOnly:
+      return {400, "Root is read only"};
+    case ErrorCode::kDirectoryNotEmpty:
+      return {403, "Directory not empty"};
+    case ErrorCode::kUnauthorized:
+      return {401, "The request requires user authentication"};
+    case ErrorCode::kPreviousValueRequired:
+      return {400, "PrevValue is Required in POST form"};
+    case ErrorCode::kInvalidTtl:
+      return {400, "The given TTL in POST form is not a number"};
+    case ErrorCode::kInvalidIndex:
+      return {400, "The given index in POST form is not a number"};
+    case ErrorCode::kInvalidField:
+      return {400, "Invalid field"};
+    case ErrorCode::kInvalidForm:
+      return {400, "Invalid POST form"};
+    case ErrorCode::kValueOnRefresh:
+      return {400, "Value provided on refresh"};
+    case ErrorCode::kRefreshNeedsTtl:
+      return {400, "A TTL must be provided on refresh"};
+    case ErrorCode::kHistoryCleared:
+      return {400, "The event in requested index is outdated and cleared"};
+    case ErrorCode::kInternal:
+      break;
+  }
+  return {500, "Raft Internal Error"};
+}
+
+void append_ascii(char c, std::string* out) {
+  constexpr std::string_view kShort = "\"\\\n\r\t", kLetters = "\"\\nrt", kHex = "0123456789abcdef";
+  if (c >= ' ' && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&') {
+    *out += c;
+  } else if (const size_t at = kShort.find(c); at != std::string_view::npos) {
+    out->append({'\\', kLetters[at]});
+  } else {
+    const auto byte = static_cast<uint8_t>(c);
+    out->append("\\u00").append({kHex[byte >> 4], kHex[byte & 15]});
+  }
+}
+
+}  // namespace
+
+Response make_error(ErrorCode code, std::string_view cause, uint64_t index) {
+  const auto [status, message] = describe(code);
+  std::string json = "{\"errorCode\":" + std::to_string(static_cast<uint32_t>(code)) + ",\"message\":";
+  append_string(message, &json);
+  if (!cause.empty()) append_string(cause, &json.append(",\"cause\":"));
+  json.append(",\"index\":").append(std::to_string(index)).append("}\n");
+  return {.status = status, .index = index, .body = to_buffer(json)};
+}
+
+plugin::Buffer encode(const Response& response) {
+  wire::Writer out(response.body.size() + 64);
+  out.varint_field(kStatus, response.status);
+  out.varint_field(kIndex, response.index);
+  out.varint_field(kRaftIndex, response.raft_index);
+  out.varint_field(kRaftTerm, response.raft_term);
+  out.bytes_field(kBody, {response.body.chars(), response.body.size()});
+  return out.take();
+}
+
+bool decode(const plugin::Buffer& message, Response* out) {
+  *out = Response();
+  uint64_t status = 0;
+  wire::FieldReader fields({message.chars(), message.size()});
+  while (fields.next()) {
+    if (fields.is_varint()) {
+      if (fields.number() == kStatus) status = fields.varint();
+      if (fields.number() == kIndex) out->index = fields.varint();
+      if (fields.number() == kRaftIndex) out->raft_index = fields.varint();
+      if (fields.number() == kRaftTerm) out->raft_term = fields.varint();
+    } else if (fields.is_bytes() && fields.number() == kBody) {
+      out->body = message.slice(static_cast<uint64_t>(fields.bytes().data() - message.chars()),
+                                fields.bytes().size());
+    }
+  }
+  out->status = static_cast<uint32_t>(status);
+  return fields.ok() && status >= 200 && status < 600;
+}
+
+void append_string(std::string_view text, std::string* out) {
+  *out += '"';
+  while (!text.empty()) {
+    const bool is_ascii = static_cast<uint8_t>(text.front()) < 0x80;
+    const size_t size = is_ascii ? 1 : wire::utf8_sequence_size(text);
+    if (is_ascii) {
+      append_ascii(text.front(), out);
+    } else if (size == 0) {
+      *out += "\\ufffd";
+    } else if (text.starts_with("\xe2\x80\xa8") || text.starts_with("\xe2\x80\xa9")) {
+      *out += text[2] == '\xa8' ? "\\u2028" : "\\u2029";
+    } else {
+      *out += text.substr(0, size);
+    }
+    text.remove_prefix(size == 0 ? 1 : size);
+  }
+  *out += '"';
+}
+
+void append_time(uint64_t unix_ns, std::string* out) {
+  const uint64_t seconds = unix_ns / kSecondNs;
+  const std::chrono::year_month_day date{std::chrono::sys_days{std::chrono::days{seconds / 86400}}};
+  const auto of_day = static_cast<unsigned>(seconds % 86400);
+  char text[64];
+  std::snprintf(text, sizeof text, "\"%04d-%02u-%02uT%02u:%02u:%02u.%09u", static_cast<int>(date.year()),
+                static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()), of_day / 3600,
+                of_day / 60 % 60, of_day % 60, static_cast<unsigned>(unix_ns % kSecondNs));
+  *out += text;
+  while (out->back() == '0') out->pop_back();
+  if (out->back() == '.') out->pop_back();
+  *out += "Z\"";
+}
+
+}  // namespace quorate::v2

@@ -1,0 +1,333 @@
+#include "v2/store.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace quorate::v2 {
+namespace {
+
+constexpr std::string_view kIndexRecord = "v2/index";  // decimal
+constexpr std::string_view kNodeRecord = "v2/node";    // + path
+enum NodeField : uint32_t { kCreated = 1, kModified, kExpires, kIsDirectory, kValue };
+
+std::string_view last_segment(std::string_view path) { return path.substr(path.rfind('/') + 1); }
+
+// ---- JSON
+
+// Rounded as etcd rounds: towards zero, plus one if anything was cut off.
+int64_t ttl_of(const Node& node, uint64_t now_ns) {
+  constexpr auto kSecond = static_cast<int64_t>(kSecondNs);
+  const auto left = static_cast<int64_t>(node.expires_ns - now_ns);
+  return left / kSecond + (left % kSecond != 0 ? 1 : 0);
+}
+
+void append_indexes(uint64_t modified, uint64_t created, std::string* out) {
+  out->append(",\"modifiedIndex\":").append(std::to_string(modified));
+  out->append(",\"createdIndex\":").append(std::to_string(created));
+}
+
+// Appends the node with `levels` of its descendants; stops early beyond Store::kMaxListingBytes. The root's
+// path is empty here. `path` is the same again on return.
+void append_node(std::string* path, const Node& node, size_t levels, uint64_t now_ns, std::string* out) {
+  *out += '{';
+  if (!path->empty()) {
+    append_string(*path, &out->append("\"key\":"));
+    *out += ',';
+  }
+  *out += node.is_directory ? "\"dir\":true" : "\"value\":";
+  if (!node.is_directory) append_string(node.value, out);
+  if (node.expires_ns != 0) {
+    append_time(node.expires_ns, &out->append(",\"expiration\":"));
+    if (const int64_t ttl = ttl_of(node, now_ns); ttl != 0)
+      out->append(",\"ttl\":").append(std::to_string(ttl));
+  }
+  bool has_children = false;
+  for (const auto& [name, child] : node.children) {
+    if (levels == 0 || out->size() > Store::kMaxListingBytes) break;
+    if (name.starts_with('_')) continue;
+    *out += std::exchange(has_children, true) ? "," : ",\"nodes\":[";
+    const size_t size = path->size();
+    append_node(&path->append("/").append(name), *child, levels - 1, now_ns, out);
+    path->resize(size);
+  }
+  if (has_children) *out += ']';
+  if (!path->empty()) append_indexes(node.modified, node.created, out);
+  *out += '}';
+}
+
+// A node in an event, as it is just after the change was proposed.
+std::string node_json(std::string path, const Node& node, uint64_t time_ns) {
+  std::string json;
+  append_node(&path, node, 0, time_ns + 1, &json);
+  return json;
+}
+
+plugin::Buffer event_json(std::string_view action, std::string_view node, std::string_view previous) {
+  std::string json = "{\"action\":\"";
+  json.append(action).append("\"");
+  if (!node.empty()) json.append(",\"node\":").append(node);
+  if (!previous.empty()) json.append(",\"prevNode\":").append(previous);
+  return to_buffer(json.append("}\n"));
+}
+
+// ---- Rules
+
+uint64_t expiry_of(const Request& request) {
+  return request.has_ttl ? request.time_ns + request.ttl_seconds * kSecondNs : 0;
+}
+
+// What differs from the request's conditions; empty if they hold.
+std::string mismatch(const Request& request, const Node& node) {
+  std::string cause;
+  if (!request.previous_value.empty() && request.previous_value != node.value)
+    cause.append("[").append(request.previous_value).append(" != ").append(node.value).append("]");
+  if (request.index != 0 && request.index != node.modified) {
+    cause.append(cause.empty() ? "[" : " [").append(std::to_string(request.index));
+    cause.append(" != ").append(std::to_string(node.modified)).append("]");
+  }
+  return cause;
+}
+
+bool decode_node(std::string_view record, Node* out) {
+  wire::FieldReader fields(record);
+  while (fields.next()) {
+    if (fields.is_bytes() && fields.number() == kValue) out->value = fields.bytes();
+    if (!fields.is_varint()) continue;
+    if (fields.number() == kCreated) out->created = fields.varint();
+    if (fields.number() == kModified) out->modified = fields.varint();
+    if (fields.number() == kExpires) out->expires_ns = fields.varint();
+    if (fields.number() == kIsDirectory) out->is_directory = fields.varint() != 0;
+  }
+  return fields.ok() && out->created != 0 && out->created <= out->modified;
+}
+
+}  // namespace
+
+// ---- Reads
+
+Store::Found Store::find(std::string_view path) {
+  Found found{.node = &root_};
+  for (size_t at = 0; at + 1 < path.size() && found.node != nullptr;) {
+    const size_t end = std::min(path.find('/', at + 1), path.size());
+    const auto child = found.node->children.find(path.substr(at + 1, end - at - 1));
+    found = {child == found.node->children.end() ? nullptr : child->second.get(), found.node, at};
+    at = end;
+  }
+  return found;
+}
+
+Response Store::not_found(std::string_view path, const Found& found) const {
+  if (!found.above->is_directory) return error(ErrorCode::kNotADirectory, path.substr(0, found.above_size));
+  return error(ErrorCode::kKeyNotFound, path.substr(0, path.find('/', found.above_size + 1)));
+}
+
+bool Store::is_directory(std::string_view path) {
+  const Node* node = find(path).node;
+  return node != nullptr && node->is_directory;
+}
+
+Response Store::get(const Request& request, uint64_t now_ns) {
+  const Found found = find(request.path);
+  Counters::Results& results = counters_.of(Action::kGet);
+  ++(found.node != nullptr ? results.succeeded : results.failed);
+  if (found.node == nullptr) return not_found(request.path, found);
+  std::string path = found.node == &root_ ? "" : request.path;
+  std::string json = "{\"action\":\"get\",\"node\":";
+  append_node(&path, *found.node, request.recursive ? kMaxDepth : 1, now_ns, &json);
+  if (json.size() > kMaxListingBytes) {
+    return error(ErrorCode::kInvalidField, "the listing is larger than " +
+                                               std::to_string(kMaxListingBytes >> 20) +
+                                               " MiB; read the directory's children one by one");
+  }
+  return {.index = index_, .body = to_buffer(json.append("}\n"))};
+}
+
+// ---- Changes
+
+Response Store::apply(const Request& request, const WriteRecord& write) {
+  Response response;
+  if (request.action == Action::kAppend) {
+    response = create(request, ordered_child(request.path, index_ + 1), write);
+  } else if (request.path == "/") {
+    response = request.action == Action::kCompareAndDelete ? error(ErrorCode::kNotAFile, "")
+                                                           : error(ErrorCode::kRootIsReadOnly, "/");
+  } else if (request.action == Action::kSet || request.action == Action::kCreate) {
+    response = create(request, request.path, write);
+  } else {
+    response = change(request, write);
+  }
+  Counters::Results& results = counters_.of(request.action);
+  ++(response.ok() ? results.succeeded : results.failed);
+  return response;
+}
+
+// Creates a node and its missing ancestors. A set replaces a file.
+Response Store::create(const Request& request, const std::string& path, const WriteRecord& write) {
+  const Found found = find(path);
+  const bool replaces = request.action == Action::kSet;
+  if (found.node == nullptr && (!found.above->is_directory || (replaces && request.refresh)))
+    return not_found(path, found);
+  if (found.node != nullptr && !replaces) return error(ErrorCode::kKeyExists, path);
+  if (found.node != nullptr && found.node->is_directory) return error(ErrorCode::kNotAFile, path);
+
+  const uint64_t index = index_ + 1;
+  auto node = std::make_unique<Node>(Node{{}, index, index, expiry_of(request), request.directory, {}});
+  if (!request.directory)
+    node->value = found.node != nullptr && request.refresh ? found.node->value : request.value;
+  std::string previous;
+  if (found.node != nullptr) {
+    previous = node_json(path, *found.node, request.time_ns);
+    unaccount(path, *found.node);
+  }
+  Node* parent = found.above;
+  for (size_t end = path.find('/', found.above_size + 1); end != std::string::npos;
+       end = path.find('/', end + 1)) {
+    const std::string_view ancestor = std::string_view(path).substr(0, end);
+    auto& child = parent->children[std::string(last_segment(ancestor))];
+    child = std::make_unique<Node>(Node{{}, index, index, 0, true, {}});
+    parent = child.get();
+    save(ancestor, *parent, write);
+  }
+  auto& child = parent->children[std::string(last_segment(path))];
+  child = std::move(node);
+  return commit_write(request, path, *child, previous, write);
+}
+
+// Updates or deletes a node that must exist.
+Response Store::change(const Request& request, const WriteRecord& write) {
+  const Found found = find(request.path);
+  if (found.node == nullptr) return not_found(request.path, found);
+  const Node& node = *found.node;
+  const bool takes_directory =
+      request.action == Action::kUpdate
+          ? request.value.empty()
+          : request.action == Action::kDelete && (request.directory || request.recursive);
+  if (node.is_directory && !takes_directory) return error(ErrorCode::kNotAFile, request.path);
+  if (const std::string cause = mismatch(request, node); !cause.empty())
+    return error(ErrorCode::kCompareFailed, cause);
+  if (!request.deletes()) return update(request, found.node, write);
+  if (!node.children.empty() && !request.recursive) return error(ErrorCode::kDirectoryNotEmpty, request.path);
+  return remove(name_of(request.action), request.path, request.time_ns, write);
+}
+
+Response Store::update(const Request& request, Node* node, const WriteRecord& write) {
+  const std::string previous = node_json(request.path, *node, request.time_ns);
+  unaccount(request.path, *node);
+  if (!request.refresh) node->value = request.value;
+  if (!node->is_directory)
+    node->modified = index_ + 1;  // as in etcd, only the event shows it for a directory
+  node->expires_ns = expiry_of(request);
+  return commit_write(request, request.path, *node, previous, write);
+}
+
+Response Store::commit_write(const Request& request, const std::string& path, const Node& node,
+                             std::string_view previous, const WriteRecord& write) {
+  save(path, node, write);
+  const std::string_view action = name_of(request.action);
+  const Node shown{node.value, node.created, index_ + 1, node.expires_ns, node.is_directory, {}};
+  plugin::Buffer json = event_json(action, node_json(path, shown, request.time_ns), previous);
+  if (!request.refresh || previous.empty()) watchers_.publish({index_ + 1, path, false, json}, nullptr);
+  commit(write);
+  if (request.omits_nodes) json = event_json(action, "", "");
+  return {.status = previous.empty() ? 201u : 200u, .index = index_, .body = std::move(json)};
+}
+
+// REQUIRES: the node exists, and is not the root.
+Response Store::remove(std::string_view action, const std::string& path, uint64_t time_ns,
+                       const WriteRecord& write) {
+  const Found found = find(path);
+  const Node& node = *found.node;
+  std::string removed = "{\"key\":";
+  append_string(path, &removed);
+  if (node.is_directory) removed += ",\"dir\":true";
+  append_indexes(index_ + 1, node.created, &removed);
+  plugin::Buffer json = event_json(action, removed.append("}"), node_json(path, node, time_ns));
+  watchers_.publish({index_ + 1, path, node.is_directory, json},
+                    [this](std::string_view below) { return find(below).node != nullptr; });
+  std::string key = std::string(kNodeRecord).append(path);
+  erase_records(&key, node, write);
+  found.above->children.erase(std::string(last_segment(path)));
+  commit(write);
+  return {.index = index_, .body = std::move(json)};
+}
+
+void Store::expire(uint64_t time_ns, const WriteRecord& write) {
+  for (size_t count = 0; count < kMaxExpired && has_expired(time_ns); ++count) {
+    // A copy, since the removal frees the element.
+    const auto [expires_ns, path] = *expiring_.begin();
+    remove("expire", path, expires_ns - 1, write);  // its event shows no TTL
+    ++counters_.expired;
+  }
+}
+
+void Store::commit(const WriteRecord& write) {
+  write(kIndexRecord, std::to_string(++index_));
+  watchers_.advance(index_);
+}
+
+// ---- Records
+
+void Store::account(std::string_view path, const Node& node) {
+  ++nodes_;
+  bytes_ += kNodeBytes + path.size() + node.value.size();
+  if (node.expires_ns != 0) expiring_.emplace(node.expires_ns, path);
+}
+
+void Store::unaccount(std::string_view path, const Node& node) {
+  --nodes_;
+  bytes_ -= kNodeBytes + path.size() + node.value.size();
+  if (node.expires_ns != 0) expiring_.erase({node.expires_ns, std::string(path)});
+}
+
+void Store::save(std::string_view path, const Node& node, const WriteRecord& write) {
+  account(path, node);
+  wire::Writer record(node.value.size() + 64);
+  record.varint_field(kCreated, node.created);
+  record.varint_field(kModified, node.modified);
+  record.varint_field(kExpires, node.expires_ns);
+  record.varint_field(kIsDirectory, node.is_directory ? 1 : 0);
+  record.bytes_field(kValue, node.value);
+  write(std::string(kNodeRecord).append(path), record.view());
+}
+
+// `key` is that of the node's record, and is the same again on return.
+void Store::erase_records(std::string* key, const Node& node, const WriteRecord& write) {
+  unaccount(std::string_view(*key).substr(kNodeRecord.size()), node);
+  write(*key, "");
+  const size_t size = key->size();
+  for (const auto& [name, child] : node.children) {
+    erase_records(&key->append("/").append(name), *child, write);
+    key->resize(size);
+  }
+}
+
+void Store::clear() {
+  root_.children.clear();
+  expiring_.clear();
+  index_ = kInitialIndex;
+  nodes_ = bytes_ = 0;
+  watchers_.reset(1);
+}
+
+bool Store::restore(std::string_view key, std::string_view value) {
+  if (key == kIndexRecord) {
+    const auto [end, failure] = std::from_chars(value.data(), value.data() + value.size(), index_);
+    watchers_.reset(index_ + 1);
+    return failure == std::errc() && end == value.data() + value.size() && index_ > kInitialIndex;
+  }
+  if (!key.starts_with(kNodeRecord)) return false;
+  const std::string_view path = key.substr(kNodeRecord.size());
+  auto node = std::make_unique<Node>();
+  if (!is_valid_path(path) || !decode_node(value, node.get()) || node->modified > index_) return false;
+  const Found found = find(path);
+  if (found.node != nullptr || !found.above->is_directory || found.above_size != path.rfind('/'))
+    return false;
+  account(path, *node);
+  found.above->children.emplace(last_segment(path), std::move(node));
+  return true;
+}
+
+}  // namespace quorate::v2
