@@ -4,9 +4,10 @@ find_library(QUORATE_BENCH_NGHTTP2 nghttp2 REQUIRED)
 find_file(QUORATE_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED)
 
 # The library holds everything but main(), for the tests.
-file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
 add_library(quorate_bench STATIC ${sources})
+target_include_directories(quorate_bench PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_compile_definitions(quorate_bench PRIVATE
   QUORATE_VERSION="${PROJECT_VERSION}" QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
 # In every build: the client shares its cores with the server that it measures.
@@ -33,3 +34,7 @@ set_target_properties(quorate-bench PROPERTIES
   BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/quorate/deps")
 add_dependencies(quorate_tools quorate-bench)
 install(TARGETS quorate-bench RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+# The licences of the code that is compiled in.
+foreach(package libjs-chart.js nlohmann-json3-dev)
+  install(FILES /usr/share/doc/${package}/copyright DESTINATION share/doc/quorate/licenses RENAME ${package} OPTIONAL)
+endforeach()

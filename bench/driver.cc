@@ -7,7 +7,7 @@
 #include <deque>
 #include <utility>
 
-#include "proto.h"
+#include "client/proto.h"
 
 namespace quorate::bench {
 namespace {
@@ -207,6 +207,7 @@ class Driver final : public Recorder {
     if (in_flight_ > 0 || compaction_.running)
       throw Failure(format("no response for %g s; see --timeout", to_seconds(session_.target().timeout)));
     add_error("a watch event did not arrive", workload_.missing_events());
+    if (phase_ == kWarmup) open_window(start_);
     if (phase_ != kDraining) close_window(now);
   }
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "client/session.h"
 #include "result.h"
-#include "session.h"
 
 namespace quorate::bench {
 

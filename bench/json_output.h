@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "comparison.h"
+#include "compare/comparison.h"
 #include "result.h"
 
 namespace quorate::bench {

@@ -5,7 +5,7 @@
 #include <cstdio>
 
 #include "json_output.h"
-#include "workloads.h"
+#include "workloads/workloads.h"
 
 namespace quorate::bench {
 namespace {

@@ -4,9 +4,9 @@
 
 #include <cstdio>
 
-#include "compare.h"
+#include "compare/compare.h"
 #include "load.h"
-#include "workloads.h"
+#include "workloads/workloads.h"
 
 namespace quorate::bench {
 namespace {

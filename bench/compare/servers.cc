@@ -1,4 +1,4 @@
-#include "servers.h"
+#include "compare/servers.h"
 
 #include <unistd.h>
 

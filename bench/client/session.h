@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base.h"
-#include "connection.h"
+#include "client/connection.h"
 
 namespace quorate::bench {
 

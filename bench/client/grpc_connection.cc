@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "connection.h"
-#include "proto.h"
+#include "client/connection.h"
+#include "client/proto.h"
 
 namespace quorate::bench {
 namespace {
@@ -25,7 +25,6 @@ constexpr std::array<std::string_view, kMethodCount> kPaths = {
     "/etcdserverpb.KV/Compact",
     "/etcdserverpb.Watch/Watch",
     "/etcdserverpb.Lease/LeaseGrant",
-    "/etcdserverpb.Lease/LeaseRevoke",
     "/etcdserverpb.Lease/LeaseKeepAlive",
     "/etcdserverpb.Maintenance/Status",
     "/etcdserverpb.Maintenance/HashKV",

@@ -1,4 +1,4 @@
-#include "cluster.h"
+#include "compare/cluster.h"
 
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -14,7 +14,7 @@
 #include <filesystem>
 #include <set>
 
-#include "proto.h"
+#include "client/proto.h"
 
 namespace quorate::bench {
 namespace {

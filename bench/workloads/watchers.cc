@@ -1,10 +1,10 @@
 // Watchers, and the commands watch and watch-latency.
-#include "watchers.h"
+#include "workloads/watchers.h"
 
 #include <cstring>
 
-#include "data.h"
-#include "workloads.h"
+#include "workloads/data.h"
+#include "workloads/workloads.h"
 
 namespace quorate::bench {
 

@@ -1,4 +1,4 @@
-#include "compare.h"
+#include "compare/compare.h"
 
 #include <linux/magic.h>
 #include <sched.h>
@@ -10,11 +10,11 @@
 
 #include <filesystem>
 
+#include "client/proto.h"
+#include "compare/servers.h"
 #include "json_output.h"
 #include "load.h"
-#include "proto.h"
-#include "servers.h"
-#include "workloads.h"
+#include "workloads/workloads.h"
 
 namespace quorate::bench {
 namespace {
@@ -402,6 +402,9 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
   describe_environment(comparison, command_line, scratch.path());
   if (arguments.given("transports") && comparison.members == 1)
     comparison.warnings.emplace_back("a single member uses no transport between members; add --members=3");
+  if (arguments.real("scale") != 1)
+    comparison.warnings.push_back(
+        format("the workloads have %g times the stated sizes", arguments.real("scale")));
   for (const std::string& warning : comparison.warnings) fprintf(stderr, "warning: %s\n", warning.c_str());
 
   int status = 0;

@@ -1,4 +1,4 @@
-#include "data.h"
+#include "workloads/data.h"
 
 #include <cstring>
 

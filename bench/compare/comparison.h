@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster.h"
+#include "compare/cluster.h"
 #include "result.h"
 
 namespace quorate::bench {

@@ -2,9 +2,9 @@
 // serialised ones: mostly field names and text that replicas share, with random ids in between.
 #include <array>
 
-#include "data.h"
-#include "watchers.h"
-#include "workloads.h"
+#include "workloads/data.h"
+#include "workloads/watchers.h"
+#include "workloads/workloads.h"
 
 namespace quorate::bench {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "client/proto.h"
 #include "driver.h"
-#include "proto.h"
 
 namespace quorate::bench {
 

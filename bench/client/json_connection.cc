@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "connection.h"
-#include "proto.h"
+#include "client/connection.h"
+#include "client/proto.h"
 
 namespace quorate::bench {
 namespace {
@@ -76,7 +76,6 @@ const std::array<Route, kMethodCount> kRoutes = {{
     {"kv/compaction", &kRevision, &kHeaderOnly},
     {"watch", &kWatch, &kWatchLine},
     {"lease/grant", &kGrant, &kLeaseResponse},
-    {"lease/revoke", &kLease, &kHeaderOnly},
     {"lease/keepalive", &kLease, &kKeepAliveLine},
     {"maintenance/status", &kEmpty, &kStatusResponse},
     {"maintenance/hashkv", &kRevision, &kHashResponse},

@@ -1,7 +1,7 @@
 // The commands lease-keepalive and lease-expiry.
-#include "data.h"
-#include "watchers.h"
-#include "workloads.h"
+#include "workloads/data.h"
+#include "workloads/watchers.h"
+#include "workloads/workloads.h"
 
 namespace quorate::bench {
 namespace {
@@ -65,6 +65,7 @@ class Expiry final : public Workload {
  public:
   explicit Expiry(const Arguments& arguments)
       : leased_(arguments.text("prefix") + "leased/", 10, arguments.number("leases"), 64, 0),
+        sample_(arguments.text("prefix") + "sample/", 10, std::min<uint64_t>(leased_.keys(), 4000), 64, 0),
         other_(arguments.text("prefix") + "other/", 8, 1000, arguments.number("val-size"),
                arguments.number("seed")),
         rate_(arguments.number("rate")),
@@ -73,25 +74,21 @@ class Expiry final : public Workload {
 
   std::vector<std::string> kinds() const override { return {"put before", "put meanwhile"}; }
   void adjust(LoadShape& shape) const override { shape.rate = rate_; }
+  void preload(Session&, bool show_progress) override { show_progress_ = show_progress; }
 
   void start(Session& session, Recorder& recorder) override {
-    // Servers raise shorter TTLs to their minimum.
+    // Servers raise a TTL below 2 s to their minimum.
     const uint64_t margin = std::max(baseline_, 2 * kSecond);
-    first_deadline_ = to_ns(2 * estimate_seconds(session)) + now_ns() + margin + kSecond;
-    Grants grants;
-    grants.ttl = [&] {
+    const uint64_t estimate = estimate_ns(session);
+    first_deadline_ = now_ns() + 2 * estimate + margin + kSecond;
+    grant(session, leased_, [&] {
       const uint64_t now = now_ns();
-      if (now + margin > first_deadline_)
+      if (now + 2 * kSecond > first_deadline_)
         throw Failure("granting the leases took over twice as long as estimated; raise --baseline");
       return (first_deadline_ - now + kSecond - 1) / kSecond;
-    };
-    grants.use = [&](Operation& operation, uint64_t id) {
-      operation.follow_up(Method::kPut, Operation::kNewer);
-      leased_.append_put(operation.request, operation.number);
-      append_number(operation.request, 3, id);
-      count_put(leased_.entry_size());
-    };
-    run_or_fail(session, grants, granting(leased_.keys()));
+    });
+    if (show_progress_)
+      fprintf(stderr, "the leases expire in %.0f s\n", to_seconds(first_deadline_) - to_seconds(now_ns()));
     watchers_.on_event = [this, &recorder](const KeyValue&, uint64_t now) {
       if (now + kSecond / 10 < first_deadline_) recorder.add_error("a lease expired early", 1);
       last_event_ = now;
@@ -130,25 +127,34 @@ class Expiry final : public Workload {
  private:
   enum Kind { kBefore, kMeanwhile };
 
-  static LoadShape granting(uint64_t total) { return {.connections = 4, .clients = 400, .total = total}; }
   bool all_gone() const { return watchers_.events() >= leased_.keys(); }
 
-  // For granting all leases and putting their keys. A revocation stands in for the put.
-  double estimate_seconds(Session& session) const {
+  // Grants leases and puts a key with each.
+  void grant(Session& session, Dataset& keys, const std::function<uint64_t()>& ttl) {
     Grants grants;
-    grants.ttl = [] { return 100; };
-    grants.use = [](Operation& operation, uint64_t id) {
-      operation.follow_up(Method::kLeaseRevoke, Operation::kAny);
-      append_number(operation.request, 1, id);
+    grants.ttl = ttl;
+    grants.use = [&](Operation& operation, uint64_t id) {
+      operation.follow_up(Method::kPut, Operation::kNewer);
+      keys.append_put(operation.request, operation.number);
+      append_number(operation.request, 3, id);
+      count_put(keys.entry_size());
     };
-    const uint64_t sample = std::min<uint64_t>(leased_.keys(), 5000), began = now_ns();
-    run_or_fail(session, grants, granting(sample));
-    return to_seconds(now_ns() - began) * leased_.keys() / sample;
+    run_or_fail(
+        session, grants,
+        {.connections = 4, .clients = 400, .total = keys.keys(), .progress = show_progress_ ? "grants" : ""});
   }
 
-  Dataset leased_, other_;
+  // How long granting will take, from a sample of leases that outlast the run.
+  uint64_t estimate_ns(Session& session) {
+    const uint64_t began = now_ns();
+    grant(session, sample_, [] { return 3600; });
+    return (now_ns() - began) / sample_.keys() * leased_.keys();
+  }
+
+  Dataset leased_, sample_, other_;
   const uint64_t rate_, baseline_, wait_;
   Watchers watchers_;
+  bool show_progress_ = false;
   uint64_t first_deadline_ = 0, last_event_ = 0;
 };
 

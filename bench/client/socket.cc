@@ -1,4 +1,4 @@
-#include "socket.h"
+#include "client/socket.h"
 
 #include <netdb.h>
 #include <netinet/tcp.h>

@@ -7,8 +7,8 @@
 #include <unordered_map>
 #include <vector>
 
+#include "client/proto.h"
 #include "driver.h"
-#include "proto.h"
 
 namespace quorate::bench {
 

@@ -1,4 +1,4 @@
-#include "session.h"
+#include "client/session.h"
 
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -6,7 +6,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "proto.h"
+#include "client/proto.h"
 
 namespace quorate::bench {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "socket.h"
+#include "client/socket.h"
 
 namespace quorate::bench {
 
@@ -20,7 +20,6 @@ enum class Method {
   kCompact,
   kWatch,
   kLeaseGrant,
-  kLeaseRevoke,
   kLeaseKeepAlive,
   kStatus,
   kHashKv,

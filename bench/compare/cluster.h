@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "session.h"
+#include "client/session.h"
 
 namespace quorate::bench {
 

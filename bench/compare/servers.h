@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster.h"
+#include "compare/cluster.h"
 #include "flags.h"
 
 namespace quorate::bench {

@@ -2,8 +2,8 @@
 #include <array>
 #include <set>
 
-#include "data.h"
-#include "workloads.h"
+#include "workloads/data.h"
+#include "workloads/workloads.h"
 
 namespace quorate::bench {
 namespace {
