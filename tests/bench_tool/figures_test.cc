@@ -1,0 +1,65 @@
+// The arithmetic and the escaping of quorate-bench's results.
+#include <gtest/gtest.h>
+
+#include "compare/comparison.h"
+#include "json_output.h"
+#include "result.h"
+
+namespace quorate::bench {
+namespace {
+
+Comparison two_servers(const std::string& name) {
+  Comparison comparison;
+  comparison.servers = {{"base"}, {name}};
+  comparison.workloads = {{"put", "Puts", "put"}};
+  comparison.rounds = 4;
+  const double rates[3][2] = {{100, 400}, {200, 300}, {400, 800}};
+  for (size_t round = 0; round < 3; ++round)
+    for (size_t server = 0; server < 2; ++server)
+      comparison.samples.push_back({0, server, round, {{"ops_per_s", "Operations/s", rates[round][server]}}});
+  return comparison;
+}
+
+TEST(Histogram, QuantilesAreWithinOnePercent) {
+  Histogram histogram;
+  for (uint64_t i = 1; i <= 100000; ++i) histogram.add(i * 1000);
+  for (const double q : {0.1, 0.5, 0.99, 0.999}) EXPECT_NEAR(histogram.quantile(q), q * 1e8, q * 1e6);
+  EXPECT_EQ(histogram.quantile(1), 1e8);
+  EXPECT_EQ(histogram.min(), 1000);
+  EXPECT_DOUBLE_EQ(histogram.mean(), 50000500);
+  EXPECT_EQ(histogram.count_up_to(1e8), 100000u);
+}
+
+TEST(Comparison, RatiosAreTakenWithinARound) {
+  const Comparison comparison = two_servers("other");
+  const Row row = comparison.rows(0).at(0);
+  EXPECT_EQ(row.values[0]->median, 200);
+  EXPECT_FALSE(row.ratios[0]);
+  EXPECT_EQ(row.ratios[1]->min, 1.5);
+  EXPECT_EQ(row.ratios[1]->median, 2);
+  EXPECT_EQ(row.ratios[1]->max, 4);
+  EXPECT_NE(comparison.text().find("200 (100-400)  400 (300-800)  2.00x (1.50-4.00)"), std::string::npos);
+}
+
+TEST(Comparison, ARoundWhoseBaselineFailedHasNoRatio) {
+  Comparison comparison = two_servers("other");
+  comparison.samples.push_back({0, 0, 3, {}, {}, {}, "it crashed"});
+  comparison.samples.push_back({0, 1, 3, {{"ops_per_s", "Operations/s", 9000}}});
+  const Row row = comparison.rows(0).at(0);
+  EXPECT_EQ(row.values[1]->median, 600);
+  EXPECT_EQ(row.ratios[1]->max, 4);
+  EXPECT_NE(comparison.text().find("ERROR: base, round 4: it crashed"), std::string::npos);
+}
+
+TEST(Comparison, NamesStayTextInTheCsvAndTheReport) {
+  const Comparison comparison = two_servers("=a,\"b\" </script><img src=x> @CHART_JS@ \xff");
+  EXPECT_NE(comparison.csv().find("\"put\",\"'=a,\"\"b\"\" </script>"), std::string::npos);
+  const std::string page = report_html(comparison);
+  EXPECT_EQ(page.find("<img"), std::string::npos);
+  EXPECT_NE(page.find("\\u003c/script>\\u003cimg src=x> @CHART_JS@ \\ufffd"), std::string::npos);
+  EXPECT_NE(page.find("Chart.js v"), std::string::npos);
+  EXPECT_EQ(page.find("<script src"), std::string::npos);
+}
+
+}  // namespace
+}  // namespace quorate::bench

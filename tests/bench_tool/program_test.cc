@@ -1,0 +1,400 @@
+// quorate-bench as its users run it. The tests assert on answers and files, never on speed.
+#include <gtest/gtest.h>
+#include <linux/magic.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <filesystem>
+#include <nlohmann/json.hpp>
+#include <thread>
+
+#include "client/socket.h"
+#include "compare/cluster.h"
+#include "support/process.h"
+
+namespace quorate::test {
+namespace {
+
+namespace fs = std::filesystem;
+using bench::format;
+using nlohmann::json;
+
+constexpr const char* kBench = QUORATE_BINARY_DIR "/bin/quorate-bench";
+constexpr const char* kQuorate = QUORATE_BINARY_DIR "/bin/quorate";
+constexpr Millis kLimit{200000};
+
+#define EXPECT_CONTAINS(text, part) EXPECT_NE((text).find(part), std::string::npos) << (text)
+
+Command command_of(const std::string& program, const std::string& words) {
+  Command command{bench::split(words, ' ')};
+  command.argv.insert(command.argv.begin(), program);
+  return command;
+}
+
+Ended run_bench(const std::string& words) { return run(command_of(kBench, words), kLimit); }
+
+std::string etcd_binary() { return env_or("QUORATE_ETCD", find_program("etcd")); }
+
+// One member, and etcdctl as an independent witness.
+class Member {
+ public:
+  explicit Member(const std::string& binary, const std::string& flags = "", const std::string& tls_flags = "")
+      : url_(format("%s://127.0.0.1:%d", tls_flags.empty() ? "http" : "https", free_port())),
+        ctl_flags_(tls_flags),
+        process_(command_of(binary, format("--data-dir=%s --listen-client-urls=%s --advertise-client-urls=%s "
+                                           "--listen-peer-urls=http://127.0.0.1:%d %s",
+                                           (dir_ / "data").c_str(), url_.c_str(), url_.c_str(), free_port(),
+                                           flags.c_str())),
+                 dir_ / "log") {
+    EXPECT_TRUE(wait_until(Millis(60000), [&] { return ctl("get x").code == 0; })) << process_.err();
+  }
+
+  Ended ctl(const std::string& words) const {
+    return run(command_of(find_program("etcdctl"),
+                          format("--endpoints=%s %s %s", url_.c_str(), ctl_flags_.c_str(), words.c_str())));
+  }
+  json get(const std::string& words) const { return json::parse(ctl("get -w json " + words).out); }
+  uint64_t revision() const { return get("x")["header"]["revision"]; }
+  uint64_t count(const std::string& prefix) const {
+    return get("--limit=1 --prefix " + prefix).value("count", 0);
+  }
+
+  Ended bench(const std::string& words) const { return run_bench("--endpoints=" + url_ + " " + words); }
+  // The result of a run that must succeed.
+  json result(const std::string& words) const {
+    const Ended ended = bench(words + " --output=json");
+    EXPECT_EQ(ended.code, 0) << words << "\n" << ended.out << ended.err;
+    return ended.out.empty() ? json::object() : json::parse(ended.out);
+  }
+
+ private:
+  TempDir dir_;
+  std::string url_, ctl_flags_;
+  Process process_;
+};
+
+void expect_commands_work(const Member& member, const std::string& protocol) {
+  const auto result = [&](const std::string& words) {
+    return member.result(format("--protocol=%s --conns=2 --clients=8 %s", protocol.c_str(), words.c_str()));
+  };
+  const std::string prefix = protocol + "/";
+  const uint64_t before = member.revision();
+  EXPECT_EQ(result("put --total=60 --key-space-size=40 --sequential-keys --check-hashkv --prefix=" +
+                   prefix)["operations"],
+            60);
+  EXPECT_EQ(result("txn-put --total=10 --txn-ops=5 --key-space-size=50 --prefix=txn/" + prefix)["operations"],
+            10);
+  EXPECT_EQ(member.revision(), before + 70);
+  EXPECT_EQ(member.count(prefix), 40u);
+  EXPECT_EQ(member.count("txn/" + prefix), 50u);
+  for (const char* read : {"--paginate --limit=7", "--count-only", "--keys-only --consistency=s"})
+    EXPECT_EQ(result(format("range %s --prefix --total=20 %s", prefix.c_str(), read))["operations"], 20);
+  const json mixed = result("txn-mixed --total=100 --limit=5");
+  EXPECT_EQ(member.revision(), before + 70 + mixed["by_operation"]["write"]["count"].get<uint64_t>());
+  EXPECT_EQ(result("watch --streams=3 --watch-per-stream=2 --watched-key-total=2 --key-space-size=2 "
+                   "--sequential-keys --put-total=10")["operations"],
+            30);
+  EXPECT_EQ(result("watch-latency --streams=2 --watchers-per-stream=2 --prevkv --put-total=5")["operations"],
+            20);
+  EXPECT_EQ(result("lease-keepalive --total=50")["operations"], 50);
+  EXPECT_EQ(result("get --keys=300 --total=100")["operations"], 100);
+  // Enough to use up the flow control windows in both directions.
+  EXPECT_EQ(result("list --keys=30 --val-size=100001 --limit=20 --total=20")["operations"], 20);
+  const json cluster = result("kubernetes --pods=150 --nodes=3 --total=1000");
+  EXPECT_EQ(member.count("/quorate-bench/registry/pods/"), 150u);
+  EXPECT_GE(cluster["by_operation"].size(), 5u);
+}
+
+TEST(Load, EtcdsExampleWorksAgainstQuorateAndEtcd) {
+  for (const std::string& binary : {std::string(kQuorate), etcd_binary()}) {
+    const Member member(binary);
+    const Ended ended = member.bench(
+        "--target-leader --conns=1 --clients=1 put --key-size=8 --sequential-keys --total=100 "
+        "--val-size=256");
+    EXPECT_EQ(ended.code, 0) << ended.err;
+    for (const char* part : {"Summary:", "Requests/sec:", "Response time histogram:", "99.9% in"})
+      EXPECT_CONTAINS(ended.out, part);
+    EXPECT_EQ(member.revision(), 101u);
+    EXPECT_EQ(member.ctl("get 00000000 --print-value-only").out.size(), 257u);
+  }
+}
+
+TEST(Load, EveryCommandWorksOverGrpcAndJson) {
+  const Member member(kQuorate);
+  expect_commands_work(member, "grpc");
+  expect_commands_work(member, "json");
+  EXPECT_EQ(member.result("range grpc/ --prefix --stream --total=5")["operations"], 5);
+}
+
+TEST(Load, EveryCommandWorksAgainstEtcd) { expect_commands_work(Member(etcd_binary()), "grpc"); }
+
+TEST(Load, YcsbMixesHaveTheirProportions) {
+  const Member member(kQuorate);
+  const std::tuple<char, const char*, const char*, int> mixes[] = {
+      {'A', "read", "update", 50}, {'B', "read", "update", 5}, {'C', "read", "update", 0},
+      {'D', "read", "insert", 5},  {'E', "scan", "insert", 5}, {'F', "read", "read-modify-write", 50}};
+  for (const auto& [mix, read, write, percent] : mixes) {
+    const uint64_t before = member.revision();
+    const json kinds = member.result(
+        format("ycsb %c --keys=100 --total=1000 --clients=20 --prefix=%c/", mix, mix))["by_operation"];
+    const int writes = kinds.contains(write) ? kinds[write]["count"].get<int>() : 0;
+    EXPECT_NEAR(writes, 10 * percent, 4 * std::min(percent, 15)) << mix;
+    EXPECT_EQ(kinds[read]["count"], 1000 - writes);
+    EXPECT_EQ(member.revision(), before + 1 + writes);
+    EXPECT_EQ(member.count(format("%c/", mix)), 100u + (write == std::string("insert") ? writes : 0));
+  }
+}
+
+TEST(Load, CompactsTheHistory) {
+  const Member member(kQuorate);
+  member.result("put --total=100 --compact-every=40 --compact-index-delta=10");
+  EXPECT_CONTAINS(member.ctl("get x --rev=20").err, "compacted");
+  EXPECT_EQ(member.ctl("get x --rev=90").code, 0);
+}
+
+TEST(Load, RespectsTheServersLimitOnStreams) {
+  const Member member(kQuorate, "--max-concurrent-streams=2");
+  EXPECT_EQ(member.result("put --clients=20 --total=60")["operations"], 60);
+}
+
+TEST(Load, LeasesExpireTogether) {
+  const Member member(kQuorate);
+  const json result =
+      member.result("lease-expiry --leases=200 --rate=50 --clients=10 --baseline=1s --wait=60s");
+  EXPECT_EQ(result["leases_left"], 0);
+  EXPECT_TRUE(result.contains("all_gone_s"));
+  EXPECT_EQ(member.count("/quorate-bench/lease-expiry/leased/"), 0u);
+}
+
+TEST(Load, UsesTlsAndLogsIn) {
+  const TempDir dir;
+  const std::string cert = dir / "cert.pem", key = dir / "key.pem", other = dir / "other.pem";
+  bench::write_certificate(other, key);
+  bench::write_certificate(cert, key);
+  const std::string tls = format("--cacert=%s --cert=%s --key=%s ", cert.c_str(), cert.c_str(), key.c_str());
+  const Member member(
+      kQuorate,
+      format("--cert-file=%s --key-file=%s --trusted-ca-file=%s", cert.c_str(), key.c_str(), cert.c_str()),
+      tls);
+  EXPECT_CONTAINS(member.bench(tls + "put --cacert=" + other).err, "certificate is not trusted");
+  EXPECT_EQ(member.bench("put --cacert=" + cert).code, 1);
+  member.result(tls + "put --total=1 --insecure-skip-tls-verify --cacert=" + other);
+  for (const char* step : {"user add root:p\"w", "role add root", "user grant-role root root", "auth enable"})
+    ASSERT_EQ(member.ctl(step).code, 0) << step;
+  for (const char* protocol : {"grpc", "json"}) {
+    const std::string put =
+        format("%s--protocol=%s put --total=20 --val-size=100000 --clients=4", tls.c_str(), protocol);
+    EXPECT_EQ(member.result(put + " --user=root:p\"w")["operations"], 20);
+    EXPECT_CONTAINS(member.bench(put + " --user=root:wrong").err, "authentication failed");
+    const Ended anonymous = member.bench(put);
+    EXPECT_EQ(anonymous.code, 1);
+    EXPECT_CONTAINS(anonymous.out, "Error distribution:\n  [20]");
+  }
+}
+
+// Answers every HTTP request of one connection with the same JSON; with an empty one, never.
+class FixedAnswer {
+ public:
+  explicit FixedAnswer(const std::string& body) : port_(free_port()) {
+    const sockaddr_in address{AF_INET, htons(port_), {htonl(INADDR_LOOPBACK)}, {}};
+    const int on = 1;
+    setsockopt(listener_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    EXPECT_EQ(bind(listener_, reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
+    listen(listener_, 1);
+    thread_ = std::thread([this, body] {
+      const std::string response =
+          format("HTTP/1.1 200 OK\r\nContent-Length: %zu\r\n\r\n%s", body.size(), body.c_str());
+      const int fd = accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
+      char buffer[4096];
+      for (ssize_t size; (size = read(fd, buffer, sizeof buffer)) > 0;)
+        if (buffer[size - 1] == '}' && !body.empty())
+          send(fd, response.data(), response.size(), MSG_NOSIGNAL);
+      close(fd);
+    });
+  }
+  ~FixedAnswer() {
+    shutdown(listener_, SHUT_RDWR);
+    thread_.join();
+    close(listener_);
+  }
+  Ended bench(const char* words) const {
+    return run_bench(format("--protocol=json --endpoints=127.0.0.1:%d --total=3 %s", port_, words));
+  }
+
+ private:
+  const uint16_t port_;
+  const int listener_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  std::thread thread_;
+};
+
+TEST(Load, ReportsWrongAnswers) {
+  const char* get = "get --preload=false --keys=1 --key-size=1 --prefix= --val-size=1";
+  const std::tuple<const char*, const char*, const char*> cases[] = {
+      {"put", R"({"header":{"revision":"7"}})", "[2]\ta write did not get a new revision"},
+      {get, "{}", "[3]\ta range lacks keys"},
+      {get, R"({"kvs":[{"key":"MQ==","value":"AA=="}],"count":"1"})", "a range returned a wrong key"},
+      {get, R"({"kvs":[{"key":"MA==","value":"AA=="}],"count":"1"})", "a range returned a wrong value"},
+      {"range 0 9", R"({"kvs":[{"key":"MQ=="},{"key":"MA=="}],"count":"2"})", "out of range or order"},
+      {"range 0 9", R"({"kvs":[{"key":"MQ=="}],"count":"2"})", "do not match its count"},
+      {"txn-put", R"({"header":{"revision":"7"}})", "did not succeed"},
+      {"put", R"({"header":{)", "malformed JSON"},
+      {"put --timeout=100ms", "", "no response for 0.1 s"}};
+  for (const auto& [words, body, message] : cases) {
+    const Ended ended = FixedAnswer(body).bench(words);
+    EXPECT_EQ(ended.code, 1) << body;
+    EXPECT_CONTAINS(ended.out + ended.err, message);
+  }
+}
+
+TEST(Load, AnOpenLoopCountsTheWaitForAFreeClient) {
+  const Member member(kQuorate);
+  const json result = member.result("put --rate=1000000000 --total=50");
+  // In a closed loop of one client, the latencies could not add up to more than the run.
+  EXPECT_GT(50 * result["latency"]["mean_ms"].get<double>(), 1000 * result["seconds"].get<double>());
+  EXPECT_CONTAINS(result["warnings"].dump(), "waited for a free client");
+}
+
+TEST(Usage, ErrorsNameTheCause) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"", "no command given"},
+      {"pot", "unknown command 'pot'"},
+      {"put --limit=1", "put has no flag --limit"},
+      {"put --total=-1", "--total must be a whole number"},
+      {"put --clients", "--clients needs a value"},
+      {"put --duration=5", "a duration such as"},
+      {"put --warmup=1s", "--warmup needs --duration"},
+      {"put --key-size=1 --key-space-size=17", "17 keys need --key-size=2"},
+      {"put --protocol=xml", "--protocol must be grpc or json"},
+      {"put --endpoints=nowhere", "neither HOST:PORT nor"},
+      {"range", "range needs KEY [END]"},
+      {"ycsb G", "the YCSB mixes are A to F"},
+      {"txn-put --txn-ops=2", "cannot put a key twice"}};
+  const std::string endpoint = format("--endpoints=127.0.0.1:%d ", free_port());
+  for (const auto& [words, message] : cases) {
+    const Ended ended = run_bench(endpoint + words);
+    EXPECT_EQ(ended.code, 2) << words;
+    EXPECT_CONTAINS(ended.err, message);
+  }
+  const Ended refused = run_bench(endpoint + "put");
+  EXPECT_EQ(refused.code, 1);
+  EXPECT_CONTAINS(refused.err, "cannot connect: Connection refused");
+  EXPECT_CONTAINS(run_bench("put --help").out, "--sequential-keys");
+  EXPECT_CONTAINS(run_bench("help compare").out, "overwrite-4k");
+}
+
+class Compare : public testing::Test {
+ protected:
+  Compare() { fs::create_directory(work_); }
+
+  Command command(const std::string& words) const {
+    return command_of(kBench, format("compare --work-dir=%s --out=%s --rounds=1 --settle=0 --scale=0.004 %s",
+                                     work_.c_str(), out_.c_str(), words.c_str()));
+  }
+  json manifest() const { return json::parse(read_text(out_ + "/manifest.json")); }
+
+  // The processes that were given a data directory in the work directory.
+  size_t servers() const {
+    size_t count = 0;
+    for (const fs::directory_entry& entry : fs::directory_iterator("/proc"))
+      count += bench::read_file(entry.path() / "cmdline").find("--data-dir=" + work_) != std::string::npos;
+    return count;
+  }
+
+  const TempDir dir_;
+  const std::string work_ = dir_ / "work", out_ = dir_ / "out";
+};
+
+TEST_F(Compare, RunsEveryDurableEngineAndEtcdInAlternatingOrder) {
+  write_text(work_ + "/mine", "kept");
+  Command compare = command("--rounds=2 --no-cache --etcd=" + etcd_binary());
+  compare.argv.emplace_back("--custom=small=get --keys=100000 --total=10000 --tls");
+  compare.env = {"ETCD_WAL_DIR=" + dir_ / "wal"};
+  const Ended ended = run(compare, kLimit);
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  const json all = manifest();
+  std::vector<std::string> names;
+  for (const json& server : all["servers"]) names.push_back(server["name"]);
+  EXPECT_EQ(names, (std::vector<std::string>{"etcd", "rocksdb", "leveldb", "lmdb"}));
+  std::vector<int> order;
+  for (const json& trial : all["workloads"][0]["runs"]) order.push_back(trial["server"]);
+  EXPECT_EQ(order, (std::vector{0, 1, 2, 3, 3, 2, 1, 0}));
+  EXPECT_EQ(all["servers"][1]["flags"].back(), "--cache-bytes=0");
+  EXPECT_CONTAINS(all["servers"][0]["version"].dump(), "etcd Version");
+  EXPECT_CONTAINS(all["environment"]["kernel"].dump(), "Linux");
+  const std::string csv = read_text(out_ + "/results.csv");
+  for (const char* figure : {"ops_per_s", "p99_ms", "server_cpu_us", "memory_mib", "disk_mib", "restart_s"})
+    EXPECT_CONTAINS(csv, format("\"small\",\"lmdb\",2,%s,", figure));
+  EXPECT_CONTAINS(read_text(out_ + "/report.html"), "\"name\":\"leveldb\"");
+  EXPECT_FALSE(fs::exists(dir_ / "wal"));
+  EXPECT_TRUE(fs::remove(work_ + "/mine"));
+  EXPECT_TRUE(fs::is_empty(work_));
+  EXPECT_EQ(servers(), 0u);
+}
+
+TEST_F(Compare, RunsThreeMembersWithOptionsAndTransports) {
+  const Ended ended =
+      run(command("--members=3 --engines=rocksdb:compression=lz4:open_files=100 --transports=tcp "
+                  "--workloads=kubernetes --scale=0.01"),
+          kLimit);
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  EXPECT_CONTAINS(ended.out, "rocksdb:compression=lz4:open_files=100 tcp");
+  EXPECT_CONTAINS(ended.out, "Space amplification");
+}
+
+TEST_F(Compare, AFailingServerIsReportedAndTheOthersGoOn) {
+  Command compare = command("--engines=rocksdb:no_such_option=1,leveldb --restart=false");
+  compare.argv.emplace_back("--custom=small=put --total=1000");
+  const Ended ended = run(compare, kLimit);
+  EXPECT_EQ(ended.code, 1);
+  const json runs = manifest()["workloads"][0]["runs"];
+  EXPECT_CONTAINS(runs[0]["error"].dump(), "no_such_option");
+  EXPECT_EQ(runs[1]["error"], "");
+  EXPECT_TRUE(fs::is_empty(work_));
+}
+
+TEST_F(Compare, CleansUpAfterCtrlC) {
+  Process process(command("--engines=leveldb --workloads=put-rate --duration=10m"), dir_ / "log");
+  ASSERT_TRUE(wait_until(kLimit, [&] { return servers() > 0; })) << process.err();
+  process.signal(SIGINT);
+  EXPECT_EQ(process.wait(kLimit), 128 + SIGINT);
+  EXPECT_EQ(servers(), 0u);
+  EXPECT_TRUE(fs::is_empty(work_));
+  EXPECT_CONTAINS(manifest()["warnings"].dump(), "interrupted");
+}
+
+TEST_F(Compare, RefusesToTouchOtherData) {
+  fs::create_directory(out_);
+  write_text(out_ + "/report.html", "mine");
+  Command custom = command("");
+  custom.argv.push_back(format("--custom=x=put --endpoints=127.0.0.1:%d", free_port()));
+  const std::pair<Command, const char*> cases[] = {
+      {command(""), "is not empty"},
+      {command("--server-flag=--data-dir=" + out_), "manages --data-dir itself"},
+      {command("--quorate-flag=-wal-dir=" + out_), "manages --wal-dir itself"},
+      {command("--workloads=nothing"), "unknown workload 'nothing'"},
+      {custom, "put has no flag --endpoints"}};
+  for (const auto& [compare, message] : cases) {
+    const Ended ended = run(compare, kLimit);
+    EXPECT_EQ(ended.code, 2);
+    EXPECT_CONTAINS(ended.err, message);
+  }
+  EXPECT_EQ(read_text(out_ + "/report.html"), "mine");
+  EXPECT_TRUE(fs::is_empty(work_));
+}
+
+TEST_F(Compare, WarnsOfATmpfs) {
+  struct statfs volume {};
+  if (statfs("/dev/shm", &volume) != 0 || volume.f_type != TMPFS_MAGIC)
+    GTEST_SKIP() << "no tmpfs at /dev/shm";
+  const bench::ScratchDirectory memory("/dev/shm");
+  // The engine does not exist, so that no data is written to a file system that may be small.
+  const Ended ended = run(command("--engines=none --workloads=put --work-dir=" + memory.path()), kLimit);
+  EXPECT_CONTAINS(ended.err, "warning: the work directory is on a tmpfs");
+  EXPECT_TRUE(fs::is_empty(memory.path()));
+}
+
+}  // namespace
+}  // namespace quorate::test
