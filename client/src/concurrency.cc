@@ -313,7 +313,7 @@ struct Lock::State {
     const StopCallback by_caller(limits.call.stop, [&] { stop.request_stop(); });
     const StopCallback by_session(session.lost(), [&] { stop.request_stop(); });
     limits.call.stop = stop.get_token();
-    while (mod_revision != 0) {
+    for (bool may_exist = mod_revision != 0 || uncertain; may_exist; may_exist = mod_revision != 0) {
       const Txn txn = if_unchanged(key, mod_revision, {Op::del(key)});
       const Result<TxnResponse> result =
           repeat(limits, [&](const CallOptions& step) { return client.txn(txn, step); });

@@ -8,6 +8,7 @@
 #include <map>
 #include <mutex>
 #include <random>
+#include <set>
 
 #include "channel.h"
 #include "quorate/client/proto/rpc.pb.h"
@@ -304,7 +305,7 @@ Status Balancer::send(const Pool& pool, Attempt attempt, bool read_only, const s
   // A member that hangs must not use up the whole timeout. Later attempts are not cut short, as the read may
   // simply be slow.
   bool cut_short = read_only && pool.size() > 1 && !attempt.method.starts_with("/etcdserverpb.Maintenance/");
-  size_t learners = 0;
+  std::set<const Endpoint*> learners;
   for (Backoff backoff;;) {
     const Result<Endpoint*> picked = pick(pool, deadline, attempt.stop);
     if (!picked.ok()) return picked.status();
@@ -320,7 +321,8 @@ Status Balancer::send(const Pool& pool, Attempt attempt, bool read_only, const s
     if (attempt.stop.stop_requested() || !is_member_failure(status)) return status;
     endpoint.suspect = true;
     if (status.outcome_unknown) return status;
-    if (status.message.ends_with("for learner") && ++learners == 2 * pool.size()) return status;
+    if (status.message.ends_with("for learner")) learners.insert(&endpoint);
+    if (learners.size() == pool.size()) return status;
     if (!backoff.wait(deadline - kMinRetryTime, attempt.stop))
       return attempt.stop.stop_requested() ? canceled() : status;
   }
