@@ -1,0 +1,10 @@
+find_package(OpenSSL 3 REQUIRED)
+quorate_add_tests(client LIBRARIES quorate_client quorate_host OpenSSL::SSL OpenSSL::Crypto DEPENDS quorate_node)
+target_sources(test_client PRIVATE ../tls/pki.cc)
+# The examples are built outside this tree, but must fit its libraries.
+set(flags "${CMAKE_CXX_FLAGS}")
+if(QUORATE_SANITIZE)
+  string(APPEND flags " -fsanitize=${QUORATE_SANITIZE}")
+endif()
+set_property(SOURCE examples_test.cc PROPERTY COMPILE_DEFINITIONS
+  QUORATE_CMAKE="${CMAKE_COMMAND}" QUORATE_CXX="${CMAKE_CXX_COMPILER}" QUORATE_CXX_FLAGS="${flags}")
