@@ -24,6 +24,7 @@ struct KindOfSuite {
 };
 constexpr KindOfSuite kSuites[] = {
     {plugin::Kind::kStorage, storage_suite},
+    {plugin::Kind::kTransport, transport_suite},
     {plugin::Kind::kAuth, auth_suite},
 };
 

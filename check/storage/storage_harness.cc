@@ -171,7 +171,9 @@ void needs_simulated_disk(const Target& target) {
 }
 
 Subject::Subject(const Target& target, Disk disk)
-    : capabilities_(target.descriptor->capabilities), disk_(std::move(disk)) {
+    : capabilities_(target.descriptor->capabilities),
+      disk_(std::move(disk)),
+      options_(view_of(target.options)) {
   if (disk_.files) host_->offer<plugin::Files>(disk_.files.get());
   root_ = target.create(host_.get());
   engine_ = static_cast<plugin::Engine*>(root_->query(plugin::Engine::kId));
@@ -186,6 +188,7 @@ Status Subject::open(uint32_t keyspaces, bool read_only) {
   info.directory = disk_.directory.c_str();
   info.keyspaces = keyspaces;
   info.read_only = read_only;
+  info.options = options();  // again, as the server does
   Status s = engine_->open(info, events_.get(), store_.out());
   require(!s.ok() || store_, "open() returned ok without a store");
   return s;

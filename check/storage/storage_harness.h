@@ -97,7 +97,7 @@ Disk new_real_disk(const Target& target);
 void needs_durability(const Target& target);
 void needs_simulated_disk(const Target& target);
 
-// An engine with a host around one disk.
+// An engine with a host around one disk. The target outlives it.
 class Subject {
  public:
   Subject(const Target& target, Disk disk);
@@ -109,6 +109,7 @@ class Subject {
   bool delete_range() const { return (capabilities_ & plugin::kCapDeleteRange) != 0; }
   const Disk& disk() const { return disk_; }
   plugin::Engine* engine() { return engine_; }
+  plugin::View<plugin::Option> options() const { return {options_.data(), options_.size()}; }
   Events& events() { return *events_; }  // of the last open()
   plugin::Store* store() { return store_.get(); }
 
@@ -126,6 +127,7 @@ class Subject {
  private:
   const uint64_t capabilities_;
   const Disk disk_;
+  const std::vector<plugin::Option> options_;
   plugin::Ref<Host> host_ = plugin::make<Host>();
   plugin::Ref<plugin::Object> root_;
   plugin::Engine* engine_ = nullptr;

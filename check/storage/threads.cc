@@ -44,6 +44,7 @@ void use_directory(Subject* subject, const std::string& directory, uint64_t seed
   plugin::OpenInfo info;
   info.directory = directory.c_str();
   info.keyspaces = kKeyspaces;
+  info.options = subject->options();
   Events events;
   Ref<plugin::Store> store;
   require_ok(subject->engine()->open(info, &events, store.out()), "open() of another directory");

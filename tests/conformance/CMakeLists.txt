@@ -9,6 +9,7 @@ foreach(fault sound loses tears unordered)
   target_compile_definitions(storage-${fault} PRIVATE FAULT="${fault}")
   list(APPEND broken storage-${fault})
 endforeach()
+quorate_add_plugin(transport-lines NO_INSTALL OUTPUT_DIRECTORY ${folder} SOURCES broken/lines.cc)
 
 quorate_add_tests(conformance TIMEOUT 600 LIBRARIES quorate_check ${CMAKE_DL_LIBS}
-  DEPENDS quorate_node quorate-plugin-check ${broken})
+  DEPENDS quorate_node quorate-plugin-check transport-lines ${broken})

@@ -92,6 +92,30 @@ TEST_P(ShippedStorage, PassesTheChecker) {
   expect_pass({"storage", shipped(GetParam())}, not_proved);
 }
 
+class ShippedTransport : public testing::TestWithParam<std::string> {};
+INSTANTIATE_TEST_SUITE_P(, ShippedTransport, testing::ValuesIn(shipped_of_kind("transport")), suite_name);
+
+TEST_P(ShippedTransport, PassesTheChecker) {
+  const Names need_a_client = {"unary-calls",   "metadata", "streams",         "credit", "damaged-responses",
+                               "message-limit", "cancel",   "connection-loss", "drain"};
+  expect_pass({"transport", shipped(GetParam())},
+              GetParam() == "transport-http" ? need_a_client : Names{"http-requests"});
+}
+
+TEST(Checker, AServerOnlyTransportIsCheckedWithASample) {
+  const test::TempDir folder;
+  const std::string file = broken("transport-lines"), sample = "--sample=" + folder / "sample";
+  test::write_text(folder / "sample", "LINE /p.S/M hello\n");
+  const std::string only = "--only=create,match,splits,resets,handshake-timeout,garbage";
+  expect_pass({"transport", file, only}, {"match", "splits", "resets", "handshake-timeout", "garbage"});
+  expect_pass({"transport", file, only, sample}, {});
+  expect_broken({"transport", file, sample, "fault=assumes-whole-lines"}, "splits", "no request arrived");
+  expect_broken({"transport", file, sample, "fault=forgets-calls"}, "splits",
+                "on_closed() must end every call");
+  expect_broken({"transport", file, sample, "fault=leaks"}, "resets", "still charged");
+  expect_pass({"transport", file, only, sample, "fault=waits"}, {"handshake-timeout"});
+}
+
 // Small sizes make flushes and compactions happen by themselves, and give a table many blocks.
 TEST(Checker, LsmEnginesPassWithSmallTables) {
   for (const char* name : {"storage-rocksdb", "storage-leveldb"}) {
