@@ -4,7 +4,7 @@
 # into <libdir>/quorate/plugins. The plugin sees the SDK and its backend, nothing else.
 #
 # Quorate's own tree and find_package(QuorateSDK) both use this file. Outside the tree, the library is written to the
-# current binary directory.
+# current binary directory, and is optimised unless a build type or -O says otherwise.
 function(quorate_add_plugin name)
   cmake_parse_arguments(ARG "NO_INSTALL" "OUTPUT_DIRECTORY" "SOURCES;LIBRARIES" ${ARGN})
   if(ARG_UNPARSED_ARGUMENTS OR NOT ARG_SOURCES)
@@ -22,6 +22,9 @@ function(quorate_add_plugin name)
   if(outside)
     set(directory ${CMAKE_CURRENT_BINARY_DIR})
     set(libdir ${QuorateSDK_LIBDIR})
+    if(NOT CMAKE_CXX_FLAGS MATCHES "(^| )-O")  # without a build type, CMake does not optimise
+      target_compile_options(${name} PRIVATE $<$<CONFIG:>:-O2>)
+    endif()
     # The loader refuses a library that others can write, which some umasks allow.
     add_custom_command(TARGET ${name} POST_BUILD COMMAND chmod go-w $<TARGET_FILE:${name}> VERBATIM)
     if(NOT QUORATE_SANITIZE AND NOT CMAKE_CROSSCOMPILING)

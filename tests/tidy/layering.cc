@@ -161,6 +161,15 @@ Verdict judge_client(std::string_view path, const Include& inc) {
   return "the client includes its own headers and the standard library; gRPC stays in channel.cc";
 }
 
+// The checker is installed, and knows no plugin.
+Verdict judge_checker(const Include& inc) {
+  if (any_prefix(inc.name, kBackends)) return "the checker knows no backend";
+  if (starts_with(inc.name, "gtest/") || starts_with(inc.name, "gmock/") ||
+      (starts_with(inc.name, "support/") && inc.name != "support/fault_files.h"))
+    return "the checker builds without the tests; it shares only their simulated disk";
+  return {};
+}
+
 Verdict judge(std::string_view path, const Include& inc) {
   if (starts_with(path, "core/include/quorate/plugin/")) return judge_sdk(inc);
   if (starts_with(path, "core/")) return judge_core(path, inc);
@@ -169,6 +178,7 @@ Verdict judge(std::string_view path, const Include& inc) {
     return judge_plugin(rest.substr(0, rest.find('/')), inc);
   }
   if (starts_with(path, "host/")) return judge_host(inc);
+  if (starts_with(path, "check/")) return judge_checker(inc);
   if (starts_with(path, "client/") || starts_with(path, "docs/examples/client/"))
     return judge_client(path, inc);
   if (starts_with(path, "ctl/") || starts_with(path, "bench/")) return judge_tool(inc);
@@ -243,7 +253,8 @@ Findings check_folders(const Tree& tree) {
   std::map<std::string, size_t> sizes;
   for (const File& file : tree.files) {
     if (!is_cpp(file.path)) continue;
-    if (starts_with(file.path, "core/") || starts_with(file.path, "host/"))
+    if (starts_with(file.path, "core/") || starts_with(file.path, "host/") ||
+        starts_with(file.path, "check/"))
       ++sizes[std::string(folder_of(file.path))];
     for (const Order& order : kOrders) {
       if (!starts_with(file.path, order.path)) continue;

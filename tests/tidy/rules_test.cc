@@ -88,6 +88,14 @@ TEST(Layering, TheClientKeepsGrpcInOneFile) {
   EXPECT_TRUE(refuses(check_layering, header, "#include \"quorate/client/proto/rpc.pb.h\"\n"));
 }
 
+TEST(Layering, TheCheckerNeedsNoBackendAndNoTestFramework) {
+  const char* path = "check/storage/suite.cc";
+  EXPECT_TRUE(refuses(check_layering, path, "#include <rocksdb/db.h>\n"));
+  EXPECT_TRUE(refuses(check_layering, path, "#include <gtest/gtest.h>\n"));
+  EXPECT_TRUE(refuses(check_layering, path, "#include \"support/fake_connection.h\"\n"));
+  EXPECT_TRUE(accepts(check_layering, path, "#include \"support/fault_files.h\"\n"));
+}
+
 TEST(Layering, TheSdkIsSelfContained) {
   const char* path = "core/include/quorate/plugin/base.h";
   EXPECT_TRUE(refuses(check_layering, path, "#include \"quorate/runtime.h\"\n"));

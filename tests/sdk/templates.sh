@@ -1,0 +1,93 @@
+#!/usr/bin/env bash
+# Does with an installed Quorate what the plugin guide tells an author to do: copies each template out of it, builds
+# it, runs its tests (quorate-plugin-check among them), and serves etcdctl with it. Uses nothing of the source tree.
+#
+# usage: templates.sh PREFIX [storage] [auth]
+set -euo pipefail
+prefix=$(realpath -- "$1")
+shift
+(($# != 0)) || set -- storage auth
+work=$(mktemp -d -p "${TMPDIR:-/var/tmp}")
+server=
+finish() {
+  [[ -z $server ]] || kill "$server" || true
+  wait || true
+  rm -rf -- "$work"
+}
+trap finish EXIT
+
+die() {
+  echo "FAILED: $*" >&2
+  [[ ! -e log ]] || tail -n 30 log >&2
+  exit 1
+}
+
+build() { # KIND
+  cp -r -- "$prefix/share/doc/quorate/docs/examples/$1-plugin" "$work/"
+  cd "$work/$1-plugin"
+  cmake -S . -B build -DCMAKE_PREFIX_PATH="$prefix" >/dev/null
+  grep -qF "QuorateSDK_DIR:PATH=$prefix/" build/CMakeCache.txt || die "CMake found another SDK"
+  (umask 000 && cmake --build build) # the linker makes a file that everybody can write
+  readelf -SW build/lib"$1"-*.so >sections
+  grep -qF .quorate.checksum sections || [[ -n ${UNSEALED:-} ]] || die "the plugin has no checksum"
+  ctest --test-dir build --verbose --no-tests=error | tee results
+  grep -q "$1-.* passes: " results || die "the template's tests did not run quorate-plugin-check"
+}
+
+start() { # PLUGIN
+  rm -f log
+  "$prefix/bin/quorate" --plugins plugins.toml --listen-client-urls unix://client:0 \
+    --advertise-client-urls unix://client:0 --listen-peer-urls unix://peer:0 \
+    --initial-advertise-peer-urls unix://peer:0 --initial-cluster default=unix://peer:0 2>log &
+  server=$!
+  local deadline=$((SECONDS + 60))
+  until grep -qs 'ready to serve' log; do
+    if ! kill -0 "$server" || ((SECONDS > deadline)); then die "the server did not start"; fi
+    sleep 0.1
+  done
+  grep -q "loaded plugin.*\"$1\"" log || die "the server did not load $1"
+}
+
+stop() {
+  kill "$server"
+  wait "$server"
+  server=
+}
+
+ctl() { etcdctl --endpoints unix://client:0 --dial-timeout 30s --command-timeout 30s "$@"; }
+refused() { # TEXT ARGUMENT...
+  local output
+  if output=$(ctl "${@:2}" 2>&1) || [[ $output != *"$1"* ]]; then die "etcdctl ${*:2}: expected $1 in: $output"; fi
+}
+
+serve_storage() {
+  start storage-map
+  ctl put greeting hello
+  stop
+  # Installing must leave the checksum valid.
+  cmake --install build --prefix "$work/installed"
+  sed -i "s|^path = .*|path = \"$work/installed/lib/quorate/plugins/libstorage-map.so\"|" plugins.toml
+  start storage-map
+  [[ $(ctl get greeting --print-value-only) == hello ]] || die "the value is gone after a restart"
+  stop
+}
+
+serve_auth() {
+  start auth-file
+  ctl user add root:secret
+  ctl user grant-role root root
+  ctl role add app
+  ctl role grant-permission app readwrite --prefix /app/
+  ctl auth enable
+  ctl --user alice:wonderland put /app/greeting hello
+  [[ $(ctl --user alice:wonderland get /app/greeting --print-value-only) == hello ]] || die "alice cannot read"
+  refused 'permission denied' --user alice:wonderland put /other hello
+  refused 'authentication failed' --user alice:guess get /app/greeting
+  stop
+}
+
+for kind in "$@"; do
+  build "$kind"
+  "serve_$kind"
+  echo "the $kind template passed"
+done
