@@ -11,6 +11,7 @@
 #include "host/auth/bcrypt.h"
 #include "host/auth/detached_pool.h"
 #include "host/auth/exception_barrier.h"
+#include "host/auth/loop_watchdog.h"
 #include "host/auth/token_cache.h"
 
 namespace quorate::host {
@@ -96,11 +97,13 @@ struct LoopPlugin {
   // An exception may have left one of the plugin's locks locked. A worker thread that waits for it only makes
   // a request time out, but the loop must not risk it.
   template <typename Call>
-  Status ask(const Call& call) const {
+  Status ask(LoopWatchdog* watchdog, const Call& call) const {
     if (*has_thrown)
       return Status(Code::kInternal, "let an exception escape earlier, and is not asked until a restart");
     Status status;
+    if (watchdog != nullptr) watchdog->enter(&name);
     Status escaped = call_behind_barrier([&] { status = call(methods); });
+    if (watchdog != nullptr) watchdog->leave();
     if (escaped.ok()) return status;
     *has_thrown = true;
     return escaped;
@@ -162,6 +165,8 @@ class Backend final : public HostAuthBackend {
       if (entry.query<plugin::TokenVerifier>() != nullptr) token_verifiers_.emplace_back(entry, has_thrown);
       if (entry.query<plugin::TokenIssuer>() != nullptr) token_issuers_.emplace_back(entry, has_thrown);
     }
+    if (options_.log != nullptr && !(identities_.empty() && authorizers_.empty()))
+      watchdog_ = std::make_unique<LoopWatchdog>(options_.log);
   }
 
   void stop() override {
@@ -197,8 +202,8 @@ class Backend final : public HostAuthBackend {
     for (const auto& identity : identities_) {
       const std::string& name = identity.name;
       Sink sink;
-      const Status status =
-          identity.ask([&](plugin::Identity* asked) { return asked->identify(connection, &sink); });
+      const Status status = identity.ask(
+          watchdog_.get(), [&](plugin::Identity* asked) { return asked->identify(connection, &sink); });
       if (status.code() == Code::kNotFound) continue;
       if (!status.ok()) return named(name, status);
       if (!sink.answer) return named(name, Status(Code::kInternal, "answered ok without a principal"));
@@ -275,7 +280,7 @@ class Backend final : public HostAuthBackend {
     for (const KeyAccess& key : keys)
       uses.push_back({view(key.key), view(key.range_end), key.write ? 1u : 0u});
     for (const auto& authorizer : authorizers_) {
-      const Status status = authorizer.ask([&](plugin::Authorizer* asked) {
+      const Status status = authorizer.ask(watchdog_.get(), [&](plugin::Authorizer* asked) {
         return asked->authorize(who.info(), view(method_path), {uses.data(), uses.size()});
       });
       if (!status.ok()) return named(authorizer.name, status);
@@ -360,6 +365,7 @@ class Backend final : public HostAuthBackend {
   const AuthBackendOptions options_;
   std::vector<LoopPlugin<plugin::Identity>> identities_;
   std::vector<LoopPlugin<plugin::Authorizer>> authorizers_;
+  std::unique_ptr<LoopWatchdog> watchdog_;  // refers to the names in those two
   Chain password_verifiers_, token_verifiers_, token_issuers_;
   DetachedPool bcrypt_;
   TokenCache cache_;

@@ -9,6 +9,8 @@
 
 namespace quorate::host {
 
+class LogSink;
+
 // An entry of the [[auth]] list. Its root object may offer any of the auth interfaces.
 struct AuthPlugin {
   std::string name;  // "auth-tls"
@@ -28,6 +30,7 @@ struct AuthBackendOptions {
   uint64_t plugin_timeout_ns = 5'000'000'000;
   size_t token_cache_bytes = 16u << 20;
   AuditLog* audit_log = nullptr;  // borrowed; null: none
+  LogSink* log = nullptr;         // borrowed; null: a plugin that blocks the loop is not logged
 };
 
 class HostAuthBackend : public AuthBackend {

@@ -175,6 +175,7 @@ class Run {
     AuthBackendOptions auth;
     auth.bcrypt_cost = bcrypt_cost(config_);
     auth.plugins = plugins_.auth();
+    auth.log = sink_;
     if (!config_.values.text("audit-log").empty()) auth.audit_log = &audit_log_;
     auth_ = HostAuthBackend::make(executor_.get(), auth);
     NodeEnvironment environment;

@@ -129,7 +129,7 @@ TEST(AuthCheck, NamesTheContractThatEachFaultBreaks) {
         << contract;
 }
 
-// ---- A member whose plugin throws. tests/auth_e2e has plugins that hang or answer nonsense.
+// ---- A member whose plugin throws. tests/auth_e2e has verifiers that hang or answer nonsense.
 
 constexpr char kThrew[] = "plugin auth-sound: let an exception escape";
 constexpr char kPassword[] = "ann's long password";
@@ -175,6 +175,18 @@ TEST(ThrowingPlugin, ALockThatItLeftLockedDoesNotStopTheLoop) {
   EXPECT_PRED2(has, member.login("ann", kPassword), kThrew);
   EXPECT_PRED2(has, member.put_team_key("token-of-ann"), std::string(kThrew) + " earlier");
   EXPECT_EQ(member.stop(), 0);
+}
+
+TEST(HangingPlugin, OnTheLoopItIsNamedInTheLog) {
+  AuthMember member(with_fault("hangs-in-authorizer"));
+  member.start();
+  const TempDir dir;
+  const Process put(member.etcdctl_command({std::string("--user=ann:") + kPassword, "put", "/team/k", "v"}),
+                    dir / "put");
+  ASSERT_TRUE(
+      wait_until(Millis(60'000), [&] { return has(member.log(), "an auth plugin blocks the member"); }));
+  EXPECT_PRED2(has, member.log(), R"(must return at once","plugin":"auth-sound")");
+  EXPECT_EQ(put.out(), "");
 }
 
 TEST(ThrowingPlugin, LoadEndsTheStart) {

@@ -138,6 +138,7 @@ class Mutant final : public Counted<Channel>,
                    View<KeyUse> keys) noexcept override {
     const std::lock_guard lock(mutex_);
     throw_if(fault == "throws-in-authorizer");
+    if (fault == "hangs-in-authorizer") std::this_thread::sleep_for(std::chrono::hours(1));
     if (fault == "blocks-the-loop") std::this_thread::sleep_for(std::chrono::milliseconds(250));
     for (const KeyUse& use : keys) {
       if (text_of(use.key) == "/team/frozen") return Status(Code::kInvalid, "the key is frozen");
