@@ -8,3 +8,7 @@ if(QUORATE_SANITIZE)
 endif()
 set_property(SOURCE examples_test.cc PROPERTY COMPILE_DEFINITIONS
   QUORATE_CMAKE="${CMAKE_COMMAND}" QUORATE_CXX="${CMAKE_CXX_COMPILER}" QUORATE_CXX_FLAGS="${flags}")
+# Gives the linters the examples' compile commands.
+file(GLOB examples CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/docs/examples/client/*.cc)
+add_library(client_examples OBJECT EXCLUDE_FROM_ALL ${examples})
+target_link_libraries(client_examples PRIVATE quorate_client)

@@ -16,8 +16,9 @@ void build_examples(const test::TempDir& dir) {
   run({QUORATE_CMAKE, "--install", QUORATE_BINARY_DIR, "--component", "client", "--prefix",
        dir / "installed"});
   std::filesystem::rename(dir / "installed", dir / "moved");
-  run({QUORATE_CMAKE, "-S" QUORATE_SOURCE_DIR "/docs/examples/client", "-B", dir / "build", "-GNinja",
-       "-DCMAKE_PREFIX_PATH=" + (dir / "moved"), std::string("-DCMAKE_CXX_COMPILER=") + QUORATE_CXX,
+  run({QUORATE_CMAKE, "-S", std::string(QUORATE_SOURCE_DIR) + "/docs/examples/client", "-B", dir / "build",
+       "-GNinja", "-DCMAKE_PREFIX_PATH=" + (dir / "moved"),
+       std::string("-DCMAKE_CXX_COMPILER=") + QUORATE_CXX,
        std::string("-DCMAKE_CXX_FLAGS=-Wall -Wextra -Werror ") + QUORATE_CXX_FLAGS});
   run({QUORATE_CMAKE, "--build", dir / "build", "-j2"});
 }
