@@ -156,7 +156,9 @@ class Parser {
         (dashes == 1) == (name.size() == 1) || program_.single_dash_flags ? find_flag(name) : nullptr;
     po::option option;
     option.original_tokens = {word};
-    if (flag == nullptr) {
+    if (program_.single_dash_flags && word[1] >= '0' && word[1] <= '9') {
+      option.value = {word};  // a negative number is an operand
+    } else if (flag == nullptr) {
       const Flag* letter = dashes == 1 ? find_flag(word.substr(1, 1)) : nullptr;
       // "-wjson", but not a misspelt "-write-out".
       if (letter != nullptr && letter->type != FlagType::kBool && !program_.single_dash_flags &&

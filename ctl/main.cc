@@ -8,18 +8,16 @@
 #include "ctl/help.h"
 #include "ctl/terminal.h"
 #include "ctl/text.h"
+#include "ctl/v2/commands.h"
 
 namespace quorate::ctl {
 namespace {
-
-// The table of the v2 commands.
-const Program* v2_program() { return nullptr; }
 
 const Program& chosen_program() {
   const char* variable = getenv("ETCDCTL_API");
   const std::string api = variable != nullptr ? variable : "";
   if (api.empty() || api == "3") return v3_program();
-  if (api == "2" && v2_program() != nullptr) return *v2_program();
+  if (api == "2") return v2::program();
   throw Failure(kError, "ETCDCTL_API cannot be " + go_quote(api) + "; choose 2 or 3");
 }
 
@@ -27,9 +25,7 @@ int run(std::vector<std::string> words) {
   const std::string first = words.empty() ? "" : words[0];
   // For scripts/package.
   if (first == "__man") {
-    std::vector<const Program*> programs = {&v3_program(), v2_program()};
-    std::erase(programs, nullptr);
-    print(man_page(programs, QUORATE_VERSION));
+    print(man_page({&v3_program(), &v2::program()}, QUORATE_VERSION));
     return 0;
   }
   const Program& program = chosen_program();
@@ -39,7 +35,7 @@ int run(std::vector<std::string> words) {
     for (const std::string& word : completions.words) print(word + "\n");
     return completions.files ? 1 : 0;
   }
-  if (first == "--version" && &program == &v3_program()) words[0] = "version";
+  if (first == "--version" || (first == "-v" && &program != &v3_program())) words[0] = "version";
   return run_program(program, words);
 }
 
