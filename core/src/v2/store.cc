@@ -17,11 +17,11 @@ std::string_view last_segment(std::string_view path) { return path.substr(path.r
 
 // ---- JSON
 
-// Rounded as etcd rounds: towards zero, plus one if anything was cut off.
+// In seconds, rounded up. Negative if the expiry is overdue.
 int64_t ttl_of(const Node& node, uint64_t now_ns) {
   constexpr auto kSecond = static_cast<int64_t>(kSecondNs);
   const auto left = static_cast<int64_t>(node.expires_ns - now_ns);
-  return left / kSecond + (left % kSecond != 0 ? 1 : 0);
+  return left / kSecond + (left % kSecond > 0 ? 1 : 0);
 }
 
 void append_indexes(uint64_t modified, uint64_t created, std::string* out) {
@@ -58,10 +58,10 @@ void append_node(std::string* path, const Node& node, size_t levels, uint64_t no
   *out += '}';
 }
 
-// A node in an event, as it is just after the change was proposed.
+// A node in an event, with its TTL as of the entry's time.
 std::string node_json(std::string path, const Node& node, uint64_t time_ns) {
   std::string json;
-  append_node(&path, node, 0, time_ns + 1, &json);
+  append_node(&path, node, 0, time_ns, &json);
   return json;
 }
 
@@ -258,7 +258,7 @@ void Store::expire(uint64_t time_ns, const WriteRecord& write) {
   for (size_t count = 0; count < kMaxExpired && has_expired(time_ns); ++count) {
     // A copy, since the removal frees the element.
     const auto [expires_ns, path] = *expiring_.begin();
-    remove("expire", path, expires_ns - 1, write);  // its event shows no TTL
+    remove("expire", path, expires_ns, write);  // its event shows no TTL
     ++counters_.expired;
   }
 }
