@@ -105,7 +105,8 @@ class Families(unittest.TestCase):
         # etcd shows these only after a failure that the script does not cause.
         self.assertEqual({name for name in ours if name not in etcds and not name.startswith("quorate_")},
                          {"etcd_network_peer_received_failures_total", "etcd_network_server_stream_failures_total",
-                          "etcd_network_snapshot_send_failures", "etcd_network_snapshot_receive_failures"})
+                          "etcd_network_snapshot_send_failures", "etcd_network_snapshot_receive_failures",
+                          "etcd_debugging_store_reads_failed_total", "etcd_debugging_store_writes_failed_total"})
 
 
 class Counts(unittest.TestCase):

@@ -135,8 +135,8 @@ class Scripts(Pair):
                 lambda: client.watch("/a/n", index=5), lambda: next(client.eternal_watch("/a", 6, recursive=True)),
                 lambda: client.read("/quiet", wait=True, timeout=0.1), lambda: "/a/n" in client,
                 lambda: client.pop("/a/n"), lambda: client.delete("/a", dir=True),
-                lambda: client.delete("/a", recursive=True), lambda: client.write("/brief", "v", ttl=1),
-                lambda: client.watch("/brief", index=client.read("/").etcd_index + 1).action,
+                lambda: client.delete("/a", recursive=True),
+                lambda: client.watch("/brief", index=client.write("/brief", "v", ttl=1).modifiedIndex + 1).action,
                 lambda: lock.acquire(lock_ttl=1000), lambda: lock.is_acquired, lock.release,
                 lambda: client.machines, lambda: list(client.members.values()), lambda: client.leader,
                 lambda: client.stats["state"], lambda: client.leader_stats, lambda: sorted(client.store_stats)]
@@ -281,7 +281,7 @@ class Random(Pair):
         self.outcomes.add(self.check(f"expiry of {key}", polls)["action"])
 
     def test_requests(self):
-        total = int(os.environ.get("QUORATE_V2_REQUESTS", "20000"))
+        total = 20_000 if os.environ.get("QUORATE_SOAK") else 4000
         for number in range(total):
             self.run_round()
             if number % 25 == 0:

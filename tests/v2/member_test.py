@@ -10,6 +10,7 @@ import shutil
 import ssl
 import subprocess
 import sys
+import tempfile
 import unittest
 
 from rig import Client, Cluster, Member, basic, make_certificate, wait_until
@@ -43,11 +44,12 @@ class Test(unittest.TestCase):
 
 class Durability(Test):
     def fill(self, client):
-        client.must("PUT", "/dir/file", value="v")
+        wait_until(lambda: client.status("PUT", "/dir/file", value="v") < 300, "all members to be reached")
         client.must("PUT", "/dir/_hidden", value="h")
         client.must("PUT", "/empty", dir="true", ttl=5000)
         client.must("POST", "/queue", value="job", ttl=6000)
         client.must("PUT", "/dir/file", value="w", prevExist="true")
+        client.must("PUT", "/dir/" + "k" * 4000, value="v" * 1_400_000)
         client.must("PUT", "/gone/below", value="v")
         client.must("DELETE", "/gone", recursive="true")
 
@@ -85,8 +87,10 @@ class Durability(Test):
         members = self.start(3, ["--enable-v2"])
 
         def disturb():
+            watch = Client(members[0]).watch("/quiet")
             members[0].process.terminate()  # this one loads its records; the others replay their logs
-            members[0].process.wait()
+            self.assert_aborted(watch)
+            self.assertEqual(members[0].process.wait(), 0)
             for member in members:
                 member.kill()
             for member in members:
@@ -134,7 +138,7 @@ class Durability(Test):
         self.assertEqual(members[2].get("/v2/keys/a", "client")[::2],
                          (404, "the v2 API is off; start the member with --enable-v2\n"))
         self.fill(Client(members[0]))
-        wait_until(lambda: metric(members[2], "quorate_v2_nodes") == 6, "the member to apply v2 entries")
+        wait_until(lambda: metric(members[2], "quorate_v2_nodes") == 7, "the member to apply v2 entries")
         self.assertEqual(etcdctl(members[2], "get", "", "--prefix"), "")
 
     def test_member_changes(self):
@@ -154,8 +158,8 @@ class Durability(Test):
 
 
 class Users(Test):
-    def secure(self, **options):
-        self.member, = self.start(1, [*V2, "--bcrypt-cost=4"], **options)
+    def secure(self, *flags, **options):
+        self.member, = self.start(1, [*V2, "--bcrypt-cost=4", *flags], **options)
         self.root = Client(self.member, basic("root", "secret"))
         for key in ("/app/dir/a", "/app/file", "/other/secret", "/box/letter"):
             self.root.must("PUT", key, value="classified")  # credentials are ignored so far
@@ -171,7 +175,8 @@ class Users(Test):
         etcdctl(self.member, "--user=root:secret", *command.split())
 
     def test_paths(self):
-        self.secure()
+        audit = self.enterContext(tempfile.TemporaryDirectory()) + "/audit"
+        self.secure(f"--audit-log={audit}")
         self.assertEqual(self.assert_aborted(self.early_watch), b"")
         for expected, method, key, fields in [
                 (200, "GET", "/app/file", {}), (200, "GET", "/app/dir", {"recursive": "true"}),
@@ -199,6 +204,12 @@ class Users(Test):
         index = self.ann.must("PUT", "/app/brief", ttl=0)["node"]["createdIndex"]
         with self.root.watch("/app/brief", waitIndex=index + 1) as watch:
             self.assertEqual(json.load(watch)["action"], "expire")
+
+        def denials():
+            with open(audit) as file:
+                records = [json.loads(line) for line in file if line.endswith("\n")]
+            return [(r["user"], r["method"], r["keys"][0]["key"]) for r in records if not r["allowed"]]
+        wait_until(lambda: ("ann", "/quorate.V2/Write", "/elsewhere") in denials(), "the audit record")
 
     def test_credentials(self):
         self.secure()
@@ -283,6 +294,15 @@ class Limits(Test):
         for _ in range(30):  # more than a connection's budget
             client.must("POST", "/queue", value="v" * 1_000_000, noValueOnSuccess="true")
         self.assertEqual([len(node["value"]) for node in client.must("GET", "/queue")["node"]["nodes"]], [10**6] * 30)
+        self.assertEqual(member.get("/v2/keys/queue", "client", method="HEAD")[::2], (200, ""))
+        http2 = subprocess.run(["curl", "-s", "--http2-prior-knowledge", f"{member.urls['client']}/v2/keys/queue"],
+                               capture_output=True, check=True)
+        self.assertEqual(len(json.loads(http2.stdout)["node"]["nodes"]), 30)
+
+        clients = [Client(member) for _ in range(9)]
+        unread = [reader.send("GET", "/v2/keys/queue") for reader in clients]
+        self.assert_aborted(unread[0])
+        self.assertEqual(len(json.load(unread[1])["node"]["nodes"]), 30)
 
     def test_slow_and_vanished_watchers(self):
         member, = self.start(1, V2)
