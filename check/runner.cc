@@ -1,5 +1,6 @@
 #include "check/runner.h"
 
+#include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -24,9 +25,11 @@ namespace {
 // Memory that the child shares with its parent, so that what it wrote survives a crash.
 struct Report {
   std::atomic<uint64_t> steps{0};
-  bool has_verdict = false;
+  std::atomic<bool> claimed{false};  // by the first thread or process that has a verdict
+  std::atomic<bool> has_verdict{false};
   Outcome::Verdict verdict = Outcome::kBroken;
   char step[512] = {};
+  char step_of_verdict[512] = {};
   char why[4096] = {};
 };
 
@@ -35,14 +38,15 @@ std::mutex report_mutex;
 thread_local std::string step_of_thread;
 
 [[noreturn]] void finish(Outcome::Verdict verdict, const std::string& why) {
-  report_mutex.lock();  // never released: the first verdict counts, also one of the check's own child
-  if (!report->has_verdict) {
-    if (!step_of_thread.empty())
-      std::snprintf(report->step, sizeof report->step, "%s", step_of_thread.c_str());
+  if (!report->claimed.exchange(true)) {
+    const std::lock_guard lock(report_mutex);
+    std::snprintf(report->step_of_verdict, sizeof report->step_of_verdict, "%s",
+                  step_of_thread.empty() ? report->step : step_of_thread.c_str());
     std::snprintf(report->why, sizeof report->why, "%s", why.c_str());
     report->verdict = verdict;
     report->has_verdict = true;
   }
+  while (!report->has_verdict) sched_yield();
   _exit(0);
 }
 
@@ -140,7 +144,7 @@ Outcome run_in_child(const std::function<void()>& check, int timeout_seconds) {
   int status = 0;
   waitpid(child, &status, 0);
   if (ended) interpret(status, &outcome);
-  outcome.step = report->step;
+  outcome.step = report->has_verdict ? report->step_of_verdict : report->step;
   munmap(shared, sizeof(Report));
   sigprocmask(SIG_SETMASK, &before, nullptr);
   return outcome;

@@ -188,7 +188,10 @@ void check_durable_open(const Target& target) {
 
 void check_power_cuts(const Target& target) {
   needs_simulated_disk(target);
-  in_parallel(target.thorough ? 125 : 12, [&](uint64_t machine) { run_machine(target, 1000 + machine, 8); });
+  in_parallel(target.thorough ? 125 : 12, [&](uint64_t machine) {
+    run_machine(target, 1000 + machine, 8);
+    return true;
+  });
 }
 
 // This process never runs the engine: a fork beside the engine's threads would not be safe.

@@ -99,11 +99,10 @@ bool FaultScenario::run(const Target& target) const {
 void check_disk_full(const Target& target) {
   needs_simulated_disk(target);
   const std::vector<uint64_t> free_kib = {0, 5, 20, 60, 200};  // to fail at every step of a flush
-  std::atomic<size_t> refused{0};
-  in_parallel(free_kib.size(), [&](uint64_t i) {
+  const uint64_t refused = in_parallel(free_kib.size(), [&](uint64_t i) {
     step("writing to a disk with " + std::to_string(free_kib[i]) + " KiB free");
     const auto fill = [&](FaultFiles& files) { files.set_quota(files.used() + free_kib[i] * 1024); };
-    if (FaultScenario{fill, Code::kNoSpace}.run(target)) ++refused;
+    return FaultScenario{fill, Code::kNoSpace}.run(target);
   });
   if (refused != free_kib.size()) skip("2000 batches did not fill the disk");
 }
@@ -113,13 +112,12 @@ void check_io_errors(const Target& target) {
   const std::vector<std::pair<FileOp, uint64_t>> faults = {
       {FileOp::kWrite, 1}, {FileOp::kWrite, 2}, {FileOp::kWrite, 3},   {FileOp::kSync, 1},
       {FileOp::kSync, 2},  {FileOp::kOpen, 1},  {FileOp::kSyncDir, 1}, {FileOp::kRename, 1}};
-  std::atomic<size_t> refused{0};
-  in_parallel(faults.size(), [&](uint64_t i) {
+  const uint64_t refused = in_parallel(faults.size(), [&](uint64_t i) {
     const test::FileFault fault = {faults[i].first, "", faults[i].second};
     step(std::string("one failure of the host's ") + test::file_op_name(fault.op) + ", in its call number " +
          std::to_string(fault.nth) + ", and then a power cut");
     // Few batches, so that a later rewrite does not hide what the fault destroyed.
-    if (FaultScenario{[&](FaultFiles& files) { files.fail(fault); }, Code::kIo, 9}.run(target)) ++refused;
+    return FaultScenario{[&](FaultFiles& files) { files.fail(fault); }, Code::kIo, 9}.run(target);
   });
   if (refused == 0) skip("none of the injected errors made write() or sync() fail");
 }

@@ -1,8 +1,13 @@
 #include "check/storage/storage_harness.h"
 
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
 #include <cstdlib>
-#include <filesystem>
-#include <thread>
+#include <cstring>
 
 namespace quorate::check {
 
@@ -144,11 +149,9 @@ bool Events::becomes_durable(plugin::Mark mark) const {
 // ---------------------------------------------------------------------------------------------------
 
 Disk new_real_disk(const Target& target) {
-  static std::atomic<uint64_t> count{0};
-  Disk disk{nullptr, target.directory + "/" + std::to_string(++count)};
-  std::error_code error;
-  if (!std::filesystem::create_directory(disk.directory, error))
-    fail("the checker cannot create " + disk.directory + ": " + error.message());
+  Disk disk{nullptr, target.directory + "/XXXXXX"};
+  if (mkdtemp(disk.directory.data()) == nullptr)
+    fail("the checker cannot create a directory in " + target.directory + ": " + std::strerror(errno));
   return disk;
 }
 
@@ -247,15 +250,26 @@ uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t 
   return n;
 }
 
-void in_parallel(uint64_t count, const std::function<void(uint64_t)>& job) {
-  constexpr uint64_t kMaxThreads = 12;
-  std::atomic<uint64_t> next{0};
-  std::vector<std::jthread> threads;
-  while (threads.size() < std::min(count, kMaxThreads)) {
-    threads.emplace_back([&] {
-      for (uint64_t i = next++; i < count; i = next++) job(i);
-    });
+uint64_t in_parallel(uint64_t count, const std::function<bool(uint64_t)>& job) {
+  constexpr uint64_t kMaxProcesses = 12;
+  constexpr int kFalse = 100, kTrue = 101;
+  uint64_t successes = 0;
+  for (uint64_t started = 0, ended = 0; ended < count; ++ended) {
+    for (; started < std::min(count, ended + kMaxProcesses); ++started) {
+      const pid_t child = fork();
+      require(child >= 0, "the checker cannot start a process");
+      if (child != 0) continue;
+      prctl(PR_SET_PDEATHSIG, SIGKILL);
+      std::exit(job(started) ? kTrue : kFalse);
+    }
+    int status = 0;
+    wait(&status);
+    if (WIFSIGNALED(status)) fail(std::string("the plugin crashed: ") + strsignal(WTERMSIG(status)));
+    // If the child has failed the check, its reason counts.
+    require(WEXITSTATUS(status) == kFalse || WEXITSTATUS(status) == kTrue, "the plugin ended the process");
+    if (WEXITSTATUS(status) == kTrue) ++successes;
   }
+  return successes;
 }
 
 }  // namespace quorate::check

@@ -143,7 +143,9 @@ void require_contents(plugin::ReadView* view, const Model& expected, const std::
 uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t most,
                       uint64_t size_factor = 1);
 
-// Runs job(0) to job(count - 1) on several threads: some engines pause for a second after an error.
-void in_parallel(uint64_t count, const std::function<void(uint64_t)>& job);
+// Runs job(0) to job(count - 1) in child processes, several at a time, and counts those that return true. Not
+// threads: an engine may pause for a second after each error, on a thread that all its stores share. The
+// caller must not have opened a store.
+uint64_t in_parallel(uint64_t count, const std::function<bool(uint64_t)>& job);
 
 }  // namespace quorate::check

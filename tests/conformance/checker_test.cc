@@ -156,6 +156,8 @@ TEST(Checker, EachCheckOfDurabilityFindsItsFaultAlone) {
 TEST(Checker, ReportsAPluginThatCrashesHangsThrowsOrExits) {
   const std::string file = broken("storage-sound");
   expect_broken({"storage", file, "fault=crashes"}, "host-files", "the plugin crashed: Aborted");
+  expect_broken({"storage", file, "fault=crashes", "--only=power-cuts"}, "power-cuts", "the plugin crashed");
+  expect_broken({"storage", file, "fault=crashes", "--only=kills"}, "kills", "the plugin crashed");
   expect_broken({"storage", file, "fault=throws"}, "host-files", "guarded()");
   expect_broken({"storage", file, "fault=exits"}, "host-files", "ended the process with exit code 0");
   expect_broken({"storage", file, "fault=hangs", "--only=reads", "--timeout=3"}, "reads", "the plugin hangs");
