@@ -289,15 +289,16 @@ std::vector<Command> local_commands() {
 // clang-format on
 
 Program make_program() {
-  Program program{"quoratectl", "Command-line client for Quorate and etcd",
-                  "It has the commands, flags and output of etcdctl. A unique prefix stands for a command. "
-                  "Each global flag "
-                  "can be set by a variable instead, such as ETCDCTL_ENDPOINTS or ETCDCTL_DIAL_TIMEOUT. "
-                  "ETCDCTL_API=2 selects "
-                  "the commands of the v2 API.\n\n"
-                  "Exit codes: 0 success, 1 error, 2 login or lease request failed, 3 invalid input, 4 unsupported "
-                  "value or format, 5 interrupted, 6 I/O error, 128 wrong arguments.",
-                  kGlobalFlags};
+  Program program{
+      "quoratectl", "Command-line client for Quorate and etcd",
+      "It has the commands, flags and output of etcdctl. A unique prefix stands for a command. "
+      "Each global flag "
+      "can be set by a variable instead, such as ETCDCTL_ENDPOINTS or ETCDCTL_DIAL_TIMEOUT. "
+      "ETCDCTL_API=2 selects "
+      "the commands of the v2 API.\n\n"
+      "Exit codes: 0 success, 1 error, 2 login or lease request failed, 3 invalid input, 4 unsupported "
+      "value or format, 5 interrupted, 6 I/O error, 128 wrong arguments.",
+      kGlobalFlags};
   for (const auto& part : {key_commands(), cluster_commands(), auth_commands(), local_commands()})
     program.commands.insert(program.commands.end(), part.begin(), part.end());
   program.operands_exit_code = kBadArguments;

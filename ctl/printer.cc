@@ -246,10 +246,9 @@ void Printer::watch(const pb::WatchResponse& response) const {
            });
   };
   forms.json = [&] {
-    const std::string events = each(
-        response.events(), [](const Message& event) { return json(event); }, ",");
-    return "{\"Header\":" + json(response.header()) + ",\"Events\":[" + events +
-           "],\"CompactRevision\":" + to_string(response.compact_revision()) +
+    const std::string events = json_list(response.events(), [](const Message& event) { return json(event); });
+    return "{\"Header\":" + json(response.header()) + ",\"Events\":" + events +
+           ",\"CompactRevision\":" + to_string(response.compact_revision()) +
            ",\"Canceled\":" + text_of(response.canceled()) + ",\"Created\":" + text_of(response.created()) +
            ",\"CancelReason\":" + json_quote(response.cancel_reason()) + "}";
   };

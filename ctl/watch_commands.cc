@@ -89,8 +89,10 @@ void run_for_event(const std::vector<std::string>& command, int64_t revision, co
                             "ETCD_WATCH_EVENT_TYPE=" + go_quote(mvccpb::Event::EventType_Name(event.type())),
                             "ETCD_WATCH_KEY=" + go_quote(event.kv().key()),
                             "ETCD_WATCH_VALUE=" + go_quote(event.kv().value())});
-  if (code != 0)
-    throw Failure(kError, go_quote(command[0]) + " ended with exit status " + std::to_string(code));
+  if (code == 0) return;
+  print_error("the command " + go_quote(command[0]) + " ended with exit status " + std::to_string(code) +
+              "\n");
+  throw Failure(kError, "");
 }
 
 // Prints events until the watch ends.
@@ -118,7 +120,7 @@ class BackgroundWatch {
           try {
             follow(context, *stream_, command);
           } catch (const Failure& failure) {  // the main thread is blocked on standard input
-            print_error("Error: " + std::string(failure.what()) + "\n");
+            if (*failure.what() != 0) print_error("Error: " + std::string(failure.what()) + "\n");
             _exit(failure.exit_code());
           }
         }) {}
