@@ -1,4 +1,4 @@
-# What operators do to a cluster of three, with etcdctl. How lines are read: ../ctl_test.cc
+# What operators do to a cluster of three, with etcdctl. How lines are read: ../cluster_script.h
 put a 1
 get a
 @2 get a
