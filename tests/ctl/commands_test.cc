@@ -1,0 +1,399 @@
+// What the recorded scripts cannot show: messages, help, files, signals, TLS and terminals.
+#include <gtest/gtest.h>
+#include <signal.h>
+
+#include <filesystem>
+
+#include "ctl/commands.h"
+#include "ctl/endpoints.h"
+#include "ctl/help.h"
+#include "ctl/text.h"
+#include "support/process_server/etcdctl.h"
+#include "support/process_server/server.h"
+#include "tls/pki.h"
+
+namespace quorate::test {
+namespace {
+
+namespace fs = std::filesystem;
+
+const std::string kProgram = QUORATE_BINARY_DIR "/bin/quoratectl";
+constexpr Millis kWait(30000);
+
+bool has(const std::string& text, const std::string& part) { return text.find(part) != std::string::npos; }
+
+std::string unused_endpoint() { return "127.0.0.1:" + std::to_string(free_port()); }
+
+Command command_for(const std::string& endpoints, const std::string& line) {
+  Command command{{kProgram, "--endpoints=" + endpoints}};
+  for (std::string& word : shell_words(line)) command.argv.push_back(std::move(word));
+  return command;
+}
+
+// The exit code, then both outputs.
+std::string outcome(const Ended& ended) { return std::to_string(ended.code) + " " + ended.out + ended.err; }
+std::string outcome(const std::string& endpoints, const std::string& line) {
+  return outcome(run(command_for(endpoints, line)));
+}
+
+// In the script, quoratectl is on the PATH and talks to `endpoint`.
+Command shell(const std::string& endpoint, const std::string& script) {
+  return {
+      {find_program("bash"), "-c", "export TERM=xterm PATH='" QUORATE_BINARY_DIR "/bin':$PATH\n" + script},
+      {"ETCDCTL_ENDPOINTS=" + endpoint}};
+}
+
+// ---- Without a server
+
+TEST(Mistakes, GetOneLineWithTheNearestMatch) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"gte a", R"(1 Error: unknown command "gte" for "quoratectl"; did you mean "get"?)"},
+      {"delete a", R"(1 Error: unknown command "delete" for "quoratectl"; did you mean "del"?)"},
+      {"l", R"(1 Error: unknown command "l" for "quoratectl"; did you mean "lease" or "lock"?)"},
+      {"xyzzy", R"(1 Error: unknown command "xyzzy" for "quoratectl"; see "quoratectl --help")"},
+      {"member lsit", R"(1 Error: unknown command "lsit" for "quoratectl member"; did you mean "list"?)"},
+      {"alarm clear",
+       R"(1 Error: unknown command "clear" for "quoratectl alarm"; choose one of list, disarm)"},
+      {"get a --prefx", R"(1 Error: unknown flag "--prefx"; did you mean "--prefix"?)"},
+      {"get a -prefix", R"(1 Error: unknown flag "-prefix"; did you mean "--prefix"?)"},
+      {"--pasword secret get a", R"(1 Error: unknown flag "--pasword"; did you mean "--password"?)"},
+      {"put a -5", R"(1 Error: unknown flag "-5"; put -- before an argument that starts with a dash)"},
+      {"get a --limit", "1 Error: the flag --limit needs a value"},
+      {"get a --limit ten", R"(1 Error: invalid value "ten" for --limit; expected an integer)"},
+      {"get a -w jsn", R"(4 Error: --write-out cannot be "jsn"; did you mean "json"?)"},
+      {"lease grant", "128 Error: missing argument; usage: quoratectl lease grant SECONDS"},
+      {"del a b c", R"(128 Error: unexpected argument "c"; usage: quoratectl del [flags] KEY [RANGE_END])"},
+      {"get a --cacert=", "128 Error: --cacert is empty; name a file, or remove the flag"},
+      {"'a\nb\x1b'", R"(1 Error: unknown command "a\nb\x1b" for "quoratectl"; see "quoratectl --help")"}};
+  for (const auto& [line, expected] : cases)
+    EXPECT_EQ(outcome(unused_endpoint(), line), std::string(expected) + "\n");
+}
+
+TEST(Mistakes, AMalformedEndpointIsNamedWithItsCorrection) {
+  const auto checked = [](const char* endpoint) -> std::string {
+    try {
+      return ctl::check_endpoint(endpoint, 1);
+    } catch (const ctl::Failure& failure) {
+      return failure.what();
+    }
+  };
+  const std::pair<const char*, const char*> wrong[] = {{"htp://db:1", "http://db:1"},
+                                                       {"htps://db:1", "https://db:1"},
+                                                       {"http:/db:1", "http://db:1"},
+                                                       {"http//db:1", "http://db:1"},
+                                                       {"db", "db:2379"},
+                                                       {"db;1", "db:1"},
+                                                       {"db:port", "db:2379"},
+                                                       {"db:70000", "db:2379"},
+                                                       {"2379", "127.0.0.1:2379"},
+                                                       {"::1:2379", "[::1]:2379"},
+                                                       {"/run/db", "unix:///run/db"}};
+  for (const auto& [typed, meant] : wrong) {
+    EXPECT_PRED2(has, checked(typed), "invalid endpoint " + ctl::go_quote(typed));
+    EXPECT_PRED2(has, checked(typed), "did you mean " + ctl::go_quote(meant));
+  }
+  for (const char* good : {"db:1", "https://db.example:1", "[::1]:1", "unix:///run/db", "unixs:db"})
+    EXPECT_EQ(checked(good), good);
+  EXPECT_EQ(checked("HTTP://db:1/"), "http://db:1");
+  EXPECT_EQ(checked("https://db"), "https://db:443");
+}
+
+TEST(Mistakes, AnEndpointThatIsDownIsNamed) {
+  const std::string endpoint = unused_endpoint();
+  for (const char* line : {"get a", "watch a", "lock a", "elect -l a"}) {
+    const std::string result = outcome(endpoint, std::string("--command-timeout=300ms ") + line);
+    EXPECT_PRED2(has, result, "1 Error: context deadline exceeded: cannot connect to " + endpoint);
+    EXPECT_EQ(split_lines(result).size(), 1u) << result;
+  }
+}
+
+TEST(Parser, ReadsGoFlagSyntax) {
+  const ctl::Arguments arguments =
+      ctl::parse(ctl::v3_program(), {"--endpoints", "a:1, b:2", "--limit=2", "--password", "--hex", "g",
+                                     "--prefix", "", "--user=", "--endpoints=c:3",
+                                     "--insecure-transport=false", "--dial-timeout=1m1.5s", "--", "--rev"});
+  EXPECT_EQ(arguments.command->name, "get");
+  EXPECT_EQ(arguments.operands, (std::vector<std::string>{"", "--rev"}));
+  EXPECT_EQ(arguments.list("endpoints"), (std::vector<std::string>{"a:1", "b:2", "c:3"}));
+  EXPECT_EQ(arguments.integer("limit"), 2);
+  EXPECT_EQ(arguments.text("password"), "--hex");
+  EXPECT_EQ(arguments.duration("dial-timeout"), Millis(61500));
+  EXPECT_TRUE(arguments.boolean("prefix") && arguments.given("user"));
+  EXPECT_FALSE(arguments.boolean("hex") || arguments.boolean("insecure-transport") || arguments.given("rev"));
+}
+
+TEST(Help, EveryCommandHasAnExampleThatParses) {
+  const ctl::Program& program = ctl::v3_program();
+  for (const ctl::Command& command : program.commands) {
+    EXPECT_PRED2(has, ctl::help_text(program, &command), "Examples:\n  ");
+    for (const std::string& example : ctl::split(command.examples, '\n')) {
+      std::string line = example.substr(example.find("quoratectl ") + strlen("quoratectl "));
+      line.resize(std::min(line.find_first_of("<)"), line.size()));
+      EXPECT_EQ(ctl::parse(program, shell_words(line)).command, &command) << example;
+    }
+  }
+  const std::string help = outcome(unused_endpoint(), "lease grant --help");
+  EXPECT_PRED2(has, help, "0 Create a lease");
+  EXPECT_EQ(outcome(unused_endpoint(), "help lease grant"), help);
+}
+
+TEST(Help, TheManPageRendersWithoutWarnings) {
+  if (find_program("man").empty()) GTEST_SKIP() << "needs man";
+  const Ended ended = run(shell(unused_endpoint(), "quoratectl __man | MANWIDTH=120 man --warnings -l -"));
+  ASSERT_EQ(ended.err, "");
+  for (const ctl::Command& command : ctl::v3_program().commands)
+    EXPECT_PRED2(has, ended.out, ctl::usage_of(ctl::v3_program(), command));
+}
+
+TEST(Help, BashCompletesCommandsFlagsAndValues) {
+  const Ended ended = run(shell(unused_endpoint(), R"(source <(quoratectl completion bash)
+      for COMP_LINE in 'quoratectl mem' 'quoratectl --endpoints a:1 alarm ' 'quoratectl get a --pr' \
+          'quoratectl -w j' 'quoratectl get --order=D' 'quoratectl endpoint status --cl' 'quoratectl completion z'; do
+        COMP_POINT=${#COMP_LINE} && _quoratectl quoratectl && echo "${COMPREPLY[*]}"
+      done)"));
+  EXPECT_EQ(outcome(ended),
+            "0 member\nlist disarm\n--prefix --print-value-only\njson\nDESCEND\n--cluster\nzsh\n");
+}
+
+TEST(Text, IsFormattedAsInGo) {
+  using std::chrono::nanoseconds;
+  EXPECT_EQ(ctl::format_duration(nanoseconds(1500)), "1.5µs");
+  EXPECT_EQ(ctl::format_duration(nanoseconds(9'506'604)), "9.506604ms");
+  EXPECT_EQ(ctl::format_duration(Millis(3'600'050)), "1h0m0.05s");
+  EXPECT_EQ(ctl::format_bytes(20480) + ctl::format_bytes(1ull << 31) + ctl::format_bytes(0),
+            "20 kB2.1 GB0 B");
+  EXPECT_EQ(ctl::format_table({"HASH", "ID"}, {{"1234567", "µ"}}),
+            "┌─────────┬────┐\n│  HASH   │ ID │\n├─────────┼────┤\n│ 1234567 │  µ │\n└─────────┴────┘\n");
+  for (const char* malformed : {R"("a)", R"("\x1")", R"("\q")", R"("\777")", "'a", "\"\\"})
+    EXPECT_FALSE(ctl::split_words(malformed)) << malformed;
+}
+
+TEST(Discovery, ReadsSrvRecordsByPriority) {
+  const auto record = [](char priority, char host) {
+    return std::string{0, 0, 33, 0, 1, 0, 0, 0, 0, 0, 9, 0, priority, 0, 0, 1, 2, 1, host, 0};
+  };
+  const std::string response =
+      std::string{0, 1, '\x80', 0, 0, 0, 0, 2, 0, 0, 0, 0} + record(9, 'a') + record(1, 'b');
+  EXPECT_EQ(ctl::parse_srv_response(response), (std::vector<std::string>{"b:258", "a:258"}));
+  for (size_t size = 0; size < response.size(); ++size)
+    EXPECT_TRUE(ctl::parse_srv_response(response.substr(0, size)).empty()) << size;
+}
+
+// ---- With a server
+
+class Ctl : public testing::Test {
+ protected:
+  void SetUp() override { ASSERT_TRUE(server_.start()) << server_.log(); }
+  std::string ctl(const std::string& line) { return outcome(server_.endpoint(), line); }
+  Command in_folder(const std::string& script) {
+    return shell(server_.endpoint(), "cd '" + dir_.path() + "' && " + script);
+  }
+  std::string sh(const std::string& script) { return outcome(run(in_folder(script))); }
+  std::unique_ptr<Process> start(const std::string& script) {
+    return std::make_unique<Process>(in_folder(script), dir_ / ("log" + std::to_string(++started_)));
+  }
+  static bool prints(const Process& process, const std::string& text) {
+    return wait_until(kWait, [&] { return has(process.out() + process.err(), text); });
+  }
+
+  TempDir dir_;
+  Server server_{quorate(), {{"--bcrypt-cost=4", "--election-timeout=100", "--heartbeat-interval=10"}, ""}};
+  int started_ = 0;
+};
+
+TEST_F(Ctl, VariablesSetGlobalFlags) {
+  EXPECT_EQ(sh("quoratectl put a 1 && ETCDCTL_HEX=true quoratectl get a"), "0 OK\n\\x61\n\\x31\n");
+  EXPECT_EQ(sh("ETCDCTL_HEX=1 quoratectl get a --hex"),
+            "1 Error: both --hex and ETCDCTL_HEX are set; remove one of them\n");
+  EXPECT_PRED2(has, sh("ETCDCTL_DIAL_TIMEOUT=5 quoratectl get a"),
+               "1 Error: invalid value \"5\" for ETCDCTL_DIAL_TIMEOUT");
+  EXPECT_PRED2(has, sh("ETCDCTL_CACRT=x quoratectl get a"), "did you mean \"ETCDCTL_CACERT\"?");
+  EXPECT_FALSE(has(sh("quoratectl get a --debug --user=u:secret --auth-jwt-token=secret"), "secret"));
+}
+
+TEST_F(Ctl, InputAndOutputKeepTheirBytes) {
+  EXPECT_EQ(sh("head -c 1000000 /dev/urandom >v && quoratectl put k <v && "
+               "quoratectl get k --print-value-only | head -c -1 | cmp - v"),
+            "0 OK\n");
+  EXPECT_PRED2(has, sh("quoratectl get k >/dev/full"), "6 Error: cannot write to standard output");
+  EXPECT_EQ(
+      sh(R"(printf '\xef\xbb\xbfver("k") = "1"\r\n\r\nput a 1\r\n\r\n\r\n' | quoratectl txn && quoratectl get a)"),
+      "0 SUCCESS\n\nOK\na\n1\n");
+}
+
+TEST_F(Ctl, ADeadEndpointDoesNotHideTheOthers) {
+  EXPECT_EQ(sh(R"(printf 'pw\npw\n' | quoratectl user add root 2>/dev/null && quoratectl auth enable)"),
+            "0 User root created\nAuthentication Enabled\n");
+  EXPECT_EQ(sh(R"(printf 'pw\nvalue' | quoratectl --user root put a)"), "0 OK\nPassword: \n");
+  const std::string dead = unused_endpoint(), both = dead + "," + server_.endpoint();
+  EXPECT_EQ(outcome(both, "--user root:pw get a"), "0 a\nvalue\n");
+  const std::string health = outcome(both, "--user root:pw --command-timeout=2s endpoint health");
+  EXPECT_PRED2(has, health, "1 " + server_.endpoint() + " is healthy");
+  EXPECT_PRED2(has, health, dead + " is unhealthy");
+}
+
+TEST_F(Ctl, AlarmsAreShownAndDisarmed) {
+  server_.setup().flags.emplace_back("--quota-backend-bytes=100000");
+  ASSERT_EQ(server_.stop(), 0);
+  ASSERT_TRUE(server_.start());
+  EXPECT_PRED2(has, sh("head -c 200000 /dev/zero | quoratectl put a"), "database space exceeded");
+  const std::string alarm =
+      "0 memberID:" + std::to_string(identity_of(server_.connect()).member) + " alarm:NOSPACE\n";
+  EXPECT_EQ(ctl("alarm list"), alarm);
+  EXPECT_PRED2(has, ctl("endpoint health"), "Active Alarm(s): NOSPACE");
+  EXPECT_EQ(ctl("alarm disarm"), alarm);
+  EXPECT_EQ(ctl("alarm list"), "0 ");
+}
+
+TEST_F(Ctl, WatchAndKeepAliveOutliveARestart) {
+  const std::string lease = ctl("lease grant 3").substr(strlen("0 lease "), 16);
+  const auto renewer = start("exec quoratectl lease keep-alive --command-timeout=30s " + lease);
+  const auto watcher = start("ETCDCTL_WATCH_KEY=a exec quoratectl watch --rev=1");
+  EXPECT_EQ(ctl("put a 1"), "0 OK\n");
+  ASSERT_TRUE(prints(*watcher, "PUT\na\n1\n") && prints(*renewer, "keepalived"));
+  server_.kill9();
+  ASSERT_TRUE(server_.start());
+  EXPECT_EQ(ctl("put a 2"), "0 OK\n");
+  EXPECT_TRUE(prints(*watcher, "2\n"));
+  EXPECT_EQ(watcher->out(), "PUT\na\n1\nPUT\na\n2\n");
+  (void)ctl("lease revoke " + lease);
+  EXPECT_EQ(renewer->wait(kWait), 0);
+  EXPECT_PRED2(has, renewer->out(), "expired or revoked.\n");
+}
+
+TEST_F(Ctl, InteractiveWatchTakesSeveralRequests) {
+  EXPECT_EQ(sh("mkfifo in && quoratectl put a 1 && quoratectl put 'b b' 2"), "0 OK\nOK\n");
+  const auto watcher = start("exec quoratectl watch -i <in");
+  {
+    const std::unique_ptr<FILE, int (*)(FILE*)> input(fopen((dir_ / "in").c_str(), "we"), fclose);
+    for (const auto& [line, shown] : {std::pair("wach a\n", "did you mean \"watch\""),
+                                      {"watch a --rev 1\n", "PUT\na\n1\n"},
+                                      {"watch --rev=1 'b b' -- printenv ETCD_WATCH_KEY\n", "2\n\"b b\"\n"},
+                                      {"progress\n", "progress notify: 3\n"}}) {
+      fputs(line, input.get());
+      fflush(input.get());
+      EXPECT_TRUE(prints(*watcher, shown)) << line << watcher->out() << watcher->err();
+    }
+  }
+  EXPECT_EQ(watcher->wait(kWait), 3);
+}
+
+TEST_F(Ctl, ALockIsHeldExactlyWhileItsCommandRuns) {
+  EXPECT_EQ(
+      sh("echo 0 >n; for i in 1 2 3 4; do quoratectl lock l -- sh -c 'n=$(cat n); quoratectl get "
+         "$ETCD_LOCK_KEY "
+         ">/dev/null; echo $((n + 1)) >n; echo $ETCD_LOCK_REV >>revs' & done; wait; sort -cnu revs && cat n"),
+      "0 4\n");
+  const auto holder = start("exec quoratectl lock l -- sh -c 'echo running; exec sleep 600'");
+  ASSERT_TRUE(prints(*holder, "running"));
+  holder->signal(SIGTERM);
+  EXPECT_EQ(holder->wait(kWait), 128 + SIGTERM);
+  EXPECT_EQ(ctl("get l/ --prefix"), "0 ");
+
+  const auto loser = start("exec quoratectl lock l");
+  ASSERT_TRUE(prints(*loser, "l/"));
+  EXPECT_EQ(ctl("del l/ --prefix"), "0 1\n");
+  EXPECT_EQ(loser->wait(kWait), 1);
+}
+
+TEST_F(Ctl, ASnapshotIsSavedInspectedAndRestored) {
+  EXPECT_EQ(sh("quoratectl put a 1 && quoratectl snapshot save s.db | head -1 && stat -c %a s.db*"),
+            "0 OK\nSnapshot saved at s.db\n600\n");
+  EXPECT_PRED2(has, sh("quoratectl snapshot status s.db -w json"), R"("revision":2,"totalKey":1,)");
+  EXPECT_PRED2(has, sh("head -c -1 s.db >cut.db; quoratectl snapshot restore cut.db"), "1 Error: ");
+  EXPECT_FALSE(fs::exists(dir_ / "default.etcd"));
+
+  Server restored(quorate());
+  const std::string restore =
+      "quoratectl snapshot restore s.db --bump-revision=100 --mark-compacted --data-dir=" +
+      restored.data_dir() + " --initial-advertise-peer-urls=" + restored.peer_url();
+  EXPECT_EQ(sh(restore), "0 Snapshot restored to " + restored.data_dir() + "\n");
+  EXPECT_PRED2(has, sh(restore), "1 Error: ");
+  ASSERT_TRUE(restored.start()) << restored.log();
+  EXPECT_EQ(outcome(restored.endpoint(), "get a"), "0 a\n1\n");
+  EXPECT_PRED2(has, outcome(restored.endpoint(), "get a -w json"), "\"revision\":102");
+}
+
+TEST_F(Ctl, AFailedSaveKeepsTheOldSnapshot) {
+  write_text(dir_ / "s.db", "old");
+  EXPECT_PRED2(has, sh("ulimit -f 4; quoratectl snapshot save s.db"), "5 Error: cannot write \"s.db.part\"");
+  EXPECT_EQ(sh("ls s.db*"), "0 s.db\n");
+  EXPECT_PRED2(has, sh("flock s.db.part quoratectl snapshot save s.db; rm s.db.part"),
+               "another process is saving");
+  EXPECT_PRED2(has, sh("mkdir d; quoratectl snapshot save d"), "5 Error: cannot save to \"d\"");
+
+  server_.process().signal(SIGSTOP);
+  const auto saver = start("exec quoratectl snapshot save s.db");
+  EXPECT_TRUE(wait_until(kWait, [&] { return fs::exists(dir_ / "s.db.part"); }));
+  saver->signal(SIGINT);
+  EXPECT_EQ(saver->wait(kWait), 5);
+  EXPECT_EQ(sh("cat s.db*"), "0 old");
+}
+
+TEST_F(Ctl, ProgressIsShownOnATerminalOnly) {
+  if (find_program("script").empty()) GTEST_SKIP() << "needs script, of bsdutils";
+  const std::string shown =
+      sh("script -qec 'quoratectl snapshot save s.db && quoratectl snapshot restore s.db' /dev/null");
+  EXPECT_PRED2(has, shown, "Saving [========================] 100%");
+  EXPECT_PRED2(has, shown, "\r\x1b[KSnapshot saved at s.db");
+  EXPECT_EQ(sh("quoratectl snapshot save s.db >/dev/null"), "0 ");
+}
+
+TEST_F(Ctl, AMirrorCopiesAndFollows) {
+  Server destination(quorate());
+  ASSERT_TRUE(destination.start());
+  EXPECT_EQ(sh("for t in 1 2 3 4 5 6; do { echo; seq -f \"put /a/$t/%g v\" 100; echo; echo; } | quoratectl "
+               "txn; done | grep -c OK"),
+            "0 600\n");
+  const auto mirror = start("exec quoratectl make-mirror --prefix=/a/ --dest-prefix=/b/ --max-txn-ops=50 " +
+                            destination.endpoint());
+  const auto count_becomes = [&](const std::string& count) {
+    return wait_until(kWait, [&] {
+      return has(outcome(destination.endpoint(), "get '' --prefix --count-only -w fields"),
+                 "\"Count\" : " + count + "\n");
+    });
+  };
+  EXPECT_TRUE(count_becomes("600")) << mirror->err();
+  EXPECT_EQ(sh("quoratectl put /other 1 && quoratectl put /a/new 2 && quoratectl del /a/1/ --prefix"),
+            "0 OK\nOK\n100\n");
+  EXPECT_TRUE(count_becomes("501")) << mirror->err();
+  EXPECT_EQ(outcome(destination.endpoint(), "get /b/new"), "0 /b/new\n2\n");
+}
+
+TEST_F(Ctl, ChecksMeasureAndRemoveTheirKeys) {
+  EXPECT_EQ(ctl("put /mine/a 1"), "0 OK\n");
+  EXPECT_PRED2(has, ctl("check perf --prefix=/mine/"), "3 Error: the prefix \"/mine/\" has keys");
+  const std::string perf = ctl("check perf --duration=1s --auto-compact");
+  EXPECT_PRED2(has, perf, "Compacted with revision");
+  EXPECT_PRED2(has, perf, " writes/s\n");
+  EXPECT_TRUE(perf.ends_with(perf[0] == '0' ? "\nPASS\n" : "\nFAIL\n"))
+      << perf;  // a busy machine may fail it
+  EXPECT_PRED2(has, ctl("check datascale --command-timeout=30s"),
+               "\nPASS: Approximate system memory used : ");
+  EXPECT_EQ(ctl("get '' --prefix"), "0 /mine/a\n1\n");
+}
+
+TEST(Tls, VerifiesTheServerAndPresentsACertificate) {
+  const TempDir dir;
+  const Credential ca = Credential::authority("ca");
+  const std::string trusted = ca.write(dir / "ca") + ".crt", own = ca.issue().write(dir / "own");
+  const std::string endpoint = unused_endpoint(), url = "https://" + endpoint;
+  Server server(quorate(), {{"--listen-client-urls=" + url, "--advertise-client-urls=" + url,
+                             "--cert-file=" + own + ".crt", "--key-file=" + own + ".key",
+                             "--trusted-ca-file=" + trusted},
+                            ""});
+  ASSERT_TRUE(server.start()) << server.log();
+  const std::string identity = " --cert=" + own + ".crt --key=" + own + ".key";
+  EXPECT_EQ(outcome(endpoint, "put a 1 --cacert=" + trusted + identity), "0 OK\n");
+  EXPECT_EQ(outcome(url, "get a --insecure-skip-tls-verify" + identity), "0 a\n1\n");
+  for (const std::string& lacking : {identity, " --cacert=" + trusted}) {
+    const std::string refused = outcome(url, "get a --command-timeout=500ms" + lacking);
+    EXPECT_PRED2(has, refused, "1 Error: ");
+    EXPECT_PRED2(has, refused, url);
+    EXPECT_EQ(split_lines(refused).size(), 1u) << refused;
+  }
+  EXPECT_PRED2(has, outcome(url, "get a --cacert=" + (dir / "absent")), "128 Error: cannot read");
+}
+
+}  // namespace
+}  // namespace quorate::test
