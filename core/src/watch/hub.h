@@ -46,7 +46,7 @@ struct Options {
   // Between two rounds of sending: so long per message that the last one sent, at most the second. A change
   // that few watch is sent at once; what many watch in quick succession travels together, since each message
   // and each packet costs more than what it carries.
-  uint64_t round_ns_per_message = 50'000;
+  uint64_t round_ns_per_message = 10'000;  // about the cost of a message in a packet of its own
   uint64_t round_ns_max = 5'000'000;
   // Events kept in memory for watchers that are a little behind, so many bytes and so long. Each of them
   // keeps a page of the allocator's, wherever it was made: also among 100,000 watchers that are gone.
