@@ -161,6 +161,26 @@ TEST_F(NodeTest, ALeaseEndsAfterItsTimeAndTakesItsKeys) {
   EXPECT_EQ(rig_.reply<api::LeaseKeepAliveResponse>(*keep, 1).TTL, 0) << "an ended lease is not renewed";
 }
 
+TEST_F(NodeTest, LeasesThatExpireTogetherAreRevokedInQuickSmallSteps) {
+  constexpr int kLeases = 3000;
+  start();
+  for (int i = 0; i < kLeases; ++i) grant(5);
+  const auto left = [this] {
+    auto c = rig_.call("/etcdserverpb.Lease/LeaseLeases", api::LeaseLeasesRequest{});
+    return rig_.reply<api::LeaseLeasesResponse>(*c).leases.size();
+  };
+  rig_.executor.advance(4 * kSecond + kSecond * 9 / 10);
+  size_t before = left();
+  ASSERT_EQ(before, size_t{kLeases});
+  for (int ms = 0; ms < 800 && before != 0; ++ms) {
+    rig_.executor.advance(kSecond / 1000);
+    const size_t now = left();
+    EXPECT_LE(before - now, 128u);
+    before = now;
+  }
+  EXPECT_EQ(before, 0u);
+}
+
 TEST_F(NodeTest, ALeaseHasItsFullTimeAgainAfterARestart) {
   start();
   const int64_t lease = grant(10);

@@ -196,7 +196,8 @@ Status Server::close() {
   if (replica_.pipeline) replica_.pipeline->stop(api::rpc_error(api::Error::kStopped));
   if (replica_.snapshots) replica_.snapshots->stop();
   if (replica_.cluster) replica_.cluster->stop(api::rpc_error(api::Error::kStopped));
-  for (TimerId timer : {housekeeping_timer_, drain_timer_}) replica_.runtime.executor->cancel(timer);
+  for (TimerId timer : {housekeeping_timer_, sweep_timer_, drain_timer_})
+    replica_.runtime.executor->cancel(timer);
   context_.calls().stop();
   gate_.close();
   compactor_.reset();

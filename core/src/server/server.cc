@@ -12,7 +12,10 @@ using plugin::Status;
 namespace {
 
 constexpr uint64_t kHousekeeping = 500'000'000;  // etcd's own sweep of leases
-constexpr size_t kRevokesPerSweep = 500;         // 1000 a second
+// Leases that expire together are revoked in small steps, so that other writes get in between.
+constexpr size_t kRevokesPerStep = 64;
+constexpr uint64_t kRevokeStepNs = 1'000'000;
+constexpr size_t kMaxRevokesInFlight = 1024;
 
 }  // namespace
 
@@ -137,18 +140,31 @@ void Server::sweep_leases() {
   if (!replica_.pipeline->leading() || replica_.stopping) return;
   // If authentication is enabled before such an entry is applied, it fails, and is proposed again.
   const std::string identity = replica_.auth.enabled() ? auth::encode_identity({.system = true}) : "";
-  for (lease::LeaseId id : replica_.lessor.take_expired(replica_.now_ns(), kRevokesPerSweep)) {
+  const size_t limit = std::min(kRevokesPerStep, kMaxRevokesInFlight - revokes_in_flight_);
+  const std::vector<lease::LeaseId> expired = replica_.lessor.take_expired(replica_.now_ns(), limit);
+  bool refused = false;
+  for (lease::LeaseId id : expired) {
+    ++revokes_in_flight_;
     const api::LeaseRevokeRequest request{.ID = id};
     auto error = replica_.pipeline->propose(
         encode_entry(EntryKind::kLeaseRevoke, wire::encode_to_string(request), identity),
         [this, id](Outcome& outcome) {
+          --revokes_in_flight_;
           if (outcome.error) return replica_.lessor.revoke_failed(id);
           ++replica_.metrics->expired_leases;
         },
         // Another leader may have renewed the lease: it judges for itself.
         true);
-    if (error) replica_.lessor.revoke_failed(id);
+    if (!error) continue;
+    --revokes_in_flight_;
+    replica_.lessor.revoke_failed(id);
+    refused = true;
   }
+  if (refused || expired.size() < limit || sweep_timer_ != 0) return;
+  sweep_timer_ = replica_.runtime.executor->at(replica_.now_ns() + kRevokeStepNs, [this] {
+    sweep_timer_ = 0;
+    sweep_leases();
+  });
 }
 
 // The entry carries this leader's time, so every member removes the same keys.

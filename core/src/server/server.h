@@ -75,6 +75,8 @@ class Server final : public Node {
   std::unique_ptr<Compactor> compactor_;
   TimerId housekeeping_timer_ = 0;
   uint64_t last_housekeeping_ns_ = 0;
+  TimerId sweep_timer_ = 0;  // set while expired leases wait for their turn
+  size_t revokes_in_flight_ = 0;
   TimerId drain_timer_ = 0;
   Task drained_;
   uint64_t auth_generation_ = 0;   // that open calls were checked against
