@@ -417,6 +417,38 @@ TEST(Wal, ZeroFillsAheadOfTheWriter) {
   EXPECT_EQ(m.recovered.entries.size(), 400u);
 }
 
+TEST(Wal, LargeBatchesAreWrittenOnlyOnce) {
+  Machine m;
+  m.options.segment_bytes = 4 << 20;
+  m.options.zero_ahead_bytes = 1 << 20;
+  ASSERT_TRUE(m.create().ok());
+  const auto append = [&m](uint64_t from, uint64_t to) {
+    for (uint64_t i = from; i <= to; ++i)
+      ASSERT_TRUE(m.append({entry(1, i, std::string(200'000, 'x'))}).ok());
+  };
+  append(1, 10);
+  const uint64_t before = m.files->counters().bytes_written;
+  append(11, 110);
+  EXPECT_LT(m.files->counters().bytes_written - before, 100 * 230'000u)
+      << "a new segment's first bytes are zero-filled";
+}
+
+TEST(Wal, SegmentsThatAreReleasedLateAreStillRecycled) {
+  Machine m;
+  ASSERT_TRUE(m.create().ok());
+  const uint64_t lag = m.options.segment_bytes / 1024 * 3 / 4;  // entries
+  uint64_t removed = 0;
+  m.files->set_hook([&removed](FileOp op, const std::string&) { removed += op == FileOp::kRemove ? 1 : 0; });
+  for (uint64_t i = 1; i <= 1000; ++i) {
+    ASSERT_TRUE(m.append({entry(1, i, std::string(900, 'x'))}).ok());
+    if (i > lag) m.wal->release(Index(i - lag));
+    m.executor.run_until_idle();
+  }
+  m.files->set_hook(nullptr);
+  EXPECT_GT(m.wal->stats().rotations, 10u);
+  EXPECT_LE(removed, 1u);
+}
+
 // What shares its lane may take minutes: a hash of all records, the engine's compaction.
 TEST(Wal, WritesOnWhereTheZeroFillerIsKeptWaiting) {
   Machine m;

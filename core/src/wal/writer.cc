@@ -22,6 +22,9 @@ constexpr uint64_t kClaimRetryNs = 1'000'000'000;
 constexpr uint64_t kOpenRetryNs = 50'000'000;
 constexpr uint64_t kWarningIntervalNs = 10'000'000'000;
 constexpr uint64_t kBytesKept = 1 << 20;  // of a batch's memory, for the next one
+constexpr uint64_t kBytesKeptWhileBusy = 4 << 20;
+// Zero-filling saves a fixed time per sync and doubles the bytes written: it pays for small batches only.
+constexpr uint64_t kMaxZeroedBatch = 64 << 10;
 
 uint64_t blob_bytes(const Batch& b) {
   uint64_t n = 0;
@@ -477,7 +480,9 @@ void Writer::finish_write(Write* write) {
   ++stats_.batches;
   ++stats_.syncs;
   stats_.bytes_written += write->bytes.size();
-  if (write->bytes.capacity() <= kBytesKept) idle_bytes_ = std::move(write->bytes);
+  mean_batch_bytes_ = (7 * mean_batch_bytes_ + write->bytes.size()) / 8;
+  const uint64_t keep = sealed_ ? kBytesKept : kBytesKeptWhileBusy;  // an empty batch marks an idle log
+  if (write->bytes.capacity() <= keep) idle_bytes_ = std::move(write->bytes);
   stats_.last_sync_ns = write->sync_ns;
   if (options_.metrics != nullptr) {
     options_.metrics->write_duration.observe(write->write_ns);
@@ -568,7 +573,7 @@ void Writer::recycle_front() {
 
 void Writer::zero_ahead() {
   uint64_t ahead = options_.zero_ahead_bytes;
-  if (ahead == 0 || zeroing_ || failed()) return;
+  if (ahead == 0 || zeroing_ || failed() || mean_batch_bytes_ > kMaxZeroedBatch) return;
   uint64_t from = std::max(zeroed_to_, std::min(segment_bytes_, offset_ + kZeroGap));
   uint64_t to = std::min(segment_bytes_, offset_ + ahead);
   if (to < from + std::min(ahead / 2, segment_bytes_ - from) || from >= to) return;
@@ -592,6 +597,8 @@ void Writer::zero_ahead() {
 }
 
 void Writer::claim_ahead() {
+  // An older segment will be released and recycled, which beats a new file: its blocks are written already.
+  if (segments_.size() > 1 && !spares_.empty()) return;
   if (claiming_ || failed() || spares_.size() >= kSparesAhead || offset_ < segment_bytes_ / 2 ||
       now() < claim_again_ns_ || buggify("wal: no spare is claimed ahead", 300'000))
     return;

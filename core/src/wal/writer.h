@@ -136,6 +136,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   bool inline_allowed_ = false;
   InlineGate inline_gate_;
   std::vector<uint8_t> idle_bytes_;  // memory of the batch before, for the next one
+  uint64_t mean_batch_bytes_ = 0;    // a moving average
   Status failure_;
   uint64_t refusals_unanswered_ = 0;
   std::string full_text_;
