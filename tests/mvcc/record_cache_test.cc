@@ -32,6 +32,37 @@ TEST(RecordCache, NewRecordsOutliveTheirEvictionAndKeepLittleElse) {
     EXPECT_EQ(std::string(rooms[i].bytes, rooms[i].bytes + kSize), std::string(kSize, static_cast<char>(i)));
 }
 
+TEST(RecordCache, EvictedSlabsAreFilledAgainUnlessTheyAreInUse) {
+  constexpr uint64_t kSlab = 64 << 10;
+  RecordCache cache(16 * kSlab);
+  const RecordCache::Room kept = cache.make_room(100);
+  std::memset(kept.bytes, 'k', 100);
+  const std::string pinned(kSlab, 'p'), other(kSlab, 'o');
+  const uint8_t* view = cache.find(cache.add({pinned.data(), pinned.size()}));
+  {
+    RecordCache::Pin pin(cache);
+    for (int i = 0; i < 20; ++i) cache.add({other.data(), other.size()});
+    EXPECT_EQ(std::string(view, view + kSlab), pinned);
+  }
+  std::set<const uint8_t*> addresses;
+  for (int i = 0; i < 100; ++i) addresses.insert(cache.find(cache.add({other.data(), other.size()})));
+  EXPECT_LE(addresses.size(), 18u);
+  EXPECT_EQ(std::string(kept.bytes, kept.bytes + 100), std::string(100, 'k'));
+}
+
+TEST(RecordCache, AFullCacheAdmitsFewPartsOfLongRanges) {
+  RecordCache cache(1 << 20);
+  const auto admitted = [&cache] {
+    int count = 0;
+    for (int i = 0; i < 800; ++i) count += cache.admits_scanned() ? 1 : 0;
+    return count;
+  };
+  EXPECT_EQ(admitted(), 800);
+  const std::string record(10'000, 'r');
+  for (int i = 0; i < 200; ++i) cache.add({record.data(), record.size()});
+  EXPECT_NEAR(admitted(), 100, 10);
+}
+
 TEST(RecordCache, ASlabGoesWhenMostOfItIsDiscarded) {
   constexpr uint64_t kSlab = 64 << 10, kPerSlab = 16;
   RecordCache cache(16 * kSlab);

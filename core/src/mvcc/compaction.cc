@@ -87,6 +87,12 @@ void StoreImpl::compaction_done() {
   if (const std::optional<uint64_t> began_ns = std::exchange(compaction_began_ns_, std::nullopt)) {
     writer_.metrics().compaction_duration.observe(writer_.stopwatch().monotonic_ns() - *began_ns);
     writer_.metrics().last_compaction_unix_ns = writer_.stopwatch().unix_ns();
+    // A busy store fills the freed slabs again before that.
+    constexpr uint64_t kKeepSparesNs = 3'000'000'000;
+    runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + kKeepSparesNs,
+                          guarded([this, done = ++compactions_done_] {
+                            if (done == compactions_done_) cache_.release_spares();
+                          }));
   }
   if (scrubbed_ == state_.compacted && when_scrubbed_.empty()) return;
   writer_.when_written([this, compacted = state_.compacted] {

@@ -50,6 +50,13 @@ bool RecordCache::open_slab(SlabRef* open, uint64_t record_size) {
   uint64_t size = std::max(slab_size_, round_to_page(record_size));
   if (size > std::max(budget_ / 2, slab_size_) || size > budget_ || size > kOffsetMask) return false;
   evict_for(size);
+  if (size == slab_size_ && !spares_.empty()) {
+    *open = std::move(spares_.back());
+    spares_.pop_back();
+    push(*open);
+    return true;
+  }
+  while (!spares_.empty() && mapped_ + size + spares_.size() * slab_size_ > budget_) spares_.pop_back();
   // Populated: a slab is filled from its beginning to its end, and a fault per page costs more than the
   // copying.
   void* memory =
@@ -109,7 +116,22 @@ void RecordCache::unmap(SlabRef slab) {
   for (; !slabs_.empty() && slabs_.front() == nullptr; ++first_) slabs_.pop_front();
   mapped_ -= slab->size;
   if (slab == adding_) adding_ = nullptr;
-  if (pins_ != 0) retired_.push_back(std::move(slab));
+  if (pins_ != 0) return retired_.push_back(std::move(slab));
+  recycle(std::move(slab));
+}
+
+void RecordCache::recycle(SlabRef slab) {
+  // Another owner is a batch that the engine has not synced, or writing_.
+  if (slab.use_count() != 1 || slab->size != slab_size_ || mapped_ + spares_.size() * slab_size_ > budget_)
+    return;
+
+  slab->used = slab->discarded = 0;
+  spares_.push_back(std::move(slab));
+}
+
+void RecordCache::recycle_retired() {
+  for (SlabRef& slab : retired_) recycle(std::move(slab));
+  retired_.clear();
 }
 
 }  // namespace quorate::mvcc

@@ -57,10 +57,15 @@ class RecordCache {
                                                            : nullptr;
   }
   // Whether a record found here is worth adding again: it is in the older half, and slabs are about to go.
-  bool aging(CacheRef ref) const {
-    return mapped_ > budget_ - budget_ / 8 && (ref >> kOffsetBits) - first_ < slabs_.size() / 2;
-  }
-  uint64_t bytes() const { return mapped_; }  // what the cache occupies
+  bool aging(CacheRef ref) const { return is_full() && (ref >> kOffsetBits) - first_ < slabs_.size() / 2; }
+  // Whether the next part of a long range is to be added. A full cache takes one in eight: a scan of more
+  // than it holds would replace everything and gain nothing, whereas a range that is read often gets in over
+  // time. The choice is not periodic, because repeated ranges are.
+  bool admits_scanned() { return !is_full() || (++scanned_parts_ * 0x9e3779b9U) >> 29 == 0; }
+  // Slabs that were evicted or discarded are kept for the next records, within the budget: new memory costs
+  // several times as much as filling it. This returns them to the system.
+  void release_spares() { spares_.clear(); }
+  uint64_t bytes() const { return mapped_; }  // what the cache occupies, without spare slabs
   uint64_t budget() const { return budget_; }
 
   // While one exists no memory is given back: views stay valid.
@@ -68,7 +73,7 @@ class RecordCache {
    public:
     explicit Pin(RecordCache& cache) : cache_(cache) { ++cache_.pins_; }
     ~Pin() {
-      if (--cache_.pins_ == 0) cache_.retired_.clear();
+      if (--cache_.pins_ == 0 && !cache_.retired_.empty()) cache_.recycle_retired();
     }
     Pin(const Pin&) = delete;
     Pin& operator=(const Pin&) = delete;
@@ -94,11 +99,14 @@ class RecordCache {
   };
   using SlabRef = std::shared_ptr<Slab>;
 
+  bool is_full() const { return mapped_ > budget_ - budget_ / 8; }
   bool open_slab(SlabRef* open, uint64_t record_size);
   void push(const SlabRef& slab);
   void evict_for(uint64_t size);
   void evict_oldest();
   void unmap(SlabRef slab);
+  void recycle(SlabRef slab);
+  void recycle_retired();
 
   uint64_t budget_;
   uint64_t slab_size_;
@@ -108,7 +116,9 @@ class RecordCache {
   SlabRef adding_;             // that add() fills; one of slabs_, or null
   SlabRef writing_;  // that make_room() fills; when it is evicted half full, it comes back under a new number
   std::vector<SlabRef> retired_;
+  std::vector<SlabRef> spares_;  // empty, of slab_size_, and referenced by nobody else
   uint32_t pins_ = 0;
+  uint32_t scanned_parts_ = 0;
 };
 
 }  // namespace quorate::mvcc

@@ -210,6 +210,7 @@ class StoreImpl final : public Store {
   std::deque<Doomed> doomed_;
   int64_t scrubbed_ = -1;  // up to here everything superseded is gone
   TimerId compaction_timer_ = 0;
+  uint64_t compactions_done_ = 0;
   std::optional<uint64_t> compaction_began_ns_;  // of the one that is under way
   std::vector<std::pair<int64_t, Task>> when_scrubbed_;
   std::deque<EngineCompaction> engine_compactions_;  // the first is under way

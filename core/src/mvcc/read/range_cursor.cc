@@ -20,6 +20,8 @@ constexpr uint64_t kValueBytes = 256u << 10;  // of records to be sorted by valu
 constexpr uint32_t kReplyField = 2;           // of a record in a RangeResponse
 constexpr uint64_t kCacheShare = 8;           // what is more than this part of the cache does not fill it
 
+constexpr uint64_t kLongRangeBytes = 256u << 10;
+
 constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kListRests = 1 * kSecond;   // so long an order is kept for a client that does not read
 constexpr uint64_t kTurnLasts = 10 * kSecond;  // while others wait
@@ -471,7 +473,8 @@ void Cursor::gather_keys() {
 void Cursor::gathered() {
   if (query_.keys_only) return keys_only();
   // What is read in passing must not push out what is read often.
-  if (totals_.bytes > store_.cache_.budget() / kCacheShare) {
+  const bool too_large = totals_.bytes > store_.cache_.budget() / kCacheShare;
+  if (too_large || (totals_.bytes > kLongRangeBytes && !store_.cache_.admits_scanned())) {
     for (FoundKey& item : items_) item.entry = nullptr;
   }
   resolve();
