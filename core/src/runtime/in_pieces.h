@@ -21,6 +21,7 @@ class InPieces {
   InPieces(const InPieces&) = delete;
   InPieces& operator=(const InPieces&) = delete;
 
+  uint64_t responses() const { return *all_; }
   uint64_t most_in_turn() const { return std::clamp(kForAll / *all_, kLeast, kMost); }
   // Whether one that was given so much in this turn, and would be given another piece, waits for the next.
   bool is_enough(uint64_t given, uint64_t piece) const {

@@ -311,6 +311,14 @@ uint32_t seats_for(const AnswerRead& read) {
 }
 }  // namespace
 
+// Each part can cost a trip to a worker thread. So parts grow with what the client has taken, while few
+// responses are under way.
+uint64_t LongAnswer::part_bytes() const {
+  constexpr uint64_t kMaxPartBytes = 256u << 10, kAllPartsBytes = 2u << 20;
+  const uint64_t large = std::min({kMaxPartBytes, kAllPartsBytes / in_pieces_.responses(), 2 * read_});
+  return large > kPartBytes ? large : std::min(kPartBytes, in_pieces_.most_in_turn());
+}
+
 // From the engine it may take a while, and thousands may find that there is room at the same time: they take
 // seats. But not those in another order than that of the keys, which wait for each other (mvcc's own turns).
 void LongAnswer::read(bool again, Seat seat) {
@@ -339,7 +347,7 @@ void LongAnswer::read(bool again, Seat seat) {
   if (again)
     cursor_->again(std::move(done));
   else
-    cursor_->next(std::min(kPartBytes, in_pieces_.most_in_turn()), std::move(done));
+    cursor_->next(part_bytes(), std::move(done));
 }
 
 void LongAnswer::received(const mvcc::Fetched& fetched, bool again) {
@@ -365,6 +373,11 @@ void LongAnswer::received(const mvcc::Fetched& fetched, bool again) {
   for (const mvcc::Record& record : fetched.records)
     out.message_field(part.field, {record.chars(), record.size});
   if (at_once_) return later(&LongAnswer::step);
+  if (size > kPartBytes && sent_ == 0 && !call_->has_much_queued() && call_->has_room_for(size)) {
+    const plugin::Buffer whole = body.take();
+    message_->piece({&whole, 1});
+    return offer({});
+  }
   ready_ = body.take();
   offer({{}, {ready_.chars(), ready_.size()}});
 }

@@ -117,6 +117,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   void begin();
   void step();
   void send_text(size_t end);
+  uint64_t part_bytes() const;
   void read(bool again, Seat seat = Seat());
   void received(const mvcc::Fetched& fetched, bool again);
   // Records with their heads; of the store, or ready_.
