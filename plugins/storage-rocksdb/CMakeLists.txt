@@ -1,6 +1,10 @@
 # Not find_package(RocksDB): its config asks for the development files of every compressor.
 find_path(ROCKSDB_INCLUDE rocksdb/db.h REQUIRED)
 find_library(ROCKSDB_LIBRARY rocksdb REQUIRED)
-quorate_add_plugin(storage-rocksdb SOURCES plugin.cc store.cc view.cc host_files.cc memtable.cc
+quorate_add_plugin(storage-rocksdb SOURCES plugin.cc store.cc view.cc host_files.cc memtable.cc fast_crc.cc
                    LIBRARIES ${ROCKSDB_LIBRARY})
 target_include_directories(storage-rocksdb SYSTEM PRIVATE ${ROCKSDB_INCLUDE})
+# One more symbol than other plugins: see fast_crc.cc.
+get_target_property(link_options storage-rocksdb LINK_OPTIONS)
+list(TRANSFORM link_options REPLACE "--version-script=.*" "--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
+set_target_properties(storage-rocksdb PROPERTIES LINK_OPTIONS "${link_options}")

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "blob_cleaner.h"
 #include "host_files.h"
 #include "memtable.h"
 #include "quorate/plugin/options.h"
@@ -27,6 +28,8 @@ constexpr rocksdb::CompressionType kCompressions[] = {rocksdb::kNoCompression, r
 constexpr const char* kCompressionWords[] = {"none", "lz4", "snappy", "zstd"};
 
 constexpr size_t kMaxKeptBatchBytes = 4u << 20;  // a larger buffer is freed after its write
+
+constexpr uint64_t kBlobSlackMemtables = 16;  // garbage in blob files that is always tolerated
 
 class Listener final : public rocksdb::EventListener {
  public:
@@ -76,8 +79,13 @@ rocksdb::DBOptions database_options(const Settings& settings, rocksdb::Env* env,
   return o;
 }
 
-rocksdb::ColumnFamilyOptions family_options(const Settings& settings, std::shared_ptr<rocksdb::Cache> cache) {
+rocksdb::ColumnFamilyOptions family_options(const Settings& settings, uint32_t keyspace,
+                                            std::shared_ptr<rocksdb::Cache> cache) {
   rocksdb::ColumnFamilyOptions o;
+  // Large values are written once, into blob files: compactions then merge only their keys.
+  o.enable_blob_files = keyspace == 0 && settings.min_blob_size != 0;
+  o.min_blob_size = settings.min_blob_size;
+  o.blob_compression_type = kCompressions[settings.compression];
   o.write_buffer_size = settings.memtable;
   o.memtable_factory = make_memtable_factory();
   o.arena_block_size = 256 << 10;
@@ -91,11 +99,9 @@ rocksdb::ColumnFamilyOptions family_options(const Settings& settings, std::share
   rocksdb::BlockBasedTableOptions t;
   t.block_cache = std::move(cache);
   t.block_size = settings.block_size;
-  // Indexes live in the cache, in parts, so that memory does not grow with the database.
-  t.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
-  t.cache_index_and_filter_blocks = true;
-  t.pin_l0_filter_and_index_blocks_in_cache = false;
-  t.metadata_block_size = 4 << 10;
+  // The index of an open table stays in memory, which takes less than the core's own index of the same keys.
+  t.index_type = rocksdb::BlockBasedTableOptions::kBinarySearch;
+  t.cache_index_and_filter_blocks = false;
   t.format_version = kTableFormat;
   t.checksum = kTableChecksum;
   o.table_factory.reset(rocksdb::NewBlockBasedTableFactory(t));
@@ -159,6 +165,21 @@ Status find_deleted_ranges(Database* database) {
   return Status();
 }
 
+// RocksDB looks for its tables when it opens, but for a blob file only when a value is read.
+Status check_blob_files(const Database& database, rocksdb::FileSystem* files) {
+  rocksdb::ColumnFamilyMetaData family;
+  database.db->GetColumnFamilyMetaData(database.families[0], &family);
+  for (const rocksdb::BlobMetaData& file : family.blob_files) {
+    const std::string path = file.blob_file_path + "/" + file.blob_file_name;
+    uint64_t size = 0;
+    if (const rocksdb::IOStatus s = files->GetFileSize(path, {}, &size, nullptr); !s.ok()) return opened(s);
+    if (size != file.blob_file_size)
+      return Status(Code::kCorruption, "rocksdb: " + path + " has " + std::to_string(size) +
+                                           " bytes instead of " + std::to_string(file.blob_file_size));
+  }
+  return Status();
+}
+
 }  // namespace
 
 Status Settings::apply(plugin::View<plugin::Option> options) {
@@ -168,6 +189,7 @@ Status Settings::apply(plugin::View<plugin::Option> options) {
           .size("block_cache", &block_cache, 0, uint64_t{1} << 40)
           .size("block_size", &block_size, 1 << 10, 1 << 20)
           .size("file_size", &file_size, 1 << 20, 1 << 30)
+          .size("min_blob_size", &min_blob_size, 0, 1 << 30)
           .boolean("direct_writes", &direct_writes)
           .integer("open_files", &open_files, 16, 1 << 20)
           .choice("compression", &compression,
@@ -190,7 +212,7 @@ Status RocksStore::open(const plugin::OpenInfo& info, const Settings& settings, 
   auto cache = rocksdb::NewLRUCache(settings.block_cache, 2);
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (uint32_t i = 0; i < info.keyspaces; ++i)
-    families.emplace_back(family_name(i), family_options(settings, cache));
+    families.emplace_back(family_name(i), family_options(settings, i, cache));
   Database& database = *store->database_;
   rocksdb::DB* db = nullptr;
   rocksdb::Status s =
@@ -200,6 +222,8 @@ Status RocksStore::open(const plugin::OpenInfo& info, const Settings& settings, 
   if (!s.ok()) return opened(s);
   database.db.reset(db);
   if (Status found = find_deleted_ranges(&database); !found.ok()) return found;
+  if (Status whole = check_blob_files(database, store->env_->GetFileSystem().get()); !whole.ok())
+    return whole;
   *out = store.detach();
   return Status();
 }
@@ -301,6 +325,7 @@ Status RocksStore::flush() {
   const Mark mark = marks_.last_written();
   if (marks_.durable() >= mark) return Status();
   tie_small_flushes();
+  plan_blob_cleaning();
   rocksdb::FlushOptions options;
   options.wait = true;
   options.allow_write_stall = true;
@@ -309,6 +334,26 @@ Status RocksStore::flush() {
   if (Status poisoned = usable(); !poisoned.ok()) return poisoned;
   if (marks_.raise(mark) && events_ != nullptr) events_->on_durable(mark);
   return Status();
+}
+
+// RocksDB's own setting would copy the oldest values in every compaction, whether or not that frees anything.
+// REQUIRES: flush_mutex_ is held.
+void RocksStore::plan_blob_cleaning() {
+  rocksdb::ColumnFamilyMetaData family;
+  database_->db->GetColumnFamilyMetaData(database_->families[0], &family);
+  std::vector<BlobFileUsage> files;
+  files.reserve(family.blob_files.size());
+  for (const rocksdb::BlobMetaData& file : family.blob_files)
+    files.push_back({file.total_blob_bytes, file.garbage_blob_bytes});
+  const size_t count = blob_files_to_clean(files, kBlobSlackMemtables * settings_.memtable);
+  const double cutoff =
+      count == 0 ? 0 : std::min(1.0, (static_cast<double>(count) + 0.5) / static_cast<double>(files.size()));
+  if (cutoff == blob_cutoff_) return;
+  const rocksdb::Status s = database_->db->SetOptions(
+      database_->families[0], {{"enable_blob_garbage_collection", count == 0 ? "false" : "true"},
+                               {"blob_garbage_collection_age_cutoff", std::to_string(cutoff)},
+                               {"blob_garbage_collection_force_threshold", "0.5"}});
+  if (s.ok()) blob_cutoff_ = cutoff;  // otherwise the next flush tries again
 }
 
 // Keys ascend, so the table of one flush lies behind all others, and RocksDB moves such tables down as they
@@ -350,6 +395,8 @@ Status RocksStore::compact(uint32_t keyspace, ByteView begin, ByteView end) noex
     Slice to(high);
     rocksdb::CompactRangeOptions options;
     options.exclusive_manual_compaction = false;
+    options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
+    options.blob_garbage_collection_age_cutoff = 1;
     options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
     rocksdb::Status s = database_->db->CompactRange(options, database_->families[keyspace], &from, &to);
     if (!s.ok()) return poison_.set(to_plugin(s, "compact"));
@@ -377,12 +424,15 @@ uint64_t RocksStore::approximate_size() noexcept {
     uint64_t size = 0;
     if (database_->db->GetIntProperty(family, rocksdb::DB::Properties::kTotalSstFilesSize, &size))
       sum += size;
+    if (database_->db->GetIntProperty(family, rocksdb::DB::Properties::kTotalBlobFileSize, &size))
+      sum += size;
   }
   return sum;
 }
 
 void RocksStore::statistics(plugin::StatisticsSink* sink) noexcept {
   constexpr const char* kNames[] = {"total-sst-files-size",
+                                    "total-blob-file-size",
                                     "estimate-num-keys",
                                     "cur-size-all-mem-tables",
                                     "estimate-table-readers-mem",

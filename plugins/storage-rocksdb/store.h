@@ -22,9 +22,10 @@ struct Settings {
   uint64_t memtable = 16 << 20;
   uint64_t block_cache = 8 << 20;
   uint64_t block_size = 8 << 10;
-  uint64_t compression = 0;  // a place in kCompressionWords
+  uint64_t compression = 1;  // a place in kCompressionWords
   uint64_t open_files = 512;
   uint64_t file_size = 16 << 20;
+  uint64_t min_blob_size = 4 << 10;  // 0: all values stay in the tables
   bool direct_writes = true;
   plugin::Status apply(plugin::View<plugin::Option> options);
 };
@@ -69,6 +70,7 @@ class RocksStore final : public plugin::Counted<plugin::Store> {
   plugin::Status fill(plugin::View<plugin::WriteOp> batch);
   void tie_small_flushes();
   void start_compactions();
+  void plan_blob_cleaning();
 
   plugin::StorageEvents* const events_;
   const bool read_only_;
@@ -83,6 +85,7 @@ class RocksStore final : public plugin::Counted<plugin::Store> {
     uint64_t small_flushes = 0;      // in a row; under flush_mutex_
   };
   std::vector<Inflow> inflows_;       // of each keyspace
+  double blob_cutoff_ = 0;            // the share of blob files being cleaned; under flush_mutex_
   bool compactions_started_ = false;  // of write()
   rocksdb::WriteBatch batch_;         // of write(), kept for its memory
 };

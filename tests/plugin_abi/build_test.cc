@@ -35,10 +35,13 @@ std::vector<std::string> last_words(const std::string& command) {
 }
 
 TEST(Build, EveryPluginExportsOneSymbol) {
-  for (const std::string& path : plugins_of_the_build())
-    EXPECT_EQ(last_words("nm -D --defined-only '" + path + "'"),
-              std::vector<std::string>{"quorate_plugin_v1"})
-        << path;
+  for (const std::string& path : plugins_of_the_build()) {
+    std::vector<std::string> expected{"quorate_plugin_v1"};
+    // Replaces a function of RocksDB, which the host does not link.
+    if (path.ends_with("/libstorage-rocksdb.so"))
+      expected.insert(expected.begin(), "_ZN7rocksdb6crc32c6ExtendEjPKcm");
+    EXPECT_EQ(last_words("LC_ALL=C nm -D --defined-only '" + path + "'"), expected) << path;
+  }
 }
 
 // The dynamic linker looks for a plugin's symbols in the program's libraries first: a plugin that brings
