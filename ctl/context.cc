@@ -68,6 +68,7 @@ std::string describe(const client::Status& status) {
   }
   if (text.find(":2380:") != text.npos || text.find(":2380 ") != text.npos)
     text += "; did you mean port 2379?";
+  if (status.message.starts_with("trying to send message larger")) text += "; raise --max-request-bytes";
   std::replace(text.begin(), text.end(), '\n', ' ');
   return text;
 }

@@ -26,16 +26,30 @@ constexpr auto kFrame = std::chrono::milliseconds(50);
 
 sem_t signal_arrived;
 std::atomic<int> arrived_signal = 0;
+std::atomic<std::chrono::steady_clock::time_point> arrived_at;
+
+void die_of(int number) {
+  signal(number, SIG_DFL);
+  raise(number);
+}
 
 void on_signal(int number) {
-  arrived_signal = number;
-  sem_post(&signal_arrived);
+  // timeout(1) sends its signal twice, to the process and to its group.
+  constexpr auto kRepeatDelay = std::chrono::milliseconds(500);
+  const auto now = std::chrono::steady_clock::now();
+  if (arrived_signal == 0) {
+    arrived_at = now;
+    arrived_signal = number;
+    sem_post(&signal_arrived);
+  } else if (now - arrived_at.load() > kRepeatDelay) {
+    die_of(number);
+  }
 }
 
 void set_signal_action(void (*handler)(int)) {
   struct sigaction action {};
   action.sa_handler = handler;
-  action.sa_flags = static_cast<int>(SA_RESTART | SA_RESETHAND);
+  action.sa_flags = SA_RESTART;
   for (int number : {SIGINT, SIGTERM}) sigaction(number, &action, nullptr);
 }
 
@@ -84,7 +98,7 @@ std::string read_password(std::string_view prompt) {
   if (is_terminal) {
     restore_echo.emplace([&](int number) {
       tcsetattr(STDIN_FILENO, TCSANOW, &saved);
-      raise(number);
+      die_of(number);
     });
     termios silent = saved;
     silent.c_lflag &= ~static_cast<tcflag_t>(ECHO);
@@ -137,7 +151,7 @@ SignalHandler::SignalHandler(std::function<void(int signal)> handler) {
 }
 
 SignalHandler::~SignalHandler() {
-  set_signal_action(SIG_DFL);
+  if (arrived_signal == 0) set_signal_action(SIG_DFL);
   sem_post(&signal_arrived);
   thread_.join();
 }

@@ -28,7 +28,7 @@ int run_process(const std::vector<std::string>& argv, const std::vector<std::str
                 const std::function<void(int pid)>& started = {});
 
 // While it exists, the first SIGINT or SIGTERM calls `handler` on another thread instead of ending the
-// process. At most one at a time.
+// process. Another one, half a second later, ends it. At most one object at a time.
 class SignalHandler {
  public:
   explicit SignalHandler(std::function<void(int signal)> handler);

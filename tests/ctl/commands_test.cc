@@ -296,6 +296,16 @@ TEST_F(Ctl, ALockIsHeldExactlyWhileItsCommandRuns) {
   EXPECT_EQ(loser->wait(kWait), 1);
 }
 
+TEST_F(Ctl, ARepeatedSignalLetsTheCommandFinish) {
+  const auto holder = start(
+      "exec quoratectl lock l -- sh -c 'trap \"kill $PPID; exit 7\" TERM; echo running; "
+      "while sleep 0.01; do :; done'");
+  ASSERT_TRUE(prints(*holder, "running"));
+  holder->signal(SIGTERM);
+  EXPECT_EQ(holder->wait(kWait), 7);
+  EXPECT_EQ(ctl("get l/ --prefix"), "0 ");
+}
+
 TEST_F(Ctl, ASnapshotIsSavedInspectedAndRestored) {
   EXPECT_EQ(sh("quoratectl put a 1 && quoratectl snapshot save s.db | head -1 && stat -c %a s.db*"),
             "0 OK\nSnapshot saved at s.db\n600\n");
