@@ -50,6 +50,9 @@ class Durability(Test):
         client.must("POST", "/queue", value="job", ttl=6000)
         client.must("PUT", "/dir/file", value="w", prevExist="true")
         client.must("PUT", "/dir/" + "k" * 4000, value="v" * 1_400_000)
+        for _ in range(2):  # an event that takes several chunks of a snapshot
+            client.must("PUT", "/escaped", value="<" * 400_000, noValueOnSuccess="true")
+        client.must("DELETE", "/escaped")
         client.must("PUT", "/gone/below", value="v")
         client.must("DELETE", "/gone", recursive="true")
 
@@ -60,14 +63,22 @@ class Durability(Test):
         nodes = json.dumps([client.must("GET", key, recursive="true") for key in ("/", "/dir/_hidden")])
         return re.sub(r'"ttl": \d+', "", nodes), client.request("GET", "/missing")[1]["index"]
 
+    def history(self, member, index):
+        """All events up to that index."""
+        with Client(member).watch("/", recursive="true", stream="true", waitIndex=1) as watch:
+            self.assertEqual(watch.status, 200)
+            return [json.loads(watch.readline()) for _ in range(4, index + 1)]
+
     def survive(self, members, disturb):
         """`disturb` returns the members that run afterwards."""
         self.fill(Client(members[0]))
         nodes, index = self.contents(members[0])
+        events = self.history(members[0], index)
         Client(members[0]).must("PUT", "/brief/key", value="v")
         Client(members[0]).must("PUT", "/brief", dir="true", prevExist="true", ttl=2)
         for member in disturb():
             wait_until(lambda: self.contents(member) == (nodes, index + 3), "the same nodes, and the expiry", 40, 0.1)
+            self.assertEqual(self.history(member, index), events)
 
     def test_leader_kill(self):
         members = self.start(3, ["--enable-v2"])
@@ -99,8 +110,6 @@ class Durability(Test):
                 member.wait_for_log()
             return members
         self.survive(members, disturb)
-        status, error = Client(members[0]).request("GET", "/dir/file", wait="true", waitIndex=4)
-        self.assertEqual((status, error["errorCode"]), (400, 401))
 
     def save_and_restore(self, member):
         etcdctl(member, "snapshot", "save", f"{member.data}.db")
@@ -200,6 +209,15 @@ class Users(Test):
                 self.assertEqual(status, expected, body)
                 self.assertEqual(body.get("errorCode"), 110 if expected == 401 else None)
                 self.assertTrue(key.startswith("/app/") or "classified" not in str(body))
+        for method, key, fields, missing in [
+                ("GET", "/app/", {}, "read permission on the key /app, which the prefix /app/ does not include"),
+                ("GET", "/other", {}, "read permission on the prefix /other/"),
+                ("GET", "/other/secret", {"wait": "true"}, "read permission on the key /other/secret"),
+                ("PUT", "/elsewhere", {}, "write permission on the key /elsewhere"),
+                ("DELETE", "/box/letter", {}, "read permission on the key /box/letter")]:
+            self.assertEqual(self.ann.request(method, key, **fields), (401, {
+                "errorCode": 110, "message": "The request requires user authentication", "index": 0,
+                "cause": f"Insufficient credentials: user ann lacks {missing}"}))
         self.assertEqual(self.root.must("GET", "/other/secret")["node"]["value"], "classified")
         index = self.ann.must("PUT", "/app/brief", ttl=0)["node"]["createdIndex"]
         with self.root.watch("/app/brief", waitIndex=index + 1) as watch:
@@ -221,6 +239,8 @@ class Users(Test):
             for path in ("keys/app/file", "members", "machines", "stats/self"):
                 status = self.member.get(f"/v2/{path}", "client", headers=headers)[0]
                 self.assertEqual(status, expected, (path, headers))
+        self.assertEqual(Client(self.member, basic("ann", "wrong")).request("GET", "/app/")[1]["cause"],
+                         "Insufficient credentials")
         for expected, user in ((401, basic("ann", "pw")), (404, basic("root", "secret"))):
             self.assertEqual(self.member.get("/v2/members/1234", "client", method="DELETE", headers=user)[0], expected)
         status, _, body = self.member.get("/v2/auth/enable", "client")

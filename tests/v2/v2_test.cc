@@ -38,7 +38,12 @@ class V2Store : public testing::Test {
 TEST_F(V2Store, KeepsItsFormats) {
   set("/a/b", "v", 1);
   const std::map<std::string, std::string> expected = {
-      {"v2/index", "4"},
+      {"v2/index", "4 1"},
+      {"v2/recent/00000000000000000004",
+       "\x0a\x04/a/b\x1a\x82\x01"
+       R"({"action":"set","node":{"key":"/a/b","value":"v","expiration":"1970-01-01T00:00:01Z","ttl":1,)"
+       R"("modifiedIndex":4,"createdIndex":4}})"
+       "\n"},
       {"v2/node/a", "\x08\x04\x10\x04\x20\x01"},
       {"v2/node/a/b", "\x08\x04\x10\x04\x18\x80\x94\xeb\xdc\x03\x2a\x01v"}};
   EXPECT_EQ(records, expected);
@@ -48,12 +53,63 @@ TEST_F(V2Store, KeepsItsFormats) {
 
 TEST_F(V2Store, RefusesRecordsThatMakeNoTree) {
   const std::string file = "\x08\x04\x10\x04";
-  ASSERT_TRUE(store.restore("v2/index", "4") && store.restore("v2/node/a", file));
+  ASSERT_TRUE(store.restore("v2/index", "4 1") && store.restore("v2/node/a", file));
   for (const char* key : {"v2/node/a", "v2/node/a/b", "v2/node/b/c", "v2/node/", "v2/node/b/", "v2/other"})
     EXPECT_FALSE(store.restore(key, file)) << key;
   EXPECT_FALSE(store.restore("v2/node/b", "\x08\x04\x10\x05")) << "modified after the store's index";
   EXPECT_FALSE(store.restore("v2/node/b", "\x08"));
-  EXPECT_FALSE(store.restore("v2/index", "4x"));
+  for (const char* value : {"4", "4x 1", "4 1x", "4 6", "2000 1000"})
+    EXPECT_FALSE(store.restore("v2/index", value)) << value;
+}
+
+TEST_F(V2Store, RefusesEventsOutsideTheHistory) {
+  const std::string event = "\x0a\x02/a\x1a\x02{}";
+  ASSERT_TRUE(store.restore("v2/index", "6 5"));
+  for (const char* key : {"v2/recent/00000000000000000004", "v2/recent/00000000000000000007", "v2/recent/5"})
+    EXPECT_FALSE(store.restore(key, event)) << key;
+  EXPECT_FALSE(store.restore("v2/recent/00000000000000000005", "\x0a\x02/a"));
+  EXPECT_TRUE(store.restore("v2/recent/00000000000000000005", event));
+}
+
+TEST_F(V2Store, ARestoredStoreHasTheSameHistoryAndWritesTheSameRecords) {
+  const v2::Request refresh{
+      .action = Action::kUpdate, .path = "/lock", .ttl_seconds = 9, .has_ttl = true, .refresh = true};
+  set("/lock", "v", 9);
+  for (int i = 0; i < 1100; ++i) {
+    set("/d/" + std::to_string(i), "v");
+    ASSERT_TRUE(store.apply(refresh, write).ok());  // an index without an event
+  }
+  ASSERT_TRUE(store.apply({.action = Action::kDelete, .path = "/d", .recursive = true}, write).ok());
+
+  v2::Store restored;
+  for (const auto& [key, value] : records) ASSERT_TRUE(restored.restore(key, value)) << key;
+  EXPECT_EQ(restored.watchers().oldest(), store.index() - 999);
+  EXPECT_EQ(restored.watchers().replay("/", true, 1), store.watchers().replay("/", true, 1));
+  EXPECT_EQ(restored.watchers().replay("/d/0", false, 1), std::vector{store.index()});
+
+  const auto writes_of = [](v2::Store& target) {
+    std::vector<std::pair<std::string, size_t>> writes;
+    const v2::Request large{.action = Action::kSet, .path = "/large", .value = std::string(1u << 20, 'v')};
+    for (int i = 0; i < 34; ++i) {  // beyond the limit in bytes
+      (void)target.apply(large, [&](std::string_view key, std::string_view value) {
+        writes.emplace_back(key, std::hash<std::string_view>()(value));
+      });
+    }
+    return writes;
+  };
+  EXPECT_EQ(writes_of(restored), writes_of(store));
+  EXPECT_EQ(restored.watchers().oldest(), store.index() - 30);
+}
+
+TEST_F(V2Store, AnExpiryWritesOnlyTheEventsThatAreKept) {
+  for (int i = 0; i < 70; ++i) set("/" + std::to_string(i), std::string(1u << 20, 'v'), 1);
+  size_t events = 0;
+  store.expire(kSecondNs, [&](std::string_view key, std::string_view value) {
+    events += key.starts_with("v2/recent/") && !value.empty() ? 1 : 0;
+    write(key, value);
+  });
+  EXPECT_EQ(events, 63u);
+  EXPECT_EQ(records.size(), 1 + events);
 }
 
 TEST_F(V2Store, ExpiresALimitedNumberAtOnce) {
@@ -68,7 +124,7 @@ TEST_F(V2Store, ExpiresALimitedNumberAtOnce) {
   EXPECT_TRUE(store.apply({.action = Action::kDelete, .path = "/d", .recursive = true}, write).ok());
   EXPECT_FALSE(store.has_expired(UINT64_MAX));
   EXPECT_EQ(store.bytes(), 0u);
-  EXPECT_EQ(records.size(), 1u);
+  EXPECT_EQ(records.size(), 1 + v2::Watchers::kHistoryIndexes);
 }
 
 TEST_F(V2Store, RefusesAListingBeyondTheLimit) {

@@ -74,15 +74,18 @@ class LargeBodies {
 };
 
 // Why the caller is refused; empty if the error is of another kind.
-std::string_view denial_of(const api::RpcError& error) {
+std::string denial_of(const api::RpcError& error) {
+  const std::string_view denied = api::info(Error::kPermissionDenied).text;
+  if (error.text.starts_with(std::string(denied).append(": user ")))  // and what that user lacks
+    return std::string(kInsufficientCredentials).append(error.text, denied.size());
   for (const Error known : {Error::kUserEmpty, Error::kUserNotFound, Error::kPermissionDenied,
                             Error::kInvalidAuthToken, Error::kAuthOldRevision})
-    if (error == api::rpc_error(known)) return kInsufficientCredentials;
-  return error.grpc_code == GrpcCode::kUnauthenticated ? std::string_view(error.text) : "";
+    if (error == api::rpc_error(known)) return std::string(kInsufficientCredentials);
+  return error.grpc_code == GrpcCode::kUnauthenticated ? error.text : "";
 }
 
 v2::Response key_error(const api::RpcError& error) {
-  if (const std::string_view denial = denial_of(error); !denial.empty())
+  if (const std::string denial = denial_of(error); !denial.empty())
     return v2::make_error(v2::ErrorCode::kUnauthorized, denial);
   if (error == api::rpc_error(Error::kRequestTooLarge))
     return v2::make_error(v2::ErrorCode::kInvalidField, "the request is larger than --max-request-bytes");
@@ -102,6 +105,12 @@ void append_member(const api::Member& member, std::string* out) {
   append_list(member.peerURLs, &out->append(",\"peerURLs\":"));
   append_list(member.clientURLs, &out->append(",\"clientURLs\":"));
   *out += '}';
+}
+
+bool has_peer_scheme(std::string_view url) {
+  std::string scheme(url.substr(0, url.find(':')));
+  for (char& c : scheme) c |= ' ';  // lower case
+  return scheme == "http" || scheme == "https" || scheme == "unix" || scheme == "unixs";
 }
 
 // False: the request has been answered. `methods`: as the Allow header lists them.
@@ -237,7 +246,12 @@ class V2Api {
     const wire::JsonResult result = wire::from_json(&body, exchange.body(), arena);
     if (!result.ok) respond_message(exchange, 400, result.error);
     *out = body.peerURLs;
-    return result.ok;
+    if (!result.ok) return false;
+    const auto bad = std::find_if_not(out->begin(), out->end(), has_peer_scheme);
+    if (bad == out->end()) return true;
+    respond_message(exchange, 400,
+                    std::string("URL scheme must be http, https, unix, or unixs: ").append(*bad));
+    return false;
   }
 
   void list_members(const Ref<Exchange>& exchange, const std::string& name) {
@@ -294,7 +308,7 @@ class V2Api {
   }
 
   void respond_error(Exchange& exchange, const api::RpcError& error) {
-    if (const std::string_view denial = denial_of(error); !denial.empty())
+    if (const std::string denial = denial_of(error); !denial.empty())
       return respond_message(exchange, 401, denial);
     if (error == api::rpc_error(Error::kPeerURLExist))
       return respond_message(exchange, 409, "membership: peerURL exists");

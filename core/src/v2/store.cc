@@ -9,9 +9,11 @@
 namespace quorate::v2 {
 namespace {
 
-constexpr std::string_view kIndexRecord = "v2/index";  // decimal
-constexpr std::string_view kNodeRecord = "v2/node";    // + path
+constexpr std::string_view kIndexRecord = "v2/index";   // the index, and the oldest one of the history
+constexpr std::string_view kNodeRecord = "v2/node";     // + path
+constexpr std::string_view kEventRecord = "v2/recent";  // + "/" + index; sorts after kIndexRecord
 enum NodeField : uint32_t { kCreated = 1, kModified, kExpires, kIsDirectory, kValue };
+enum EventField : uint32_t { kPath = 1, kRemovesDirectory, kJson };
 
 std::string_view last_segment(std::string_view path) { return path.substr(path.rfind('/') + 1); }
 
@@ -104,12 +106,55 @@ bool decode_node(std::string_view record, Node* out) {
   return fields.ok() && out->created != 0 && out->created <= out->modified;
 }
 
+bool parse_index(std::string_view text, uint64_t* out) {
+  const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), *out);
+  return failure == std::errc() && end == text.data() + text.size();
+}
+
+// ---- The stored history
+
+// The indexes that the history covers, inclusive. A refresh has an index but no event.
+struct Window {
+  uint64_t oldest, newest;
+};
+
+std::string event_key(uint64_t index) { return ordered_child(kEventRecord, index); }
+
+// Makes the records match the history again. Called once per entry, so that an entry that expires many large
+// values writes only the events that the history keeps. All members must write the same records, so the
+// history's limits and the JSON of events are part of the log's format.
+void save_history(const Watchers& watchers, Window before, Window now, const Store::WriteRecord& write) {
+  for (uint64_t index = before.oldest; index < now.oldest && index <= before.newest; ++index)
+    write(event_key(index), "");
+  for (uint64_t index = std::max(now.oldest, before.newest + 1); index <= now.newest; ++index) {
+    const Event* event = watchers.find(index);
+    if (event == nullptr) continue;
+    wire::Writer record(event->path.size() + event->json.size() + 32);
+    record.bytes_field(kPath, event->path);
+    record.varint_field(kRemovesDirectory, event->removes_directory ? 1 : 0);
+    record.bytes_field(kJson, {event->json.chars(), event->json.size()});
+    write(event_key(index), record.view());
+  }
+}
+
+bool decode_event(std::string_view key, std::string_view record, Event* out) {
+  wire::FieldReader fields(record);
+  while (fields.next()) {
+    if (fields.is_bytes() && fields.number() == kPath) out->path = fields.bytes();
+    if (fields.is_bytes() && fields.number() == kJson) out->json = to_buffer(fields.bytes());
+    if (fields.is_varint() && fields.number() == kRemovesDirectory)
+      out->removes_directory = fields.varint() != 0;
+  }
+  return fields.ok() && is_valid_path(out->path) && out->json.size() != 0 &&
+         parse_index(last_segment(key), &out->index) && key == event_key(out->index);
+}
+
 }  // namespace
 
 // ---- Reads
 
 Store::Found Store::find(std::string_view path) {
-  Found found{.node = &root_};
+  Found found{.node = &root_, .above = &root_};
   for (size_t at = 0; at + 1 < path.size() && found.node != nullptr;) {
     const size_t end = std::min(path.find('/', at + 1), path.size());
     const auto child = found.node->children.find(path.substr(at + 1, end - at - 1));
@@ -148,6 +193,7 @@ Response Store::get(const Request& request, uint64_t now_ns) {
 // ---- Changes
 
 Response Store::apply(const Request& request, const WriteRecord& write) {
+  const Window before{watchers_.oldest(), index_};
   Response response;
   if (request.action == Action::kAppend) {
     response = create(request, ordered_child(request.path, index_ + 1), write);
@@ -159,6 +205,7 @@ Response Store::apply(const Request& request, const WriteRecord& write) {
   } else {
     response = change(request, write);
   }
+  save_history(watchers_, before, {watchers_.oldest(), index_}, write);
   Counters::Results& results = counters_.of(request.action);
   ++(response.ok() ? results.succeeded : results.failed);
   return response;
@@ -255,17 +302,19 @@ Response Store::remove(std::string_view action, const std::string& path, uint64_
 }
 
 void Store::expire(uint64_t time_ns, const WriteRecord& write) {
+  const Window before{watchers_.oldest(), index_};
   for (size_t count = 0; count < kMaxExpired && has_expired(time_ns); ++count) {
     // A copy, since the removal frees the element.
     const auto [expires_ns, path] = *expiring_.begin();
     remove("expire", path, expires_ns, write);  // its event shows no TTL
     ++counters_.expired;
   }
+  save_history(watchers_, before, {watchers_.oldest(), index_}, write);
 }
 
 void Store::commit(const WriteRecord& write) {
-  write(kIndexRecord, std::to_string(++index_));
-  watchers_.advance(index_);
+  watchers_.advance(++index_);
+  write(kIndexRecord, std::to_string(index_) + " " + std::to_string(watchers_.oldest()));
 }
 
 // ---- Records
@@ -314,9 +363,20 @@ void Store::clear() {
 
 bool Store::restore(std::string_view key, std::string_view value) {
   if (key == kIndexRecord) {
-    const auto [end, failure] = std::from_chars(value.data(), value.data() + value.size(), index_);
-    watchers_.reset(index_ + 1);
-    return failure == std::errc() && end == value.data() + value.size() && index_ > kInitialIndex;
+    const size_t space = value.find(' ');
+    uint64_t oldest = 0;
+    if (space == value.npos || !parse_index(value.substr(0, space), &index_) ||
+        !parse_index(value.substr(space + 1), &oldest))
+      return false;
+    watchers_.reset(oldest);
+    return index_ > kInitialIndex && oldest <= index_ + 1 && index_ + 1 - oldest <= Watchers::kHistoryIndexes;
+  }
+  if (key.starts_with(kEventRecord)) {
+    Event event;
+    if (!decode_event(key, value, &event) || event.index < watchers_.oldest() || event.index > index_)
+      return false;
+    watchers_.publish(std::move(event), [](std::string_view) { return false; });  // nobody watches yet
+    return true;
   }
   if (!key.starts_with(kNodeRecord)) return false;
   const std::string_view path = key.substr(kNodeRecord.size());

@@ -1,11 +1,14 @@
 #include "server/rpc/authorizer.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "api/ranges.h"
 #include "server/replication/replica.h"
 #include "server/rpc/request_limits.h"
 #include "server/rpc/service_context.h"
 #include "telemetry/log.h"
+#include "v2/request.h"
 
 namespace quorate::server {
 namespace {
@@ -30,6 +33,25 @@ std::string_view clipped(std::string_view text) { return text.substr(0, kMaxAudi
 std::string_view origin_name(Caller::Origin origin) {
   if (origin == Caller::Origin::kInternal) return "internal";
   return origin == Caller::Origin::kProxied ? "proxied" : "";
+}
+
+// Names the first permission that the user lacks. Only for the v2 API: v3 clients compare the text.
+api::RpcError v2_denial(const Replica& replica, const auth::Identity& identity, const auth::Access& access) {
+  const auto lacks = [&](const KeyAccess& keys) {
+    return auth::check(replica.auth, replica.lessor, &identity, {.level = auth::Level::kUser, .keys = {keys}})
+        .has_value();
+  };
+  api::RpcError denial = api::rpc_error(Error::kPermissionDenied);
+  const auto missing = std::find_if(access.keys.begin(), access.keys.end(), lacks);
+  if (missing == access.keys.end()) return denial;
+  const bool is_key = missing->range_end.empty();
+  denial.text.append(": user ").append(clipped(identity.principal.name));
+  denial.text.append(missing->write ? " lacks write" : " lacks read").append(" permission on the ");
+  denial.text.append(is_key ? "key " : "prefix ").append(clipped(missing->key));
+  const std::string prefix = v2::child_prefix(missing->key);
+  if (is_key && !lacks({prefix, api::prefix_end(prefix), missing->write}))
+    denial.text.append(", which the prefix ").append(clipped(prefix)).append(" does not include");
+  return denial;
 }
 
 }  // namespace
@@ -193,6 +215,8 @@ Authorizer::Denial Authorizer::check(const Call& call, const auth::Access& acces
       return api::rpc_error(Error::kInvalidAuthToken);
   }
   const std::optional<Error> error = auth::check(replica_.auth, replica_.lessor, identity, access);
+  if (error == Error::kPermissionDenied && api::is_v2(call.method().id))
+    return v2_denial(replica_, *identity, access);
   return error ? Denial(api::rpc_error(*error)) : std::nullopt;
 }
 
