@@ -36,11 +36,14 @@ class Driver final : public Recorder {
     end_ = shape_.duration == 0 ? kNever : begin_ + shape_.duration;
     for (uint64_t now = start_;; now = now_ns()) {
       if (phase_ == kWarmup && now >= begin_) open_window(now);
-      const bool drained = in_flight_ == 0 && workload_.missing_events() == 0;
-      if (phase_ == kMeasuring && (now >= end_ || workload_.finished(now) || (all_issued() && drained)))
+      if (phase_ == kMeasuring && (now >= end_ || workload_.finished(now) || (all_issued() && drained()))) {
+        if (shape_.rate > 0) issue_due(std::min(now, end_ - 1));
         close_window(now);
-      if (phase_ == kDraining && drained && !compaction_.running) break;
-      if (drained && !compaction_.running) last_response_ = now;
+      }
+      if (drained() && !compaction_.running) {
+        if (phase_ == kDraining) break;
+        last_response_ = now;
+      }
       if (now > last_response_ + session_.target().timeout) {
         give_up(now);
         break;
@@ -50,10 +53,29 @@ class Driver final : public Recorder {
       const uint64_t next_due = issue_due(now);
       session_.poll(std::min(next_due, phase_ == kWarmup ? begin_ : phase_ == kMeasuring ? end_ : kNever));
     }
-    if (progress_shown_ && terminal_) fputs("\r\033[K", stderr);
+    clear_progress();
     for (Connection* connection : connections_) session_.disconnect(*connection);
+    count_unsent();
     workload_.finish(session_, result_);
-    return std::move(result_);
+    return take_result();
+  }
+
+  // After run() has thrown.
+  void salvage(Result& partial) {
+    clear_progress();
+    if (phase_ == kWarmup || (result_.operations == 0 && result_.errors.empty())) return;
+    const uint64_t now = now_ns();
+    if (phase_ == kMeasuring) close_window(now);
+    if (!drained()) note_stall(now);
+    count_unsent();
+    for (const Client& client : clients_) {
+      const uint64_t due = client.operation.due;
+      if (shape_.rate > 0 && client.busy && due >= begin_)
+        workload_.count_waiting(result_, due, now - due, 1);
+    }
+    result_.partial = true;
+    result_.warnings.emplace_back("the run ended early, so these figures are partial");
+    partial = take_result();
   }
 
   void record(size_t kind, uint64_t due, uint64_t now) override {
@@ -62,9 +84,11 @@ class Driver final : public Recorder {
     if (due >= begin_) result_.kinds[kind].latency.add(latency);
     if (!measured_[kind]) return;
     if (due >= begin_) result_.latency.add(latency);
-    if (phase_ != kMeasuring) return;
+    if (phase_ == kWarmup) return;
+    note_stall(now);
+    last_completion_ = now;
+    if (phase_ == kDraining) return;
     ++result_.operations;
-    note_completion(now);
     const size_t index = (now - opened_) / Result::kInterval;
     if (index >= result_.timeline.size()) result_.timeline.resize(index + 1);
     Result::Interval& interval = result_.timeline[index];
@@ -119,8 +143,41 @@ class Driver final : public Recorder {
       idle_.push_back(&clients_.emplace_back(*this, *connections_[i % count]));
   }
 
+  bool drained() const { return in_flight_ == 0 && workload_.missing_events() == 0; }
   bool all_issued() const { return phase_ == kDraining || (shape_.total != 0 && issued_ >= shape_.total); }
   uint64_t due_time(uint64_t number) const { return start_ + to_ns(number / shape_.rate); }
+
+  uint64_t due_before(uint64_t time) const {
+    const auto count = static_cast<uint64_t>(std::ceil((time - start_) * shape_.rate / 1e9));
+    return shape_.total == 0 ? count : std::min(count, shape_.total);
+  }
+
+  // Operations that were due in the window but found no free client. Without them, the latencies would
+  // leave out most of a stall or an overload.
+  void count_unsent() {
+    if (shape_.rate == 0 || unsent_ > 0) return;
+    const uint64_t first = std::max(issued_, due_before(begin_)), end = due_before(std::min(closed_, end_));
+    if (first >= end) return;
+    unsent_ = end - first;
+    const uint64_t until = idle_.empty() ? now_ns() : std::max(closed_, client_freed_at_);
+    const uint64_t step = unsent_ / 100'000 + 1;  // in groups, since the rate may be far beyond reach
+    for (uint64_t number = first; number < end; number += step) {
+      const uint64_t count = std::min(step, end - number), due = due_time(number + count / 2);
+      workload_.count_waiting(result_, due, until - std::min(due, until), count);
+    }
+    if (unsent_ > issued_ / 100) {
+      result_.warnings.push_back(format(
+          "%lu requests were due but not sent; they count with the time that they had waited, so the true "
+          "latencies are higher",
+          unsent_));
+    }
+  }
+
+  Result take_result() {
+    if (shape_.rate > 0)
+      result_.figures.push_back({"unsent", "Due but not sent", static_cast<double>(unsent_)});
+    return std::move(result_);
+  }
 
   // Returns when the next operation is due.
   uint64_t issue_due(uint64_t now) {
@@ -211,10 +268,9 @@ class Driver final : public Recorder {
     if (phase_ != kDraining) close_window(now);
   }
 
-  void note_completion(uint64_t now) {
+  void note_stall(uint64_t now) {
     if (now > last_completion_)
       result_.longest_stall = std::max(result_.longest_stall, now - last_completion_);
-    last_completion_ = now;
   }
 
   void open_window(uint64_t now) {
@@ -227,7 +283,8 @@ class Driver final : public Recorder {
 
   void close_window(uint64_t now) {
     phase_ = kDraining;
-    note_completion(now);
+    closed_ = now;
+    note_stall(now);  // record() extends it, if it goes on
     result_.seconds = to_seconds(now - opened_);
     result_.timeline.resize((now - opened_) / Result::kInterval + 1);
     if (shape_.server_cpu) result_.server_cpu = shape_.server_cpu() - result_.server_cpu;
@@ -247,6 +304,10 @@ class Driver final : public Recorder {
                  "slower than the rate, or --clients is too low",
                  100.0 * queued_ / issued_));
     }
+  }
+
+  void clear_progress() const {
+    if (progress_shown_ && terminal_) fputs("\r\033[K", stderr);
   }
 
   // A terminal gets one line that is rewritten; a file gets a line every 5 s.
@@ -276,8 +337,8 @@ class Driver final : public Recorder {
   Compaction compaction_;
 
   Phase phase_ = kWarmup;
-  uint64_t start_ = 0, begin_ = kNever, end_ = kNever, opened_ = 0;
-  uint64_t issued_ = 0, in_flight_ = 0;
+  uint64_t start_ = 0, begin_ = kNever, end_ = kNever, opened_ = 0, closed_ = 0;
+  uint64_t issued_ = 0, in_flight_ = 0, unsent_ = 0;
   uint64_t queued_ = 0;           // operations that were due while all clients were busy
   uint64_t client_freed_at_ = 0;  // when that last ended
   uint64_t revision_ = 0;         // the highest seen
@@ -291,9 +352,15 @@ class Driver final : public Recorder {
 
 }  // namespace
 
-Result run(Session& session, Workload& workload, LoadShape shape) {
+Result run(Session& session, Workload& workload, LoadShape shape, Result* partial) {
   workload.adjust(shape);
-  return Driver(session, workload, std::move(shape)).run();
+  Driver driver(session, workload, std::move(shape));
+  try {
+    return driver.run();
+  } catch (...) {
+    if (partial != nullptr) driver.salvage(*partial);
+    throw;
+  }
 }
 
 void run_or_fail(Session& session, Workload& workload, const LoadShape& shape) {

@@ -74,6 +74,11 @@ class Workload {
   virtual void next(Operation& operation) = 0;
   // Throws WrongAnswer.
   virtual void check(Operation& operation, std::string_view response) {}
+  // Counts requests of an open loop that the run ended without, with the time that they had waited.
+  virtual void count_waiting(Result& result, uint64_t due, uint64_t waited, uint64_t requests) const {
+    result.latency.add(waited, requests);
+    if (result.kinds.size() == 1) result.kinds[0].latency.add(waited, requests);
+  }
   // Watch events that are still expected.
   virtual uint64_t missing_events() const { return 0; }
   virtual bool finished(uint64_t now) const { return false; }
@@ -89,7 +94,8 @@ class Workload {
 };
 
 // Throws Failure if a connection breaks or the server stops answering. Other errors are in the result.
-Result run(Session& session, Workload& workload, LoadShape shape);
+// If it throws after something was measured, that is left in `partial`.
+Result run(Session& session, Workload& workload, LoadShape shape, Result* partial = nullptr);
 // For preparation: any error is a Failure.
 void run_or_fail(Session& session, Workload& workload, const LoadShape& shape);
 

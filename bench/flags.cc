@@ -94,6 +94,9 @@ Arguments::Arguments(const std::vector<std::string>& words, const std::vector<Co
     if (position < words.size() && candidate.name == words[position]) command = &candidate;
   if (help || version) return;
   if (position >= words.size()) throw UsageError("no command given");
+  for (const char* name : {"stm", "watch-get", "mvcc"})
+    if (words[position] == name)
+      throw UsageError(format("the command %s of etcd's benchmark is not supported", name));
   if (command == nullptr) throw UsageError(format("unknown command '%s'", words[position].c_str()));
 
   Flags flags = command->flags;

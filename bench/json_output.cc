@@ -55,6 +55,7 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
   Json json;
   for (const auto& [name, value] : comparison.environment) json["environment"][name] = value;
   json["rounds"] = comparison.rounds;
+  json["finished_rounds"] = comparison.rounds_text();
   json["members"] = comparison.members;
   json["warnings"] = comparison.warnings;
   for (const Server& server : comparison.servers) {
@@ -87,6 +88,8 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
     entry["name"] = comparison.workloads[i].name;
     entry["description"] = comparison.workloads[i].description;
     entry["command"] = comparison.workloads[i].command;
+    entry["warnings"] = comparison.workloads[i].warnings;
+    entry["finished_rounds"] = comparison.finished_rounds(i);
     entry["figures"] = figures;
     entry["runs"] = runs;
   }
@@ -98,6 +101,7 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
 std::string result_json(const std::string& command, const Result& result) {
   Json json;
   json["command"] = command;
+  json["partial"] = result.partial;
   json["seconds"] = result.seconds;
   json["operations"] = result.operations;
   json["ops_per_s"] = result.rate();
@@ -114,6 +118,20 @@ std::string result_json(const std::string& command, const Result& result) {
   for (const auto& [error, count] : result.errors) json["errors"][error] = count;
   json["timeline"] = timeline_json(result.timeline);
   return dump(json, -1);
+}
+
+std::string plain_log_line(const std::string& line) {
+  const Json json = Json::parse(line, nullptr, false);
+  const auto text = [&](const char* key) {
+    return json.contains(key) && json[key].is_string() ? json[key].get<std::string>() : std::string();
+  };
+  std::string message = text("msg"), error = text("error");
+  if (message.empty()) return line;
+  // The user has never seen the generated file that such an error begins with.
+  if (const size_t file = error.find("/plugins.toml:"); file != std::string::npos)
+    if (const size_t end = error.find(": ", file); end != std::string::npos) error.erase(0, end + 2);
+  if (!error.empty()) message.append(": ").append(error);
+  return message;
 }
 
 std::string manifest_json(const Comparison& comparison) {

@@ -64,12 +64,15 @@ void print_summary(const Histogram& latency, double seconds, double rate, int de
     printf("  %g%% in %.*f secs.\n", percent, decimals, latency.quantile(percent / 100) / 1e9);
 }
 
-void print_samples(const Result& result) {
+void print_samples(const Result& result, uint64_t duration) {
   constexpr size_t kPerSecond = kSecond / Result::kInterval;
   printf("\nSample in one second:\nSECOND,MIN-LATENCY-MS,AVG-LATENCY-MS,MAX-LATENCY-MS,AVG-THROUGHPUT\n");
-  for (size_t first = 0; first < result.timeline.size(); first += kPerSecond) {
+  // A run ends a moment after its duration. That moment belongs to the last second.
+  for (size_t first = 0, end = 0; first < result.timeline.size(); first = end) {
+    end = std::min(first + kPerSecond, result.timeline.size());
+    if (duration != 0 && end * Result::kInterval >= duration) end = result.timeline.size();
     Result::Interval sum;
-    for (size_t i = first; i < std::min(first + kPerSecond, result.timeline.size()); ++i) {
+    for (size_t i = first; i < end; ++i) {
       const Result::Interval& part = result.timeline[i];
       sum = {sum.operations + part.operations, std::min(sum.min_latency, part.min_latency),
              std::max(sum.max_latency, part.max_latency), sum.total_latency + part.total_latency};
@@ -90,15 +93,19 @@ void print_text(const Result& result, const Arguments& arguments) {
              latency.quantile(0.5) / 1e6, latency.quantile(0.99) / 1e6, latency.max() / 1e6);
     }
   }
-  if (!result.figures.empty()) printf("\n");
+  printf("\nLongest stall, ms: %.3f\n", result.longest_stall / 1e6);
   for (const Figure& figure : result.figures)
     printf("%s: %.*f\n", figure.label.c_str(), figure.value == std::floor(figure.value) ? 0 : 3,
            figure.value);
-  if (arguments.on("sample")) print_samples(result);
+  if (arguments.on("sample")) print_samples(result, shape_of(arguments).duration);
   printf("\nClient: %.1f µs of CPU per operation, busy %.0f %% of the time.\n",
          result.per_operation_us(result.client_cpu), 100 * result.client_busy);
   if (!result.errors.empty()) printf("\nError distribution:\n");
   for (const auto& [error, count] : result.errors) printf("  [%lu]\t%s\n", count, error.c_str());
+}
+
+void print_warnings(const std::vector<std::string>& warnings) {
+  for (const std::string& warning : warnings) fprintf(stderr, "warning: %s\n", warning.c_str());
 }
 
 }  // namespace
@@ -117,15 +124,29 @@ int run_load(const Arguments& arguments) {
   LoadShape shape = shape_of(arguments);
   shape.progress = arguments.command->name;
   const std::unique_ptr<Workload> workload = arguments.command->make_workload(arguments);
-  Session session(target_of(arguments));
+  Target target = target_of(arguments);
+  const std::vector<std::string> early_warnings = check_endpoints(target);
+  print_warnings(early_warnings);
+  Session session(std::move(target));
   workload->preload(session, true);
-  const Result result = run(session, *workload, shape);
-  if (json)
-    puts(result_json(arguments.command->name, result).c_str());
-  else
-    print_text(result, arguments);
-  fflush(stdout);
-  for (const std::string& warning : result.warnings) fprintf(stderr, "warning: %s\n", warning.c_str());
+  Result result;
+  const auto print = [&] {
+    const std::vector<std::string> warnings = result.warnings;
+    result.warnings.insert(result.warnings.begin(), early_warnings.begin(), early_warnings.end());
+    if (json)
+      puts(result_json(arguments.command->name, result).c_str());
+    else
+      print_text(result, arguments);
+    fflush(stdout);
+    print_warnings(warnings);
+  };
+  try {
+    result = run(session, *workload, shape, &result);
+  } catch (...) {
+    if (result.partial) print();
+    throw;
+  }
+  print();
   return result.errors.empty() ? 0 : 1;
 }
 

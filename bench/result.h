@@ -16,14 +16,14 @@ namespace quorate::bench {
 // Latencies in nanoseconds, in 64 buckets per power of two: a quantile is within 0.8 % of the truth.
 class Histogram {
  public:
-  void add(uint64_t ns) {
-    ++buckets_[index(ns)];
-    ++count_;
+  void add(uint64_t ns, uint64_t times = 1) {
+    buckets_[index(ns)] += times;
+    count_ += times;
     min_ = std::min(min_, ns);
     max_ = std::max(max_, ns);
     const auto value = static_cast<double>(ns);
-    sum_ += value;
-    squares_ += value * value;
+    sum_ += value * times;
+    squares_ += value * value * times;
   }
 
   uint64_t count() const { return count_; }
@@ -79,6 +79,7 @@ struct Result {
     Histogram latency;
   };
 
+  bool partial = false;  // an error or a signal ended the run
   double seconds = 0;
   uint64_t operations = 0;
   Histogram latency;

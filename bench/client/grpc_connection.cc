@@ -239,6 +239,7 @@ class GrpcConnection final : public Connection {
         out_ += payload;
         return;
       case NGHTTP2_GOAWAY: {
+        if (read_big32(payload, 4) == NGHTTP2_NO_ERROR) socket_.fail("the server shut down");
         const char* reason = nghttp2_http2_strerror(read_big32(payload, 4));
         socket_.fail(format("the server sent GOAWAY: %s %s", reason, printable(payload.substr(8)).c_str()));
       }

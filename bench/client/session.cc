@@ -33,7 +33,63 @@ int wait_for_events(int epoll, std::span<epoll_event> events, uint64_t ns) {
   return epoll_wait(epoll, events.data(), events.size(), (ns + kMillisecond - 1) / kMillisecond);
 }
 
+// Empty if the server refuses it. Some servers want a login for it, and a login may fail in a wrong cluster.
+std::string member_list(const Target& target, const Endpoint& endpoint) {
+  for (const std::string& user : {std::string(), target.user}) {
+    Target probe = target;
+    probe.endpoints = {endpoint};
+    probe.user = user;
+    probe.leader_only = false;
+    probe.timeout = target.dial_timeout;
+    try {
+      return Session(probe).call(Method::kMemberList, "");
+    } catch (const Refused&) {
+      if (user == target.user) break;
+    }
+  }
+  return "";
+}
+
+bool same_cluster(std::string_view list, std::string_view other) {
+  const std::string_view header = bytes_of(list, 1), other_header = bytes_of(other, 1);
+  if (number_of(header, 1) != number_of(other_header, 1)) return false;
+  // Servers with the default name and peer URL all have the same ids, but not the same client URLs.
+  return number_of(header, 2) != number_of(other_header, 2) || bytes_of(list, 2) == bytes_of(other, 2);
+}
+
 }  // namespace
+
+std::vector<std::string> check_endpoints(Target& target) {
+  if (target.endpoints.size() < 2) return {};
+  std::vector<Endpoint> reachable;
+  std::vector<std::string> warnings;
+  std::string first_list, first_name, reasons;
+  for (const Endpoint& endpoint : target.endpoints) {
+    std::string list;
+    try {
+      list = member_list(target, endpoint);
+    } catch (const Failure& failure) {
+      std::string reason = failure.what();
+      if (reason.starts_with("waited ")) reason = "no response; see --dial-timeout";
+      if (!reason.starts_with(endpoint.name))
+        reason = format("%s: %s", endpoint.name.c_str(), reason.c_str());
+      warnings.push_back("leaving out the endpoint " + reason);
+      reasons.append("\n    ").append(reason);
+      continue;
+    }
+    reachable.push_back(endpoint);
+    if (first_list.empty()) {
+      first_list = list;
+      first_name = endpoint.name;
+    } else if (!list.empty() && !same_cluster(first_list, list)) {
+      throw Failure(format("%s and %s belong to different clusters; give --endpoints of one cluster",
+                           first_name.c_str(), endpoint.name.c_str()));
+    }
+  }
+  if (reachable.empty()) throw Failure("no endpoint answers:" + reasons);
+  target.endpoints = std::move(reachable);
+  return warnings;
+}
 
 Session::Session(Target target)
     : target_(std::move(target)),
@@ -136,7 +192,7 @@ std::string Session::call(Connection& connection, Method method, const std::stri
   connection.start(call, {&request, 1});
   flush(connection);
   poll_until("a response", [&] { return call.ended; });
-  if (!call.error.empty()) throw Failure(call.error);
+  if (!call.error.empty()) throw Refused(call.error);
   return call.response;
 }
 

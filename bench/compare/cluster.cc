@@ -15,6 +15,7 @@
 #include <set>
 
 #include "client/proto.h"
+#include "json_output.h"
 
 namespace quorate::bench {
 namespace {
@@ -39,10 +40,15 @@ std::vector<int> free_ports(size_t count) {
 }
 
 std::string tail_of(const std::string& log) {
-  const std::vector<std::string> lines = split(read_file(log), '\n');
+  std::vector<std::string> lines = split(read_file(log), '\n');
+  // What is wrong with a flag stands before the usage text.
+  const auto usage = std::find_if(lines.begin(), lines.end(), [](const std::string& line) {
+    return line.starts_with("usage:") || line.starts_with("Usage:");
+  });
+  if (usage != lines.begin()) lines.erase(usage, lines.end());
   std::string tail;
   for (size_t i = lines.size() - std::min<size_t>(lines.size(), 5); i < lines.size(); ++i)
-    tail.append("\n    ").append(printable(lines[i].substr(0, 400)));
+    tail.append("\n    ").append(printable(plain_log_line(lines[i]).substr(0, 1000)));
   return tail;
 }
 

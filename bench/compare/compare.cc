@@ -198,9 +198,9 @@ class Trial {
       add("process_write_amplification", "Write amplification, by process", written / members_ / put);
     }
     add("disk_mib", "Disk, MiB", disk / kMebibyte / members_);
-    // With less data, the figure shows only the size of preallocated files.
-    if (const uint64_t live = workload_->live_bytes(count_keys()); live >= 1 << 20)
-      add("space_amplification", "Space amplification", disk / members_ / live);
+    const uint64_t live = workload_->live_bytes(count_keys());
+    add("live_mib", "Live data, MiB", live / kMebibyte);
+    if (live > 0) add("space_amplification", "Space amplification", disk / members_ / live);
     if (restarts_) add("restart_s", "Restart, s", restarts_first ? restart_seconds : restart());
     cluster_.check_alive();
     sample.timeline = result.timeline;
@@ -310,11 +310,27 @@ std::string results_directory(const Arguments& arguments) {
   std::string path =
       arguments.given("out") ? arguments.text("out") : time_text("quorate-bench-%Y%m%d-%H%M%S");
   std::error_code error;
-  if (!fs::create_directories(path, error) && !error && !fs::is_empty(path, error))
+  if (fs::is_directory(path, error) && !fs::is_empty(path, error) && !error)
     throw UsageError(format("%s is not empty; give --out a new directory", path.c_str()));
+  return path;
+}
+
+void create_results_directory(const std::string& path) {
+  std::error_code error;
+  fs::create_directories(path, error);
   if (error || access(path.c_str(), W_OK) != 0)
     throw Failure(format("cannot write to the directory '%s'; check --out", path.c_str()));
-  return path;
+}
+
+// Finds a wrong flag, engine, option or transport before any time is spent and anything is written.
+void start_each_once(const std::vector<Server>& servers, const std::string& scratch) {
+  for (const Server& server : servers) {
+    try {
+      Cluster(server, 1, false, scratch).start(kStartTimeout);
+    } catch (const Failure& failure) {
+      throw Failure(format("%s does not start: %s", server.name.c_str(), failure.what()));
+    }
+  }
 }
 
 void run_rounds(Comparison& comparison, const Arguments& arguments, const std::string& scratch) {
@@ -406,6 +422,8 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
     comparison.warnings.push_back(
         format("the workloads have %g times the stated sizes", arguments.real("scale")));
   for (const std::string& warning : comparison.warnings) fprintf(stderr, "warning: %s\n", warning.c_str());
+  start_each_once(comparison.servers, scratch.path());
+  create_results_directory(out);
 
   int status = 0;
   try {
@@ -419,6 +437,7 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
     add_scaling(comparison, sample);
     if (!sample.error.empty() && status == 0) status = 1;
   }
+  comparison.check_data_sizes();
   printf("\n%s", comparison.text().c_str());
   write_file(out + "/results.csv", comparison.csv());
   write_file(out + "/manifest.json", manifest_json(comparison));

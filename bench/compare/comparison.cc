@@ -49,6 +49,46 @@ std::string csv_text(std::string_view text) {
 
 }  // namespace
 
+void Comparison::check_data_sizes() {
+  constexpr double kEnoughMib = 256;  // twice what etcd preallocates for its log
+  for (size_t workload = 0; workload < workloads.size(); ++workload) {
+    double least = kEnoughMib;
+    for (const Row& row : rows(workload))
+      for (const std::optional<Spread>& spread : row.values)
+        if (row.id == "live_mib" && spread) least = std::min(least, spread->min);
+    if (least >= kEnoughMib) continue;
+    const bool omitted = least < 1;
+    workloads[workload].warnings.push_back(
+        format("%s MiB of data is too little to judge disk use beside preallocated logs%s; raise --scale or "
+               "--duration to reach %g MiB",
+               rounded(least).c_str(), omitted ? ", so space amplification is left out" : "", kEnoughMib));
+    for (Sample& sample : samples)
+      if (omitted && sample.workload == workload)
+        std::erase_if(sample.figures,
+                      [](const Figure& figure) { return figure.id == "space_amplification"; });
+  }
+}
+
+std::vector<size_t> Comparison::finished_rounds(size_t workload) const {
+  std::vector<size_t> counts(servers.size());
+  for (const Sample& sample : samples)
+    if (sample.workload == workload && sample.error.empty()) ++counts[sample.server];
+  return counts;
+}
+
+std::string Comparison::rounds_text() const {
+  size_t least = rounds, most = 0;
+  for (size_t workload = 0; workload < workloads.size(); ++workload) {
+    for (const size_t count : finished_rounds(workload)) {
+      least = std::min(least, count);
+      most = std::max(most, count);
+    }
+  }
+  if (least == rounds) return std::to_string(rounds);
+  return least == most ? format("%zu of %zu", least, rounds)
+                       : format("%zu to %zu of %zu", least, most, rounds);
+}
+
 std::vector<Row> Comparison::rows(size_t workload) const {
   std::vector<Row> rows;
   std::map<std::string, std::vector<std::map<size_t, double>>> values;  // by figure, server and round
@@ -78,13 +118,21 @@ std::vector<Row> Comparison::rows(size_t workload) const {
 }
 
 std::string Comparison::text() const {
-  std::string out = format("Median (lowest-highest) of %zu round(s), %zu member(s). Ratios are to %s.\n",
-                           rounds, members, servers[0].name.c_str());
+  std::string out = format("Median (lowest-highest) of %s round(s), %zu member(s). Ratios are to %s.\n",
+                           rounds_text().c_str(), members, servers[0].name.c_str());
   for (size_t workload = 0; workload < workloads.size(); ++workload) {
     std::vector<std::vector<std::string>> table = {{""}};
     for (size_t server = 0; server < servers.size(); ++server) {
       table[0].push_back(servers[server].name);
       if (server > 0) table[0].emplace_back("ratio");
+    }
+    if (const std::vector<size_t> counts = finished_rounds(workload);
+        *std::min_element(counts.begin(), counts.end()) < rounds) {
+      std::vector<std::string>& cells = table.emplace_back(1, "Finished rounds");
+      for (size_t server = 0; server < servers.size(); ++server) {
+        cells.push_back(std::to_string(counts[server]));
+        if (server > 0) cells.emplace_back("-");
+      }
     }
     for (const Row& row : rows(workload)) {
       std::vector<std::string>& cells = table.emplace_back(1, row.label);
@@ -95,6 +143,8 @@ std::string Comparison::text() const {
     }
     out += format("\n%s: %s\n", workloads[workload].name.c_str(), workloads[workload].description.c_str());
     out += aligned(table);
+    for (const std::string& warning : workloads[workload].warnings)
+      out += format("  warning: %s\n", warning.c_str());
     for (const Sample& sample : samples) {
       if (sample.workload != workload) continue;
       const std::string where =
@@ -108,13 +158,14 @@ std::string Comparison::text() const {
 }
 
 std::string Comparison::csv() const {
-  std::string out = "workload,server,round,figure,value\n";
+  std::string out = "workload,server,round,figure,value,error\n";
   for (const Sample& sample : samples) {
-    for (const Figure& figure : sample.figures) {
-      out += format("%s,%s,%zu,%s,%.10g\n", csv_text(workloads[sample.workload].name).c_str(),
-                    csv_text(servers[sample.server].name).c_str(), sample.round + 1, figure.id.c_str(),
-                    figure.value);
-    }
+    const std::string run = format("%s,%s,%zu", csv_text(workloads[sample.workload].name).c_str(),
+                                   csv_text(servers[sample.server].name).c_str(), sample.round + 1);
+    for (const Figure& figure : sample.figures)
+      out += format("%s,%s,%.10g,\n", run.c_str(), figure.id.c_str(), figure.value);
+    if (!sample.error.empty())
+      out += format("%s,failed,1,%s\n", run.c_str(), csv_text(printable(sample.error)).c_str());
   }
   return out;
 }

@@ -14,6 +14,7 @@ namespace quorate::bench {
 struct NamedWorkload {
   std::string name, description;
   std::string command;  // a load command with its flags, separated by spaces
+  std::vector<std::string> warnings;
 };
 
 // One workload on one server in one round.
@@ -44,6 +45,12 @@ struct Comparison {
   size_t rounds = 0, members = 0;
   std::vector<Sample> samples;
 
+  // After the last run: warns of workloads with too little data to judge disk use, and removes the space
+  // amplification from all runs of a workload if one of them has next to no data.
+  void check_data_sizes();
+
+  std::vector<size_t> finished_rounds(size_t workload) const;  // by server
+  std::string rounds_text() const;                             // "3", or "1 to 2 of 3" if runs are missing
   std::vector<Row> rows(size_t workload) const;
   std::string text() const;
   std::string csv() const;

@@ -106,6 +106,11 @@ class Expiry final : public Workload {
     count_put(other_.entry_size());
   }
 
+  void count_waiting(Result& result, uint64_t due, uint64_t waited, uint64_t requests) const override {
+    result.latency.add(waited, requests);
+    result.kinds[due < first_deadline_ ? kBefore : kMeanwhile].latency.add(waited, requests);
+  }
+
   bool finished(uint64_t now) const override { return all_gone() || now > first_deadline_ + wait_; }
 
   void finish(Session&, Result& result) override {

@@ -108,6 +108,8 @@ class Watch final : public Workload {
     }
     watchers_.wait_until_created(session);
     creation_rate_ = streams_ * options_.per_stream / to_seconds(now_ns() - began);
+    for (const uint64_t key : keys_) events_per_put_ += watchers_of_[key];
+    events_per_put_ = std::max<uint64_t>(1, events_per_put_ / keys_.size());
   }
 
   void next(Operation& operation) override {
@@ -119,6 +121,12 @@ class Watch final : public Workload {
 
   void check(Operation& operation, std::string_view) override { expected_ += watchers_of_[operation.key]; }
   uint64_t missing_events() const override { return expected_ - std::min(expected_, watchers_.events()); }
+
+  void count_waiting(Result& result, uint64_t, uint64_t waited, uint64_t requests) const override {
+    result.kinds[0].latency.add(waited, requests);
+    result.kinds[1].latency.add(waited, requests * events_per_put_);
+    result.latency.add(waited, requests * events_per_put_);
+  }
 
   void finish(Session&, Result& result) override {
     watchers_.check_total(expected_, result);
@@ -133,7 +141,7 @@ class Watch final : public Workload {
   std::vector<uint64_t> keys_;
   std::unordered_map<uint64_t, uint64_t> watchers_of_;
   Watchers watchers_;
-  uint64_t expected_ = 0;
+  uint64_t expected_ = 0, events_per_put_ = 0;
   double creation_rate_ = 0;
 };
 

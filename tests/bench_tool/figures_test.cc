@@ -51,6 +51,33 @@ TEST(Comparison, ARoundWhoseBaselineFailedHasNoRatio) {
   EXPECT_NE(comparison.text().find("ERROR: base, round 4: it crashed"), std::string::npos);
 }
 
+TEST(Comparison, StatesTheFinishedRoundsAndListsFailedRuns) {
+  Comparison comparison = two_servers("other");
+  EXPECT_NE(comparison.text().find("of 3 of 4 round(s)"), std::string::npos);
+  comparison.samples.push_back({0, 0, 3, {}, {}, {}, "it\ncrashed"});
+  comparison.samples.push_back({0, 1, 3, {{"ops_per_s", "Operations/s", 9000}}});
+  EXPECT_EQ(comparison.finished_rounds(0), (std::vector<size_t>{3, 4}));
+  EXPECT_NE(comparison.text().find("Finished rounds  3 "), std::string::npos);
+  EXPECT_NE(report_html(comparison).find(R"("finished_rounds":"3 to 4 of 4")"), std::string::npos);
+  EXPECT_NE(comparison.csv().find("\"put\",\"base\",4,failed,1,\"it crashed\"\n"), std::string::npos);
+  comparison.samples[6].error.clear();
+  EXPECT_NE(comparison.text().find("highest) of 4 round(s)"), std::string::npos);
+  EXPECT_EQ(comparison.text().find("Finished rounds"), std::string::npos);
+}
+
+TEST(Comparison, SpaceAmplificationIsShownForAllRunsOrNone) {
+  for (const double least : {0.5, 20.0, 300.0}) {
+    Comparison comparison = two_servers("other");
+    for (Sample& sample : comparison.samples)
+      sample.figures = {{"live_mib", "Live", 500}, {"space_amplification", "Space", 2}};
+    comparison.samples[3].figures[0].value = least;
+    comparison.check_data_sizes();
+    for (const Sample& sample : comparison.samples) EXPECT_EQ(sample.figures.size(), least < 1 ? 1u : 2u);
+    for (const std::string& output : {comparison.text(), report_html(comparison)})
+      EXPECT_EQ(output.find("too little to judge disk use") != std::string::npos, least < 256) << least;
+  }
+}
+
 TEST(Comparison, NamesStayTextInTheCsvAndTheReport) {
   const Comparison comparison = two_servers("=a,\"b\" </script><img src=x> @CHART_JS@ \xff");
   EXPECT_NE(comparison.csv().find("\"put\",\"'=a,\"\"b\"\" </script>"), std::string::npos);

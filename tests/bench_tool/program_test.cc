@@ -52,6 +52,9 @@ class Member {
     EXPECT_TRUE(wait_until(Millis(60000), [&] { return ctl("get x").code == 0; })) << process_.err();
   }
 
+  const std::string& url() const { return url_; }
+  void signal(int number) { process_.signal(number); }
+
   Ended ctl(const std::string& words) const {
     return run(command_of(find_program("etcdctl"),
                           format("--endpoints=%s %s %s", url_.c_str(), ctl_flags_.c_str(), words.c_str())));
@@ -195,23 +198,25 @@ TEST(Load, UsesTlsAndLogsIn) {
   }
 }
 
-// Answers every HTTP request of one connection with the same JSON; with an empty one, never.
+// Answers every HTTP request of one connection with the same JSON, after `delay`; with an empty one, never.
 class FixedAnswer {
  public:
-  explicit FixedAnswer(const std::string& body) : port_(free_port()) {
+  explicit FixedAnswer(const std::string& body, Millis delay = {}) : port_(free_port()) {
     const sockaddr_in address{AF_INET, htons(port_), {htonl(INADDR_LOOPBACK)}, {}};
     const int on = 1;
     setsockopt(listener_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     EXPECT_EQ(bind(listener_, reinterpret_cast<const sockaddr*>(&address), sizeof address), 0);
     listen(listener_, 1);
-    thread_ = std::thread([this, body] {
+    thread_ = std::thread([this, body, delay] {
       const std::string response =
           format("HTTP/1.1 200 OK\r\nContent-Length: %zu\r\n\r\n%s", body.size(), body.c_str());
       const int fd = accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
       char buffer[4096];
-      for (ssize_t size; (size = read(fd, buffer, sizeof buffer)) > 0;)
-        if (buffer[size - 1] == '}' && !body.empty())
-          send(fd, response.data(), response.size(), MSG_NOSIGNAL);
+      for (ssize_t size; (size = read(fd, buffer, sizeof buffer)) > 0;) {
+        if (buffer[size - 1] != '}' || body.empty()) continue;
+        std::this_thread::sleep_for(delay);
+        send(fd, response.data(), response.size(), MSG_NOSIGNAL);
+      }
       close(fd);
     });
   }
@@ -257,10 +262,82 @@ TEST(Load, AnOpenLoopCountsTheWaitForAFreeClient) {
   EXPECT_CONTAINS(result["warnings"].dump(), "waited for a free client");
 }
 
+TEST(Load, AnOpenLoopCountsRequestsThatWereNeverSent) {
+  const Member member(kQuorate);
+  const json puts = member.result("put --rate=1000000 --duration=500ms");
+  EXPECT_EQ(puts["latency"]["count"], 500000);
+  EXPECT_EQ(puts["unsent"], 500000 - (member.revision() - 1));
+  EXPECT_CONTAINS(puts["warnings"].dump(), "due but not sent");
+  EXPECT_EQ(member.result("put --rate=1000000 --warmup=125ms --duration=125ms")["latency"]["count"], 125000);
+  EXPECT_EQ(member.result("watch-latency --streams=2 --watchers-per-stream=3 --put-rate=1000000 "
+                          "--duration=125ms")["latency"]["count"],
+            6 * 125000);
+}
+
+TEST(Load, AStallCountsWholeBeyondTheEndOfTheRun) {
+  const Ended ended = FixedAnswer(R"({"header":{"revision":"7"}})", Millis(1500))
+                          .bench("put --total=1000 --rate=100 --duration=500ms --output=json");
+  ASSERT_EQ(ended.code, 0) << ended.err;
+  const json result = json::parse(ended.out);
+  EXPECT_EQ(result["unsent"], 49);
+  EXPECT_EQ(result["latency"]["count"], 50);
+  EXPECT_GE(result["latency"]["min_ms"], 1000);
+  EXPECT_GE(result["longest_stall_ms"], 1500);
+}
+
+TEST(Load, SamplesHaveOneRowPerSecond) {
+  const Ended ended = Member(kQuorate).bench("put --rate=20 --duration=1s --sample");
+  EXPECT_CONTAINS(ended.out, "AVG-THROUGHPUT\n0,");
+  EXPECT_EQ(ended.out.find("\n1,"), std::string::npos) << ended.out;
+}
+
+TEST(Load, PrintsThePartialResultAfterCtrlCOrAShutdown) {
+  Member member(kQuorate);
+  for (const bool shutdown : {false, true}) {
+    const TempDir dir;
+    const uint64_t before = member.revision();
+    Process load(command_of(kBench, "put --rate=100 --duration=10m --endpoints=" + member.url()),
+                 dir / "log");
+    ASSERT_TRUE(wait_until(kLimit, [&] { return member.revision() > before + 3; }));
+    if (shutdown)
+      member.signal(SIGTERM);
+    else
+      load.signal(SIGINT);
+    EXPECT_EQ(load.wait(kLimit), shutdown ? 1 : 128 + SIGINT);
+    EXPECT_CONTAINS(load.out(), "99.9% in");
+    EXPECT_CONTAINS(load.err(), "figures are partial");
+    EXPECT_CONTAINS(load.err(), shutdown ? "the server shut down" : "interrupted");
+  }
+}
+
+TEST(Load, ChecksEveryEndpointAtTheStart) {
+  const Member member(kQuorate), twin(kQuorate), other(kQuorate, "--initial-cluster-token=other");
+  const std::string dead = format("127.0.0.1:%d", free_port());
+  for (const char* protocol : {"grpc", "json"}) {
+    const auto put_also_to = [&](const std::string& endpoint) {
+      return member.bench(format("put --total=1 --protocol=%s --endpoints=%s", protocol, endpoint.c_str()));
+    };
+    const Ended warned = put_also_to(format("%s,%s", dead.c_str(), member.url().c_str()));
+    EXPECT_EQ(warned.code, 0) << warned.err;
+    EXPECT_CONTAINS(warned.err, "warning: leaving out the endpoint " + dead);
+    for (const Member* stranger : {&twin, &other}) {
+      const Ended refused = put_also_to(stranger->url());
+      EXPECT_EQ(refused.code, 1);
+      EXPECT_CONTAINS(refused.err, stranger->url() + " belong to different clusters");
+    }
+  }
+  EXPECT_EQ(member.revision(), 3u);
+  EXPECT_CONTAINS(run_bench(format("put --endpoints=%s,%s", dead.c_str(), dead.c_str())).err,
+                  "no endpoint answers");
+}
+
 TEST(Usage, ErrorsNameTheCause) {
   const std::pair<const char*, const char*> cases[] = {
       {"", "no command given"},
       {"pot", "unknown command 'pot'"},
+      {"stm --keys=1", "stm of etcd's benchmark is not supported"},
+      {"watch-get", "not supported"},
+      {"mvcc put", "not supported"},
       {"put --limit=1", "put has no flag --limit"},
       {"put --total=-1", "--total must be a whole number"},
       {"put --clients", "--clients needs a value"},
@@ -344,20 +421,41 @@ TEST_F(Compare, RunsThreeMembersWithOptionsAndTransports) {
   EXPECT_CONTAINS(ended.out, "Space amplification");
 }
 
-TEST_F(Compare, AFailingServerIsReportedAndTheOthersGoOn) {
-  Command compare = command("--engines=rocksdb:no_such_option=1,leveldb --restart=false");
+TEST_F(Compare, AServerThatCannotStartStopsItBeforeAnythingIsWritten) {
+  const std::pair<std::string, const char*> cases[] = {
+      {"--engines=leveldb --quorate-flag=--bogus", "--bogus: there is no such flag"},
+      {"--etcd-flag=--bogus --etcd=" + etcd_binary(), "not defined: -bogus"},
+      {"--engines=leveldb,none", "none does not start"},
+      {"--engines=rocksdb:no_such_option=1", "unknown option 'no_such_option'"},
+      {"--engines=leveldb --transports=none", "transport-none"}};
+  for (const auto& [words, message] : cases) {
+    const Ended ended = run(command(words), kLimit);
+    EXPECT_EQ(ended.code, 1) << words;
+    EXPECT_CONTAINS(ended.err, message);
+    for (const char* noise : {"\"level\"", "sage:", "plugins.toml:", "round 1"})
+      EXPECT_EQ(ended.err.find(noise), std::string::npos) << ended.err;
+    EXPECT_FALSE(fs::exists(out_));
+    EXPECT_TRUE(fs::is_empty(work_));
+  }
+}
+
+TEST_F(Compare, AFailingRunIsReportedAndTheOthersGoOn) {
+  Command compare = command("--engines=leveldb --restart=false --server-flag=--max-request-bytes=10000");
+  compare.argv.emplace_back("--custom=large=put --total=1000 --val-size=20000");
   compare.argv.emplace_back("--custom=small=put --total=1000");
   const Ended ended = run(compare, kLimit);
   EXPECT_EQ(ended.code, 1);
-  const json runs = manifest()["workloads"][0]["runs"];
-  EXPECT_CONTAINS(runs[0]["error"].dump(), "no_such_option");
-  EXPECT_EQ(runs[1]["error"], "");
+  const json workloads = manifest()["workloads"];
+  EXPECT_CONTAINS(workloads[0]["runs"][0]["error"].dump(), "too large");
+  EXPECT_EQ(workloads[1]["runs"][0]["error"], "");
+  EXPECT_CONTAINS(ended.out, "too little to judge disk use");
+  EXPECT_CONTAINS(read_text(out_ + "/results.csv"), "\"large\",\"leveldb\",1,failed,1,");
   EXPECT_TRUE(fs::is_empty(work_));
 }
 
 TEST_F(Compare, CleansUpAfterCtrlC) {
   Process process(command("--engines=leveldb --workloads=put-rate --duration=10m"), dir_ / "log");
-  ASSERT_TRUE(wait_until(kLimit, [&] { return servers() > 0; })) << process.err();
+  ASSERT_TRUE(wait_until(kLimit, [&] { return fs::exists(out_) && servers() > 0; })) << process.err();
   process.signal(SIGINT);
   EXPECT_EQ(process.wait(kLimit), 128 + SIGINT);
   EXPECT_EQ(servers(), 0u);
