@@ -6,9 +6,11 @@
 #include <boost/program_options.hpp>
 #include <numeric>
 
+#include "ctl/commands.h"
 #include "ctl/help.h"
 #include "ctl/terminal.h"
 #include "ctl/text.h"
+#include "ctl/v2/commands.h"
 #include "host/config/flags_values.h"
 
 namespace quorate::ctl {
@@ -55,6 +57,12 @@ const char* expected_instead(const Flag& flag, const std::string& text) {
 }
 
 Failure unknown_command(const Program& program, const Command* group, const std::string& word) {
+  if (group == nullptr && &program == &v3_program()) {
+    const Command* v2_command = find_subcommand(v2::program(), nullptr, word);
+    if (v2_command != nullptr && v2_command->name == word)
+      return {1,
+              go_quote(word) + R"( is a v2 command; set ETCDCTL_API=2, or see "quoratectl --help" for v3)"};
+  }
   std::vector<std::string> names;
   if (group == nullptr) names.emplace_back("help");
   for (const Command* command : subcommands(program, group)) names.emplace_back(last_word(*command));
@@ -210,6 +218,17 @@ class Parser {
     return nullptr;
   }
 
+  // "-r -p" for "-rp". Empty unless each letter is a flag, and only the last takes a value.
+  std::string separate_letters(const std::string& word) const {
+    std::vector<std::string> parts;
+    for (size_t i = 1; i < word.size(); ++i) {
+      const Flag* flag = find_flag(word.substr(i, 1));
+      if (flag == nullptr || (flag->type != FlagType::kBool && i + 1 < word.size())) return "";
+      parts.push_back({'-', word[i]});
+    }
+    return join(parts, " ");
+  }
+
   Failure unknown_flag(const po::option& option) const {
     const std::string& word = option.original_tokens.at(0);
     const std::string name = word.substr(0, word.find('='));
@@ -217,6 +236,8 @@ class Parser {
     names.reserve(flags_.size());
     for (const Flag* flag : flags_) names.push_back("--" + std::string(flag->name));
     std::string hint = suggestion(name.starts_with("--") ? name : "-" + name, names);
+    if (const std::string apart = separate_letters(name); !apart.empty())
+      hint = "; did you mean " + go_quote(apart) + "?";
     if (hint.empty() && !name.starts_with("--")) hint = "; put -- before an argument that starts with a dash";
     if (hint.empty()) hint = "; see \"" + invocation_of(program_, result_.command) + " --help\"";
     return {1, "unknown flag " + go_quote(name) + hint};

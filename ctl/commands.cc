@@ -142,7 +142,8 @@ std::vector<Command> key_commands() {
     {"lock", "NAME [-- COMMAND...]", 1, kAnyNumber, "Wait for a lock and hold it",
      "Without COMMAND, prints the lock's key and holds it until interrupted.\n\n"
      "COMMAND runs with ETCD_LOCK_KEY and the fencing revision ETCD_LOCK_REV in its environment. The lock is "
-     "released when it ends, and its exit code is returned. An interruption sends it SIGTERM.",
+     "released when it ends, and its exit code is returned. Until then quoratectl ignores SIGINT and "
+     "SIGTERM: stop COMMAND with Ctrl-C, or signal the process group.",
      "quoratectl lock migration -- ./migrate.sh --all",
      {{"ttl", kInt, "10", "Seconds after which the lock of a dead holder expires"}}, lock},
     {"elect", "NAME [PROPOSAL]", 1, 2, "Campaign in an election, or observe it",

@@ -34,6 +34,8 @@ void print_settings(const Arguments& arguments) {
   for (const Flag& flag : v3_program().flags) {
     std::string value = arguments.text(flag.name);
     if (flag.name == "user") value.resize(std::min(value.find(':'), value.size()));
+    if (const size_t at = value.rfind('@'); flag.name == "endpoints" && at != value.npos)
+      value.replace(0, at, "***");
     if ((flag.name == "password" || flag.name == "auth-jwt-token") && !value.empty()) value = "(hidden)";
     print_error(variable_of(v3_program(), flag).append("=").append(value).append("\n"));
   }

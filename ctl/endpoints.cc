@@ -44,6 +44,10 @@ std::string check_endpoint(const std::string& endpoint, int exit_code) {
                                                  : "; did you mean " + go_quote(meant) + "?"));
   };
   if (endpoint.starts_with("unix:") || endpoint.starts_with("unixs:")) return endpoint;
+  // First, because the other errors quote the endpoint. A password may contain slashes and at signs.
+  if (const size_t at = endpoint.rfind('@'); at != endpoint.npos)
+    throw Failure(exit_code, "invalid endpoint " + go_quote("***" + endpoint.substr(at)) +
+                                 ": give the user and password with --user (v2: --username)");
 
   std::string scheme, address = endpoint;
   if (const size_t slash = endpoint.find('/'); slash != endpoint.npos) {

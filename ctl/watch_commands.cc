@@ -173,16 +173,19 @@ int hold(const Context& context, client::Lock& held, std::stop_source& stop) {
   return 0;
 }
 
-int run_locked(client::Lock& held, const std::vector<std::string>& command, const std::stop_token& stop) {
+int run_locked(client::Lock& held, const std::vector<std::string>& command) {
   int code = 0;
   {
     const std::stop_callback on_loss(
         held.lost(), [] { print_error("Warning: the lock is lost; the command still runs\n"); });
-    // The lock is held until the command has ended, so a signal for us ends the command.
-    std::optional<std::stop_callback<std::function<void()>>> forward;
+    // A script that was sent our signal would die and leave its children working without the lock. So we
+    // ignore signals, from after the start, or the command would inherit that and be deaf to Ctrl-C.
+    const auto ignore_signals = [](int) {
+      for (int number : {SIGINT, SIGTERM}) signal(number, SIG_IGN);
+    };
     code = run_process(command,
                        {"ETCD_LOCK_KEY=" + held.key(), "ETCD_LOCK_REV=" + std::to_string(held.revision())},
-                       [&](int pid) { forward.emplace(stop, [pid] { kill(pid, SIGTERM); }); });
+                       ignore_signals);
   }
   const bool was_lost = held.lost().stop_requested();
   const client::Status released = held.release();
@@ -327,7 +330,7 @@ int lock(const Arguments& arguments) {
   const auto session = value_of(client::Session::open(client::Client(context.connection()), ttl, options));
   client::Lock held = value_of(client::Lock::acquire(session, arguments.operands[0], options));
   if (arguments.operands.size() == 1) return hold(context, held, stop);
-  return run_locked(held, {arguments.operands.begin() + 1, arguments.operands.end()}, stop.get_token());
+  return run_locked(held, {arguments.operands.begin() + 1, arguments.operands.end()});
 }
 
 int elect(const Arguments& arguments) {

@@ -51,6 +51,8 @@ TEST(Mistakes, GetOneLineWithTheNearestMatch) {
       {"delete a", R"(1 Error: unknown command "delete" for "quoratectl"; did you mean "del"?)"},
       {"l", R"(1 Error: unknown command "l" for "quoratectl"; did you mean "lease" or "lock"?)"},
       {"xyzzy", R"(1 Error: unknown command "xyzzy" for "quoratectl"; see "quoratectl --help")"},
+      {"set a b", R"(1 Error: "set" is a v2 command; set ETCDCTL_API=2, or see "quoratectl --help" for v3)"},
+      {"ls -r /", R"(1 Error: "ls" is a v2 command; set ETCDCTL_API=2, or see "quoratectl --help" for v3)"},
       {"member lsit", R"(1 Error: unknown command "lsit" for "quoratectl member"; did you mean "list"?)"},
       {"alarm clear",
        R"(1 Error: unknown command "clear" for "quoratectl alarm"; choose one of list, disarm)"},
@@ -96,6 +98,22 @@ TEST(Mistakes, AMalformedEndpointIsNamedWithItsCorrection) {
     EXPECT_EQ(checked(good), good);
   EXPECT_EQ(checked("HTTP://db:1/"), "http://db:1");
   EXPECT_EQ(checked("https://db"), "https://db:443");
+}
+
+TEST(Mistakes, JoinedShortFlagsAreSeparated) {
+  EXPECT_EQ(outcome(run(shell(unused_endpoint(), "ETCDCTL_API=2 quoratectl ls -rp"))),
+            "1 Error: unknown flag \"-rp\"; did you mean \"-r -p\"?\n");
+}
+
+TEST(Mistakes, APasswordInAnEndpointIsNotPrinted) {
+  const std::string endpoint = unused_endpoint();
+  for (const char* login : {"http://bob:SECRET@", "bob:SECRET@", "htp://bob:a/@SECRET@"}) {
+    for (const char* script : {"quoratectl get a --debug", "ETCDCTL_API=2 quoratectl --debug ls"}) {
+      const std::string result = outcome(run(shell(login + endpoint, script)));
+      EXPECT_FALSE(has(result, "SECRET")) << result;
+      EXPECT_PRED2(has, result, endpoint + "\": give the user and password with --user");
+    }
+  }
 }
 
 TEST(Mistakes, AnEndpointThatIsDownIsNamed) {
@@ -284,9 +302,7 @@ TEST_F(Ctl, ALockIsHeldExactlyWhileItsCommandRuns) {
          "$ETCD_LOCK_KEY "
          ">/dev/null; echo $((n + 1)) >n; echo $ETCD_LOCK_REV >>revs' & done; wait; sort -cnu revs && cat n"),
       "0 4\n");
-  const auto holder = start("exec quoratectl lock l -- sh -c 'echo running; exec sleep 600'");
-  ASSERT_TRUE(prints(*holder, "running"));
-  holder->signal(SIGTERM);
+  const auto holder = start("exec quoratectl lock l -- sh -c 'kill $PPID $$; exec sleep 600'");
   EXPECT_EQ(holder->wait(kWait), 128 + SIGTERM);
   EXPECT_EQ(ctl("get l/ --prefix"), "0 ");
 
@@ -296,14 +312,18 @@ TEST_F(Ctl, ALockIsHeldExactlyWhileItsCommandRuns) {
   EXPECT_EQ(loser->wait(kWait), 1);
 }
 
-TEST_F(Ctl, ARepeatedSignalLetsTheCommandFinish) {
+TEST_F(Ctl, SignalsDoNotReleaseTheLockOfARunningCommand) {
   const auto holder = start(
-      "exec quoratectl lock l -- sh -c 'trap \"kill $PPID; exit 7\" TERM; echo running; "
-      "while sleep 0.01; do :; done'");
+      "touch busy; exec quoratectl lock l -- sh -c 'echo $ETCD_LOCK_KEY >key; echo running; "
+      "(while test -e busy; do sleep 0.05; done); exit 7'");
   ASSERT_TRUE(prints(*holder, "running"));
-  holder->signal(SIGTERM);
+  for (const int number : {SIGTERM, SIGINT}) {
+    holder->signal(number);
+    EXPECT_EQ(sh("timeout 1 quoratectl lock l echo overlap 2>/dev/null"), "124 ");
+  }
+  fs::remove(dir_ / "busy");
   EXPECT_EQ(holder->wait(kWait), 7);
-  EXPECT_EQ(ctl("get l/ --prefix"), "0 ");
+  EXPECT_EQ(sh("quoratectl get $(cat key)"), "0 ");
 }
 
 TEST_F(Ctl, ASnapshotIsSavedInspectedAndRestored) {
@@ -318,7 +338,9 @@ TEST_F(Ctl, ASnapshotIsSavedInspectedAndRestored) {
       "quoratectl snapshot restore s.db --bump-revision=100 --mark-compacted --data-dir=" +
       restored.data_dir() + " --initial-advertise-peer-urls=" + restored.peer_url();
   EXPECT_EQ(sh(restore), "0 Snapshot restored to " + restored.data_dir() + "\n");
-  EXPECT_PRED2(has, sh(restore), "1 Error: ");
+  const std::string refused = sh(restore);
+  EXPECT_PRED2(has, refused, "1 Error: cannot restore from ");
+  EXPECT_PRED2(has, refused, " already has data; move it away or use another directory\n");
   ASSERT_TRUE(restored.start()) << restored.log();
   EXPECT_EQ(outcome(restored.endpoint(), "get a"), "0 a\n1\n");
   EXPECT_PRED2(has, outcome(restored.endpoint(), "get a -w json"), "\"revision\":102");
