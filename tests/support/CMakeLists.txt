@@ -43,3 +43,11 @@ file(GLOB server_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/process_s
 add_library(quorate_test_server STATIC EXCLUDE_FROM_ALL ${server_sources})
 target_link_libraries(quorate_test_server PUBLIC quorate_test_support quorate_test_grpc)
 target_compile_definitions(quorate_test_server PRIVATE QUORATE_BINARY_DIR="${PROJECT_BINARY_DIR}")
+
+# grpc++ and the stubs take most of the compile time of the tests that call a server.
+if(QUORATE_PCH)
+  add_executable(quorate_test_grpc_pch EXCLUDE_FROM_ALL pch/empty.cc)
+  target_link_libraries(quorate_test_grpc_pch PRIVATE quorate_test_server)
+  target_precompile_headers(quorate_test_grpc_pch PRIVATE
+    ${QUORATE_PCH_HEADERS} <gtest/gtest.h> <grpcpp/grpcpp.h> <rpc.grpc.pb.h>)
+endif()
