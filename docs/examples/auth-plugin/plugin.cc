@@ -26,12 +26,15 @@ constexpr uint64_t kTokenCacheSeconds = 10;  // a removed token works for at mos
 
 std::string text_of(ByteView bytes) { return {bytes.chars(), bytes.size}; }
 
-std::vector<std::string> words_of(std::string text) {
-  std::replace(text.begin(), text.end(), ',', ' ');
-  std::istringstream stream(text);
-  std::vector<std::string> words;
-  for (std::string word; stream >> word;) words.push_back(word);
-  return words;
+// Only commas separate: "Domain Users" and "Domain Admins" must not share a group "Domain".
+std::vector<std::string> names_in(const std::string& list) {
+  std::istringstream stream(list);
+  std::vector<std::string> names;
+  for (std::string name; std::getline(stream >> std::ws, name, ',');) {
+    name.erase(name.find_last_not_of(" \t\r") + 1);
+    if (!name.empty()) names.push_back(name);
+  }
+  return names;
 }
 
 // ---- Options
@@ -48,7 +51,7 @@ Status parse_options(plugin::View<plugin::Option> given, Options* out) {
     if (key == "file") {
       out->file = value;
     } else if (key.starts_with("roles.") && key != "roles.") {
-      for (const std::string& group : words_of(value)) out->roles_by_group[group].push_back(key.substr(6));
+      for (const std::string& group : names_in(value)) out->roles_by_group[group].push_back(key.substr(6));
     } else {
       return Status(Code::kInvalid, "unknown option '" + key + "'; known: file, roles.ROLE");
     }
@@ -98,7 +101,7 @@ const char* parse_line(const std::string& line, Accounts* out) {
   if (!(stream >> account.name >> account.hash) || (kind != "user" && kind != "token"))
     return "expected `user NAME HASH GROUPS` or `token NAME HASH GROUPS`";
   std::getline(stream, groups, '#');
-  account.groups = words_of(groups);
+  account.groups = names_in(groups);
   if (kind == "user") {
     if (crypt_checksalt(account.hash.c_str()) != CRYPT_SALT_OK)
       return "not a strong password hash; make one with `openssl passwd -6`";

@@ -9,6 +9,7 @@ trap 'kill "${server:-}" 2>/dev/null && wait; rm -rf "$work"' EXIT
 cd "$work"
 install -D -m 644 "$plugin" "build/${plugin##*/}"
 install -m 644 "$source/plugins.toml" "$source/users.txt" .
+echo 'root = "Domain Admins"' >>plugins.toml
 
 "$quorate" --plugins plugins.toml --listen-client-urls unix://client:0 --advertise-client-urls unix://client:0 \
   --listen-peer-urls unix://peer:0 --initial-advertise-peer-urls unix://peer:0 \
@@ -52,6 +53,12 @@ expect '"token"' login alice wonderland
 # A group that is not mapped grants nothing, even if a role has its name.
 sed 's/developers/root/' "$source/users.txt" >users.txt
 expect 'authentication failed' login alice wonderland
+
+# A group's name may have spaces.
+sed 's/developers/Domain Users/' "$source/users.txt" >users.txt
+expect 'authentication failed' login alice wonderland
+sed 's/developers/staff, Domain Admins /' "$source/users.txt" >users.txt
+expect '"token"' login alice wonderland
 
 echo 'user alice wonderland developers' >users.txt
 expect 'users.txt:1: not a strong password hash' login alice wonderland
