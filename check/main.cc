@@ -175,6 +175,8 @@ Outcome run_check(const Invocation& in, const std::function<void(const Target&)>
   };
   Outcome outcome = run_in_child(in_child, in.timeout_seconds);
   if (outcome.verdict == Outcome::kInterrupted) throw std::runtime_error("interrupted");
+  if (outcome.verdict == Outcome::kRefused)
+    throw std::runtime_error("the plugin does not start with these options: " + outcome.why);
   return outcome;
 }
 

@@ -116,6 +116,8 @@ void interpret(int status, Outcome* outcome) {
 void fail(const std::string& why) { finish(Outcome::kBroken, why); }
 void skip(const std::string& why) { finish(Outcome::kNotProved, why); }
 
+void refuse(const std::string& why) { finish(Outcome::kRefused, why); }
+
 void step(const std::string& what) {
   step_of_thread = what;
   const std::lock_guard lock(report_mutex);

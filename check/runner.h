@@ -1,4 +1,4 @@
-// Runs a check in a child process and says how it ended. Implements fail(), skip() and step() of suite.h.
+// Runs a check in a child process and says how it ended. Implements the verdicts and step() of suite.h.
 #pragma once
 
 #include <functional>
@@ -7,7 +7,7 @@
 namespace quorate::check {
 
 struct Outcome {
-  enum Verdict { kProved, kNotProved, kBroken, kInterrupted } verdict = kBroken;
+  enum Verdict { kProved, kNotProved, kBroken, kRefused, kInterrupted } verdict = kBroken;
   std::string why;
   std::string step;  // the last one that the check named
 };

@@ -40,7 +40,9 @@ Machine& machine() {
 plugin::Ref<plugin::Object> Target::create(plugin::HostServices* host) const {
   const std::vector<plugin::Option> list = view_of(options);
   plugin::Ref<plugin::Object> root;
-  require_ok(descriptor->create(host, {list.data(), list.size()}, root.out()), "create()");
+  const plugin::Status created = descriptor->create(host, {list.data(), list.size()}, root.out());
+  if (created.code() == plugin::Code::kInvalid) refuse(created.text());
+  require_ok(created, "create()");
   require(root.get() != nullptr, "create() returned ok without an object");
   return root;
 }

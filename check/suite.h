@@ -76,6 +76,8 @@ Suite auth_suite();
 [[noreturn]] void fail(const std::string& why);
 // Ends the check as not proved: the plugin lacks the interface, or a setting is missing. Say which.
 [[noreturn]] void skip(const std::string& why);
+// Ends the run: the plugin cannot be checked with the options that the user gave.
+[[noreturn]] void refuse(const std::string& why);
 // Names what the check does next, for the report of a failure, crash or hang. Restarts the time limit.
 void step(const std::string& what);
 

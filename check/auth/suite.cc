@@ -23,7 +23,9 @@ Instance::Instance(const Target& target, plugin::Offload* offload) {
   step("create()");
   root_ = target.create(services);
   step("load()");
-  if (auto* setup = find<plugin::AuthSetup>()) require_ok(setup->load(), "AuthSetup::load()");
+  if (auto* setup = find<plugin::AuthSetup>()) {
+    if (const plugin::Status s = setup->load(); !s.ok()) refuse(s.text());
+  }
   if (auto* files = find<plugin::ChannelFiles>()) require_ok(files->load(false), "ChannelFiles::load()");
 }
 

@@ -170,20 +170,28 @@ void check_atomic_batches(const Target& target) {
 // The server trusts what a store opens with, and may drop those batches from its log.
 void check_durable_open(const Target& target) {
   needs_simulated_disk(target);
-  Subject subject(target);
-  subject.must_open();
-  for (uint64_t i = 1; i <= 10; ++i) {
-    subject.must_write(make_batch(kSeed, i, subject.delete_range()), i);
-    if (i == 5) subject.must_sync(i);
-  }
-  crash(&subject);
-  step("open() after the process was killed with unsynced batches");
-  subject.must_open();
-  const uint64_t found = check_prefix(&subject, kSeed, 5, 10);
-  step("a power cut after open() had recovered unsynced batches, which it must sync");
-  crash(&subject);
-  subject.disk().files->power_cut(PowerCut::keep_none());
-  recover(target, subject.disk(), found, 10);
+  // The process dies before its last sync(), or at one of that call's first operations on the disk.
+  in_parallel(target.thorough ? 40 : 12, [&](uint64_t operation) {
+    Subject subject(target);
+    FaultFiles& files = *subject.disk().files;
+    subject.must_open();
+    for (uint64_t i = 1; i <= 10; ++i) {
+      subject.must_write(make_batch(kSeed, i, subject.delete_range()), i);
+      if (i == 5) subject.must_sync(i);
+    }
+    files.fail_power_at(operation);
+    if (operation != 0) (void)subject.store()->sync(10);
+    crash(&subject);
+    files.fail_power_at(0);
+    step("open() after the process was killed with unsynced batches");
+    subject.must_open();
+    const uint64_t found = check_prefix(&subject, kSeed, 5, 10);
+    step("a power cut after open() had recovered unsynced files or renames, which it must sync");
+    crash(&subject);
+    files.power_cut(PowerCut::keep_none());
+    recover(target, subject.disk(), found, 10);
+    return true;
+  });
 }
 
 void check_power_cuts(const Target& target) {

@@ -79,6 +79,14 @@ TEST(AuthCheck, ProvesTheTemplate) {
                "auth-file breaks the contract \"valid-login\"");
 }
 
+TEST(AuthCheck, AWrongOptionIsNoBrokenContract) {
+  for (const Words& options : {Words{}, Words{"file=/nonexistent/users.txt", "roles.app=d"}}) {
+    const Ended ended = run_auth_check(built_here("auth-file"), options);
+    EXPECT_EQ(ended.code, 2) << ended.out;
+    EXPECT_PRED2(has, ended.err, "does not start with these options");
+  }
+}
+
 TEST(AuthCheck, ProvesTheMutantWithoutAFault) {
   EXPECT_EQ(proved(built_here("auth-sound"), credentials_of_ann()),
             "interfaces options logins-complete valid-login unknown-users wrong-passwords unknown-tokens "

@@ -10,6 +10,7 @@ namespace quorate::check {
 // In this program the harness reports to GoogleTest, which catches exceptions.
 void fail(const std::string& why) { throw std::runtime_error(why); }
 void skip(const std::string& why) { throw std::runtime_error(why); }
+void refuse(const std::string& why) { fail(why); }
 void step(const std::string&) {}
 
 namespace {
@@ -147,6 +148,8 @@ TEST(Checker, EachCheckOfDurabilityFindsItsFaultAlone) {
   const std::string file = broken("storage-sound");
   expect_broken({"storage", file, "fault=buffers", "--only=kills"}, "kills", "a write was lost");
   expect_broken({"storage", file, "fault=trusts-cache", "--only=durable-open"}, "durable-open",
+                "a write was lost");
+  expect_broken({"storage", file, "fault=trusts-rename", "--only=durable-open"}, "durable-open",
                 "a write was lost");
   expect_broken({"storage", file, "fault=ignores-errors", "--only=io-errors"}, "io-errors",
                 "a write was lost");

@@ -39,6 +39,7 @@ constexpr std::initializer_list<const char*> kFaults = {
     "unordered",       // keys are compared as signed chars
     "buffers",         // batches reach the file at close()
     "trusts-cache",    // open() does not sync what it recovers
+    "trusts-rename",   // sync() replaces the file, and open() does not sync the directory
     "ignores-errors",  // sync() returns ok when the file's sync fails
     "own-io",          // creates a file without the host
     "crashes",         // the last four happen in write()
@@ -182,7 +183,7 @@ class LogStore final : public plugin::Counted<plugin::Store> {
   Status sync(Mark) noexcept override {
     const std::lock_guard lock(mutex_);
     if (error_.ok() && fault_ != "loses") {
-      const Status synced = log_->sync();
+      const Status synced = fault_ == "trusts-rename" ? replace_log() : log_->sync();
       if (fault_ != "ignores-errors") error_ = synced;
     }
     if (error_.ok()) events_->on_durable(durable_ = written_);
@@ -231,7 +232,25 @@ class LogStore final : public plugin::Counted<plugin::Store> {
     size_ = replay(log, &data_);
     if (s.ok()) s = log_->truncate(size_);
     if (s.ok() && fault_ != "trusts-cache") s = log_->sync();
-    return s.ok() ? files->sync_dir(directory.c_str()) : s;
+    files_ = files;
+    directory_ = directory;
+    return s.ok() && fault_ != "trusts-rename" ? files->sync_dir(directory.c_str()) : s;
+  }
+
+  Status replace_log() {
+    const std::string next = directory_ + "/next";
+    uint64_t size = size_;
+    std::string log(size, 0);
+    Status s = log_->read_at(0, log.data(), size, &size);
+    log_.reset();
+    if (s.ok())
+      s = files_->open(next.c_str(),
+                       plugin::kOpenRead | plugin::kOpenWrite | plugin::kOpenCreate | plugin::kOpenTruncate,
+                       log_.out());
+    if (s.ok()) s = log_->write_at(0, bytes(log));
+    if (s.ok()) s = log_->sync();
+    if (s.ok()) s = files_->rename(next.c_str(), (directory_ + "/log").c_str());
+    return s.ok() ? files_->sync_dir(directory_.c_str()) : s;
   }
 
   void append(const std::string& record) {
@@ -252,6 +271,8 @@ class LogStore final : public plugin::Counted<plugin::Store> {
   std::atomic<Mark> durable_{0};
   std::atomic<uint64_t> size_{0};
   std::mutex mutex_;  // guards the rest
+  plugin::Files* files_ = nullptr;
+  std::string directory_;
   Ref<plugin::File> lock_, log_;
   Keyspaces data_;
   std::string buffer_;
