@@ -86,6 +86,14 @@ TEST_F(FaultyStorage, AFailedWriteIsRepeatedFromMemoryOrTheLog) {
   }
 }
 
+TEST_F(FaultyStorage, TheStatusNamesAnEngineWhoseWritesFail) {
+  set_fault("write throws");
+  ASSERT_TRUE(put("third"));
+  EXPECT_TRUE(wait_until(Millis(30'000), [&] {
+    return has(ctl({"endpoint", "status"}).out, "storage-faulty has failed");
+  }));
+}
+
 TEST_F(FaultyStorage, ABadReadFailsWithThePluginsName) {
   for (const Case& c : {Case{"read throws", "planted"},
                         {"read invents a code", "unknown status code 99"},

@@ -67,6 +67,9 @@ std::vector<std::string> Admin::disk_errors() const {
   std::vector<std::string> errors;
   if (replica_.pipeline->log_full()) errors.emplace_back("the disk of the write-ahead log is full");
   if (replica_.pipeline->engine_full()) errors.emplace_back("the storage engine has no space");
+  if (replica_.store->engine_state() == mvcc::EngineState::kRecovering)
+    errors.push_back("the storage engine storage-" + replica_.options.engine_name +
+                     " has failed and is being reopened; see the log");
   if (!replica_.known_damage.empty())
     errors.push_back("the storage engine has lost data: " + replica_.known_damage);
   if (replica_.lacks_snapshot_room())
