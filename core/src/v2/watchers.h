@@ -1,5 +1,5 @@
-// The recent events of the v2 store, and the watchers that wait for more. Local to a member: the history
-// begins anew after a start or a snapshot.
+// The recent events of the v2 store, and the watchers that wait for more. The store keeps the history
+// as state records, so its limits are part of the format of the log.
 //
 // [loop]
 #pragma once
