@@ -125,6 +125,14 @@ TEST(Checker, LsmEnginesPassWithSmallTables) {
   }
 }
 
+TEST(Checker, RocksDbPassesWithMostValuesInBlobFiles) {
+  const Ended ended =
+      run_checker({"storage", shipped("storage-rocksdb"), "memtable=1MiB", "min_blob_size=100",
+                   "--only=scan-order,durable-open,power-cuts,disk-full"});
+  EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
+  EXPECT_NE(ended.out.find("4 proved"), std::string::npos) << ended.out;
+}
+
 TEST(Checker, TheEngineThatTheBrokenOnesAreMadeOfPasses) {
   expect_pass({"storage", broken("storage-sound"),
                "--only=scan-order,synced-writes,atomic-batches,durable-open,kills,disk-full,io-errors"},

@@ -42,10 +42,9 @@ TEST(RocksDbBlobs, OldFilesAreCleanedOnlyWhenGarbageOutweighsLiveValues) {
   EXPECT_EQ(rocks::blob_files_to_clean(Files{{100, 99}, {100, 99}, {100, 90}, {100, 0}}, 200), 2u);
 }
 
-TEST(RocksDbBlobs, KeepTheContractUnderFaults) {
+TEST(RocksDbBlobs, AFailedFlushLosesNothing) {
   const Engine engine = engine_with_blobs();
-  check_random_operations(engine.target);
-  check_power_cuts(engine.target);
+
   for (FileOp op : {FileOp::kOpen, FileOp::kWrite, FileOp::kSync}) {
     SCOPED_TRACE(file_op_name(op));
     const FaultScenario scenario{[op](FaultFiles& files) { files.fail(FileFault{op, ".blob"}); }};
