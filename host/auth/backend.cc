@@ -54,13 +54,19 @@ class PrincipalView {
 };
 
 template <typename Interface>
-class CompletionBase : public plugin::Counted<Interface> {
+class CompletionBase : public plugin::Counted<Interface>, public plugin::PasswordBinding {
  public:
   explicit CompletionBase(PendingAnswers::Sender sender) : sender_(std::move(sender)) {}
   ~CompletionBase() override {
     if (!is_answered_)
       answer(AuthAnswer::of(Status(Code::kInternal, "dropped the request without an answer")));
   }
+
+  void* query(const char* id) noexcept final {
+    return std::string_view(id) == PasswordBinding::kId ? static_cast<PasswordBinding*>(this) : nullptr;
+  }
+  uint64_t password_id() noexcept final { return password_id_; }
+  void set_password_id(uint64_t id) noexcept final { password_id_ = id; }
 
   void reject(const Status& why) noexcept final {
     answer(AuthAnswer::of(why.ok() ? Status(Code::kInternal, "rejected with the status ok") : why));
@@ -74,12 +80,17 @@ class CompletionBase : public plugin::Counted<Interface> {
  private:
   const PendingAnswers::Sender sender_;
   std::atomic<bool> is_answered_{false};
+  std::atomic<uint64_t> password_id_{0};
 };
 
 class VerifierCompletion final : public CompletionBase<plugin::Completion> {
  public:
   using CompletionBase::CompletionBase;
-  void accept(const plugin::PrincipalInfo& info) noexcept override { answer(AuthAnswer::of_principal(info)); }
+  void accept(const plugin::PrincipalInfo& info) noexcept override {
+    AuthAnswer result = AuthAnswer::of_principal(info);
+    if (!result.principal.external) result.principal.password_id = password_id();
+    answer(std::move(result));
+  }
 };
 
 class IssuerCompletion final : public CompletionBase<plugin::TokenCompletion> {
@@ -258,7 +269,8 @@ class Backend final : public HostAuthBackend {
     ChainRequest request;
     request.call = [principal](const AuthPlugin& entry, const Reply& reply) {
       const PrincipalView who(principal);
-      reply.call_with<IssuerCompletion>([&](plugin::TokenCompletion* completion) {
+      reply.call_with<IssuerCompletion>([&](IssuerCompletion* completion) {
+        completion->set_password_id(principal.password_id);
         entry.query<plugin::TokenIssuer>()->issue_token(who.info(), completion);
       });
     };
@@ -270,6 +282,8 @@ class Backend final : public HostAuthBackend {
     };
     ask(&token_issuers_, 0, std::move(request));
   }
+
+  bool authorizes() const override { return !authorizers_.empty(); }
 
   Status authorize(const Principal& principal, std::string_view method_path,
                    std::span<const KeyAccess> keys) override {

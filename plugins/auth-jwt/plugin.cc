@@ -17,6 +17,7 @@ using plugin::Status;
 // etcd reads "username" as one of its own users, so an external user's name has another claim.
 constexpr char kUser[] = "username";
 constexpr char kExternalUser[] = "external_username";
+constexpr char kPasswordId[] = "password_id";
 
 Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
 ByteView view_of(const json_t* string) { return {json_string_value(string), json_string_length(string)}; }
@@ -96,6 +97,11 @@ std::optional<uint64_t> number_of(const json_t* claim) {
   return static_cast<uint64_t>(std::min(json_number_value(claim), 1e19));
 }
 
+// Null under a host that does not offer it.
+plugin::PasswordBinding* binding_of(plugin::Object* completion) {
+  return static_cast<plugin::PasswordBinding*>(completion->query(plugin::PasswordBinding::kId));
+}
+
 class JwtPlugin final : public plugin::Counted<plugin::Object>,
                         public plugin::AuthSetup,
                         public plugin::TokenVerifier,
@@ -120,7 +126,7 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
       if (status.ok()) status = signer_.set_keys(private_file, public_file);
       plugin::PrincipalInfo trial;  // a key that cannot sign ends the start, not the first login
       trial.name = {"trial", 5};
-      return status.ok() && signer_.can_sign() ? issue(trial, &token) : status;
+      return status.ok() && signer_.can_sign() ? issue(trial, 0, &token) : status;
     });
   }
 
@@ -132,7 +138,9 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
   void issue_token(const plugin::PrincipalInfo& principal,
                    plugin::TokenCompletion* completion) noexcept override {
     std::string token;
-    const Status status = plugin::guarded([&] { return issue(principal, &token); });
+    plugin::PasswordBinding* binding = binding_of(completion);
+    const uint64_t password_id = binding == nullptr ? 0 : binding->password_id();
+    const Status status = plugin::guarded([&] { return issue(principal, password_id, &token); });
     if (status.ok())
       completion->issue({token.data(), token.size()});
     else
@@ -157,7 +165,7 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
     return {};
   }
 
-  Status issue(const plugin::PrincipalInfo& principal, std::string* token) const {
+  Status issue(const plugin::PrincipalInfo& principal, uint64_t password_id, std::string* token) const {
     if (!signer_.can_sign())
       return Status(Code::kNotFound,
                     "token signing attempted with verify-only key; log in at a member with priv-key");
@@ -166,6 +174,9 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
                                 static_cast<json_int_t>(principal.auth_revision), "exp",
                                 static_cast<json_int_t>(now_s() + options_.ttl_s)));
     bool ok = claims != nullptr;
+    if (ok && password_id != 0)
+      ok = json_object_set_new(claims.get(), kPasswordId,
+                               json_integer(static_cast<json_int_t>(password_id))) == 0;
     if (ok && principal.external != 0) {
       const Json groups(json_array());
       for (const ByteView group : principal.groups)
@@ -206,6 +217,8 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
     const json_t* listed = info.external != 0 ? json_object_get(claims.get(), "groups") : nullptr;
     for (size_t i = 0; i < json_array_size(listed); ++i) groups.push_back(view_of(json_array_get(listed, i)));
     info.groups = {groups.data(), groups.size()};
+    if (plugin::PasswordBinding* binding = binding_of(completion))
+      binding->set_password_id(number_of(json_object_get(claims.get(), kPasswordId)).value_or(0));
     completion->accept(info);
     return {};
   }

@@ -20,6 +20,10 @@ inline constexpr char kAnonymous[] = "etcdserver: user name is empty";
 inline constexpr char kBadToken[] = "etcdserver: invalid auth token";
 inline constexpr char kBadLogin[] = "etcdserver: authentication failed, invalid user ID or password";
 
+inline bool has(const std::string& text, std::string_view part) {
+  return text.find(part) != std::string::npos;
+}
+
 class AuthTest : public testing::Test {
  protected:
   void start() {
@@ -113,6 +117,55 @@ class AuthTest : public testing::Test {
   void lease_with_key(int64_t id, std::string_view key, int64_t ttl = 3600) {
     EXPECT_EQ(as(root, Id::kLeaseGrant, api::LeaseGrantRequest{.TTL = ttl, .ID = id}), "");
     EXPECT_EQ(put(root, key, id), "");
+  }
+
+  void set_root_role(std::string_view user, bool granted) {
+    EXPECT_EQ(
+        granted
+            ? as(root, Id::kAuthUserGrantRole, api::AuthUserGrantRoleRequest{.user = user, .role = "root"})
+            : as(root, Id::kAuthUserRevokeRole, api::AuthUserRevokeRoleRequest{.name = user, .role = "root"}),
+        "");
+  }
+  void change_password(std::string_view name) {
+    const std::string password = password_of(name);
+    EXPECT_EQ(as(root, Id::kAuthUserChangePassword,
+                 api::AuthUserChangePasswordRequest{.name = name, .password = password}),
+              "");
+  }
+
+  // ---- Members with stale state. Each leaves `member` at the leader.
+  size_t a_follower() { return (rig.leader() + 1) % 3; }
+  // The member catches up, and then hears nothing from the leader for less than an election timeout.
+  void delay(size_t i) {
+    member = rig.leader();
+    EXPECT_TRUE(wait([&] { return replica(i).store->applied() == replica(member).store->applied(); }));
+    const std::string from = rig.member(member).name, to = rig.member(i).name;
+    rig.net.block(from, to);
+    rig.client_machine().at(rig.client_machine().clock().monotonic_ns() + kSecond / 4,
+                            [this, from, to] { rig.net.unblock(from, to); });
+  }
+  // The member applies nothing more.
+  void fill_disk(size_t i) {
+    member = rig.leader();
+    rig.member(i).files->set_part_quota("/wal/", rig.member(i).files->used("/wal/"));
+    const std::string large(30'000, 'x');
+    for (int n = 0; n < 200 && !replica(i).must_proxy(); ++n)
+      ASSERT_EQ(as(root, Id::kKVPut, api::PutRequest{.key = "fill", .value = large}), "");
+    ASSERT_TRUE(replica(i).must_proxy());
+  }
+  // The fourth member.
+  void add_member(bool is_learner) {
+    rig.time.run_for(6 * kSecond);  // a change of members needs connections that have lasted
+    ClusterRig::Member& fresh = rig.add_machine();
+    std::string_view url = fresh.peer_url;
+    ASSERT_EQ(as(root, Id::kClusterMemberAdd,
+                 api::MemberAddRequest{.peerURLs = {&url, 1}, .isLearner = is_learner}),
+              "");
+    fresh.options.join_existing = true;
+    fresh.options.initial_cluster = rig.member(0).options.initial_cluster;
+    fresh.options.initial_cluster.push_back({fresh.name, {fresh.peer_url}});
+    ASSERT_TRUE(rig.start(3).ok());
+    ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
   }
 
   ClusterRig rig{{.seed = 7}};

@@ -4,8 +4,6 @@
 namespace quorate::test {
 namespace {
 
-bool has(const std::string& text, std::string_view part) { return text.find(part) != std::string::npos; }
-
 TEST_F(AuthTest, EveryMemberAcceptsANewTokenAndANewGrantAtOnce) {
   start_secured();
   const size_t leader = rig.leader(), follower = (leader + 1) % 3;
@@ -143,12 +141,7 @@ TEST_F(AuthTest, AProxiedCallKeepsItsCaller) {
   grant("user", Type::kReadWrite, "a");
   const size_t leader = rig.leader(), full = (leader + 1) % 3;
   rig.member(leader).auth->keeps_records = true;
-  rig.member(full).files->set_part_quota("/wal/", rig.member(full).files->used("/wal/"));
-  const std::string large(30'000, 'x');
-  member = leader;
-  for (int i = 0; i < 200 && !replica(full).must_proxy(); ++i)
-    ASSERT_EQ(as(root, Id::kKVPut, api::PutRequest{.key = "fill", .value = large}), "");
-  ASSERT_TRUE(replica(full).must_proxy());
+  fill_disk(full);
   member = full;
   EXPECT_EQ(put(user, "a"), "");
   const std::string record = rig.member(leader).auth->records.back();
@@ -167,15 +160,7 @@ TEST_F(AuthTest, UsersAndRolesSurviveARestartAndReachANewMemberBySnapshot) {
   (void)get("", "a");  // on the connection to the earlier process
   EXPECT_EQ(get(old_token, "a"), kBadToken);
   root = login("root");
-
-  ClusterRig::Member& fresh = rig.add_machine();
-  std::string_view url = fresh.peer_url;
-  ASSERT_EQ(as(root, Id::kClusterMemberAdd, api::MemberAddRequest{.peerURLs = {&url, 1}}), "");
-  fresh.options.join_existing = true;
-  fresh.options.initial_cluster = rig.member(0).options.initial_cluster;
-  fresh.options.initial_cluster.push_back({fresh.name, {fresh.peer_url}});
-  ASSERT_TRUE(rig.start(3).ok());
-  ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+  add_member(false);
   EXPECT_TRUE(has(rig.logs(), "a snapshot has arrived"));
   for (member = 0; member < 4; ++member) {
     const std::string user = login("user");
@@ -206,7 +191,6 @@ TEST_F(AuthTest, ChangesWaitUntilEveryMemberIsUpgraded) {
   };
   const auto add_role = [&] { return as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}); };
   ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
-  EXPECT_TRUE(has(add_role(), "has not been reached")) << last->text;
   start_as_release();
   ASSERT_TRUE(rig.run_until_ready());
   rig.time.run_for(2 * kSecond);
@@ -225,7 +209,24 @@ TEST_F(AuthTest, ChangesWaitUntilEveryMemberIsUpgraded) {
   EXPECT_TRUE(has(rig.logs(), "upgrade the member that runs an older release"));
 }
 
-// ---- Plugins and the audit log
+TEST_F(AuthTest, ChangesDoNotWaitForAMemberThatHasNeverRun) {
+  ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
+  EXPECT_EQ(as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}), "");
+  rig.time.run_for(kSecond);
+  ASSERT_TRUE(rig.start(2).ok());
+  replica(2).newest_protocol = 1;
+  EXPECT_FALSE(rig.run_until_ready()) << "an older release would skip the entry";
+}
+
+TEST_F(AuthTest, ChangesWaitForAMemberThatMayRunAnOlderRelease) {
+  start();
+  for (size_t i = 0; i < 3; ++i) rig.kill(i);
+  ASSERT_TRUE(rig.start(0).ok() && rig.start(1).ok() && rig.run_until_ready());
+  EXPECT_TRUE(has(as("", Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "role"}), "has not been reached"))
+      << last->text;
+}
+
+// ---- Plugins
 
 TEST_F(AuthTest, AnExternalUserHasTheRolesOfItsGroupsAndNoOthers) {
   start_secured();
@@ -266,26 +267,32 @@ TEST_F(AuthTest, APluginCanDenyButNotAllow) {
   EXPECT_EQ(put(user, "a"), kDenied);
 }
 
-TEST_F(AuthTest, TheAuditLogHasKeysAndDecisionsButNoValues) {
+TEST_F(AuthTest, APluginSeesTheKeysOfALeaseAndOfASnapshot) {
   start_secured();
-  const std::string user = user_with_role("user");
-  FakeAuth& backend = *rig.member(0).auth;
-  backend.keeps_records = true;
-  EXPECT_EQ(put(root, "a\"\n"), "");
-  EXPECT_EQ(get(user, "a", "b"), kDenied);
-  ASSERT_EQ(backend.records.size(), 2u);
-  EXPECT_TRUE(backend.records[0].starts_with(R"({"user":"root","auth":"token","remote":")"))
-      << backend.records[0];
-  EXPECT_TRUE(backend.records[0].ends_with(
-      R"("method":"/etcdserverpb.KV/Put","allowed":true,"keys":[{"key":"a\"\n","access":"write"}]})"))
-      << backend.records[0];
-  EXPECT_TRUE(backend.records[1].ends_with(R"("allowed":false,"error":"etcdserver: permission denied",)"
-                                           R"("keys":[{"key":"a","range-end":"b","access":"read"}]})"))
-      << backend.records[1];
-  grant("user", Type::kReadWrite, "a");
-  EXPECT_TRUE(backend.records.back().ends_with(R"("target-role":"user","keys":[{"key":"a","access":"read"},)"
-                                               R"({"key":"a","access":"write"}]})"))
-      << backend.records.back();
+  const std::string bob = user_with_role("bob");
+  grant("bob", Type::kReadWrite, "a", "z");
+  const size_t follower = a_follower();
+  for (size_t i = 0; i < 3; ++i) {
+    rig.member(i).auth->denies = [](std::string_view method, std::span<const KeyAccess> keys) {
+      return !method.ends_with("/Put") && std::any_of(keys.begin(), keys.end(), [](const KeyAccess& k) {
+        return api::Interval::of(k.key, k.range_end).contains("frozen");
+      });
+    };
+  }
+  int64_t lease = 0;
+  for (const size_t called : {rig.leader(), follower}) {
+    for (const Id method : {Id::kLeaseRevoke, Id::kLeaseKeepAlive}) {
+      delay(follower);
+      lease_with_key(++lease, "frozen");
+      member = called;
+      EXPECT_EQ(as(bob, method, api::LeaseRevokeRequest{.ID = lease}), kDenied) << "both have only an ID";
+      EXPECT_TRUE(replica(rig.leader()).store->get("frozen"));
+      rig.time.run_for(kSecond);
+    }
+  }
+  lease_with_key(100, "other");
+  EXPECT_EQ(as(bob, Id::kLeaseRevoke, api::LeaseRevokeRequest{.ID = 100}), "");
+  EXPECT_EQ(as(root, Id::kMaintenanceSnapshot, api::SnapshotRequest()), kDenied);
 }
 
 }  // namespace

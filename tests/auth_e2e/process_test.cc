@@ -263,6 +263,19 @@ TEST(JwtServer, ATokenOutlivesARestartButNotAnAuthChange) {
   EXPECT_EQ(member.put("/team/k", ann), "etcdserver: revision of auth store is old");
 }
 
+// Two clusters with the same key stand for the histories before and after a restore: their revisions are
+// equal.
+TEST(JwtServer, ATokenIsBoundToThePasswordOfItsLogin) {
+  const TempDir dir;
+  const std::string flag = jwt_flag("EdDSA", write_jwt_keys("EdDSA", dir / "k"));
+  Member before({flag}), after({flag});
+  before.start_with_users();
+  after.start_with_users();
+  const std::string ann = before.login("ann");
+  EXPECT_EQ(before.put("/team/k", ann), "ok");
+  EXPECT_EQ(after.put("/team/k", ann), kInvalidToken);
+}
+
 TEST(AuthFlags, AFileThatCannotBeOpenedEndsTheStartAndTheCheck) {
   const std::pair<std::string, std::string> kCases[] = {
       {"--auth-token=jwt,sign-method=RS256,priv-key=/absent/k", "--auth-token: auth-jwt: priv-key: "},

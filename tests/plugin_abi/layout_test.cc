@@ -228,6 +228,9 @@ std::vector<Layout> auth_layouts() {
       {LAYOUT(TokenVerifier), {}, {SLOT(TokenVerifier, verify_token)}},
       {LAYOUT(TokenCompletion), {}, {SLOT(TokenCompletion, issue), SLOT(TokenCompletion, reject)}},
       {LAYOUT(TokenIssuer), {}, {SLOT(TokenIssuer, issue_token)}},
+      {LAYOUT(PasswordBinding),
+       {},
+       {SLOT(PasswordBinding, password_id), SLOT(PasswordBinding, set_password_id)}},
       {LAYOUT(KeyUse), {FIELD(KeyUse, key), FIELD(KeyUse, range_end), FIELD(KeyUse, write)}, {}},
       {LAYOUT(Authorizer), {}, {SLOT(Authorizer, authorize)}},
   };

@@ -49,6 +49,7 @@ class FakeAuth final : public AuthBackend {
   void verify_token(std::string_view token, PrincipalDone done) override {
     look_up(tokens, std::string(token), std::move(done));
   }
+  bool authorizes() const override { return static_cast<bool>(denies); }
   plugin::Status authorize(const Principal&, std::string_view method,
                            std::span<const KeyAccess> keys) override {
     return plugin::Status(denies && denies(method, keys) ? plugin::Code::kInvalid : plugin::Code::kOk);

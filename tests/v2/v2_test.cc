@@ -154,8 +154,9 @@ class V2Cluster : public AuthTest {
   std::string set(size_t i, const std::string& path) {
     const auto result = std::make_shared<std::optional<std::string>>();
     server::OwnCall::start(
-        static_cast<server::Server&>(*rig.member(i).node).context(), {server::Caller::Origin::kProxied},
-        api::MethodId::kV2Write, v2::to_buffer(v2::encode(v2::Request{.action = Action::kSet, .path = path})),
+        static_cast<server::Server&>(*rig.member(i).node).context(),
+        server::Caller(server::Caller::Origin::kProxied), api::MethodId::kV2Write,
+        v2::to_buffer(v2::encode(v2::Request{.action = Action::kSet, .path = path})),
         {[](const plugin::Buffer&) {}, [result](const api::RpcError& error) { *result = error.text; }}, {});
     rig.time.run_until([&] { return result->has_value(); }, 20 * kSecondNs);
     return result->value_or("no response");

@@ -23,9 +23,11 @@ struct Principal {
   // plugin, and has exactly the roles that `groups` names.
   bool external = false;
   std::vector<std::string> groups;
-  // Of a token: the auth revision at which it was issued. An older one than the cluster's is refused with
-  // "revision of auth store is old". 0: not checked.
+  // Of a token: the auth revision at which it was issued. It is refused at any other. 0: not checked.
   uint64_t auth_revision = 0;
+  // Of a cluster user's token: identifies the password of the login. It is refused once the user has another,
+  // or is deleted. 0: not checked.
+  uint64_t password_id = 0;
 };
 
 // The keys [key, range_end) that a request reads or writes, with etcd's conventions for range_end.
@@ -33,6 +35,7 @@ struct KeyAccess {
   std::string_view key;
   std::string_view range_end;
   bool write = false;
+  bool deletes = false;  // for the audit log
 };
 
 // The defaults are those of a host without auth plugins and without an audit log.
@@ -54,7 +57,7 @@ class AuthBackend {
   virtual void check_password(std::string_view password, std::string_view hash,
                               UniqueFunction<void(const plugin::Status&)> done) = 0;
 
-  // ---- Plugins. Each asynchronous method is called only if the predicate before it is true.
+  // ---- Plugins. A method that has a predicate before it is called only if that is true.
   // Names the client of a connection that brings no token. not_found: the certificate's name is used, if any.
   virtual plugin::Status identify(const plugin::ConnectionInfo& /*connection*/, Principal* /*out*/) {
     return plugin::Status(plugin::Code::kNotFound);
@@ -63,13 +66,14 @@ class AuthBackend {
   virtual bool verifies_passwords() const { return false; }
   virtual void verify_password(std::string_view /*name*/, std::string_view /*password*/,
                                PrincipalDone /*done*/) {}
-  // For tokens that are not core's own. Called once for each call that brings one, so it should cache.
+  // For tokens that are not core's own. Called for each request that brings one, so it should cache.
   virtual bool verifies_tokens() const { return false; }
   virtual void verify_token(std::string_view /*token*/, PrincipalDone /*done*/) {}
   // Makes the token after a successful login, in place of a simple token.
   virtual bool issues_tokens() const { return false; }
   virtual void issue_token(const Principal& /*principal*/, TextDone /*done*/) {}
   // Asked about each request that core would allow, while authentication is enabled. Any error denies it.
+  virtual bool authorizes() const { return false; }
   virtual plugin::Status authorize(const Principal& /*principal*/, std::string_view /*method_path*/,
                                    std::span<const KeyAccess> /*keys*/) {
     return {};

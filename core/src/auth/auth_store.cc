@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "auth/identity.h"
 #include "wire/base64.h"
 #include "wire/codec.h"
 
@@ -13,7 +14,6 @@ using api::Error;
 
 // Each change of a role writes all of its permissions again.
 constexpr size_t kMaxRoleBytes = 4u << 20;
-constexpr size_t kMaxCachedGrants = 4096;
 
 std::string record_key(std::string_view prefix, std::string_view name) {
   return std::string(prefix).append(name);
@@ -28,20 +28,20 @@ void save(std::string_view name, const User& user, const AuthStore::WriteRecord&
 }
 
 void save(std::string_view name, const Role& role, const AuthStore::WriteRecord& write) {
-  wire::Arena arena;
-  api::Role record{.name = name};
-  for (const Permission& p : role.permissions)
-    record.keyPermission.push_back(
-        arena, api::Permission{.permType = p.type, .key = p.key, .range_end = p.range_end});
-  write(record_key(kRoleRecord, name), wire::encode_to_string(record));
+  write(record_key(kRoleRecord, name), role.record());
+}
+
+void set_hash(std::string_view hash, User* user) {
+  user->password_hash = hash;
+  user->password_id = password_id_of(hash);
 }
 
 // etcd carries a hash in base64.
-bool decode_hash(std::string_view text, std::string* hash) {
+bool decode_hash(std::string_view text, User* user) {
   wire::Arena arena;
   std::string_view bytes;
   if (!wire::decode_base64(text, arena, &bytes) || bytes.size() > kMaxNameBytes) return false;
-  *hash = bytes;
+  set_hash(bytes, user);
   return true;
 }
 
@@ -56,27 +56,16 @@ const User* AuthStore::find_user(std::string_view name) const {
   return at == users_.end() ? nullptr : &at->second;
 }
 
-const Grants& AuthStore::grants_of(const std::vector<std::string>& roles) const {
-  if (const auto cached = grants_.find(roles); cached != grants_.end()) return cached->second;
-  if (grants_.size() >= kMaxCachedGrants) grants_.clear();
-  Grants& grants = grants_[roles];
+Grants AuthStore::grants_of(const std::vector<std::string>& roles) const {
+  if (std::find(roles.begin(), roles.end(), kRoot) != roles.end()) return {.root = true};
+  Grants grants;
   for (const std::string& name : roles) {
-    grants.root = grants.root || name == kRoot;
     const auto role = roles_.find(name);
     if (role == roles_.end()) continue;
-    for (const Permission& p : role->second.permissions) {
-      using Type = api::Permission::Type;
-      const api::Interval keys = api::Interval::of(p.key, p.range_end);
-      if (p.type == Type::kRead || p.type == Type::kReadWrite) grants.read.add(keys);
-      if (p.type == Type::kWrite || p.type == Type::kReadWrite) grants.write.add(keys);
-    }
+    grants.read.add(role->second.keys().read);
+    grants.write.add(role->second.keys().write);
   }
   return grants;
-}
-
-void AuthStore::invalidate() {
-  ++generation_;
-  grants_.clear();
 }
 
 void AuthStore::clear() {
@@ -84,11 +73,11 @@ void AuthStore::clear() {
   revision_ = 1;
   users_.clear();
   roles_.clear();
-  invalidate();
+  ++generation_;
 }
 
 bool AuthStore::restore(std::string_view key, std::string_view value) {
-  invalidate();
+  ++generation_;
   wire::Arena arena;
   if (key == kEnabledRecord) {
     enabled_ = true;
@@ -99,16 +88,16 @@ bool AuthStore::restore(std::string_view key, std::string_view value) {
     api::User record;
     if (wire::decode(&record, value, arena) != wire::DecodeError::kNone) return false;
     User& user = users_[std::string(key.substr(kUserRecord.size()))];
-    user.password_hash = record.password;
+    set_hash(record.password, &user);
     user.no_password = record.options != nullptr && record.options->no_password;
     user.roles.assign(record.roles.begin(), record.roles.end());
     std::sort(user.roles.begin(), user.roles.end());
   } else if (key.starts_with(kRoleRecord)) {
     api::Role record;
     if (wire::decode(&record, value, arena) != wire::DecodeError::kNone) return false;
-    Role& role = roles_[std::string(key.substr(kRoleRecord.size()))];
-    for (const api::Permission& p : record.keyPermission)
-      role.permissions.push_back({p.permType, std::string(p.key), std::string(p.range_end)});
+    const std::string_view name = key.substr(kRoleRecord.size());
+    Role& role = roles_.try_emplace(std::string(name), name).first->second;
+    for (const api::Permission& permission : record.keyPermission) role.append(permission);
   }
   return true;
 }
@@ -155,7 +144,7 @@ std::optional<api::RpcError> AuthStore::apply(Change change, std::string_view re
 
 AuthStore::Result AuthStore::commit(const WriteRecord& write) {
   write(kRevisionRecord, std::to_string(++revision_));
-  invalidate();
+  ++generation_;
   return std::nullopt;
 }
 
@@ -167,7 +156,7 @@ AuthStore::Result AuthStore::enable(const WriteRecord& write) {
   if (!has_role(*root, kRoot)) return Error::kRootRoleNotExist;
   enabled_ = true;
   write(kEnabledRecord, "1");
-  invalidate();
+  ++generation_;
   return std::nullopt;
 }
 
@@ -183,8 +172,8 @@ AuthStore::Result AuthStore::change(const api::AuthUserAddRequest& request, cons
   if (request.name.size() > kMaxNameBytes) return Error::kRequestTooLarge;
   if (users_.contains(request.name)) return Error::kUserAlreadyExist;
   User user{.no_password = request.options != nullptr && request.options->no_password};
-  if (!user.no_password && !decode_hash(request.hashedPassword, &user.password_hash))
-    return Error::kInvalidAuthMgmt;
+  set_hash({}, &user);
+  if (!user.no_password && !decode_hash(request.hashedPassword, &user)) return Error::kInvalidAuthMgmt;
   save(request.name, user, write);
   users_.emplace(request.name, std::move(user));
   return commit(write);
@@ -203,7 +192,7 @@ AuthStore::Result AuthStore::change(const api::AuthUserChangePasswordRequest& re
                                     const WriteRecord& write) {
   const auto user = users_.find(request.name);
   if (user == users_.end()) return Error::kUserNotFound;
-  if (!user->second.no_password && !decode_hash(request.hashedPassword, &user->second.password_hash))
+  if (!user->second.no_password && !decode_hash(request.hashedPassword, &user->second))
     return Error::kInvalidAuthMgmt;
   save(user->first, user->second, write);
   return commit(write);
@@ -232,8 +221,9 @@ AuthStore::Result AuthStore::change(const api::AuthUserRevokeRoleRequest& reques
 AuthStore::Result AuthStore::change(const api::AuthRoleAddRequest& request, const WriteRecord& write) {
   if (request.name.empty()) return Error::kRoleEmpty;
   if (request.name.size() > kMaxNameBytes) return Error::kRequestTooLarge;
-  if (!roles_.emplace(request.name, Role()).second) return Error::kRoleAlreadyExist;
-  save(request.name, Role(), write);
+  const auto [role, is_new] = roles_.try_emplace(std::string(request.name), request.name);
+  if (!is_new) return Error::kRoleAlreadyExist;
+  save(role->first, role->second, write);
   return commit(write);
 }
 
@@ -257,21 +247,10 @@ AuthStore::Result AuthStore::change(const api::AuthRoleGrantPermissionRequest& r
     return Error::kInvalidAuthMgmt;
   const auto role = roles_.find(request.name);
   if (role == roles_.end()) return Error::kRoleNotFound;
-  std::vector<Permission>& permissions = role->second.permissions;
-  const auto same = std::find_if(permissions.begin(), permissions.end(), [&](const Permission& p) {
-    return p.key == wanted.key && p.range_end == wanted.range_end;
-  });
-  if (same != permissions.end()) {
-    same->type = wanted.permType;
-  } else {
-    size_t bytes = wanted.key.size() + wanted.range_end.size();
-    for (const Permission& p : permissions) bytes += p.key.size() + p.range_end.size();
-    if (bytes > kMaxRoleBytes) return Error::kRequestTooLarge;
-    const auto after =
-        std::upper_bound(permissions.begin(), permissions.end(), wanted.key,
-                         [](std::string_view key, const Permission& p) { return key < p.key; });
-    permissions.insert(after, {wanted.permType, std::string(wanted.key), std::string(wanted.range_end)});
-  }
+  if (role->second.key_bytes() + wanted.key.size() + wanted.range_end.size() > kMaxRoleBytes &&
+      !role->second.has(wanted.key, wanted.range_end))
+    return Error::kRequestTooLarge;
+  role->second.grant(wanted);
   save(role->first, role->second, write);
   return commit(write);
 }
@@ -280,10 +259,7 @@ AuthStore::Result AuthStore::change(const api::AuthRoleRevokePermissionRequest& 
                                     const WriteRecord& write) {
   const auto role = roles_.find(request.role);
   if (role == roles_.end()) return Error::kRoleNotFound;
-  const auto matches = [&](const Permission& p) {
-    return p.key == request.key && p.range_end == request.range_end;
-  };
-  if (std::erase_if(role->second.permissions, matches) == 0) return Error::kPermissionNotGranted;
+  if (!role->second.revoke(request.key, request.range_end)) return Error::kPermissionNotGranted;
   save(role->first, role->second, write);
   return commit(write);
 }

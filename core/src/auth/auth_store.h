@@ -14,7 +14,7 @@
 
 #include "api/errors.h"
 #include "api/messages.h"
-#include "auth/key_set.h"
+#include "auth/role.h"
 
 namespace quorate::auth {
 
@@ -28,27 +28,18 @@ inline constexpr std::string_view kRoleRecord = "auth/role/";         // + name:
 inline constexpr std::string_view kRoot = "root";  // the user, and the role that may do everything
 inline constexpr size_t kMaxNameBytes = 1024;      // of a user or a role
 
-struct Permission {
-  api::Permission::Type type = api::Permission::Type::kRead;
-  std::string key;
-  std::string range_end;
-};
-
 struct User {
   std::string password_hash;  // bcrypt
+  uint64_t password_id = 0;   // password_id_of() that
   bool no_password = false;
   std::vector<std::string> roles;  // sorted
-};
-
-struct Role {
-  std::vector<Permission> permissions;  // sorted by key
 };
 
 // The union of what some roles allow.
 struct Grants {
   bool root = false;
-  KeySet read;
-  KeySet write;
+  KeySetUnion read;
+  KeySetUnion write;
 };
 
 // The kinds of change. The numbers are in the log; each is followed by etcd's request of that name.
@@ -81,9 +72,8 @@ class AuthStore {
   const Roles& roles() const { return roles_; }
   const User* find_user(std::string_view name) const;
 
-  // What these roles allow. Unknown roles allow nothing. The reference is valid until the next call of any
-  // method.
-  const Grants& grants_of(const std::vector<std::string>& roles) const;
+  // What these roles allow, valid until the next change. Unknown roles allow nothing.
+  Grants grants_of(const std::vector<std::string>& roles) const;
 
   // Applies a change. After an error nothing has changed.
   std::optional<api::RpcError> apply(Change change, std::string_view request, const WriteRecord& write);
@@ -108,14 +98,12 @@ class AuthStore {
   template <typename Request>
   std::optional<api::RpcError> decode_and_change(std::string_view bytes, const WriteRecord& write);
   Result commit(const WriteRecord& write);
-  void invalidate();
 
   bool enabled_ = false;
   uint64_t revision_ = 1;
   uint64_t generation_ = 0;
   Users users_;
   Roles roles_;
-  mutable std::map<std::vector<std::string>, Grants> grants_;  // a cache
 };
 
 }  // namespace quorate::auth

@@ -28,16 +28,26 @@ const KeySet::End* KeySet::end_at(std::string_view key) const {
   return !end || key < *end ? &end : nullptr;
 }
 
-bool KeySet::covers(const api::Interval& interval) const {
-  if (interval.empty()) return true;
-  const End* end = end_at(interval.begin());
-  if (end == nullptr) return false;
-  return interval.is_point() || !*end || (interval.has_end() && interval.end() <= **end);
+const KeySet::End* KeySetUnion::end_at(std::string_view key) const {
+  for (const KeySet* set : sets_) {
+    if (const KeySet::End* end = set->end_at(key)) return end;
+  }
+  return nullptr;
 }
 
-bool KeySet::covers(const std::set<std::string, std::less<>>& keys) const {
+bool KeySetUnion::covers(const api::Interval& interval) const {
+  if (interval.empty()) return true;
+  for (std::string_view key = interval.begin();;) {
+    const KeySet::End* end = end_at(key);
+    if (end == nullptr) return false;
+    if (interval.is_point() || !*end || (interval.has_end() && interval.end() <= **end)) return true;
+    key = **end;
+  }
+}
+
+bool KeySetUnion::covers(const std::set<std::string, std::less<>>& keys) const {
   for (auto key = keys.begin(); key != keys.end();) {
-    const End* end = end_at(*key);
+    const KeySet::End* end = end_at(*key);
     if (end == nullptr) return false;
     if (!*end) break;
     key = keys.lower_bound(**end);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 
 #include "v2/request.h"
 
@@ -20,7 +21,7 @@ void add(const api::PutRequest& r, Access* out) {
 }
 
 void add(const api::DeleteRangeRequest& r, Access* out) {
-  out->keys.push_back({r.key, r.range_end, true});
+  out->keys.push_back({.key = r.key, .range_end = r.range_end, .write = true, .deletes = true});
   if (r.prev_kv) out->keys.push_back({r.key, r.range_end, false});
 }
 
@@ -110,6 +111,12 @@ wire::DecodeError by(std::string_view bytes, wire::Arena& arena, Access* out) {
   return error;
 }
 
+wire::DecodeError reads_all_keys(std::string_view, wire::Arena&, Access* out) {
+  constexpr std::string_view kAll("\0", 1);
+  out->keys.push_back({kAll, kAll, false});
+  return wire::DecodeError::kNone;
+}
+
 // A path is checked as a key, and what lies below it as a prefix. A write returns the previous node, so it
 // reads, too, unless it is unconditional and omits the nodes.
 wire::DecodeError by_v2(std::string_view bytes, wire::Arena& arena, Access* out) {
@@ -163,7 +170,7 @@ constexpr Policy kPolicies[] = {
     {Id::kMaintenanceDefragment, Level::kRoot},
     {Id::kMaintenanceHash, Level::kRoot},
     {Id::kMaintenanceHashKV, Level::kRoot},
-    {Id::kMaintenanceSnapshot, Level::kRoot},
+    {Id::kMaintenanceSnapshot, Level::kRoot, reads_all_keys},
     {Id::kMaintenanceMoveLeader, Level::kRoot},
     {Id::kMaintenanceDowngrade, Level::kRoot},
     {Id::kAuthEnable, Level::kRoot},
@@ -207,7 +214,7 @@ constexpr bool lists_every_method() {
 }
 static_assert(lists_every_method(), "every method needs a policy, in the order of MethodId");
 
-bool covers_lease(const KeySet& granted, const lease::Lessor& lessor, int64_t id) {
+bool covers_lease(const KeySetUnion& granted, const lease::Lessor& lessor, int64_t id) {
   const lease::Lessor::Keys* keys = lessor.keys(id);
   return keys == nullptr || granted.covers(*keys);
 }
@@ -222,6 +229,25 @@ wire::DecodeError expand(Id method, std::string_view request, wire::Arena& arena
   return policy.expand == nullptr ? wire::DecodeError::kNone : policy.expand(request, arena, out);
 }
 
+std::string system_identity(const AuthStore& store) {
+  return store.enabled() ? encode_identity({.system = true}) : "";
+}
+
+bool has_current_password(const AuthStore& store, const Principal& principal) {
+  if (principal.password_id == 0) return true;
+  const User* user = store.find_user(principal.name);
+  return user != nullptr && user->password_id == principal.password_id;
+}
+
+void add_lease_keys(const lease::Lessor& lessor, Access* access) {
+  std::set<int64_t> seen;  // a transaction may name one lease many times
+  for (const Access::Lease& lease : access->leases) {
+    const lease::Lessor::Keys* keys = lessor.keys(lease.id);
+    if (keys == nullptr || !seen.insert(lease.id).second) continue;
+    for (const std::string& key : *keys) access->keys.push_back({key, {}, lease.write});
+  }
+}
+
 std::optional<Error> check(const AuthStore& store, const lease::Lessor& lessor, const Identity* identity,
                            const Access& access) {
   if (access.level == Level::kPublic) return std::nullopt;
@@ -234,7 +260,7 @@ std::optional<Error> check(const AuthStore& store, const lease::Lessor& lessor, 
   const std::vector<std::string>& roles = principal.external ? principal.groups
                                           : user != nullptr  ? user->roles
                                                              : kNoRoles;
-  const Grants& grants = store.grants_of(roles);
+  const Grants grants = store.grants_of(roles);
   if (grants.root) return std::nullopt;
 
   if (access.level == Level::kRoot) {

@@ -45,6 +45,17 @@ struct Access {
 // For a stream, `request` is one of its messages. A request that does not decode must be refused.
 wire::DecodeError expand(api::MethodId method, std::string_view request, wire::Arena& arena, Access* out);
 
+// Adds the keys that are attached to its leases to `access->keys`. They are valid until the next entry is
+// applied.
+void add_lease_keys(const lease::Lessor& lessor, Access* access);
+
+// The identity in the entries that a member proposes for no client. If authentication is enabled before such
+// an entry is checked, it fails, and must be proposed again.
+std::string system_identity(const AuthStore& store);
+
+// False: the principal's token belongs to a password that was changed since, or to a user that was deleted.
+bool has_current_password(const AuthStore& store, const Principal& principal);
+
 // Why the access is denied, if it is. `identity` is null for an anonymous caller. REQUIRES: store.enabled().
 std::optional<api::Error> check(const AuthStore& store, const lease::Lessor& lessor, const Identity* identity,
                                 const Access& access);

@@ -1,52 +1,48 @@
-// Identities as bytes, simple tokens, and the login limit.
+// Identities as bytes, and simple tokens.
 #include "auth/tokens.h"
 
 #include <algorithm>
-#include <boost/uuid/detail/sha1.hpp>
 #include <charconv>
 
+#include "auth/digest.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
 namespace quorate::auth {
 namespace {
 
-enum IdentityField : uint32_t { kFlags = 1, kName = 2, kGroup = 3, kPasswordHash = 4 };
+enum IdentityField : uint32_t { kFlags = 1, kName = 2, kGroup = 3, kPasswordHash = 4, kPasswordId = 5 };
 enum IdentityFlag : uint64_t { kPresent = 1, kExternal = 2, kSystem = 4, kHasHash = 8 };
 
 constexpr size_t kTokenLetters = 24;  // 136 bits
-constexpr size_t kDigestBytes = 20;
 
-// Only resistance to preimages matters here: the digest keeps the token out of the log, and look-up times say
-// nothing about it.
-std::string digest_of(std::string_view token) {
-  boost::uuids::detail::sha1 sha1;
-  sha1.process_bytes(token.data(), token.size());
-  boost::uuids::detail::sha1::digest_type words;
-  sha1.get_digest(words);
-  static_assert(sizeof words == kDigestBytes && sizeof words[0] == 4);
-  std::string digest;
-  for (const uint32_t word : words) {
-    for (int shift = 24; shift >= 0; shift -= 8) digest += static_cast<char>(word >> shift);
-  }
-  return digest;
-}
-
-}  // namespace
-
-std::string encode_identity(const Identity& identity, bool with_hash) {
-  with_hash = with_hash && identity.password_hash;
+// `password_hash` may be null.
+std::string encode(const Identity& identity, const std::string* password_hash) {
   uint64_t flags = kPresent;
   if (identity.principal.external) flags |= kExternal;
   if (identity.system) flags |= kSystem;
-  if (with_hash) flags |= kHasHash;
+  if (password_hash != nullptr) flags |= kHasHash;
   wire::Writer out;
   out.varint_field(kFlags, flags);
   out.bytes_field(kName, identity.principal.name);
   for (const std::string& group : identity.principal.groups) out.message_field(kGroup, group);
-  if (with_hash) out.bytes_field(kPasswordHash, *identity.password_hash);
+  if (password_hash != nullptr) {
+    out.bytes_field(kPasswordHash, *password_hash);
+  } else {
+    out.varint_field(kPasswordId, identity.principal.password_id);
+  }
   return std::string(out.view());
 }
+
+}  // namespace
+
+uint64_t password_id_of(std::string_view password_hash) {
+  uint64_t id = 0;
+  for (const char byte : digest_of(password_hash).substr(0, 6)) id = id << 8 | static_cast<uint8_t>(byte);
+  return std::max<uint64_t>(id, 1);
+}
+
+std::string encode_identity(const Identity& identity) { return encode(identity, nullptr); }
 
 bool decode_identity(std::string_view bytes, Identity* out) {
   uint64_t flags = 0;
@@ -54,6 +50,7 @@ bool decode_identity(std::string_view bytes, Identity* out) {
   wire::FieldReader fields(bytes);
   while (fields.next()) {
     if (fields.number() == kFlags && fields.is_varint()) flags = fields.varint();
+    if (fields.number() == kPasswordId && fields.is_varint()) out->principal.password_id = fields.varint();
     if (!fields.is_bytes()) continue;
     if (fields.number() == kName) out->principal.name = fields.bytes();
     if (fields.number() == kGroup) out->principal.groups.emplace_back(fields.bytes());
@@ -61,7 +58,7 @@ bool decode_identity(std::string_view bytes, Identity* out) {
   }
   out->principal.external = (flags & kExternal) != 0;
   out->system = (flags & kSystem) != 0;
-  if ((flags & kHasHash) != 0) out->password_hash = hash;
+  if ((flags & kHasHash) != 0) out->principal.password_id = password_id_of(hash);
   return fields.ok() && (flags & kPresent) != 0;
 }
 
@@ -82,8 +79,9 @@ std::optional<Index> index_of_token(std::string_view token) {
   return parsed.ec == std::errc() && parsed.ptr == end ? std::optional(index) : std::nullopt;
 }
 
-std::string encode_login(std::string_view token, const Identity& identity) {
-  return digest_of(token) + encode_identity(identity, true);
+std::string encode_login(std::string_view token, const Principal& principal,
+                         const std::string& password_hash) {
+  return digest_of(token) + encode({.principal = principal}, principal.external ? nullptr : &password_hash);
 }
 
 bool decode_login(std::string_view bytes, std::string* digest, Identity* identity) {
@@ -95,9 +93,22 @@ bool decode_login(std::string_view bytes, std::string* digest, Identity* identit
 
 // ---- TokenTable
 
-void TokenTable::add(Index index, const std::string& digest, Identity identity, uint64_t now_ns) {
-  if (index <= ignored_ || by_digest_.contains(digest)) return;
-  by_age_.push_back({digest, std::make_shared<const Identity>(std::move(identity)), now_ns});
+uint64_t TokenTable::confirm_interval_ns() const {
+  constexpr uint64_t kMinNs = 500'000'000, kMaxNs = 5'000'000'000;
+  return std::clamp(ttl_ns_ / 16, kMinNs, kMaxNs);
+}
+
+void TokenTable::confirm(uint64_t at_ns) { current_at_ns_ = std::max(current_at_ns_.value_or(0), at_ns); }
+
+bool TokenTable::needs_confirmation(uint64_t now_ns) const {
+  return !current_at_ns_ || now_ns >= *current_at_ns_ + confirm_interval_ns();
+}
+
+void TokenTable::add(const std::string& digest, Identity identity, uint64_t now_ns) {
+  if (!current_at_ns_ || by_digest_.contains(digest)) return;
+  // Confirmations take some time, which must not shorten a new token's life.
+  const uint64_t since_ns = std::min(now_ns, *current_at_ns_ + 2 * confirm_interval_ns());
+  by_age_.push_back({digest, std::make_shared<const Identity>(std::move(identity)), since_ns});
   by_digest_[digest] = std::prev(by_age_.end());
   expire(now_ns);
 }
@@ -107,6 +118,7 @@ std::shared_ptr<const Identity> TokenTable::find(std::string_view token, uint64_
   const auto found = by_digest_.find(digest_of(token));
   if (found == by_digest_.end()) return nullptr;
   const auto at = found->second;
+  if (now_ns - at->since_ns > ttl_ns_) return nullptr;  // one that arrived late is not in order of age
   if (!at->identity->principal.external) {
     at->since_ns = now_ns;
     by_age_.splice(by_age_.end(), by_age_, at);
@@ -124,23 +136,6 @@ void TokenTable::expire(uint64_t now_ns) {
     by_digest_.erase(by_age_.front().digest);
     by_age_.pop_front();
   }
-}
-
-// ---- LoginLimiter
-
-bool LoginLimiter::allows(const std::string& address, uint64_t now_ns) const {
-  const auto at = forgiven_at_ns_.find(address);
-  return at == forgiven_at_ns_.end() || at->second <= now_ns + (kBurst - 1) * kIntervalNs;
-}
-
-void LoginLimiter::on_failure(const std::string& address, uint64_t now_ns) {
-  // An entry lasts at most kBurst intervals, and password checks are too slow to fill the table within that
-  // time.
-  constexpr size_t kSweepAt = 4096;
-  if (forgiven_at_ns_.size() >= kSweepAt)
-    std::erase_if(forgiven_at_ns_, [now_ns](const auto& entry) { return entry.second <= now_ns; });
-  uint64_t& at = forgiven_at_ns_[address];
-  at = std::max(at, now_ns) + kIntervalNs;
 }
 
 }  // namespace quorate::auth

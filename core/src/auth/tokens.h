@@ -1,6 +1,8 @@
-// Simple tokens, and the limit on failed logins. Both are local to a member and are lost at a restart.
+// Simple tokens. They are local to a member and are lost at a restart.
 //
-// A login goes through the log, so every member learns the token. The entry holds only its digest.
+// A login goes through the log, so every member learns the token. The entry holds only its digest, and no
+// time, since clocks may differ. A member that applies it late dates the token from when it last knew that it
+// had applied all committed entries, so that a token does not come back to life there.
 //
 // [loop]
 #pragma once
@@ -24,8 +26,9 @@ std::string make_token(Random& random, Index applied);
 // That index. None: it is no simple token.
 std::optional<Index> index_of_token(std::string_view token);
 
-// The request of an entry of kind kLogin.
-std::string encode_login(std::string_view token, const Identity& identity);
+// The request of an entry of kind kLogin. `password_hash` is ignored for an external user.
+std::string encode_login(std::string_view token, const Principal& principal,
+                         const std::string& password_hash);
 bool decode_login(std::string_view bytes, std::string* digest, Identity* identity);
 
 class TokenTable {
@@ -35,10 +38,11 @@ class TokenTable {
 
   explicit TokenTable(uint64_t ttl_ns) : ttl_ns_(ttl_ns) {}
 
-  // Logins up to this index are replayed from before the start. Their tokens may have expired, and stay
-  // invalid.
-  void ignore_through(Index index) { ignored_ = index; }
-  void add(Index index, const std::string& digest, Identity identity, uint64_t now_ns);
+  // Every entry that was committed before `at_ns` is applied. Logins before the first confirmation are of
+  // unknown age, and are ignored.
+  void confirm(uint64_t at_ns);
+  bool needs_confirmation(uint64_t now_ns) const;
+  void add(const std::string& digest, Identity identity, uint64_t now_ns);
   // Null: unknown or expired. A use extends the life of a cluster user's token. An external user's is not
   // extended, so that the plugin is asked again from time to time.
   std::shared_ptr<const Identity> find(std::string_view token, uint64_t now_ns);
@@ -50,25 +54,13 @@ class TokenTable {
     std::shared_ptr<const Identity> identity;
     uint64_t since_ns;
   };
+  uint64_t confirm_interval_ns() const;
   void expire(uint64_t now_ns);
 
   const uint64_t ttl_ns_;
-  Index ignored_;
+  std::optional<uint64_t> current_at_ns_;
   std::list<Token> by_age_;  // the oldest first
   std::map<std::string, std::list<Token>::iterator> by_digest_;
-};
-
-// Each address may fail kBurst logins at once, and one more every kIntervalNs.
-class LoginLimiter {
- public:
-  static constexpr uint64_t kBurst = 30;
-  static constexpr uint64_t kIntervalNs = 500'000'000;
-
-  bool allows(const std::string& address, uint64_t now_ns) const;
-  void on_failure(const std::string& address, uint64_t now_ns);
-
- private:
-  std::map<std::string, uint64_t> forgiven_at_ns_;  // when the address has its whole burst again
 };
 
 }  // namespace quorate::auth

@@ -20,6 +20,8 @@ inline constexpr std::string_view kProposeMethod = "/quorate.Peer/Propose";
 inline constexpr std::string_view kAskMethod = "/quorate.Peer/Ask";
 // Unary: a client's call that the caller cannot carry out (server/rpc/relay.h).
 inline constexpr std::string_view kCallMethod = "/quorate.Peer/Call";
+// Unary: whether a client's call is allowed (server/rpc/relay.h).
+inline constexpr std::string_view kAuthorizeMethod = "/quorate.Peer/Authorize";
 // Unary: the hash of a member's state at an index (server/integrity/agreement.h).
 inline constexpr std::string_view kStateHashMethod = "/quorate.Peer/StateHash";
 // Unary: what a member's engine holds of a range of revisions (server/integrity/contents_check.h).

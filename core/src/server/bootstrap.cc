@@ -266,7 +266,6 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   raft_options.pre_vote = options.pre_vote;
   replica_.runtime.random->fill(&raft_options.seed, sizeof raft_options.seed);
   const Index applied = state_lost ? log.start.index : std::max(recovered.applied, log.base.index);
-  replica_.tokens.ignore_through(log.last.index);
   replica_.auth_replay_pending =
       std::any_of(log.entries.begin(), log.entries.end(), [&](const raft::Entry& entry) {
         if (entry.index <= applied || entry.type != raft::EntryType::kNormal) return false;

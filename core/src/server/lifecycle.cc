@@ -27,7 +27,9 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
     const api::CompactionRequest request{.revision = revision};
     auto shared = std::make_shared<UniqueFunction<void(bool)>>(std::move(done));
     auto error = replica.pipeline->propose(
-        encode_entry(EntryKind::kCompaction, wire::encode_to_string(request)), [shared](Outcome& outcome) {
+        encode_entry(EntryKind::kCompaction, wire::encode_to_string(request),
+                     auth::system_identity(replica.auth)),
+        [shared](Outcome& outcome) {
           (*shared)(!outcome.error || *outcome.error == api::rpc_error(api::Error::kCompacted));
         });
     if (error) (*shared)(false);

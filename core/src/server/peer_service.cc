@@ -14,9 +14,17 @@ Cluster::Hooks PeerService::cluster_hooks() {
     answer_as_leader(call, std::move(done));
   };
   hooks.on_request = [this](peer::Request& request, peer::Answer& answer) {
-    if (request.method != peer::kCallMethod) return repair_.on_request(request, answer);
-    carry_out(context_, request, std::move(answer));
+    if (request.method == peer::kCallMethod) {
+      carry_out(context_, request, std::move(answer));
+    } else if (request.method == peer::kAuthorizeMethod) {
+      give_decision(context_, request, std::move(answer));
+    } else {
+      return repair_.on_request(request, answer);
+    }
     return true;
+  };
+  hooks.check_forwarded = [this](const EntryView& entry) {
+    return context_.authorizer().check_forwarded(entry);
   };
   hooks.versions = [this] { return peer::Versions{replica_.required_protocol(), replica_.newest_protocol}; };
   hooks.on_contradicted = [this] { repair_.on_contradicted(); };

@@ -24,6 +24,7 @@ void ReadyGate::first_read(uint64_t attempt) {
   replica_.pipeline->read_index([this, attempt](const std::optional<api::RpcError>& error) {
     if (replica_.halted() || attempt != attempts_) return;
     if (error) return first_read(attempt);
+    replica_.tokens.confirm(replica_.now_ns());
     if (replica_.cluster->alone()) return on_caught_up();
     // The log may be of another history with the same terms and indexes. Equal state hashes rule that out.
     replica_.pipeline->when_applied(replica_.pipeline->applied(), [this, attempt] {

@@ -124,6 +124,7 @@ void Server::housekeeping() {
   // The loop stood still (a paused process, a stopped machine): keep-alives could not come in, so leases
   // wait, too.
   if (gap > 2 * kHousekeeping) replica_.lessor.add_stall(gap - kHousekeeping);
+  confirm_tokens();
   sweep_leases();
   sweep_v2_keys();
   replica_.wal->idle_mark();
@@ -136,10 +137,22 @@ void Server::housekeeping() {
   housekeeping_timer_ = replica_.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });
 }
 
+// See auth/tokens.h. Where there are no tokens, or no other members, no read barrier is spent on it.
+void Server::confirm_tokens() {
+  const uint64_t now = replica_.now_ns();
+  if (!gate_.caught_up() || confirming_tokens_) return;
+  if (!replica_.auth.enabled() || replica_.cluster->alone()) return replica_.tokens.confirm(now);
+  if (!replica_.tokens.needs_confirmation(now) || replica_.halted()) return;
+  confirming_tokens_ = true;
+  replica_.pipeline->read_index([this, now](const std::optional<api::RpcError>& error) {
+    confirming_tokens_ = false;
+    if (!error) replica_.tokens.confirm(now);
+  });
+}
+
 void Server::sweep_leases() {
   if (!replica_.pipeline->leading() || replica_.stopping) return;
-  // If authentication is enabled before such an entry is applied, it fails, and is proposed again.
-  const std::string identity = replica_.auth.enabled() ? auth::encode_identity({.system = true}) : "";
+  const std::string identity = auth::system_identity(replica_.auth);
   const size_t limit = std::min(kRevokesPerStep, kMaxRevokesInFlight - revokes_in_flight_);
   const std::vector<lease::LeaseId> expired = replica_.lessor.take_expired(replica_.now_ns(), limit);
   bool refused = false;

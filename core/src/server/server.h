@@ -60,6 +60,7 @@ class Server final : public Node {
   void on_auth_changed();
   void on_removed();
   void housekeeping();
+  void confirm_tokens();
   void sweep_leases();
   void sweep_v2_keys();
   void fatal(const std::string& why);
@@ -81,6 +82,7 @@ class Server final : public Node {
   Task drained_;
   uint64_t auth_generation_ = 0;   // that open calls were checked against
   bool sweeping_v2_keys_ = false;  // an entry that expires keys awaits its outcome
+  bool confirming_tokens_ = false;
   bool removed_ = false;
   uint64_t removed_ns_ = 0;
   MemberId leader_;  // as Raft last reported it; 0: none

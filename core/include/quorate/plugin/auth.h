@@ -162,6 +162,22 @@ class TokenIssuer {
   ~TokenIssuer() = default;
 };
 
+// Binds a token to the password of its login. An auth revision alone does not, because a restore from a
+// backup makes revisions repeat. A TokenCompletion and a Completion may answer query() for it; it lives as
+// long as they do.
+class PasswordBinding {
+ public:
+  static constexpr const char* kId = "quorate.auth.password_binding/1";
+  // [thread-safe, no-block] For an issuer, to put into the token: a number below 2^48 that is no secret. 0:
+  // none.
+  virtual uint64_t password_id() noexcept = 0;
+  // [thread-safe, no-block] For a verifier, before accept(): the token's number.
+  virtual void set_password_id(uint64_t id) noexcept = 0;
+
+ protected:
+  ~PasswordBinding() = default;
+};
+
 // The keys [key, range_end). An empty range_end means the one key, and "\0" all keys from `key` on.
 struct KeyUse {
   ByteView key;
@@ -173,8 +189,9 @@ struct KeyUse {
 class Authorizer {
  public:
   static constexpr const char* kId = "quorate.auth.authorizer/1";
-  // [loop, no-block] Asked on the member that receives the request. Every authorizer is asked, and any error
-  // denies, not_found included. `method` is "/package.Service/Method".
+  // [loop, no-block] Asked on the member that receives the request, on the leader, or on both. Every
+  // authorizer is asked, and any error denies, not_found included. `method` is "/package.Service/Method".
+  // `keys` includes those of the leases that the request names.
   virtual Status authorize(const PrincipalInfo& principal, ByteView method, View<KeyUse> keys) noexcept = 0;
 
  protected:

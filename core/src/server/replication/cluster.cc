@@ -497,6 +497,7 @@ bool Cluster::on_request(peer::Request request, peer::Answer answer) {
     } else if (!parts_.raft.is_leader()) {
       answer({}, encode(LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}}));
     } else {
+      call.from = request.from;
       hooks_.answer(call, [answer = std::move(answer)](const LeaderAnswer& result) mutable {
         answer({}, encode(result));
       });
@@ -520,7 +521,13 @@ LeaderAnswer Cluster::propose_for(MemberId from, const plugin::Buffer& message) 
   std::vector<plugin::Buffer> fresh;
   for (plugin::Buffer& entry : call.entries) {
     const Origin origin = origin_of(entry);
-    if (origin.member != from.value || !decode_entry(entry)) return malformed;
+    const std::optional<EntryView> view = decode_entry(entry);
+    if (origin.member != from.value || !view) return malformed;
+    // The sender has admitted it by older users and roles than this member's.
+    if (call.applied && call.applied < parts_.pipeline.applied()) {
+      if (const auto denial = hooks_.check_forwarded(*view))
+        entry = with_origin(encode_refusal(*denial), origin);
+    }
     switch (receipts_.add(origin.member, call.first_request, origin.request)) {
       case Receipts::Verdict::kNew:
         fresh.push_back(std::move(entry));
@@ -546,7 +553,8 @@ LeaderAnswer Cluster::propose_for(MemberId from, const plugin::Buffer& message) 
 
 void Cluster::hand_over(MemberId leader, Term term, uint64_t first_request,
                         std::vector<plugin::Buffer> entries, HandedOver done) {
-  plugin::Buffer message = encode(ProposeCall{term, first_request, std::move(entries)});
+  plugin::Buffer message =
+      encode(ProposeCall{term, first_request, std::move(entries), parts_.pipeline.applied()});
   peers_->call(leader, peer::kProposeMethod, std::move(message), now_ns() + kHandOverPatience,
                [done = std::move(done)](const api::RpcError& error, plugin::Buffer reply) mutable {
                  LeaderAnswer answer;

@@ -47,6 +47,8 @@ class Cluster {
     std::function<void(const AskCall&, Answered)> answer;
     // Calls of other members that are not of the raft core's and the leader's business. False: unknown.
     std::function<bool(peer::Request&, peer::Answer&)> on_request;
+    // Why an entry that a member has forwarded is not allowed, if it is not.
+    std::function<std::optional<api::RpcError>(const EntryView&)> check_forwarded;
     std::function<peer::Versions()> versions;
     std::function<void()> on_removed;       // this member was removed from the cluster
     std::function<void()> on_contradicted;  // a leader has other entries than those committed here

@@ -19,6 +19,7 @@ plugin::Buffer encode(const ProposeCall& call) {
   wire::Writer out(size);
   out.varint_field(1, call.term.value);
   out.varint_field(2, call.first_request);
+  out.varint_field(4, call.applied.value);
   for (const plugin::Buffer& entry : call.entries) out.message_field(3, chars(entry));
   return out.take();
 }
@@ -29,6 +30,7 @@ bool decode(const plugin::Buffer& from, ProposeCall* out) {
   while (fields.next()) {
     if (fields.number() == 1 && fields.is_varint()) out->term = Term(fields.varint());
     if (fields.number() == 2 && fields.is_varint()) out->first_request = fields.varint();
+    if (fields.number() == 4 && fields.is_varint()) out->applied = Index(fields.varint());
     if (fields.number() != 3 || !fields.is_bytes()) continue;
     if (out->entries.size() == kMaxEntries) return false;
     out->entries.push_back(
@@ -38,10 +40,11 @@ bool decode(const plugin::Buffer& from, ProposeCall* out) {
 }
 
 plugin::Buffer encode(const AskCall& call) {
-  wire::Writer out(call.bytes.size() + 32);
+  wire::Writer out(call.bytes.size() + call.caller.size() + 32);
   out.varint_field(1, static_cast<uint64_t>(call.question));
   out.varint_field(2, call.number);
   out.bytes_field(3, call.bytes);
+  out.bytes_field(4, call.caller);
   return out.take();
 }
 
@@ -53,6 +56,7 @@ bool decode(const plugin::Buffer& from, AskCall* out) {
     if (fields.number() == 1 && fields.is_varint()) question = fields.varint();
     if (fields.number() == 2 && fields.is_varint()) out->number = fields.varint();
     if (fields.number() == 3 && fields.is_bytes()) out->bytes = std::string(fields.bytes());
+    if (fields.number() == 4 && fields.is_bytes()) out->caller = std::string(fields.bytes());
   }
   if (question < 1 || question > static_cast<uint64_t>(Question::kPass)) return false;
   out->question = static_cast<Question>(question);

@@ -18,6 +18,7 @@ struct ProposeCall {
   Term term;
   uint64_t first_request = 0;  // the sender's first number of this term (receipts.h)
   std::vector<plugin::Buffer> entries;
+  Index applied;  // by the sender; 0: not told
 };
 plugin::Buffer encode(const ProposeCall&);
 // The entries share the bytes of `from`.
@@ -38,6 +39,8 @@ struct AskCall {
   Question question = Question::kRenewLease;
   uint64_t number = 0;
   std::string bytes;
+  std::string caller;  // encode_caller() of the client that it is asked for; empty: a member's own
+  MemberId from;       // set by the receiver; 0: itself
 };
 plugin::Buffer encode(const AskCall&);
 bool decode(const plugin::Buffer& from, AskCall* out);

@@ -38,8 +38,8 @@ class Admin {
   bool state_is_good() const;
 
   // The gate for features whose entries an older release would skip. Returns an error that names a member,
-  // unless all members are known to speak this version of the peer protocol. `feature`: a plural, for that
-  // error.
+  // unless all members that have ever run are known to speak this version of the peer protocol. `feature`: a
+  // plural, for that error.
   std::optional<api::RpcError> require_protocol(uint32_t version, std::string_view feature) const;
 
   // ---- Leadership

@@ -4,7 +4,10 @@
 #include <utility>
 
 #include "api/ranges.h"
+#include "auth/tokens.h"
 #include "server/replication/replica.h"
+#include "server/rpc/audit.h"
+#include "server/rpc/relay.h"
 #include "server/rpc/request_limits.h"
 #include "server/rpc/service_context.h"
 #include "telemetry/log.h"
@@ -15,25 +18,32 @@ namespace {
 
 using api::Error;
 
-// Of one audit record.
-constexpr size_t kMaxAuditedKeys = 128;
-constexpr size_t kMaxAuditedBytes = 512;  // of a key or a name
-
 std::string_view token_of(const Call& call) {
   return call.caller().credentials ? std::string_view(call.caller().credentials->token) : std::string_view();
 }
 
-std::string_view remote_of(const Call& call) {
-  const plugin::ByteView address = call.remote_address();
-  return {address.chars(), address.size};
+std::string_view text_of(const plugin::Buffer& bytes) { return {bytes.chars(), bytes.size()}; }
+
+// For a log line or an error text.
+std::string_view clipped(std::string_view text) { return text.substr(0, 512); }
+
+// Such a request passes neither the log nor the leader.
+bool is_local_administration(const api::Method& method) {
+  const bool is_local = method.work == api::Work::kLocal ||
+                        method.id == api::MethodId::kMaintenanceMoveLeader ||
+                        method.id == api::MethodId::kMaintenanceDowngrade;
+  return is_local && auth::level_of(method.id) == auth::Level::kRoot;
 }
 
-std::string_view clipped(std::string_view text) { return text.substr(0, kMaxAuditedBytes); }
-
-std::string_view origin_name(Caller::Origin origin) {
-  if (origin == Caller::Origin::kInternal) return "internal";
-  return origin == Caller::Origin::kProxied ? "proxied" : "";
-}
+// A request with what it may touch.
+struct Expanded {
+  Expanded(const Replica& replica, const Call& call, const plugin::Buffer& request)
+      : arena(max_decoded_bytes(replica.options, call.caller())),
+        error(auth::expand(call.method().id, text_of(request), arena, &access)) {}
+  wire::Arena arena;
+  auth::Access access;
+  const wire::DecodeError error;
+};
 
 // Names the first permission that the user lacks. Only for the v2 API: v3 clients compare the text.
 api::RpcError v2_denial(const Replica& replica, const auth::Identity& identity, const auth::Access& access) {
@@ -60,17 +70,22 @@ struct Authorizer::Pending {
   plugin::Ref<Call> call;
   plugin::Buffer request;
   Done done;
-  bool may_wait = true;
+  bool is_admission = false;
   bool state_is_current = false;
+  bool may_wait = true;
   bool audits_allowed = true;
-  bool asked_plugins = false;  // about the token
-  Denial token_denial;         // what they said
+  bool asked_leader = false;
+  // What the plugins said about the token. Neither: they have not been asked.
+  std::optional<Principal> token_principal;
+  Denial token_denial;
 };
 
 bool Authorizer::applies_to(const Call& call) const {
   const AuthBackend* backend = replica_.environment.auth;
-  const bool active =
-      replica_.auth.enabled() || state_may_be_stale(call) || (backend != nullptr && backend->audits());
+  // In the last two cases the leader may know that authentication was enabled.
+  const bool active = replica_.auth.enabled() || state_may_be_stale(call) ||
+                      (backend != nullptr && backend->audits()) || replica_.must_proxy() ||
+                      is_local_administration(call.method());
   // The peer port has its own guard, and serves only MemberList.
   return active && call.caller().origin != Caller::Origin::kPeer &&
          auth::level_of(call.method().id) != auth::Level::kPublic;
@@ -84,10 +99,21 @@ bool Authorizer::state_may_be_stale(const Call& call) const {
   return !token.empty() && auth::index_of_token(token).value_or(Index()) > replica_.store->applied();
 }
 
-void Authorizer::authorize(plugin::Ref<Call> call, plugin::Buffer request, bool may_wait, Done done) {
+bool Authorizer::has_other_leader() const { return replica_.raft->leader() && !replica_.raft->is_leader(); }
+
+bool Authorizer::needs_leader(const Call& call, const auth::Access& access) const {
+  // The leader checks each renewal anyway.
+  if (call.method().id == api::MethodId::kLeaseKeepAlive) return state_may_be_stale(call);
+  if (replica_.must_proxy() || is_local_administration(call.method())) return true;
+  // Plugins are not asked when an entry is applied, so they must see the lease's current keys now.
+  const AuthBackend* backend = replica_.environment.auth;
+  return !access.leases.empty() && replica_.auth.enabled() && backend != nullptr && backend->authorizes();
+}
+
+void Authorizer::authorize(plugin::Ref<Call> call, plugin::Buffer request, Done done) {
   auto pending = std::make_unique<Pending>(Pending{std::move(call), std::move(request), std::move(done)});
-  pending->may_wait = may_wait;
-  pending->state_is_current = !may_wait;
+  pending->is_admission = true;
+  pending->audits_allowed = pending->call->caller().origin != Caller::Origin::kChecked;
   decide(std::move(pending));
 }
 
@@ -98,45 +124,82 @@ void Authorizer::authorize_again(plugin::Ref<Call> call, plugin::Buffer request,
   decide(std::move(pending));
 }
 
+Authorizer::Denial Authorizer::check_also(Call& call, plugin::Buffer request) {
+  Denial result;
+  auto pending = std::make_unique<Pending>(Pending{plugin::Ref<Call>::share(&call), std::move(request),
+                                                   [&result](const Denial& denial) { result = denial; }});
+  pending->state_is_current = true;
+  pending->may_wait = false;
+  decide(std::move(pending));
+  return result;
+}
+
 void Authorizer::decide(std::unique_ptr<Pending> pending) {
   Call& call = *pending->call;
   if (call.ended()) return;
-  const bool can_catch_up = !pending->state_is_current && !replica_.must_proxy();
-  if (!pending->state_is_current && state_may_be_stale(call)) {
-    if (can_catch_up) return after_barrier(std::move(pending), std::nullopt);
-    return pending->done(member_is_behind());
-  }
-  call.set_auth_generation(replica_.auth.generation());
+  const Expanded request(replica_, call, pending->request);
+  if (request.access.level == auth::Level::kPublic) return pending->done(std::nullopt);
 
-  const bool enabled = replica_.auth.enabled();
+  const bool is_behind = replica_.must_proxy();
+  const bool can_catch_up = !pending->state_is_current && !is_behind;
+  const bool can_ask = !pending->state_is_current && !pending->asked_leader && has_other_leader();
+  const bool is_stale = !pending->state_is_current && state_may_be_stale(call);
+  if (is_stale && can_catch_up) return after_barrier(std::move(pending), std::nullopt);
+  if (can_ask && needs_leader(call, request.access)) return ask_leader(std::move(pending));
+  if (is_stale) return pending->done(member_is_behind());
+  if (!replica_.auth.enabled()) return conclude(*pending, request.access, std::nullopt);
+
   Denial denial = pending->token_denial;
-  if (enabled && !denial) denial = identify(call);
-  const AuthBackend* backend = replica_.environment.auth;
-  if (denial && !call.caller().identity && !token_of(call).empty() && !auth::index_of_token(token_of(call)) &&
-      backend != nullptr && backend->verifies_tokens() && pending->may_wait && !pending->asked_plugins)
-    return verify_token(std::move(pending));
-
-  wire::Arena arena(max_decoded_bytes(replica_.options, call.caller()));
-  auth::Access access;
-  const wire::DecodeError undecodable =
-      auth::expand(call.method().id, {pending->request.chars(), pending->request.size()}, arena, &access);
-  if (!enabled || access.level == auth::Level::kPublic) {
-    denial.reset();
-  } else if (!denial && undecodable != wire::DecodeError::kNone) {
-    return call.finish(api::undecodable_request(wire::text_of(undecodable)));
+  if (pending->token_principal) {
+    denial = adopt(call, *pending->token_principal, "token");
   } else if (!denial) {
-    denial = check(call, access);
+    denial = identify(call, pending->is_admission);
+    const AuthBackend* backend = replica_.environment.auth;
+    if (denial && !token_of(call).empty() && !auth::index_of_token(token_of(call)) && backend != nullptr &&
+        backend->verifies_tokens() && pending->may_wait)
+      return verify_token(std::move(pending));
   }
-  if (denial && can_catch_up && !pending->token_denial && !replica_.cluster->alone() &&
-      replica_.raft->leader())
-    return after_barrier(std::move(pending), std::move(denial));
+  if (!denial && request.error != wire::DecodeError::kNone)
+    return call.finish(api::undecodable_request(wire::text_of(request.error)));
+  if (!denial) denial = check(call, request.access);
+  if (denial && !pending->token_denial) {
+    if (can_catch_up && !replica_.cluster->alone() && replica_.raft->leader())
+      return after_barrier(std::move(pending), std::move(denial));
+    if (is_behind && can_ask) return ask_leader(std::move(pending));
+    // The leader has not decided, but may serve the call.
+    if (is_behind && pending->is_admission && can_be_proxied(call.method()))
+      return pending->done(member_is_behind());
+  }
+  conclude(*pending, request.access, std::move(denial));
+}
 
-  if (enabled && !denial && access.level != auth::Level::kPublic) denial = ask_plugins(call, access);
-  if (denial && !pending->token_denial && *denial == api::rpc_error(Error::kInvalidAuthToken))
+// `denial`: by the users and roles.
+void Authorizer::conclude(Pending& pending, const auth::Access& access, Denial denial) {
+  Call& call = *pending.call;
+  call.set_auth_generation(replica_.auth.generation());
+  if (!denial && replica_.auth.enabled()) denial = ask_plugins(call, access);
+  if (denial && !pending.token_denial && *denial == api::rpc_error(Error::kInvalidAuthToken))
     warn(call, "refused an auth token", "it is unknown or has expired, or its user's password was changed");
-  if (denial || (pending->audits_allowed && access.level != auth::Level::kPublic))
-    audit(call, access, denial);
-  pending->done(denial);
+  if (denial || pending.audits_allowed) audit(call, text_of(pending.request), access, denial);
+  pending.done(denial);
+}
+
+// The leader gets the identity if this member can establish it, because a simple token lives as long as it is
+// used here. Otherwise it verifies the credentials itself.
+void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
+  pending->asked_leader = true;
+  Call& call = *pending->call;
+  const bool is_identified = replica_.auth.enabled() && !identify(call, pending->is_admission);
+  const plugin::Buffer request = pending->request;
+  request_decision(call, is_identified, request,
+                   [this, alive = call.context().weak(),
+                    pending = std::move(pending)](std::optional<Decision> decision) mutable {
+                     if (alive.expired() || pending->call->ended()) return;
+                     if (!decision) return decide(std::move(pending));
+                     if (decision->identity) pending->call->set_identity(std::move(decision->identity));
+                     const Expanded expanded(replica_, *pending->call, pending->request);
+                     conclude(*pending, expanded.access, std::move(decision->denial));
+                   });
 }
 
 void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwise) {
@@ -151,14 +214,13 @@ void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwis
 }
 
 void Authorizer::verify_token(std::unique_ptr<Pending> pending) {
-  pending->asked_plugins = true;
   Call& call = *pending->call;
   const std::shared_ptr<const Credentials> credentials = call.caller().credentials;
   auto verified = [this, alive = call.context().weak(), pending = std::move(pending)](
                       const plugin::Status& status, Principal principal) mutable {
     if (alive.expired() || pending->call->ended()) return;
     if (status.ok()) {
-      pending->token_denial = adopt(*pending->call, std::move(principal), "token");
+      pending->token_principal = std::move(principal);
     } else {
       warn(*pending->call, "refused an auth token", status.text());
       const bool is_wrong =
@@ -174,11 +236,16 @@ void Authorizer::verify_token(std::unique_ptr<Pending> pending) {
 }
 
 // Sets the caller's identity, as far as that needs no waiting. An anonymous caller gets none, and no denial.
-Authorizer::Denial Authorizer::identify(Call& call) {
-  if (call.caller().identity) return std::nullopt;
-  if (const std::string_view token = token_of(call); !token.empty()) {
-    if (auth::index_of_token(token)) call.set_identity(replica_.tokens.find(token, replica_.now_ns()));
-    return call.caller().identity ? Denial() : api::rpc_error(Error::kInvalidAuthToken);
+// A token is rechecked only for the client's own requests: a lock that a valid token has asked for goes on.
+Authorizer::Denial Authorizer::identify(Call& call, bool rechecks_token) {
+  const std::string_view token = token_of(call);
+  rechecks_token = rechecks_token && !token.empty() && call.caller().origin == Caller::Origin::kClient;
+  if (call.caller().identity && !rechecks_token) return std::nullopt;
+  if (!token.empty()) {
+    auto identity = auth::index_of_token(token) ? replica_.tokens.find(token, replica_.now_ns()) : nullptr;
+    if (identity == nullptr) return api::rpc_error(Error::kInvalidAuthToken);
+    call.set_identity(std::move(identity));
+    return std::nullopt;
   }
   if (AuthBackend* backend = replica_.environment.auth; backend != nullptr && call.connection() != nullptr) {
     Principal principal;
@@ -197,36 +264,39 @@ Authorizer::Denial Authorizer::identify(Call& call) {
 Authorizer::Denial Authorizer::adopt(Call& call, Principal principal, std::string_view method) {
   if (principal.auth_revision != 0 && principal.auth_revision < replica_.auth.revision())
     return api::rpc_error(Error::kAuthOldRevision);
-  auth::Identity identity{.principal = std::move(principal), .method = method};
-  if (method == "token" && !identity.principal.external) {
-    if (const auth::User* user = replica_.auth.find_user(identity.principal.name))
-      identity.password_hash = user->password_hash;
+  // It was issued in a history that a restore has replaced.
+  if (principal.auth_revision > replica_.auth.revision()) return api::rpc_error(Error::kInvalidAuthToken);
+  if (method == "token" && !principal.external && principal.password_id == 0) {
+    if (const auth::User* user = replica_.auth.find_user(principal.name))
+      principal.password_id = user->password_id;
   }
-  call.set_identity(std::make_shared<const auth::Identity>(std::move(identity)));
+  call.set_identity(std::make_shared<const auth::Identity>(
+      auth::Identity{.principal = std::move(principal), .method = method}));
   return std::nullopt;
 }
 
 Authorizer::Denial Authorizer::check(const Call& call, const auth::Access& access) const {
   const auth::Identity* identity = call.caller().identity.get();
   // A lock that was granted to a valid token goes on after a change of password, as a watch does.
-  if (identity != nullptr && identity->password_hash && call.caller().origin != Caller::Origin::kInternal) {
-    const auth::User* user = replica_.auth.find_user(identity->principal.name);
-    if (user == nullptr || user->password_hash != *identity->password_hash)
-      return api::rpc_error(Error::kInvalidAuthToken);
-  }
+  if (identity != nullptr && !identity->system && call.caller().origin != Caller::Origin::kInternal &&
+      !auth::has_current_password(replica_.auth, identity->principal))
+    return api::rpc_error(Error::kInvalidAuthToken);
   const std::optional<Error> error = auth::check(replica_.auth, replica_.lessor, identity, access);
   if (error == Error::kPermissionDenied && api::is_v2(call.method().id))
     return v2_denial(replica_, *identity, access);
   return error ? Denial(api::rpc_error(*error)) : std::nullopt;
 }
 
-// REQUIRES: the caller has an identity.
 Authorizer::Denial Authorizer::ask_plugins(const Call& call, const auth::Access& access) {
   AuthBackend* backend = replica_.environment.auth;
-  if (backend == nullptr || call.caller().identity->system) return std::nullopt;
-  const Principal& principal = call.caller().identity->principal;
+  const auth::Identity* identity = call.caller().identity.get();
+  if (backend == nullptr || !backend->authorizes() || identity == nullptr || identity->system)
+    return std::nullopt;
+  const Principal& principal = identity->principal;
+  auth::Access all = access;
+  auth::add_lease_keys(replica_.lessor, &all);
   const plugin::Status status =
-      backend->authorize(principal, call.method().path, {access.keys.data(), access.keys.size()});
+      backend->authorize(principal, call.method().path, {all.keys.data(), all.keys.size()});
   if (status.ok()) return std::nullopt;
   warn(call, "an auth plugin denied a request", status.text(), principal.name);
   api::RpcError denial = api::rpc_error(Error::kPermissionDenied);
@@ -238,67 +308,60 @@ Authorizer::Denial Authorizer::ask_plugins(const Call& call, const auth::Access&
 Authorizer::Denial Authorizer::check_read(Call& call, std::string_view key, std::string_view range_end) {
   if (!replica_.auth.enabled()) return std::nullopt;
   auth::Access access{.level = auth::Level::kUser, .keys = {{key, range_end, false}}};
-  Denial denial = identify(call);
+  Denial denial = identify(call, false);
   if (!denial) {
     if (const auto error = auth::check(replica_.auth, replica_.lessor, call.caller().identity.get(), access))
       denial = api::rpc_error(*error);
   }
-  if (denial) audit(call, access, denial);
+  if (!denial) denial = ask_plugins(call, access);
+  if (denial) audit(call, {}, access, denial);
   return denial;
 }
 
-// ---- Logins
-
-bool Authorizer::may_try_login(const std::string& address) const {
-  return logins_.allows(address, replica_.now_ns());
-}
-
-void Authorizer::on_login(const Call& call, const std::string& address, std::string_view name,
-                          const Denial& denial, bool counts) {
-  if (counts) logins_.on_failure(address, replica_.now_ns());
-  // An unknown name may be a password that was typed into the wrong field.
-  if (denial && replica_.auth.find_user(name) == nullptr) name = "(unknown user)";
-  if (denial) warn(call, "a login failed", denial->text, name);
-  audit(call, {}, denial, name);
+Authorizer::Denial Authorizer::check_forwarded(const EntryView& entry) const {
+  if (!replica_.auth.enabled()) return std::nullopt;
+  auth::Identity identity;
+  const bool is_known = auth::decode_identity(entry.identity, &identity);
+  if (is_known && !identity.system && !auth::has_current_password(replica_.auth, identity.principal))
+    return api::rpc_error(Error::kInvalidAuthToken);
+  const bool needs_root = entry.kind == EntryKind::kCompaction || entry.kind == EntryKind::kAlarm;
+  if (!needs_root && entry.kind != EntryKind::kLeaseGrant) return std::nullopt;
+  const std::optional<Error> error =
+      auth::check(replica_.auth, replica_.lessor, is_known ? &identity : nullptr,
+                  {.level = needs_root ? auth::Level::kRoot : auth::Level::kUser});
+  return error ? Denial(api::rpc_error(*error)) : std::nullopt;
 }
 
 // ---- Records
 
-void Authorizer::audit(const Call& call, const auth::Access& access, const Denial& denial,
-                       std::string_view login_name) {
+void Authorizer::on_failed(const Call& call, const plugin::Buffer& request, const api::RpcError& error) {
+  const AuthBackend* backend = replica_.environment.auth;
+  if (backend == nullptr || !backend->audits()) return;
+  for (const Error denial :
+       {Error::kPermissionDenied, Error::kUserEmpty, Error::kUserNotFound, Error::kInvalidAuthToken}) {
+    if (error == api::rpc_error(denial))
+      audit(call, text_of(request), Expanded(replica_, call, request).access, error);
+  }
+}
+
+void Authorizer::on_login(const Call& call, Principal principal, const Denial& denial) {
+  // An unknown name may be a password that was typed into the wrong field.
+  if (denial && replica_.auth.find_user(principal.name) == nullptr) principal.name = "(unknown user)";
+  if (denial) warn(call, "a login failed", denial->text, principal.name);
+  if (AuthBackend* backend = replica_.environment.auth; backend != nullptr && backend->audits())
+    audit_login(*backend, call, principal, denial);
+}
+
+void Authorizer::audit(const Call& call, std::string_view request, const auth::Access& access,
+                       const Denial& denial) {
   AuthBackend* backend = replica_.environment.auth;
   if (backend == nullptr || !backend->audits()) return;
-  std::string_view user = login_name, method = login_name.empty() ? "" : "password";
-  if (const auto& identity = call.caller().identity; identity && login_name.empty()) {
-    user = identity->principal.name;
-    method = identity->method;
-  }
-  std::string record =
-      telemetry::to_json_object({{"user", clipped(user)},
-                                 LogField::if_present("auth", method),
-                                 {"remote", remote_of(call)},
-                                 LogField::if_present("origin", origin_name(call.caller().origin)),
-                                 {"method", call.method().path},
-                                 {"allowed", !denial},
-                                 LogField::if_present("error", denial ? std::string_view(denial->text) : ""),
-                                 LogField::if_present("target-user", clipped(access.user)),
-                                 LogField::if_present("target-role", clipped(access.role))});
-  record.pop_back();  // the closing brace
-  if (access.keys.size() > kMaxAuditedKeys)
-    LogField("keys-omitted", access.keys.size() - kMaxAuditedKeys).append_to(&record);
-  std::vector<std::string> leases;
-  for (size_t i = 0; i < std::min(access.leases.size(), kMaxAuditedKeys); ++i)
-    leases.push_back(api::to_hex(static_cast<uint64_t>(access.leases[i].id)));
-  if (!leases.empty()) LogField("leases", leases).append_to(&record);
-  for (size_t i = 0; i < std::min(access.keys.size(), kMaxAuditedKeys); ++i) {
-    const KeyAccess& keys = access.keys[i];
-    record += i == 0 ? ",\"keys\":[" : ",";
-    record += telemetry::to_json_object({{"key", clipped(keys.key)},
-                                         LogField::if_present("range-end", clipped(keys.range_end)),
-                                         {"access", keys.write ? "write" : "read"}});
-  }
-  record += access.keys.empty() ? "}" : "]}";
-  backend->audit(record);
+  if (call.method().id != api::MethodId::kLeaseRevoke)
+    return audit_request(*backend, call, request, access, denial);
+  auth::Access revoked = access;
+  auth::add_lease_keys(replica_.lessor, &revoked);
+  for (KeyAccess& key : revoked.keys) key.deletes = true;
+  audit_request(*backend, call, request, revoked, denial);
 }
 
 // At most one line a second, since any client can cause them.
@@ -312,7 +375,7 @@ void Authorizer::warn(const Call& call, std::string_view message, std::string_vi
   }
   next_warning_ns_ = now + kIntervalNs;
   log_warn(replica_.runtime.log, message,
-           {{"remote", remote_of(call)},
+           {{"remote", call.remote()},
             LogField::if_present("user", clipped(user)),
             {"reason", reason},
             {"suppressed", std::exchange(suppressed_warnings_, 0)}});

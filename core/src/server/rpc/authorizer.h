@@ -1,9 +1,15 @@
 // Decides, for the Dispatcher, whether a request may be served: establishes the caller's identity, checks the
 // request against auth/policy.h, asks the plugins that may deny it, and writes the audit record.
 //
-// A follower's users and roles may be stale. So a denial becomes final only after a read barrier, a
-// linearizable read is checked again if they changed during its barrier, and a write is checked again when
-// its entry is applied.
+// A member's users and roles may be stale, so each route of a request has a check against current state
+// (docs/adr/0013-authorization.md):
+//   - A denial becomes final only after a read barrier.
+//   - A linearizable read is checked again if they changed during its barrier.
+//   - A write is checked by the leader that appends its entry, and again when that is applied.
+//   - A request to the leader carries its caller, whom the leader checks (relay.h).
+//   - The leader decides for a member that cannot follow the log, and on administration that a follower
+//   serves
+//     itself. Only if it does not respond does the member go by what it knows.
 //
 // [loop]
 #pragma once
@@ -12,8 +18,8 @@
 #include <string>
 
 #include "auth/policy.h"
-#include "auth/tokens.h"
 #include "server/rpc/call.h"
+#include "server/state/entry.h"
 
 namespace quorate::server {
 
@@ -28,36 +34,41 @@ class Authorizer {
 
   // False: the call's requests are allowed, and there is nothing to record.
   bool applies_to(const Call& call) const;
-  // `done` may run before this returns, and does not run if the call ends first. It always runs at once
-  // unless `may_wait`.
-  void authorize(plugin::Ref<Call> call, plugin::Buffer request, bool may_wait, Done done);
-  // The same for a request that was allowed before, if the state is known to be current.
+  // Admits a unary request, or one message of a stream, whose token is verified anew. `done` may run before
+  // this returns, and does not run if the call ends first.
+  void authorize(plugin::Ref<Call> call, plugin::Buffer request, Done done);
+  // The same when the state is known to be current. Only a denial is recorded.
   void authorize_again(plugin::Ref<Call> call, plugin::Buffer request, Done done);
+  // For an admitted call that turns out to touch more: those keys that `request` would.
+  Denial check_also(Call& call, plugin::Buffer request);
   // Whether a stream that is reading these keys may go on.
   Denial check_read(Call& call, std::string_view key, std::string_view range_end);
+  // On the leader: what applying does not check of an entry that a follower has admitted.
+  Denial check_forwarded(const EntryView& entry) const;
 
-  // ---- Logins. `address` is the client's, without the port.
-  bool may_try_login(const std::string& address) const;
-  // `counts`: the credentials were wrong.
-  void on_login(const Call& call, const std::string& address, std::string_view name, const Denial& denial,
-                bool counts);
+  // ---- Records
+  // An admitted request has failed, which may be by a later check.
+  void on_failed(const Call& call, const plugin::Buffer& request, const api::RpcError& error);
+  void on_login(const Call& call, Principal principal, const Denial& denial);
 
  private:
   struct Pending;
   void decide(std::unique_ptr<Pending> pending);
+  void conclude(Pending& pending, const auth::Access& access, Denial denial);
   void verify_token(std::unique_ptr<Pending> pending);
   void after_barrier(std::unique_ptr<Pending> pending, Denial otherwise);
+  void ask_leader(std::unique_ptr<Pending> pending);
   bool state_may_be_stale(const Call& call) const;
-  Denial identify(Call& call);
+  bool has_other_leader() const;
+  bool needs_leader(const Call& call, const auth::Access& access) const;
+  Denial identify(Call& call, bool rechecks_token);
   Denial adopt(Call& call, Principal principal, std::string_view method);
   Denial check(const Call& call, const auth::Access& access) const;
   Denial ask_plugins(const Call& call, const auth::Access& access);
-  void audit(const Call& call, const auth::Access& access, const Denial& denial,
-             std::string_view login_name = {});
+  void audit(const Call& call, std::string_view request, const auth::Access& access, const Denial& denial);
   void warn(const Call& call, std::string_view message, std::string_view reason, std::string_view user = {});
 
   Replica& replica_;
-  auth::LoginLimiter logins_;
   uint64_t next_warning_ns_ = 0;
   uint64_t suppressed_warnings_ = 0;
 };

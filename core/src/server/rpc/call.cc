@@ -35,7 +35,7 @@ Call::Call(const NewCall& call)
 }
 
 const Caller& Call::caller() const {
-  static constinit const Caller kAnonymousClient;
+  static constinit const Caller kAnonymousClient(Caller::Origin::kClient);
   return waits_ != nullptr ? waits_->caller : kAnonymousClient;
 }
 
@@ -194,6 +194,28 @@ plugin::ByteView Call::remote_address() const {
   return connection_ == nullptr ? plugin::ByteView() : connection_->info().remote_address;
 }
 
+std::string_view Call::remote() const {
+  if (caller().source) return caller().source->remote;
+  const plugin::ByteView address = remote_address();
+  return {address.chars(), address.size};
+}
+
+void Call::remember_remote() {
+  if (!caller().source) waits().caller.source = std::make_shared<const Source>(Source{std::string(remote())});
+}
+
+void Call::push_backlog(plugin::Buffer message) {
+  if (!has_backlog()) waits().backlog = std::make_unique<std::deque<plugin::Buffer>>();
+  waits_->backlog->push_back(std::move(message));
+}
+
+plugin::Buffer Call::pop_backlog() {
+  plugin::Buffer message = std::move(waits_->backlog->front());
+  waits_->backlog->pop_front();
+  if (waits_->backlog->empty()) waits_->backlog.reset();
+  return message;
+}
+
 void Call::on_end(const plugin::End& how) noexcept {
   if (!ended_ && metrics() != nullptr && how.cause == plugin::EndCause::kConnectionLost)
     ++metrics()->of(method().id).broken;
@@ -219,7 +241,10 @@ void UnaryCall::on_outcome(Outcome& outcome) {
   auto answer = std::move(answer_);
   if (ended()) return;
   if (outcome.error && outcome.revision == 0) ++context().metrics().failed_proposals;  // it was not applied
-  if (outcome.error) return finish(*outcome.error);
+  if (outcome.error) {
+    context().authorizer().on_failed(*this, message_, *outcome.error);
+    return finish(*outcome.error);
+  }
   answer(*this, outcome);
 }
 
@@ -295,17 +320,28 @@ void UnaryCall::on_half_close() noexcept {
   if (!dispatched_) finish(api::untranslated("EOF"));  // grpc-go's words, as those below
 }
 
-// Only the first message may wait: until then the transport has no credit for another.
 void StreamCall::on_message(plugin::Buffer message) noexcept {
   if (ended()) return;
   count_received(message);
+  if (!deciding_) return decide(std::move(message));
+  // Only keep-alives have credit for several messages, and they take a few bytes each.
+  if (message.size() >= kLargeRequest) return finish(api::rpc_error(api::Error::kRequestTooLarge));
+  push_backlog(std::move(message));
+}
+
+void StreamCall::decide(plugin::Buffer message) {
   deciding_ = true;
-  const bool is_first = !had_message_;
-  had_message_ = true;
-  context().dispatcher().dispatch(*this, std::move(message), is_first);
+  context().dispatcher().dispatch(*this, std::move(message));
 }
 
 void StreamCall::on_decided(plugin::Buffer message, const std::optional<api::RpcError>& denial) {
+  if (has_backlog()) {
+    context().runtime().executor->defer(
+        [self = plugin::Ref<StreamCall>::share(this), alive = context().weak()] {
+          if (!alive.expired() && !self->ended()) self->decide(self->pop_backlog());
+        });
+    return denial ? on_denied(std::move(message), *denial) : on_request(std::move(message));
+  }
   deciding_ = false;
   const bool half_closed = half_close_pending_;  // if so, the Dispatcher holds a reference
   half_close_pending_ = false;

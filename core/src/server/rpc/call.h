@@ -7,6 +7,7 @@
 #include <boost/intrusive/list.hpp>
 #include <boost/intrusive/set.hpp>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -62,6 +63,10 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   plugin::Connection* connection() const { return connection_; }
   // Where the call comes from; empty once the transport has let go of it.
   plugin::ByteView remote_address() const;
+  // The client's address, also where the call was made or forwarded for it.
+  std::string_view remote() const;
+  // Keeps remote() beyond the end of the call, and passes it on to the calls that are made for it.
+  void remember_remote();
   plugin::ServerWriter& writer() { return *writer_; }
   // Takes a message while it is still being made. Null: this transport needs it whole.
   plugin::LongMessage* long_message() {
@@ -130,6 +135,10 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   virtual uint64_t request_size() const { return 0; }
   // The client went away, or finish() was called. Last chance to let go of what the call holds.
   virtual void ended_now() {}
+  // A stream's messages that arrived while an earlier one was being authorized.
+  bool has_backlog() const { return waits_ != nullptr && waits_->backlog != nullptr; }
+  void push_backlog(plugin::Buffer message);
+  plugin::Buffer pop_backlog();
 
  private:
   // What only those need that wait for their clients: a watch is a call, and there may be very many.
@@ -137,7 +146,8 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
     uint64_t since_ns = 0;  // for room; 0: it has not
     uint64_t to_remember = 0, remembered = 0;
     KeptRequest request;
-    Caller caller;  // unless it is an anonymous client
+    Caller caller{Caller::Origin::kClient};               // unless it is an anonymous client
+    std::unique_ptr<std::deque<plugin::Buffer>> backlog;  // null: empty
   };
   Waits& waits() {
     if (waits_ == nullptr) waits_ = std::make_unique<Waits>();
@@ -212,7 +222,8 @@ class UnaryCall final : public Call {
   bool dispatched_ = false;
 };
 
-// A streaming call. Each of its messages passes the Dispatcher, which may make the first one wait.
+// A streaming call. Each of its messages passes the Dispatcher, which may make it wait; they keep their
+// order.
 class StreamCall : public Call {
  public:
   using Call::Call;
@@ -222,13 +233,14 @@ class StreamCall : public Call {
   void on_decided(plugin::Buffer message, const std::optional<api::RpcError>& denial);
 
  protected:
+  // Passes a message to the Dispatcher. REQUIRES: no other is being decided.
+  void decide(plugin::Buffer message);
   virtual void on_request(plugin::Buffer message) = 0;
   virtual void on_denied(plugin::Buffer, const api::RpcError& error) { finish(error); }
   // The client sends no more. Never before on_request() of its last message.
   virtual void on_requests_end() = 0;
 
  private:
-  bool had_message_ : 1 = false;
   bool deciding_ : 1 = false;
   bool half_close_pending_ : 1 = false;
 };

@@ -17,10 +17,10 @@ api::RpcError not_implemented(const api::Method& method) {
 
 Caller caller_of(const plugin::CallInfo& info) {
   std::string_view token, authorization, certificate_name;
-  Caller caller;
+  Caller caller(Caller::Origin::kClient);
   if (info.connection != nullptr) {
     const plugin::ConnectionInfo& connection = info.connection->info();
-    if (connection.role == plugin::ListenerRole::kPeer) return {Caller::Origin::kPeer, nullptr};
+    if (connection.role == plugin::ListenerRole::kPeer) return Caller(Caller::Origin::kPeer);
     certificate_name = text_of(connection.principal);
   }
   for (const plugin::Header& header : info.metadata) {
@@ -118,21 +118,21 @@ void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
   const Handler handler = handlers_.unary(call->method().id);
   call->set_auth_generation(replica_.auth.generation());
   if (!context_.authorizer().applies_to(*call)) return handler(context_, std::move(call));
-  context_.authorizer().authorize(call, call->message(), true,
+  context_.authorizer().authorize(call, call->message(),
                                   [this, call, handler](const Authorizer::Denial& denial) {
                                     if (!denial) return handler(context_, call);
-                                    // This member's users and roles are stale, and it cannot catch up: the
-                                    // leader decides.
-                                    if (replica_.must_proxy() && can_be_proxied(call->method()))
+                                    // This member cannot catch up, and its leader is of a release that
+                                    // decides only on calls that it serves.
+                                    if (*denial == member_is_behind() && can_be_proxied(call->method()))
                                       return relay(call);
                                     call->finish(*denial);
                                   });
 }
 
-void Dispatcher::dispatch(StreamCall& call, plugin::Buffer message, bool is_first) {
+void Dispatcher::dispatch(StreamCall& call, plugin::Buffer message) {
   if (!context_.authorizer().applies_to(call)) return call.on_decided(std::move(message), std::nullopt);
   const auto held = plugin::Ref<StreamCall>::share(&call);
-  context_.authorizer().authorize(held, message, is_first, [held, message](const Authorizer::Denial& denial) {
+  context_.authorizer().authorize(held, message, [held, message](const Authorizer::Denial& denial) {
     held->on_decided(message, denial);
   });
 }

@@ -40,8 +40,8 @@ class Dispatcher {
              plugin::StreamReader** out);
   // The request of a unary call has arrived.
   void dispatch(plugin::Ref<UnaryCall> call);
-  // A message of a stream has arrived. Unless it is the first, it is decided before this returns.
-  void dispatch(StreamCall& call, plugin::Buffer message, bool is_first);
+  // A message of a stream has arrived. Ends in StreamCall::on_decided(), unless the call ends first.
+  void dispatch(StreamCall& call, plugin::Buffer message);
 
  private:
   std::optional<api::RpcError> refusal(const plugin::CallInfo& info, const api::Method* method,

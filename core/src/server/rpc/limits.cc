@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "auth/policy.h"
 #include "server/replication/replica.h"
 #include "wire/codec.h"
 
@@ -35,6 +36,7 @@ Limits::Limits(Replica& replica)
       parts(std::make_shared<Turns>(replica.runtime.executor, kMaxParts)),
       password_hashes(std::make_shared<Turns>(replica.runtime.executor, kMaxPasswordHashes)),
       external_logins(std::make_shared<Turns>(replica.runtime.executor, kMaxExternalLogins)),
+      logins(replica.runtime.executor),
       replica_(replica) {}
 
 int64_t Limits::quota() const {
@@ -56,9 +58,9 @@ bool Limits::within_quota(uint64_t cost) {
   const api::AlarmRequest request{
       .action = api::AlarmRequest::AlarmAction::kActivate, .memberID = alarm.member, .alarm = alarm.type};
   alarm_proposed_ = true;
-  const auto error =
-      replica_.pipeline->propose(encode_entry(EntryKind::kAlarm, wire::encode_to_string(request)),
-                                 [this](Outcome&) { alarm_proposed_ = false; });
+  const auto error = replica_.pipeline->propose(
+      encode_entry(EntryKind::kAlarm, wire::encode_to_string(request), auth::system_identity(replica_.auth)),
+      [this](Outcome&) { alarm_proposed_ = false; });
   if (error) alarm_proposed_ = false;
   return false;
 }
@@ -72,6 +74,7 @@ void Limits::drop_waiters() {
   for (const Semaphore* semaphore :
        {&long_reads, &long_writes, &rewrites, &parts, &password_hashes, &external_logins})
     (*semaphore)->forget();
+  logins.drop_waiters();
 }
 
 }  // namespace quorate::server

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "auth/login_limiter.h"
 #include "raft/message.h"
 #include "runtime/turns.h"
 
@@ -38,6 +39,7 @@ class Limits {
 
   const Semaphore password_hashes;  // passwords that are being hashed or checked
   const Semaphore external_logins;  // passwords that a plugin is verifying
+  auth::LoginLimiter logins;
 
   const Counter piecewise_responses = std::make_shared<uint64_t>();  // see InPieces
   const Counter kept_record_bytes = std::make_shared<uint64_t>();    // see KeptRecords

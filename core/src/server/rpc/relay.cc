@@ -11,35 +11,123 @@ namespace {
 
 constexpr uint64_t kMostBytes = 1u << 20;  // of an answer; members take more from each other
 
-plugin::Buffer encode(const UnaryCall& call) {
-  const std::string_view path = call.method().path, message(call.message().chars(), call.message().size());
-  wire::Writer out(path.size() + message.size() + 16);
-  out.bytes_field(1, path);
-  out.bytes_field(2, message);
-  if (const auto& credentials = call.caller().credentials) {
-    out.bytes_field(3, credentials->token);
-    out.bytes_field(4, credentials->certificate_name);
-  }
-  // The leader can verify a token or a certificate's name itself, but cannot ask a plugin about this
-  // connection.
-  if (const auto& identity = call.caller().identity; identity && identity->method == "plugin")
-    out.bytes_field(5, auth::encode_identity(*identity));
+// Of the requests and of a decision. The caller's fields follow them.
+enum Field : uint32_t { kPath = 1, kMessage = 2, kDenialCode = 1, kDenialText = 2 };
+
+api::RpcError malformed() { return {api::GrpcCode::kInvalidArgument, "the call is malformed"}; }
+
+plugin::Buffer encode(const Call& call, const Caller& caller, const plugin::Buffer& message) {
+  const std::string who = encode_caller(caller, call.remote());
+  wire::Writer out(call.method().path.size() + message.size() + who.size() + 16);
+  out.bytes_field(kPath, call.method().path);
+  out.bytes_field(kMessage, {message.chars(), message.size()});
+  out.append(who);
   return out.take();
 }
+
+struct Forwarded {
+  const api::Method& method;
+  plugin::Buffer message;
+  Caller caller;
+};
+
+std::optional<Forwarded> decode(const peer::Request& request, Caller::Origin origin) {
+  const std::string_view bytes(request.message.chars(), request.message.size());
+  std::string_view path, message;
+  wire::FieldReader fields(bytes);
+  while (fields.next()) {
+    if (fields.number() == kPath && fields.is_bytes()) path = fields.bytes();
+    if (fields.number() == kMessage && fields.is_bytes()) message = fields.bytes();
+  }
+  const api::Method* method = api::find_method(path);
+  if (method == nullptr) method = api::find_v2_method(path);
+  std::optional<Caller> caller = decode_caller(bytes, origin, request.from);
+  if (method == nullptr || !caller) return std::nullopt;
+  return Forwarded{*method, plugin::Buffer::copy_of({message.data(), message.size()}), std::move(*caller)};
+}
+
+plugin::Buffer encode(const Decision& decision) {
+  Caller caller(Caller::Origin::kChecked);
+  caller.identity = decision.identity;
+  wire::Writer out;
+  if (decision.denial) {
+    out.varint_field(kDenialCode, static_cast<uint64_t>(decision.denial->grpc_code));
+    out.bytes_field(kDenialText, decision.denial->text);
+  }
+  out.append(encode_caller(caller, {}));
+  return out.take();
+}
+
+std::optional<Decision> decode_decision(std::string_view bytes) {
+  uint64_t code = 0;
+  std::string_view text;
+  wire::FieldReader fields(bytes);
+  while (fields.next()) {
+    if (fields.number() == kDenialCode && fields.is_varint()) code = fields.varint();
+    if (fields.number() == kDenialText && fields.is_bytes()) text = fields.bytes();
+  }
+  const std::optional<Caller> caller = decode_caller(bytes, Caller::Origin::kChecked, MemberId());
+  if (!caller || code > static_cast<uint64_t>(api::GrpcCode::kUnauthenticated)) return std::nullopt;
+  Decision decision{.identity = caller->identity};
+  if (code != 0) decision.denial = {static_cast<api::GrpcCode>(code), std::string(text)};
+  return decision;
+}
+
+// Stands for another member's call while the Authorizer decides on it. Its result is the decision, also when
+// something else ends it.
+class CheckedCall final : public Call {
+ public:
+  using Done = UniqueFunction<void(const Decision&)>;
+
+  static void run(ServiceContext& context, Forwarded forwarded, Done done) {
+    const auto result = plugin::make<Result>(std::move(done));
+    const auto call = plugin::make<CheckedCall>(
+        NewCall{context, forwarded.method, plugin::CallInfo(), result.get(), std::move(forwarded.caller)});
+    context.authorizer().authorize(call, std::move(forwarded.message),
+                                   [call, result](const Authorizer::Denial& denial) {
+                                     result->identity = call->caller().identity;
+                                     call->finish(denial.value_or(api::RpcError()));
+                                   });
+  }
+
+  using Call::Call;
+  void on_message(plugin::Buffer) noexcept override {}
+
+ private:
+  class Result final : public plugin::Counted<plugin::ServerWriter> {
+   public:
+    explicit Result(Done done) : done_(std::move(done)) {}
+    void headers(plugin::View<plugin::Header>) noexcept override {}
+    void write(plugin::View<plugin::Buffer>) noexcept override {}
+    uint64_t queued_bytes() noexcept override { return 0; }
+    void request(uint64_t) noexcept override {}
+    void finish(uint32_t code, plugin::ByteView text, plugin::View<plugin::Header>) noexcept override {
+      Decision decision{.identity = identity};
+      if (code != 0) decision.denial = {static_cast<api::GrpcCode>(code), {text.chars(), text.size}};
+      done_(decision);
+    }
+    std::shared_ptr<const auth::Identity> identity;
+
+   private:
+    Done done_;
+  };
+};
 
 }  // namespace
 
 bool can_be_proxied(const api::Method& method) {
   return method.kind == api::MethodKind::kUnary &&
-         (method.work == api::Work::kRead || method.work == api::Work::kReplicated);
+         (method.work == api::Work::kRead || method.work == api::Work::kReplicated ||
+          method.id == api::MethodId::kLeaseTimeToLive);
 }
 
 void relay(plugin::Ref<UnaryCall> call) {
-  const plugin::Buffer request = encode(*call);
+  const plugin::Buffer request = encode(*call, call->caller(), call->message());
   Requests& requests = call->context().requests();
-  requests.call_leader(peer::kCallMethod, request,
+  requests.call_leader(peer::kCallMethod, request, requests.timeout_ns(),
                        [call = std::move(call)](const api::RpcError& error, const plugin::Buffer& answer) {
                          if (error.ok()) return call->reply(answer);
+                         if (error == malformed()) return call->finish(member_is_behind());
                          // An older version does not know of this.
                          const bool nothing_done = error.grpc_code == api::GrpcCode::kUnimplemented;
                          call->finish(nothing_done ? api::rpc_error(api::Error::kNoSpace) : error);
@@ -48,33 +136,52 @@ void relay(plugin::Ref<UnaryCall> call) {
 
 void carry_out(ServiceContext& context, const peer::Request& request,
                UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer) {
-  std::string_view path, message, identity_bytes;
-  Credentials credentials;
-  wire::FieldReader fields({request.message.chars(), request.message.size()});
-  while (fields.next()) {
-    if (fields.number() == 1 && fields.is_bytes()) path = fields.bytes();
-    if (fields.number() == 2 && fields.is_bytes()) message = fields.bytes();
-    if (fields.number() == 3 && fields.is_bytes()) credentials.token = fields.bytes();
-    if (fields.number() == 4 && fields.is_bytes()) credentials.certificate_name = fields.bytes();
-    if (fields.number() == 5 && fields.is_bytes()) identity_bytes = fields.bytes();
-  }
-  const api::Method* method = api::find_method(path);
-  if (method == nullptr) method = api::find_v2_method(path);
-  const bool known = fields.ok() && method != nullptr && can_be_proxied(*method);
-  if (!known) return answer({api::GrpcCode::kInvalidArgument, "the call is malformed"}, {});
+  std::optional<Forwarded> call = decode(request, Caller::Origin::kProxied);
+  if (!call || !can_be_proxied(call->method)) return answer(malformed(), {});
   if (!context.admin().is_leader()) return answer(api::rpc_error(api::Error::kLeaderChanged), {});
-  Caller caller{Caller::Origin::kProxied, std::make_shared<Credentials>(std::move(credentials))};
-  if (auth::Identity identity{.method = "plugin"};
-      auth::decode_identity(identity_bytes, &identity) && !identity.system)
-    caller.identity = std::make_shared<const auth::Identity>(std::move(identity));
   auto got = std::make_shared<plugin::Buffer>();
-  OwnCall::start(context, std::move(caller), method->id,
-                 plugin::Buffer::copy_of({message.data(), message.size()}),
+  OwnCall::start(context, std::move(call->caller), call->method.id, call->message,
                  {[got](const plugin::Buffer& whole) { *got = whole; },
                   [got, answer = std::move(answer)](const api::RpcError& error) mutable {
                     answer(error, error.ok() ? std::move(*got) : plugin::Buffer());
                   }},
                  {.most_bytes = kMostBytes});
+}
+
+void request_decision(Call& call, bool with_identity, const plugin::Buffer& request,
+                      UniqueFunction<void(std::optional<Decision>)> done) {
+  Caller caller = call.caller();
+  if (!with_identity) caller.identity = nullptr;
+  ServiceContext& context = call.context();
+  context.requests().call_leader(
+      peer::kAuthorizeMethod, encode(call, caller, request), context.options().election_ms * 1'000'000,
+      [done = std::move(done)](const api::RpcError& error, const plugin::Buffer& answer) mutable {
+        done(error.ok() ? decode_decision({answer.chars(), answer.size()}) : std::nullopt);
+      });
+}
+
+void give_decision(ServiceContext& context, const peer::Request& request,
+                   UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer) {
+  std::optional<Forwarded> call = decode(request, Caller::Origin::kChecked);
+  if (!call) return answer(malformed(), {});
+  if (!context.admin().is_established_leader() || !context.admin().state_is_good())
+    return answer(api::rpc_error(api::Error::kLeaderChanged), {});
+  // Another member may have acknowledged a change that is committed, but not yet applied here.
+  context.requests().when_applied(context.admin().commit_index(), [&context, call = std::move(*call),
+                                                                   answer = std::move(answer)]() mutable {
+    CheckedCall::run(
+        context, std::move(call),
+        [answer = std::move(answer)](const Decision& decision) mutable { answer({}, encode(decision)); });
+  });
+}
+
+void check_caller(ServiceContext& context, const AskCall& ask, api::MethodId method, plugin::Buffer request,
+                  UniqueFunction<void(const std::optional<api::RpcError>&)> done) {
+  if (ask.caller.empty() || !context.auth().enabled()) return done(std::nullopt);
+  std::optional<Caller> caller = decode_caller(ask.caller, Caller::Origin::kChecked, ask.from);
+  if (!caller) return done(malformed());
+  CheckedCall::run(context, {api::method(method), std::move(request), std::move(*caller)},
+                   [done = std::move(done)](const Decision& decision) mutable { done(decision.denial); });
 }
 
 }  // namespace quorate::server

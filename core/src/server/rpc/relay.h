@@ -1,5 +1,6 @@
 // Calls that a member cannot carry out, since its disk has no room and it does not learn what is committed:
-// the leader does it, and the member passes the answer on.
+// the leader does it, and the member passes the answer on. And calls that the leader only authorizes, since
+// the member's users and roles may be stale. Both carry their caller.
 //
 // [loop]
 #pragma once
@@ -13,6 +14,7 @@ struct Request;
 namespace quorate::server {
 
 class ServiceContext;
+struct AskCall;
 
 bool can_be_proxied(const api::Method& method);
 // At the member, which is not the leader. Answers the call.
@@ -20,5 +22,24 @@ void relay(plugin::Ref<UnaryCall> call);
 // At the leader.
 void carry_out(ServiceContext& context, const peer::Request& request,
                UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer);
+
+// ---- Authorization by the leader
+
+struct Decision {
+  std::optional<api::RpcError> denial;
+  std::shared_ptr<const auth::Identity> identity;  // null: anonymous, or authentication is disabled
+};
+
+// At the member. `with_identity`: the leader goes by the call's identity and not by its credentials. `done`
+// gets none if the leader has not decided within an election timeout, or is of a release that cannot.
+void request_decision(Call& call, bool with_identity, const plugin::Buffer& request,
+                      UniqueFunction<void(std::optional<Decision>)> done);
+// At the leader.
+void give_decision(ServiceContext& context, const peer::Request& request,
+                   UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer);
+// At the leader: checks the caller of an Ask as if it had sent `request` here. `done` may run before this
+// returns. An Ask from release 0.2.0 has no caller, and is allowed: that member has checked it.
+void check_caller(ServiceContext& context, const AskCall& ask, api::MethodId method, plugin::Buffer request,
+                  UniqueFunction<void(const std::optional<api::RpcError>&)> done);
 
 }  // namespace quorate::server

@@ -13,18 +13,18 @@
 namespace quorate::server {
 
 inline uint64_t max_request_bytes(const NodeOptions& options, const Caller& caller) {
-  if (caller.origin == Caller::Origin::kProxied) return kRequestCeilingBytes;
+  if (caller.is_forwarded()) return kRequestCeilingBytes;
   return std::min(options.max_request_bytes, kRequestCeilingBytes);
 }
 
 inline uint32_t max_txn_ops(const NodeOptions& options, const Caller& caller) {
-  return caller.origin == Caller::Origin::kProxied ? UINT32_MAX : options.max_txn_ops;
+  return caller.is_forwarded() ? UINT32_MAX : options.max_txn_ops;
 }
 
 // The memory that a decoded transaction may take, and so any request.
 inline size_t max_decoded_bytes(const NodeOptions& options, const Caller& caller) {
   constexpr size_t kOpBytes = 1024;  // at most, without what is nested
-  if (caller.origin == Caller::Origin::kProxied) return wire::Arena::kDefaultLimit;
+  if (caller.is_forwarded()) return wire::Arena::kDefaultLimit;
   return kMostDecoded + kOpBytes * options.max_txn_ops;
 }
 

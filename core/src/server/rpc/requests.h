@@ -35,12 +35,16 @@ class Requests {
   // start or a snapshot the read waits until the member has caught up.
   void read_local(plugin::Ref<UnaryCall> call, Read read);
   void when_caught_up(ReadWaiter waiter);
+  // This member cannot follow the log, so whatever needs that goes to the leader by relay().
+  bool must_proxy() const;
   // Runs `task` once the entry at `index` is applied; at once if it is.
   void when_applied(Index index, Task task);
 
-  // See Cluster::ask_leader and Cluster::call_leader; the deadline is the request timeout.
-  void ask_leader(AskCall call, bool repeatable, UniqueFunction<void(const LeaderAnswer&)> done);
-  void call_leader(std::string_view method, plugin::Buffer request,
+  // Asks the leader on behalf of the call's caller, within the request timeout. See Cluster::ask_leader.
+  void ask_leader(const Call& call, AskCall ask, bool repeatable,
+                  UniqueFunction<void(const LeaderAnswer&)> done);
+  // For relay.h.
+  void call_leader(std::string_view method, plugin::Buffer request, uint64_t timeout_ns,
                    UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done);
 
   // The server's own time limit for a request, and the error for one that began at `since_ns` and reached it.

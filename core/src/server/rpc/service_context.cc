@@ -83,7 +83,9 @@ std::optional<api::RpcError> Admin::require_protocol(uint32_t version, std::stri
   for (const auto& [id, info] : replica_.membership.members()) {
     const uint32_t spoken = id == replica_.membership.self ? replica_.newest_protocol
                                                            : replica_.cluster->protocol_of(MemberId(id));
-    if (spoken >= version) continue;
+    // One that has never run is refused when it connects, should it be older.
+    const bool has_run = !info.client_urls.empty() || !info.node_id.empty();
+    if (spoken >= version || (spoken == 0 && !has_run)) continue;
     std::string text = "etcdserver: ";
     text.append(feature).append(" need all members to be upgraded, and member ").append(api::to_hex(id));
     if (!info.name.empty()) text.append(" (").append(info.name).append(")");

@@ -95,12 +95,6 @@ void hash_and_propose(ServiceContext& context, const Ref<UnaryCall>& call, Chang
 
 // ---- Logins
 
-// "10.0.0.1:4711" → "10.0.0.1"
-std::string host_of(plugin::ByteView address) {
-  const std::string_view text(address.chars(), address.size);
-  return std::string(text.substr(0, text.rfind(':')));
-}
-
 class Login : public std::enable_shared_from_this<Login> {
  public:
   // The request's views point into the call's message.
@@ -110,7 +104,9 @@ class Login : public std::enable_shared_from_this<Login> {
         call_(std::move(call)),
         name_(request.name),
         password_(request.password),
-        address_(host_of(call_->remote_address())) {}
+        attempt_(call_->remote(), name_, password_) {
+    call_->remember_remote();
+  }
 
   // The state is current.
   void start() {
@@ -122,7 +118,26 @@ class Login : public std::enable_shared_from_this<Login> {
     if (user != nullptr && user->no_password) return refuse(api::untranslated(api::kNoPasswordUser));
     // An unknown user's password is checked against no hash, which takes as long as any other check.
     const bool external = user == nullptr && backend->verifies_passwords();
-    if (!external) identity_.password_hash = user == nullptr ? std::string() : user->password_hash;
+    if (user != nullptr) password_hash_ = user->password_hash;
+    with_permit(
+        context_.limits().logins.queue_of(attempt_, external), call_,
+        [self = shared_from_this(), external](Seat permit) { self->queue(std::move(permit), external); });
+  }
+
+ private:
+  bool is_over() const { return alive_.expired() || call_->ended(); }
+
+  bool is_limited() {
+    if (context_.limits().logins.allows(attempt_)) return false;
+    refuse({api::GrpcCode::kResourceExhausted,
+            "etcdserver: too many failed logins from this address for this user; try again in a few seconds"},
+           false);
+    return true;
+  }
+
+  void queue(Seat address_permit, bool external) {
+    if (is_limited()) return;  // by the logins that this one has waited for
+    address_permit_ = std::move(address_permit);
     // Separate permits, so that a directory that hangs does not hold up the cluster's own users.
     const Limits& limits = context_.limits();
     with_permit(
@@ -130,19 +145,7 @@ class Login : public std::enable_shared_from_this<Login> {
         [self = shared_from_this(), external](Seat permit) { self->verify(std::move(permit), external); });
   }
 
- private:
-  bool is_over() const { return alive_.expired() || call_->ended(); }
-
-  bool is_limited() {
-    if (context_.authorizer().may_try_login(address_)) return false;
-    refuse({api::GrpcCode::kResourceExhausted,
-            "etcdserver: too many failed logins from this address; try again in a few seconds"},
-           false);
-    return true;
-  }
-
   void verify(Seat permit, bool external) {
-    if (is_limited()) return;  // by the logins that this one has waited for
     permit_ = std::move(permit);
     AuthBackend& backend = *context_.auth_backend();
     if (external) {
@@ -152,10 +155,9 @@ class Login : public std::enable_shared_from_this<Login> {
                                        self->verified(status, std::move(principal));
                                      });
     }
-    backend.check_password(
-        password_, *identity_.password_hash, [self = shared_from_this()](const Status& status) {
-          self->verified(status, {.name = std::string(self->name_.substr(0, auth::kMaxNameBytes))});
-        });
+    backend.check_password(password_, password_hash_, [self = shared_from_this()](const Status& status) {
+      self->verified(status, {.name = std::string(self->name_.substr(0, auth::kMaxNameBytes))});
+    });
   }
 
   void verified(const Status& status, Principal principal) {
@@ -164,21 +166,23 @@ class Login : public std::enable_shared_from_this<Login> {
     // A wrong password counts even if the client has not waited for the response.
     if (status.code() == Code::kInvalid || status.code() == Code::kNotFound)
       return refuse(api::rpc_error(Error::kAuthFailed));
+    address_permit_ = Seat();
     if (!status.ok()) return fail("cannot verify the password", status);
     if (call_->ended()) return;
     if (!principal.external) {
       const auth::User* user = context_.auth().find_user(name_);
-      if (user == nullptr || user->password_hash != *identity_.password_hash)  // changed meanwhile
+      if (user == nullptr || user->password_hash != password_hash_)  // changed meanwhile
         return refuse(api::rpc_error(Error::kAuthFailed));
+      principal.password_id = user->password_id;
     }
-    identity_.principal = std::move(principal);
+    principal_ = std::move(principal);
     context_.auth_backend()->issues_tokens() ? issue_by_plugin() : issue_simple();
   }
 
   void issue_by_plugin() {
-    identity_.principal.auth_revision = context_.auth().revision();
+    principal_.auth_revision = context_.auth().revision();
     context_.auth_backend()->issue_token(
-        identity_.principal, [self = shared_from_this()](const Status& status, const std::string& token) {
+        principal_, [self = shared_from_this()](const Status& status, const std::string& token) {
           if (self->is_over()) return;
           status.ok() ? self->succeed(token) : self->fail("cannot issue a token", status);
         });
@@ -186,7 +190,7 @@ class Login : public std::enable_shared_from_this<Login> {
 
   void issue_simple() {
     std::string token = auth::make_token(*context_.runtime().random, context_.store().applied());
-    const std::string entry = auth::encode_login(token, identity_);
+    const std::string entry = auth::encode_login(token, principal_, password_hash_);
     context_.requests().propose(EntryKind::kLogin, plugin::Buffer::copy_of({entry.data(), entry.size()}),
                                 call_,
                                 [self = shared_from_this(), token = std::move(token)](UnaryCall&, Outcome&) {
@@ -195,12 +199,14 @@ class Login : public std::enable_shared_from_this<Login> {
   }
 
   void succeed(std::string_view token) {
-    context_.authorizer().on_login(*call_, address_, identity_.principal.name, std::nullopt, false);
+    context_.limits().logins.on_success(attempt_);
+    context_.authorizer().on_login(*call_, principal_, std::nullopt);
     const api::ResponseHeader header = header_of(context_);
     call_->reply(wire::encode_to_buffer(api::AuthenticateResponse{.header = &header, .token = token}));
   }
   void refuse(const api::RpcError& error, bool counts = true) {
-    context_.authorizer().on_login(*call_, address_, name_, error, counts);
+    if (counts) context_.limits().logins.on_failure(attempt_, std::move(address_permit_));
+    context_.authorizer().on_login(*call_, {.name = std::string(name_)}, error);
     call_->finish(error);
   }
   void fail(const std::string& what, const Status& why) {
@@ -211,9 +217,10 @@ class Login : public std::enable_shared_from_this<Login> {
   const std::weak_ptr<ServiceContext> alive_;
   const Ref<UnaryCall> call_;
   const std::string_view name_, password_;
-  const std::string address_;
-  auth::Identity identity_;
-  Seat permit_;
+  const auth::LoginLimiter::Attempt attempt_;
+  std::string password_hash_;  // of a user of the cluster
+  Principal principal_;
+  Seat address_permit_, permit_;
 };
 
 // ---- Reads
@@ -268,9 +275,8 @@ void answer_role(ServiceContext& context, UnaryCall& call, const api::AuthRoleGe
     response.perm.push_back(
         arena, api::Permission{.permType = api::Permission::Type::kReadWrite, .range_end = {"\0", 1}});
   } else {
-    for (const auth::Permission& p : role->second.permissions)
-      response.perm.push_back(arena,
-                              api::Permission{.permType = p.type, .key = p.key, .range_end = p.range_end});
+    for (size_t i = 0; i < role->second.size(); ++i)
+      response.perm.push_back(arena, role->second.permission(i));
   }
   call.reply(wire::encode_to_buffer(response));
 }

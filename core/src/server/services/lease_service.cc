@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "server/rpc/pieces.h"
+#include "server/rpc/relay.h"
 #include "server/services/services.h"
 
 namespace quorate::server::leases {
@@ -95,6 +96,15 @@ void answer_time_to_live(ServiceContext& context, const plugin::Ref<UnaryCall>& 
   call->reply(wire::encode_to_buffer(response), std::move(keys));
 }
 
+// The lease may have gained keys since the request was admitted.
+void authorize_and_answer(ServiceContext& context, const plugin::Ref<UnaryCall>& call, int64_t left) {
+  if (!context.auth().enabled()) return answer_time_to_live(context, call, left);
+  context.authorizer().authorize_again(
+      call, call->message(), [&context, call, left](const Authorizer::Denial& denial) {
+        denial ? call->finish(*denial) : answer_time_to_live(context, call, left);
+      });
+}
+
 }  // namespace
 
 // What is left of a lease's time only the leader knows; everything else is the same on every member.
@@ -102,14 +112,15 @@ void time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
   api::LeaseTimeToLiveRequest request;
   if (!decode_call(*call, arena, &request)) return;
-  context.requests().ask_leader({Question::kLeaseTime, static_cast<uint64_t>(request.ID), {}}, true,
+  if (context.requests().must_proxy()) return relay(std::move(call));
+  context.requests().ask_leader(*call, {Question::kLeaseTime, static_cast<uint64_t>(request.ID), {}}, true,
                                 [&context, call](const LeaderAnswer& answer) {
                                   if (call->ended()) return;
                                   if (answer.kind == LeaderAnswer::Kind::kFailed)
                                     return call->finish(answer.error);
                                   context.requests().when_applied(answer.index,
                                                                   [&context, call, left = answer.number] {
-                                                                    answer_time_to_live(context, call, left);
+                                                                    authorize_and_answer(context, call, left);
                                                                   });
                                 });
 }
@@ -144,7 +155,7 @@ class KeepAliveCall final : public StreamCall {
     // its revoke at r (etcd-surface §3.2).
     const auto asked = asked_.insert(asked_.end(), {request.ID, context().store().revision(), {}});
     context().requests().ask_leader(
-        {Question::kRenewLease, static_cast<uint64_t>(request.ID), {}}, true,
+        *this, {Question::kRenewLease, static_cast<uint64_t>(request.ID), {}}, true,
         [this, asked, keep = plugin::Ref<Call>::share(this)](const LeaderAnswer& answer) {
           if (ended()) return;
           if (answer.kind == LeaderAnswer::Kind::kFailed) return finish(answer.error);
@@ -210,21 +221,28 @@ void answer_for_leader(ServiceContext& context, const AskCall& ask,
                        UniqueFunction<void(const LeaderAnswer&)> done) {
   const auto id = static_cast<lease::LeaseId>(ask.number);
   const bool renews = ask.question == Question::kRenewLease;
+  auto respond = [&context, id, renews,
+                  done = std::move(done)](const std::optional<api::RpcError>& failed) mutable {
+    if (failed) return done({LeaderAnswer::Kind::kFailed, *failed, 0, {}});
+    // The round may have gone to another leader than this one has been meanwhile.
+    if (!context.admin().is_established_leader()) return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+    lease::Lessor& lessor = context.lessor();
+    LeaderAnswer answer{LeaderAnswer::Kind::kDone, {}, 0, context.store().applied()};
+    if (renews) {
+      answer.number = lessor.renew(id, context.now_ns());
+      if (answer.number > 0) ++context.metrics().renewed_leases;
+    } else {
+      answer.number = lessor.exists(id) ? lessor.remaining_seconds(id, context.now_ns()) : -1;
+    }
+    done(answer);
+  };
+  // The member that asks for the time checks its caller again once it has caught up.
+  if (!renews) return context.requests().read_index(std::move(respond));
   context.requests().read_index(
-      [&context, id, renews, done = std::move(done)](const std::optional<api::RpcError>& failed) mutable {
-        if (failed) return done({LeaderAnswer::Kind::kFailed, *failed, 0, {}});
-        // The round may have gone to another leader than this one has been meanwhile.
-        if (!context.admin().is_established_leader())
-          return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
-        lease::Lessor& lessor = context.lessor();
-        LeaderAnswer answer{LeaderAnswer::Kind::kDone, {}, 0, context.store().applied()};
-        if (renews) {
-          answer.number = lessor.renew(id, context.now_ns());
-          if (answer.number > 0) ++context.metrics().renewed_leases;
-        } else {
-          answer.number = lessor.exists(id) ? lessor.remaining_seconds(id, context.now_ns()) : -1;
-        }
-        done(answer);
+      [&context, ask, id, respond = std::move(respond)](const std::optional<api::RpcError>& failed) mutable {
+        if (failed || !context.auth().enabled()) return respond(failed);
+        check_caller(context, ask, api::MethodId::kLeaseKeepAlive,
+                     wire::encode_to_buffer(api::LeaseKeepAliveRequest{.ID = id}), std::move(respond));
       });
 }
 

@@ -82,7 +82,9 @@ void remove_created(ServiceContext& context, Caller caller, std::string_view key
 template <typename Self>
 class Work : public std::enable_shared_from_this<Self> {
  public:
-  Work(ServiceContext& context, plugin::Ref<UnaryCall> call) : context_(context), call_(std::move(call)) {}
+  Work(ServiceContext& context, plugin::Ref<UnaryCall> call) : context_(context), call_(std::move(call)) {
+    call_->remember_remote();
+  }
 
  protected:
   ~Work() {

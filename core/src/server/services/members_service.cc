@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/ids.h"
+#include "server/rpc/relay.h"
 #include "server/services/services.h"
 
 namespace quorate::server::cluster {
@@ -251,10 +252,11 @@ std::optional<api::RpcError> unfit(ServiceContext& context, const AskCall& ask) 
 }
 
 void change_members(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+  if (context.requests().must_proxy()) return relay(std::move(call));
   AskCall ask{Question::kChangeMembers, static_cast<uint64_t>(call->method().id),
               std::string(call->message().chars(), call->message().size())};
   if (auto error = unfit(context, ask)) return call->finish(*error);
-  context.requests().ask_leader(std::move(ask), false, [&context, call](const LeaderAnswer& answer) {
+  context.requests().ask_leader(*call, std::move(ask), false, [&context, call](const LeaderAnswer& answer) {
     if (call->ended()) return;
     if (answer.kind == LeaderAnswer::Kind::kFailed) return call->finish(answer.error);
     context.requests().when_applied(answer.index,
@@ -264,8 +266,10 @@ void change_members(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   });
 }
 
-void decide_change(ServiceContext& context, const AskCall& call,
-                   UniqueFunction<void(const LeaderAnswer&)> done) {
+namespace {
+
+void propose_change(ServiceContext& context, const AskCall& call,
+                    UniqueFunction<void(const LeaderAnswer&)> done) {
   if (!context.admin().is_leader()) return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
   // One at a time, each judged by what the one before has made of the cluster.
   if (context.admin().pending_change() > context.store().applied()) {
@@ -297,6 +301,21 @@ void decide_change(ServiceContext& context, const AskCall& call,
                       {}});
   }
   (*shared)({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});  // asked again, here or elsewhere
+}
+
+}  // namespace
+
+void decide_change(ServiceContext& context, const AskCall& call,
+                   UniqueFunction<void(const LeaderAnswer&)> done) {
+  // A number that is no change of members is refused later.
+  const bool is_method = call.number < api::kMethodCount &&
+                         api::method(static_cast<MethodId>(call.number)).service() == "etcdserverpb.Cluster";
+  const MethodId method = is_method ? static_cast<MethodId>(call.number) : MethodId::kClusterMemberRemove;
+  check_caller(context, call, method, plugin::Buffer::copy_of({call.bytes.data(), call.bytes.size()}),
+               [&context, call, done = std::move(done)](const std::optional<api::RpcError>& denial) mutable {
+                 if (denial) return done({LeaderAnswer::Kind::kFailed, *denial, 0, {}});
+                 propose_change(context, call, std::move(done));
+               });
 }
 
 }  // namespace quorate::server::cluster

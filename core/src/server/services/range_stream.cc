@@ -64,11 +64,15 @@ class RangeStreamCall final : public ServerStreamCall {
     range_end_ = std::string(request.range_end);
     total_ = query_.limit <= 0 ? std::numeric_limits<int64_t>::max() : query_.limit;
     query_.limit = std::min(kFirstChunk, total_);
-    auto begin = [this, keep = plugin::Ref<Call>::share(this)](const auto& failed) {
+    auto begin = [this, keep = plugin::Ref<Call>::share(this), message](const auto& failed) {
       if (failed) return finish(*failed);
-      next();
+      if (authorized_at(context().auth().generation()) || !context().auth().enabled()) return next();
+      context().authorizer().authorize_again(
+          keep, message, [this](const Authorizer::Denial& denial) { denial ? finish(*denial) : next(); });
     };
     if (request.serializable) return context().requests().when_caught_up(std::move(begin));
+    // The barrier would never end, and streams are not proxied.
+    if (context().requests().must_proxy()) return finish(member_is_behind());
     context().requests().read_index(std::move(begin));
   }
 

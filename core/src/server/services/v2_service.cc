@@ -36,11 +36,8 @@ bool authorize_directory(UnaryCall& call, const v2::Request& request) {
     return true;
   v2::Request recursive = request;
   recursive.recursive = true;
-  // The caller's identity is established, so the decision does not wait.
-  context.authorizer().authorize(Ref<Call>::share(&call), v2::to_buffer(v2::encode(recursive)), false,
-                                 [&call](const Authorizer::Denial& denial) {
-                                   if (denial) call.finish(*denial);
-                                 });
+  if (const auto denial = context.authorizer().check_also(call, v2::to_buffer(v2::encode(recursive))))
+    call.finish(*denial);
   return !call.ended();
 }
 

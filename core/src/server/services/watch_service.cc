@@ -111,7 +111,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   void fail(std::string_view why) override { finish({api::GrpcCode::kUnavailable, std::string(why)}); }
   void on_idle() override {
     if (ended() || late_ == nullptr || !late_->held) return;
-    context().dispatcher().dispatch(*this, *std::exchange(late_->held, std::nullopt), false);
+    decide(*std::exchange(late_->held, std::nullopt));
   }
   uint64_t queued_bytes() override { return ended() ? 0 : writer().queued_bytes(); }
   // Large events leave some room to what else the client asks for, and to streams that have little to say.

@@ -159,7 +159,7 @@ std::span<const mvcc::Event> Applier::apply(Index index, Term term, const plugin
   auto events = state_.store.apply(index, term, [&](mvcc::Apply& apply) {
     // Nonsense in the log is refused on every member alike, and changes nothing.
     if (auto entry = decode_entry(data)) {
-      if (!denied(*entry, out)) dispatch(apply, index, *entry, answer, now_ns, out);
+      if (!denied(*entry, out)) dispatch(apply, *entry, answer, now_ns, out);
     } else {
       out->error = api::untranslated("etcdserver: malformed log entry");
     }
@@ -259,7 +259,7 @@ void Applier::change_auth(mvcc::Apply& apply, std::string_view request, Outcome*
   if (!state_.auth.enabled()) state_.tokens.clear();
 }
 
-void Applier::log_in(Index index, std::string_view request, uint64_t now_ns, Outcome* out) {
+void Applier::log_in(std::string_view request, uint64_t now_ns, Outcome* out) {
   std::string digest;
   auth::Identity identity;
   if (!auth::decode_login(request, &digest, &identity)) {
@@ -267,7 +267,7 @@ void Applier::log_in(Index index, std::string_view request, uint64_t now_ns, Out
   } else if (!state_.auth.enabled()) {
     out->error = api::rpc_error(Error::kAuthNotEnabled);
   } else {
-    state_.tokens.add(index, digest, std::move(identity), now_ns);
+    state_.tokens.add(digest, std::move(identity), now_ns);
   }
 }
 
@@ -292,7 +292,7 @@ void Applier::expire_v2(mvcc::Apply& apply, std::string_view bytes, Outcome* out
   }
 }
 
-void Applier::dispatch(mvcc::Apply& apply, Index index, const EntryView& entry, bool answer, uint64_t now_ns,
+void Applier::dispatch(mvcc::Apply& apply, const EntryView& entry, bool answer, uint64_t now_ns,
                        Outcome* out) {
   switch (entry.kind) {
     case EntryKind::kPut:
@@ -319,11 +319,14 @@ void Applier::dispatch(mvcc::Apply& apply, Index index, const EntryView& entry, 
     case EntryKind::kAuthChange:
       return change_auth(apply, entry.request, out);
     case EntryKind::kLogin:
-      return log_in(index, entry.request, now_ns, out);
+      return log_in(entry.request, now_ns, out);
     case EntryKind::kV2Write:
       return write_v2(apply, entry.request, answer, out);
     case EntryKind::kV2Expire:
       return expire_v2(apply, entry.request, out);
+    case EntryKind::kRefusal:
+      out->error = decode_refusal(entry.request);
+      return;
   }
 }
 

@@ -97,10 +97,10 @@ class Applier {
   // Checks the entry against the users and roles that are applied; true: refused.
   bool denied(const EntryView&, Outcome* out) const;
   void change_auth(mvcc::Apply&, std::string_view request, Outcome* out);
-  void log_in(Index, std::string_view request, uint64_t now_ns, Outcome* out);
+  void log_in(std::string_view request, uint64_t now_ns, Outcome* out);
   void write_v2(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);
   void expire_v2(mvcc::Apply&, std::string_view request, Outcome* out);
-  void dispatch(mvcc::Apply&, Index, const EntryView&, bool answer, uint64_t now_ns, Outcome* out);
+  void dispatch(mvcc::Apply&, const EntryView&, bool answer, uint64_t now_ns, Outcome* out);
   void put(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);
   void remove(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);
   void txn(mvcc::Apply&, std::string_view request, bool answer, Outcome* out);

@@ -36,6 +36,17 @@ plugin::Buffer encode_entry(EntryKind kind, std::string_view request, std::strin
   return data;
 }
 
+plugin::Buffer encode_refusal(const api::RpcError& error) {
+  return encode_entry(EntryKind::kRefusal, static_cast<char>(error.grpc_code) + error.text);
+}
+
+api::RpcError decode_refusal(std::string_view request) {
+  const auto code = static_cast<api::GrpcCode>(request.empty() ? 0 : static_cast<uint8_t>(request.front()));
+  if (code == api::GrpcCode::kOk || code > api::GrpcCode::kUnauthenticated)
+    return api::untranslated("etcdserver: malformed request in a log entry");
+  return {code, std::string(request.substr(1))};
+}
+
 plugin::Buffer with_origin(const plugin::Buffer& entry, const Origin& origin) {
   uint8_t* fill = nullptr;
   plugin::Buffer data = plugin::Buffer::allocate(entry.size() + kOriginSize, &fill);
@@ -56,7 +67,7 @@ std::optional<EntryView> decode_entry(const plugin::Buffer& data) {
   const size_t head = (data.data()[0] & kHasOrigin) != 0 ? 1 + kOriginSize : 1;
   if (data.size() < head) return std::nullopt;
   const uint8_t kind = data.data()[0] & ~(kHasOrigin | kHasIdentity);
-  if (kind < static_cast<uint8_t>(EntryKind::kPut) || kind > static_cast<uint8_t>(EntryKind::kV2Expire)) {
+  if (kind < static_cast<uint8_t>(EntryKind::kPut) || kind > static_cast<uint8_t>(EntryKind::kRefusal)) {
     return std::nullopt;
   }
   std::string_view rest(data.chars() + head, data.size() - head);

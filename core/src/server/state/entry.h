@@ -7,6 +7,7 @@
 #include <optional>
 #include <string_view>
 
+#include "api/errors.h"
 #include "quorate/plugin/base.h"
 
 namespace quorate::server {
@@ -28,10 +29,16 @@ enum class EntryKind : uint8_t {
   // ---- Peer protocol 3
   kV2Write = 13,   // v2::Request
   kV2Expire = 14,  // the leader's wall clock in nanoseconds, in decimal
+  // Stands for a forwarded entry that the leader has refused. It needs no newer protocol: releases that do
+  // not know it fail the request, too.
+  kRefusal = 15,
 };
 
 // `identity`: auth::encode_identity() of who asked, while authentication is enabled; otherwise empty.
 plugin::Buffer encode_entry(EntryKind kind, std::string_view request, std::string_view identity = {});
+plugin::Buffer encode_refusal(const api::RpcError& error);
+// From the request of such an entry. Never ok.
+api::RpcError decode_refusal(std::string_view request);
 
 // Who waits for the outcome: a member, and the number that it gave the request.
 struct Origin {

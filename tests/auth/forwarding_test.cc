@@ -1,0 +1,116 @@
+// Requests that a member with stale users and roles forwards to the leader.
+#include "auth/auth_rig.h"
+
+namespace quorate::test {
+namespace {
+
+static_assert(!std::is_default_constructible_v<server::Caller>, "a call without a caller must not compile");
+
+class Forwarding : public AuthTest {
+ protected:
+  void SetUp() override {
+    start_secured();
+    rig.time.run_for(6 * kSecond);  // a change of members needs connections that have lasted
+    admin = user_with_role("admin");
+    set_root_role("admin", true);
+    leader = rig.leader();
+    follower = a_follower();
+  }
+  std::string remove_third(const std::string& token) {
+    const uint64_t id = replica((leader + 2) % 3).membership.self;
+    return as(token, Id::kClusterMemberRemove, api::MemberRemoveRequest{.ID = id});
+  }
+  std::string add_learner(const std::string& token) {
+    std::string_view url = "http://other:2380";
+    return as(token, Id::kClusterMemberAdd, api::MemberAddRequest{.peerURLs = {&url, 1}, .isLearner = true});
+  }
+  size_t members() { return replica(leader).membership.members().size(); }
+
+  std::string admin;
+  size_t leader = 0, follower = 0;
+};
+
+TEST_F(Forwarding, AFullFollowerChangesMembersOnlyForACurrentAdministrator) {
+  fill_disk(follower);
+  ASSERT_EQ(as(root, Id::kAuthUserDelete, api::AuthUserDeleteRequest{.name = "admin"}), "");
+  member = follower;
+  EXPECT_EQ(remove_third(admin), kBadToken);
+  EXPECT_EQ(add_learner(""), kAnonymous);
+  EXPECT_EQ(members(), 3u);
+  EXPECT_EQ(add_learner(root), "");
+  EXPECT_EQ(members(), 4u);
+}
+
+TEST_F(Forwarding, ALaggingFollowerChangesNoMembersForAFormerAdministrator) {
+  delay(follower);
+  set_root_role("admin", false);
+  member = follower;
+  EXPECT_EQ(remove_third(admin), kDenied);
+  EXPECT_EQ(members(), 3u);
+}
+
+TEST_F(Forwarding, ALaggingFollowerRaisesNoAlarmForAFormerAdministrator) {
+  delay(follower);
+  set_root_role("admin", false);
+  member = follower;
+  EXPECT_EQ(as(admin, Id::kMaintenanceAlarm,
+               api::AlarmRequest{.action = api::AlarmRequest::AlarmAction::kActivate,
+                                 .alarm = api::AlarmType::kNoSpace}),
+            kDenied);
+  EXPECT_EQ(put(root, "a"), "");
+}
+
+TEST_F(Forwarding, ALaggingFollowerWritesNothingForATokenOfAnOldPassword) {
+  delay(follower);
+  change_password("admin");
+  member = follower;
+  EXPECT_EQ(put(admin, "a"), kBadToken);
+  EXPECT_FALSE(replica(leader).store->get("a"));
+  rig.time.run_for(3 * kSecond);
+  for (size_t i = 0; i < 3; ++i)
+    EXPECT_EQ(replica(i).store->state_hash(), replica(leader).store->state_hash());
+}
+
+TEST_F(Forwarding, AFollowerRaisesItsOwnQuotaAlarm) {
+  rig.kill(follower);
+  rig.member(follower).options.quota_bytes = 10'000;
+  ASSERT_TRUE(rig.start(follower).ok() && rig.run_until_ready());
+  member = leader;
+  ASSERT_EQ(as(root, Id::kKVPut, api::PutRequest{.key = "a", .value = std::string(9'000, 'x')}), "");
+  root = login("root");
+  delay(follower);
+  ASSERT_EQ(put(root, "b"), "");
+  member = follower;
+  EXPECT_TRUE(
+      has(as(root, Id::kKVPut, api::PutRequest{.key = "c", .value = std::string(9'000, 'x')}), "space"));
+  EXPECT_TRUE(wait([&] { return replica(leader).alarms.active(api::AlarmType::kNoSpace); }));
+}
+
+TEST_F(Forwarding, ALaggingFollowerNamesNoKeysOfANewLease) {
+  const std::string user = user_with_role("user");
+  delay(follower);
+  lease_with_key(1, "secret");
+  member = follower;
+  EXPECT_EQ(as(user, Id::kLeaseTimeToLive, api::LeaseTimeToLiveRequest{.ID = 1, .keys = true}), kDenied);
+}
+
+TEST_F(Forwarding, AFullFollowerServesNoSerializableReadThatWasRevoked) {
+  fill_disk(follower);
+  set_root_role("admin", false);
+  member = follower;
+  const api::RangeRequest read{.key = "fill", .serializable = true};
+  EXPECT_EQ(as(admin, Id::kKVRange, read), kDenied);
+  EXPECT_EQ(as(login("root"), Id::kKVRange, read), "");
+}
+
+TEST_F(Forwarding, AMemberWithoutALeaderServesAnAdministratorByWhatItKnows) {
+  rig.time.run_for(kSecond);
+  rig.member(leader).machine->pause();
+  rig.member((leader + 2) % 3).machine->pause();
+  member = follower;
+  EXPECT_EQ(as(admin, Id::kMaintenanceHashKV, api::HashKVRequest()), "");
+  EXPECT_EQ(as("", Id::kMaintenanceHashKV, api::HashKVRequest()), kAnonymous);
+}
+
+}  // namespace
+}  // namespace quorate::test
