@@ -8,12 +8,14 @@
 namespace quorate::host {
 
 gateway::AccessOptions http_access(const Config& config) {
-  return {config.values.list("cors"), config.values.list("host-whitelist")};
+  return {config.values.list("cors"), config.values.list("host-whitelist"),
+          config.values.boolean("client-cert-auth") || !config.values.text("trusted-ca-file").empty()};
 }
 
 void add_http_routes(gateway::Router* router, const Config& config, Node* node, Executor* executor,
                      HostMetrics host_metrics) {
-  if (config.values.boolean("enable-grpc-gateway")) gateway::add_json_api(router, node);
+  if (config.values.boolean("enable-grpc-gateway"))
+    gateway::add_json_api(router, node, [node] { return node->monitor().status().auth_enabled; });
   if (config.values.boolean("enable-v2")) {
     gateway::add_v2_api(router, node, executor, new_sha256);
   } else {

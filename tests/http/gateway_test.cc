@@ -86,9 +86,25 @@ TEST(Gateway, AForeignPageCannotUseTheClientCertificate) {
                                                  {"Origin: null\r\n", false}};
   for (const auto& [headers, is_served] : kCases) {
     HttpRig rig(kHttp, {{"*", "https://ui"}, {}});
+    rig.auth_enabled = true;
     rig.client->mutable_info().principal = view("root");
     EXPECT_EQ(status_of(rig.send(post("/v3/kv/put", "{}", headers))), is_served ? "" : "403") << headers;
     EXPECT_EQ(rig.server.count, is_served ? 1u : 0u) << headers;
+  }
+}
+
+TEST(Gateway, ATokenThatNobodyVerifiesDoesNotAdmitAForeignPage) {
+  const std::string foreign = "Origin: https://other\r\n";
+  for (const std::string& request :
+       {get("/v3/kv/range", kUpgrade + foreign + "Sec-WebSocket-Protocol: Bearer, x\r\n"),
+        post("/v3/kv/range", "{}", foreign + "Authorization: x\r\n")}) {
+    for (const char* common_name : {"client", ""}) {
+      HttpRig rig(kHttp, {.requires_certificates = true});
+      rig.client->mutable_info().secure = 1;
+      rig.client->mutable_info().principal = view(common_name);
+      EXPECT_EQ(status_of(rig.send(request)), "403") << request;
+      EXPECT_EQ(rig.server.count, 0u) << request;
+    }
   }
 }
 

@@ -18,7 +18,7 @@ class HttpRig {
   explicit HttpRig(const char* transport = kHttp, gateway::AccessOptions access = {})
       : router(std::move(access)), transport_(load_transport(QUORATE_BINARY_DIR, {}, transport)) {
     using Exchange = plugin::Ref<gateway::Exchange>;
-    gateway::add_json_api(&router, &server);
+    gateway::add_json_api(&router, &server, [this] { return auth_enabled; });
     router.add(plugin::ListenerRole::kClient, "/echo", [](const Exchange& e) {
       e->respond(200, "text/plain", e->method() + " " + std::string(e->body()));
     });
@@ -57,6 +57,7 @@ class HttpRig {
   plugin::Transport* transport() { return transport_.get(); }
 
   Handler server;
+  bool auth_enabled = false;
   gateway::Router router;
   plugin::TransportLimits limits;  // of the next connection
   FakeConnection* client = nullptr;

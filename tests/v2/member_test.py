@@ -278,6 +278,9 @@ class Users(Test):
                                        (401, "/app/file", {**foreign, **basic("ann", "wrong")}),
                                        (200, "/other/secret", {**foreign, **basic("root", "secret")})]:
             self.assertEqual(Client(self.member, headers, context).status("GET", key), expected, (key, headers))
+        self.as_root("auth disable")
+        for unverified in ({"Authorization": "Bearer x"}, basic("x", "y")):
+            self.assertEqual(Client(self.member, {**foreign, **unverified}, context).status("GET", "/app/file"), 401)
 
 
 class Limits(Test):

@@ -21,7 +21,7 @@ Exchange::Exchange(const Request& request, plugin::HttpWriter* writer, const Han
       query_(request.query),
       authority_(text(request.head.authority)),
       allow_origin_(request.allow_origin),
-      is_trusted_origin_(request.is_trusted_origin) {
+      needs_token_(request.needs_token) {
   headers_.reserve(request.head.headers.size);
   for (const plugin::Header& header : request.head.headers)
     headers_.emplace_back(text(header.name), text(header.value));

@@ -38,8 +38,8 @@ class Exchange final : public plugin::Counted<plugin::HttpReader> {
   std::string_view body() const { return {body_.chars(), body_.size()}; }
   // Null once the request has ended.
   plugin::Connection* connection() const { return connection_; }
-  // As Request::is_trusted_origin.
-  bool is_trusted_origin() const { return is_trusted_origin_; }
+  // As Request::needs_token.
+  bool needs_token() const { return needs_token_; }
   // False once the response is complete or the client has left.
   bool is_open() const { return static_cast<bool>(writer_); }
 
@@ -81,7 +81,7 @@ class Exchange final : public plugin::Counted<plugin::HttpReader> {
   plugin::Buffer body_;
   UniqueFunction<void()> on_cancel_, on_writable_;
   uint64_t charged_ = 0;
-  bool is_trusted_origin_;
+  bool needs_token_;
 };
 
 }  // namespace quorate::gateway

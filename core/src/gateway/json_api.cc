@@ -309,7 +309,8 @@ const api::Method* find_route(std::string_view path) {
   return api::find_gateway(std::string("/v3/").append(path.substr(kBeta.size())));
 }
 
-plugin::HttpReader* serve(plugin::CallHandler* calls, const Request& request, plugin::HttpWriter* writer) {
+plugin::HttpReader* serve(plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens,
+                          const Request& request, plugin::HttpWriter* writer) {
   plugin::Connection* connection = request.head.connection;
   const api::Method* method = find_route(request.path);
   const auto call = plugin::make<JsonCall>(request, method, writer);
@@ -317,10 +318,11 @@ plugin::HttpReader* serve(plugin::CallHandler* calls, const Request& request, pl
   if (method == nullptr) return call->refuse(GrpcCode::kNotFound, "Not Found");
   if (request.method != "POST" && !is_websocket)
     return call->refuse(GrpcCode::kUnimplemented, "Method Not Allowed");
-  if (!request.is_trusted_origin && !connection->info().principal.empty() && token_of(request).empty()) {
-    return call->refuse(GrpcCode::kPermissionDenied,
-                        "a page of another origin cannot use the client certificate; send a token, or list "
-                        "the origin in --cors");
+  if (request.needs_token && (token_of(request).empty() || !verifies_tokens())) {
+    return call->refuse(
+        GrpcCode::kPermissionDenied,
+        "a page of another origin cannot use the client certificate; list the origin in --cors, "
+        "or enable authentication and send a token");
   }
   plugin::CallInfo info;
   if (const std::string_view timeout = request.header("grpc-timeout"); !timeout.empty()) {
@@ -344,11 +346,11 @@ plugin::HttpReader* serve(plugin::CallHandler* calls, const Request& request, pl
 
 }  // namespace
 
-void add_json_api(Router* router, plugin::CallHandler* calls) {
+void add_json_api(Router* router, plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens) {
   for (const char* prefix : {"/v3/", "/v3beta/"}) {
     router->add_raw(plugin::ListenerRole::kClient, prefix,
-                    [calls](const Request& request, plugin::HttpWriter* writer) {
-                      return serve(calls, request, writer);
+                    [calls, verifies_tokens](const Request& request, plugin::HttpWriter* writer) {
+                      return serve(calls, verifies_tokens, request, writer);
                     });
   }
 }

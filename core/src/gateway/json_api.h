@@ -7,7 +7,7 @@
 
 namespace quorate::gateway {
 
-// `calls` must outlive the sessions that use `router`.
-void add_json_api(Router* router, plugin::CallHandler* calls);
+// `calls` must outlive the sessions that use `router`. `verifies_tokens`: authentication is enabled.
+void add_json_api(Router* router, plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens);
 
 }  // namespace quorate::gateway

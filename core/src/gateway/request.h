@@ -31,9 +31,9 @@ struct Request {
   std::string_view path;          // percent-decoded
   std::string_view query;         // as sent, without the '?'
   std::string_view allow_origin;  // the value of Access-Control-Allow-Origin; empty: no CORS headers
-  // The request has no Origin, or it is the server's own, or --cors lists it by name. Browsers attach client
-  // certificates to the requests of any page, so only then may a certificate identify a user.
-  bool is_trusted_origin = true;
+  // A page of another origin, which --cors does not list by name, may have sent it with the user's client
+  // certificate: browsers attach that to the requests of any page. Only a token that is verified admits it.
+  bool needs_token = false;
 
   // The first header of that name (lower case), or empty.
   std::string_view header(std::string_view name) const;

@@ -74,9 +74,12 @@ bool Router::admit(Request* request, plugin::HttpWriter* writer) const {
   const std::string_view origin = request->header("origin");
   const bool is_listed = origin != "*" && contains(access_.cors_origins, origin);
   request->allow_origin = allows_all(access_.cors_origins) ? "*" : is_listed ? origin : "";
-  request->is_trusted_origin = origin.empty() || is_listed || is_same_origin(origin, authority);
+  const bool is_trusted = origin.empty() || is_listed || is_same_origin(origin, authority);
+  const plugin::ConnectionInfo& connection = request->head.connection->info();
+  request->needs_token = !is_trusted && (!connection.principal.empty() ||
+                                         (connection.secure != 0 && access_.requires_certificates));
   // Browsers do not apply CORS to WebSockets; the server has to.
-  if (request->head.is_websocket != 0 && request->allow_origin.empty() && !request->is_trusted_origin) {
+  if (request->head.is_websocket != 0 && request->allow_origin.empty() && !is_trusted) {
     send_text(writer, {}, 403, "the origin of this WebSocket is not in --cors");
     return false;
   }

@@ -18,6 +18,8 @@ namespace quorate::gateway {
 struct AccessOptions {
   std::vector<std::string> cors_origins;
   std::vector<std::string> host_whitelist;  // applies to connections without TLS
+  // Every TLS client has presented a certificate, also one that names no principal.
+  bool requires_certificates = false;
 };
 
 class Router final : public plugin::HttpHandler {

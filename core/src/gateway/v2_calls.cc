@@ -49,15 +49,8 @@ class V2Calls::Call final : public plugin::Counted<plugin::ServerWriter> {
       if (const auto server = self->server_) server->on_writable();
     });
     read_credentials();
-    // A browser adds the certificate to the requests of any page.
-    const bool lacks_token = token_.empty() && !exchange_->is_trusted_origin() &&
-                             !exchange_->connection()->info().principal.empty();
-    if (has_password_ && token_.empty() && (lacks_token || owner_.node_->monitor().status().auth_enabled))
-      return log_in();
-    if (!lacks_token) return call(method_, request_);
-    end({GrpcCode::kUnauthenticated,
-         "a page of another origin cannot use the client certificate; send a password, or list the origin in "
-         "--cors"});
+    if (has_password_ && token_.empty() && (exchange_->needs_token() || auth_is_enabled())) return log_in();
+    call_with_token();
   }
 
   // ---- ServerWriter
@@ -143,7 +136,14 @@ class V2Calls::Call final : public plugin::Counted<plugin::ServerWriter> {
     later(&Call::call_with_token);
   }
 
-  void call_with_token() { call(method_, request_); }
+  bool auth_is_enabled() const { return owner_.node_->monitor().status().auth_enabled; }
+
+  void call_with_token() {
+    if (!exchange_->needs_token() || (!token_.empty() && auth_is_enabled())) return call(method_, request_);
+    end({GrpcCode::kUnauthenticated,
+         "a page of another origin cannot use the client certificate; list the origin in --cors, or enable "
+         "authentication and send a password"});
+  }
 
   // The server is not entered again from within its own callback.
   void later(void (Call::*step)()) {
