@@ -5,7 +5,6 @@
 #include <deque>
 #include <functional>
 #include <optional>
-#include <thread>
 
 #include "host/auth/answer.h"
 #include "host/auth/bcrypt.h"
@@ -22,7 +21,10 @@ using plugin::Code;
 using plugin::Status;
 
 constexpr uint32_t kPluginThreads = 4;
-constexpr int kBcryptNiceness = 10;
+
+// bcrypt runs at the member's own priority, since a lower one makes logins time out on a busy machine. What
+// protects the loop from a flood of logins is that bcrypt gets only half of the CPUs.
+uint32_t bcrypt_threads() { return std::clamp(usable_cpus() / 2, 1u, 4u); }
 
 ByteView view(std::string_view text) { return {text.data(), text.size()}; }
 
@@ -162,7 +164,7 @@ class Backend final : public HostAuthBackend {
   Backend(Executor* executor, const AuthBackendOptions& options)
       : executor_(executor),
         options_(options),
-        bcrypt_("bcrypt", std::clamp(std::thread::hardware_concurrency() / 2, 1u, 4u), kBcryptNiceness),
+        bcrypt_("bcrypt", bcrypt_threads()),
         cache_(options.token_cache_bytes),
         pending_(executor) {
     for (const AuthPlugin& entry : options_.plugins) {

@@ -1,7 +1,6 @@
 #include "host/auth/detached_pool.h"
 
-#include <sys/resource.h>
-#include <unistd.h>
+#include <sched.h>
 
 #include <condition_variable>
 #include <deque>
@@ -13,10 +12,15 @@
 
 namespace quorate::host {
 
+uint32_t usable_cpus() {
+  cpu_set_t allowed;
+  if (sched_getaffinity(0, sizeof allowed, &allowed) != 0) return std::thread::hardware_concurrency();
+  return static_cast<uint32_t>(CPU_COUNT(&allowed));
+}
+
 struct DetachedPool::State {
   const char* name = "";
   uint32_t max_threads = 1;
-  int niceness = 0;
 
   std::mutex mutex;  // guards what follows
   std::condition_variable wake, ended;
@@ -26,8 +30,6 @@ struct DetachedPool::State {
 
   void run() {
     become_helper_thread(name);
-    const auto self = static_cast<id_t>(gettid());  // on Linux, each thread has its own nice value
-    if (niceness != 0) setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + niceness);
     std::unique_lock lock(mutex);
     for (;;) {
       ++idle;
@@ -46,11 +48,9 @@ struct DetachedPool::State {
   }
 };
 
-DetachedPool::DetachedPool(const char* name, uint32_t max_threads, int niceness)
-    : state_(std::make_shared<State>()) {
+DetachedPool::DetachedPool(const char* name, uint32_t max_threads) : state_(std::make_shared<State>()) {
   state_->name = name;
   state_->max_threads = max_threads;
-  state_->niceness = niceness;
 }
 
 DetachedPool::~DetachedPool() {

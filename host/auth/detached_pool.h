@@ -8,12 +8,15 @@
 
 namespace quorate::host {
 
+// The CPUs that the calling thread may run on, which taskset or a cpuset makes fewer than the machine has.
+uint32_t usable_cpus();
+
 class DetachedPool {
  public:
   static constexpr size_t kMaxQueued = 4096;
 
-  // `name` is a literal. Threads start as work arrives, and add `niceness` to their nice value.
-  DetachedPool(const char* name, uint32_t max_threads, int niceness = 0);
+  // `name` is a literal. Threads start as work arrives, with the priority of the thread that submits it.
+  DetachedPool(const char* name, uint32_t max_threads);
   // Drops the queued work, and waits half a second at most for the work that runs.
   ~DetachedPool();
 

@@ -7,5 +7,5 @@ foreach(fault sound never-completes accepts-any-token)
 endforeach()
 quorate_add_plugin(auth-file SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/auth-plugin/plugin.cc
   LIBRARIES crypt OpenSSL::Crypto ${here})
-quorate_add_tests(auth_check
+quorate_add_tests(auth_check LIBRARIES quorate_host
   DEPENDS quorate_node quorate-plugin-check auth-sound auth-never-completes auth-accepts-any-token auth-file)

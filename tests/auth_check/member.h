@@ -93,6 +93,7 @@ class AuthMember {
   }
 
   std::string log() const { return process_->err(); }
+  pid_t pid() const { return process_->pid(); }
 
   Command command;
 
