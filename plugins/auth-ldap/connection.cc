@@ -11,6 +11,9 @@
 #include <memory>
 #include <system_error>
 
+// Releases the reference that LDAP_OPT_X_TLS_CTX returns. libldap exports it, but installs no header for it.
+extern "C" void ldap_pvt_tls_ctx_free(void* context);
+
 namespace quorate::ldap {
 namespace {
 
@@ -27,41 +30,50 @@ int ms_until(Deadline deadline) {
   return static_cast<int>(std::max(left, milliseconds(0)).count());
 }
 
-bool uses_gnutls(LDAP* handle) {
-  char* name = nullptr;
-  ldap_get_option(handle, LDAP_OPT_X_TLS_PACKAGE, static_cast<void*>(&name));
-  const bool is_gnutls = name != nullptr && std::string_view(name) == "GnuTLS";
-  ldap_memfree(name);
-  return is_gnutls;
+// A handle without a connection.
+struct Unbind {
+  void operator()(LDAP* handle) const { ldap_unbind_ext(handle, nullptr, nullptr); }
+};
+using Handle = std::unique_ptr<LDAP, Unbind>;
+
+Status make_handle(const Options& options, Handle* out) {
+  LDAP* handle = nullptr;
+  if (const int result = ldap_initialize(&handle, options.servers.front().url.c_str());
+      result != LDAP_SUCCESS)
+    return Status(Code::kInternal, std::string("cannot initialise libldap: ") + ldap_err2string(result));
+  out->reset(handle);
+  return {};
+}
+
+bool set(LDAP* handle, int option, const void* value) {
+  return ldap_set_option(handle, option, value) == LDAP_OPT_SUCCESS;
+}
+bool set_number(LDAP* handle, int option, int value) { return set(handle, option, &value); }
+bool set_path(LDAP* handle, int option, const std::string& path) {
+  return path.empty() || set(handle, option, path.c_str());
 }
 
 // Sets all that security depends on, since libldap takes defaults from ldap.conf, .ldaprc and the
-// environment.
-Status configure(LDAP* handle, const Options& options) {
-  const auto set = [handle](int option, const void* value) {
-    return ldap_set_option(handle, option, value) == LDAP_OPT_SUCCESS;
-  };
-  const auto set_number = [&](int option, int value) { return set(option, &value); };
-  const auto set_path = [&](int option, const std::string& path) {
-    return path.empty() || set(option, path.c_str());
-  };
-  const bool ok =
-      set_number(LDAP_OPT_PROTOCOL_VERSION, LDAP_VERSION3) && set(LDAP_OPT_REFERRALS, LDAP_OPT_OFF) &&
-      set(LDAP_OPT_RESTART, LDAP_OPT_ON) && set_number(LDAP_OPT_DEREF, LDAP_DEREF_NEVER) &&
-      set_number(LDAP_OPT_X_TLS_REQUIRE_CERT, LDAP_OPT_X_TLS_DEMAND) &&
-      set_number(LDAP_OPT_X_TLS_REQUIRE_SAN, LDAP_OPT_X_TLS_TRY) &&
-      set_number(LDAP_OPT_X_TLS_PROTOCOL_MIN, LDAP_OPT_X_TLS_PROTOCOL_TLS1_2) &&
-      // With GnuTLS, libldap ignores the minimum version.
-      (!uses_gnutls(handle) || set(LDAP_OPT_X_TLS_CIPHER_SUITE, "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1")) &&
-      set_path(LDAP_OPT_X_TLS_CACERTFILE, options.ca_file) &&
-      set_path(LDAP_OPT_X_TLS_CERTFILE, options.cert_file) &&
-      set_path(LDAP_OPT_X_TLS_KEYFILE, options.key_file);
-  if (!ok) return Status(Code::kUnsupported, "libldap refuses a TLS setting; it must be 2.5 or later");
-  if (set_number(LDAP_OPT_X_TLS_NEWCTX, 0)) return {};
-  return Status(Code::kIo, options.cert_file.empty()
-                               ? "cannot load ca-file; it must hold certificates in PEM form"
-                               : "cannot load ca-file, cert-file and key-file; they must be in PEM form, and "
-                                 "the key must be unencrypted and belong to the certificate");
+// environment. It reads some of these when it makes a TLS context, and others from each connection's handle.
+Status configure(LDAP* handle) {
+  const bool ok = set_number(handle, LDAP_OPT_PROTOCOL_VERSION, LDAP_VERSION3) &&
+                  set(handle, LDAP_OPT_REFERRALS, LDAP_OPT_OFF) &&
+                  set(handle, LDAP_OPT_RESTART, LDAP_OPT_ON) &&
+                  set_number(handle, LDAP_OPT_DEREF, LDAP_DEREF_NEVER) &&
+                  set_number(handle, LDAP_OPT_X_TLS_REQUIRE_CERT, LDAP_OPT_X_TLS_DEMAND) &&
+                  set_number(handle, LDAP_OPT_X_TLS_REQUIRE_SAN, LDAP_OPT_X_TLS_TRY) &&
+                  set_number(handle, LDAP_OPT_X_TLS_PROTOCOL_MIN, LDAP_OPT_X_TLS_PROTOCOL_TLS1_2);
+  return ok ? Status() : Status(Code::kUnsupported, "libldap refuses a TLS setting; it must be 2.5 or later");
+}
+
+// With GnuTLS, libldap ignores the minimum version, and leaks memory if a priority string sets it.
+bool has_tls_1_2_or_later(LDAP* handle) {
+  char* text = nullptr;
+  ldap_get_option(handle, LDAP_OPT_X_TLS_VERSION, static_cast<void*>(&text));
+  std::string version = text == nullptr ? "" : text;
+  ldap_memfree(text);
+  std::erase(version, 'v');  // OpenSSL writes TLSv1.2
+  return version.starts_with("TLS1.") && version >= "TLS1.2";
 }
 
 Status check_filter(LDAP* handle, const std::string& option, const std::string& pattern) {
@@ -76,16 +88,33 @@ Status check_filter(LDAP* handle, const std::string& option, const std::string& 
 
 }  // namespace
 
-Status check_with_libldap(const Options& options) {
-  LDAP* handle = nullptr;
-  if (const int result = ldap_initialize(&handle, options.servers.front().url.c_str());
-      result != LDAP_SUCCESS)
-    return Status(Code::kInternal, std::string("cannot initialise libldap: ") + ldap_err2string(result));
-  Status status = configure(handle, options);
-  if (status.ok()) status = check_filter(handle, "user-filter", options.user_filter);
-  if (status.ok()) status = check_filter(handle, "group-filter", options.group_filter);
-  ldap_unbind_ext(handle, nullptr, nullptr);
+Status check_filters(const Options& options) {
+  Handle handle;
+  Status status = make_handle(options, &handle);
+  if (status.ok()) status = check_filter(handle.get(), "user-filter", options.user_filter);
+  if (status.ok()) status = check_filter(handle.get(), "group-filter", options.group_filter);
   return status;
+}
+
+Status make_tls_context(const Options& options, TlsContext* out) {
+  Handle owner;
+  if (Status s = make_handle(options, &owner); !s.ok()) return s;
+  LDAP* const handle = owner.get();
+  if (Status s = configure(handle); !s.ok()) return s;
+  void* context = nullptr;
+  if (set_path(handle, LDAP_OPT_X_TLS_CACERTFILE, options.ca_file) &&
+      set_path(handle, LDAP_OPT_X_TLS_CERTFILE, options.cert_file) &&
+      set_path(handle, LDAP_OPT_X_TLS_KEYFILE, options.key_file) &&
+      set_number(handle, LDAP_OPT_X_TLS_NEWCTX, 0))
+    ldap_get_option(handle, LDAP_OPT_X_TLS_CTX, static_cast<void*>(&context));
+  if (context == nullptr)
+    return Status(Code::kIo,
+                  options.cert_file.empty()
+                      ? "cannot load ca-file; it must hold certificates in PEM form"
+                      : "cannot load ca-file, cert-file and key-file; they must be in PEM form, and "
+                        "the key must be unencrypted and belong to the certificate");
+  *out = TlsContext(context, ldap_pvt_tls_ctx_free);
+  return {};
 }
 
 Connection::~Connection() {
@@ -188,7 +217,7 @@ void Connection::limit_next_wait() {
   ldap_set_option(handle_, LDAP_OPT_TIMEOUT, &limit);
 }
 
-Status Connection::open(const Server& server, const Options& options) {
+Status Connection::open(const Server& server, const TlsContext& tls) {
   if (Status s = connect(server); !s.ok()) return s;
   if (const int result = ldap_init_fd(fd_, LDAP_PROTO_TCP, server.url.c_str(), &handle_);
       result != LDAP_SUCCESS)
@@ -199,14 +228,15 @@ Status Connection::open(const Server& server, const Options& options) {
       ber_sockbuf_add_io(socket, deadline_layer(), LBER_SBIOD_LEVEL_PROVIDER + 1, this) != 0)
     return failure("initialising libldap", LDAP_NO_MEMORY);
   ber_sockbuf_ctrl(socket, LBER_SB_OPT_SET_MAX_INCOMING, &max_message_bytes);
-  if (Status s = configure(handle_, options); !s.ok()) return s;
+  if (Status s = configure(handle_); !s.ok()) return s;
+  if (!set(handle_, LDAP_OPT_X_TLS_CTX, tls.get())) return failure("initialising libldap", LDAP_LOCAL_ERROR);
   if (server.uses_start_tls) {
     limit_next_wait();
     const int result =
         ldap_extended_operation_s(handle_, LDAP_EXOP_START_TLS, nullptr, nullptr, nullptr, nullptr, nullptr);
     if (result != LDAP_SUCCESS) return failure("StartTLS", result);
   }
-  if (ldap_install_tls(handle_) == LDAP_SUCCESS) return {};
+  if (ldap_install_tls(handle_) == LDAP_SUCCESS && has_tls_1_2_or_later(handle_)) return {};
   if (ms_until(deadline_) == 0) return failure("the TLS handshake", LDAP_TIMEOUT);
   // libldap does not tell these causes apart.
   return Status(Code::kIo,

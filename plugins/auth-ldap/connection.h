@@ -7,6 +7,7 @@
 #include <ldap.h>
 
 #include <chrono>
+#include <memory>
 
 #include "options.h"
 
@@ -14,9 +15,13 @@ namespace quorate::ldap {
 
 using Deadline = std::chrono::steady_clock::time_point;
 
-// Checks the filters and TLS files without connecting. Also initialises libldap, so call it first, on one
-// thread.
-plugin::Status check_with_libldap(const Options& options);
+// Checks the filters without connecting. Also initialises libldap, so call it first, on one thread.
+plugin::Status check_filters(const Options& options);
+
+// libldap's form of ca-file, cert-file and key-file. Connections on any thread may share one.
+using TlsContext = std::shared_ptr<void>;
+// Reads the files. With GnuTLS, libldap leaks a copy of cert-file and key-file in each call.
+plugin::Status make_tls_context(const Options& options, TlsContext* out);
 
 // Every method blocks. An `int` is an LDAP result code. Use it on one thread.
 class Connection {
@@ -27,7 +32,7 @@ class Connection {
   Connection& operator=(const Connection&) = delete;
 
   // Connects, and verifies the server's certificate. After an error no other method may be called.
-  plugin::Status open(const Server& server, const Options& options);
+  plugin::Status open(const Server& server, const TlsContext& tls);
   // A simple bind. An empty password is refused without being sent.
   int bind(const std::string& dn, std::string_view password);
   // Sends a search for at most two entries. Several may be outstanding.

@@ -17,13 +17,33 @@ bool is_verdict(const Status& status) {
   return status.ok() || status.code() == Code::kInvalid || status.code() == Code::kNotFound;
 }
 
-Status bind_user(Connection* connection, const std::string& dn, std::string_view password) {
-  const int result = connection->bind(dn, password);
-  if (result == LDAP_SUCCESS) return {};
-  if (result == LDAP_INVALID_CREDENTIALS || result == LDAP_INAPPROPRIATE_AUTH ||
-      result == LDAP_INVALID_DN_SYNTAX || result == LDAP_NO_SUCH_OBJECT)
-    return Status(Code::kInvalid, "wrong name or password");
-  return connection->failure("the user's bind", result);
+// Whether `result` is a lasting answer about the entry that a request names, as opposed to a fault of the
+// server, after which another server or another attempt may succeed.
+bool is_about_entry(int result) {
+  switch (result) {
+    case LDAP_NO_SUCH_ATTRIBUTE:     // it has no password
+    case LDAP_CONSTRAINT_VIOLATION:  // it is locked
+    case LDAP_INVALID_SYNTAX:
+    case LDAP_NO_SUCH_OBJECT:
+    case LDAP_ALIAS_PROBLEM:
+    case LDAP_INVALID_DN_SYNTAX:
+    case LDAP_ALIAS_DEREF_PROBLEM:
+    case LDAP_INAPPROPRIATE_AUTH:
+    case LDAP_INVALID_CREDENTIALS:
+    case LDAP_INSUFFICIENT_ACCESS:
+    case LDAP_UNWILLING_TO_PERFORM:  // it is disabled
+    case LDAP_NAMING_VIOLATION:
+      return true;
+    default:
+      return false;
+  }
+}
+
+// Whether `result` means that another server holds the entry.
+bool is_referral(int result) { return result == LDAP_REFERRAL || result == LDAP_LOOP_DETECT; }
+
+std::string with_result(std::string_view message, int result) {
+  return std::string(message).append(": ").append(ldap_err2string(result));
 }
 
 }  // namespace
@@ -54,20 +74,25 @@ Status Directory::read_bind_password(std::string* password) const {
   return {};
 }
 
-Status Directory::load() const {
-  std::string text;
-  if (Status s = read_file("ca-file", options_.ca_file, &text); !s.ok()) return s;
-  if (text.find("-----BEGIN CERTIFICATE-----") == std::string::npos)
-    return Status(Code::kInvalid, "ca-file: " + options_.ca_file +
-                                      " holds no certificate in PEM form; convert it with `openssl x509`");
+Status Directory::current_tls_context(TlsContext* out) {
+  std::vector<std::string> contents(3);
+  if (Status s = read_file("ca-file", options_.ca_file, &contents[0]); !s.ok()) return s;
+  if (contents[0].find("-----BEGIN CERTIFICATE-----") == std::string::npos)
+    return Status(Code::kIo, "ca-file: " + options_.ca_file +
+                                 " holds no certificate in PEM form; convert it with `openssl x509`");
   if (!options_.cert_file.empty()) {
-    if (Status s = read_file("cert-file", options_.cert_file, &text); !s.ok()) return s;
-    if (Status s = read_file("key-file", options_.key_file, &text); !s.ok()) return s;
+    if (Status s = read_file("cert-file", options_.cert_file, &contents[1]); !s.ok()) return s;
+    if (Status s = read_file("key-file", options_.key_file, &contents[2]); !s.ok()) return s;
   }
-  if (!options_.bind_dn.empty()) {
-    if (Status s = read_bind_password(&text); !s.ok()) return s;
-  }
-  return check_with_libldap(options_);
+  return tls_contexts_.get(options_, std::move(contents), out);
+}
+
+Status Directory::load() {
+  if (Status s = check_filters(options_); !s.ok()) return s;
+  TlsContext tls;
+  if (Status s = current_tls_context(&tls); !s.ok()) return s;
+  std::string password;
+  return options_.bind_dn.empty() ? Status() : read_bind_password(&password);
 }
 
 Status Directory::bind_service_account(Connection* connection) const {
@@ -78,6 +103,16 @@ Status Directory::bind_service_account(Connection* connection) const {
   return result == LDAP_SUCCESS ? Status() : connection->failure("the bind as bind-dn", result);
 }
 
+Status Directory::bind_user(Connection* connection, const std::string& dn, std::string_view password) const {
+  const int result = connection->bind(dn, password);
+  if (result == LDAP_SUCCESS) return {};
+  if (!is_about_entry(result)) return connection->failure("the user's bind", result);
+  // The client learns no more than after a wrong password, so only the log shows that an account is locked.
+  if (result != LDAP_INVALID_CREDENTIALS && result != LDAP_NO_SUCH_OBJECT && result != LDAP_INVALID_DN_SYNTAX)
+    warn(with_result("refused an LDAP login: the directory rejects the account", result), "user", dn);
+  return Status(Code::kInvalid, "wrong name or password");
+}
+
 Status Directory::find_user(Connection* connection, const std::string& base, int scope, std::string_view name,
                             User* user) const {
   const std::string filter =
@@ -86,9 +121,14 @@ Status Directory::find_user(Connection* connection, const std::string& base, int
   int id = 0;
   int result = connection->start_search(base, scope, filter, &id);
   if (result == LDAP_SUCCESS) result = connection->finish_search(id, &found);
-  if (found.size() > 1) {
+  // The server's size limit may be 1.
+  if (found.size() > 1 || (result == LDAP_SIZELIMIT_EXCEEDED && !found.empty())) {
     warn("refused an LDAP login: user-filter matches several entries", "entry", found.front());
     return Status(Code::kInvalid, "the name is ambiguous");
+  }
+  if (scope == LDAP_SCOPE_BASE && is_about_entry(result)) {
+    warn(with_result("refused an LDAP login: the user's entry may not be read", result), "user", base);
+    return Status(Code::kInvalid, "the user's entry may not be read");
   }
   if (result != LDAP_SUCCESS) return connection->failure("the search for the user", result);
   if (found.empty()) return Status(Code::kNotFound, "no such user");
@@ -127,8 +167,12 @@ Status Directory::find_roles(Connection* connection, std::string_view name, User
     std::vector<std::string> found;
     const int result = connection->finish_search(outstanding.front(), &found);
     outstanding.pop_front();
-    if (result == LDAP_NO_SUCH_OBJECT)
-      warn("an LDAP group does not exist or may not be read", "group", group);
+    // One odd group must not lock out the members of the others. After a fault of the server the login does
+    // fail, or its token would lack a role for as long as it lives.
+    if (is_referral(result))
+      warn("an LDAP group is a referral, which is not followed", "group", group);
+    else if (is_about_entry(result))
+      warn(with_result("an LDAP group does not exist or may not be read", result), "group", group);
     else if (result != LDAP_SUCCESS)
       return connection->failure("the search for a group", result);
     else if (!found.empty())
@@ -141,6 +185,8 @@ Status Directory::find_roles(Connection* connection, std::string_view name, User
 
 Status Directory::log_in(std::string_view name, std::string_view password, User* user) {
   const Deadline deadline = steady_clock::now() + std::chrono::milliseconds(options_.timeout_ms);
+  TlsContext tls;
+  if (Status s = current_tls_context(&tls); !s.ok()) return s;
   const size_t count = options_.servers.size(), first = preferred_server_;
   Status status;
   std::string errors;
@@ -150,7 +196,7 @@ Status Directory::log_in(std::string_view name, std::string_view password, User*
     const auto now = steady_clock::now();
     Connection connection(now + (deadline - now) / static_cast<int>(count - tried));
     *user = {};
-    status = connection.open(server, options_);
+    status = connection.open(server, tls);
     if (status.ok()) status = authenticate(&connection, name, password, user);
     if (status.ok()) status = find_roles(&connection, name, user);
     if (is_verdict(status)) {

@@ -4,6 +4,7 @@
 #include <atomic>
 
 #include "connection.h"
+#include "tls_context_cache.h"
 
 namespace quorate::ldap {
 
@@ -19,14 +20,16 @@ class Directory {
       : options_(std::move(options)), files_(files), log_(log) {}
 
   // Checks the files and filters. Does not connect, so that a member starts while the directory is down.
-  plugin::Status load() const;
+  plugin::Status load();
   // [thread-safe] Blocks for at most the timeout, plus the time of DNS. The codes are those of auth.h.
   plugin::Status log_in(std::string_view name, std::string_view password, User* user);
 
  private:
   plugin::Status read_file(const std::string& option, const std::string& path, std::string* text) const;
   plugin::Status read_bind_password(std::string* password) const;
+  plugin::Status current_tls_context(TlsContext* out);
   plugin::Status bind_service_account(Connection* connection) const;
+  plugin::Status bind_user(Connection* connection, const std::string& dn, std::string_view password) const;
   plugin::Status find_user(Connection* connection, const std::string& base, int scope, std::string_view name,
                            User* user) const;
   plugin::Status authenticate(Connection* connection, std::string_view name, std::string_view password,
@@ -37,6 +40,7 @@ class Directory {
   const Options options_;
   plugin::Files* const files_;
   plugin::Log* const log_;
+  TlsContextCache tls_contexts_;
   std::atomic<size_t> preferred_server_{0};  // the one that answered last
 };
 

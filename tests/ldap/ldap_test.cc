@@ -1,11 +1,14 @@
 // auth-ldap against slapd: first in this process, then in a member that etcdctl logs in to.
 #include <arpa/inet.h>
 #include <gtest/gtest.h>
+#include <malloc.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <functional>
 #include <future>
 #include <map>
+#include <set>
 
 #include "auth_check/member.h"
 #include "ldap/slapd.h"
@@ -13,6 +16,13 @@
 #include "runtime/posix_files.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"
+#include "support/sanitizer.h"
+
+// libldap leaks a copy of the client certificate and key whenever it loads them.
+// NOLINTNEXTLINE(bugprone-reserved-identifier,clang-diagnostic-reserved-identifier): LeakSanitizer names it
+extern "C" const char* __lsan_default_suppressions() {
+  return "leak:libgnutls.so\nleak:libtasn1.so\nleak:libgmp.so\n";
+}
 
 namespace quorate::test {
 namespace {
@@ -59,6 +69,33 @@ Settings by_search(const Slapd& slapd, const Settings& changes = {}) {
                                {"bind-dn", "uid=service,ou=people,dc=test"},
                                {"bind-password-file", slapd.dir / "password"}}),
                  changes);
+}
+
+// Every error code of LDAPv3 that has a name, and some that have none.
+std::vector<int> error_results() {
+  std::vector<int> results;
+  for (int result = 1; result <= 123; ++result)
+    if (result != 9) results.push_back(result);  // 9 belongs to LDAPv2, and slapd aborts rather than send it
+  return results;
+}
+// Those that are a lasting answer about one entry.
+bool is_about_entry(int result) {
+  return std::set{16, 19, 21, 32, 33, 34, 36, 48, 49, 50, 53, 64}.contains(result);
+}
+
+// A server that answers each request about cn=N,ou=results,dc=test with the result code N.
+SlapdSetup with_results() {
+  std::string items = "overlay retcode\nretcode-parent ou=results,dc=test\n";
+  for (const int result : error_results()) {
+    const std::string number = std::to_string(result);
+    items.append("retcode-item cn=").append(number).append(" ").append(number);
+    items += result == 10 ? " ref=ldap://127.0.0.1:" + std::to_string(free_port()) + "\n" : "\n";
+  }
+  return {.settings = "moduleload retcode\n", .database_settings = items};
+}
+
+size_t binds_with_result(const Slapd& slapd, int result) {
+  return slapd.count("BIND dn=\"cn=" + std::to_string(result) + ",ou=results,dc=test\" method");
 }
 
 // ---- The plugin alone
@@ -116,6 +153,27 @@ class Ldap : public testing::Test {
     for (const std::string& line : log_->lines()) all.append(line).append("\n");
     return all;
   }
+
+  // The heap bytes that each login leaves behind. `set_up` makes the plugin, and all logins give `expected`.
+  int64_t leak_per_login(const std::function<void()>& set_up, const std::string& expected) {
+    constexpr int64_t kLogins = 40;
+    const auto leak_of = [&](int64_t logins) {
+      const auto before = static_cast<int64_t>(mallinfo2().uordblks);
+      set_up();
+      for (int64_t i = 0; i < logins; ++i) EXPECT_PRED2(has, login(), expected);
+      root_.reset();  // waits for its threads
+      return static_cast<int64_t>(mallinfo2().uordblks) - before;
+    };
+    leak_of(1);  // initialises the libraries
+    // The allocator's own growth can spoil an attempt; a leak shows in all of them.
+    int64_t least = INT64_MAX;
+    for (int attempt = 0; attempt < 4 && least >= kNoiseBytes; ++attempt) {
+      const int64_t of_one = leak_of(1);
+      least = std::min(least, (leak_of(1 + kLogins) - of_one) / kLogins);
+    }
+    return least;
+  }
+  static constexpr int64_t kNoiseBytes = 100;
 
   ManualClock clock_;
   PosixFiles files_{&clock_};
@@ -189,6 +247,105 @@ TEST_F(Ldap, TheUserFilterMustMatchOneEntry) {
   EXPECT_EQ(login("boss", "pw-boss"), kUnknown);
 }
 
+TEST_F(Ldap, ASizeLimitOfOneHidesNoSecondEntryAndNoGroup) {
+  const Slapd slapd({.settings = "sizelimit 1\n"});
+  use(by_search(slapd, {{"user-filter", "(|(uid={user})(host={user}))"}, {"roles.more", kTeam}}));
+  EXPECT_EQ(login(), std::string("uid=ann,ou=people,dc=test: more team"));
+  for (const char* password : {"pw-ann", "pw-bob"})
+    EXPECT_EQ(login("shared", password), "invalid: the name is ambiguous");
+}
+
+TEST_F(Ldap, ABindThatRejectsTheAccountIsFinalAndAnyOtherErrorMovesToTheNextServer) {
+  const Slapd slapd(with_results());
+  use(by_dn(slapd,
+            {{"url", slapd.ldaps_url + "," + slapd.ldap_url}, {"user-dn", "cn={user},ou=results,dc=test"}}));
+  for (const int result : error_results()) {
+    SCOPED_TRACE(result);
+    const std::string answer = login(std::to_string(result));
+    if (is_about_entry(result))
+      EXPECT_EQ(answer, kWrong);
+    else
+      EXPECT_TRUE(answer.starts_with("io: ") && has(answer, "the user's bind")) << answer;
+    EXPECT_EQ(binds_with_result(slapd, result), is_about_entry(result) ? 1u : 2u);
+  }
+  EXPECT_PRED2(has, log(), "the directory rejects the account: Server is unwilling to perform");
+}
+
+TEST_F(Ldap, AnErrorAboutOneGroupGrantsNothingAndSparesTheOtherGroups) {
+  const Slapd slapd(with_results());
+  for (const int result : error_results()) {
+    SCOPED_TRACE(result);
+    use(by_dn(slapd, {{"roles.odd", "cn=" + std::to_string(result) + ",ou=results,dc=test"}}));
+    const std::string answer = login();
+    if (is_about_entry(result) || result == 10 || result == 54)
+      EXPECT_EQ(answer, kAnn);
+    else
+      EXPECT_TRUE(answer.starts_with("io: ") && has(answer, "the search for a group")) << answer;
+  }
+}
+
+TEST_F(Ldap, OddAndUnreadableEntriesAffectOnlyTheirOwnUsers) {
+  const Slapd slapd({.database_settings = "access to dn.exact=cn=hidden,ou=groups,dc=test by * none\n"
+                                          "access to dn.exact=cn=listed,ou=groups,dc=test by * disclose\n"
+                                          "access to dn.exact=uid=bob,ou=people,dc=test by * auth\n"});
+  for (const std::string name : {"hidden", "listed"})
+    slapd.modify("dn: cn=" + name +
+                 ",ou=groups,dc=test\nchangetype: add\nobjectClass: groupOfNames\n"
+                 "member: uid=ann,ou=people,dc=test\n");
+  slapd.modify(
+      "dn: cn=alias,ou=groups,dc=test\nchangetype: add\nobjectClass: alias\n"
+      "objectClass: extensibleObject\naliasedObjectName: cn=team,ou=groups,dc=test\n");
+  for (const char* group :
+       {"cn=hidden,ou=groups,dc=test", "cn=listed,ou=groups,dc=test", "cn=alias,ou=groups,dc=test",
+        "cn=x,cn=away,ou=groups,dc=test", "unknownAttribute=x,dc=test", "cn=x,dc=elsewhere"}) {
+    use(by_dn(slapd, {{"roles.odd", group}}));
+    EXPECT_EQ(login(), kAnn) << group;
+  }
+  EXPECT_EQ(login("bob", "pw-bob"), "invalid: the user's entry may not be read");
+}
+
+TEST_F(Ldap, MemoryDoesNotGrowWithLogins) {
+  if (kSanitized) GTEST_SKIP() << "a sanitizer's allocator does not count for mallinfo2()";
+  const Slapd slapd({.settings = "TLSVerifyClient try\n"});
+  const Credential client = slapd.ca.issue();
+  const std::string own = client.write(slapd.dir / "client");
+  Credential::authority("other").write(slapd.dir / "other");
+  const Settings start_tls = by_search(slapd),
+                 untrusted = by_dn(slapd, {{"ca-file", slapd.dir / "other.crt"}}),
+                 mutual = by_dn(slapd, {{"cert-file", own + ".crt"}, {"key-file", own + ".key"}});
+  EXPECT_LT(leak_per_login([&] { use(start_tls); }, kAnn), kNoiseBytes);
+  EXPECT_LT(leak_per_login([&] { use(mutual); }, kAnn), kNoiseBytes);
+  EXPECT_LT(leak_per_login([&] { use(untrusted); }, kNoHandshake), kNoiseBytes);
+  // Each attempt to load the files leaks about 17 KB, and 40 logins make five.
+  const auto use_and_break_key = [&] {
+    write_text(own + ".key", client.key_pem);
+    use(mutual);
+    write_text(own + ".key", slapd.ca.key_pem);
+  };
+  EXPECT_LT(leak_per_login(use_and_break_key, "belong to the certificate"), 5000);
+}
+
+TEST_F(Ldap, AReplacedTlsFileTakesEffectAtTheNextLogin) {
+  const Slapd slapd({.settings = "TLSVerifyClient demand\n"});
+  const Credential other = Credential::authority("other"), renewed = slapd.ca.issue();
+  const std::string own = other.issue().write(slapd.dir / "client");
+  use(by_dn(slapd, {{"cert-file", own + ".crt"}, {"key-file", own + ".key"}}));
+  EXPECT_TRUE(login().starts_with("io: "));
+  write_text(own + ".crt", renewed.cert_pem);
+  for (int i = 0; i < 5; ++i) EXPECT_PRED2(has, login(), "belong to the certificate");
+  write_text(own + ".key", renewed.key_pem);
+  EXPECT_EQ(login(), kAnn);
+  write_text(slapd.dir / "ca.crt", other.cert_pem);
+  EXPECT_PRED2(has, login(), kNoHandshake);
+  write_text(slapd.dir / "ca.crt", "");
+  EXPECT_TRUE(login().starts_with("io: ca-file: "));
+
+  write_text(slapd.dir / "ca.crt", slapd.ca.cert_pem);
+  std::vector<std::future<std::string>> logins(16);  // which share the new context
+  for (auto& login : logins) login = start_login("ann", "pw-ann");
+  for (auto& login : logins) EXPECT_EQ(login.get(), kAnn);
+}
+
 TEST_F(Ldap, SendsNoPasswordToAServerThatItCannotVerify) {
   const Slapd good, other_host({.certificate = {.common_name = "127.0.0.1", .names = "DNS:other.test"}}),
       expired({.certificate = {.names = "IP:127.0.0.1", .from_days = -9, .until_days = -2}}),
@@ -203,6 +360,12 @@ TEST_F(Ldap, SendsNoPasswordToAServerThatItCannotVerify) {
   use(by_dn(plain, {{"url", plain.ldap_url}}));
   EXPECT_PRED2(has, login(), "StartTLS failed");
   EXPECT_EQ(plain.count("uid=ann"), 0u);
+}
+
+TEST_F(Ldap, AcceptsTls12) {
+  const Slapd slapd({.settings = "TLSCipherSuite NORMAL:-VERS-ALL:+VERS-TLS1.2\n"});
+  use(by_dn(slapd));
+  EXPECT_EQ(login(), kAnn);
 }
 
 TEST_F(Ldap, PresentsAClientCertificate) {
@@ -223,7 +386,9 @@ TEST_F(Ldap, DoesNotFollowReferrals) {
   use(by_search(slapd, {{"user-base", "ou=away,ou=people,dc=test"}}));
   EXPECT_PRED2(has, login(), "the search for the user returned a referral");
   use(by_dn(slapd, {{"roles.away", "cn=away,ou=groups,dc=test"}}));
-  EXPECT_PRED2(has, login(), "the search for a group returned a referral");
+  EXPECT_EQ(login(), kAnn);
+  EXPECT_EQ(login("eve", "pw-eve"), kNoRole);
+  EXPECT_PRED2(has, log(), "an LDAP group is a referral");
   EXPECT_EQ(other.count(" ACCEPT "), connections);
 }
 
@@ -357,6 +522,18 @@ TEST(LdapMember, EtcdctlGetsTheGroupsPermissionsUntilTheUserIsRemoved) {
     EXPECT_EQ(member.stop(), 0);
     EXPECT_FALSE(has(member.log(), "pw-"));
   }
+}
+
+TEST(LdapMember, ALockedOrDisabledAccountFailsAfterOneBind) {
+  const Slapd slapd(with_results());
+  AuthMember member(toml_of(by_dn(slapd, {{"user-dn", "cn={user},ou=results,dc=test"}})));
+  member.start();
+  for (const int result : {19, 53}) {
+    EXPECT_PRED2(has, member.etcdctl({"--user", std::to_string(result) + ":secret", "get", "/team/k"}),
+                 kLoginFailed);
+    EXPECT_EQ(binds_with_result(slapd, result), 1u);
+  }
+  EXPECT_EQ(member.stop(), 0);
 }
 
 TEST(LdapMember, LocalUsersWorkWhileTheDirectoryIsDownOrSilent) {

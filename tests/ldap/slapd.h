@@ -20,8 +20,9 @@ inline constexpr char kTeam[] = "cn=team,ou=groups,dc=test";
 struct SlapdSetup {
   CertificateSpec certificate = {.common_name = "directory", .names = "IP:127.0.0.1"};
   bool has_tls = true;
-  std::string settings;      // further global lines of slapd.conf
-  std::string referral_url;  // where cn=away and ou=away point; empty: to this server
+  std::string settings;           // further global lines of slapd.conf
+  std::string database_settings;  // lines for the database, before its own access rules
+  std::string referral_url;       // where cn=away and ou=away point; empty: to this server
 };
 
 class Slapd {
@@ -39,8 +40,8 @@ class Slapd {
                 "\nTLSCertificateKeyFile " + dir / "server.key" + "\n";
     config += setup.settings +
               "database mdb\ndbnosync\nsuffix dc=test\nrootdn cn=admin,dc=test\nrootpw admin\n" +
-              "directory " + dir / "db" +
-              "\naccess to attrs=userPassword by * auth\naccess to * by users read by * auth\n";
+              "directory " + dir / "db" + "\n" + setup.database_settings +
+              "access to attrs=userPassword by * auth\naccess to * by users read by * auth\n";
     write_text(dir / "slapd.conf", config);
     must_run({{"/usr/sbin/slapadd", "-q", "-f", dir / "slapd.conf"},
               {},
