@@ -1,7 +1,8 @@
 // auth-ldap: logins by a bind at an LDAP directory. See README.md.
 #include <algorithm>
-#include <future>
-#include <list>
+#include <condition_variable>
+#include <deque>
+#include <thread>
 
 #include "directory.h"
 #include "login_cache.h"
@@ -76,7 +77,7 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
       login->password.assign(password.chars(), password.size);
       login->completion = Ref<Completion>::share(completion);
       const std::optional<User> cached = cache_.find(login->name, login->password, clock_->monotonic_ns());
-      if (!cached) return start_thread(std::move(login));
+      if (!cached) return submit(std::move(login));
       accept(*cached, completion);
       return Status();
     });
@@ -84,21 +85,32 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
   }
 
  private:
-  // A thread for each login, which costs little beside its TLS handshake. The host's workers stay free to
-  // answer from the cache while the directory hangs.
-  Status start_thread(std::unique_ptr<Login> login) {
+  // Each login gets a thread to itself, so that the host's workers stay free to answer from the cache while
+  // the directory hangs. Threads are reused, because GnuTLS keeps memory for every thread that has used it.
+  Status submit(std::unique_ptr<Login> login) {
     const std::lock_guard lock(mutex_);
-    threads_.remove_if([](const std::future<void>& thread) {
-      return thread.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
-    });
-    if (threads_.size() >= kMaxThreads)
+    if (unfinished_ >= kMaxThreads)
       return Status(Code::kRetryable, "too many logins are waiting for the directory");
-    threads_.push_back(std::async(std::launch::async, [this, login = std::move(login)]() mutable {
-      const std::unique_ptr<Login> own = std::move(login);  // the closure lives on until the next login
-      const Status status = plugin::guarded([&] { return ask_directory(*own); });
-      if (!status.ok()) own->completion->reject(status);
-    }));
+    if (unfinished_ == threads_.size())
+      threads_.emplace_back([this](const std::stop_token& stop) { run_logins(stop); });
+    queue_.push_back(std::move(login));
+    ++unfinished_;
+    wake_.notify_one();
     return {};
+  }
+
+  void run_logins(const std::stop_token& stop) {
+    std::unique_lock lock(mutex_);
+    while (wake_.wait(lock, stop, [this] { return !queue_.empty(); })) {
+      std::unique_ptr<Login> login = std::move(queue_.front());
+      queue_.pop_front();
+      lock.unlock();
+      const Status status = plugin::guarded([&] { return ask_directory(*login); });
+      if (!status.ok()) login->completion->reject(status);
+      login.reset();
+      lock.lock();
+      --unfinished_;
+    }
   }
 
   Status ask_directory(const Login& login) {
@@ -114,8 +126,11 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
   const uint64_t cache_ns_;
   Directory directory_;
   LoginCache cache_;
-  std::mutex mutex_;
-  std::list<std::future<void>> threads_;  // last: destroying it waits for the threads, which use the rest
+  std::mutex mutex_;  // guards what follows
+  std::condition_variable_any wake_;
+  std::deque<std::unique_ptr<Login>> queue_;
+  size_t unfinished_ = 0;              // logins that are queued or running
+  std::vector<std::jthread> threads_;  // last: destroying it waits for the threads, which use the rest
 };
 
 Status create(plugin::HostServices* host, plugin::View<plugin::Option> given, plugin::Object** out) noexcept {
