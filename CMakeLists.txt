@@ -20,6 +20,7 @@ add_custom_target(quorate_node ALL)
 add_custom_target(quorate_tools ALL)
 
 add_subdirectory(core)
+add_subdirectory(x509)
 add_subdirectory(plugins)
 add_subdirectory(host)
 add_subdirectory(client)

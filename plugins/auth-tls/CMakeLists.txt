@@ -1,3 +1,3 @@
 find_package(OpenSSL 3 REQUIRED)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
-quorate_add_plugin(auth-tls SOURCES ${sources} LIBRARIES OpenSSL::SSL OpenSSL::Crypto)
+quorate_add_plugin(auth-tls SOURCES ${sources} LIBRARIES quorate_x509 OpenSSL::SSL OpenSSL::Crypto)

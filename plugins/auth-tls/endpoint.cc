@@ -1,7 +1,5 @@
 #include "endpoint.h"
 
-#include <openssl/err.h>
-
 #include <algorithm>
 
 namespace quorate::tls {
@@ -11,6 +9,9 @@ using plugin::Code;
 using plugin::LogLevel;
 using plugin::Ref;
 using plugin::Status;
+using x509::FileKind;
+using x509::name_text;
+using x509::unix_seconds;
 
 constexpr uint64_t kMaxFileBytes = 16u << 20;
 constexpr int64_t kDay = 86400;
@@ -26,9 +27,9 @@ void append_quoted(std::string_view text, std::string* json) {
   *json += '"';
 }
 
-Status about(const NamedFile& file, const Status& status) {
-  if (status.ok()) return {};
-  return Status(status.code(), "--" + file.option + ": " + file.path + " " + status.text());
+Status about(const NamedFile& file, const std::string& problem) {
+  if (problem.empty()) return {};
+  return Status(Code::kInvalid, "--" + file.option + ": " + file.path + " " + problem);
 }
 
 // Appears whole or not at all.
@@ -99,9 +100,9 @@ Status Endpoint::read_file(const NamedFile& file, std::string* bytes) const {
   plugin::FileStat stat;
   Status s = services_.files->stat(file.path.c_str(), &stat);
   if (s.ok()) {
-    if (stat.is_directory != 0) return about(file, Status(Code::kInvalid, "is a directory"));
-    if (stat.size == 0) return about(file, Status(Code::kInvalid, "is empty, or not a regular file"));
-    if (stat.size > kMaxFileBytes) return about(file, Status(Code::kInvalid, "is larger than 16 MiB"));
+    if (stat.is_directory != 0) return about(file, "is a directory");
+    if (stat.size == 0) return about(file, "is empty, or not a regular file");
+    if (stat.size > kMaxFileBytes) return about(file, "is larger than 16 MiB");
     Ref<plugin::File> opened;
     uint64_t got = 0;
     bytes->resize(stat.size);
@@ -112,32 +113,33 @@ Status Endpoint::read_file(const NamedFile& file, std::string* bytes) const {
   return s.ok() ? s : Status(s.code(), "--" + file.option + ": " + s.text());
 }
 
-Status Endpoint::read_pair(const NamedFile& cert, const NamedFile& key, KeyPair* out) const {
+Status Endpoint::read_pair(const NamedFile& cert, const NamedFile& key, KeyPair* out,
+                           bool* has_damaged_block) const {
   std::string bytes;
   *out = {};
   if (Status s = read_file(cert, &bytes); !s.ok()) return s;
-  if (Status s = parse_certificates(bytes, &out->chain); !s.ok()) return about(cert, s);
+  std::string problem = x509::parse_certificates(bytes, FileKind::kChain, &out->chain, has_damaged_block);
+  if (!problem.empty()) return about(cert, problem);
   if (Status s = read_file(key, &bytes); !s.ok()) return s;
-  const Status parsed = parse_key(bytes, &out->key);
+  problem = x509::parse_key(bytes, &out->key);
   OPENSSL_cleanse(bytes.data(), bytes.size());
-  if (!parsed.ok()) return about(key, parsed);
-  if (X509_check_private_key(out->chain[0].get(), out->key.get()) == 1) return {};
-  ERR_clear_error();
-  return about(key, Status(Code::kInvalid, "does not match the first certificate in " + cert.path));
+  if (problem.empty() && !x509::is_key_of(out->chain[0].get(), out->key.get()))
+    problem = "does not match the first certificate in " + cert.path;
+  return about(key, problem);
 }
 
-Status Endpoint::read(Part part, Credentials* into) const {
-  if (part == kServing) return read_pair(options_.cert, options_.key, &into->serving);
-  if (part == kDialling) return read_pair(options_.dial_cert, options_.dial_key, &into->dialling);
+Status Endpoint::read(Part part, Credentials* into, bool* has_damaged_block) const {
+  if (part == kServing) return read_pair(options_.cert, options_.key, &into->serving, has_damaged_block);
+  if (part == kDialling)
+    return read_pair(options_.dial_cert, options_.dial_key, &into->dialling, has_damaged_block);
   std::string bytes;
   if (Status s = read_file(file_of(part), &bytes); !s.ok()) return s;
-  if (part == kAuthorities) {
-    into->authorities.clear();
-    return about(options_.ca, parse_certificates(bytes, &into->authorities));
-  }
-  const auto revoked = std::make_shared<Serials>();
+  if (part == kAuthorities)
+    return about(options_.ca,
+                 x509::parse_certificates(bytes, FileKind::kBundle, &into->authorities, has_damaged_block));
+  const auto revoked = std::make_shared<x509::Serials>();
   into->revoked = revoked;
-  return about(options_.crl, parse_revocations(bytes, revoked.get()));
+  return about(options_.crl, x509::parse_revocations(bytes, revoked.get()));
 }
 
 // OpenSSL sees the credentials before any connection does.
@@ -161,15 +163,15 @@ Status Endpoint::use_self_signed(const std::string& directory, uint64_t years, b
   const std::string folder = directory + (options_.is_peer ? "/peer" : "/client");
   options_.cert.path = folder + "/cert.pem";
   options_.key.path = folder + "/key.pem";
-  if (read_pair(options_.cert, options_.key, out).ok() &&
+  if (read_pair(options_.cert, options_.key, out, nullptr).ok() &&
       unix_seconds(X509_get0_notAfter(out->chain[0].get())) > now_s())
     return {};
   std::string cert, key;
-  if (!make_self_signed(options_.auto_tls_hosts, now_s(), years, &cert, &key))
-    return Status(Code::kInternal, flag + "cannot make a certificate: " + openssl_error());
+  if (!x509::make_self_signed(options_.auto_tls_hosts, now_s(), years, &cert, &key))
+    return Status(Code::kInternal, flag + "cannot make a certificate: " + x509::openssl_error());
   *out = {};
-  Status s = parse_certificates(cert, &out->chain);
-  if (s.ok()) s = parse_key(key, &out->key);
+  Status s = about(options_.cert, x509::parse_certificates(cert, FileKind::kChain, &out->chain));
+  if (s.ok()) s = about(options_.key, x509::parse_key(key, &out->key));
   if (check_only) return s;
   plugin::Files* files = services_.files;
   if (s.ok()) s = files->make_dir(directory.c_str());
@@ -193,7 +195,10 @@ Status Endpoint::load(const std::string& directory, uint64_t years, bool check_o
     if (file_of(part).path.empty()) continue;
     watches_[part].seen = watches_[part].tried = fingerprint(part);
     if (part == kServing && options_.auto_tls) continue;
-    if (Status s = read(part, &credentials); !s.ok()) return s;
+    if (Status s = read(part, &credentials, &watches_[part].has_damaged_block); !s.ok()) return s;
+    if (watches_[part].has_damaged_block)
+      write_log(services_.log, LogLevel::kWarn, "a damaged or incomplete PEM block is ignored",
+                {{"option", file_of(part).option}, {"path", file_of(part).path}});
   }
   if (Status s = install(std::move(credentials)); !s.ok()) return s;
   warn_of_expiry();
@@ -216,8 +221,14 @@ void Endpoint::reload_part(Part part, bool force) {
   if (!force && !(is_settled && (is_new || is_retry))) return;
   watch.tried = now;
   Credentials credentials = policy_->get()->credentials();
-  Status status = read(part, &credentials);
+  bool has_damaged_block = false;
+  Status status = read(part, &credentials, &has_damaged_block);
+  // A start skips such a block, as etcd does. Here, a half-written file would drop certificates that are in
+  // use.
+  if (status.ok() && has_damaged_block && !watch.has_damaged_block)
+    status = about(file_of(part), "has a damaged or incomplete PEM block");
   if (status.ok()) status = install(std::move(credentials));
+  if (status.ok()) watch.has_damaged_block = has_damaged_block;
   const bool is_repeated = std::exchange(watch.error, status.text()) == status.text() && !is_new && !force;
   const NamedFile& file = file_of(part);
   if (status.ok())
@@ -269,7 +280,7 @@ void Endpoint::warn_of_expiry() {
               {{"option", file.option},
                {"path", file.path},
                {"subject", name_text(X509_get_subject_name(certificate))},
-               {"not-after", time_text(X509_get0_notAfter(certificate))}});
+               {"not-after", x509::time_text(X509_get0_notAfter(certificate))}});
   });
 }
 

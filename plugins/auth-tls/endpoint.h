@@ -43,13 +43,15 @@ class Endpoint {
     std::string tried;  // the same, at the last read
     std::string error;  // of the last read
     uint32_t looks = 0;
+    bool has_damaged_block = false;  // in the contents that are in use
   };
 
   const NamedFile& file_of(Part part) const;
   std::string fingerprint(Part part) const;
   plugin::Status read_file(const NamedFile& file, std::string* bytes) const;
-  plugin::Status read_pair(const NamedFile& cert, const NamedFile& key, KeyPair* out) const;
-  plugin::Status read(Part part, Credentials* into) const;
+  plugin::Status read_pair(const NamedFile& cert, const NamedFile& key, KeyPair* out,
+                           bool* has_damaged_block) const;
+  plugin::Status read(Part part, Credentials* into, bool* has_damaged_block) const;
   plugin::Status install(Credentials credentials);
   plugin::Status use_self_signed(const std::string& directory, uint64_t years, bool check_only, KeyPair* out);
   void reload_part(Part part, bool force);

@@ -15,6 +15,8 @@ using plugin::FilterSink;
 using plugin::Ref;
 using plugin::Side;
 using plugin::Status;
+using x509::common_name;
+using x509::openssl_error;
 
 constexpr size_t kRecordHeader = 5;
 constexpr size_t kMaxPlaintext = SSL3_RT_MAX_PLAIN_LENGTH;

@@ -4,6 +4,9 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <ctime>
+
+#include "x509/names.h"
 
 namespace quorate::tls {
 namespace {
@@ -11,8 +14,12 @@ namespace {
 using plugin::Code;
 using plugin::Side;
 using plugin::Status;
+using x509::common_name;
+using x509::covers_host;
+using x509::describe;
+using x509::openssl_error;
 
-constexpr int kMaxChainDepth = 10;
+constexpr size_t kMaxAuthorityNameBytes = 16u << 10;
 
 Handshake* handshake_of(const SSL* ssl) { return static_cast<Handshake*>(SSL_get_app_data(ssl)); }
 
@@ -35,31 +42,23 @@ bool use_pair(SSL_CTX* context, const KeyPair& pair) {
   return SSL_CTX_use_PrivateKey(context, pair.key.get()) == 1;
 }
 
-std::string describe(const X509* certificate) {
-  return "certificate '" + name_text(X509_get_subject_name(certificate)) + "' ";
+// The signatures and issuers of our own chain are for the other side to judge, which may not need them all.
+// OpenSSL's default, passed as `fallback`, decides the rest.
+int is_secure(const SSL* ssl, const SSL_CTX* context, int operation, int bits, int nid, void* other,
+              void* fallback) {
+  if (operation == SSL_SECOP_CA_MD || operation == SSL_SECOP_CA_KEY) return 1;
+  return reinterpret_cast<decltype(&is_secure)>(fallback)(ssl, context, operation, bits, nid, other, nullptr);
 }
 
-std::string explain(int error, const X509* certificate, Side side, const EndpointOptions& options) {
-  switch (error) {
-    case X509_V_ERR_CERT_HAS_EXPIRED:
-      return "expired at " + time_text(X509_get0_notAfter(certificate));
-    case X509_V_ERR_CERT_NOT_YET_VALID:
-      return "is not valid before " + time_text(X509_get0_notBefore(certificate)) + "; check the clocks";
-    case X509_V_ERR_INVALID_PURPOSE:
-      return std::string("has the wrong key usage: it needs ") +
-             (side == Side::kServer ? "clientAuth" : "serverAuth");
-    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
-      return "is self-signed and not in --" + options.ca.option;
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
-    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-    case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-      return "is signed by an unknown authority: '" + name_text(X509_get_issuer_name(certificate)) +
-             "' is not in --" + options.ca.option + ", or an intermediate certificate is missing";
-    default:
-      return std::string("is invalid: ") + X509_verify_cert_error_string(error);
-  }
+// A client with several certificates chooses by these names. Some clients refuse a long list.
+bool name_authorities(SSL_CTX* context, const std::vector<Certificate>& authorities) {
+  size_t bytes = 0;
+  for (const Certificate& authority : authorities)
+    bytes += x509::der_of(X509_get_subject_name(authority.get())).size() + 2;
+  return bytes > kMaxAuthorityNameBytes ||
+         std::all_of(authorities.begin(), authorities.end(), [&](const Certificate& authority) {
+           return SSL_CTX_add_client_CA(context, authority.get()) == 1;
+         });
 }
 
 // "10.0.0.1:2380" or "[::1]:2380" without the port.
@@ -98,24 +97,21 @@ Status Policy::configure(Side side, SSL_CTX* context) {
           context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256") != 1 ||
       (!protocol_.ciphers.empty() && SSL_CTX_set_cipher_list(context, protocol_.ciphers.c_str()) != 1))
     return Status(Code::kInvalid, "--cipher-suites: " + openssl_error());
+  SSL_CTX_set0_security_ex_data(context, reinterpret_cast<void*>(SSL_CTX_get_security_callback(context)));
+  SSL_CTX_set_security_callback(context, is_secure);
   const bool has_own_pair = !is_server && !credentials_.dialling.chain.empty();
   if (!use_pair(context, has_own_pair ? credentials_.dialling : credentials_.serving)) {
     const NamedFile& file = has_own_pair ? options_.dial_cert : options_.cert;
-    return Status(Code::kInvalid, "--" + file.option + ": " + file.path + " cannot be used: " +
-                                      openssl_error() + " (RSA keys need 2048 bits, signatures SHA-256)");
+    return Status(Code::kInvalid, "--" + file.option + ": " + file.path +
+                                      " cannot be used: " + openssl_error() + " (RSA keys need 2048 bits)");
   }
   if (is_server) SSL_CTX_set_alpn_select_cb(context, select_alpn, nullptr);
   // With --peer-auto-tls there is no authority to verify against: it only encrypts.
   if (is_server ? !options_.requires_client_cert() : options_.auto_tls) return {};
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-  SSL_CTX_set_verify_depth(context, kMaxChainDepth);
   SSL_CTX_set_cert_verify_callback(context, verify, this);
-  // As in Go, any certificate of the bundle is a trust anchor, also an intermediate one.
-  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
-  if (options_.ca.path.empty()) SSL_CTX_set_default_verify_paths(context);
-  for (const Certificate& authority : credentials_.authorities)
-    if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority.get()) != 1)
-      return Status(Code::kInvalid, "--" + options_.ca.option + ": " + openssl_error());
+  if (is_server && !name_authorities(context, credentials_.authorities))
+    return Status(Code::kInvalid, "--" + options_.ca.option + ": " + openssl_error());
   return {};
 }
 
@@ -129,18 +125,17 @@ int Policy::verify(X509_STORE_CTX* store, void* policy) noexcept {
 
 int Policy::verdict(X509_STORE_CTX* store, Handshake* handshake, std::string* why) const {
   X509* leaf = X509_STORE_CTX_get0_cert(store);
-  if (X509_verify_cert(store) != 1) {
-    const int error = X509_STORE_CTX_get_error(store);
-    const X509* current = X509_STORE_CTX_get_current_cert(store);
-    const X509* culprit = current != nullptr ? current : leaf;
-    *why = describe(culprit) + explain(error, culprit, handshake->side, options_);
-    return error != X509_V_OK ? error : X509_V_ERR_UNSPECIFIED;
+  std::vector<X509*> presented = {leaf};
+  const STACK_OF(X509)* all = X509_STORE_CTX_get0_untrusted(store);
+  for (int i = 0; i < sk_X509_num(all); ++i)
+    if (sk_X509_value(all, i) != leaf) presented.push_back(sk_X509_value(all, i));
+  const x509::Usage usage = handshake->side == Side::kServer ? x509::Usage::kClient : x509::Usage::kServer;
+  if (const auto rejection = verifier_.verify(presented, usage, std::time(nullptr))) {
+    *why = rejection->text;
+    return rejection->code;
   }
-  handshake->serials = {serial_of(leaf)};
-  const STACK_OF(X509)* presented = X509_STORE_CTX_get0_untrusted(store);
-  for (int i = 0; i < sk_X509_num(presented); ++i)
-    if (sk_X509_value(presented, i) != leaf)
-      handshake->serials.push_back(serial_of(sk_X509_value(presented, i)));
+  handshake->serials.clear();
+  for (const X509* certificate : presented) handshake->serials.push_back(x509::serial_of(certificate));
   if (const std::string* serial = find_revoked(handshake->serials)) {
     *why = describe(leaf) + "is revoked: serial " + *serial + " is in --" + options_.crl.option;
     return X509_V_ERR_CERT_REVOKED;
@@ -179,10 +174,10 @@ const std::string* Policy::find_revoked(const std::vector<std::string>& serials)
 
 Status Policy::check_address(X509* certificate, const std::string& address, plugin::HostNames* names) const {
   if (!options_.is_peer || options_.skip_address_check || address.starts_with("unix:")) return {};
-  const AlternativeNames listed = alternative_names(certificate);
+  const x509::Names listed = x509::alternative_names(certificate);
   const std::string ip = ip_of(address);
   // As in etcd, a certificate without any name is valid from everywhere.
-  if ((!listed.has_ip && listed.dns.empty()) || covers_host(certificate, ip)) return {};
+  if ((listed.ips.empty() && listed.dns.empty()) || covers_host(certificate, ip)) return {};
   std::vector<plugin::ByteView> views;
   views.reserve(listed.dns.size());
   for (const std::string& name : listed.dns) views.emplace_back(name.data(), name.size());

@@ -2,24 +2,30 @@
 // transport on it share one Policy; a reload makes a new one.
 #pragma once
 
+#include <openssl/ssl.h>
+
 #include <mutex>
 
 #include "options.h"
 #include "quorate/plugin/auth_channel.h"
-#include "x509.h"
+#include "x509/chain.h"
+#include "x509/pem.h"
 
 namespace quorate::tls {
 
+using x509::Certificate;
+using x509::Owned;
+
 struct KeyPair {
   std::vector<Certificate> chain;  // the leaf first; empty: none
-  Key key;
+  x509::Key key;
 };
 
 // The contents of an endpoint's files.
 struct Credentials {
   KeyPair serving, dialling;
-  std::vector<Certificate> authorities;    // empty: the system's
-  std::shared_ptr<const Serials> revoked;  // null: no list
+  std::vector<Certificate> authorities;          // empty: the system's
+  std::shared_ptr<const x509::Serials> revoked;  // null: no list
 };
 
 // One connection's part in its handshake. The SSL's app data points to it.
@@ -36,7 +42,10 @@ struct Handshake {
 class Policy {
  public:
   Policy(EndpointOptions options, ProtocolOptions protocol, Credentials credentials)
-      : options_(std::move(options)), protocol_(std::move(protocol)), credentials_(std::move(credentials)) {}
+      : options_(std::move(options)),
+        protocol_(std::move(protocol)),
+        credentials_(std::move(credentials)),
+        verifier_(credentials_.authorities, "--" + options_.ca.option) {}
 
   const EndpointOptions& options() const { return options_; }
   const Credentials& credentials() const { return credentials_; }
@@ -62,6 +71,7 @@ class Policy {
   const EndpointOptions options_;
   const ProtocolOptions protocol_;
   const Credentials credentials_;
+  const x509::Verifier verifier_;
   std::mutex mutex_;  // guards the contexts
   Owned<SSL_CTX, SSL_CTX_free> server_, client_;
 };

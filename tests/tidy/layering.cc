@@ -158,6 +158,7 @@ Verdict judge_client(std::string_view path, const Include& inc) {
   if (starts_with(inc.name, "quorate/client/") && (is_source || !ends_with(inc.name, ".pb.h"))) return {};
   if (!inc.angled && inc.name.find('/') == std::string_view::npos) return {};
   if (path == "client/src/channel.cc" && starts_with(inc.name, "grpc")) return {};
+  if (path == "client/src/tls.cc" && starts_with(inc.name, "openssl/")) return {};
   return "the client includes its own headers and the standard library; gRPC stays in channel.cc";
 }
 
@@ -170,7 +171,20 @@ Verdict judge_checker(const Include& inc) {
   return {};
 }
 
+// The certificate rules that the server's TLS plugin and the client library share depend on neither.
+Verdict judge_x509(const Include& inc) {
+  if (inc.angled ? is_std(inc.name) || starts_with(inc.name, "openssl/") : starts_with(inc.name, "x509/"))
+    return {};
+  return "x509/ includes only itself, OpenSSL and the standard library";
+}
+
 Verdict judge(std::string_view path, const Include& inc) {
+  if (starts_with(path, "x509/")) return judge_x509(inc);
+  if (starts_with(inc.name, "x509/"))
+    return starts_with(path, "plugins/auth-tls/") || path == "client/src/tls.cc" ||
+                   starts_with(path, "tests/")
+               ? Verdict()
+               : "only auth-tls and the client's tls.cc use x509/";
   if (starts_with(path, "core/include/quorate/plugin/")) return judge_sdk(inc);
   if (starts_with(path, "core/")) return judge_core(path, inc);
   if (starts_with(path, "plugins/")) {
@@ -214,6 +228,7 @@ bool is_generated(const Tree& tree, std::string_view name) {
 bool include_exists(const Tree& tree, std::string_view path, std::string_view name) {
   if (tree.has(join(folder_of(path), name))) return true;
   if (starts_with(name, "quorate/client/") && tree.has(join("client/include", name))) return true;
+  if (starts_with(name, "x509/") && tree.has(std::string(name))) return true;
   for (const std::string& root : include_roots(path))
     if (tree.has(join(root, name))) return true;
   return is_generated(tree, name);

@@ -84,6 +84,10 @@ TEST(Layering, TheClientKeepsGrpcInOneFile) {
   EXPECT_TRUE(accepts(check_layering, "client/src/channel.cc", "#include <grpcpp/grpcpp.h>\n"));
   EXPECT_TRUE(refuses(check_layering, "client/src/watch.cc", "#include <grpcpp/grpcpp.h>\n"));
   EXPECT_TRUE(refuses(check_layering, "client/src/watch.cc", "#include \"base/assert.h\"\n"));
+  EXPECT_TRUE(accepts(check_layering, "client/src/tls.cc", "#include \"x509/chain.h\"\n"));
+  EXPECT_TRUE(refuses(check_layering, header, "#include \"x509/chain.h\"\n"));
+  EXPECT_TRUE(refuses(check_layering, "plugins/auth-jwt/a.cc", "#include \"x509/chain.h\"\n"));
+  EXPECT_TRUE(refuses(check_layering, "x509/chain.cc", "#include \"quorate/plugin/base.h\"\n"));
   EXPECT_TRUE(accepts(check_layering, header, "#include \"quorate/client/status.h\"\n"));
   EXPECT_TRUE(refuses(check_layering, header, "#include \"quorate/client/proto/rpc.pb.h\"\n"));
 }

@@ -2,11 +2,13 @@
 #include <filesystem>
 #include <future>
 
+#include "arrangements.h"
 #include "host/loader/config_services.h"
 #include "host/net/auth_offload.h"
 #include "host/net/host_names.h"
 #include "host/net_fixture.h"
 #include "pki.h"
+#include "record.h"
 #include "runtime/posix_files.h"
 #include "runtime/system.h"
 #include "support/plugin_host.h"
@@ -38,7 +40,7 @@ std::vector<std::string> fake_lookup(const std::string& text, bool reverse) {
     const std::lock_guard wait(slow_name);
     return {};
   }
-  return {text == "db1" ? "127.0.0.1" : "127.0.0.9"};
+  return {text == "db1" || text == "localhost" ? "127.0.0.1" : "127.0.0.9"};
 }
 
 // The echo transport under an ALPN name.
@@ -299,6 +301,107 @@ TEST_F(ChannelTest, IntermediatesArePresentedOrTrusted) {
   EXPECT_TRUE(accepts(address, options));
   write_text(dir / "crl", ca.revocation_list({intermediate}));
   EXPECT_FALSE(accepts(serve(mutual({{"client-crl-file", dir / "crl"}})), options));
+}
+
+// x509/README.md says how to record the verdicts again.
+TEST_F(ChannelTest, CertificatesGetEtcdsVerdicts) {
+  namespace qt = quorate::test;
+  const std::vector<qt::Arrangement> all = qt::make_arrangements();
+  if (!qt::env_or("QUORATE_RECORD", "").empty()) qt::record_verdicts(all);
+  start(net_options);
+  for (const qt::Arrangement& arrangement : all) {
+    SCOPED_TRACE(arrangement.name);
+    arrangement.write(dir / "case");
+    const std::string version = arrangement.is_tls12 ? "TLS1.2" : "TLS1.3", ca_file = dir / "case.ca";
+    const auto listen_as = [&](ListenerRole role) {
+      ListenOptions listener;
+      listener.role = role;
+      listener.channel = channels.back().get();
+      return listen(listener);
+    };
+    const bool trusts = try_channel(mutual({{"trusted-ca-file", ca_file},
+                                            {"peer-trusted-ca-file", ca_file},
+                                            {"tls-max-version", version}}))
+                            .empty();
+    EXPECT_EQ(trusts && accepts(listen_as(ListenerRole::kClient), arrangement.client()),
+              qt::is_accepted(arrangement, qt::kAsClient));
+    EXPECT_EQ(trusts && accepts(listen_as(ListenerRole::kPeer), arrangement.client()),
+              qt::is_accepted(arrangement, qt::kAsPeer));
+
+    std::string error = try_channel({{"peer-cert-file", dir / "case.crt"},
+                                     {"peer-key-file", dir / "case.key"},
+                                     {"tls-max-version", version}});
+    if (error.empty() && trusts) {
+      DialOptions dial = dialling(listen_as(ListenerRole::kPeer), {{"peer-trusted-ca-file", ca_file}});
+      dial.server_name = arrangement.host;
+      error = dial_error(dial);
+    }
+    EXPECT_EQ(trusts && error.empty(), qt::is_accepted(arrangement, qt::kAsServer)) << error;
+  }
+}
+
+TEST_F(ChannelTest, ARejectionNamesTheCertificateAtFault) {
+  const auto reason = [&](const quorate::test::CertificateSpec& issuer) {
+    const Credential middle = ca.issue(issuer);
+    Credential leaf = middle.issue();
+    leaf.cert_pem += middle.cert_pem;
+    leaf.write(dir / "leaf");
+    const std::string address = serve(
+        {{"peer-cert-file", dir / "leaf.crt"}, {"peer-key-file", dir / "leaf.key"}}, ListenerRole::kPeer);
+    return dial_error(dialling(address, mutual()));
+  };
+  EXPECT_CONTAINS(reason({.common_name = "a"}), "'CN=a' is not a CA");
+  EXPECT_CONTAINS(reason({.common_name = "b", .from_days = -9, .until_days = -1, .is_ca = true}),
+                  "'CN=b' expired at");
+  EXPECT_CONTAINS(reason({.common_name = "c", .is_ca = true, .extensions = {"extendedKeyUsage=clientAuth"}}),
+                  "'CN=c' has the wrong key usage: it needs serverAuth");
+  EXPECT_CONTAINS(reason({.common_name = "d",
+                          .is_ca = true,
+                          .extensions = {"nameConstraints=excluded;IP:127.0.0.0/255.0.0.0"}}),
+                  "'CN=d' has name constraints that do not allow IP:127.0.0.1");
+  EXPECT_CONTAINS(reason({.common_name = "e", .is_ca = true, .digest = "SHA1"}),
+                  "'CN=e' is signed with the weak");
+}
+
+TEST_F(ChannelTest, TheSearchForAnIssuerIsBounded) {
+  // Every order of these is a path, and none reaches the CA.
+  const Credential loop_ca = Credential::authority("loop");
+  TlsClientOptions options = presenting(loop_ca.issue());
+  for (int i = 0; i < 30; ++i) {
+    options.cert_pem += loop_ca
+                            .issue({.common_name = "loop",
+                                    .is_ca = true,
+                                    .extensions = {"subjectAltName=DNS:n" + std::to_string(i)},
+                                    .key = loop_ca.key})
+                            .cert_pem;
+  }
+  EXPECT_FALSE(accepts(serve(mutual()), options));
+  EXPECT_TRUE(logs("more than 100 possible issuers"));
+}
+
+TEST_F(ChannelTest, ClientsAreToldTheAuthorities) {
+  const auto client = connect(serve(mutual()), presenting(alice));
+  const STACK_OF(X509_NAME)* told = SSL_get0_peer_CA_list(client->ssl());
+  ASSERT_EQ(sk_X509_NAME_num(told), 1);
+  EXPECT_EQ(X509_NAME_cmp(sk_X509_NAME_value(told, 0), X509_get_subject_name(ca.certificate.get())), 0);
+}
+
+TEST_F(ChannelTest, ADamagedBlockIsSkippedAtTheStartButMustNotAppearInAReload) {
+  const Credential other = Credential::authority("other");
+  const std::string half = other.cert_pem.substr(0, 300);
+  write_text(dir / "ca.crt", ca.cert_pem + half);
+  const std::string address = serve(mutual());
+  EXPECT_TRUE(logs("a damaged or incomplete PEM block is ignored"));
+  EXPECT_TRUE(accepts(address, presenting(alice)));
+  write_text(dir / "ca.crt", ca.cert_pem + other.cert_pem + half);
+  files().reload(true);
+  EXPECT_TRUE(accepts(address, presenting(other.issue())));
+  for (const std::string& second : {other.cert_pem, half}) {
+    write_text(dir / "ca.crt", ca.cert_pem + second);
+    files().reload(true);
+  }
+  EXPECT_TRUE(logs("ca.crt has a damaged or incomplete PEM block"));
+  EXPECT_TRUE(accepts(address, presenting(other.issue())));
 }
 
 TEST_F(ChannelTest, AllowedNamesRestrictWhoConnects) {
@@ -590,12 +693,6 @@ TEST_F(ChannelTest, ExpiryIsWarnedOfAndListed) {
   ca.issue({.from_days = -300, .until_days = -1}).write(dir / "member");
   files().reload(true);
   EXPECT_TRUE(logs("a certificate has expired"));
-}
-
-TEST(HostNames, TheSystemResolvesLocalhost) {
-  SystemHostNames names;
-  const ByteView localhost("localhost", 9);
-  EXPECT_TRUE(names.address_has_name({"127.0.0.1", 9}, {&localhost, 1}));
 }
 
 }  // namespace

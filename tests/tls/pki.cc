@@ -4,11 +4,13 @@
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <csignal>
+#include <map>
 #include <stdexcept>
 
 #include "host/net/address.h"
@@ -34,11 +36,38 @@ std::shared_ptr<BIO> reader_of(const std::string& bytes) {
   return {BIO_new_mem_buf(bytes.data(), static_cast<int>(bytes.size())), BIO_free};
 }
 
-void extend(X509* certificate, int nid, const std::string& value) {
-  if (value.empty()) return;
-  const std::shared_ptr<X509_EXTENSION> extension(X509V3_EXT_conf_nid(nullptr, nullptr, nid, value.c_str()),
-                                                  X509_EXTENSION_free);
-  must(extension && X509_add_ext(certificate, extension.get(), -1) == 1, "extension");
+void add_extensions(const CertificateSpec& spec, X509* certificate, X509* issuer) {
+  std::map<std::string, std::string> all = {
+      {"basicConstraints", spec.is_ca ? "critical,CA:TRUE" : "critical,CA:FALSE"},
+      {"keyUsage", spec.is_ca ? "critical,digitalSignature,keyCertSign,cRLSign"
+                              : "critical,digitalSignature,keyEncipherment"},
+      {"extendedKeyUsage", spec.is_ca ? "" : spec.usage},
+      {"subjectAltName", spec.is_ca ? "" : spec.names}};
+  for (const std::string& text : spec.extensions)
+    all[text.substr(0, text.find('='))] = text.substr(text.find('=') + 1);
+  const std::shared_ptr<CONF> sections(NCONF_new(nullptr), NCONF_free);
+  must(NCONF_load_bio(sections.get(), reader_of("[other]\nO=other\n").get(), nullptr) == 1, "sections");
+  X509V3_CTX context{};
+  X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
+  X509V3_set_nconf(&context, sections.get());
+  for (const auto& [name, value] : all) {
+    if (value.empty()) continue;
+    const std::shared_ptr<X509_EXTENSION> extension(
+        X509V3_EXT_nconf(sections.get(), &context, name.c_str(), value.c_str()), X509_EXTENSION_free);
+    must(extension && X509_add_ext(certificate, extension.get(), -1) == 1, value.c_str());
+  }
+}
+
+void sign(const CertificateSpec& spec, X509* certificate, EVP_PKEY* key) {
+  const std::shared_ptr<EVP_MD_CTX> context(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+  EVP_PKEY_CTX* signer = nullptr;
+  must(EVP_DigestSignInit_ex(context.get(), &signer, spec.digest, nullptr, nullptr, key, nullptr) == 1,
+       "digest");
+  if (spec.pss_salt_bytes != 0) {
+    EVP_PKEY_CTX_set_rsa_padding(signer, RSA_PKCS1_PSS_PADDING);
+    EVP_PKEY_CTX_set_rsa_pss_saltlen(signer, spec.pss_salt_bytes);
+  }
+  must(X509_sign_ctx(certificate, context.get()) > 0, "sign");
 }
 
 }  // namespace
@@ -46,9 +75,11 @@ void extend(X509* certificate, int nid, const std::string& value) {
 Credential Credential::make(const CertificateSpec& spec, const Credential* issuer) {
   static long serial = 1000;
   Credential made;
-  made.key.reset(spec.is_rsa ? EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", size_t{2048})
-                             : EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"),
-                 EVP_PKEY_free);
+  made.key = spec.key;
+  if (!made.key)
+    made.key.reset(spec.is_rsa ? EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", size_t{2048})
+                               : EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"),
+                   EVP_PKEY_free);
   made.certificate.reset(X509_new(), X509_free);
   X509* x = made.certificate.get();
   const Credential& signer = issuer != nullptr ? *issuer : made;
@@ -61,18 +92,15 @@ Credential Credential::make(const CertificateSpec& spec, const Credential* issue
   X509_time_adj_ex(X509_getm_notBefore(x), spec.from_days, 0, nullptr);
   X509_time_adj_ex(X509_getm_notAfter(x), spec.until_days, 0, nullptr);
   X509_set_pubkey(x, made.key.get());
-  extend(x, NID_basic_constraints, spec.is_ca ? "critical,CA:TRUE" : "critical,CA:FALSE");
-  extend(x, NID_key_usage,
-         spec.is_ca ? "critical,digitalSignature,keyCertSign,cRLSign"
-                    : "critical,digitalSignature,keyEncipherment");
-  if (!spec.is_ca) {
-    extend(x, NID_ext_key_usage, spec.usage);
-    extend(x, NID_subject_alt_name, spec.names);
-  }
-  must(X509_sign(x, signer.key.get(), EVP_sha256()) > 0, "sign");
+  add_extensions(spec, x, signer.certificate.get());
+  if (spec.edit) spec.edit(x);
+  sign(spec, x, signer.key.get());
   made.cert_pem = printed([&](BIO* bio) { return PEM_write_bio_X509(bio, x); });
   made.key_pem = printed([&](BIO* bio) {
-    return PEM_write_bio_PrivateKey_traditional(bio, made.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+    const bool has_own_format =
+        EVP_PKEY_is_a(made.key.get(), "RSA") == 1 || EVP_PKEY_is_a(made.key.get(), "EC") == 1;
+    const auto write = has_own_format ? PEM_write_bio_PrivateKey_traditional : PEM_write_bio_PrivateKey;
+    return write(bio, made.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
   });
   return made;
 }

@@ -3,6 +3,7 @@
 
 #include <openssl/ssl.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -16,6 +17,12 @@ struct CertificateSpec {
   int from_days = -1, until_days = 365;  // from now
   bool is_ca = false;
   bool is_rsa = false;  // 2048 bits; otherwise P-256
+  // "name=value" in OpenSSL's notation. Each replaces the usual extension of its name; no value removes it.
+  std::vector<std::string> extensions{};
+  std::shared_ptr<EVP_PKEY> key{};    // null: a new one
+  const char* digest = "SHA256";      // null for an issuer with an Edwards key
+  int pss_salt_bytes = 0;             // not 0: the issuer signs with RSA-PSS
+  std::function<void(X509*)> edit{};  // runs before the signing
 };
 
 struct Credential {

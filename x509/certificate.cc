@@ -1,49 +1,18 @@
-#include "x509.h"
+#include "x509/certificate.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
-#include <openssl/x509v3.h>
 
-namespace quorate::tls {
+namespace quorate::x509 {
 namespace {
-
-using plugin::Code;
-using plugin::Status;
-using Bio = Owned<BIO, BIO_free>;
-
-Bio reader_of(const std::string& bytes) {
-  ERR_clear_error();
-  return Bio(BIO_new_mem_buf(bytes.data(), static_cast<int>(bytes.size())));
-}
 
 template <typename Print>
 std::string printed(Print print) {
-  const Bio bio(BIO_new(BIO_s_mem()));
+  const Owned<BIO, BIO_free> bio(BIO_new(BIO_s_mem()));
   if (!bio || print(bio.get()) <= 0) return {};
   char* data = nullptr;
   const long size = BIO_get_mem_data(bio.get(), &data);
   return {data, static_cast<size_t>(size)};
-}
-
-// After a PEM reader has returned nothing: the file has ended, or is damaged.
-Status end_of_pem(bool found_any, const std::string& what) {
-  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE)
-    return Status(Code::kInvalid, "has a damaged or incomplete " + what + " (" + openssl_error() + ")");
-  ERR_clear_error();
-  return found_any ? Status() : Status(Code::kInvalid, "contains no " + what);
-}
-
-// Without it OpenSSL would ask at the terminal.
-int no_password(char*, int, int, void*) { return -1; }
-
-std::string hex_of(const ASN1_INTEGER* number) {
-  return printed([&](BIO* bio) { return i2a_ASN1_INTEGER(bio, number); });
-}
-
-void add_serials(X509_CRL* list, Serials* out) {
-  const STACK_OF(X509_REVOKED)* revoked = X509_CRL_get_REVOKED(list);
-  for (int i = 0; i < sk_X509_REVOKED_num(revoked); ++i)
-    out->insert(hex_of(X509_REVOKED_get0_serialNumber(sk_X509_REVOKED_value(revoked, i))));
 }
 
 bool add_extension(X509* certificate, int nid, const char* value) {
@@ -65,37 +34,6 @@ bool add_hosts(X509* certificate, const std::vector<std::string>& hosts) {
 }
 
 }  // namespace
-
-Status parse_certificates(const std::string& pem, std::vector<Certificate>* out) {
-  const Bio bio = reader_of(pem);
-  while (X509* next = PEM_read_bio_X509(bio.get(), nullptr, no_password, nullptr))
-    out->emplace_back(next, X509_free);
-  return end_of_pem(!out->empty(), "certificate in PEM format");
-}
-
-Status parse_key(const std::string& pem, Key* out) {
-  out->reset(PEM_read_bio_PrivateKey(reader_of(pem).get(), nullptr, no_password, nullptr), EVP_PKEY_free);
-  ERR_clear_error();
-  if (*out) return {};
-  if (pem.find("ENCRYPTED") != std::string::npos)
-    return Status(Code::kInvalid, "is encrypted; remove the passphrase with `openssl pkey`");
-  return Status(Code::kInvalid, "contains no complete private key in PEM format");
-}
-
-Status parse_revocations(const std::string& bytes, Serials* out) {
-  using List = Owned<X509_CRL, X509_CRL_free>;
-  if (const List der{d2i_X509_CRL_bio(reader_of(bytes).get(), nullptr)}) {
-    add_serials(der.get(), out);
-    return {};
-  }
-  const Bio bio = reader_of(bytes);
-  bool found = false;
-  while (const List list{PEM_read_bio_X509_CRL(bio.get(), nullptr, no_password, nullptr)}) {
-    add_serials(list.get(), out);
-    found = true;
-  }
-  return end_of_pem(found, "revocation list in DER or PEM format");
-}
 
 bool make_self_signed(const std::vector<std::string>& hosts, int64_t now_s, uint64_t years,
                       std::string* cert_pem, std::string* key_pem) {
@@ -121,11 +59,35 @@ bool make_self_signed(const std::vector<std::string>& hosts, int64_t now_s, uint
       add_extension(made, NID_ext_key_usage, "serverAuth,clientAuth") && add_hosts(made, hosts) &&
       X509_sign(made, key.get(), EVP_sha256()) > 0;
   if (!is_made) return false;
-  *cert_pem = printed([&](BIO* bio) { return PEM_write_bio_X509(bio, made); });
-  *key_pem = printed([&](BIO* bio) {
-    return PEM_write_bio_PrivateKey(bio, key.get(), nullptr, nullptr, 0, nullptr, nullptr);
-  });
+  *cert_pem = to_pem(made);
+  *key_pem = to_pem(key.get());
   return !cert_pem->empty() && !key_pem->empty();
+}
+
+std::string to_pem(const X509* certificate) {
+  return printed([&](BIO* bio) { return PEM_write_bio_X509(bio, certificate); });
+}
+
+std::string to_pem(const EVP_PKEY* key) {
+  return printed(
+      [&](BIO* bio) { return PEM_write_bio_PrivateKey(bio, key, nullptr, nullptr, 0, nullptr, nullptr); });
+}
+
+std::string_view bytes_of(const ASN1_STRING* string) {
+  if (string == nullptr) return {};
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(string)),
+          static_cast<size_t>(ASN1_STRING_length(string))};
+}
+
+std::string_view der_of(const X509_NAME* name) {
+  const unsigned char* der = nullptr;
+  size_t size = 0;
+  if (X509_NAME_get0_der(name, &der, &size) != 1) throw std::bad_alloc();
+  return {reinterpret_cast<const char*>(der), size};
+}
+
+std::string hex_of(const ASN1_INTEGER* number) {
+  return printed([&](BIO* bio) { return i2a_ASN1_INTEGER(bio, number); });
 }
 
 std::string serial_of(const X509* certificate) { return hex_of(X509_get0_serialNumber(certificate)); }
@@ -134,6 +96,10 @@ std::string name_text(const X509_NAME* name) {
   constexpr size_t kMaxLength = 200;
   return printed([&](BIO* bio) { return X509_NAME_print_ex(bio, name, 0, XN_FLAG_RFC2253); })
       .substr(0, kMaxLength);
+}
+
+std::string describe(const X509* certificate) {
+  return "certificate '" + name_text(X509_get_subject_name(certificate)) + "' ";
 }
 
 std::string common_name(const X509* certificate) {
@@ -160,36 +126,10 @@ std::string time_text(const ASN1_TIME* time) {
   return printed([&](BIO* bio) { return ASN1_TIME_print_ex(bio, time, ASN1_DTFLGS_ISO8601); });
 }
 
-bool covers_host(X509* certificate, const std::string& host) {
-  constexpr int kNotAnAddress = -2;
-  const int as_ip = X509_check_ip_asc(certificate, host.substr(0, host.find('%')).c_str(), 0);
-  if (as_ip != kNotAnAddress) return as_ip == 1;
-  const size_t size = host.size() - (host.ends_with('.') ? 1 : 0);
-  // OpenSSL would take a leading dot for "any subdomain".
-  return size != 0 && host[0] != '.' &&
-         X509_check_host(certificate, host.data(), size,
-                         X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS,
-                         nullptr) == 1;
-}
-
-AlternativeNames alternative_names(const X509* certificate) {
-  const Owned<GENERAL_NAMES, GENERAL_NAMES_free> all(
-      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
-  AlternativeNames names;
-  for (int i = 0; i < sk_GENERAL_NAME_num(all.get()); ++i) {
-    const GENERAL_NAME* name = sk_GENERAL_NAME_value(all.get(), i);
-    if (name->type == GEN_IPADD) names.has_ip = true;
-    if (name->type == GEN_DNS)
-      names.dns.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name->d.dNSName)),
-                             static_cast<size_t>(ASN1_STRING_length(name->d.dNSName)));
-  }
-  return names;
-}
-
 std::string openssl_error() {
   const char* reason = ERR_reason_error_string(ERR_peek_error());
   ERR_clear_error();
   return reason != nullptr ? reason : "unknown OpenSSL error";
 }
 
-}  // namespace quorate::tls
+}  // namespace quorate::x509
