@@ -2,7 +2,9 @@
 // run at the same time: the name of an absent member must not delay the others. [thread-safe]
 #pragma once
 
+#include <iosfwd>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -10,8 +12,13 @@
 
 namespace quorate::host {
 
-// The addresses of a name, or with `reverse` the name of an address. Blocks; empty if there is none.
+// The addresses of a name, or with `reverse` all names of an address. Blocks; empty if there is none.
 std::vector<std::string> lookup_name_or_address(const std::string& text, bool reverse);
+
+// Every name that the contents of a hosts file give to `ip`, which is in the form of inet_ntop().
+std::vector<std::string> names_in_hosts(std::istream& hosts, const std::string& ip);
+// The names in the PTR records of a DNS response, as far as it is intact.
+std::vector<std::string> names_in_response(std::span<const unsigned char> response);
 
 class SystemHostNames final : public plugin::HostNames {
  public:
