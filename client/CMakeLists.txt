@@ -2,6 +2,7 @@
 #   quorate_client_proto  the messages of etcd's API: "quorate/client/proto/rpc.pb.h", or "rpc.pb.h" in this tree
 #   quorate_client        the library, with the messages
 find_package(Protobuf REQUIRED GLOBAL)
+find_package(OpenSSL 3 REQUIRED)
 # Not by pkg-config: CMake would ask it twenty times, and it takes seconds to walk all that Debian's grpc++ needs.
 find_package(gRPC CONFIG REQUIRED GLOBAL)
 # It asks for -pthread by way of re2, with which the tests' precompiled header would not fit. Debian's libc needs none.
@@ -25,10 +26,12 @@ target_link_libraries(quorate_client_proto PUBLIC protobuf::libprotobuf)
 target_compile_options(quorate_client_proto PRIVATE -w)
 
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc)
-add_library(quorate_client STATIC ${sources})
-target_include_directories(quorate_client PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
+add_library(quorate_client STATIC ${sources} $<TARGET_OBJECTS:quorate_x509>)
+target_include_directories(quorate_client PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>
+  PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_features(quorate_client PUBLIC cxx_std_20)
-target_link_libraries(quorate_client PUBLIC quorate_client_proto PRIVATE gRPC::grpc++ Threads::Threads)
+target_link_libraries(quorate_client PUBLIC quorate_client_proto
+  PRIVATE OpenSSL::SSL OpenSSL::Crypto gRPC::grpc++ Threads::Threads)
 add_dependencies(quorate_tools quorate_client)
 
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/QuorateClient)

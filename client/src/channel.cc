@@ -12,8 +12,12 @@
 #include <mutex>
 #include <thread>
 
+#include "hosts_file.h"
+
 namespace quorate::client {
 namespace {
+
+constexpr Duration kLookUpInterval{1000};
 
 // The latest TLS error in gRPC's log, which is the only place where gRPC reports the cause.
 struct TlsLog {
@@ -113,9 +117,9 @@ class Context {
 
 struct UnaryCall {
   explicit UnaryCall(const Attempt& attempt) : context(attempt) {}
-  void start(grpc::GenericStub& stub, grpc::CompletionQueue& queue, const std::string& method,
-             const std::string& request, Tag& done) {
-    reader = stub.PrepareUnaryCall(context.get(), method, to_buffer(request), &queue);
+  void start(const std::shared_ptr<grpc::Channel>& channel, grpc::CompletionQueue& queue,
+             const std::string& method, const std::string& request, Tag& done) {
+    reader = grpc::GenericStub(channel).PrepareUnaryCall(context.get(), method, to_buffer(request), &queue);
     reader->StartCall();
     reader->Finish(&response, &status, done.tag());
   }
@@ -141,8 +145,10 @@ struct BackgroundCall final : Tag {
 
 class GrpcStream final : public RawStream {
  public:
-  GrpcStream(grpc::GenericStub& stub, grpc::CompletionQueue& queue, const Attempt& attempt)
-      : context_(attempt), call_(stub.PrepareCall(context_.get(), attempt.method, &queue)) {
+  GrpcStream(const std::shared_ptr<grpc::Channel>& channel, grpc::CompletionQueue& queue,
+             const Attempt& attempt)
+      : context_(attempt),
+        call_(grpc::GenericStub(channel).PrepareCall(context_.get(), attempt.method, &queue)) {
     Waiter started;
     call_->StartCall(started.tag());
     writable_ = started.wait();
@@ -203,40 +209,50 @@ class GrpcStream final : public RawStream {
   bool finished_ = false;
 };
 
+// Makes a channel to a target in gRPC's syntax.
+using Connect = std::function<std::shared_ptr<grpc::Channel>(const std::string& target)>;
+
 class GrpcChannel final : public Channel {
  public:
-  GrpcChannel(std::shared_ptr<grpc::Channel> channel, bool tls, grpc::CompletionQueue& queue,
-              std::stop_token closing)
-      : channel_(std::move(channel)),
-        stub_(channel_),
-        tls_(tls),
+  GrpcChannel(Address address, Connect connect, grpc::CompletionQueue& queue, std::stop_token closing)
+      : address_(std::move(address)),
+        connect_(std::move(connect)),
         queue_(queue),
-        closing_(std::move(closing)) {}
+        closing_(std::move(closing)) {
+    look_up();
+  }
 
-  bool connected() override { return channel_->GetState(true) == GRPC_CHANNEL_READY; }
+  bool connected() override {
+    const grpc_connectivity_state state = channel()->GetState(true);
+    if (state != GRPC_CHANNEL_READY) look_up();
+    return state == GRPC_CHANNEL_READY;
+  }
 
   std::string failure() override {
-    if (channel_->GetState(false) != GRPC_CHANNEL_TRANSIENT_FAILURE) return "no response";
+    if (channel()->GetState(false) != GRPC_CHANNEL_TRANSIENT_FAILURE) return "no response";
     // gRPC tells the cause only to a call that fails for it.
     std::string ignored;
     const Status status = call({"/grpc.health.v1.Health/Check", deadline_after(Duration(100))}, {}, ignored);
     if (status.ok() || status.code == Code::kDeadlineExceeded) return "no response";
     std::string cause = status.message;
-    for (const std::string_view noise : {"last error: ", "UNKNOWN: ", "UNAVAILABLE: ", "remote host: "}) {
+    for (const std::string_view noise :
+         {"last error: ", "UNKNOWN: ", "UNAVAILABLE: ", "remote host: ",
+          "Custom verification check failed with error: ", "UNAUTHENTICATED: "}) {
       if (const size_t at = cause.find(noise); at != std::string::npos) cause.erase(0, at + noise.size());
     }
     if (cause.ends_with("Socket closed") || cause.ends_with("reset by peer"))
-      cause += tls_ ? " (does the server use TLS, and accept this client's certificate?)"
-                    : " (does the server require TLS?)";
+      cause += address_.tls ? " (does the server use TLS, and accept this client's certificate?)"
+                            : " (does the server require TLS?)";
     const std::lock_guard lock(tls_log().mutex);
-    if (tls_ && !tls_log().error.empty() && !cause.ends_with("refused")) cause += ": " + tls_log().error;
+    if (address_.tls && !tls_log().error.empty() && !cause.ends_with("refused"))
+      cause += ": " + tls_log().error;
     return cause;
   }
 
   Status call(const Attempt& attempt, const std::string& request, std::string& response) override {
     UnaryCall call(attempt);
     Waiter done;
-    call.start(stub_, queue_, attempt.method, request, done);
+    call.start(channel(), queue_, attempt.method, request, done);
     done.wait();
     if (!call.status.ok()) return call.context.result(call.status);
     if (!call.response.Valid()) return {Code::kUnavailable, "the server ended the call without a response"};
@@ -249,19 +265,39 @@ class GrpcChannel final : public Channel {
     Attempt bounded = attempt;
     bounded.stop = closing_;
     auto* background = new BackgroundCall(bounded, std::move(done));
-    background->call.start(stub_, queue_, attempt.method, request, *background);
+    background->call.start(channel(), queue_, attempt.method, request, *background);
   }
 
   std::unique_ptr<RawStream> stream(const Attempt& attempt) override {
-    return std::make_unique<GrpcStream>(stub_, queue_, attempt);
+    return std::make_unique<GrpcStream>(channel(), queue_, attempt);
   }
 
  private:
-  std::shared_ptr<grpc::Channel> channel_;
-  grpc::GenericStub stub_;
-  bool tls_;
+  std::shared_ptr<grpc::Channel> channel() {
+    const std::lock_guard lock(mutex_);
+    return channel_;
+  }
+
+  // gRPC's resolver waits for DNS even if the hosts file has the name, so such a name never reaches it. A
+  // call keeps its channel alive when that is replaced.
+  void look_up() {
+    const std::lock_guard lock(mutex_);
+    if (Clock::now() < next_look_up_) return;
+    next_look_up_ = deadline_after(kLookUpInterval);
+    std::string target = target_from_hosts_file(address_.host, address_.port);
+    if (target.empty()) target = address_.target;
+    if (target != target_) channel_ = connect_(target);
+    target_ = target;
+  }
+
+  const Address address_;
+  const Connect connect_;
   grpc::CompletionQueue& queue_;
   std::stop_token closing_;
+  std::mutex mutex_;  // guards the rest
+  std::shared_ptr<grpc::Channel> channel_;
+  std::string target_;
+  Deadline next_look_up_{};
 };
 
 int milliseconds(Duration duration) {
@@ -277,7 +313,7 @@ grpc::ChannelArguments channel_arguments(const Options& options) {
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   // A retry policy from DNS could repeat writes.
   arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, 1000);
+  arguments.SetInt(GRPC_ARG_DNS_MIN_TIME_BETWEEN_RESOLUTIONS_MS, milliseconds(kLookUpInterval));
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
   // Despite its name, the time limit of one attempt to connect.
@@ -291,28 +327,47 @@ grpc::ChannelArguments channel_arguments(const Options& options) {
   return arguments;
 }
 
-std::shared_ptr<grpc::ChannelCredentials> tls_credentials(const Pem& pem, bool verify) {
-  if (verify) return grpc::SslCredentials({pem.ca, pem.key, pem.cert});
+// Runs when the handshake is over, before gRPC sends anything on the connection.
+class ServerVerifier final : public grpc::experimental::ExternalCertificateVerifier {
+ public:
+  explicit ServerVerifier(ServerCheck check) : check_(std::move(check)) {}
+
+  bool Verify(grpc::experimental::TlsCustomVerificationCheckRequest* request,
+              std::function<void(grpc::Status)>, grpc::Status* result) override {
+    const grpc::string_ref chain = request->peer_cert_full_chain();
+    const std::string problem = check_({chain.data(), chain.size()});
+    *result = problem.empty() ? grpc::Status::OK
+                              : grpc::Status(grpc::UNAUTHENTICATED, "certificate verify failed: " + problem);
+    return true;
+  }
+  void Cancel(grpc::experimental::TlsCustomVerificationCheckRequest*) override {}
+
+ private:
+  const ServerCheck check_;
+};
+
+// ServerVerifier takes the place of gRPC's checks, whose rules are not etcd's.
+std::shared_ptr<grpc::ChannelCredentials> tls_credentials(const TlsFiles& files,
+                                                          const std::string& server_name) {
   namespace tls = grpc::experimental;
   tls::TlsChannelCredentialsOptions options;
   options.set_verify_server_certs(false);
   options.set_check_call_host(false);
-  options.set_certificate_verifier(std::make_shared<tls::NoOpCertificateVerifier>());
-  if (!pem.cert.empty()) {
-    options.set_certificate_provider(std::make_shared<tls::StaticDataCertificateProvider>(
-        std::vector<tls::IdentityKeyCertPair>{{pem.key, pem.cert}}));
-    options.watch_identity_key_cert_pairs();
-  }
+  options.set_certificate_verifier(
+      tls::ExternalCertificateVerifier::Create<ServerVerifier>(make_server_check(files, server_name)));
+  std::vector<tls::IdentityKeyCertPair> pairs;
+  if (!files.cert.empty()) pairs.push_back({files.key, files.cert});
+  options.set_certificate_provider(
+      std::make_shared<tls::StaticDataCertificateProvider>(marker_root(), pairs));
+  options.watch_root_certs();
+  if (!pairs.empty()) options.watch_identity_key_cert_pairs();
   return tls::TlsCredentials(options);
 }
 
 class GrpcTransport final : public Transport {
  public:
-  GrpcTransport(const Options& options, Pem pem)
-      : arguments_(channel_arguments(options)),
-        pem_(std::move(pem)),
-        verify_(!options.tls.insecure_skip_verify),
-        thread_([this] { run(); }) {}
+  GrpcTransport(const Options& options, TlsFiles files)
+      : arguments_(channel_arguments(options)), files_(std::move(files)), thread_([this] { run(); }) {}
   ~GrpcTransport() override {
     closing_.request_stop();
     queue_.Shutdown();
@@ -321,11 +376,21 @@ class GrpcTransport final : public Transport {
 
   std::unique_ptr<Channel> open(const Address& address) override {
     grpc::ChannelArguments arguments = arguments_;
-    if (address.tls && !address.server_name.empty()) arguments.SetSslTargetNameOverride(address.server_name);
+    if (address.tls && !address.server_name.empty()) {
+      arguments.SetSslTargetNameOverride(address.server_name);
+    } else if (!address.host.empty()) {  // the target may be a list of addresses
+      const bool is_ipv6 = address.host.find(':') != std::string::npos;
+      arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, (is_ipv6 ? "[" + address.host + "]" : address.host) +
+                                                          ":" + std::to_string(address.port));
+    }
     const auto credentials =
-        address.tls ? tls_credentials(pem_, verify_) : grpc::InsecureChannelCredentials();
-    return std::make_unique<GrpcChannel>(grpc::CreateCustomChannel(address.target, credentials, arguments),
-                                         address.tls, queue_, closing_.get_token());
+        address.tls
+            ? tls_credentials(files_, address.server_name.empty() ? address.host : address.server_name)
+            : grpc::InsecureChannelCredentials();
+    const Connect connect = [credentials, arguments](const std::string& target) {
+      return grpc::CreateCustomChannel(target, credentials, arguments);
+    };
+    return std::make_unique<GrpcChannel>(address, connect, queue_, closing_.get_token());
   }
 
  private:
@@ -337,8 +402,7 @@ class GrpcTransport final : public Transport {
 
   grpc::CompletionQueue queue_;
   const grpc::ChannelArguments arguments_;
-  const Pem pem_;
-  const bool verify_;
+  const TlsFiles files_;
   std::stop_source closing_;
   std::thread thread_;
 };
@@ -347,11 +411,11 @@ class GrpcTransport final : public Transport {
 
 void capture_grpc_log() { gpr_set_log_function(on_grpc_log); }
 
-std::unique_ptr<Transport> Transport::create(const Options& options, const Pem& pem) {
+std::unique_ptr<Transport> Transport::create(const Options& options, const TlsFiles& files) {
   // gRPC is never shut down: doing so with the last client blocks, and races with the process's exit.
   static std::once_flag once;
   std::call_once(once, grpc_init);
-  return std::make_unique<GrpcTransport>(options, pem);
+  return std::make_unique<GrpcTransport>(options, files);
 }
 
 }  // namespace quorate::client

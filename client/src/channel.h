@@ -9,18 +9,16 @@
 
 #include "quorate/client/connection.h"
 #include "retry.h"
+#include "tls.h"
 
 namespace quorate::client {
 
 struct Address {
-  std::string target{};       // in gRPC's syntax
-  std::string server_name{};  // empty: the target's host
+  std::string target{};  // in gRPC's syntax
+  std::string host{};    // without brackets; empty for a Unix socket
+  uint16_t port = 0;
+  std::string server_name{};  // may end in a port; empty: `host`
   bool tls = false;
-};
-
-// The contents of the files in TlsOptions.
-struct Pem {
-  std::string ca, cert, key;
 };
 
 struct Attempt {
@@ -64,7 +62,7 @@ class Channel {
 // begun.
 class Transport {
  public:
-  static std::unique_ptr<Transport> create(const Options& options, const Pem& pem);
+  static std::unique_ptr<Transport> create(const Options& options, const TlsFiles& files);
   virtual ~Transport() = default;
   virtual std::unique_ptr<Channel> open(const Address& address) = 0;
 };

@@ -99,8 +99,8 @@ struct Token {
 
 class Balancer final : public Connection, public std::enable_shared_from_this<Balancer> {
  public:
-  Balancer(Options options, const Pem& pem)
-      : options_(std::move(options)), transport_(Transport::create(options_, pem)) {}
+  Balancer(Options options, const TlsFiles& files)
+      : options_(std::move(options)), transport_(Transport::create(options_, files)) {}
 
   Status add_endpoints() {
     for (const std::string& name : options_.endpoints) {
@@ -373,9 +373,9 @@ Result<std::unique_ptr<Stream>> Balancer::stream(std::string_view method, const 
 
 Result<std::shared_ptr<Connection>> Connection::open(Options options) {
   if (Status status = check_options(options); !status.ok()) return status;
-  const Result<Pem> pem = read_pem(options.tls);
-  if (!pem.ok()) return pem.status();
-  const auto balancer = std::make_shared<Balancer>(std::move(options), *pem);
+  const Result<TlsFiles> files = read_tls_files(options.tls);
+  if (!files.ok()) return files.status();
+  const auto balancer = std::make_shared<Balancer>(std::move(options), *files);
   if (Status status = balancer->add_endpoints(); !status.ok()) return status;
   return std::shared_ptr<Connection>(balancer);
 }

@@ -4,10 +4,7 @@
 
 #include <algorithm>
 #include <cctype>
-#include <cerrno>
 #include <charconv>
-#include <cstdio>
-#include <system_error>
 
 namespace quorate::client {
 namespace {
@@ -47,28 +44,6 @@ Result<Address> parse_socket(const std::string& endpoint, std::string_view path,
   // As in etcd's client, the certificate names the socket's file.
   if (address.server_name.empty()) address.server_name = path.substr(path.rfind('/') + 1);
   return address;
-}
-
-Status read_file(const std::string& what, const std::string& path, std::string_view marker,
-                 std::string& content) {
-  if (path.empty()) return {};
-  constexpr size_t kMaxBytes = 4 << 20;
-  const std::string name = what + " \"" + path + "\"";
-  const std::unique_ptr<FILE, int (*)(FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
-  if (file) {
-    content.resize(kMaxBytes + 1);
-    content.resize(std::fread(content.data(), 1, content.size(), file.get()));
-  }
-  if (!file || std::ferror(file.get()) != 0)
-    return invalid("cannot read the " + name + ": " + std::generic_category().message(errno));
-  if (content.size() > kMaxBytes) return invalid("the " + name + " is larger than 4 MiB");
-  if (content.find(marker) == std::string::npos) return invalid("the " + name + " holds no such PEM block");
-  // OpenSSL would ask for the password on the terminal.
-  if (marker.starts_with("PRIVATE") && (content.find("BEGIN ENCRYPTED") != std::string::npos ||
-                                        content.find("4,ENCRYPTED") != std::string::npos))
-    return invalid("the " + name + " is encrypted; decrypt it with `openssl pkey`");
-  content.shrink_to_fit();
-  return {};
 }
 
 }  // namespace
@@ -118,16 +93,9 @@ Result<Address> parse_endpoint(const std::string& endpoint, const TlsOptions& tl
     return invalid_endpoint(endpoint, "the host must be a name, an IPv4 address or a bracketed IPv6 address");
   address.target =
       "dns:///" + percent_encoded(host.empty() ? "localhost" : host) + ":" + std::to_string(port);
+  address.host = bracketed ? host.substr(1, host.size() - 2) : host.empty() ? "localhost" : host;
+  address.port = port;
   return address;
-}
-
-Result<Pem> read_pem(const TlsOptions& tls) {
-  Pem pem;
-  Status status = read_file("CA certificate file", tls.ca_file, "CERTIFICATE-----", pem.ca);
-  if (status.ok()) status = read_file("certificate file", tls.cert_file, "CERTIFICATE-----", pem.cert);
-  if (status.ok()) status = read_file("private key file", tls.key_file, "PRIVATE KEY-----", pem.key);
-  if (!status.ok()) return status;
-  return pem;
 }
 
 }  // namespace quorate::client
