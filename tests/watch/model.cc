@@ -103,8 +103,8 @@ void ModelStream::judge() {
 
 void ModelStream::judge_one(const api::WatchResponse& r) {
   ASSERT_LE(r.header->revision, model_.revision);
-  if (!(r.canceled && r.compact_revision != 0)) {
-    ASSERT_GE(r.header->revision, seen_revision_) << "revisions of responses never go back";
+  if (r.events.empty() && !(r.canceled && r.compact_revision != 0)) {
+    ASSERT_GE(r.header->revision, seen_revision_) << "the store's revision never goes back";
     seen_revision_ = r.header->revision;
   }
   if (in_pieces_) {
@@ -189,6 +189,7 @@ void ModelStream::judge_events(ModelWatcher& w, const api::WatchResponse& r) {
   for (const api::Event& e : r.events) ASSERT_NO_FATAL_FAILURE(judge_event(w, e));
   const int64_t last = r.events.back().kv->mod_revision;
   ASSERT_LE(last, r.header->revision);
+  ASSERT_GT(r.header->revision, w.complete) << "watch " << w.id << ": a header revision does not rise";
   in_pieces_.reset();
   if (r.fragment) {
     ASSERT_TRUE(w.fragment) << "fragments that were not asked for";
@@ -198,8 +199,9 @@ void ModelStream::judge_events(ModelWatcher& w, const api::WatchResponse& r) {
   }
   if (const Change* owed = owed_next(w)) {
     ASSERT_GT(owed->revision, last) << "revision " << last << " was torn";
+    ASSERT_GT(owed->revision, r.header->revision) << "a client that resumes after the header would miss it";
   }
-  w.complete = std::max(w.complete, last);
+  w.complete = r.header->revision;
 }
 
 bool ModelStream::may_be_gone(const ModelWatcher& w) const {

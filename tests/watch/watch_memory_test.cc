@@ -113,7 +113,7 @@ TEST_F(WatchMemory, HistoryIsReadInBoundedPiecesWhateverItReplaced) {
     ASSERT_TRUE(client.has_response()) << "at " << next;
     while (client.has_response()) {
       auto r = client.take();
-      EXPECT_LT(client.response_bytes(), static_cast<size_t>(2 * kMiB));
+      EXPECT_LE(client.response_bytes(), static_cast<size_t>(4 * kMiB));
       for (const api::Event& e : r.events) {
         EXPECT_EQ(e.kv->mod_revision, next++);
         ASSERT_NE(e.prev_kv, nullptr);

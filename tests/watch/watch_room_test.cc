@@ -1,6 +1,7 @@
 // What else a client reads over the connection of its watches.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 
 #include "support/fake_connection.h"
@@ -111,6 +112,41 @@ TEST(WatchResponses, RevisionsAreNotJoinedBeyondFourMiB) {
   read_all();
   ASSERT_EQ(events.size(), 4u);
   for (const auto& [id, count] : events) EXPECT_EQ(count, 2 * kRevisions) << id;
+}
+
+// The header revisions of the responses with which a watcher catches up with so many puts of 20 KB. The store
+// is one revision further.
+std::vector<int64_t> catch_up_headers(int64_t puts) {
+  NodeRig rig("memory", 3);
+  EXPECT_TRUE(rig.start().ok());
+  for (int64_t i = 0; i < puts; ++i) rig.put("k", std::string(20'000, 'v'));
+  rig.put("other", "v");
+  WatchClient client(rig);
+  client.create({.key = "k", .start_revision = 2});
+  EXPECT_TRUE(client.take().created);
+  std::vector<int64_t> headers;
+  int64_t next = 2;
+  for (int round = 0; round < 100; ++round) {
+    rig.executor.advance(kSecond / 10);
+    while (client.has_response()) {
+      const auto r = client.take();
+      EXPECT_LE(client.response_bytes(), 4u << 20);
+      for (const api::Event& e : r.events) EXPECT_EQ(e.kv->mod_revision, next++);
+      EXPECT_EQ(r.header->revision, next == puts + 2 ? next : next - 1);
+      headers.push_back(r.header->revision);
+    }
+    client.read_on();
+  }
+  EXPECT_EQ(next, puts + 2);
+  return headers;
+}
+
+// APISIX takes a header revision that does not rise for a restart of the server.
+TEST(WatchResponses, ACatchUpIsOneResponseIfItFitsAndOtherwiseItsHeadersRise) {
+  EXPECT_EQ(catch_up_headers(200), std::vector<int64_t>{202});
+  const std::vector<int64_t> headers = catch_up_headers(500);
+  EXPECT_EQ(headers.size(), 3u);
+  EXPECT_EQ(std::adjacent_find(headers.begin(), headers.end(), std::greater_equal<>()), headers.end());
 }
 
 }  // namespace

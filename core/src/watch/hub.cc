@@ -373,7 +373,7 @@ void Hub::catch_up() {
     from = std::min(from, w.next);
     with_previous = with_previous || w.previous;
   }
-  scan_events_ = 0;
+  scan_events_ = scan_reads_ = 0;
   if (from != INT64_MAX) scan({from, 0}, with_previous);
 }
 
@@ -420,6 +420,7 @@ void Hub::give_up_scan() {
 void Hub::scan(mvcc::Revision from, bool with_previous) {
   scan_under_way_ = true;
   scan_previous_ = with_previous;
+  ++scan_reads_;
   const uint64_t most = buggify("watch: history by the revision") ? 1 : scan_bytes_;
   store_->history(from, most, with_previous,
                   [this, alive = alive_, scan = ++scan_](mvcc::Store::History history) {
@@ -483,13 +484,26 @@ void Hub::deliver_history(mvcc::Store::History& history, std::span<const mvcc::R
   const bool goes_on =
       history.next.sub != 0 &&
       std::any_of(unsynced_.begin(), unsynced_.end(), [](Watcher& w) { return w.scanning && !w.has_enough; });
-  if (goes_on) {
+  if (goes_on || joins_next_read(history.next.main)) {
     runtime_.executor->post([this, alive = alive_, scan = scan_, next = history.next] {
       if (*alive && scan == scan_) this->scan(next, scan_previous_);
     });
     return;
   }
   end_scan(history.next.main);
+}
+
+// Whether the scan reads on before it sends what it has. It does not while another watcher waits for its end,
+// or once its watchers together hold as much as one may.
+bool Hub::joins_next_read(int64_t next) const {
+  if (next > store_->revision() || unsynced_.empty() || blocked_ != 0) return false;
+  if (scan_reads_ >= options_.joined_reads || scan_events_ >= options_.history_events) return false;
+  uint64_t bytes = 0;
+  for (const Watcher& w : unsynced_) {
+    if (!w.scanning || w.has_enough) return false;
+    bytes += w.pending.bytes();
+  }
+  return bytes < options_.pending_bytes && !buggify("watch: a catch-up is sent read by read");
 }
 
 // Of a crowd that does not read, each might keep a large event that nobody else needs any more.

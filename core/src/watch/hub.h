@@ -13,6 +13,10 @@
 // all events of one revision in one response (or its fragments). Of a revision that is applied in parts
 // nothing leaves before it is published.
 //
+// The header revision of a response with events is the one up to which the watcher now has everything. So it
+// rises from response to response, and a client may resume after it. It is the store's revision unless the
+// watcher is still behind; a catch-up that fits is therefore sent as one response, as etcd sends it.
+//
 // [loop]
 #pragma once
 
@@ -58,6 +62,8 @@ struct Options {
   uint64_t history_bytes = 256u << 10;  // read at once for those further behind
   // What one reading of it gives all of them together: beyond, each goes on from where it is.
   uint64_t history_events = 128u << 10;
+  // A scan joins at most so many reads of history into one response.
+  uint64_t joined_reads = 64;
   // What all clients together may watch with keys of more than a kilobyte: bytes beyond that one.
   uint64_t long_keys_bytes = 4u << 20;
   // The node's counter for InPieces.
@@ -214,7 +220,7 @@ class Stream {
   void send_dirty();
   void put_off(bool also_little);
   void send_events(Watcher& watcher);
-  plugin::Buffer head_of_events(const Watcher& watcher, bool more);
+  plugin::Buffer head_of_events(const Watcher& watcher, int64_t revision, bool more);
   void start_large(Watcher& watcher);
   void begin_long(const Watcher& watcher, uint64_t size, bool more);
   void end_large(int64_t next);
@@ -304,6 +310,7 @@ class Hub {
   void give_up_scan();
   void on_history(mvcc::Store::History history);
   void deliver_history(mvcc::Store::History& history, std::span<const mvcc::Record> previous);
+  bool joins_next_read(int64_t next) const;
   bool has_too_much(const Watcher& watcher) const;
   void stop_at(Watcher& watcher, int64_t revision);
   void end_scan(int64_t next);
@@ -364,6 +371,7 @@ class Hub {
   bool scan_under_way_ = false;
   bool scan_previous_ = false;
   uint64_t scan_events_ = 0;  // that it has given
+  uint64_t scan_reads_ = 0;   // that it has made
   uint64_t scan_bytes_;       // that it reads: less where there are many to give them to
   bool catch_up_scheduled_ = false;
   uint64_t kept_bytes_ = 0;  // by large revisions that wait for their clients

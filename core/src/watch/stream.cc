@@ -238,9 +238,9 @@ void Stream::put_off(bool also_little) {
   });
 }
 
-plugin::Buffer Stream::head_of_events(const Watcher& w, bool more) {
+plugin::Buffer Stream::head_of_events(const Watcher& w, int64_t revision, bool more) {
   wire::Writer head(kHeadBytes);
-  hub_.header_(head, hub_.store_->revision());
+  hub_.header_(head, revision);
   head.varint_field(2, static_cast<uint64_t>(w.id));
   head.varint_field(7, more);
   return head.take();
@@ -252,6 +252,8 @@ void Stream::send_events(Watcher& w) {
   w.next = std::max(w.next, events.back()->revision + 1);
   for (const EventRef& event : events) hub_.sent_events_ += event->count;
   w.quiet = false;
+  const int64_t current = hub_.store_->revision();
+  const int64_t complete = w.synced() ? current : std::min(current, w.next - 1);
   std::vector<plugin::Buffer>& message = hub_.message_;
   size_t at = 0;
   while (at < events.size()) {
@@ -259,7 +261,10 @@ void Stream::send_events(Watcher& w) {
     message.emplace_back();  // the head, once it is known whether this is all
     const size_t end = QUORATE_MUTANT(41) ? at + 1 : end_of_response(w, at, hub_.options_.max_response_bytes);
     for (; at < end; ++at) message.push_back(w.previous ? events[at]->with_previous : events[at]->plain);
-    message[0] = head_of_events(w, w.fragment && at < events.size());
+    const bool more = at < events.size();
+    // Fragments are one response, with one header.
+    const int64_t revision = more && !w.fragment ? events[at - 1]->revision : complete;
+    message[0] = head_of_events(w, revision, more && w.fragment);
     sink_.send({message.data(), message.size()});
     ++hub_.messages_in_round_;
   }
@@ -288,7 +293,7 @@ void Stream::start_large(Watcher& w) {
 }
 
 void Stream::begin_long(const Watcher& w, uint64_t size, bool more) {
-  const plugin::Buffer head = head_of_events(w, more);
+  const plugin::Buffer head = head_of_events(w, w.next, more);
   if (sink_.begin(head.size() + size)) sink_.piece(head);
 }
 
