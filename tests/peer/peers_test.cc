@@ -294,6 +294,25 @@ TEST_F(PeersTest, WrongClusterIsRefusedByName) {
   EXPECT_LT(log->lines().size(), 12u) << lines();
 }
 
+// Entry points of containers wait for one of these texts, and discard the member's data after a mismatch.
+TEST_F(PeersTest, TheLogHasTheTextsThatEtcdsEntryPointsWaitFor) {
+  const auto count = [&](const char* text) {
+    const std::vector<std::string> all = log->lines();
+    return std::count_if(all.begin(), all.end(),
+                         [&](const std::string& line) { return line.find(text) != std::string::npos; });
+  };
+  start(1, 0xc), start(2, 0xc), start(3, 0xd);
+  meet(1, 2);
+  members[3]->peers->set(MemberId(1), {url_of(1)});
+  executor.advance(3 * kSecond);
+  EXPECT_EQ(count("established TCP streaming connection with remote peer"), 2) << lines();
+  EXPECT_EQ(count(R"("error":"cluster ID mismatch")"), 1) << "only the caller logs it\n" << lines();
+  EXPECT_EQ(count("ignored streaming request; ID mismatch"), 0) << lines();
+  members[1]->peers->set(MemberId(4), {url_of(2)});  // the successor of member 2
+  executor.advance(3 * kSecond);
+  EXPECT_GE(count("ignored streaming request; ID mismatch"), 1) << lines();
+}
+
 TEST_F(PeersTest, ARemovedMemberIsToldAndCutOff) {
   pair();
   executor.advance(2 * kSecond);

@@ -22,6 +22,12 @@ constexpr uint64_t kFarewell = 500'000'000;
 
 constexpr std::string_view kPeerField = "remote-peer-id";
 
+// etcd's wording. Container entry points search the log for these texts, to learn whether a member that
+// restarts still belongs to its cluster.
+constexpr char kConnectedText[] = "established TCP streaming connection with remote peer";
+constexpr char kOtherMemberText[] = "ignored streaming request; ID mismatch";
+constexpr std::string_view kOtherClusterText = "cluster ID mismatch";
+
 // What an operator can do about a refused Hello. Neither side can tell which of the causes it is.
 LogField advice_for(std::string_view refusal) {
   constexpr std::string_view kOtherCluster =
@@ -33,7 +39,7 @@ LogField advice_for(std::string_view refusal) {
       "before, make the flags equal and delete the data directory of the member that was started wrongly "
       "(save "
       "its keys first if clients wrote to it). After a restore, restore all members from the same file";
-  const bool other_cluster = refusal.find("cluster ID mismatch") != std::string_view::npos;
+  const bool other_cluster = refusal.find(kOtherClusterText) != std::string_view::npos;
   return LogField::if_present("action", other_cluster ? kOtherCluster : std::string_view());
 }
 
@@ -191,7 +197,7 @@ std::unique_ptr<Link> Peers::link_to(MemberId member, Lane lane) {
     }
     if (lane != Lane::kControl) return;
     at->second->connected_since_ns = runtime_.executor->clock().monotonic_ns();
-    log_info(runtime_.log, "connected to a member", {{kPeerField, member}});
+    log_info(runtime_.log, kConnectedText, {{kPeerField, member}});
     if (hooks_.on_welcome) hooks_.on_welcome(member, welcome);
     expect_calls(member);
   };
@@ -264,8 +270,13 @@ void Peers::refused(MemberId member, const api::RpcError& error) {
   auto at = peers_.find(member);
   if (at == peers_.end()) return;
   if (std::exchange(at->second->last_complaint, error.text) != error.text) {
+    // Only the refused side logs this field, as in etcd: an entry point that finds it discards the data.
+    const std::string_view mismatch = error.text.starts_with(kOtherClusterText) ? kOtherClusterText : "";
     log_error(runtime_.log, "a member refuses this one",
-              {{kPeerField, member}, {"detail", error.text}, advice_for(error.text)});
+              {{kPeerField, member},
+               LogField::if_present("error", mismatch),
+               {"detail", error.text},
+               advice_for(error.text)});
   }
   if (error.text == kRunsTwiceText && hooks_.on_doubted) hooks_.on_doubted(member);
   if (error.grpc_code != api::GrpcCode::kPermissionDenied) return;
@@ -300,7 +311,9 @@ std::optional<api::RpcError> Peers::judge_hello(const Hello& hello, Welcome* wel
   if (error) {
     // Whoever is refused comes again, and says the same.
     if (std::exchange(last_refusal_, error->text) != error->text) {
-      log_warn(runtime_.log, "refused a peer connection",
+      const bool is_for_another = hello.cluster == self_.cluster && hello.to != self_.member &&
+                                  peers_.contains(hello.from) && !strangers_.contains(hello.from);
+      log_warn(runtime_.log, is_for_another ? kOtherMemberText : "refused a peer connection",
                {{kPeerField, hello.from}, {"detail", error->text}, advice_for(error->text)});
     }
     return error;
