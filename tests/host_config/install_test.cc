@@ -27,5 +27,15 @@ TEST(Install, APrefixMayBeMoved) {
     EXPECT_TRUE(std::filesystem::exists(moved + "/share/quorate/monitoring/" + file)) << file;
 }
 
+// getifaddrs() opens a netlink socket.
+TEST(Install, TheUnitAllowsEveryAddressFamilyInUse) {
+  const std::string unit = read_file(QUORATE_SOURCE_DIR "/packaging/quorate.service");
+  const size_t at = unit.find("\nRestrictAddressFamilies=");
+  ASSERT_NE(at, std::string::npos);
+  const std::string line = unit.substr(at, unit.find('\n', at + 1) - at) + " ";
+  for (const char* family : {"AF_INET ", "AF_INET6 ", "AF_UNIX ", "AF_NETLINK "})
+    EXPECT_NE(line.find(family), std::string::npos) << family;
+}
+
 }  // namespace
 }  // namespace quorate::test
