@@ -113,16 +113,28 @@ void take_flag(const std::vector<std::string>& arguments, size_t* at, Invocation
   }
 }
 
+// The index of the first argument that is neither a flag nor a flag's value; it may be past the end.
+size_t find_kind(const std::vector<std::string>& arguments) {
+  size_t at = 0;
+  while (at < arguments.size() && arguments[at].starts_with("--")) {
+    const std::string& flag = arguments[at];
+    at += flag == "--long" || flag == "--verbose" || flag.find('=') != std::string::npos ? 1 : 2;
+  }
+  return at;
+}
+
 Invocation parse(const std::vector<std::string>& arguments) {
-  if (arguments.size() < 2) usage_error("KIND and FILE.so are needed");
+  const size_t kind = find_kind(arguments);
+  if (kind + 1 >= arguments.size()) usage_error("KIND and FILE.so are needed");
   const auto* entry = std::ranges::find_if(
-      kSuites, [&](const KindOfSuite& suite) { return arguments[0] == plugin::kind_name(suite.kind); });
+      kSuites, [&](const KindOfSuite& suite) { return arguments[kind] == plugin::kind_name(suite.kind); });
   if (entry == std::end(kSuites))
-    usage_error("KIND is storage, transport or auth, not " + quote(arguments[0]));
+    usage_error("KIND is storage, transport or auth, not " + quote(arguments[kind]));
   Invocation in;
   in.request.kind = entry->kind;
   in.suite = entry->make();
-  for (size_t at = 1; at < arguments.size(); ++at) {
+  for (size_t at = 0; at < arguments.size(); ++at) {
+    if (at == kind) continue;
     const std::string& argument = arguments[at];
     const size_t equals = argument.find('=');
     if (argument.starts_with("--"))

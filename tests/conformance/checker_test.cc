@@ -188,6 +188,12 @@ TEST(Checker, RefusesWhatItCannotCheckByName) {
   expect_refused({"storage", folder / "open.so"}, "chmod go-w");
 }
 
+TEST(Checker, TakesFlagsBeforeTheKind) {
+  const Ended ended =
+      run_checker({"--verbose", "--only", "reads", "--timeout=120", "storage", shipped("storage-memory")});
+  EXPECT_EQ(with_verdict(ended, "proved"), Names{"reads"}) << ended.out << ended.err;
+}
+
 TEST(Checker, ExplainsAWrongCommandLine) {
   const std::string file = shipped("storage-memory");
   expect_refused({}, "KIND and FILE.so are needed");
