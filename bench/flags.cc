@@ -62,18 +62,31 @@ const Flag* find_flag(const Flags& flags, std::string_view name) {
   return nullptr;
 }
 
-// The index of the first word that is neither a flag nor a flag's value.
-size_t find_command(const std::vector<std::string>& words, const std::vector<Command>& commands,
-                    const Flags& connection_flags) {
+// The index of the first word that is neither one of these flags nor its value. The first flag of a name
+// counts.
+size_t skip_flags(const std::vector<std::string>& words, const Flags& flags) {
   size_t i = 0;
   for (; i < words.size() && words[i].starts_with('-'); ++i) {
-    const std::string name = words[i].substr(std::min<size_t>(2, words[i].size()));
-    const Flag* flag = find_flag(connection_flags, name);
-    for (const Command& command : commands)
-      if (flag == nullptr) flag = find_flag(command.flags, name);
+    const Flag* flag = find_flag(flags, words[i].substr(std::min<size_t>(2, words[i].size())));
     if (flag != nullptr && flag->type != Flag::kSwitch) ++i;
   }
   return i;
+}
+
+// The index of the command's name. A flag before it may be a switch of one command and take a value in
+// another, so the line is read with the flags of each command in turn.
+size_t find_command(const std::vector<std::string>& words, const std::vector<Command>& commands,
+                    const Flags& connection_flags) {
+  Flags all = connection_flags;
+  for (const Command& command : commands) all.insert(all.end(), command.flags.begin(), command.flags.end());
+  std::optional<size_t> found;
+  for (const Command& command : commands) {
+    Flags flags = command.flags;
+    flags.insert(flags.end(), all.begin(), all.end());
+    const size_t at = skip_flags(words, flags);
+    if (at < words.size() && words[at] == command.name) found = std::max(at, found.value_or(0));
+  }
+  return found ? *found : skip_flags(words, all);
 }
 
 }  // namespace

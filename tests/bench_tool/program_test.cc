@@ -347,6 +347,8 @@ TEST(Usage, ErrorsNameTheCause) {
       {"put --protocol=xml", "--protocol must be grpc or json"},
       {"put --endpoints=nowhere", "neither HOST:PORT nor"},
       {"range", "range needs KEY [END]"},
+      {"--prefix range", "range needs KEY [END]"},  // a switch of range, but with a value in put
+      {"--prefix range put --warmup=1s", "--warmup needs --duration"},
       {"ycsb G", "the YCSB mixes are A to F"},
       {"txn-put --txn-ops=2", "cannot put a key twice"}};
   const std::string endpoint = format("--endpoints=127.0.0.1:%d ", free_port());
