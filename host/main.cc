@@ -38,33 +38,36 @@ constexpr char kCaller[] = "host/main";
 #endif
 
 int print_version() {
-  std::string text = std::string("quorate ") + QUORATE_VERSION + "\n" + "etcd Version: " + kEtcdVersion +
-                     "\n" + "Git SHA: " + QUORATE_GIT_SHA + "\n" + "Compiler: " + __VERSION__ + ", glibc " +
-                     gnu_get_libc_version() + "\n";
+  const std::string own = "quorate " QUORATE_VERSION "\n";
+  const std::string etcd = std::string("etcd Version: ") + kEtcdVersion + "\nGit SHA: " QUORATE_GIT_SHA "\n";
+  // Scripts that run `etcd --version` read the first line.
+  const bool is_named_etcd = std::string_view(program_invocation_short_name).starts_with("etcd");
+  const std::string text = (is_named_etcd ? etcd + own : own + etcd) + "Compiler: " __VERSION__ ", glibc " +
+                           gnu_get_libc_version() + "\n";
   return write_out(text) ? 0 : 1;
 }
 
 // What `quorate plugin` is for. False: not asked for in this way.
 bool plugin_command(const std::vector<std::string>& arguments, Status* status, std::string* out) {
-  if (arguments.size() == 3 && arguments[1] == "inspect") {
+  if (arguments.size() == 2 && arguments[0] == "inspect") {
     DescriptorInfo info;
     std::string sha256;
-    *status = inspect_plugin(arguments[2], &info, &sha256);
+    *status = inspect_plugin(arguments[1], &info, &sha256);
     if (status->ok()) *out = describe_plugin(info, sha256);
     return true;
   }
-  if (arguments.size() < 3 || arguments[1] != "seal") return false;
-  for (size_t i = 2; i < arguments.size() && status->ok(); ++i) *status = seal_plugin(arguments[i]);
+  if (arguments.size() < 2 || arguments[0] != "seal") return false;
+  for (size_t i = 1; i < arguments.size() && status->ok(); ++i) *status = seal_plugin(arguments[i]);
   return true;
 }
 
 int run_plugin_command(const std::vector<std::string>& arguments) {
+  const std::string usage = "usage: quorate plugin inspect FILE, or quorate plugin seal FILE...";
+  if (asks_for_help(arguments)) return write_out(usage + "\n") ? 0 : 1;
   Status status;
   std::string out;
   const bool understood = plugin_command(arguments, &status, &out);
-  if (!understood)
-    status =
-        Status(plugin::Code::kInvalid, "usage: quorate plugin inspect FILE, or quorate plugin seal FILE...");
+  if (!understood) status = Status(plugin::Code::kInvalid, usage);
   if (status.ok()) return write_out(out) ? 0 : 1;
   std::unique_ptr<LogSink> log;
   LogOptions options;
@@ -150,10 +153,12 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
 }
 
 int migrate(std::vector<std::string> arguments) {
-  arguments.erase(arguments.begin());
+  const std::string usage =
+      "usage: quorate migrate --to ENGINE [--data-dir DIR] [--wal-dir DIR] [--plugins FILE]\n";
   std::string to;
   if (take_engine(&arguments, &to)) return start(arguments, to);
-  write_error("usage: quorate migrate --to ENGINE [--data-dir DIR] [--wal-dir DIR] [--plugins FILE]\n");
+  if (asks_for_help(arguments)) return write_out(usage) ? 0 : 1;
+  write_error(usage);
   return 2;
 }
 
@@ -195,9 +200,9 @@ int main(int argc, char** argv) {
   open_standard_descriptors();
   std::vector<std::string> arguments(argv + (argc > 0 ? 1 : 0), argv + argc);
   quorate::host::ignore_signals();
-  if (!arguments.empty() && arguments[0] == "plugin") return quorate::host::run_plugin_command(arguments);
-  if (!arguments.empty() && arguments[0] == "migrate") return quorate::host::migrate(arguments);
-  if (!arguments.empty() && arguments[0] == "gateway")
-    return quorate::host::run_gateway({arguments.begin() + 1, arguments.end()});
+  const std::string command = quorate::host::take_command(&arguments, {"plugin", "migrate", "gateway"});
+  if (command == "plugin") return quorate::host::run_plugin_command(arguments);
+  if (command == "migrate") return quorate::host::migrate(arguments);
+  if (command == "gateway") return quorate::host::run_gateway(arguments);
   return quorate::host::start(arguments);
 }

@@ -592,6 +592,7 @@ FlagError read_config(const std::vector<std::string>& arguments, const Environme
   else if (line.values.boolean("version"))
     *action = Action::kVersion;
   if (*action != Action::kRun) return {};
+  warn_of_carriage_returns(line.values, environment, &config->notices);
   config->plugins_file = line.values.text("plugins");
   config->check_only = line.values.boolean("check-config");
   config->config_file = line.values.text("config-file");

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/program_options/options_description.hpp>
 #include <boost/program_options/parsers.hpp>
 
@@ -43,7 +44,7 @@ std::string advice_for_word(const std::string& word) {
   for (const char* suffix : {".yml", ".yaml", ".conf"})
     if (word.ends_with(suffix)) return "to read a configuration file, use --config-file";
   if (const std::string command = nearest(word, {"gateway", "migrate", "plugin"}); !command.empty())
-    return "did you mean `quorate " + command + "`? A command comes before the flags";
+    return "did you mean `quorate " + command + "`?";
   return "flags begin with --, and lists have no spaces; see quorate --help";
 }
 
@@ -114,7 +115,46 @@ void apply(const po::parsed_options& parsed, CommandLine* out) {
   }
 }
 
+// Whether the word after the flag `word` is its value.
+bool takes_next_word(std::string_view word) {
+  if (word.find('=') != std::string_view::npos) return false;
+  word.remove_prefix(word.starts_with("--") ? 2 : 1);
+  if (const size_t index = flag_index(word); index != kNoFlag)
+    return kFlags[index].type != FlagType::kBool && kFlags[index].type != FlagType::kIgnored;
+  // The last one is the only switch that a subcommand adds.
+  return !word.empty() && word != "h" && word != kHelp && word != "insecure-discovery";
+}
+
 }  // namespace
+
+std::string take_command(std::vector<std::string>* arguments, const std::vector<std::string>& commands) {
+  size_t at = 0;
+  while (at < arguments->size() && (*arguments)[at].starts_with('-'))
+    at += takes_next_word((*arguments)[at]) ? 2 : 1;
+  if (at >= arguments->size() || std::count(commands.begin(), commands.end(), (*arguments)[at]) == 0)
+    return "";
+  std::string command = std::move((*arguments)[at]);
+  arguments->erase(arguments->begin() + static_cast<ptrdiff_t>(at));
+  return command;
+}
+
+bool asks_for_help(const std::vector<std::string>& arguments) {
+  return std::any_of(arguments.begin(), arguments.end(),
+                     [](const std::string& word) { return word == "--help" || word == "-h"; });
+}
+
+void warn_of_carriage_returns(const FlagValues& flags, const Environment& environment,
+                              std::vector<Notice>* notices) {
+  const auto check = [&](const char* kind, const std::string& name, const std::string& value) {
+    if (!value.ends_with('\r')) return;
+    notices->push_back({Notice::Level::kWarn,
+                        "a value ends in a carriage return; save the file that sets it with Unix line ends",
+                        {{kind, name}}});  // the value may be a password
+  };
+  for (size_t i = 0; i < kFlags.size(); ++i) check("flag", kFlags[i].name, flags.at(i).text);
+  for (const auto& [name, value] : environment)
+    if (name.starts_with("ETCD_") || name.starts_with("QUORATE_")) check("environment-variable", name, value);
+}
 
 FlagError parse_command_line(const std::vector<std::string>& arguments, CommandLine* out) {
   try {

@@ -39,6 +39,18 @@ struct CommandLine {
 // which is an error.
 FlagError parse_command_line(const std::vector<std::string>& arguments, CommandLine* out);
 
+// Removes the first word that is neither a flag nor a flag's value, if it is one of `commands`, and returns
+// it. Otherwise returns "". Knows the flags of the subcommands, too.
+std::string take_command(std::vector<std::string>* arguments, const std::vector<std::string>& commands);
+
+// Whether one of the words is --help or -h.
+bool asks_for_help(const std::vector<std::string>& arguments);
+
+// Warns of each flag and variable that ends in a carriage return, as lines of a file saved on Windows do. The
+// values stay as they are: a member's name or directory may have had the character since its first start.
+void warn_of_carriage_returns(const FlagValues& flags, const Environment& environment,
+                              std::vector<Notice>* notices);
+
 // Sets what the command line did not from ETCD_* (and QUORATE_*). A variable whose flag is given, too, is an
 // error; an unknown one is a warning.
 FlagError apply_environment(const Environment& environment, FlagValues* values, std::vector<Notice>* notices);

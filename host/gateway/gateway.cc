@@ -9,6 +9,7 @@
 #include "host/commands/notify.h"
 #include "host/commands/startup_errors.h"
 #include "host/config/config_urls.h"
+#include "host/config/flags_parse.h"
 #include "host/config/flags_values.h"
 #include "host/gateway/tcp_proxy.h"
 #include "host/log/log.h"
@@ -160,11 +161,12 @@ Status parse_flags(const std::vector<std::string>& arguments, GatewayConfig* con
   return {};
 }
 
-Status parse_arguments(const std::vector<std::string>& arguments, GatewayConfig* config) {
-  const std::string command = arguments.empty() ? "" : arguments.front();
-  if (command == "start") return parse_flags({arguments.begin() + 1, arguments.end()}, config);
-  config->help = command == "--help" || command == "-h" || command == "help";
+Status parse_arguments(std::vector<std::string> arguments, GatewayConfig* config) {
+  const std::string taken = take_command(&arguments, {"start", "help"});
+  if (taken == "start") return parse_flags(arguments, config);
+  config->help = taken == "help" || asks_for_help(arguments);
   if (config->help) return {};
+  const std::string command = arguments.empty() ? "" : arguments.front();
   if (command.empty() || command.front() == '-')
     return invalid("the command is missing; use `quorate gateway start [--flag=value ...]`");
   return invalid("unknown command " + in_quotes(command) + "; did you mean `quorate gateway start`?");

@@ -60,6 +60,45 @@ TEST(Program, Version) {
   EXPECT_EQ(r.err, "");
 }
 
+TEST(Program, UnderTheNameEtcdItsVersionComesFirst) {
+  TempFolder folder;
+  std::filesystem::create_symlink(QUORATE_BINARY_DIR "/bin/quorate", folder / "etcd");
+  ASSERT_EQ(std::system(("cd '" + folder.path() + "' && ./etcd --version >out").c_str()), 0);
+  const std::string out = read_file(folder / "out");
+  EXPECT_TRUE(out.starts_with("etcd Version: 3.7.1\nGit SHA: ") && contains(out, "\nquorate ")) << out;
+}
+
+TEST(Program, FlagsMayPrecedeACommand) {
+  TempFolder folder;
+  const std::string data = folder / "gateway";
+  const struct {
+    std::vector<std::string> arguments;
+    int code;
+    std::string text;
+  } kCases[] = {{{"--data-dir", data, "--pre-vote", "--to", "leveldb", "migrate"}, 1, "host/migrate"},
+                {{"gateway", "--retry-delay", "start", "--insecure-discovery", "start"},
+                 2,
+                 "\"start\" is not a duration"},
+                {{"--endpoints=x", "gateway", "start"}, 2, "\"x\" is not a TCP address"},
+                {{"gateway", "--endpoints", "a:1", "--help"}, 0, "usage: quorate gateway start"},
+                {{"--help", "migrate"}, 0, "usage: quorate migrate"},
+                {{"plugin", "seal", "-h"}, 0, "usage: quorate plugin"},
+                {{"--name", "gateway", "--version"}, 0, "etcd Version"}};
+  for (const auto& c : kCases) {
+    const Result r = run(c.arguments);
+    EXPECT_EQ(r.code, c.code) << c.text;
+    EXPECT_TRUE(contains(r.out + r.err, c.text)) << c.text << "\n" << r.out << r.err;
+  }
+}
+
+TEST(Program, AVariableThatEndsInACarriageReturnIsNamed) {
+  TempFolder folder;
+  for (const std::string name : {"ETCD_NAME", "ETCD_WAL_DIR", "ETCD_CONFIG_FILE", "QUORATE_PLUGINS"}) {
+    const Result r = run({"--check-config", "--data-dir=" + (folder / "data")}, {{name, folder / "x\r"}});
+    EXPECT_TRUE(contains(r.err, "with Unix line ends\",\"environment-variable\":\"" + name + "\"")) << r.err;
+  }
+}
+
 TEST(Program, Help) {
   for (const char* word : {"--help", "-h"}) {
     Result r = run({word});
