@@ -38,6 +38,7 @@ Status PeerDialer::options_for(const std::string& text, plugin::Lane lane, plugi
   out->authority = url.is_unix() ? "localhost" : url.address();
   out->channel = url.is_secure() ? channel_ : nullptr;
   out->server_name = url.server_name();
+  out->source = source_;
   out->transport = transport_;
   out->transport_name = name_;
   out->lane = lane;

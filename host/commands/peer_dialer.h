@@ -31,6 +31,8 @@ class PeerDialer final : public Dialer {
   void use(Net* net) { net_ = net; }
   // For https and unixs URLs. Borrowed; without one they cannot be dialled.
   void secure_with(plugin::Channel* channel) { channel_ = channel; }
+  // See DialOptions::source.
+  void dial_from(const SocketAddress& source) { source_ = source; }
 
   void dial(const std::string& url, plugin::Lane lane, plugin::DialEvents* events, Connected connected,
             Closed closed) override;
@@ -48,6 +50,7 @@ class PeerDialer final : public Dialer {
   const std::string name_;
   Net* net_ = nullptr;
   plugin::Channel* channel_ = nullptr;
+  SocketAddress source_;
 };
 
 }  // namespace quorate::host

@@ -93,8 +93,13 @@ Status read_urls(const FlagValues& values, const char* name, bool to_listen, std
 Status check_listeners_apart(const Config& config) {
   const FlagValues& values = config.values;
   if (!values.boolean("socket-reuse-port")) {  // which lets the URLs of one list overlap
-    if (Status s = at(values, "listen-peer-urls", check_apart(config.listen_peer)); !s.ok()) return s;
-    if (Status s = at(values, "listen-client-urls", check_apart(config.listen_client)); !s.ok()) return s;
+    const std::pair<const char*, std::vector<Url>> lists[] = {
+        {"listen-peer-urls", config.listen_peer},
+        {"listen-client-urls", one_per_socket(config.listen_client)},
+        {"listen-client-http-urls", one_per_socket(config.listen_client_http)},
+        {"listen-metrics-urls", config.listen_metrics}};
+    for (const auto& [flag, urls] : lists)
+      if (Status s = at(values, flag, check_apart(urls)); !s.ok()) return s;
   }
   for (const Url& peer : config.listen_peer)
     for (const Url& client : config.listen_client)
@@ -403,6 +408,36 @@ Status check_cipher_suites(const FlagValues& values) {
   return {};
 }
 
+// As etcd: the first advertised IP address that is not loopback. Failing that, a loopback address, so that
+// members on one machine can be told apart, too.
+void choose_peer_source(Config* config) {
+  SocketAddress& source = config->peer_source;
+  for (Url url : config->advertise_peer) {
+    url.port = "0";
+    std::vector<SocketAddress> found;
+    if (url.is_unix() || url.host == "0.0.0.0" || url.host == "::" || needs_lookup(url.address()) ||
+        !resolve(url.address(), false, &found).ok())
+      continue;
+    if (source.size == 0 || (source.is_loopback() && !found[0].is_loopback())) source = found[0];
+  }
+  if (source.size != 0)
+    config->notices.push_back(
+        {Notice::Level::kInfo, "setting member local address", {{"address", source.text()}}});
+  else
+    config->notices.push_back({Notice::Level::kWarn,
+                               "feature gate is without effect",
+                               {{"gate", "SetMemberLocalAddr=true"},
+                                {"why", "no URL of --initial-advertise-peer-urls has an IP address"}}});
+}
+
+Status read_feature_gates(Config* config) {
+  bool local_address = false;
+  const Status status =
+      check_feature_gates(config->values.text("feature-gates"), &config->notices, &local_address);
+  if (status.ok() && local_address) choose_peer_source(config);
+  return at(config->values, "feature-gates", status);
+}
+
 Status read_words(Config* config) {
   const FlagValues& values = config->values;
   for (const char* name : {"tls-min-version", "tls-max-version"})
@@ -418,7 +453,7 @@ Status read_words(Config* config) {
     config->notices.push_back({Notice::Level::kWarn,
                                "the value is neither basic nor extensive; using basic",
                                {{"flag", "metrics"}, {"value", level}}});
-  return at(values, "feature-gates", check_feature_gates(values.text("feature-gates"), &config->notices));
+  return read_feature_gates(config);
 }
 
 Status read_log(Config* config) {
@@ -487,7 +522,7 @@ Status parse_retention(CompactionMode mode, const std::string& text, int64_t* ou
   return {};
 }
 
-Status check_feature_gates(const std::string& text, std::vector<Notice>* notices) {
+Status check_feature_gates(const std::string& text, std::vector<Notice>* notices, bool* local_address) {
   struct Gate {
     const char* name;
     bool default_value;
@@ -496,7 +531,7 @@ Status check_feature_gates(const std::string& text, std::vector<Notice>* notices
   static constexpr char kCompared[] = "members always compare their state every second";
   static constexpr char kNoCheckpoints[] = "leases are not checkpointed: a new leader restarts their TTL";
   constexpr Gate kGates[] = {
-      {"StopGRPCServiceOnDefrag", false},
+      {"StopGRPCServiceOnDefrag", false, "defragmentation does not change the gRPC health status"},
       {"InitialCorruptCheck", false, kCompared},
       {"CompactHashCheck", false, kCompared},
       {"TxnModeWriteWithSharedBuffer", true},
@@ -504,10 +539,12 @@ Status check_feature_gates(const std::string& text, std::vector<Notice>* notices
       {"LeaseCheckpointPersist", false, kNoCheckpoints},
       {"SetMemberLocalAddr", false},
       {"FastLeaseKeepAlive", true},
-      {"PriorityRequest", false},
+      {"PriorityRequest", false, "LeaseRevoke requests have no priority over others"},
       {"AllAlpha", false, kNoCheckpoints},
-      {"AllBeta", false},
+      {"AllBeta", true},
   };
+  std::optional<bool> local;  // overrides AllAlpha, in any order
+  bool all_alpha = false;
   for (const std::string& item : split_list(text)) {
     const std::string part(trimmed(item));
     if (part.empty()) continue;
@@ -530,11 +567,16 @@ Status check_feature_gates(const std::string& text, std::vector<Notice>* notices
       text.append(" is not of the form ").append(name).append("=true or ").append(name).append("=false");
       return invalid(text);
     }
-    if (*on == gate->default_value) continue;
+    if (name == "AllAlpha") all_alpha = *on;
+    if (name == "SetMemberLocalAddr") local = on;
+    if (name == "SetMemberLocalAddr" || *on == gate->default_value) continue;
     Notice notice{Notice::Level::kWarn, "feature gate is without effect", {{"gate", part}}};
+    if (name == "AllAlpha")
+      notice.message = "of the alpha feature gates, only SetMemberLocalAddr has an effect";
     if (*on && *gate->why != 0) notice.fields.emplace_back("why", gate->why);
     notices->push_back(std::move(notice));
   }
+  if (local_address != nullptr) *local_address = local.value_or(all_alpha);
   return {};
 }
 

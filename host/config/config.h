@@ -7,6 +7,7 @@
 #include "host/config/config_urls.h"
 #include "host/config/flags_parse.h"
 #include "host/log/log.h"
+#include "host/net/address.h"
 #include "quorate/options.h"
 #include "quorate/plugin/transport.h"
 
@@ -24,6 +25,8 @@ struct Config {
   bool reuse_port = false;
   Members initial_cluster;
   std::vector<Url> advertise_peer;
+  SocketAddress
+      peer_source;  // that other members are dialled from; empty without the gate SetMemberLocalAddr
   LogOptions log;
   std::string config_file;   // where `values` come from, if not from flags
   std::string plugins_file;  // --plugins
@@ -68,8 +71,9 @@ plugin::Status apply_yaml(const std::string& text, const std::string& name, Flag
                           std::vector<Notice>* notices);
 // From values to everything else in *config.
 plugin::Status build_config(Config* config);
-// --feature-gates: invalid for a gate that does not exist.
-plugin::Status check_feature_gates(const std::string& text, std::vector<Notice>* notices);
+// --feature-gates: invalid for a gate that does not exist. *local_address: whether SetMemberLocalAddr is on.
+plugin::Status check_feature_gates(const std::string& text, std::vector<Notice>* notices,
+                                   bool* local_address = nullptr);
 // --auto-compaction-retention, as NodeOptions has it.
 plugin::Status parse_retention(CompactionMode mode, const std::string& text, int64_t* out);
 

@@ -122,6 +122,21 @@ Status check_bind_url(const Url& url) {
                  "); use an IP address of this machine, or 0.0.0.0 for all");
 }
 
+std::vector<Url> one_per_socket(const std::vector<Url>& urls) {
+  std::vector<Url> sockets;
+  for (const Url& url : urls) {
+    const auto same = std::find_if(sockets.begin(), sockets.end(),
+                                   [&](const Url& other) { return other.address() == url.address(); });
+    if (same == sockets.end() || url.port == "0") {
+      sockets.push_back(url);
+    } else if (same->is_secure() != url.is_secure()) {
+      if (url.is_secure()) *same = url;
+      same->also_plaintext = true;
+    }
+  }
+  return sockets;
+}
+
 Status check_apart(const std::vector<Url>& urls) {
   const auto host = [](const Url& url) { return url.host == "localhost" ? "127.0.0.1" : url.host; };
   const auto is_everywhere = [](const Url& url) { return url.host == "0.0.0.0" || url.host == "::"; };

@@ -14,8 +14,9 @@ struct Url {
   std::string scheme;  // http, https, unix, unixs
   std::string host;    // without brackets; unix: empty
   std::string port;
-  std::string path;  // unix only: the socket; relative when the URL had it after "//"
-  std::string text;  // as given, without blanks around
+  std::string path;             // unix only: the socket; relative when the URL had it after "//"
+  std::string text;             // as given, without blanks around
+  bool also_plaintext = false;  // set by one_per_socket() on a secure URL
 
   bool is_unix() const { return scheme == "unix" || scheme == "unixs"; }
   bool is_secure() const { return scheme == "https" || scheme == "unixs"; }
@@ -33,6 +34,10 @@ std::vector<std::string> texts_of(const std::vector<Url>& urls);
 
 // Listening needs an IP, localhost or a socket, no other name.
 plugin::Status check_bind_url(const Url& url);
+
+// Joins the client URLs that name the same socket in the same words, as etcd does. Of http and https, or unix
+// and unixs, the secure URL stays, with `also_plaintext`. Each URL with port 0 gets a socket of its own.
+std::vector<Url> one_per_socket(const std::vector<Url>& urls);
 
 // Whether all of them can be listened to at the same time. A wildcard takes its port at every address.
 plugin::Status check_apart(const std::vector<Url>& urls);

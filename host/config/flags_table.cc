@@ -47,7 +47,7 @@ const std::vector<FlagRow> kFlags = {
     {kMember, "listen-peer-urls", kUrls, "http://localhost:2380", kHonoured,
      "URLs to listen on for other members."},
     {kMember, "listen-client-urls", kUrls, "http://localhost:2379", kHonoured,
-     "URLs to listen on for clients."},
+     "URLs to listen on for clients. An http and an https URL may have the same address."},
     {kMember, "listen-client-http-urls", kUrls, "", kHonoured,
      "Where to serve HTTP; --listen-client-urls then serves none."},
     {kMember, "max-snapshots", kUnsigned, "5", kNoEffect, "How many snapshot files to keep.",
@@ -252,7 +252,8 @@ const std::vector<FlagRow> kFlags = {
     {kBehaviour, "downgrade-check-time", kDuration, "5s", kNoEffect,
      "How often to check whether a downgrade is complete.", "downgrades are not supported"},
     {kBehaviour, "feature-gates", kText, "", kHonoured,
-     "NAME=true,NAME=false. Every gate of etcd 3.7.1 is accepted and logged as having no effect."},
+     "NAME=true,NAME=false. With SetMemberLocalAddr, a member dials the others from its advertised IP "
+     "address. The other gates of etcd 3.7.1 are accepted and logged as having no effect."},
     {kBehaviour, "v2-deprecation", kText, "write-only", kNoEffect, "How the v2 store is phased out.",
      "deprecated; the default is enforced, as in etcd"},
 

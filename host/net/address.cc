@@ -35,6 +35,11 @@ std::string SocketAddress::path() const {
   return std::string(un->sun_path, strnlen(un->sun_path, size - offsetof(sockaddr_un, sun_path)));
 }
 
+bool SocketAddress::is_loopback() const {
+  const std::string numeric = text();
+  return numeric.starts_with("127.") || numeric.starts_with("[::1]:");
+}
+
 std::string SocketAddress::text() const {
   if (is_unix()) return "unix:" + path();
   char host[INET6_ADDRSTRLEN] = "?";

@@ -20,6 +20,7 @@ struct SocketAddress {
   const sockaddr* raw() const { return reinterpret_cast<const sockaddr*>(&storage); }
   sockaddr* raw() { return reinterpret_cast<sockaddr*>(&storage); }
   bool is_unix() const { return family() == AF_UNIX; }
+  bool is_loopback() const;
   std::string path() const;  // of a unix socket; empty for one without a name
   std::string text() const;  // as above; numeric
 };

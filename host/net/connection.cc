@@ -27,6 +27,7 @@ constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kMostFirstBytes = 4096;        // that transports may ask for before they decide
 constexpr uint64_t kCloseTimeout = 10 * kSecond;  // for a graceful close to get its bytes out
 constexpr uint64_t kLingerTimeout = kSecond;
+constexpr uint8_t kTlsHandshake = 0x16;  // the first byte that a TLS client sends
 constexpr size_t kBuffersPerSend = 64;
 constexpr uint64_t kUsualMessage = 2u << 20;  // what a client may send at most, where no limit is set
 constexpr uint64_t kMostCalls = 10'000;  // at a time on a connection, where no limit is set: transport-grpc's
@@ -140,7 +141,7 @@ void SocketConnection::count_as_accepted() {
 void SocketConnection::accept() {
   count_as_accepted();
   if (!register_socket().ok()) return;
-  if (options_->channel != nullptr)
+  if (options_->channel != nullptr && !options_->also_plaintext)
     begin_handshake(options_->channel, {}, alpn_of(options_->transports), nullptr);
   else if (options_->limits.handshake_timeout_ns != 0)
     set_deadline(now_ns() + options_->limits.handshake_timeout_ns);
@@ -451,6 +452,10 @@ void SocketConnection::look_for_many_calls() {
 }
 
 void SocketConnection::sniff(ByteView bytes) {
+  if (options_->also_plaintext && !secure_ && first_bytes_.empty() && bytes.data[0] == kTlsHandshake) {
+    begin_handshake(options_->channel, {}, alpn_of(options_->transports), nullptr);
+    return run_filter(bytes);
+  }
   ByteView first = bytes;
   if (!first_bytes_.empty()) {  // they came in pieces
     uint64_t some = std::min(bytes.size, kMostFirstBytes - first_bytes_.size());
@@ -486,7 +491,7 @@ void SocketConnection::refuse(ByteView first) {
                     std::string("add ") + needed +
                         " as a [[transport]] with the listener \"peer\" to this member's plugins.toml, or "
                         "change [peer] transport in the peer's");
-  } else if (!secure_ && first.size >= 2 && first.data[0] == 0x16 && first.data[1] == 3) {
+  } else if (!secure_ && first.size >= 2 && first.data[0] == kTlsHandshake && first.data[1] == 3) {
     hub_->log.write(CauseLog::Cause::kTls, now_ns(), "rejected a TLS connection on a plaintext port", remote_,
                     "the other side must use an http URL, or this listener an https URL");
   } else {

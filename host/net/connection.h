@@ -5,7 +5,8 @@
 //        └───────┴──▶ aborting
 //        ────────────────────────────────────────────────────────────────────────────────────▲
 //
-// A connection with a channel is securing before all that (secure_layer.cc).
+// A connection with a channel is securing before all that (secure_layer.cc). Where a listener also takes
+// plaintext, it is sniffing until its first byte tells which it is.
 //
 // Sessions are told at the end of the turn (Hub::on_turn_end) or straight from the socket's readiness, so no
 // method here ever calls back into its caller.

@@ -88,6 +88,10 @@ void Dialling::connect() {
   socket_.open(Protocol(a.family(), 0), e);
   if (e) return failed(e);  // bounded by the addresses
   fcntl(socket_.native_handle(), F_SETFD, FD_CLOEXEC);
+  if (e = bind_source(a); e)
+    return fail(
+        error(Code::kRetryable, "cannot bind to " + options_.source.text() + ": " + e.message() +
+                                    "; SetMemberLocalAddr needs an advertised address of this machine"));
   limit_this_one();
   auto connected = [self = shared_from_this(), number = next_](const Error& error) {
     if (!self->connected_ || number != self->next_) return;  // its time was over
@@ -97,6 +101,15 @@ void Dialling::connect() {
       self->hand_over();
   };
   socket_.async_connect(Protocol::endpoint(a.raw(), a.size), std::move(connected));
+}
+
+Dialling::Error Dialling::bind_source(const SocketAddress& destination) {
+  const SocketAddress& source = options_.source;
+  Error e;
+  if (source.family() != destination.family() || (source.is_loopback() && !destination.is_loopback()))
+    return e;
+  socket_.bind(Protocol::endpoint(source.raw(), source.size), e);
+  return e;
 }
 
 // One address that does not answer leaves time for the others.

@@ -36,6 +36,7 @@ class Dialling : public std::enable_shared_from_this<Dialling> {
   void end();
   void resolve();
   void connect();
+  Error bind_source(const SocketAddress& destination);
   void limit_this_one();
   void failed(const Error& error);
   void hand_over();

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "host/loop/loop.h"
+#include "host/net/address.h"
 #include "host/net/resolver.h"
 #include "quorate/plugin/auth.h"
 #include "quorate/plugin/http.h"
@@ -62,6 +63,7 @@ struct ListenOptions {
   bool reuse_port = false;             // SO_REUSEPORT
   bool held = false;                   // callers wait in the system's queue until Net::admit()
   plugin::Channel* channel = nullptr;  // borrowed, it outlives Net; null: plaintext
+  bool also_plaintext = false;         // only connections that begin with a TLS record pass the channel
 };
 
 struct DialOptions {
@@ -75,6 +77,9 @@ struct DialOptions {
   uint64_t budget = 0;                   // as above
   plugin::Channel* channel = nullptr;    // as above
   std::string server_name;               // that the other side's certificate must be valid for
+  // The local address to connect from, with port 0; empty: the system chooses. It also chooses for a
+  // destination that this address cannot reach: one of another family, or from loopback one that is not.
+  SocketAddress source;
 };
 
 // Whether the listener's channel, if it has one, can serve its role: it has a certificate, say.

@@ -164,6 +164,10 @@ TEST(EtcdFlags, UnusualValuesAreAcceptedWithAWarning) {
       {"--feature-gates=LeaseCheckpoint=true,LeaseCheckpointPersist=true",
        "gate=LeaseCheckpointPersist=true"},
       {"--feature-gates=AllAlpha=true", "gate=AllAlpha=true"},
+      {"--feature-gates=AllBeta=false", "gate=AllBeta=false"},
+      {"--feature-gates=StopGRPCServiceOnDefrag=true", "why=defragmentation does not change"},
+      {"--feature-gates=SetMemberLocalAddr=true", "why=no URL of --initial-advertise-peer-urls has an IP"},
+      {"--name=a\r", "carriage return; save the file that sets it with Unix line ends flag=name"},
       {"--discovery-dial-timeout=9s", "flag=discovery-dial-timeout"},
       {"--test.coverprofile=x", "no longer supported"},
   };
@@ -176,6 +180,44 @@ TEST(EtcdFlags, UnusualValuesAreAcceptedWithAWarning) {
   const Outcome revisions = from_flags({"--auto-compaction-mode=revision", "--auto-compaction-retention=1h"});
   EXPECT_EQ(revisions.error, "");
   EXPECT_TRUE(has(revisions.warnings, "is not a number of revisions"));
+}
+
+TEST(EtcdFlags, ClientUrlsThatDifferOnlyInTheirSchemeShareASocket) {
+  const auto sockets = [](const std::string& flag, const std::string& urls) {
+    const Outcome r = from_flags({flag + "=" + urls, "--advertise-client-urls=http://a:1"});
+    std::string text = r.error;
+    const Config& c = r.config;
+    for (const Url& url :
+         one_per_socket(c.listen_client_http.empty() ? c.listen_client : c.listen_client_http))
+      text += url.scheme + (url.also_plaintext ? "+plaintext " : " ");
+    return text;
+  };
+  for (const std::string flag : {"--listen-client-urls", "--listen-client-http-urls"}) {
+    EXPECT_EQ(sockets(flag, "https://127.0.0.1:1,http://127.0.0.1:1"), "https+plaintext ");
+    EXPECT_EQ(sockets(flag, "HTTPS://[::]:1,http://[::]:1,https://[::]:1"), "https+plaintext ");
+    EXPECT_EQ(sockets(flag, "unix:///s,unixs:///s,unix:///t,unix:/t"), "unixs+plaintext unix ");
+    EXPECT_EQ(sockets(flag, "http://127.0.0.1:0,https://127.0.0.1:0"), "http https ");
+    // Plaintext must not spread to the addresses that were listed for TLS only.
+    EXPECT_TRUE(has(sockets(flag, "http://127.0.0.1:1,https://0.0.0.0:1"), "overlaps"));
+  }
+  for (const std::string flag : {"--listen-peer-urls", "--listen-metrics-urls"})
+    EXPECT_TRUE(has(from_flags({flag + "=http://127.0.0.1:1,https://127.0.0.1:1"}).error, "overlaps"));
+}
+
+TEST(EtcdFlags, SetMemberLocalAddrChoosesAnAdvertisedAddress) {
+  const auto source = [](const std::string& gates, const std::string& urls) {
+    const Outcome r = from_flags({"--feature-gates=" + gates, "--initial-advertise-peer-urls=" + urls});
+    return r.error + r.config.peer_source.text();
+  };
+  const std::string on = "SetMemberLocalAddr=true", one = "http://192.0.2.1:1";
+  EXPECT_EQ(source("", one), "");
+  EXPECT_EQ(source(on, "http://0.0.0.0:1,http://127.0.0.1:1,http://192.0.2.2:1,http://a:1," + one),
+            "192.0.2.1:0");
+  EXPECT_EQ(source(on, "https://[2001:db8::1]:1"), "[2001:db8::1]:0");
+  EXPECT_EQ(source(on, "http://127.0.0.2:1"), "127.0.0.2:0");
+  EXPECT_EQ(source("AllAlpha=true", one), "192.0.2.1:0");
+  EXPECT_EQ(source("SetMemberLocalAddr=false,AllAlpha=true", one), "");
+  EXPECT_EQ(from_flags({"--feature-gates=" + on, "--initial-advertise-peer-urls=" + one}).warnings, "");
 }
 
 TEST(EtcdFlags, HarmlessOdditiesAreAccepted) {
