@@ -112,6 +112,7 @@ class Run {
     dialer_ = std::make_unique<PeerDialer>(executor_.get(), peer_transport(), peer_limits_,
                                            plugin_config_.peer_transport);
     dialer_->secure_with(channel_.get());
+    dialer_->dial_from(config_.peer_source);
     plugins_.auth_offload()->start(executor_.get());
     NetOptions net;
     net.offload = plugins_.auth_offload();
@@ -205,11 +206,12 @@ class Run {
   Status listen(const std::vector<Url>& urls, ListenerRole role, bool http_only = false) {
     bool is_peer = role == ListenerRole::kPeer;
     const bool is_metrics = role == ListenerRole::kMetrics;
-    for (const Url& url : urls) {
+    for (const Url& url : role == ListenerRole::kClient ? one_per_socket(urls) : urls) {
       ListenOptions options;
       options.address = url.address();
       options.role = role;
       if (Status s = channel_.for_url(url, &options.channel); !s.ok()) return s;
+      options.also_plaintext = url.also_plaintext;
       options.limits = is_peer ? peer_limits_.transport : config_.limits;
       if (is_peer) options.budget = peer_limits_.budget;
       options.reuse_port = config_.reuse_port;
@@ -234,7 +236,9 @@ class Run {
                               : is_metrics ? "serving metrics"
                                            : "serving client traffic",
                               bound);
-      if (role == ListenerRole::kClient && !url.is_unix() && !url.is_secure()) insecure_.push_back(bound);
+      if (role != ListenerRole::kClient) continue;
+      if (!url.is_unix() && (!url.is_secure() || url.also_plaintext)) insecure_.push_back(bound);
+      if (url.is_secure()) secure_.push_back(bound);
     }
     return {};
   }
@@ -262,6 +266,9 @@ class Run {
     say(LogLevel::kInfo, "ready to serve client requests");
     for (const std::string& address : insecure_)
       say(LogLevel::kInfo, "serving client traffic insecurely; this is strongly discouraged!",
+          json_fields({{"traffic", client_traffic()}, {"address", address}}));
+    for (const std::string& address : secure_)
+      say(LogLevel::kInfo, "serving client traffic securely",
           json_fields({{"traffic", client_traffic()}, {"address", address}}));
     if (!notify_systemd("READY=1"))
       say(LogLevel::kWarn, "failed to notify systemd of readiness; check NOTIFY_SOCKET");
@@ -382,7 +389,7 @@ class Run {
   gateway::Router router_{http_access(config_)};
   std::unique_ptr<Net> net_;
   std::vector<std::pair<const char*, std::string>> listening_;  // what to say of each address
-  std::vector<std::string> insecure_;
+  std::vector<std::string> insecure_, secure_;
   enum class Phase : uint32_t { kStarting, kRunning, kLeaving };
   std::mutex mutex_;  // of phase_, which the signals' thread reads
   Phase phase_ = Phase::kStarting;
