@@ -151,6 +151,10 @@ void Context::open(const Arguments& arguments, const std::string& flag_prefix, c
     } else if (options.password.empty()) {
       options.password = read_password(flag_prefix.empty() ? "Password: " : "Destination Password: ");
     }
+    if (options.password.empty()) {  // as etcdctl; a client certificate may still name a user
+      print_error("Warning: the password is empty; not logging in\n");
+      options.user.clear();
+    }
   }
   connection_ = value_of(client::Connection::open(std::move(options)), kBadArguments);
 }
