@@ -449,7 +449,7 @@ std::vector<Command> key_commands() {
   const Flag quorum{"quorum", kBool, "", "read through the leader, so that the result is never stale", 'q'};
   const Flag after{"after-index", kInt, "0", "start with the first event after this index"};
   const Flag below{"recursive", kBool, "", "include all keys below KEY", 'r'};
-  constexpr char kStdin[] = "Without VALUE, the value is read from standard input.";
+  static constexpr char kStdin[] = "Without VALUE, the value is read from standard input.";
   // A missing key is reported by the command, in etcdctl's words.
   return {
       {"set",
