@@ -7,7 +7,7 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
 add_library(quorate_ctl STATIC ${sources})
 target_include_directories(quorate_ctl PUBLIC ${PROJECT_SOURCE_DIR})
-set_property(SOURCE commands.cc v2/commands.cc main.cc
+set_property(SOURCE commands.cc main.cc
   PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 # The host brings the offline snapshot commands, and the parsers of flag values.
 target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_host Boost::program_options CURL::libcurl resolv)

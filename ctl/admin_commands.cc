@@ -108,11 +108,15 @@ int confirm(const Context& context, std::string_view method, const Message& requ
 }
 
 std::string new_password(const Arguments& arguments, const std::string& user) {
-  const bool interactive = arguments.boolean("interactive");
-  std::string password = interactive ? read_password("Password of " + user + ": ") : read_line().value_or("");
-  if (!interactive) password = trim(password);
+  if (!arguments.boolean("interactive")) {
+    // Scripts create users without a password in this way, for login by certificate.
+    std::string password(trim(read_line().value_or("")));
+    if (password.empty()) print_error("Warning: the password on standard input is empty\n");
+    return password;
+  }
+  std::string password = read_password("Password of " + user + ": ");
   if (password.empty()) throw Failure(kBadArguments, "the password is empty");
-  if (interactive && read_password("Repeat the password of " + user + ": ") != password)
+  if (read_password("Repeat the password of " + user + ": ") != password)
     throw Failure(kBadArguments, "the two passwords differ");
   return password;
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/program_options.hpp>
+#include <cstring>
 #include <numeric>
 
 #include "ctl/commands.h"
@@ -19,6 +20,8 @@ namespace {
 namespace po = boost::program_options;
 
 constexpr Flag kHelpFlag{"help", FlagType::kBool, "", "", 'h'};
+constexpr Flag kVersionFlag{"version"};  // in place of a command
+constexpr Flag kShortVersionFlag{"version", FlagType::kBool, "", "", 'v'};
 constexpr char kDashes[] = "--";  // the key of the pseudo-option that holds the words after "--"
 
 // The edits that turn one text into the other. Swapping two neighbours is one edit.
@@ -86,6 +89,15 @@ void check_operands(const Program& program, Arguments* arguments) {
   operands.resize(command.max_operands);
 }
 
+// The value is used as it is, as etcdctl does. It is not printed, since it may be a password.
+void warn_of_carriage_returns(std::string_view prefix) {
+  for (char** entry = environ; *entry != nullptr && !prefix.empty(); ++entry) {
+    if (const std::string_view text = *entry; !text.starts_with(prefix) || !text.ends_with('\r')) continue;
+    print_error("Warning: " + go_quote({*entry, strcspn(*entry, "=")}) +
+                " ends in a carriage return; save the file that sets it with Unix line ends\n");
+  }
+}
+
 }  // namespace
 
 class Parser {
@@ -94,9 +106,12 @@ class Parser {
 
   Arguments parse() {
     // Each word of the command's name brings more flags into scope, so the line is read again after it.
+    // That matters only for errors and groups: the flags of a complete name are in scope from the start.
+    const Command* const named = find_named_command();
     size_t name_words = 0;
     do {
-      enter_scope();
+      enter_scope(named != nullptr ? named : result_.command);
+      read_options();
     } while (descend(&name_words));
 
     for (const Flag* flag : flags_) result_.values_[std::string(flag->name)].text = flag->default_value;
@@ -115,6 +130,8 @@ class Parser {
       }
     }
     if (help_command_) result_.values_["help"].text = "true";
+    if (named == nullptr && result_.command == nullptr && result_.boolean("version"))
+      result_.command = find_subcommand(program_, nullptr, "version");
     if (result_.boolean("help") || result_.command == nullptr || !result_.command->run) return result_;
     read_environment();
     check_operands(program_, &result_);
@@ -122,10 +139,50 @@ class Parser {
   }
 
  private:
-  void enter_scope() {
-    flags_ = flags_of(program_, result_.command);
+  void enter_scope(const Command* command) {
+    flags_ = flags_of(program_, command);
     for (const Flag& flag : program_.flags) flags_.push_back(&flag);
     flags_.push_back(&kHelpFlag);
+    if (command == nullptr) flags_.push_back(program_.single_dash_flags ? &kShortVersionFlag : &kVersionFlag);
+  }
+
+  // A command's flags may precede its name, and only the command knows which of them take a value. So the
+  // line is read with the flags of each command in turn. --prefix is a switch of some and takes a value in
+  // others; if both readings work, it takes the value, as in etcdctl.
+  const Command* find_named_command() {
+    const Command* found = nullptr;
+    size_t furthest = 0;
+    for (const Command& command : program_.commands) {
+      const size_t end = command.run ? end_of_name(command) : 0;
+      if (end <= furthest) continue;
+      found = &command;
+      furthest = end;
+    }
+    return found;
+  }
+
+  // The number of words up to the end of the command's name. 0 unless they are that name and its flags.
+  size_t end_of_name(const Command& command) {
+    enter_scope(&command);
+    const Command* named = nullptr;
+    for (size_t i = 0; i < words_.size(); ++i) {
+      const std::string_view word = words_[i];
+      if (word.size() < 2 || word[0] != '-') {
+        named = find_subcommand(program_, named, word);
+        if (named == nullptr || named->run) return named == &command ? i + 1 : 0;
+        continue;
+      }
+      const size_t dashes = word[1] == '-' ? 2 : 1, equals = word.find('=');
+      if (const Flag* flag = find_flag(word.substr(dashes, equals - dashes))) {
+        if (flag->type != FlagType::kBool && equals == word.npos) ++i;
+      } else if (dashes == 2 || find_flag(word.substr(1, 1)) == nullptr) {  // not "-wjson" either
+        return 0;
+      }
+    }
+    return 0;
+  }
+
+  void read_options() {
     po::options_description description;
     for (const Flag* flag : flags_) {
       std::string name(flag->name);
@@ -299,6 +356,7 @@ Arguments parse(const Program& program, const std::vector<std::string>& words) {
 }
 
 int run_program(const Program& program, const std::vector<std::string>& words) {
+  warn_of_carriage_returns(program.environment_prefix);
   try {
     const Arguments arguments = parse(program, words);
     const Command* command = arguments.command;

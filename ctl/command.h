@@ -65,7 +65,7 @@ struct Program {
   std::string_view invocation;  // what a user types before a command, for usage lines
   std::string_view summary;
   std::string_view details;
-  std::vector<Flag> flags;         // global: accepted before and after the command
+  std::vector<Flag> flags;         // global: those of every command
   std::vector<Command> commands;   // in the order of the help; `help [COMMAND]`, -h and --help are built in
   int operands_exit_code = 1;      // for a wrong number of operands; an unknown command or flag exits with 1
   bool single_dash_flags = false;  // -recursive means --recursive
@@ -99,8 +99,9 @@ class Arguments {
   std::map<std::string, Value, std::less<>> values_;
 };
 
-// Parses the words after the program's name. A unique prefix of a command stands for it. Throws a Failure of
-// one line that names the wrong word and the nearest right one. Does not count operands if help is asked for.
+// Parses the words after the program's name. Flags may stand anywhere before "--". A unique prefix of a
+// command stands for it. Throws a Failure of one line that names the wrong word and the nearest right one.
+// Does not count operands if help is asked for.
 Arguments parse(const Program& program, const std::vector<std::string>& words);
 
 // Parses, then prints help or runs the command. Returns the exit code.

@@ -2,10 +2,12 @@
 #include "ctl/commands.h"
 
 #include <algorithm>
+#include <cerrno>
 
 #include "ctl/help.h"
 #include "ctl/terminal.h"
 #include "ctl/text.h"
+#include "quorate/options.h"
 
 namespace quorate::ctl {
 namespace {
@@ -13,7 +15,7 @@ namespace {
 using enum FlagType;
 
 int version(const Arguments&) {
-  print("quoratectl version: " QUORATE_VERSION "\nAPI version: 3.7\n");
+  print(version_text("3.7"));
   return 0;
 }
 
@@ -64,6 +66,7 @@ constexpr Flag kConsistency{"consistency", kString, "l", "Linearizable, or seria
 constexpr Flag kCluster{"cluster", kBool, "", "Use the client URLs of all members"};
 constexpr Flag kPeerUrls{"peer-urls", kList, "", "URLs at which the other members reach this one (required)"};
 constexpr Flag kPrompt{"interactive", kBool, "true", "Prompt for the password; if false, read it from standard input"};
+constexpr Flag kLockTimeout{"timeout", kDuration, "", "Accepted for etcdutl's scripts; has no effect"};
 constexpr Flag kLoad{"load", kString, "s", "Size of the load", 0, "s m l xl"};
 constexpr Flag kAutoCompact{"auto-compact", kBool, "", "Afterwards, discard the history of all keys"};
 constexpr Flag kAutoDefrag{"auto-defrag", kBool, "", "Afterwards, defragment each endpoint"};
@@ -191,7 +194,7 @@ std::vector<Command> cluster_commands() {
      "--command-timeout is given.",
      "quoratectl snapshot save backup.db", {}, snapshot_save},
     {"snapshot status", "FILE", 1, 1, "Check a snapshot and print its hash, revision and size", "Needs no server.",
-     "quoratectl snapshot status backup.db -w table", {}, snapshot_status},
+     "quoratectl snapshot status backup.db -w table", {kLockTimeout}, snapshot_status},
     {"snapshot restore", "FILE", 1, 1, "Make a data directory for quorate from a snapshot",
      "Needs no server. Run it for each member of the new cluster, with the same FILE and that member's flags.",
      "quoratectl snapshot restore backup.db --data-dir=restored",
@@ -205,7 +208,8 @@ std::vector<Command> cluster_commands() {
       {"mark-compacted", kBool, "", "Compact at the new revision, so that watchers start afresh"},
       {"skip-hash-check", kBool, "", "Accept a wrong or missing SHA-256"},
       {"plugins", kPath, "", "The plugins.toml that names the storage engine (default: as for quorate)"},
-      {"initial-memory-map-size", kInt, "", "Accepted for etcdutl's scripts; has no effect"}}, snapshot_restore},
+      {"initial-memory-map-size", kInt, "", "Accepted for etcdutl's scripts; has no effect"},
+      kLockTimeout}, snapshot_restore},
 
     {"make-mirror", "DESTINATION", 1, 1, "Copy keys to another cluster and keep them up to date",
      "Runs until interrupted, and prints the number of mirrored changes every 30 seconds. Leases are not mirrored.",
@@ -312,6 +316,16 @@ Program make_program() {
 const Program& v3_program() {
   static const Program program = make_program();
   return program;
+}
+
+std::string version_text(std::string_view api) {
+  const std::string own = "quoratectl version: " QUORATE_VERSION "\n";
+  const std::string api_line = "API version: " + std::string(api) + "\n";
+  for (const std::string name : {"etcdctl", "etcdutl"}) {
+    if (std::string_view(program_invocation_short_name).starts_with(name))
+      return join({name, " version: ", kEtcdVersion, "\n", api_line, own}, "");
+  }
+  return own + api_line;
 }
 
 Program line_program(const std::vector<std::string_view>& names) {

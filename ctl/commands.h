@@ -25,6 +25,8 @@ inline constexpr std::string_view kNoEnd{"\0", 1};
 // ---- commands.cc
 
 const Program& v3_program();
+// What `version` prints. Under the name etcdctl or etcdutl, that tool's lines come first: scripts read them.
+std::string version_text(std::string_view api);
 // For the lines that `txn` or `watch -i` reads: some commands without the global flags.
 Program line_program(const std::vector<std::string_view>& names);
 

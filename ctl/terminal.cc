@@ -108,8 +108,7 @@ std::string read_password(std::string_view prompt) {
   const std::optional<std::string> line = read_line();
   if (is_terminal) tcsetattr(STDIN_FILENO, TCSANOW, &saved);
   print_error("\n");
-  if (!line) throw Failure(1, "standard input ended before a password was read");
-  return *line;
+  return line.value_or("");
 }
 
 int run_process(const std::vector<std::string>& argv, const std::vector<std::string>& variables,

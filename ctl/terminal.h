@@ -19,7 +19,7 @@ void print_error(std::string_view text);  // to stderr; never throws
 std::string read_stdin();  // all of it
 // The next line without its LF or CRLF, and the first without a byte order mark. Nothing at the end.
 std::optional<std::string> read_line();
-// Reads a line without echo. The prompt goes to stderr.
+// Reads a line without echo; empty at the end of the input. The prompt goes to stderr.
 std::string read_password(std::string_view prompt);
 
 // Runs a program from the PATH with more variables (NAME=value) and waits for it. Returns its exit code, or

@@ -8,6 +8,7 @@
 #include <deque>
 #include <thread>
 
+#include "ctl/commands.h"
 #include "ctl/endpoints.h"
 #include "ctl/terminal.h"
 #include "ctl/text.h"
@@ -401,7 +402,7 @@ int member_update(const Arguments& arguments) {
 }
 
 int version(const Arguments&) {
-  print("quoratectl version: " QUORATE_VERSION "\nAPI version: 2\n");
+  print(version_text("2"));
   return 0;
 }
 

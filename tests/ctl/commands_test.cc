@@ -8,6 +8,7 @@
 #include "ctl/endpoints.h"
 #include "ctl/help.h"
 #include "ctl/text.h"
+#include "ctl/v2/commands.h"
 #include "support/process_server/etcdctl.h"
 #include "support/process_server/server.h"
 #include "tls/pki.h"
@@ -140,6 +141,72 @@ TEST(Parser, ReadsGoFlagSyntax) {
   EXPECT_FALSE(arguments.boolean("hex") || arguments.boolean("insecure-transport") || arguments.given("rev"));
 }
 
+TEST(Parser, EveryFlagMayStandBeforeEachWordOfItsCommand) {
+  for (const ctl::Program* program : {&ctl::v3_program(), &ctl::v2::program()}) {
+    for (const ctl::Command& command : program->commands) {
+      if (!command.run) continue;
+      std::vector<std::string> plain = ctl::split(command.name, ' ');
+      const std::vector<std::string> operands(command.min_operands, "get");
+      plain.insert(plain.end(), operands.begin(), operands.end());
+      for (const ctl::Flag* flag : ctl::flags_of(*program, &command)) {
+        // A value may look like a command.
+        std::vector<std::string> typed = {"--" + std::string(flag->name), "watch"};
+        if (flag->type == ctl::FlagType::kInt || flag->type == ctl::FlagType::kDuration) typed[1] = "0";
+        if (flag->type == ctl::FlagType::kBool) typed.pop_back();
+        for (size_t at = 0; at <= plain.size(); ++at) {
+          std::vector<std::string> words = plain;
+          words.insert(words.begin() + static_cast<ptrdiff_t>(at), typed.begin(), typed.end());
+          SCOPED_TRACE(ctl::join(words, " "));
+          const ctl::Arguments arguments = ctl::parse(*program, words);
+          ASSERT_EQ(arguments.command, &command);
+          EXPECT_EQ(arguments.operands, operands);
+          EXPECT_EQ(arguments.text(flag->name), typed.size() == 2 ? typed[1] : "true");
+        }
+      }
+    }
+  }
+}
+
+TEST(Parser, ShortFlagsAndVersionMayFollowOtherFlags) {
+  const ctl::Arguments get = ctl::parse(ctl::v3_program(), {"-wjson", "--rev", "3", "--limit=1", "g", "a"});
+  EXPECT_EQ(get.text("write-out") + get.text("rev") + get.text("limit") + get.operands.at(0), "json31a");
+  EXPECT_EQ(ctl::parse(ctl::v2::program(), {"-ttl", "5", "-o", "json", "set", "a"}).integer("ttl"), 5);
+  EXPECT_EQ(ctl::parse(ctl::v2::program(), {"--no-sync", "-v"}).command->name, "version");
+  EXPECT_PRED2(has, outcome(unused_endpoint(), "--version"), "0 quoratectl version: ");
+  EXPECT_PRED2(has, outcome(unused_endpoint(), "--limit 1 put a b"), R"(1 Error: unknown flag "--limit")");
+}
+
+TEST(Version, BeginsWithTheLinesOfTheToolWhoseNameItRunsUnder) {
+  for (const std::string name : {"etcdctl", "etcdutl"}) {
+    const Ended ended = run(shell(unused_endpoint(), "exec -a /usr/bin/" + name + " quoratectl version"));
+    EXPECT_TRUE(ended.out.starts_with(name + " version: 3.7.1\nAPI version: 3.7\nquoratectl version: "))
+        << ended.out;
+  }
+}
+
+TEST(Mistakes, AVariableThatEndsInACarriageReturnIsNamed) {
+  for (const std::string api : {"2", "3"}) {
+    const Ended ended = run({{kProgram, "version"}, {"ETCDCTL_API=" + api, "ETCDCTL_USER=bob:secret\r"}});
+    EXPECT_EQ(
+        ended.err,
+        "Warning: \"ETCDCTL_USER\" ends in a carriage return; save the file that sets it with Unix line "
+        "ends\n");
+  }
+}
+
+// The tables hold views, which must not refer to a local of the function that built them.
+TEST(Help, IsPlainText) {
+  const auto is_text = [](const std::string& text) {
+    return std::all_of(text.begin(), text.end(), [](char c) { return c == '\n' || (c >= ' ' && c <= '~'); });
+  };
+  const std::string page = run({{kProgram, "__man"}}).out;
+  EXPECT_PRED1(is_text, page);
+  for (const std::string command : {"set", "mk", "update"}) {
+    const std::string help = run({{kProgram, command, "--help"}, {"ETCDCTL_API=2"}}).out;
+    EXPECT_PRED2(has, help, "\nWithout VALUE, the value is read from standard input.\n");
+  }
+}
+
 TEST(Help, EveryCommandHasAnExampleThatParses) {
   const ctl::Program& program = ctl::v3_program();
   for (const ctl::Command& command : program.commands) {
@@ -227,6 +294,15 @@ TEST_F(Ctl, VariablesSetGlobalFlags) {
                "1 Error: invalid value \"5\" for ETCDCTL_DIAL_TIMEOUT");
   EXPECT_PRED2(has, sh("ETCDCTL_CACRT=x quoratectl get a"), "did you mean \"ETCDCTL_CACERT\"?");
   EXPECT_FALSE(has(sh("quoratectl get a --debug --user=u:secret --auth-jwt-token=secret"), "secret"));
+}
+
+TEST_F(Ctl, AnEmptyPasswordOnStandardInputIsAcceptedWithAWarning) {
+  const std::string warning = "Warning: the password on standard input is empty\n";
+  EXPECT_EQ(sh("echo | quoratectl user add a --interactive=false"), "0 User a created\n" + warning);
+  EXPECT_EQ(sh("quoratectl --interactive=false user add b </dev/null"), "0 User b created\n" + warning);
+  EXPECT_EQ(sh("echo | quoratectl user passwd a --interactive=false"), "0 Password updated\n" + warning);
+  EXPECT_PRED2(has, sh("echo | quoratectl user add c"), "Error: the password is empty");
+  EXPECT_PRED2(has, sh("quoratectl --user a put k v </dev/null"), "0 OK\n");
 }
 
 TEST_F(Ctl, InputAndOutputKeepTheirBytes) {
@@ -403,6 +479,53 @@ TEST_F(Ctl, ChecksMeasureAndRemoveTheirKeys) {
   EXPECT_PRED2(has, ctl("check datascale --command-timeout=30s"),
                "\nPASS: Approximate system memory used : ");
   EXPECT_EQ(ctl("get '' --prefix"), "0 /mine/a\n1\n");
+}
+
+TEST(Tls, OnePortServesHttpAndHttps) {
+  const TempDir dir;
+  const Credential ca = Credential::authority("ca");
+  const std::string trusted = ca.write(dir / "ca") + ".crt", own = ca.issue().write(dir / "own");
+  const std::string endpoint = unused_endpoint(), plain = "http://" + endpoint,
+                    secure = "https://" + endpoint;
+  Server server(quorate(), {{"--listen-client-urls=" + plain + "," + secure, "--cert-file=" + own + ".crt",
+                             "--key-file=" + own + ".key", "--trusted-ca-file=" + trusted},
+                            ""});
+  ASSERT_TRUE(server.start()) << server.log();
+  const std::string identity = " --cert=" + own + ".crt --key=" + own + ".key";
+  EXPECT_EQ(outcome(plain, "put a 1"), "0 OK\n");
+  EXPECT_EQ(outcome(secure, "get a --cacert=" + trusted + identity), "0 a\n1\n");
+  EXPECT_PRED2(has, outcome(secure, "get a --command-timeout=300ms --cacert=" + trusted), "1 Error: ");
+  for (const char* line :
+       {"the TLS flags do not apply to this URL", "traffic insecurely", "traffic securely"})
+    EXPECT_PRED2(has, server.log(), line);
+}
+
+// Each certificate names only its member's address, and the system would dial from 127.0.0.1.
+TEST(Tls, SetMemberLocalAddrLetsMembersOfOneMachineVerifyEachOther) {
+  const TempDir dir;
+  const Credential ca = Credential::authority("ca");
+  const std::string trusted = ca.write(dir / "ca") + ".crt";
+  const std::vector<std::string> hosts = {"127.0.0.2", "127.0.0.3"};
+  const std::string port = std::to_string(free_port());
+  const auto url_of = [&](const std::string& host) { return "https://" + host + ":" + port; };
+  const std::string cluster = hosts[0] + "=" + url_of(hosts[0]) + "," + hosts[1] + "=" + url_of(hosts[1]);
+  std::vector<std::unique_ptr<Server>> members;
+  for (const std::string& host : hosts) {
+    const std::string own = ca.issue({.names = "IP:" + host}).write(dir / host);
+    const std::vector<std::string> flags = {"--name=" + host,
+                                            "--initial-cluster=" + cluster,
+                                            "--listen-peer-urls=" + url_of(host),
+                                            "--initial-advertise-peer-urls=" + url_of(host),
+                                            "--peer-cert-file=" + own + ".crt",
+                                            "--peer-key-file=" + own + ".key",
+                                            "--peer-trusted-ca-file=" + trusted,
+                                            "--peer-client-cert-auth",
+                                            "--feature-gates=SetMemberLocalAddr=true"};
+    members.push_back(std::make_unique<Server>(quorate(), ServerSetup{flags, "storage-memory"}));
+    members.back()->launch();
+  }
+  for (const auto& member : members) ASSERT_TRUE(member->wait_ready(kWait)) << member->log();
+  EXPECT_EQ(outcome(members[0]->endpoint(), "put a 1"), "0 OK\n");
 }
 
 TEST(Tls, VerifiesTheServerAndPresentsACertificate) {
