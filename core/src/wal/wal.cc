@@ -98,6 +98,7 @@ Status Wal::create(const Runtime& runtime, const Options& options, const Metadat
   for (uint64_t number : {next_spare, next_spare + 1})
     if (Status s = directory.make_spare(number, options.segment_bytes); !s) return s;
   SegmentHeader& header = tail.header;
+  if (options.version_2) header.version = kLargeBatchVersion;
   header.sequence = 1;
   header.segment_bytes = options.segment_bytes;
   header.first_batch = 1;
@@ -143,6 +144,7 @@ Wal::~Wal() { writer_->close(); }
 void Wal::append(Batch batch, AppendDone done) { writer_->append(std::move(batch), std::move(done)); }
 void Wal::release(Index index) { writer_->release(index); }
 void Wal::idle_mark() { writer_->idle_mark(); }
+void Wal::require_version_2() { writer_->require_version_2(); }
 void Wal::allow_inline(bool allow) { writer_->allow_inline(allow); }
 bool Wal::idle() const { return writer_->idle(); }
 bool Wal::failed() const { return writer_->failed(); }
