@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "server/disk/rollback_guard.h"
 #include "server/state/members_record.h"
 #include "snapshot/receiver.h"
 #include "telemetry/log.h"
@@ -253,6 +254,7 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   replica_.metadata = log.metadata;
   replica_.base_members = log.base.members;
   if (Status s = replica_.restore_state(recovered); !s.ok()) return s;
+  if (entries_need_version_2(log.entries)) replica_.wal->require_version_2();
   if (options.force_new_cluster) {
     if (Status s = force_new_cluster(&log); !s.ok()) return s;
   }

@@ -7,6 +7,7 @@
 #include "mvcc/store.h"
 #include "server/disk/data_dir.h"
 #include "server/disk/log_repair.h"
+#include "server/disk/rollback_guard.h"
 #include "server/state/members_record.h"
 #include "snapshot/receiver.h"
 #include "snapshot/source.h"
@@ -217,6 +218,8 @@ Status Migration::verify(const snapshot::Receiver& receiver) {
 }
 
 Status Migration::make_switch() {
+  if (server::state_needs_version_2(recovered_.meta) || server::entries_need_version_2(log_.entries))
+    wal_->require_version_2();
   // The directory's own entry came with new_engine_directory(); what is in it was synced when it was closed.
   Status status;
   bool done = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/disk/data_dir.h"
+#include "server/disk/rollback_guard.h"
 #include "server/state/members_record.h"
 #include "snapshot/receiver.h"
 #include "wal/wal.h"
@@ -209,7 +210,8 @@ Status NewMember::commit(const Membership& membership, Restored* out) {
   environment_.runtime.random->fill(metadata.node_id.data(), metadata.node_id.size());
   const wal::Base base{recovered_.applied, recovered_.applied_term, encode_members(membership), engine_};
   const wal::Options options{.directory = wal_.empty() ? staging_ + "/wal" : wal_,
-                             .segment_bytes = node_.wal_segment_bytes};
+                             .segment_bytes = node_.wal_segment_bytes,
+                             .version_2 = state_needs_version_2(recovered_.meta)};
   std::unique_ptr<wal::Wal> log;
   Status status =
       wal::Wal::create(environment_.runtime, options, metadata, base, {base.term, MemberId()}, &log);
