@@ -6,6 +6,7 @@
 #include "base/buggify.h"
 #include "base/mutant.h"
 #include "quorate/plugin/prefetch.h"
+#include "server/disk/rollback_guard.h"
 #include "server/state/change_log.h"
 #include "telemetry/log.h"
 
@@ -392,6 +393,7 @@ void Pipeline::handle_reads(raft::Ready& ready) {
 // ---------------------------------------------------------------------------------------------------------
 
 void Pipeline::append(raft::AppendTask task) {
+  if (entries_need_version_2(task.entries)) parts_.wal.require_version_2();
   wal::Batch batch;
   batch.hard_state = task.hard_state;
   batch.entries = std::move(task.entries);

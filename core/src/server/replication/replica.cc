@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "server/disk/rollback_guard.h"
+
 namespace quorate::server {
 namespace {
 
@@ -68,6 +70,7 @@ mvcc::StoreOptions Replica::store_options() const {
 }
 
 plugin::Status Replica::restore_state(const mvcc::Recovered& recovered) {
+  if (state_needs_version_2(recovered.meta)) wal->require_version_2();
   lessor.clear();
   alarms.clear();
   auth.clear();
