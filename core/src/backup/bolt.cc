@@ -1,5 +1,6 @@
 #include "backup/bolt.h"
 
+#include <algorithm>
 #include <bit>
 #include <cstring>
 #include <optional>
@@ -44,6 +45,10 @@ static_assert(sizeof(LeafElement) == kElementBytes && sizeof(BranchElement) == k
 constexpr size_t kLeafBytes = 32u << 10;
 constexpr uint64_t kMinPageBytes = 512, kMaxPageBytes = 64u << 10;
 constexpr int kMaxDepth = 64;
+// How much of a node is read at once; its elements always fit. Records beyond that are read one by one.
+constexpr uint64_t kReadBytes = 2u << 20;
+// Of a key with its value. No larger one fits into an entry of the write-ahead log.
+constexpr uint64_t kMaxRecordBytes = 256u << 20;
 constexpr size_t kMaxBuckets = 64;  // etcd has ten
 
 template <typename T>
@@ -172,7 +177,7 @@ class BoltReader::Walk {
     if (id < 2 || id >= seen_.size()) return damaged(id, "is referred to and does not exist");
     const uint64_t page_bytes = reader_.page_bytes_;
     std::string bytes;
-    if (Status s = read(id, page_bytes, &bytes); !s.ok()) return s;
+    if (Status s = read(id, 0, page_bytes, &bytes); !s.ok()) return s;
     const auto header = load<PageHeader>(bytes, 0);
     if (header.id != id) return damaged(id, "has a wrong header");
     if (header.overflow >= seen_.size() - id) return damaged(id, "extends past the last page");
@@ -180,20 +185,22 @@ class BoltReader::Walk {
       if (seen_[part]) return damaged(part, "is used twice");
       seen_[part] = true;
     }
+    const uint64_t size = (header.overflow + uint64_t{1}) * page_bytes;
     if (header.overflow != 0) {
-      if (Status s = read(id, (header.overflow + uint64_t{1}) * page_bytes, &bytes); !s.ok()) return s;
+      if (Status s = read(id, 0, std::min(size, kReadBytes), &bytes); !s.ok()) return s;
     }
-    return node(id, bytes, depth);
+    return node(id, bytes, size, depth);
   }
 
-  // REQUIRES: `bytes` hold a PageHeader.
-  Status node(uint64_t id, std::string_view bytes, int depth) {
+  // `bytes`: the first of the node's `size`. REQUIRES: they hold a PageHeader.
+  Status node(uint64_t id, std::string_view bytes, uint64_t size, int depth) {
     const auto header = load<PageHeader>(bytes, 0);
     const bool leaf = header.flags == kLeafPage;
     if (!leaf && header.flags != kBranchPage) return damaged(id, "is neither a branch nor a leaf");
     if (header.count == 0 && (!leaf || depth != 0)) return damaged(id, "is empty");
     uint64_t end = sizeof(PageHeader) + header.count * kElementBytes;  // of what is accounted for
     if (end > bytes.size()) return damaged(id, "has more elements than fit");
+    std::string large;
     for (size_t i = last_only_ && header.count != 0 ? header.count - 1 : 0; i < header.count; ++i) {
       const size_t at = sizeof(PageHeader) + i * kElementBytes;
       if (!leaf) {
@@ -204,29 +211,31 @@ class BoltReader::Walk {
       const uint64_t begin = at + element.position;
       if (begin < end) return damaged(id, "has elements that overlap");
       end = begin + element.key_size + element.value_size;
-      if (end > bytes.size()) return damaged(id, "has an element that extends past its end");
+      if (end > size) return damaged(id, "has an element that extends past its end");
+      if (end - begin > kMaxRecordBytes) return damaged(id, "claims a record of over 256 MiB");
       if (element.flags != (of_buckets_ ? kBucketElement : 0))
         return damaged(id, "has an element of a kind that etcd does not write");
-      const std::string_view key = bytes.substr(begin, element.key_size);
+      if (Status s = end > bytes.size() ? read(id, begin, end - begin, &large) : Status(); !s.ok()) return s;
+      const std::string_view record = end > bytes.size() ? large : bytes.substr(begin, end - begin);
+      const std::string_view key = record.substr(0, element.key_size);
       if (key <= previous_) return damaged(id, "has keys out of order");
       previous_ = key;
-      if (Status s = visit_(key, bytes.substr(begin + key.size(), element.value_size)); !s.ok()) return s;
+      if (Status s = visit_(key, record.substr(key.size())); !s.ok()) return s;
     }
+    // bbolt gives a node at most one page more than it fills.
+    if (leaf && size - end > kReadBytes) return damaged(id, "claims far more pages than its records fill");
     return {};
   }
 
  private:
-  // Extends *bytes to the first `size` of the node.
-  Status read(uint64_t id, uint64_t size, std::string* bytes) const {
-    if (size > UINT32_MAX / 2) return damaged(id, "is larger than bbolt allows");
-    const size_t had = bytes->size();
+  // `offset`: in the node.
+  Status read(uint64_t id, uint64_t offset, uint64_t size, std::string* bytes) const {
     bytes->resize(size);
     uint64_t got = 0;
-    if (Status s =
-            reader_.file_->read_at(id * reader_.page_bytes_ + had, bytes->data() + had, size - had, &got);
+    if (Status s = reader_.file_->read_at(id * reader_.page_bytes_ + offset, bytes->data(), size, &got);
         !s.ok())
       return s;
-    return got == size - had ? Status() : damaged(id, "is cut off");
+    return got == size ? Status() : damaged(id, "is cut off");
   }
 
   const BoltReader& reader_;
@@ -294,7 +303,8 @@ Status BoltReader::walk_bucket(std::string_view bucket, bool last_only, const Vi
   const std::string_view value = found->second;
   Walk walk(*this, false, last_only, visit);
   const uint64_t root = load<BucketHeader>(value, 0).root;
-  return root != 0 ? walk.page(root, 0) : walk.node(layout_.root, value.substr(sizeof(BucketHeader)), 0);
+  const std::string_view leaf = value.substr(sizeof(BucketHeader));
+  return root != 0 ? walk.page(root, 0) : walk.node(layout_.root, leaf, leaf.size(), 0);
 }
 
 Status BoltReader::for_each(std::string_view bucket, const Visit& visit) const {

@@ -58,7 +58,8 @@ class BoltWriter {
   std::map<std::string, uint64_t> buckets_;
 };
 
-// Reads a file that may hold anything. Time and memory are linear in the file's size whatever it says.
+// Reads a file that may hold anything. Time is linear in its size whatever it says, and memory in its
+// largest record.
 // Errors: corruption (the text names the page), incompatible (not a bbolt file), io. [serial]; blocks.
 class BoltReader {
  public:
