@@ -6,6 +6,7 @@
 #include "api/ids.h"
 #include "auth/auth_store.h"
 #include "mvcc/records.h"
+#include "wire/codec.h"
 #include "wire/json_lexer.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -75,6 +76,13 @@ bool is_named(std::string_view message, std::string_view name) {
     if (fields.number() == 1) named = fields.is_bytes() && fields.bytes() == name;
   }
   return named && fields.ok();
+}
+
+// etcd 3.4 accepts such a name, which no response of the API may carry.
+bool has_role_that_is_not_text(std::string_view user) {
+  wire::Arena arena;
+  api::User record;
+  return wire::decode(&record, user, arena) == wire::DecodeError::kInvalidUtf8;
 }
 
 Status malformed(std::string_view bucket) {
@@ -225,6 +233,11 @@ Status read_state_records(const BoltReader& database, StateRecords* out) {
        {kLeaseBucket, kAlarmBucket, kAuthBucket, kUsersBucket, kRolesBucket, kOwnBucket}) {
     Status status = database.for_each(bucket, [&](std::string_view key, std::string_view value) {
       std::string name, record;
+      if (bucket == kUsersBucket && has_role_that_is_not_text(value)) {
+        return Status(Code::kIncompatible,
+                      "user '" + std::string(key.substr(0, auth::kMaxNameBytes)) +
+                          "' has a role whose name is not UTF-8; replace that role in etcd, and save again");
+      }
       if (!to_state_record(bucket, key, value, &name, &record) || name.size() > kMaxRecordName)
         return malformed(bucket);
       if (!name.empty()) (*out)[std::move(name)] = std::move(record);
