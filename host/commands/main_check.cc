@@ -150,9 +150,15 @@ Status check_folders(const Config& config) {
   return status.ok() ? check_data_access(config.node) : status;
 }
 
+Status check_new_member(const Config& config, LogSink* log) {
+  Config effective = config;
+  if (!config.values.text("restore-from").empty()) effective.node.join_existing = false;
+  return check_bootstrap(effective, {.log = log});
+}
+
 int check_config(const Config& config, const PluginsConfig& plugins, LogSink* log) {
   Status status = check_folders(config);
-  if (status.ok() && !is_initialized(config)) status = check_bootstrap(config, {.log = log});
+  if (status.ok() && !is_initialized(config)) status = check_new_member(config, log);
   if (status.ok()) status = check_writable("--data-dir", config.node.data_directory);
   if (status.ok() && !config.node.wal_directory.empty())
     status = check_writable("--wal-dir", config.node.wal_directory);
@@ -161,7 +167,6 @@ int check_config(const Config& config, const PluginsConfig& plugins, LogSink* lo
   if (status.ok()) status = check_listening("--listen-metrics-urls", config.listen_metrics);
   if (status.ok()) status = check_listening("--listen-peer-urls", config.listen_peer);
   if (status.ok()) status = check_log(config);
-  if (status.ok()) status = check_data_source(config);
   if (status.ok()) status = check_audit_log(config.values.text("audit-log"));
   if (status.ok()) status = check_engine(config.node.data_directory, plugins.storage.request.name);
   Plugins loaded(log);
@@ -170,6 +175,10 @@ int check_config(const Config& config, const PluginsConfig& plugins, LogSink* lo
   std::vector<Ref<plugin::Transport>> transports;
   if (status.ok()) status = loaded.create(plugins, &engine, &transports);  // touches nothing
   if (status.ok()) status = SecureChannel().open(loaded, config, true);
+  if (status.ok()) {
+    const PluginRequest& storage = plugins.storage.request;
+    status = prepare_data(config, storage.name, {engine, loaded.engine_capabilities(), storage.options}, log);
+  }
   if (!status.ok()) {
     log->write(LogLevel::kFatal, "host/main", "invalid configuration",
                json_fields({{"error", with_cure(config.values.with_place(status.text()))}}));

@@ -92,7 +92,7 @@ class Run {
   Status start() {
     if (Status s = check_folders(config_); !s.ok()) return s;
     bool is_old = is_initialized(config_);
-    if (Status s = is_old ? Status() : check_bootstrap(config_, {.log = sink_}); !s.ok()) return s;
+    if (Status s = is_old ? Status() : check_new_member(config_, sink_); !s.ok()) return s;
     // A restore makes the folders itself, so that one that fails leaves none.
     if (Status s = config_.values.text("restore-from").empty() ? make_folders() : Status(); !s.ok()) return s;
     // Whose data it is shows when it is opened.

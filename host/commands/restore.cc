@@ -3,13 +3,16 @@
 #include <openssl/evp.h>
 
 #include <filesystem>
+#include <functional>
+#include <optional>
 
 #include "api/ids.h"
-#include "backup/database.h"
 #include "host/commands/main_plugins.h"
 #include "host/commands/notify.h"
+#include "host/commands/restore/dry_run.h"
 #include "host/loop/loop.h"
 #include "server/disk/data_dir.h"
+#include "server/disk/origin.h"
 
 namespace quorate::host {
 namespace {
@@ -37,60 +40,114 @@ class OpensslSha256 final : public Sha256 {
   const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> context_{EVP_MD_CTX_new(), EVP_MD_CTX_free};
 };
 
-using Work = std::function<Status(const RestoreEnvironment&, const NodeOptions&, Restored*)>;
+using Progress = decltype(RestoreEnvironment::progress);
 
-// Runs `work` with a loop of its own, and logs `success` after it.
-Status run(const NodeOptions& node, const EngineChoice& engine, LogSink* log, const char* success,
-           const Work& work) {
-  LoopOptions loop;
-  loop.stall_ns = 0;  // it stands still while data is copied
-  RestoreEnvironment environment;
-  AsioExecutor executor(loop);
-  environment.runtime = {&executor, &machine().files, &machine().random, lasting(log->named("core"))};
-  environment.turn = [&] { executor.turn(true); };
-  environment.new_sha256 = new_sha256;
-  environment.engine = engine;
+// Runs restores and imports on a loop of its own, and logs their progress and results.
+class DataLoader {
+ public:
+  DataLoader(const NodeOptions& node, const EngineChoice& engine, LogSink* log, bool is_dry_run,
+             const Progress& progress = {})
+      : node_(node), log_(log), is_dry_run_(is_dry_run), executor_(loop_options()) {
+    environment_.runtime = {&executor_, &machine().files, &machine().random, lasting(log->named("core"))};
+    environment_.turn = [this] { executor_.turn(true); };
+    environment_.new_sha256 = new_sha256;
+    environment_.engine = engine;
+    environment_.progress = progress;
+    if (!progress) environment_.progress = std::bind_front(&DataLoader::on_progress, this);
+  }
+  ~DataLoader() { executor_.finish_lanes(); }
 
-  const uint64_t began = machine().clock.monotonic_ns();
-  uint64_t logged_at = 0;
-  std::string logged_phase;
-  environment.progress = [&](const char* phase, uint64_t bytes, uint64_t total) {
+  bool was_restored_from(const RestoreOptions& options) const {
+    return quorate::was_restored_from(environment_, node_, options);
+  }
+
+  Status restore(const RestoreOptions& options) {
+    for (const std::string& directory : {node_.data_directory, node_.wal_directory}) {
+      // restore() reports what is wrong with them. The default log directory comes with the member's.
+      std::error_code ignored;
+      if (!is_dry_run_ && !directory.empty() && directory != node_.data_directory + "/member/wal")
+        std::filesystem::create_directories(std::filesystem::path(directory).parent_path(), ignored);
+    }
+    log_->write(LogLevel::kInfo, kCaller, is_dry_run_ ? "dry run of the restore" : "restoring",
+                json_fields({{"from", options.path}, {"data-dir", node_.data_directory}}));
+    if (node_.join_existing) {
+      log_->write(LogLevel::kWarn, kCaller,
+                  "--initial-cluster-state=existing is ignored, because a restore forms a new cluster of the "
+                  "members in --initial-cluster; to join a running cluster, start without --restore-from and "
+                  "with an empty --data-dir",
+                  "{}");
+    }
+    return run("restored",
+               [&](Restored* out) { return quorate::restore(environment_, node_, options, out); });
+  }
+
+  Status import() {
+    log_->write(LogLevel::kInfo, kCaller, is_dry_run_ ? "dry run of the import" : "importing etcd's data",
+                json_fields({{"data-dir", node_.data_directory}}));
+    return run("imported etcd's data", [&](Restored* out) { return import_etcd(environment_, node_, out); });
+  }
+
+ private:
+  static LoopOptions loop_options() {
+    LoopOptions loop;
+    loop.stall_ns = 0;  // it stands still while data is copied
+    return loop;
+  }
+
+  void on_progress(const char* phase, uint64_t bytes, uint64_t total) {
+    if (dry_run_) dry_run_->exit_if_interrupted();
     const uint64_t now = machine().clock.monotonic_ns();
-    if (phase == logged_phase && now - logged_at < kProgressIntervalNs) return;
-    logged_at = now;
+    if (phase == logged_phase_ && now - logged_at_ < kProgressIntervalNs) return;
+    logged_at_ = now;
     notify_systemd("EXTEND_TIMEOUT_USEC=600000000");  // or a long import is killed, and begun again, for ever
-    logged_phase = phase;
-    log->write(
+    logged_phase_ = phase;
+    log_->write(
         LogLevel::kInfo, kCaller, "progress",
         json_fields(
             {{"phase", phase}, {"bytes", std::to_string(bytes)}, {"file-bytes", std::to_string(total)}}));
-  };
-  Restored done;
-  Status status = work(environment, node, &done);
-  executor.finish_lanes();
-  if (!status.ok()) return status;
-  log->write(
-      LogLevel::kInfo, kCaller, success,
-      json_fields({{"file", done.file},
-                   {"revision", std::to_string(done.revision)},
-                   {"keys", std::to_string(done.keys)},
-                   {"members", std::to_string(done.members)},
-                   {"cluster-id", api::to_hex(done.cluster_id)},
-                   {"local-member-id", api::to_hex(done.member_id)},
-                   {"took", std::to_string((machine().clock.monotonic_ns() - began) / 1'000'000) + "ms"}}));
-  return {};
-}
+  }
 
-Status import_data(const NodeOptions& node, const EngineChoice& engine, LogSink* log) {
-  log->write(LogLevel::kInfo, kCaller, "importing etcd's data",
-             json_fields({{"data-dir", node.data_directory}}));
-  if (Status s = run(node, engine, log, "imported etcd's data", import_etcd); !s.ok()) return s;
-  log->write(
-      LogLevel::kWarn, kCaller,
-      "etcd's files are unchanged and will not get new writes. To go back to this moment, stop Quorate and "
-      "start etcd with the same flags. To go back with later writes, run `etcdctl snapshot save` and restore "
-      "that file with etcd's tools",
-      json_fields({{"quorate-data", server::DataDir::member_of(machine().files, node.data_directory)}}));
+  Status run(const char* success, const std::function<Status(Restored*)>& work) {
+    if (is_dry_run_) {
+      if (Status s = dry_run_.emplace().create(); !s.ok()) return s;
+      environment_.dry_run_directory = dry_run_->path();
+    }
+    const uint64_t began = machine().clock.monotonic_ns();
+    Restored done;
+    Status status = work(&done);
+    if (dry_run_) status = status.ok() ? dry_run_->check_fits(node_) : dry_run_->explain(status);
+    if (!status.ok()) return status;
+    log_->write(
+        LogLevel::kInfo, kCaller, is_dry_run_ ? "the dry run succeeded; nothing was changed" : success,
+        json_fields({{"file", done.file},
+                     {"revision", std::to_string(done.revision)},
+                     {"keys", std::to_string(done.keys)},
+                     {"members", std::to_string(done.members)},
+                     {"cluster-id", api::to_hex(done.cluster_id)},
+                     {"local-member-id", api::to_hex(done.member_id)},
+                     {"took", std::to_string((machine().clock.monotonic_ns() - began) / 1'000'000) + "ms"}}));
+    return {};
+  }
+
+  const NodeOptions& node_;
+  LogSink* const log_;
+  const bool is_dry_run_;
+  std::optional<DryRunDirectory> dry_run_;
+  AsioExecutor executor_;
+  RestoreEnvironment environment_;
+  uint64_t logged_at_ = 0;
+  std::string logged_phase_;
+};
+
+// Only the folder is resolved: whether a file needs a SHA-256 depends on the name that it was given by.
+Status resolve_path(RestoreOptions* options) {
+  std::error_code error;
+  const std::filesystem::path path = std::filesystem::absolute(options->path, error);
+  const bool is_folder = std::filesystem::is_directory(path, error);
+  const std::filesystem::path folder =
+      std::filesystem::canonical(is_folder ? path : path.parent_path(), error);
+  if (error) return {Code::kNotFound, "cannot restore from " + options->path + ": " + error.message()};
+  options->path = is_folder ? folder : folder / path.filename();
   return {};
 }
 
@@ -113,55 +170,41 @@ std::unique_ptr<Sha256> new_sha256() { return std::make_unique<OpensslSha256>();
 
 Status restore_snapshot(const NodeOptions& node, const EngineChoice& engine, const RestoreOptions& options,
                         LogSink* log, const decltype(RestoreEnvironment::progress)& progress) {
-  std::error_code error;
   RestoreOptions resolved = options;
-  // Only the folder is resolved: whether a file needs a SHA-256 depends on the name that it was given by.
-  const std::filesystem::path path = std::filesystem::absolute(options.path, error);
-  const bool is_folder = std::filesystem::is_directory(path, error);
-  const std::filesystem::path folder =
-      std::filesystem::canonical(is_folder ? path : path.parent_path(), error);
-  if (error) return {Code::kNotFound, "cannot restore from " + options.path + ": " + error.message()};
-  resolved.path = is_folder ? folder : folder / path.filename();
-
-  for (const std::string& directory : {node.data_directory, node.wal_directory}) {
-    // restore() reports what is wrong with them. The default log directory comes with the member's.
-    if (!directory.empty() && directory != node.data_directory + "/member/wal")
-      std::filesystem::create_directories(std::filesystem::path(directory).parent_path(), error);
-  }
-  log->write(LogLevel::kInfo, kCaller, "restoring",
-             json_fields({{"from", resolved.path}, {"data-dir", node.data_directory}}));
-  return run(node, engine, log, "restored",
-             [&](RestoreEnvironment environment, const NodeOptions& same, Restored* out) {
-               if (progress) environment.progress = progress;
-               return restore(environment, same, resolved, out);
-             });
+  if (Status s = resolve_path(&resolved); !s.ok()) return s;
+  return DataLoader(node, engine, log, false, progress).restore(resolved);
 }
 
 Status prepare_data(const Config& config, const std::string& engine_name, const EngineChoice& engine,
                     LogSink* log) {
+  FileSystem& files = machine().files;
   NodeOptions node = config.node;
   node.engine_name = engine_name;
   RestoreOptions options;
   if (Status s = read_restore_flags(config, &options); !s.ok()) return s;
-  if (!options.path.empty()) return restore_snapshot(node, engine, options, log);
-  if (needs_import(machine().files, config.node)) return import_data(node, engine, log);
-  return check_restored_directory(machine().files, config.node);
-}
-
-Status check_data_source(const Config& config) {
-  RestoreOptions options;
-  if (Status s = read_restore_flags(config, &options); !s.ok()) return s;
-  std::error_code ignored;
-  std::string path =
-      options.path.empty() ? "" : std::filesystem::weakly_canonical(options.path, ignored).string();
-  std::string what = "cannot restore from " + options.path;
-  if (options.path.empty() && needs_import(machine().files, config.node)) {
-    path = config.node.data_directory + "/member/snap/db";
-    what = config.node.data_directory + " was written by etcd and cannot be imported: " + path;
+  if (!options.path.empty()) {
+    if (Status s = resolve_path(&options); !s.ok()) return s;
+    DataLoader loader(node, engine, log, config.check_only);
+    if (!loader.was_restored_from(options)) return loader.restore(options);
+    log->write(
+        LogLevel::kWarn, kCaller,
+        "not restoring: the data came from this file already, and keeps the writes since then. To "
+        "restore again, move the data directory and any --wal-dir away; otherwise remove --restore-from",
+        json_fields({{"from", options.path}, {"data-dir", node.data_directory}}));
   }
-  if (path.empty() || std::filesystem::is_directory(path, ignored)) return {};
-  const Status status = backup::Database().open(machine().files, std::filesystem::absolute(path, ignored));
-  return status.ok() ? status : Status(status.code(), what + ": " + status.text());
+  const bool imports = needs_import(files, node);
+  Status status = imports ? DataLoader(node, engine, log, config.check_only).import()
+                          : check_restored_directory(files, node);
+  if (!status.ok() || config.check_only) return status;
+  mark_stale_files(files, log->named(kCaller).get(), node);
+  if (imports && server::is_file(files, server::etcd_database(node))) {
+    log->write(LogLevel::kWarn, kCaller,
+               "etcd's files are unchanged. To go back to this moment, stop Quorate and start etcd with the "
+               "same flags. To go back with later writes, run `etcdctl snapshot save` and restore that file "
+               "with etcd's tools",
+               json_fields({{"quorate-data", server::DataDir::member_of(files, node.data_directory)}}));
+  }
+  return {};
 }
 
 }  // namespace quorate::host

@@ -16,10 +16,8 @@ plugin::Status restore_snapshot(const NodeOptions& node, const EngineChoice& eng
                                 const decltype(RestoreEnvironment::progress)& progress = {});
 
 // What a start does before it opens the data directory: --restore-from, or the import of etcd's data.
+// With --check-config it is a dry run, which writes only to a temporary directory.
 plugin::Status prepare_data(const Config& config, const std::string& engine_name, const EngineChoice& engine,
                             LogSink* log);
-
-// For --check-config: whether the file that a restore or an import would read can be opened. Writes nothing.
-plugin::Status check_data_source(const Config& config);
 
 }  // namespace quorate::host

@@ -35,6 +35,9 @@ struct RestoreEnvironment {
   NewSha256 new_sha256 = nullptr;
   // Called for every few megabytes; may be empty. `total` is an upper bound.
   std::function<void(const char* phase, uint64_t bytes, uint64_t total)> progress;
+  // Not empty: a dry run. A restore or import makes all of its checks, but builds the member in `member` and
+  // `wal` below this empty directory, which the caller removes. The node's directories are only read.
+  std::string dry_run_directory = {};
 };
 
 struct RestoreOptions {
@@ -62,6 +65,11 @@ struct Restored {
 plugin::Status restore(const RestoreEnvironment& environment, const NodeOptions& node,
                        const RestoreOptions& options, Restored* out);
 
+// Whether restore() made the node's data from a file with the same contents, and with the same bump. False if
+// the file cannot be read. Writes nothing.
+bool was_restored_from(const RestoreEnvironment& environment, const NodeOptions& node,
+                       const RestoreOptions& options);
+
 // Whether the data directory holds etcd's data and none of Quorate's.
 bool needs_import(FileSystem& files, const NodeOptions& node);
 
@@ -69,8 +77,13 @@ bool needs_import(FileSystem& files, const NodeOptions& node);
 // (incompatible) where that could lose an acknowledged write. Otherwise as restore().
 plugin::Status import_etcd(const RestoreEnvironment& environment, const NodeOptions& node, Restored* out);
 
-// For a start without restore or import. Fails if a restore into the directory was interrupted, or if etcd
-// has taken writes there since the import.
+// For a start without restore or import. Fails if a restore into the directory was interrupted, if restored
+// files were copied over its data, or if etcd has taken writes there. Writes nothing.
 plugin::Status check_restored_directory(FileSystem& files, const NodeOptions& node);
+
+// For every start, after an import or check_restored_directory(). Keeps etcd's member/snap/db from passing
+// for a current database: renames it if `snapshot restore` wrote it, and otherwise warns. Failures are
+// logged. `log` may be null.
+void mark_stale_files(FileSystem& files, Log* log, const NodeOptions& node);
 
 }  // namespace quorate

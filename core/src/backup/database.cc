@@ -117,8 +117,8 @@ Status Database::open(plugin::Ref<File> file, uint64_t size) {
 // etcd's rule: a database is a whole number of sectors.
 bool Database::has_digest() const { return size_ % 512 == Sha256::kBytes; }
 
-Status Database::check_digest(Sha256& sha256, const Progress& progress) const {
-  const uint64_t end = size_ - Sha256::kBytes;
+Status Database::compute_digest(Sha256& sha256, const Progress& progress, std::string* out) const {
+  const uint64_t end = has_digest() ? size_ - Sha256::kBytes : size_;
   std::string buffer(1u << 20, '\0');
   uint64_t got = 0;
   for (uint64_t offset = 0; offset < end; offset += got) {
@@ -130,8 +130,22 @@ Status Database::check_digest(Sha256& sha256, const Progress& progress) const {
     sha256.add({buffer.data(), got});
     if (progress) progress(offset + got);
   }
-  if (Status s = file_->read_at(end, buffer.data(), Sha256::kBytes, &got); !s.ok()) return s;
-  if (sha256.finish() == std::string_view(buffer.data(), got)) return {};
+  *out = sha256.finish();
+  return {};
+}
+
+Status Database::stored_digest(std::string* out) const {
+  out->resize(Sha256::kBytes);
+  uint64_t got = 0;
+  Status status = file_->read_at(size_ - Sha256::kBytes, out->data(), out->size(), &got);
+  out->resize(got);
+  return status;
+}
+
+Status Database::check_digest(const std::string& computed) const {
+  std::string stored;
+  if (Status s = stored_digest(&stored); !s.ok()) return s;
+  if (stored == computed) return {};
   return {Code::kCorruption, "the snapshot is damaged: its SHA-256 does not match its contents"};
 }
 

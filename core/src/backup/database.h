@@ -25,8 +25,11 @@ class Database {
   uint64_t size() const { return size_; }
   // A snapshot has one, a copy of member/snap/db has not.
   bool has_digest() const;
-  // REQUIRES: has_digest().
-  plugin::Status check_digest(Sha256& sha256, const Progress& progress) const;
+  // Of the file, up to its stored digest if it has one.
+  plugin::Status compute_digest(Sha256& sha256, const Progress& progress, std::string* out) const;
+  // Both REQUIRE: has_digest().
+  plugin::Status stored_digest(std::string* out) const;
+  plugin::Status check_digest(const std::string& computed) const;
 
   plugin::Status status(SnapshotStatus* out) const;
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "server/disk/data_dir.h"
+#include "server/disk/origin.h"
 #include "server/disk/rollback_guard.h"
 #include "server/state/members_record.h"
 #include "snapshot/receiver.h"
@@ -18,15 +19,6 @@ constexpr char kLock[] = "/lock";
 // Names the log's directory if that is elsewhere: what an interrupted attempt left there may be removed.
 constexpr char kOwnLog[] = "/log-directory";
 
-std::string parent_of(const std::string& path) {
-  return path.substr(0, std::max<size_t>(path.rfind('/'), 1));
-}
-
-bool is_directory(FileSystem& files, const std::string& path) {
-  plugin::FileStat stat;
-  return files.stat(path.c_str(), &stat).ok() && stat.is_directory != 0;
-}
-
 std::vector<std::string> paths_in(FileSystem& files, const std::string& directory, Status* status) {
   std::vector<std::string> paths = list_names(files, directory, status);
   for (std::string& path : paths) path.insert(0, directory + "/");
@@ -37,8 +29,7 @@ std::vector<std::string> paths_in(FileSystem& files, const std::string& director
 Status has_data(const std::string& directory) {
   return {Code::kInvalid,
           directory +
-              " already has data; if it was restored before, start without --restore-from, and "
-              "otherwise move it away or use another directory"};
+              " already has data; to keep it, start without --restore-from, and to replace it, move it away"};
 }
 
 // A start that ended before it made a member leaves a lock file and empty directories.
@@ -49,6 +40,20 @@ Status check_unused(FileSystem& files, const std::string& directory) {
     if (used) return has_data(directory);
   }
   return status;
+}
+
+Status check_no_log(FileSystem& files, const std::string& directory) {
+  Status status;
+  for (const std::string& path : paths_in(files, directory, &status)) {
+    if (path.ends_with(".wal")) return has_data(directory);
+  }
+  return status;
+}
+
+// Whether the log in `wal` is that of an interrupted attempt.
+bool owns_log(FileSystem& files, const std::string& staging, const std::string& wal) {
+  std::string own;
+  return !wal.empty() && read_file(files, staging + kOwnLog, 1u << 16, &own).ok() && own == wal;
 }
 
 }  // namespace
@@ -69,9 +74,10 @@ NewMember::NewMember(const RestoreEnvironment& environment, const NodeOptions& n
       node_(node),
       files_(*environment.runtime.files),
       directory_(std::move(directory)),
-      staging_(directory_ + kStagingSuffix),
       wal_(wal == directory_ + "/wal" ? "" : std::move(wal)),
-      engine_(node.engine_name + "-0000000000000001") {}
+      engine_(node.engine_name + "-0000000000000001") {
+  environment.runtime.random->fill(node_id_.data(), node_id_.size());
+}
 
 NewMember::~NewMember() {
   close_store();
@@ -83,6 +89,10 @@ NewMember::~NewMember() {
 
 Status NewMember::begin() {
   if (Status s = check_unused(files_, directory_); !s.ok()) return s;
+  if (!environment_.dry_run_directory.empty()) {
+    if (Status s = divert_to_dry_run(); !s.ok()) return s;
+  }
+  staging_ = directory_ + kStagingSuffix;
   if (Status s = files_.make_dir(staging_.c_str()); !s.ok()) return s;
   Status status = files_.lock((staging_ + kLock).c_str(), lock_.out());
   if (status.code() == Code::kBusy) return {Code::kBusy, "another process is writing " + staging_};
@@ -91,17 +101,24 @@ Status NewMember::begin() {
   if (status.ok()) status = files_.sync_dir(parent_of(staging_).c_str());
   if (!status.ok() || wal_.empty()) return status;
 
-  for (const std::string& path : paths_in(files_, wal_, &status)) {
-    if (path.ends_with(".wal")) return has_data(wal_);
-  }
+  status = check_no_log(files_, wal_);
   made_wal_ = !is_directory(files_, wal_);
   return status.ok() ? write_file(kOwnLog + 1, wal_) : status;
 }
 
+// Makes the remaining checks of the real directories that need no write.
+Status NewMember::divert_to_dry_run() {
+  if (!wal_.empty() && !owns_log(files_, directory_ + kStagingSuffix, wal_)) {
+    if (Status s = check_no_log(files_, wal_); !s.ok()) return s;
+  }
+  directory_ = environment_.dry_run_directory + "/member";
+  wal_ = environment_.dry_run_directory + "/wal";
+  return {};
+}
+
 // The log goes first, while the note that it is ours is still there.
 Status NewMember::clear_staging() {
-  std::string own;
-  if (!wal_.empty() && read_file(files_, staging_ + kOwnLog, 1u << 16, &own).ok() && own == wal_) {
+  if (owns_log(files_, staging_, wal_)) {
     if (Status s = clear_log(); !s.ok()) return s;
   }
   Status status;
@@ -206,8 +223,7 @@ void NewMember::close_store() {
 Status NewMember::commit(const Membership& membership, Restored* out) {
   close_store();
   wal::Metadata metadata{.cluster = ClusterId(membership.cluster_id), .member = MemberId(membership.self)};
-  metadata.node_id.resize(16);
-  environment_.runtime.random->fill(metadata.node_id.data(), metadata.node_id.size());
+  metadata.node_id = node_id_;
   const wal::Base base{recovered_.applied, recovered_.applied_term, encode_members(membership), engine_};
   const wal::Options options{.directory = wal_.empty() ? staging_ + "/wal" : wal_,
                              .segment_bytes = node_.wal_segment_bytes,

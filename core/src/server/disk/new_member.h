@@ -1,7 +1,8 @@
 // Builds a member's directory from an etcd database, for a restore and for an import.
 //
 // Everything is made in "<directory>.tmp", opened as a node would open it, and then renamed. So a crash
-// leaves either a whole member or leftovers, which the next attempt removes.
+// leaves either a whole member or leftovers, which the next attempt removes. A dry run checks the directories
+// in the same way, and then builds the member elsewhere.
 #pragma once
 
 #include <memory>
@@ -34,8 +35,11 @@ class NewMember {
   plugin::Status is_behind(const backup::EtcdLog& log, const backup::StateRecords& records, bool* behind);
   plugin::Status write_file(const std::string& name, std::string_view text);
   plugin::Status commit(const Membership& membership, Restored* out);
+  // Of the log that commit() makes.
+  const std::string& node_id() const { return node_id_; }
 
  private:
+  plugin::Status divert_to_dry_run();
   plugin::Status clear_staging();
   plugin::Status clear_log();
   plugin::Status read_keys(const api::Interval& interval,
@@ -45,7 +49,9 @@ class NewMember {
   const RestoreEnvironment& environment_;
   const NodeOptions& node_;
   FileSystem& files_;
-  const std::string directory_, staging_, wal_, engine_;
+  std::string directory_, staging_, wal_;
+  const std::string engine_;
+  std::string node_id_ = std::string(16, '\0');
   plugin::Ref<File> lock_;  // set: the staging directory is ours
   bool made_wal_ = false;
   std::unique_ptr<mvcc::Store> store_;

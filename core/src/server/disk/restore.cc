@@ -1,12 +1,14 @@
 // What a restore and an import accept, and whose member they make.
 #include <algorithm>
-#include <cstdlib>
+#include <new>
 
 #include "api/ids.h"
 #include "base/crc32c.h"
 #include "quorate/backup.h"
 #include "server/disk/data_dir.h"
 #include "server/disk/new_member.h"
+#include "server/disk/origin.h"
+#include "telemetry/log.h"
 
 namespace quorate {
 namespace {
@@ -14,25 +16,32 @@ namespace {
 using plugin::Code;
 using plugin::Status;
 using server::DataDir;
+using server::etcd_database;
+using server::etcd_log_directory;
+using server::is_directory;
+using server::is_file;
 using server::NewMember;
+using server::parent_of;
 
 // The log position of a restored state, the same on all members. A term above 1 tells a start that the engine
 // must have data. The index lies beyond any founding member's, so one that starts empty gets a snapshot.
 constexpr uint64_t kRestoredIndex = 1000, kRestoredTerm = 2;
 constexpr uint64_t kMaxPosition = uint64_t{1} << 62;
-// In an imported member's directory: etcd's transaction, the last index of its log, and fingerprint().
-constexpr char kImportNote[] = "imported";
 
 Status about(const std::string& what, const Status& status) {
   return status.ok() ? status : Status(status.code(), what + ": " + status.text());
 }
 
-bool exists(FileSystem& files, const std::string& path, bool directory) {
-  plugin::FileStat stat;
-  return files.stat(path.c_str(), &stat).ok() && (stat.is_directory != 0) == directory;
+// A damaged file may claim a record of any size up to its own.
+template <typename Work>
+Status catch_out_of_memory(const Work& work) {
+  try {
+    return work();
+  } catch (const std::bad_alloc&) {
+    return {Code::kNoSpace,
+            "there is not enough memory to read it; if the file is not damaged, raise the memory limit"};
+  }
 }
-
-std::string parent_of(const std::string& path) { return path.substr(0, path.rfind('/')); }
 
 // For the commands in error texts.
 std::string shell_word(const std::string& text) {
@@ -41,29 +50,16 @@ std::string shell_word(const std::string& text) {
   return out + "'";
 }
 
-std::string etcd_database(const NodeOptions& node) { return node.data_directory + "/member/snap/db"; }
-std::string etcd_log_directory(const NodeOptions& node) {
-  return node.wal_directory.empty() ? node.data_directory + "/member/wal" : node.wal_directory;
-}
-
-std::string fingerprint(const backup::Database& database, const backup::StateRecords& records) {
-  uint32_t crc = 0;
-  for (const auto& [name, value] : records)
-    crc = crc32c(value.data(), value.size(), crc32c(name.data(), name.size(), crc));
-  return std::to_string(database.summary().revision) + " " + std::to_string(crc);
-}
-
 // The database in a directory: etcd's own, or the only *.db file.
 Status find_database(FileSystem& files, const std::string& directory, std::string* file) {
   for (const char* place : {"/member/snap/db", "/snap/db", "/db"}) {
     *file = directory + place;
-    if (!exists(files, *file, false)) continue;
-    if (!exists(files, parent_of(parent_of(*file)) + "/" + DataDir::kImported, true)) return {};
-    return {
-        Code::kInvalid,
-        "Quorate has imported this directory, so etcd's database in it is out of date; use `etcdctl snapshot "
-        "save`, or name " +
-            *file + " itself"};
+    if (!is_file(files, *file)) continue;
+    if (!file->ends_with("/snap/db") || !server::has_own_data(files, parent_of(parent_of(*file)))) return {};
+    return {Code::kInvalid,
+            "this directory is Quorate's, so etcd's database in it is out of date; use `etcdctl snapshot "
+            "save`, or name " +
+                *file + " itself"};
   }
   Status status;
   std::vector<std::string> names = server::list_names(files, directory, &status);
@@ -77,15 +73,10 @@ Status find_database(FileSystem& files, const std::string& directory, std::strin
   return {};
 }
 
-Status check_options(const NodeOptions& node, const RestoreOptions& options) {
+Status check_options(const RestoreOptions& options) {
   if (options.mark_compacted != (options.bump_revision != 0)) {
     return {Code::kInvalid, options.mark_compacted ? "--mark-compacted requires --bump-revision"
                                                    : "--bump-revision requires --mark-compacted"};
-  }
-  if (node.join_existing) {
-    return {
-        Code::kInvalid,
-        "a restore makes a new cluster; remove --initial-cluster-state=existing, or join without restoring"};
   }
   return {};
 }
@@ -107,12 +98,21 @@ Status founding_members(const NodeOptions& node, server::Membership* out) {
   return {};
 }
 
-Status check_digest(const RestoreEnvironment& environment, const backup::Database& database,
-                    bool is_live_file) {
-  if (database.has_digest()) {
-    return database.check_digest(*environment.new_sha256(),
-                                 server::progress_of(environment, "checking the SHA-256", database.size()));
-  }
+// The file that options.path stands for.
+Status find_source(FileSystem& files, const RestoreOptions& options, std::string* file) {
+  *file = options.path;
+  return is_directory(files, options.path) ? find_database(files, options.path, file) : Status();
+}
+
+Status compute_digest(const RestoreEnvironment& environment, const backup::Database& database,
+                      std::string* digest) {
+  return database.compute_digest(*environment.new_sha256(),
+                                 server::progress_of(environment, "checking the SHA-256", database.size()),
+                                 digest);
+}
+
+Status check_digest(const backup::Database& database, const std::string& digest, bool is_live_file) {
+  if (database.has_digest()) return database.check_digest(digest);
   if (is_live_file) return {};
   return {Code::kCorruption,
           "the snapshot does not end with a SHA-256; if it is a copy of etcd's member/snap/db, add "
@@ -125,10 +125,9 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
   NewMember member(environment, node, node.data_directory + "/member", node.wal_directory);
   if (Status s = member.begin(); !s.ok()) return s;
 
-  const bool from_directory = exists(files, options.path, true);
-  std::string& file = out->file = options.path;
-  if (Status s = from_directory ? find_database(files, options.path, &file) : Status(); !s.ok()) return s;
-  const bool is_live_file = file.ends_with("/db");
+  if (Status s = find_source(files, options, &out->file); !s.ok()) return s;
+  const std::string& file = out->file;
+  const bool from_directory = file != options.path, is_live_file = file.ends_with("/db");
   const std::string log_directory = parent_of(parent_of(file)) + "/wal";
   plugin::Ref<File> lock;
   if (Status s = is_live_file ? backup::lock_etcd_log(files, log_directory, &lock) : Status(); !s.ok())
@@ -136,8 +135,10 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
 
   backup::Database database;
   backup::StateRecords records;
+  std::string digest;
   Status status = database.open(files, file);
-  if (status.ok() && !options.skip_hash_check) status = check_digest(environment, database, is_live_file);
+  if (status.ok()) status = compute_digest(environment, database, &digest);
+  if (status.ok() && !options.skip_hash_check) status = check_digest(database, digest, is_live_file);
   if (status.ok()) status = backup::read_state_records(database.bolt(), &records);
   if (!status.ok()) return status;
   if (options.bump_revision > static_cast<uint64_t>(mvcc::State::kMaxRevision / 2) ||
@@ -161,15 +162,22 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
                                  "--restore-from " +
                                  shell_word(file)};
     }
+  } else if (is_live_file) {
+    log_warn(environment.runtime.log,
+             "restoring etcd's database without its log; writes that only the log holds are left out",
+             {{"file", file}});
   }
   // A member that started empty, or from another file, has a history of its own with the same terms and
   // indexes. In one cluster, either would replace the other. With different cluster ids they refuse each
   // other.
   if (membership.members().size() > 1) {
-    const std::string origin = fingerprint(database, records) + " " + std::to_string(options.bump_revision);
+    const std::string origin =
+        server::fingerprint(database, records) + " " + std::to_string(options.bump_revision);
     membership.cluster_id ^= uint64_t{crc32c(origin.data(), origin.size())} << 1 | 1;
   }
-  return member.commit(membership, out);
+  status = member.write_file(server::kRestoreNote,
+                             server::restore_note(digest, options.bump_revision, member.node_id()));
+  return status.ok() ? member.commit(membership, out) : status;
 }
 
 Status refuse_import(const NodeOptions& node, const std::string& why) {
@@ -237,97 +245,64 @@ Status import_member(const RestoreEnvironment& environment, const NodeOptions& n
   membership.self = log.self;
   for (const auto& [id, m] : log.members)
     membership.set({.id = id, .name = m.name, .peer_urls = m.peer_urls});
-  status = member.write_file(kImportNote, std::to_string(database.bolt().transaction()) + " " +
-                                              std::to_string(log.last_index) + " " +
-                                              fingerprint(database, records));
+  status = member.write_file(server::kImportNote, server::import_note(database, records, log));
   return status.ok() ? member.commit(membership, out) : status;
-}
-
-// Whether etcd's files hold writes that they did not at the import. Files that cannot be read hold none.
-bool etcd_has_new_writes(FileSystem& files, const NodeOptions& node, const std::string& note) {
-  char* rest = nullptr;
-  const uint64_t transaction = std::strtoull(note.c_str(), &rest, 10);
-  const uint64_t last_index = std::strtoull(rest, &rest, 10);
-  backup::Database database;
-  backup::StateRecords records;
-  if (!database.open(files, etcd_database(node)).ok() ||
-      !backup::read_state_records(database.bolt(), &records).ok())
-    return false;
-  if (rest != " " + fingerprint(database, records)) return true;
-  if (database.bolt().transaction() == transaction) return false;  // every start of etcd commits one
-  backup::EtcdLog log;
-  if (!backup::read_etcd_log(files, etcd_log_directory(node), parent_of(etcd_database(node)), database.bolt(),
-                             std::max(last_index, database.summary().applied), &log)
-           .ok())
-    return false;
-  bool depends_on_keys = false;  // which are not at hand here
-  const bool ahead =
-      backup::is_ahead(log, records, [&](const auto&, const auto&) { depends_on_keys = true; });
-  return ahead || depends_on_keys || log.has_v2_keys;
 }
 
 }  // namespace
 
 Status snapshot_status(FileSystem& files, NewSha256 new_sha256, const std::string& path,
                        SnapshotStatus* out) {
-  backup::Database database;
-  Status status = database.open(files, path);
-  if (status.ok() && database.has_digest()) status = database.check_digest(*new_sha256(), {});
-  return about(path, status.ok() ? database.status(out) : status);
+  const auto read = [&] {
+    backup::Database database;
+    std::string digest;
+    Status status = database.open(files, path);
+    if (status.ok() && database.has_digest()) status = database.compute_digest(*new_sha256(), {}, &digest);
+    if (status.ok() && database.has_digest()) status = database.check_digest(digest);
+    return status.ok() ? database.status(out) : status;
+  };
+  return about(path, catch_out_of_memory(read));
 }
 
 Status restore(const RestoreEnvironment& environment, const NodeOptions& node, const RestoreOptions& options,
                Restored* out) {
   FileSystem& files = *environment.runtime.files;
   server::Membership membership;
-  if (Status s = check_options(node, options); !s.ok()) return s;
+  if (Status s = check_options(options); !s.ok()) return s;
   if (Status s = founding_members(node, &membership); !s.ok()) return s;
   const std::string& data = node.data_directory;
-  const bool is_new = !exists(files, data, true);
-  Status status = files.make_dir(data.c_str());
-  if (status.ok() && is_new)
-    status = files.sync_dir((parent_of(data).empty() ? "/" : parent_of(data)).c_str());
-  if (status.ok()) status = restore_member(environment, node, options, std::move(membership), out);
-  if (!status.ok() && is_new) (void)files.remove(data.c_str());
+  const bool makes_directory = environment.dry_run_directory.empty() && !is_directory(files, data);
+  Status status = makes_directory ? files.make_dir(data.c_str()) : Status();
+  if (status.ok() && makes_directory) status = files.sync_dir(parent_of(data).c_str());
+  if (status.ok())
+    status = catch_out_of_memory([&] { return restore_member(environment, node, options, membership, out); });
+  if (!status.ok() && makes_directory) (void)files.remove(data.c_str());
   return about("cannot restore from " + options.path, status);
 }
 
-bool needs_import(FileSystem& files, const NodeOptions& node) {
-  // etcd, started by mistake on a directory of ours, leaves a database there and exits.
-  Status ignored;
-  const std::vector<std::string> names = server::list_names(files, node.data_directory + "/member", &ignored);
-  return exists(files, etcd_database(node), false) &&
-         std::none_of(names.begin(), names.end(), [](const auto& name) {
-           return name == DataDir::kImported || DataDir::is_engine(name);
-         });
+bool was_restored_from(const RestoreEnvironment& environment, const NodeOptions& node,
+                       const RestoreOptions& options) {
+  FileSystem& files = *environment.runtime.files;
+  if (!check_options(options).ok() ||
+      !is_file(files, node.data_directory + "/member/" + server::kRestoreNote))
+    return false;
+  std::string file, digest;
+  const auto identify = [&] {
+    backup::Database database;
+    Status status = find_source(files, options, &file);
+    if (status.ok()) status = database.open(files, file);
+    if (!status.ok()) return status;
+    // The stored digest spares each restart a pass over the file.
+    return database.has_digest() && !options.skip_hash_check ? database.stored_digest(&digest)
+                                                             : compute_digest(environment, database, &digest);
+  };
+  return catch_out_of_memory(identify).ok() &&
+         server::has_restore_note(files, node, digest, options.bump_revision);
 }
 
 Status import_etcd(const RestoreEnvironment& environment, const NodeOptions& node, Restored* out) {
   return about(node.data_directory + " was written by etcd and cannot be imported",
-               import_member(environment, node, out));
-}
-
-Status check_restored_directory(FileSystem& files, const NodeOptions& node) {
-  const std::string member = node.data_directory + "/member", staging = member + NewMember::kStagingSuffix;
-  if (exists(files, staging, true)) {
-    return {Code::kInvalid, "a restore into " + node.data_directory +
-                                " did not finish; repeat it with --restore-from, or delete " + staging};
-  }
-  const std::string imported = member + "/" + DataDir::kImported;
-  std::string note;
-  if (!server::read_file(files, imported + "/" + kImportNote, 256, &note).ok()) return {};
-  plugin::Ref<File> lock;
-  if (Status s = backup::lock_etcd_log(files, etcd_log_directory(node), &lock); !s.ok())
-    return about(node.data_directory, s);
-  if (!etcd_has_new_writes(files, node, note)) return {};
-  return {Code::kIncompatible,
-          "etcd's data in " + member +
-              " has changed since Quorate imported it: etcd was started again. To keep Quorate's data, "
-              "disable etcd and move " +
-              member + "/snap away. To drop everything that Quorate has written and import again, move " +
-              imported +
-              (node.wal_directory.empty() ? "" : " and " + node.wal_directory + "/" + DataDir::kImported) +
-              " away"};
+               catch_out_of_memory([&] { return import_member(environment, node, out); }));
 }
 
 }  // namespace quorate

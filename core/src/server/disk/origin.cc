@@ -1,0 +1,270 @@
+#include "server/disk/origin.h"
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "base/crc32c.h"
+#include "server/disk/data_dir.h"
+#include "server/disk/log_repair.h"
+#include "server/disk/new_member.h"
+#include "telemetry/log.h"
+
+namespace quorate::server {
+namespace {
+
+using plugin::Code;
+using plugin::Status;
+
+constexpr uint64_t kMaxNoteBytes = 256;
+constexpr uint64_t kMaxFoundingMembers = 1000;
+constexpr char kRetiredSuffix[] = ".imported";
+
+std::string hex(std::string_view bytes) {
+  constexpr char kDigits[] = "0123456789abcdef";
+  std::string out;
+  for (const unsigned char byte : bytes) out.append(1, kDigits[byte >> 4]).append(1, kDigits[byte & 15]);
+  return out;
+}
+
+std::string member_directory(const NodeOptions& node) { return node.data_directory + "/member"; }
+std::string imported_directory(const NodeOptions& node) {
+  return member_directory(node) + "/" + DataDir::kImported;
+}
+
+// Empty: there is none.
+std::string read_origin(FileSystem& files, const std::string& directory, const char* name) {
+  std::string note;
+  return read_file(files, directory + "/" + name, kMaxNoteBytes, &note).ok() ? note : "";
+}
+
+template <typename Predicate>
+bool has_name(FileSystem& files, const std::string& directory, Predicate matches) {
+  Status ignored;
+  const std::vector<std::string> names = list_names(files, directory, &ignored);
+  return std::any_of(names.begin(), names.end(), matches);
+}
+
+// etcd, started by mistake on a directory of ours, makes a database without contents and exits.
+bool holds_nothing(FileSystem& files, const std::string& path) {
+  constexpr uint64_t kHeaderBytes = 2 * backup::BoltWriter::kPageBytes;
+  plugin::FileStat stat;
+  if (files.stat(path.c_str(), &stat).ok() && stat.size < kHeaderBytes) return true;
+  plugin::Ref<File> file;
+  backup::BoltReader bolt;
+  if (!files.open(path.c_str(), plugin::kOpenRead, file.out()).ok() || !bolt.open(file.get(), stat.size).ok())
+    return false;
+  if (!bolt.has(backup::kKeyBucket)) return true;
+  backup::Summary summary;
+  backup::StateRecords records;
+  return backup::read_summary(bolt, &summary).ok() && backup::read_state_records(bolt, &records).ok() &&
+         summary.applied == 0 && summary.revision == 1 && records.empty();
+}
+
+enum class EtcdFiles {
+  kChanged,   // since the import: etcd took writes, or other files were put there
+  kInPlace,   // as imported; etcd has run on them, so they are the way back
+  kRestored,  // as imported, and as `snapshot restore` wrote them
+};
+
+EtcdFiles compare_with_import(FileSystem& files, const NodeOptions& node, const std::string& note) {
+  char* rest = nullptr;
+  const uint64_t transaction = std::strtoull(note.c_str(), &rest, 10);
+  const uint64_t last_index = std::strtoull(rest, &rest, 10);
+  backup::Database database;
+  backup::StateRecords records;
+  if (!database.open(files, etcd_database(node)).ok() ||
+      !backup::read_state_records(database.bolt(), &records).ok() ||
+      rest != " " + fingerprint(database, records))
+    return EtcdFiles::kChanged;
+  // Every start of etcd commits a transaction. A snapshot that was put in place has an older one.
+  const bool untouched = database.bolt().transaction() == transaction;
+  if (database.bolt().transaction() < transaction) return EtcdFiles::kChanged;
+  // A restored database is at the index of its last founding member. This spares most starts a long log.
+  if (untouched && database.summary().applied > kMaxFoundingMembers) return EtcdFiles::kInPlace;
+  backup::EtcdLog log;
+  const Status status =
+      backup::read_etcd_log(files, etcd_log_directory(node), parent_of(etcd_database(node)), database.bolt(),
+                            std::max(last_index, database.summary().applied), &log);
+  if (!status.ok())
+    return untouched && status.code() == Code::kNotFound ? EtcdFiles::kInPlace : EtcdFiles::kChanged;
+  if (log.freshly_restored)
+    return untouched && log.last_index == last_index ? EtcdFiles::kRestored : EtcdFiles::kChanged;
+  bool depends_on_keys = false;  // which are not at hand here
+  const bool ahead =
+      backup::is_ahead(log, records, [&](const auto&, const auto&) { depends_on_keys = true; });
+  return ahead || depends_on_keys || log.has_v2_keys ? EtcdFiles::kChanged : EtcdFiles::kInPlace;
+}
+
+// Two members' files in one directory, as `cp -a restored/member data/` leaves them.
+Status check_single_member(FileSystem& files, const NodeOptions& node) {
+  const std::string member = member_directory(node), note = read_origin(files, member, kRestoreNote);
+  LogNote identity;
+  const bool mixed = is_directory(files, imported_directory(node))
+                         ? has_name(files, member, DataDir::is_engine)
+                         : !note.empty() &&
+                               read_note(files, member + "/" + std::string(kIdentity), &identity).ok() &&
+                               !note.ends_with(" " + hex(identity.metadata.node_id));
+  if (mixed) {
+    return {Code::kIncompatible, member +
+                                     " holds the files of two members: a restored directory was copied over "
+                                     "an older one. Move it and any --wal-dir away, and restore again"};
+  }
+  if (note.empty() || has_own_data(files, member) || is_file(files, member + "/" + std::string(kIdentity)) ||
+      is_file(files, member + "/" + std::string(kNewLog)))
+    return {};
+  return {Code::kCorruption,
+          "the restored data in " + member +
+              " is missing. Move that directory and any --wal-dir away, and restore again"};
+}
+
+Status refuse_etcd_files(const NodeOptions& node, bool imported) {
+  const std::string member = member_directory(node);
+  const std::string keep = "To keep Quorate's data, disable etcd and move " + member + "/snap away. ";
+  if (!imported) {
+    return {Code::kIncompatible, etcd_database(node) + " is a database of etcd's beside Quorate's data: a " +
+                                     "restore was copied over it, or etcd was started here. " + keep +
+                                     "To serve the backup, move " + member +
+                                     " and any --wal-dir away, and restore again"};
+  }
+  return {Code::kIncompatible,
+          "etcd's data in " + member +
+              " has changed since Quorate imported it: it was restored again, or etcd was started. " + keep +
+              "To drop everything that Quorate has written and import again, move " +
+              imported_directory(node) +
+              (node.wal_directory.empty() ? "" : " and " + node.wal_directory + "/" + DataDir::kImported) +
+              " away"};
+}
+
+// Release 0.1.0 does not look into member/quorate. Without etcd's database it would found an empty cluster
+// here, but it refuses a directory that has an identity file and no log.
+Status write_placeholder(FileSystem& files, const NodeOptions& node) {
+  const std::string path = member_directory(node) + "/" + std::string(kIdentity);
+  if (is_file(files, path)) return {};
+  return replace_file(files, path, [](const std::string&, File& file) {
+    return file.append(mvcc::bytes_of("This member's data is in the directory 'quorate'.\n"));
+  });
+}
+
+Status retire_database(FileSystem& files, Log* log, const NodeOptions& node) {
+  const std::string database = etcd_database(node), retired = database + kRetiredSuffix;
+  if (Status s = files.rename(database.c_str(), retired.c_str()); !s.ok()) return s;
+  log_warn(log,
+           "renamed the restored database, which gets no writes after its import; it can be deleted. Back up "
+           "with `etcdctl snapshot save`",
+           {{"file", retired}, {"quorate-data", imported_directory(node)}});
+  return files.sync_dir(parent_of(database).c_str());
+}
+
+Status mark_imported(FileSystem& files, Log* log, const NodeOptions& node) {
+  if (Status s = write_placeholder(files, node); !s.ok()) return s;
+  const std::string imported = imported_directory(node), note = read_origin(files, imported, kImportNote);
+  if (note.empty()) return {};
+  if (is_file(files, etcd_database(node))) {
+    if (compare_with_import(files, node, note) != EtcdFiles::kRestored) return {};
+    if (Status s = retire_database(files, log, node); !s.ok()) return s;
+  }
+  // Without the note, any database that appears there is a new one, even with the same contents.
+  if (Status s = files.remove((imported + "/" + kImportNote).c_str()); !s.ok()) return s;
+  return files.sync_dir(imported.c_str());
+}
+
+}  // namespace
+
+bool is_file(FileSystem& files, const std::string& path) {
+  plugin::FileStat stat;
+  return files.stat(path.c_str(), &stat).ok() && stat.is_directory == 0;
+}
+
+bool is_directory(FileSystem& files, const std::string& path) {
+  plugin::FileStat stat;
+  return files.stat(path.c_str(), &stat).ok() && stat.is_directory != 0;
+}
+
+std::string parent_of(const std::string& path) {
+  return path.substr(0, std::max<size_t>(path.rfind('/'), 1));
+}
+
+std::string etcd_database(const NodeOptions& node) { return member_directory(node) + "/snap/db"; }
+
+std::string etcd_log_directory(const NodeOptions& node) {
+  return node.wal_directory.empty() ? member_directory(node) + "/wal" : node.wal_directory;
+}
+
+bool has_own_data(FileSystem& files, const std::string& member) {
+  return has_name(files, member,
+                  [](const auto& name) { return name == DataDir::kImported || DataDir::is_engine(name); });
+}
+
+std::string fingerprint(const backup::Database& database, const backup::StateRecords& records) {
+  uint32_t crc = 0;
+  for (const auto& [name, value] : records)
+    crc = crc32c(value.data(), value.size(), crc32c(name.data(), name.size(), crc));
+  return std::to_string(database.summary().revision) + " " + std::to_string(crc);
+}
+
+std::string import_note(const backup::Database& database, const backup::StateRecords& records,
+                        const backup::EtcdLog& log) {
+  return std::to_string(database.bolt().transaction()) + " " + std::to_string(log.last_index) + " " +
+         fingerprint(database, records);
+}
+
+std::string restore_note(std::string_view digest, uint64_t bump_revision, std::string_view node_id) {
+  return hex(digest) + " " + std::to_string(bump_revision) + " " + hex(node_id);
+}
+
+bool has_restore_note(FileSystem& files, const NodeOptions& node, std::string_view digest,
+                      uint64_t bump_revision) {
+  const std::string member = member_directory(node);
+  // A member whose log was deleted is about to be restored again, not restarted.
+  return read_origin(files, member, kRestoreNote).starts_with(restore_note(digest, bump_revision, "")) &&
+         has_own_data(files, member) &&
+         has_name(files, DataDir::wal_of(files, node.data_directory, node.wal_directory),
+                  [](const auto& name) { return name.ends_with(".wal"); });
+}
+
+}  // namespace quorate::server
+
+namespace quorate {
+
+using plugin::Code;
+using plugin::Status;
+
+bool needs_import(FileSystem& files, const NodeOptions& node) {
+  return server::is_file(files, server::etcd_database(node)) &&
+         !server::has_own_data(files, server::member_directory(node));
+}
+
+Status check_restored_directory(FileSystem& files, const NodeOptions& node) {
+  using namespace server;
+  const std::string staging = member_directory(node) + NewMember::kStagingSuffix;
+  if (is_directory(files, staging)) {
+    return {Code::kInvalid, "a restore into " + node.data_directory +
+                                " did not finish; repeat it with --restore-from, or delete " + staging};
+  }
+  if (Status s = check_single_member(files, node); !s.ok()) return s;
+  if (!is_file(files, etcd_database(node))) return {};
+  plugin::Ref<File> lock;
+  if (Status s = backup::lock_etcd_log(files, etcd_log_directory(node), &lock); !s.ok())
+    return {s.code(), node.data_directory + ": " + s.text()};
+  const std::string note = read_origin(files, imported_directory(node), kImportNote);
+  const bool is_known = note.empty() ? holds_nothing(files, etcd_database(node))
+                                     : compare_with_import(files, node, note) != EtcdFiles::kChanged;
+  return is_known ? Status() : refuse_etcd_files(node, is_directory(files, imported_directory(node)));
+}
+
+void mark_stale_files(FileSystem& files, Log* log, const NodeOptions& node) {
+  using namespace server;
+  const Status status =
+      is_directory(files, imported_directory(node)) ? mark_imported(files, log, node) : Status();
+  if (!status.ok())
+    log_warn(log, "cannot mark etcd's files as imported; the next start tries again",
+             {{"error", status.text()}});
+  if (!is_file(files, etcd_database(node))) return;
+  log_warn(
+      log,
+      "etcd's database in the data directory gets no writes, so a copy of it is not a backup. Back up with "
+      "`etcdctl snapshot save`, and delete member/snap unless etcd is to start on it again",
+      {{"file", etcd_database(node)}});
+}
+
+}  // namespace quorate

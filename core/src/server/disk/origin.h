@@ -1,0 +1,41 @@
+// What a restore or an import records about its source, and where etcd's files are. A start compares the
+// directory with these notes (check_restored_directory() in quorate/backup.h). docs/formats.md has their
+// form.
+//
+// Blocking; before the loop runs.
+#pragma once
+
+#include <string>
+
+#include "backup/database.h"
+#include "backup/etcd_log.h"
+
+namespace quorate::server {
+
+// Files in the member's directory. The first exists for as long as etcd's files are kept beside it.
+inline constexpr char kImportNote[] = "imported";
+inline constexpr char kRestoreNote[] = "restored";
+
+std::string import_note(const backup::Database& database, const backup::StateRecords& records,
+                        const backup::EtcdLog& log);
+
+// `digest`: the SHA-256 of the database. `node_id`: of the log that the restore makes.
+std::string restore_note(std::string_view digest, uint64_t bump_revision, std::string_view node_id);
+// Whether the directory has a member that was restored with this digest and bump.
+bool has_restore_note(FileSystem& files, const NodeOptions& node, std::string_view digest,
+                      uint64_t bump_revision);
+
+// The revision, and a checksum of the state records.
+std::string fingerprint(const backup::Database& database, const backup::StateRecords& records);
+
+// Whether <data>/member holds a member of ours, imported or not.
+bool has_own_data(FileSystem& files, const std::string& member);
+
+std::string etcd_database(const NodeOptions& node);
+std::string etcd_log_directory(const NodeOptions& node);
+
+bool is_file(FileSystem& files, const std::string& path);
+bool is_directory(FileSystem& files, const std::string& path);
+std::string parent_of(const std::string& path);
+
+}  // namespace quorate::server
