@@ -126,6 +126,54 @@ TEST(Wal, OnlyABatchAbove32MiBNeedsVersionTwo) {
   }
 }
 
+TEST(Wal, ARequiredVersionTwoPrecedesTheNextEntryAndSurvivesRecycling) {
+  for (uint64_t nth = 1;; ++nth) {
+    Machine m;
+    ASSERT_TRUE(m.create().ok());
+    m.files->fail_power_at(nth);
+    m.wal->require_version_2();
+    const bool appended = m.append({entry(1, 1, "user")}).ok();
+    m.kill();
+    m.files->power_cut(PowerCut::random(nth));
+    m.files->fail_power_at(0);
+    ASSERT_TRUE(m.recover().ok());
+    if (m.recovered.entries.empty()) {
+      ASSERT_FALSE(appended);
+      continue;
+    }
+    ASSERT_EQ(version_of_newest_segment(m), kLargeBatchVersion) << nth;
+    if (!appended) continue;
+    m.wal->require_version_2();
+    for (uint64_t index = 2; index < 12; ++index) {
+      ASSERT_TRUE(m.append({entry(1, index, std::string(30'000, 'x'))}).ok());
+      m.wal->release(Index(index));
+      ASSERT_EQ(version_of_newest_segment(m), kLargeBatchVersion) << index;
+    }
+    EXPECT_GT(m.wal->start().index, Index(2));
+    return;
+  }
+}
+
+TEST(Wal, OnAFullDiskARequiredVersionTwoStopsEntriesAndBasesButNoVote) {
+  Machine m;
+  ASSERT_TRUE(m.create().ok());
+  m.kill();
+  ASSERT_TRUE(m.files->remove(("/data/wal/" + spare_name(2)).c_str()).ok());
+  ASSERT_TRUE(m.recover().ok());
+  m.files->set_quota(m.files->used());
+  m.wal->require_version_2();
+  m.executor.run_until_idle();
+  Batch vote, base;
+  vote.hard_state = raft::HardState{Term(1), MemberId(1)};
+  base.base = Base{Index(9), Term(1), "m", "db-2"};
+  EXPECT_TRUE(m.append(vote).ok());
+  EXPECT_EQ(m.append(base).code(), Code::kNoSpace);
+  EXPECT_EQ(m.append({entry(1, 1, "user")}).code(), Code::kNoSpace);
+  m.files->set_quota(1u << 20);
+  ASSERT_TRUE(m.append(base).ok());
+  EXPECT_EQ(version_of_newest_segment(m), kLargeBatchVersion);
+}
+
 TEST(Wal, ABaseThatFitsKeepsTheEntriesBehindIt) {
   Machine m;
   ASSERT_TRUE(m.create().ok());
