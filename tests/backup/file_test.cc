@@ -10,7 +10,7 @@
 #include "snapshot/receiver.h"
 #include "snapshot/rig.h"
 #include "support/process.h"
-#include "wal/wal.h"
+#include "wal/format.h"
 
 namespace quorate::test {
 namespace {
@@ -120,6 +120,13 @@ TEST(Bolt, DamageIsNamed) {
   EXPECT_TRUE(is_ok(read_bucket(patched(good, 40, 'x'), "b", &read))) << "one valid header is enough";
 }
 
+TEST(Bolt, LargeNodesAreReadRecordByRecord) {
+  const Entries entries = {{"a", std::string(5u << 20, 'v')}, {"b", "small"}};
+  Entries read;
+  ASSERT_TRUE(is_ok(read_bucket(bolt_file({{"b", entries}}), "b", &read)));
+  EXPECT_TRUE(read == entries);
+}
+
 // What etcd 3.7.1 wrote (see make-data), unpacked once.
 const TempDir& recorded() {
   static const TempDir folder;
@@ -192,6 +199,18 @@ struct Machine {
     if (rig.is_volatile) rig.options.load = snapshot::load_kept(&files, path, true);
     return mvcc::Store::open(rig.runtime, rig.engine.get(), path, {}, rig.options, {}, &rig.store,
                              &recovered);
+  }
+  // What the host does before it opens the directory.
+  Status prepare() {
+    Status status = needs_import(files, node) ? import() : check_restored_directory(files, node);
+    if (status.ok()) mark_stale_files(files, nullptr, node);
+    return status;
+  }
+  uint32_t log_version(const std::string& directory) {
+    const std::string bytes = files.get(directory + "/" + wal::segment_name(1));
+    wal::SegmentHeader header;
+    EXPECT_EQ(wal::decode_segment_header(mvcc::bytes_of(bytes), 0, &header), wal::HeaderCheck::kGood);
+    return header.version;
   }
   std::string hash() { return std::to_string(rig.hash_kv(*rig.store).hash) + "\n"; }
 
@@ -350,6 +369,9 @@ TEST(Restore, RefusesBadInputAndLeavesNothing) {
       {bare, {}, "does not end with a SHA-256"},
       {flipped, {}, "SHA-256 does not match"},
       {with_keys({}, {{"r", "\x0a\x01r\x12\x01\xff"}}), {}, "'authRoles' has a malformed entry"},
+      {bolt_file({{"authUsers", {{"u", "\x0a\x01u\x1a\x01\xff"}}}, {"key", {}}, {"meta", {}}}),
+       {.skip_hash_check = true},
+       "user 'u' has a role whose name is not UTF-8"},
       {gap, {}, "revision 3 is missing"},
       {with_keys({{record(2, false).first, "\xff"}}), {}, "is malformed"},
       {with_keys({record(2, false), record(3, true), record(4, true)}), {}, "revision 4/0 deletes a key"},
@@ -395,6 +417,97 @@ TEST(Restore, FindsTheDatabaseInADirectory) {
     machine.put("/backups/monday.db", read_text(recorded() / "snapshot.db"));
     ASSERT_TRUE(is_ok(restore(machine.environment, machine.node, {path}, &machine.restored))) << path;
     EXPECT_EQ(machine.restored.revision, 44) << path;
+  }
+}
+
+TEST(Restore, RefusesADirectoryOfQuoratesWithADatabaseThatEtcdLeft) {
+  Machine machine;
+  ASSERT_TRUE(is_ok(machine.restore(read_text(recorded() / "snapshot.db"))));
+  machine.put("/new/member/snap/db", bolt_file({{"key", {}}, {"meta", {}}}));
+  EXPECT_TRUE(is_ok(machine.prepare()));
+  machine.node.data_directory = "/other";
+  EXPECT_TRUE(fails(restore(machine.environment, machine.node, {"/new"}, &machine.restored), "is Quorate's"));
+}
+
+TEST(Restore, RecognizesItsSourceByContents) {
+  const std::string good = read_text(recorded() / "snapshot.db");
+  Machine machine;
+  const auto is_source = [&](const std::string& bytes, RestoreOptions options = {}) {
+    machine.put(options.path = "/elsewhere/same.db", bytes);
+    return was_restored_from(machine.environment, machine.node, options);
+  };
+  EXPECT_FALSE(is_source(good));
+  ASSERT_TRUE(is_ok(machine.restore(good)));
+  EXPECT_TRUE(is_source(good));
+  EXPECT_TRUE(is_source(good.substr(0, good.size() - Sha256::kBytes), {.skip_hash_check = true}));
+  EXPECT_FALSE(is_source(good, {"", 5, true}));
+  EXPECT_FALSE(is_source(recorded_files("bumped").at("member/snap/db")));
+  EXPECT_FALSE(is_source(patched(good, 3000, 'x'), {.skip_hash_check = true}));
+  EXPECT_FALSE(is_source(""));
+  ASSERT_TRUE(is_ok(server::remove_tree(machine.files, "/new/member/wal")));
+  EXPECT_FALSE(is_source(good));
+  ASSERT_TRUE(is_ok(server::remove_tree(machine.files, "/new/member/memory-0000000000000001")));
+  EXPECT_TRUE(fails(machine.prepare(), "the restored data in /new/member is missing"));
+}
+
+TEST(Restore, KeepsTheFirstReleaseOutOnlyIfThereAreUsersOrV2Keys) {
+  const Entries v2_key = {{"1",
+                           "\x0a\x08v2/index\x12\x03"
+                           "4 1"}};
+  for (const Entries& own : {Entries(), v2_key}) {
+    Machine machine;
+    ASSERT_TRUE(is_ok(machine.restore(bolt_file({{"key", {}}, {"meta", {}}, {"quorate", own}}),
+                                      {.skip_hash_check = true})));
+    EXPECT_EQ(machine.log_version("/new/member/wal"), own.empty() ? 1u : 2u);
+  }
+  Machine restored, imported;
+  ASSERT_TRUE(is_ok(restored.restore(read_text(recorded() / "snapshot.db"))));
+  EXPECT_EQ(restored.log_version("/new/member/wal"), 2u);
+  imported.put_all("/new", recorded_files("stopped"));
+  ASSERT_TRUE(is_ok(imported.prepare()));
+  EXPECT_EQ(imported.log_version("/new/member/quorate/wal"), 2u);
+  EXPECT_TRUE(imported.files.exists("/new/member/identity")) << "that release looks only into member/";
+}
+
+TEST(Start, RefusesEtcdsFilesThatWereCopiedOverAnyKindOfDirectory) {
+  const std::string snapshot = read_text(recorded() / "snapshot.db");
+  const Entries copies[] = {recorded_files("bumped"),
+                            {{"member/snap/db", snapshot}},
+                            {{"member/snap/db", snapshot.substr(0, 5 * kPage)}},
+                            {{"member/memory-0000000000000001/snapshot", ""}, {"member/snap/db", snapshot}}};
+  for (const std::string origin : {"restored", "bumped", "stopped"}) {
+    for (const Entries& copy : copies) {
+      SCOPED_TRACE(origin + " " + std::to_string(&copy - copies));
+      Machine machine;
+      if (origin == "restored") {
+        ASSERT_TRUE(is_ok(machine.restore(snapshot)));
+      } else {
+        machine.put_all("/new", recorded_files(origin));
+      }
+      ASSERT_TRUE(is_ok(machine.prepare()));
+      ASSERT_TRUE(is_ok(machine.prepare()));
+      machine.put_all("/new", copy);
+      EXPECT_TRUE(fails(machine.prepare(), " away"));
+    }
+  }
+}
+
+TEST(Import, LeavesNoStaleDatabaseOfEtcdutlsAfterACrashAtAnyPoint) {
+  for (uint64_t nth = 1;; ++nth) {
+    SCOPED_TRACE("operation " + std::to_string(nth));
+    Machine machine;
+    machine.put_all("/new", recorded_files("bumped"));
+    ASSERT_TRUE(is_ok(machine.import()));
+    machine.files.fail_power_at(nth);
+    mark_stale_files(machine.files, nullptr, machine.node);
+    const bool crashed = machine.files.power_failed();
+    machine.files.power_cut(PowerCut::random(nth));
+    machine.files.fail_power_at(0);
+    ASSERT_TRUE(is_ok(machine.prepare()));
+    ASSERT_FALSE(machine.files.exists("/new/member/snap/db"));
+    ASSERT_TRUE(machine.files.exists("/new/member/snap/db.imported"));
+    ASSERT_TRUE(is_ok(machine.open()));
+    if (!crashed) return;
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
@@ -12,6 +13,7 @@
 #include <set>
 #include <sstream>
 
+#include "backup/bolt.h"
 #include "cluster_e2e/cluster.h"
 #include "support/process_server/api_client.h"
 #include "support/process_server/etcdctl.h"
@@ -155,8 +157,10 @@ void restore_with_etcd(const std::string& file, const Server& server) {
 
 // Every file below a directory but Quorate's, with a hash of its contents.
 std::string etcd_files(const std::string& directory) {
-  return output_of({find_program("sh"), "-c",
-                    R"(find "$0" -type f ! -path '*/member/quorate/*' -exec cksum {} + | sort)", directory});
+  return output_of(
+      {find_program("sh"), "-c",
+       R"(find "$0" -type f ! -path '*/member/quorate/*' ! -name identity -exec cksum {} + | sort)",
+       directory});
 }
 
 class Backup : public testing::Test {
@@ -172,12 +176,30 @@ class Backup : public testing::Test {
     return std::atoll(status.c_str() + status.find(',') + 1);
   }
 
-  // Starts it and expects a refusal.
+  // Starts it and expects a refusal, which a dry run has foretold.
   static void expect_refusal(Server& server, const Words& texts) {
+    const Ended foretold = dry_run(server);
+    EXPECT_EQ(foretold.code, 1);
+    EXPECT_TRUE(contains(foretold.err, texts[0])) << texts[0] << "\n" << foretold.err;
     ASSERT_FALSE(server.start()) << server.log();
     EXPECT_EQ(server.process().wait(Millis(30000)), 1);
     for (const std::string& text : texts)
       EXPECT_TRUE(contains(server.log(), text)) << text << "\n" << server.log();
+  }
+
+  // --check-config with the server's flags, which must leave its files and the temporary directory as they
+  // are.
+  static Ended dry_run(const Server& server) {
+    const TempDir temporary;
+    const Words list = {find_program("sh"), "-c", R"(find "$0" -printf '%p %s %T@\n' 2>&1 | sort)",
+                        server.data_dir()};
+    const std::string before = output_of(list);
+    Words command = server.command_line();
+    command.push_back("--check-config");
+    Ended ended = run({command, {"TMPDIR=" + temporary.path()}, {}}, Millis(120'000));
+    EXPECT_EQ(output_of(list), before);
+    EXPECT_TRUE(fs::is_empty(temporary.path()));
+    return ended;
   }
 
   const TempDir folder_;
@@ -210,12 +232,15 @@ TEST_P(BackupOfEngine, MovesFromEtcdAndBackUnderLoad) {
   EXPECT_EQ(users_of(ours), users_of(first));
   ctl(ours, {"user", "add", "bob:other"});
   EXPECT_EQ(ours.stop(), 0);
-  expect_refusal(ours, {"already has data", "start without --restore-from"});
-  ours.setup().flags.clear();
   ASSERT_TRUE(ours.start()) << ours.log();
+  EXPECT_TRUE(contains(ours.log(), "not restoring: the data came from this file")) << ours.log();
   writer.emplace(ours);
   revision = save(ours);
   writer.reset();
+  EXPECT_EQ(ours.stop(), 0);
+  expect_refusal(ours, {"already has data", "start without --restore-from"});  // another file by now
+  ours.setup().flags.clear();
+  ASSERT_TRUE(ours.start()) << ours.log();
 
   Server last(etcd());
   restore_with_etcd(file_, last);
@@ -330,6 +355,7 @@ TEST_F(Backup, AStoppedEtcdIsServedInPlaceAndStartsAgain) {
   server.stop();
   const std::string files = etcd_files(server.data_dir());
   program_ = quorate();
+  EXPECT_TRUE(contains(dry_run(server).err, "the dry run succeeded"));
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_TRUE(contains(server.log(), "To go back")) << server.log();
   EXPECT_EQ(state_of(server), state);
@@ -349,6 +375,7 @@ TEST_F(Backup, AStoppedEtcdIsServedInPlaceAndStartsAgain) {
   program_ = quorate();
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(ctl(server, {"get", "ours"}), "ours\n1\n");
+  EXPECT_TRUE(contains(server.log(), "a copy of it is not a backup")) << server.log();
   EXPECT_EQ(server.stop(), 0);
 
   // One that takes a write does: neither side's data may be dropped in silence.
@@ -361,6 +388,94 @@ TEST_F(Backup, AStoppedEtcdIsServedInPlaceAndStartsAgain) {
   fs::remove_all(server.data_dir() + "/member/snap");
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(ctl(server, {"get", "ours"}), "ours\n1\n");
+}
+
+TEST_F(Backup, ARestoreThatIsCopiedOverTheDataIsRefused) {
+  program_ = quorate();
+  Server server(program_);
+  const auto copy_from = [&](const std::string& directory) {
+    output_of({find_program("cp"), "-a", "--sparse=always", directory + "/member", server.data_dir()});
+  };
+  const auto expect_backup_then_write = [&] {
+    ASSERT_TRUE(server.start()) << server.log();
+    EXPECT_EQ(ctl(server, {"get", "", "--prefix"}), "good\n1\n");
+    EXPECT_FALSE(fs::exists(server.data_dir() + "/member/snap/db"));
+    ctl(server, {"put", "mistake", "1"});
+    EXPECT_EQ(server.stop(), 0);
+  };
+  ASSERT_TRUE(server.start()) << server.log();
+  ctl(server, {"put", "good", "1"});
+  save(server);
+  ctl(server, {"put", "mistake", "1"});
+  EXPECT_EQ(server.stop(), 0);
+  output_of({etcdutl(), "snapshot", "restore", file_, "--data-dir", folder_ / "theirs"});
+  output_of(
+      {QUORATE_BINARY_DIR "/bin/quoratectl", "snapshot", "restore", file_, "--data-dir", folder_ / "ours"});
+  copy_from(folder_ / "theirs");
+  expect_refusal(server, {"a restore was copied over it"});
+  copy_from(folder_ / "ours");
+  expect_refusal(server, {"the files of two members"});
+
+  fs::remove_all(server.data_dir() + "/member");
+  copy_from(folder_ / "theirs");
+  expect_backup_then_write();
+  copy_from(folder_ / "theirs");
+  expect_refusal(server, {"it was restored again"});
+  fs::remove_all(server.data_dir() + "/member/quorate");
+  expect_backup_then_write();
+
+  // An etcd that is started by mistake serves nothing stale, and does not keep Quorate from starting.
+  program_ = etcd();
+  EXPECT_FALSE(server.start()) << server.log();
+  program_ = quorate();
+  ASSERT_TRUE(server.start()) << server.log();
+  EXPECT_EQ(server.stop(), 0);
+  copy_from(folder_ / "ours");
+  expect_refusal(server, {"the files of two members"});
+}
+
+TEST_F(Backup, AMemberThatOnceJoinedRestoresWithItsUsualFlags) {
+  Server first(quorate()),
+      server(quorate(), {.flags = {"--initial-cluster-state=existing", "--restore-from", file_}});
+  ASSERT_TRUE(first.start()) << first.log();
+  ctl(first, {"put", "k", "v"});
+  save(first);
+  const Ended checked = dry_run(server);
+  EXPECT_EQ(checked.code, 0);
+  EXPECT_TRUE(contains(checked.err, R"("revision":"2","keys":"1")")) << checked.err;
+  ASSERT_TRUE(server.start()) << server.log();
+  EXPECT_EQ(ctl(server, {"get", "k"}), "k\nv\n");
+  EXPECT_EQ(dry_run(server).code, 0);
+}
+
+// The files are sparse. In each, the first leaf claims the rest of 800 MB.
+TEST_F(Backup, AFileThatClaimsMoreThanTheMemoryLimitIsRefusedInWords) {
+  constexpr uint32_t kPages = 200'000;
+  const std::pair<uint32_t, const char*> cases[] = {{1, "claims far more pages than its records fill"},
+                                                    {799'000'000, "claims a record of over 256 MiB"},
+                                                    {250'000'000, "there is not enough memory to read it"}};
+  for (const auto& [value_bytes, text] : cases) {
+    Server server(quorate(),
+                  {.flags = {"--restore-from", file_, "--skip-hash-check"}, .engine = "storage-memory"});
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+    if (value_bytes == 250'000'000) continue;  // a sanitizer cannot run under such a limit
+#else
+    server.setup().launcher = {find_program("prlimit"), "--data=200000000"};
+#endif
+    std::string body;
+    backup::BoltWriter writer(&body);
+    writer.put("k", "v");
+    writer.end_bucket("meta");
+    writer.end_bucket("key");
+    const uint64_t root = writer.finish().root;
+    const uint32_t overflow = kPages - 4;
+    std::memcpy(body.data() + 12, &overflow, sizeof overflow);
+    std::memcpy(body.data() + 28, &value_bytes, sizeof value_bytes);
+    write_text(file_, backup::BoltWriter::header({root, kPages}) + body);
+    fs::resize_file(file_, kPages * backup::BoltWriter::kPageBytes);
+    expect_refusal(server, {text});
+    EXPECT_FALSE(fs::exists(server.data_dir()));
+  }
 }
 
 TEST_F(Backup, ARestoreThatWasAskedForWronglyServesNoEmptyStore) {
