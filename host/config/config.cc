@@ -183,6 +183,10 @@ Status read_cluster(Config* config) {
   node.join_existing = values.text("initial-cluster-state") == "existing";
   node.force_new_cluster = values.boolean("force-new-cluster");
   node.strict_reconfig = values.boolean("strict-reconfig-check");
+  node.snapshot_bytes_per_second = values.number("snapshot-bytes-per-second");
+  // At a lower rate the pauses between chunks would look like a member that has stopped.
+  if (node.snapshot_bytes_per_second != 0 && node.snapshot_bytes_per_second < 65536)
+    return wrong(values, "snapshot-bytes-per-second", "is too low; use at least 65536, or 0 for no limit");
   const int64_t learners = values.signed_number("max-learners");
   if (learners < 0) return wrong(values, "max-learners", "is negative; use 0 to allow no learners");
   node.max_learners =

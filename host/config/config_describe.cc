@@ -67,6 +67,8 @@ constexpr Effect kEffects[] = {
     {"snapshot-count", [](const Config& c) { return std::to_string(c.node.snapshot_entries); }},
     {"compaction-batch-limit", [](const Config& c) { return std::to_string(c.node.compaction_batch_limit); }},
     {"cache-bytes", [](const Config& c) { return std::to_string(c.node.cache_bytes); }},
+    {"snapshot-bytes-per-second",
+     [](const Config& c) { return std::to_string(c.node.snapshot_bytes_per_second); }},
     {"max-request-bytes", [](const Config& c) { return std::to_string(c.node.max_request_bytes); }},
     {"max-txn-ops", [](const Config& c) { return std::to_string(c.node.max_txn_ops); }},
     {"max-learners", [](const Config& c) { return std::to_string(c.node.max_learners); }},

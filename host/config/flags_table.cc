@@ -294,6 +294,8 @@ const std::vector<FlagRow> kFlags = {
     {kQuorate, "cache-bytes", kUnsigned, "234881024", kHonoured,
      "Size of the record cache in bytes. The default is at most a quarter of the memory, or of the cgroup's "
      "memory limit."},
+    {kQuorate, "snapshot-bytes-per-second", kUnsigned, "134217728", kHonoured,
+     "The rate at which this member fetches a snapshot from the leader; at least 65536. 0: no limit."},
     {kQuorate, "storage-call-timeout", kDuration, "2m0s", kHonoured,
      "Exit if a call to the storage plugin takes longer. Opening, closing and defragmenting may take 60 "
      "times "

@@ -76,6 +76,7 @@ TEST(Flags, ReachTheNode) {
                           "--force-new-cluster",
                           "--strict-reconfig-check=false",
                           "--max-learners=3",
+                          "--snapshot-bytes-per-second=1048576",
                           "--raft-read-timeout=7s",
                           "--initial-election-tick-advance=false",
                           "--initial-advertise-peer-urls=http://1.1.1.1:1,http://1.1.1.1:2",
@@ -111,6 +112,7 @@ TEST(Flags, ReachTheNode) {
   EXPECT_TRUE(node.force_new_cluster);
   EXPECT_FALSE(node.strict_reconfig);
   EXPECT_EQ(node.max_learners, 3u);
+  EXPECT_EQ(node.snapshot_bytes_per_second, 1048576u);
   EXPECT_FALSE(node.early_first_election);
   EXPECT_EQ(config.peer_silence_ns, 7'000'000'000u);
   EXPECT_EQ(node.peer_urls, (std::vector<std::string>{"http://1.1.1.1:1", "http://1.1.1.1:2"}));
@@ -232,6 +234,8 @@ TEST(Rules, AreEnforced) {
        "--heartbeat-interval[18446744073709551615ms]"},
       {{"--max-request-bytes=0"},
        "--max-request-bytes: \"0\" would refuse every write; the default is 1572864"},
+      {{"--snapshot-bytes-per-second=128"},
+       "--snapshot-bytes-per-second: \"128\" is too low; use at least 65536, or 0 for no limit"},
       {{"--max-learners=-1"}, "--max-learners: \"-1\" is negative; use 0 to allow no learners"},
       {{"--name="}, "--name: is empty; give the member a name"},
       {{"--name=a=b"},

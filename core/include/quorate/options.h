@@ -74,6 +74,11 @@ struct NodeOptions {
   uint64_t wal_segment_bytes = 32u << 20;  // raised to what the largest request needs
   bool unsafe_no_fsync = false;
   bool pre_vote = true;
+
+  // Catching up.
+  uint64_t snapshot_bytes_per_second = 128u << 20;  // at which this member fetches a snapshot; 0: no limit
+  // Of old log segments that a leader keeps for members that catch up; raised to the size of the data.
+  uint64_t retained_log_bytes = uint64_t{2} << 30;
 };
 
 }  // namespace quorate
