@@ -4,7 +4,7 @@
 
 namespace quorate::raft {
 
-RaftLog::RaftLog(Position base, std::vector<Entry> entries) : base_(base) {
+RaftLog::RaftLog(Position base, std::vector<Entry> entries) : base_(base), compacted_{base} {
   for (Entry& entry : entries) append(std::move(entry));
 }
 
@@ -12,6 +12,16 @@ std::optional<Term> RaftLog::term_at(Index index) const {
   if (index == base_.index) return base_.term;
   if (index < base_.index || index > last().index) return std::nullopt;
   return entries_[offset(index)].term;
+}
+
+std::optional<RaftLog::Position> RaftLog::compacted_run(Index index) const {
+  if (index > base_.index) return std::nullopt;
+  Index last = base_.index;
+  for (auto run = compacted_.rbegin(); run != compacted_.rend(); ++run) {
+    if (run->index <= index) return Position{last, run->term};
+    last = run->index - 1;
+  }
+  return std::nullopt;
 }
 
 const Entry& RaftLog::at(Index index) const {
@@ -38,7 +48,12 @@ void RaftLog::compact(Index to) {
   std::optional<Term> term = term_at(to);
   QUORATE_ASSERT(term.has_value(), "compaction stays inside the log");
   while (!entries_.empty() && entries_.front().index <= to) {
-    bytes_ -= entries_.front().bytes();
+    const Entry& entry = entries_.front();
+    if (entry.term != compacted_.back().term) {
+      if (compacted_.size() == kMaxCompactedTerms) compacted_.erase(compacted_.begin());
+      compacted_.push_back({entry.index, entry.term});
+    }
+    bytes_ -= entry.bytes();
     entries_.pop_front();
   }
   base_ = {to, *term};
@@ -48,6 +63,7 @@ void RaftLog::reset(Position base) {
   entries_.clear();
   bytes_ = 0;
   base_ = base;
+  compacted_ = {base};
 }
 
 std::vector<Entry> RaftLog::slice(Index from, Index to, uint64_t max_bytes) const {

@@ -31,6 +31,9 @@ class RaftLog {
 
   // From the base, included, to the last entry; nothing outside.
   std::optional<Term> term_at(Index) const;
+  // For an index at or below the base: its term, and the last index up to the base that has this term. Known
+  // back to the base that the log started with, for the latest kMaxCompactedTerms terms.
+  std::optional<Position> compacted_run(Index index) const;
   // REQUIRES: base < index <= last.
   const Entry& at(Index index) const;
 
@@ -51,9 +54,12 @@ class RaftLog {
   Position last_not_above(Index from, Term term) const;
 
  private:
+  static constexpr size_t kMaxCompactedTerms = 1024;
+
   size_t offset(Index index) const { return index - base_.index - 1; }
 
   Position base_;
+  std::vector<Position> compacted_;  // the first known index of each term up to the base; never empty
   std::deque<Entry> entries_;
   uint64_t bytes_ = 0;
 };

@@ -58,6 +58,8 @@ struct Progress {
   uint64_t acked_read = 0;               // the highest read sequence answered
   bool declines = false;                 // to lead, as its last heartbeat's answer said
   Inflights inflights;
+  std::optional<Index> retained_after;  // see RaftCore::retain_log
+  bool reading = false;                 // an EntriesWanted for this member has no answer yet
 
   void become_probe() {
     // Behind a snapshot just sent there is nothing older to find.

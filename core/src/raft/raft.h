@@ -25,6 +25,7 @@
 //      d. answer reads: each of r.reads may be served when the state machine has applied its index;
 //         r.reads_failed have failed and may be retried.
 //      e. for each of r.need_snapshot make one and call offer_snapshot (or report_snapshot with false).
+//      f. for each of r.entries_wanted read the entries from the disk and call on_entries_read.
 //   3. While has_ready(), again.
 //
 // Outcome of a proposal: propose() gives index and term. *Done* when r.committed has an entry of that index
@@ -144,6 +145,14 @@ struct SnapshotOffer {
   SnapshotMeta snapshot;
 };
 
+// Committed entries that `member` needs next and that have left memory. All of them have `term`.
+struct EntriesWanted {
+  MemberId member;
+  Index first;
+  Index last;
+  Term term;
+};
+
 struct Ready {
   std::vector<Envelope> messages;
   std::optional<AppendTask> append;
@@ -152,6 +161,7 @@ struct Ready {
   std::vector<ReadState> reads;
   std::vector<uint64_t> reads_failed;
   std::vector<MemberId> need_snapshot;
+  std::vector<EntriesWanted> entries_wanted;  // only after retain_log
   std::vector<SnapshotOffer>
       snapshot_offers;  // fetch, verify, make durable, then install_snapshot; or snapshot_failed
   std::optional<SoftState> soft_state;  // set when it changed
@@ -268,6 +278,12 @@ class RaftCore {
   void offer_snapshot(MemberId member, const SnapshotMeta& snapshot);
   // Leader: the transfer to `member` ended. Not ok: it is asked for again after the next heartbeat.
   void report_snapshot(MemberId member, bool ok);
+  // Leader: the caller can read the entries behind `after` from its disk, so `member` is sent those instead
+  // of a snapshot (Ready::entries_wanted). No value: it cannot. Holds until this member stops leading.
+  void retain_log(MemberId member, std::optional<Index> after);
+  // The answer to `wanted`, exactly once: some entries from wanted.first on, which are all sent at once.
+  // False: there are none, or they are not the log's; the member gets a snapshot.
+  bool on_entries_read(const EntriesWanted& wanted, std::vector<Entry> entries);
   // Follower: the offered snapshot is on the disk, verified and synced; the log shall restart behind it.
   // False: not needed any more. True: the state machine is at snapshot.index from now on (on_applied is not
   // called for it), and the switch is final when the AppendTask that carries it as `base` is durable.
@@ -381,6 +397,7 @@ class RaftCore {
   void fill_appends(Leader& leader);
   void fill_appends(Leader& leader, MemberId to, Progress& p);
   bool send_append(Leader& leader, MemberId to, Progress& p, bool empty);
+  void send_entries(MemberId to, Progress& p, AppendEntries m);
   void on_accepted(MemberId from, Progress& p, Index index);
   void on_rejected(Progress& p, const AppendResponse& m);
   void maybe_commit();
@@ -388,6 +405,11 @@ class RaftCore {
   void finish_transfer(Leader& leader);
   // The progress of `from` if this member leads in `term`; null, with the reason counted, if not.
   Progress* answering_member(MemberId from, Term term);
+
+  // retained.cc
+  std::optional<Term> retained_term(const Progress& p, Index index) const;
+  void want_entries(MemberId to, Progress& p);
+  bool are_compacted_entries(Index first, const std::vector<Entry>& entries) const;
 
   // membership.cc
   void apply_change_entry(const Entry& entry);

@@ -85,6 +85,7 @@ void RaftCore::fill_appends(Leader& leader, MemberId to, Progress& p) {
 bool RaftCore::send_append(Leader& leader, MemberId to, Progress& p, bool empty) {
   const Index prev = p.next - 1;
   std::optional<Term> prev_term = log_.term_at(prev);
+  if (!prev_term) prev_term = retained_term(p, prev);
   // Before the first entry is applied there is nothing to make a snapshot of.
   const bool probes = p.state == ProgressState::kProbe && applied_ > log_.base().index;
   if (!prev_term || (probes && buggify("raft: a snapshot instead of the log"))) {
@@ -92,9 +93,21 @@ bool RaftCore::send_append(Leader& leader, MemberId to, Progress& p, bool empty)
     pending_.need_snapshot.push_back(to);
     return false;
   }
+  // A probe needs no entries, so nothing is read for a member that may not take it.
+  const bool in_memory = prev >= log_.base().index;
+  if (!in_memory && !empty && p.state == ProgressState::kReplicate) {
+    want_entries(to, p);
+    return false;
+  }
   AppendEntries m{term_, prev, *prev_term, commit_, {}};
   const uint64_t most = buggify("raft: appends of one entry") ? 1 : options_.max_append_bytes;
-  if (!empty && p.next <= log_.last().index) m.entries = log_.slice(p.next, log_.last().index, most);
+  if (!empty && in_memory && p.next <= log_.last().index)
+    m.entries = log_.slice(p.next, log_.last().index, most);
+  send_entries(to, p, std::move(m));
+  return true;
+}
+
+void RaftCore::send_entries(MemberId to, Progress& p, AppendEntries m) {
   if (p.state == ProgressState::kProbe) {
     p.probe_sent = true;
   } else if (!m.entries.empty()) {
@@ -105,7 +118,6 @@ bool RaftCore::send_append(Leader& leader, MemberId to, Progress& p, bool empty)
   }
   p.sent_commit = commit_;
   send(to, std::move(m));
-  return true;
 }
 
 void RaftCore::tell_commit(Index index, MemberId member) {
@@ -303,7 +315,9 @@ void RaftCore::on_rejected(Progress& p, const AppendResponse& m) {
     return;
   }
   if (p.next - 1 != m.index) return;  // an old answer
-  const Index agree = log_.last_not_above(m.hint_index, m.hint_term).index;
+  Index agree = log_.last_not_above(m.hint_index, m.hint_term).index;
+  // Otherwise the search would go back through the retained log one entry at a time.
+  if (p.retained_after) agree = std::min(agree, m.hint_index);
   p.next = std::max(p.match + 1, std::min(m.index, agree + 1));
   p.probe_sent = false;
 }
