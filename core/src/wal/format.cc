@@ -103,6 +103,10 @@ class Fields {
 
 std::string segment_name(uint64_t sequence) { return numbered("%016llx.wal", sequence); }
 std::optional<uint64_t> segment_sequence(const std::string& name) { return number_in(name, "", ".wal"); }
+std::string retained_name(uint64_t sequence) { return numbered("retained-%016llx", sequence); }
+std::optional<uint64_t> retained_sequence(const std::string& name) {
+  return number_in(name, "retained-", "");
+}
 std::string spare_name(uint64_t number) { return numbered("spare-%016llx", number); }
 std::optional<uint64_t> spare_number(const std::string& name) { return number_in(name, "spare-", ""); }
 

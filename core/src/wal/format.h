@@ -32,6 +32,8 @@ constexpr uint64_t batch_limit(uint64_t segment_bytes, uint32_t version) {
 
 std::string segment_name(uint64_t sequence);
 std::optional<uint64_t> segment_sequence(const std::string& name);
+std::string retained_name(uint64_t sequence);
+std::optional<uint64_t> retained_sequence(const std::string& name);
 std::string spare_name(uint64_t number);
 std::optional<uint64_t> spare_number(const std::string& name);
 

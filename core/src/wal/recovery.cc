@@ -5,46 +5,15 @@
 
 #include "base/crc32c.h"
 #include "base/mutant.h"
+#include "wal/segment_reader.h"
 
 namespace quorate::wal {
 
 using plugin::Buffer;
 using plugin::ByteView;
 using plugin::Code;
-using plugin::Ref;
 
 namespace {
-
-constexpr uint64_t kReadAhead = 1 << 20;
-
-// Reads a file forward in large pieces.
-class Reader {
- public:
-  Status open(FileSystem* files, const std::string& path) {
-    if (Status s = files->open(path.c_str(), plugin::kOpenRead, file_.out()); !s) return s;
-    return file_->size(&size_);
-  }
-  uint64_t size() const { return size_; }
-  // Bytes [offset, offset + n) of the file, fewer at its end; valid until the next call.
-  Status at(uint64_t offset, uint64_t n, ByteView* out) {
-    n = std::min(n, size_ - std::min(offset, size_));
-    if (offset < begin_ || offset + n > begin_ + got_) {
-      buffer_.resize(std::max(n, std::min(kReadAhead, size_ - offset)));
-      begin_ = offset;
-      got_ = 0;
-      if (Status s = file_->read_at(offset, buffer_.data(), buffer_.size(), &got_); !s) return s;
-    }
-    *out = {buffer_.data() + (offset - begin_), std::min(n, begin_ + got_ - offset)};
-    return {};
-  }
-
- private:
-  Ref<File> file_;
-  uint64_t size_ = 0;
-  std::vector<uint8_t> buffer_;
-  uint64_t begin_ = 0;
-  uint64_t got_ = 0;
-};
 
 class LogReader {
  public:
@@ -113,28 +82,6 @@ class LogReader {
         recovered_->damaged_copies.push_back({path, at});
     }
     return {};
-  }
-
-  // The first copy stands at the front; where the second stands, only the first says: it is searched for. A
-  // copy that cannot be read is like one that is damaged.
-  HeaderCheck find_header(Reader* reader, SegmentHeader* out, Status* failed) {
-    ByteView bytes;
-    if (Status s = reader->at(0, kSector, &bytes); !s) {
-      *failed = s;
-    } else if (uint32_t size = claimed_header_bytes(bytes, 0)) {
-      if (Status t = reader->at(0, size, &bytes); !t)
-        *failed = t;
-      else if (auto check = decode_segment_header(bytes, 0, out); check != HeaderCheck::kBad)
-        return check;
-    }
-    for (uint64_t at = kSector; at <= kMaxHeaderBytes && at + kSector <= reader->size(); at += kSector) {
-      if (Status s = reader->at(at, kSector, &bytes); !s) return *failed = s, HeaderCheck::kBad;
-      uint32_t size = claimed_header_bytes(bytes, 1);
-      if (size != at) continue;  // the second copy stands behind one of equal size
-      if (Status s = reader->at(at, size, &bytes); !s) return *failed = s, HeaderCheck::kBad;
-      if (auto check = decode_segment_header(bytes, 1, out); check != HeaderCheck::kBad) return check;
-    }
-    return HeaderCheck::kBad;
   }
 
   // Nothing could be read, but any header that is whole says who wrote the log: the newest one knows most.
@@ -210,13 +157,6 @@ class LogReader {
     const bool whole = crc32c(raw.data + kBatchFixed, raw.size - kBatchFixed) == batch.payload_crc;
     if (!whole && !QUORATE_MUTANT(23)) return {};
     return take_batch(raw, batch, path, bytes);
-  }
-
-  static bool begins_batch(ByteView sector, const SegmentHeader& header, uint64_t at, uint64_t number,
-                           BatchHeader* batch) {
-    return decode_batch_header(sector, header.salt, batch) && batch->number == number &&
-           batch->offset == at &&
-           batch->padded_bytes() <= std::min(header.segment_bytes - at, header.max_batch_bytes());
   }
 
   Status take_batch(ByteView raw, const BatchHeader& batch, const std::string& path, uint64_t* bytes) {

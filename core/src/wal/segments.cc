@@ -103,6 +103,28 @@ Status SegmentDirectory::remove_spare(uint64_t number) const {
   return files_->remove(spare_path(number).c_str());
 }
 
+Status SegmentDirectory::retain(uint64_t sequence) const {
+  return files_->rename(segment_path(sequence).c_str(), retained_path(sequence).c_str());
+}
+
+Status SegmentDirectory::remove_retained(uint64_t up_to) const {
+  Names names;
+  if (Status s = files_->list(directory_.c_str(), &names); !s) return s;
+  bool removed = false;
+  for (const std::string& name : names.all) {
+    const std::optional<uint64_t> sequence = retained_sequence(name);
+    if (!sequence || *sequence > up_to) continue;
+    if (Status s = files_->remove(retained_path(*sequence).c_str()); !s) return s;
+    removed = true;
+  }
+  return removed ? sync_directory() : Status();
+}
+
+bool SegmentDirectory::has_free_space(uint64_t bytes) const {
+  uint64_t available = 0;
+  return files_->free_space(directory_.c_str(), &available).ok() && available >= bytes;
+}
+
 Status SegmentDirectory::zeros(uint64_t sequence, uint64_t from, uint64_t to, bool always) const {
   Ref<File> file;
   if (Status s = files_->open(segment_path(sequence).c_str(), plugin::kOpenWrite, file.out()); !s) return s;

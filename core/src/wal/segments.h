@@ -25,6 +25,7 @@ class SegmentDirectory {
 
   std::string segment_path(uint64_t sequence) const { return directory_ + "/" + segment_name(sequence); }
   std::string spare_path(uint64_t number) const { return directory_ + "/" + spare_name(number); }
+  std::string retained_path(uint64_t sequence) const { return directory_ + "/" + retained_name(sequence); }
   FileSystem* files() const { return files_; }
 
   Status lock(plugin::Ref<File>* out) const;
@@ -40,6 +41,12 @@ class SegmentDirectory {
   Status recycle(uint64_t sequence, uint64_t spare) const;
   Status remove_segment(uint64_t sequence) const;
   Status remove_spare(uint64_t number) const;
+  // Takes the oldest segment out of the log and keeps it for reading. REQUIRES: as for recycle().
+  Status retain(uint64_t sequence) const;
+  // Removes the retained segments up to that one, whichever process retained them.
+  Status remove_retained(uint64_t up_to = UINT64_MAX) const;
+  // False also if the file system does not say.
+  bool has_free_space(uint64_t bytes) const;
   // Zeros over [from, to), synced, through a handle of its own. fill: every block is written, so that the
   // file system has it in place; erase: only blocks that are not zero yet.
   Status fill(uint64_t sequence, uint64_t from, uint64_t to) const { return zeros(sequence, from, to, true); }

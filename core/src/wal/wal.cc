@@ -85,6 +85,7 @@ Status Wal::create(const Runtime& runtime, const Options& options, const Metadat
   if (!segments.empty())
     return Status(Code::kInvalid, options.directory + ": a write-ahead log already exists");
   for (uint64_t number : spares) (void)directory.remove_spare(number);
+  (void)directory.remove_retained();
 
   Tail tail;
   tail.state.metadata = metadata;
@@ -131,6 +132,7 @@ Status Wal::recover(const Runtime& runtime, const Options& options, Recovered* r
   Tail tail;
   if (Status s = read_log(directory, segments, recovered, &tail); !s) return s;
   if (Status s = settle_tail(directory, tail, runtime.log, &file); !s) return s;
+  (void)directory.remove_retained();  // what stays is ignored
   uint64_t next_spare = spares.empty() ? 1 : spares.back() + 1;
   spares = usable_spares(directory, spares, options.segment_bytes);
   out->reset(new Wal(std::make_shared<Writer>(runtime, options, std::move(lock), std::move(file),
@@ -143,6 +145,11 @@ Wal::~Wal() { writer_->close(); }
 
 void Wal::append(Batch batch, AppendDone done) { writer_->append(std::move(batch), std::move(done)); }
 void Wal::release(Index index) { writer_->release(index); }
+void Wal::retain(std::optional<Index> after, uint64_t max_bytes) { writer_->retain(after, max_bytes); }
+Index Wal::discarded() const { return writer_->discarded(); }
+void Wal::read(const EntryRange& range, const ReadCursor& cursor, uint64_t bytes, ReadDone done) {
+  writer_->read(range, cursor, bytes, std::move(done));
+}
 void Wal::idle_mark() { writer_->idle_mark(); }
 void Wal::require_version_2() { writer_->require_version_2(); }
 void Wal::allow_inline(bool allow) { writer_->allow_inline(allow); }

@@ -10,6 +10,9 @@
 // therefore proves that everything before it was durable once, and recovery can tell a torn tail (never
 // acknowledged: dropped whole) from corruption (never guessed at: named).
 //
+// A released segment that retain() asks for is renamed to `retained-<sequence>`. It is no part of the log any
+// more: only read() looks at it, and the next start deletes it unread.
+//
 // Threads. recover() and create() block: they run before the loop does. Everything else is [loop] and
 // [no-block], except that append() may sync inline when it was allowed to. Disk work runs on Lane::kWal
 // (writes) and Lane::kBulk (zero-filling, recycling, spare segments). Callbacks come on the loop, never
@@ -112,6 +115,27 @@ struct Appended {
 };
 using AppendDone = UniqueFunction<void(const Status&, const Appended&)>;
 
+// Entries [first, last], which all have `term`.
+struct EntryRange {
+  Index first;
+  Index last;
+  Term term;
+};
+
+// Where a read stopped. It saves the read that begins at `next` a search; any other read ignores it.
+struct ReadCursor {
+  Index next;
+  uint64_t sequence = 0;
+  uint64_t offset = 0;
+  uint64_t batch = 0;
+};
+
+struct ReadResult {
+  std::vector<raft::Entry> entries;  // from the range's first on; empty after an error
+  ReadCursor cursor;
+};
+using ReadDone = UniqueFunction<void(const Status&, ReadResult)>;
+
 struct Corruption {
   std::string file;     // path
   uint64_t offset = 0;  // bytes, of the batch or header that is wrong
@@ -151,7 +175,8 @@ struct Stats {
       0;  // monotonic; the write in flight began then; 0: none is. For stall detection
   uint64_t segments = 0;
   uint64_t spares = 0;
-  uint64_t bytes_on_disk = 0;       // claimed by segments and spares
+  uint64_t bytes_on_disk = 0;       // claimed by segments, spares and retained segments
+  uint64_t retained_bytes = 0;      // claimed by retained segments
   uint64_t full_segment_bytes = 0;  // claimed by all segments but the last
   uint64_t rotations = 0;
   uint64_t inline_syncs = 0;
@@ -182,6 +207,15 @@ class Wal {
   // are recycled once a record that says so is durable. REQUIRES: index is durable here, and
   // committed: it is not overwritten any more. Lower than before: ignored.
   void release(Index index);
+  // Keeps released segments with entries behind `after` for read(); no value: none. The oldest ones go when
+  // they exceed `max_bytes`. All go when another one would leave less free space than they take, plus a
+  // reserve of eight segments.
+  void retain(std::optional<Index> after, uint64_t max_bytes);
+  // Segments with entries up to here have been deleted or recycled since the log was opened.
+  Index discarded() const;
+  // Reads a prefix of the range on Lane::kRead: whole batches, until there are `bytes`. The range must be
+  // durable. An error (not_found, corruption, io) has no effect on the log.
+  void read(const EntryRange& range, const ReadCursor& cursor, uint64_t bytes, ReadDone done);
   // To be called when a second has passed without an append: seals the last batch with an empty one behind
   // it, so that damage to it can no longer look like a torn tail. Does nothing when that has happened, or
   // anything is in flight.

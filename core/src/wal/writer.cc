@@ -74,7 +74,8 @@ Stats Writer::stats() const {
   s.spares = spares_.size();
   for (auto& segment : segments_) s.bytes_on_disk += segment.bytes;
   s.full_segment_bytes = s.bytes_on_disk - segments_.back().bytes;
-  s.bytes_on_disk += spares_.size() * options_.segment_bytes;
+  s.retained_bytes = retained_bytes_;
+  s.bytes_on_disk += spares_.size() * options_.segment_bytes + retained_bytes_;
   return s;
 }
 
@@ -563,17 +564,22 @@ void Writer::recycle_front() {
   bool keep = spares_.size() < kSparesAhead && front.bytes == options_.segment_bytes &&
               !buggify("wal: a segment is removed instead of recycled");
   uint64_t number = next_spare_++;
+  auto retained = std::make_shared<bool>(false);
   offload_retrying(
       Lane::kBulk,
-      [d = directory_, front, keep, number, gone = false]() mutable {
+      [d = directory_, front, keep, number, retained, space = space_to_retain(front),
+       gone = false]() mutable {
         if (!gone) {
-          if (Status s = keep ? d.recycle(front.sequence, number) : d.remove_segment(front.sequence); !s)
-            return s;
+          *retained = space != 0 && d.has_free_space(space) && d.retain(front.sequence).ok();
+          if (!*retained) {
+            if (Status s = keep ? d.recycle(front.sequence, number) : d.remove_segment(front.sequence); !s)
+              return s;
+          }
           gone = true;
         }
         return d.sync_directory();
       },
-      [this, keep, number](const Status& s) {
+      [this, front, keep, number, retained](const Status& s) {
         recycling_ = false;
         if (!s.ok()) {
           // Nothing is lost: the segment stays, and the next batch tries again. A directory that cannot be
@@ -582,7 +588,8 @@ void Writer::recycle_front() {
           return;
         }
         segments_.pop_front();
-        if (keep) spares_.push_front({number, true});
+        if (keep && !*retained) spares_.push_front({number, true});
+        on_retired(front, *retained);
         drop_released();
         pump();
       });
@@ -615,7 +622,7 @@ void Writer::zero_ahead() {
 
 void Writer::claim_ahead() {
   // An older segment will be released and recycled, which beats a new file: its blocks are written already.
-  if (segments_.size() > 1 && !spares_.empty()) return;
+  if (segments_.size() > 1 && !spares_.empty() && !retain_after_) return;
   if (claiming_ || failed() || spares_.size() >= kSparesAhead || offset_ < segment_bytes_ / 2 ||
       now() < claim_again_ns_ || buggify("wal: no spare is claimed ahead", 300'000))
     return;

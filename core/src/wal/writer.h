@@ -26,6 +26,9 @@ class Writer : public std::enable_shared_from_this<Writer> {
 
   void append(Batch batch, AppendDone done);
   void release(Index index);
+  void retain(std::optional<Index> after, uint64_t max_bytes);
+  Index discarded() const { return discarded_; }
+  void read(const EntryRange& range, const ReadCursor& cursor, uint64_t bytes, ReadDone done);
   void idle_mark();
   void require_version_2();
   void allow_inline(bool allow) { inline_allowed_ = allow; }
@@ -108,6 +111,12 @@ class Writer : public std::enable_shared_from_this<Writer> {
   void recycle_front();
   void zero_ahead();
   void claim_ahead();
+
+  // retention.cc
+  uint64_t space_to_retain(const SegmentInfo& segment) const;
+  void on_retired(const SegmentInfo& segment, bool retained);
+  void prune_retained(bool all);
+
   uint64_t now() const { return clock_->monotonic_ns(); }
 
   const Runtime runtime_;
@@ -134,6 +143,12 @@ class Writer : public std::enable_shared_from_this<Writer> {
   Position durable_;
   Index durable_start_;
   Index released_;
+
+  std::deque<SegmentInfo> retained_;  // consecutive, and followed by segments_
+  uint64_t retained_bytes_ = 0;
+  std::optional<Index> retain_after_;
+  uint64_t max_retained_bytes_ = 0;
+  Index discarded_;
 
   std::deque<Request> queue_;
   bool busy_ = false;
