@@ -69,8 +69,11 @@ std::string too_much_at_rest(ClusterRig::Member& member) {
   }
   // Segments and spares; the engine's directory, and nothing that was put aside or replaced.
   const std::string root = "/data/member";
-  const size_t segments = member.files->names(root + "/wal").size();
-  if (segments > 8) return std::to_string(segments) + " files of the log at rest";
+  const std::vector<std::string> log_files = member.files->names(root + "/wal");
+  if (log_files.size() > 8) return std::to_string(log_files.size()) + " files of the log at rest";
+  for (const std::string& name : log_files) {
+    if (name.starts_with("retained-")) return name + " at rest";
+  }
   const std::vector<std::string> names = member.files->names(root);
   std::string all;
   for (const std::string& name : names) all += " " + name;

@@ -73,6 +73,12 @@ class Simulation {
       o.heartbeat_ms = 10 * dice.between(5, 10);
       o.election_ms = 100 * dice.between(7, 10);
     }
+    // Slow transfers leave a member much to catch up with; a low limit takes that log away from it.
+    for (size_t i = 0; i < rig_.size(); ++i) {
+      NodeOptions& o = rig_.member(i).options;
+      o.snapshot_bytes_per_second = dice.chance(200'000) ? 0 : dice.heavy(64 << 10, 4);
+      o.retained_log_bytes = dice.heavy(64 << 10, 8);
+    }
   }
 
   // Runs to that time; a violation that shows at once ends it.

@@ -111,7 +111,8 @@ void Server::assemble() {
                                                  .metrics = *replica_.metrics,
                                                  .retained_limit = Replica::kRetainedLimit,
                                                  .patience_ns = replica_.request_timeout_ns(),
-                                                 .first_request = uint64_t{first_request} << 24},
+                                                 .first_request = uint64_t{first_request} << 24,
+                                                 .retained_log_bytes = options.retained_log_bytes},
                                  pipeline_events());
   // A copy of the log matters only if other members rely on what it acknowledged, and it is not known to be
   // lost.

@@ -28,7 +28,8 @@ void StateRepair::assemble(Index replay_until, const std::string& damaged_store)
   SnapshotsOptions snapshots{.engine = replica_.environment.engine,
                              .engine_name = replica_.options.engine_name,
                              .engine_options = replica_.options.engine_options,
-                             .store = replica_.store_options()};
+                             .store = replica_.store_options(),
+                             .bytes_per_second = replica_.options.snapshot_bytes_per_second};
   replica_.snapshots = std::make_unique<Snapshots>(replica_.runtime, replica_.data_dir, std::move(snapshots),
                                                    snapshot_hooks());
   const auto config = [this]() -> const raft::Config& { return replica_.raft->config(); };

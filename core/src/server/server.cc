@@ -66,7 +66,7 @@ Pipeline::Events Server::pipeline_events() {
                             HandedOver handed) {
     replica_.cluster->hand_over(leader, term, first, std::move(entries), std::move(handed));
   };
-  events.need_snapshot = [this](MemberId member) { replica_.snapshots->need(member); };
+  events.need_snapshot = [this](MemberId member, Index least) { replica_.snapshots->need(member, least); };
   events.snapshot_offer = [this](const raft::SnapshotOffer& offer) { replica_.snapshots->fetch(offer); };
   return events;
 }

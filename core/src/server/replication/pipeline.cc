@@ -31,11 +31,12 @@ constexpr uint64_t kAnswersAtOnce = 64;
 constexpr uint64_t kLongTurnNs = 8 * kMillisecond;
 constexpr size_t kMostGathered = 400;
 // Entries kept in memory behind the applied one, for members that were away: always, while some member may
-// lack them, for one that is known to need them, and for one that a snapshot is on its way to.
+// lack them, and for one that is known to need them. LogRetention keeps more on disk.
 constexpr uint64_t kRecentBytes = 2u << 20;
 constexpr uint64_t kCatchUpBytes = 16u << 20;
 constexpr uint64_t kLaggingBytes = 64u << 20;
-constexpr uint64_t kSnapshotBytes = 256u << 20;
+// Of the log in memory, above which a member that catches up makes the leader wait for its apply.
+constexpr uint64_t kApplyBacklogBytes = 32u << 20;
 
 // It has left the processor's cache while the disks wrote it.
 void prefetch(const raft::Entry& entry) {
@@ -51,7 +52,12 @@ Pipeline::Pipeline(Parts parts, Events events)
     : parts_(parts),
       events_(std::move(events)),
       waiters_(parts.raft.id().value, parts.first_request),
-      applied_term_(Term(0)) {}
+      applied_term_(Term(0)),
+      retention_(
+          parts.runtime, parts.raft, parts.wal,
+          {.max_bytes = [this] { return std::max(parts_.retained_log_bytes, parts_.store->logical_size()); },
+           .out_of_space = [this] { return out_of_space(); },
+           .on_fed = [this] { schedule(); }}) {}
 
 Pipeline::~Pipeline() {
   for (TimerId timer : {retry_timer_, tell_timer_}) parts_.runtime.executor->cancel(timer);
@@ -153,6 +159,7 @@ void Pipeline::turn() {
   in_turn_ = true;
   if (events_.begin) events_.begin();
   apply_soon();  // what waited for records, or for the engine
+  if (held_ack_ && !stopped_ && !has_apply_backlog()) events_.send(*std::exchange(held_ack_, std::nullopt));
   while (!stopped_) {
     const bool proposed = propose_queue();
     const bool asked = ask_reads();
@@ -353,12 +360,14 @@ bool Pipeline::ask_reads() {
 // --------------------------------------------------------------------------------------
 
 void Pipeline::handle(raft::Ready ready) {
-  for (raft::Envelope& envelope : ready.messages) events_.send(std::move(envelope));
+  for (raft::Envelope& envelope : ready.messages) send(std::move(envelope));
   if (ready.append) append(std::move(*ready.append));
   for (raft::Entry& entry : ready.committed) committed_.push_back(std::move(entry));
   for (raft::ConfigApplied& change : ready.config_changes) changes_.push_back(std::move(change));
   handle_reads(ready);
-  for (MemberId member : ready.need_snapshot) events_.need_snapshot(member);
+  if (ready.soft_state) retention_.update();
+  for (MemberId member : ready.need_snapshot) events_.need_snapshot(member, retention_.begin(member));
+  for (const raft::EntriesWanted& wanted : ready.entries_wanted) retention_.read(wanted);
   for (const raft::SnapshotOffer& offer : ready.snapshot_offers) events_.snapshot_offer(offer);
   if (ready.soft_state) {
     if (ready.soft_state->role != raft::RoleKind::kLeader) leading_ = false;
@@ -366,6 +375,29 @@ void Pipeline::handle(raft::Ready ready) {
     events_.on_role(*ready.soft_state);
   }
   apply_soon();
+}
+
+// A leader can send old entries faster than they are applied here, and they wait in memory. To delay their
+// acknowledgement stops it at its window, and delays no commit of theirs. Each acknowledgement includes the
+// ones before it.
+void Pipeline::send(raft::Envelope envelope) {
+  const auto* ack = std::get_if<raft::AppendResponse>(&envelope.message);
+  if (catching_up_ && ack != nullptr && !ack->rejected) {
+    catching_up_ = ack->index <= parts_.raft.commit_index();
+    held_ack_.reset();
+    if (catching_up_ && (has_apply_backlog() || buggify("server: an acknowledgement waits for the apply"))) {
+      held_ack_ = std::move(envelope);
+      return;
+    }
+  }
+  events_.send(std::move(envelope));
+}
+
+// Not while nothing can be applied: the cluster may need this member's log for its majority.
+bool Pipeline::has_apply_backlog() const {
+  const raft::RaftCore& raft = parts_.raft;
+  return raft.log().bytes() > kApplyBacklogBytes && raft.applied_index() < raft.released_index() &&
+         !engine_full() && !raft.rebuilding();
 }
 
 void Pipeline::handle_reads(raft::Ready& ready) {
@@ -459,6 +491,11 @@ void Pipeline::on_synced(Index index) {
   // A directory that no Base names yet does not count: a start would go on from the one before.
   if (!installing_) parts_.wal.release(std::min(index, parts_.wal.durable().index));
   if (!committed_.empty()) schedule();  // may have been paused
+}
+
+void Pipeline::pin(Index index) {
+  pinned_ = index;
+  retention_.update();
 }
 
 // ---- Apply
@@ -582,6 +619,7 @@ void Pipeline::applied(const raft::Entry& entry, std::optional<Waiter>& waiter, 
   parts_.raft.on_applied(entry.index);
   events_.on_applied(entry);
   trim_log(entry.index);
+  if (held_ack_ && !has_apply_backlog()) schedule();
   const raft::Leader* leader = parts_.raft.as_leader();
   if (leader != nullptr && !leading_ && entry.index >= leader->first_own) {
     leading_ = true;
@@ -631,8 +669,10 @@ void Pipeline::trim_log(Index applied) {
   if (lone()) return parts_.raft.compact(applied);
   const raft::RaftLog& log = parts_.raft.log();
   if (buggify("server: the log leaves memory early", 10'000)) return parts_.raft.compact(applied);
+  if (retention_.active() && buggify("server: a member catches up from the disk", 900'000))
+    return parts_.raft.compact(applied);
   if (log.bytes() <= kRecentBytes) return;
-  Index needed = Index(UINT64_MAX);
+  Index needed = pinned_;
   if (const raft::Leader* leader = parts_.raft.as_leader()) {
     for (const auto& [id, progress] : leader->members) {
       if (progress.state != raft::ProgressState::kSnapshot) needed = std::min(needed, progress.match);
@@ -641,8 +681,7 @@ void Pipeline::trim_log(Index applied) {
   uint64_t bytes = log.bytes();
   Index to = log.base().index;
   while (to < applied) {
-    const uint64_t limit = to + 1 > pinned_                     ? kSnapshotBytes
-                           : to + 1 > needed                    ? kLaggingBytes
+    const uint64_t limit = to + 1 > needed                      ? kLaggingBytes
                            : to + 1 > parts_.raft.held_by_all() ? kCatchUpBytes
                                                                 : kRecentBytes;
     if (bytes <= limit) break;
@@ -675,6 +714,7 @@ void Pipeline::install(Installed installed, Applier* applier, mvcc::Store* store
   // The core hands out again what follows the snapshot.
   if (!QUORATE_MUTANT(21)) committed_.clear();
   changes_.clear();
+  catching_up_ = true;
   applied_term_ = std::max(applied_term_, installed.meta.term);
   installing_ = std::move(installed);
   // Their entries may be in the snapshot, or not: nobody can tell any more.

@@ -28,6 +28,7 @@
 #include "quorate/base/function.h"
 #include "quorate/runtime.h"
 #include "raft/raft.h"
+#include "server/replication/log_retention.h"
 #include "server/replication/slow_log.h"
 #include "server/replication/waiters.h"
 #include "server/state/applier.h"
@@ -65,8 +66,9 @@ class Pipeline {
     // Of batches that the engine has not synced: at three quarters proposals are refused, and a follower
     // stops applying at the whole.
     uint64_t retained_limit = 0;
-    uint64_t patience_ns = 0;    // after which a request is not proposed (again)
-    uint64_t first_request = 0;  // see Waiters
+    uint64_t patience_ns = 0;         // after which a request is not proposed (again)
+    uint64_t first_request = 0;       // see Waiters
+    uint64_t retained_log_bytes = 0;  // see NodeOptions
   };
   // What the node is told. All [loop].
   struct Events {
@@ -86,7 +88,7 @@ class Pipeline {
     std::function<void(MemberId leader, Term, uint64_t first_request, std::vector<plugin::Buffer>,
                        HandedOver)>
         hand_over;
-    std::function<void(MemberId)> need_snapshot;
+    std::function<void(MemberId, Index least)> need_snapshot;  // see Snapshots::need
     std::function<void(const raft::SnapshotOffer&)> snapshot_offer;
     std::function<bool()> has_clients;  // some call of theirs is open here
   };
@@ -118,8 +120,9 @@ class Pipeline {
   bool at_rest() const;
   // The engine has synced up to there: the log below is not needed for recovery.
   void on_synced(Index index);
-  // Entries behind this index stay in memory (up to a limit), since an outgoing snapshot will need them.
-  void pin(Index index) { pinned_ = index; }
+  // Entries behind this index stay in memory (up to a limit), since an outgoing snapshot will need them. To
+  // be called also when a snapshot has been offered: the log behind it is kept on disk.
+  void pin(Index index);
 
   // The state machine is another from now on, as RaftCore::install_snapshot has just been told: at
   // meta.index, in `directory`.
@@ -184,6 +187,8 @@ class Pipeline {
   bool ask_reads();
   void expire_reads();
   void handle(raft::Ready ready);
+  void send(raft::Envelope envelope);
+  bool has_apply_backlog() const;
   void handle_reads(raft::Ready& ready);
   void append(raft::AppendTask task);
   void write(const Append& append);
@@ -239,6 +244,10 @@ class Pipeline {
   std::deque<raft::ConfigApplied> changes_;  // of entries that are committed and not applied yet
   std::optional<Installed> installing_;      // its Base is not durable yet
   Index pinned_ = Index(UINT64_MAX);
+  LogRetention retention_;
+  // Since its start or its last snapshot, this member has acknowledged only entries that were committed.
+  bool catching_up_ = true;
+  std::optional<raft::Envelope> held_ack_;  // see send()
   std::vector<Read> read_queue_;
   std::deque<Reads> reads_;
   std::vector<Applied> when_applied_;

@@ -91,10 +91,10 @@ Status SnapshotFetch::prepare() {
 void SnapshotFetch::ask_more() {
   if (over_ || is_here_) return;
   const uint64_t time = now();
-  if (time - progress_ns_ > parts_.options.patience_ns) {
+  const uint64_t timeout = stream_ == 0 ? parts_.options.patience_ns : parts_.options.resume_ns;
+  if (time - progress_ns_ > timeout) {
     return finish(Status(Code::kRetryable, "the leader has sent nothing for " +
-                                               std::to_string(parts_.options.patience_ns / 1'000'000'000) +
-                                               " seconds"));
+                                               std::to_string(timeout / 1'000'000'000) + " seconds"));
   }
   const uint64_t window = stream_ == 0 || buggify("snapshot: one chunk at a time") || is_slow_ ? 1 : kWindow;
   while (time >= not_before_ns_ && under_way_ < window) {
@@ -107,7 +107,7 @@ void SnapshotFetch::ask_more() {
       break;
     }
   }
-  arm(time < not_before_ns_ ? not_before_ns_ : progress_ns_ + parts_.options.patience_ns + kMillisecond);
+  arm(time < not_before_ns_ ? not_before_ns_ : progress_ns_ + timeout + kMillisecond);
 }
 
 void SnapshotFetch::arm(uint64_t at_ns) {
@@ -150,8 +150,8 @@ void SnapshotFetch::answered(uint64_t number, uint64_t asked_ns, const api::RpcE
   if (error.ok() && wrong == nullptr) {
     pause_ns_ = 0;
     progress_ns_ = now();
-    not_before_ns_ = std::max(not_before_ns_, now()) +
-                     reply.size() * 1'000'000'000 / std::max<uint64_t>(parts_.options.bytes_per_second, 1);
+    if (const uint64_t rate = parts_.options.bytes_per_second; rate != 0)
+      not_before_ns_ = std::max(not_before_ns_, now()) + reply.size() * 1'000'000'000 / rate;
     write_next();
   } else {
     if (error.grpc_code == api::GrpcCode::kResourceExhausted) progress_ns_ = now();  // it is busy for us

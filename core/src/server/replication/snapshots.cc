@@ -269,7 +269,9 @@ bool Snapshots::Outgoing::tidy() {
   }
   std::vector<MemberId> silent;
   for (auto at = members_.begin(); at != members_.end();) {
-    const uint64_t patience = at->second.has_all ? owner_.options_.install_ns : owner_.options_.patience_ns;
+    const uint64_t patience = at->second.has_all   ? owner_.options_.install_ns
+                              : at->second.fetches ? owner_.options_.resume_ns
+                                                   : owner_.options_.patience_ns;
     const bool wants = owner_.hooks_.wants(at->first);
     const bool is_silent = wants && time - at->second.seen_ns > patience;
     if (is_silent) silent.push_back(at->first);

@@ -1,0 +1,123 @@
+#include "server/replication/log_retention.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/buggify.h"
+#include "telemetry/log.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr uint64_t kUpdateIntervalNs = 100'000'000;
+// For a member that has its snapshot and takes no entries. Snapshots times the transfer itself.
+constexpr uint64_t kStallTimeoutNs = 300'000'000'000;
+constexpr uint64_t kReadBytes = 2u << 20;
+
+}  // namespace
+
+LogRetention::LogRetention(const Runtime& runtime, raft::RaftCore& raft, wal::Wal& wal, Hooks hooks)
+    : runtime_(runtime), raft_(raft), wal_(wal), hooks_(std::move(hooks)) {}
+
+LogRetention::~LogRetention() { runtime_.executor->cancel(timer_); }
+
+Index LogRetention::begin(MemberId member) {
+  // The log on disk always reaches back to the applied index, and a new snapshot is not older.
+  members_[member] = {.after = raft_.applied_index(), .progress_ns = now_ns()};
+  publish();
+  return oldest();
+}
+
+void LogRetention::update() {
+  if (members_.empty()) return;
+  for (auto at = members_.begin(); at != members_.end();) {
+    if (still_needs_log(at->first, at->second)) {
+      ++at;
+      continue;
+    }
+    raft_.retain_log(at->first, std::nullopt);
+    at = members_.erase(at);
+  }
+  publish();
+}
+
+bool LogRetention::still_needs_log(MemberId id, Member& member) {
+  const raft::Leader* leader = raft_.as_leader();
+  if (leader == nullptr || !leader->members.contains(id)) return false;
+  const raft::Progress& progress = leader->members.at(id);
+  if (progress.state == raft::ProgressState::kSnapshot) {
+    if (progress.snapshot) member.after = progress.snapshot->index;
+    member.progress_ns = now_ns();
+  } else {
+    if (progress.next <= member.after) return false;  // the transfer has failed
+    if (progress.match > member.after) {
+      member.after = progress.match;
+      member.progress_ns = now_ns();
+    }
+    // To have reached the entries in memory is not enough: under load the oldest ones leave it next.
+    const Index target = std::exchange(member.target, raft_.commit_index());
+    if (progress.match >= std::max(target, raft_.log().base().index)) return false;
+  }
+  const char* reason = nullptr;
+  if (now_ns() - member.progress_ns > kStallTimeoutNs) reason = "the member takes no entries";
+  if (member.after < wal_.discarded())
+    reason = "the log exceeds its size limit or half of the free disk space";
+  if (hooks_.out_of_space()) reason = "the disk is full";
+  if (reason == nullptr) return true;
+  log_warn(runtime_.log, "stopped keeping the log for a member that is behind; it may need another snapshot",
+           {{"remote-peer-id", id}, {"detail", reason}});
+  return false;
+}
+
+Index LogRetention::oldest() const {
+  Index after(UINT64_MAX);
+  for (const auto& [id, member] : members_) after = std::min(after, member.after);
+  return after;
+}
+
+void LogRetention::publish() {
+  for (const auto& [id, member] : members_) raft_.retain_log(id, member.after);
+  wal_.retain(active() ? std::optional<Index>(oldest()) : std::nullopt, hooks_.max_bytes());
+  if (!active() || timer_ != 0) return;
+  timer_ = runtime_.executor->at(now_ns() + kUpdateIntervalNs, [this] {
+    timer_ = 0;
+    update();
+  });
+}
+
+void LogRetention::read(const raft::EntriesWanted& wanted) {
+  const auto at = members_.find(wanted.member);
+  const wal::ReadCursor cursor = at == members_.end() ? wal::ReadCursor() : at->second.cursor;
+  const uint64_t bytes =
+      buggify("server: retained entries are read batch by batch", 900'000) ? 1 : kReadBytes;
+  wal_.read({wanted.first, wanted.last, wanted.term}, cursor, bytes,
+            [this, alive = std::weak_ptr<bool>(alive_), wanted](const plugin::Status& status,
+                                                                wal::ReadResult result) {
+              if (!alive.expired()) on_read(wanted, status, std::move(result));
+            });
+}
+
+void LogRetention::on_read(const raft::EntriesWanted& wanted, const plugin::Status& status,
+                           wal::ReadResult result) {
+  if (buggify("server: retained entries cannot be read", 200'000)) result.entries.clear();
+  const bool valid = raft_.on_entries_read(wanted, std::move(result.entries));
+  hooks_.on_fed();
+  const auto at = members_.find(wanted.member);
+  // If the entries are not needed any more, their segment may have been deleted during the read.
+  if (at == members_.end() || wanted.first <= at->second.after) return publish();
+  if (valid) {
+    at->second.cursor = result.cursor;
+    return;
+  }
+  log_warn(runtime_.log, "cannot read old log entries for a member; it gets a new snapshot",
+           {{"remote-peer-id", wanted.member}, {"index", wanted.first}, {"detail", status.text()}});
+  // Members that are further behind need the same entries, and their snapshots must not be shared.
+  std::erase_if(members_, [&](const auto& member) {
+    if (member.second.after >= wanted.last) return false;
+    raft_.retain_log(member.first, std::nullopt);
+    return true;
+  });
+  publish();
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,63 @@
+// Keeps a leader's log on disk for members that are sent a snapshot, until they have caught up, and reads the
+// entries that Raft wants from there (docs/adr/0016-catching-up-from-disk.md).
+//
+// [loop], [no-block]
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+
+#include "quorate/runtime.h"
+#include "raft/raft.h"
+#include "wal/wal.h"
+
+namespace quorate::server {
+
+class LogRetention {
+ public:
+  struct Hooks {
+    std::function<uint64_t()> max_bytes;  // of retained segments
+    std::function<bool()> out_of_space;   // the log's disk or the engine's is full
+    std::function<void()> on_fed;         // the Raft core has new output
+  };
+
+  // `raft`, `wal` and the parts of `runtime` are borrowed.
+  LogRetention(const Runtime& runtime, raft::RaftCore& raft, wal::Wal& wal, Hooks hooks);
+  ~LogRetention();
+  LogRetention(const LogRetention&) = delete;
+  LogRetention& operator=(const LogRetention&) = delete;
+
+  // `member` needs a snapshot. Returns the lowest index that the snapshot may have: the log behind it is
+  // kept.
+  Index begin(MemberId member);
+  // Answers with RaftCore::on_entries_read, later.
+  void read(const raft::EntriesWanted& wanted);
+  // Follows the members' progress, and frees what none of them needs. Also runs by a timer.
+  void update();
+  bool active() const { return !members_.empty(); }
+
+ private:
+  struct Member {
+    Index after;                       // it needs the entries behind this index
+    Index target = Index(UINT64_MAX);  // the commit index at the last update
+    uint64_t progress_ns = 0;
+    wal::ReadCursor cursor;
+  };
+
+  bool still_needs_log(MemberId id, Member& member);
+  void on_read(const raft::EntriesWanted& wanted, const plugin::Status& status, wal::ReadResult result);
+  Index oldest() const;
+  void publish();
+  uint64_t now_ns() const { return runtime_.executor->clock().monotonic_ns(); }
+
+  const Runtime runtime_;
+  raft::RaftCore& raft_;
+  wal::Wal& wal_;
+  const Hooks hooks_;
+  std::map<MemberId, Member> members_;
+  TimerId timer_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace quorate::server
