@@ -260,19 +260,24 @@ TEST_F(ScrubTest, AStepIsSmallAndABusyStoreIsRight) {
   EXPECT_TRUE(rig_.damage.empty()) << rig_.damage[0];
 }
 
-// Else what was deleted would stay on the disk until the scrub is through with its part.
-TEST_F(ScrubTest, TheEngineIsCompactedWithoutItsView) {
+// A view keeps the engine from freeing space, and a range of large records takes many steps.
+TEST_F(ScrubTest, NoViewIsOpenBetweenTheStepsOfARange) {
   fill(60, 200'000);
   rig_.settle();
+  records().erase(record(10));
+  for (int second = 0; second < 100 && rig_.damage.empty(); ++second) {
+    run(1);
+    ASSERT_EQ(rig_.disk->views, 0u) << second;
+  }
+  ASSERT_FALSE(rig_.damage.empty()) << "the steps add up to a check of the whole range";
+}
+
+TEST_F(ScrubTest, ARangeThatIsCompactedBetweenItsStepsIsNotSuspected) {
+  fill(30, 200'000);
+  fill(30, 200'000);
+  rig_.settle();
   run(4);
-  ASSERT_EQ(rig_.disk->views, 1u) << "a step reads two of these";
-  bool done = false;
-  rig_.store->compact_engine([] { return true; }, [&](const plugin::Status& status) { done = status.ok(); });
-  rig_.executor.advance(kInterval / 10);
-  EXPECT_TRUE(done);
-  EXPECT_EQ(rig_.disk->views_at_compaction, (std::vector<uint32_t>{0, 0}));
-  run(4);
-  EXPECT_EQ(rig_.disk->views, 1u) << "it goes on";
+  rig_.compact(rig_.store->revision());
   run(100);
   EXPECT_TRUE(rig_.damage.empty()) << rig_.damage[0];
 }

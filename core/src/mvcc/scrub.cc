@@ -15,7 +15,7 @@ constexpr char kMetaEnd = kNodeMetaPrefix + 1;
 
 }  // namespace
 
-// Some ranges of revisions, or all meta records, as one view shows them.
+// Some ranges of revisions, or all meta records.
 class Scrub::Part final : public plugin::ReadSink {
  public:
   // `count` ranges from revision `first` on; 0: the meta records. `revisions_a_step`: see stride.
@@ -37,12 +37,8 @@ class Scrub::Part final : public plugin::ReadSink {
   void read(plugin::Store* store) {
     cost_ = 0;
     more = false;
-    if (!view_) {
-      bool fresh = false;
-      status = EngineWriter::open_view(store, &view_);
-      if (status.ok()) status = EngineWriter::read_state(view_.get(), &state, &fresh);
-      if (!status.ok()) return;
-    }
+    if (!view_) status = open_view(store);
+    if (!status.ok()) return release();
     const std::string begin = next_key_, end = end_of_step();
     plugin::ScanOptions options;
     options.keyspace = is_meta_ ? kMetaKeyspace : kRecordsKeyspace;
@@ -53,7 +49,8 @@ class Scrub::Part final : public plugin::ReadSink {
     status = view_->scan(options, this);
     if (!is_meta_) pace(main_of(begin), end);
     if (!damage.empty()) more = false;
-    if (!more) view_.reset();
+    if (!more || !is_meta_ || !status.ok()) release();
+    ++steps;
   }
 
   // On a helper thread, after the last step.
@@ -75,12 +72,25 @@ class Scrub::Part final : public plugin::ReadSink {
   const int64_t first, width;
   std::vector<Tally> found;  // of each range
   std::vector<uint64_t> digests;
-  State state;  // that the view holds
+  State state;  // that the first view holds
+  uint64_t steps = 0;
   plugin::Status status;
   std::string damage;  // of an entry that is there
   bool more = false;   // to be read
 
  private:
+  // Later views agree with the first one on the ranges that have not changed since, and only those are
+  // compared.
+  plugin::Status open_view(plugin::Store* store) {
+    State current;
+    bool fresh = false;
+    plugin::Status s = EngineWriter::open_view(store, &view_);
+    if (s.ok()) s = EngineWriter::read_state(view_.get(), &current, &fresh);
+    if (!s.ok()) return s;
+    if (steps == 0) state = current;
+    if (current.batch >= state.batch) return s;
+    return plugin::Status(plugin::Code::kViewExpired, "the engine was reopened at an earlier batch");
+  }
   static std::string key_of(int64_t main) {
     return std::string(chars_of(RecordKey({main, 0}, false).view()));
   }
@@ -159,7 +169,7 @@ void Scrub::rest(uint64_t for_ns) {
 }
 
 void Scrub::release_view() {
-  if (part_ == nullptr) return;
+  if (part_ == nullptr || !part_->is_meta()) return;
   runtime_.executor->offload(
       Lane::kBulk, [part = std::exchange(part_, nullptr)] { part->release(); }, nullptr);
 }
@@ -195,7 +205,7 @@ std::shared_ptr<Scrub::Part> Scrub::next_part() const {
 void Scrub::on_read(const std::shared_ptr<Part>& part) {
   if (part != part_) return rest(interval_ns_);  // it was given up meanwhile
   stride_ = part->stride;
-  if (part->more && part->status.ok()) return rest(interval_ns_);
+  if (part->more && part->status.ok()) return rest(part->is_meta() ? 0 : interval_ns_);
   part_.reset();
   if (part->status.ok()) {
     const std::string wrong = part->damage.empty() ? compare(*part) : part->damage;
@@ -255,7 +265,8 @@ void Scrub::advance(const Part& part) {
   }
   next_ = 0;
   const uint64_t now = runtime_.executor->clock().monotonic_ns();
-  pass_began_ns_ = std::max(now + interval_ns_, pass_began_ns_ + kStepsOfPass * interval_ns_);
+  pass_began_ns_ = std::max(now + std::max<uint64_t>(part.steps, 1) * interval_ns_,
+                            pass_began_ns_ + kStepsOfPass * interval_ns_);
   rest(pass_began_ns_ - now);
 }
 

@@ -1,11 +1,13 @@
 // Compares the engine with what it was given, a little at a time and for ever: records that nobody reads, and
 // those that are always answered from memory, are looked at, too.
 //
-// A pass goes through the ranges of the ledger and then through the meta records. Each step takes a view that
-// lives for one range, reads at most kStepCost of it, and rests for the interval. Whether a record is what
-// was written its checksum shows, and whether one is missing or left over the range's tally; a range that has
-// changed since the view was taken waits for the next pass. So the members of a cluster, whose state hashes
-// are equal, hold equal contents, whatever their engines are, and one that is alone finds out as well.
+// A pass goes through the ranges of the ledger and then through the meta records. Each step takes a view,
+// reads at most kStepCost of a range, and rests for the interval without the view, which would keep the
+// engine from freeing space. The meta records need one view, so their steps follow each other, and all rests
+// follow the last one. Whether a record is what was written its checksum shows, and whether one is missing or
+// left over the range's tally; a range that has changed since its first step waits for the next pass. So the
+// members of a cluster, whose state hashes are equal, hold equal contents, whatever their engines are, and
+// one that is alone finds out as well.
 //
 // [loop] What it finds is told by report_damage() of the writer.
 #pragma once
@@ -40,9 +42,8 @@ class Scrub {
 
   // Once the ledger is what the engine was found with.
   void start();
-  // Gives back the view that is open, since what was deleted stays on the disk as long as that has it:
-  // minutes, where records are large. Its part begins anew after a rest. What Lane::kBulk is given next finds
-  // it gone.
+  // Gives back the view of the meta records, if it is open; they are read anew after a rest. What Lane::kBulk
+  // is given next finds it gone.
   void release_view();
   // Nothing is begun any more.
   void end_callbacks();
