@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "host/loop/lanes.h"
+#include "quorate/plugin/storage_space.h"
 
 namespace quorate::host {
 namespace {
@@ -240,7 +241,9 @@ class GuardedView final : public plugin::Counted<plugin::ReadView> {
   Ref<plugin::ReadView> view_;
 };
 
-class GuardedStore final : public plugin::Counted<plugin::Store>, private plugin::StorageEvents {
+class GuardedStore final : public plugin::Counted<plugin::Store>,
+                           public plugin::SpaceReclaimer,
+                           private plugin::StorageEvents {
  public:
   GuardedStore(std::shared_ptr<Guard> guard, plugin::StorageEvents* events)
       : guard_(std::move(guard)), events_(events) {}
@@ -254,7 +257,14 @@ class GuardedStore final : public plugin::Counted<plugin::Store>, private plugin
     Status s = guard_->run("open()", Pace::kLong, [&] { return engine->open(info, this, &store); });
     if (!s.ok()) return s;
     store_ = Ref<plugin::Store>::adopt(store);
-    return store_ ? s : guard_->error(Code::kInternal, "open() returned no store");
+    if (!store_) return guard_->error(Code::kInternal, "open() returned no store");
+    reclaimer_ = static_cast<SpaceReclaimer*>(store_->query(SpaceReclaimer::kId));
+    return s;
+  }
+
+  void* query(const char* id) noexcept override {
+    const bool is_offered = reclaimer_ != nullptr && std::string_view(id) == SpaceReclaimer::kId;
+    return is_offered ? static_cast<SpaceReclaimer*>(this) : nullptr;
   }
 
   Status write(View<plugin::WriteOp> batch, Mark mark) noexcept override {
@@ -281,6 +291,9 @@ class GuardedStore final : public plugin::Counted<plugin::Store>, private plugin
   }
   Status compact(uint32_t keyspace, ByteView begin, ByteView end) noexcept override {
     return guard_->run("compact()", Pace::kCompaction, [&] { return store_->compact(keyspace, begin, end); });
+  }
+  Status reclaim(uint64_t live_bytes, uint32_t* more) noexcept override {
+    return guard_->run("reclaim()", Pace::kLong, [&] { return reclaimer_->reclaim(live_bytes, more); });
   }
   uint64_t approximate_size() noexcept override {
     const Call call(guard_.get(), "approximate_size()", Pace::kWrite);
@@ -326,6 +339,7 @@ class GuardedStore final : public plugin::Counted<plugin::Store>, private plugin
   const std::shared_ptr<Guard> guard_;
   plugin::StorageEvents* const events_;
   Ref<plugin::Store> store_;
+  SpaceReclaimer* reclaimer_ = nullptr;  // of store_; null: it has none
   bool is_retried_ = false;
 };
 
