@@ -1,5 +1,7 @@
 #include "mvcc/fault_engine.h"
 
+#include "quorate/plugin/storage_space.h"
+
 namespace quorate::test {
 namespace {
 
@@ -67,7 +69,7 @@ class View final : public plugin::Counted<plugin::ReadView> {
   std::unique_ptr<const FaultDisk::Contents> frozen_;
 };
 
-class Handle final : public plugin::Counted<plugin::Store> {
+class Handle final : public plugin::Counted<plugin::Store>, public plugin::SpaceReclaimer {
  public:
   explicit Handle(std::shared_ptr<FaultDisk> disk) : disk_(std::move(disk)), generation_(disk_->generation) {}
   Status write(plugin::View<plugin::WriteOp> batch, plugin::Mark) noexcept override {
@@ -109,6 +111,16 @@ class Handle final : public plugin::Counted<plugin::Store> {
   Status compact(uint32_t, ByteView, ByteView) noexcept override {
     disk_->views_at_compaction.push_back(disk_->views);
     return {};
+  }
+  void* query(const char* id) noexcept override {
+    const bool is_offered = disk_->has_reclaimer && std::string_view(id) == SpaceReclaimer::kId;
+    return is_offered ? static_cast<SpaceReclaimer*>(this) : nullptr;
+  }
+  Status reclaim(uint64_t live_bytes, uint32_t* more) noexcept override {
+    disk_->reclaim_calls.push_back(live_bytes);
+    *more = disk_->reclaim_steps != 0 ? 1 : 0;
+    disk_->reclaim_steps -= *more;
+    return Status(disk_->reclaim_error);
   }
   uint64_t approximate_size() noexcept override {
     uint64_t size = 0;

@@ -154,6 +154,7 @@ plugin::Status Recovery::run(Recovered* out) {
   store_.post([store = &store_] {
     store->schedule_compaction(store->options_.compaction_pause_ns);
     store->scrub_.start();
+    store->reclaim_timer_.start();
   });
   return {};
 }

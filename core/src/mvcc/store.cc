@@ -42,6 +42,7 @@ void StoreImpl::end_callbacks() {
   turns_->forget();
   hash_turns_->forget();
   scrub_.end_callbacks();
+  reclaim_timer_.end_callbacks();
   writer_.end_callbacks();
 }
 

@@ -12,6 +12,7 @@
 #include "mvcc/index/key_index.h"
 #include "mvcc/read/cold_reader.h"
 #include "mvcc/read/read_pins.h"
+#include "mvcc/reclaim_timer.h"
 #include "mvcc/record_cache.h"
 #include "mvcc/scrub.h"
 #include "mvcc/slices.h"
@@ -198,6 +199,7 @@ class StoreImpl final : public Store {
   std::vector<Event> events_;
   bool collect_events_ = true;
   uint64_t logical_size_ = 0;
+  ReclaimTimer reclaim_timer_{runtime_, &writer_, &logical_size_};
 
   std::deque<Superseded> superseded_;  // due ascending
   std::deque<Superseded> buried_;      // tombstones, due ascending

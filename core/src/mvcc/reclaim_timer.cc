@@ -1,0 +1,67 @@
+#include "mvcc/reclaim_timer.h"
+
+#include <string>
+#include <utility>
+
+#include "quorate/plugin/storage_space.h"
+#include "telemetry/log.h"
+
+namespace quorate::mvcc {
+namespace {
+
+plugin::SpaceReclaimer* reclaimer_of(plugin::Store* store) {
+  return static_cast<plugin::SpaceReclaimer*>(store->query(plugin::SpaceReclaimer::kId));
+}
+
+}  // namespace
+
+void ReclaimTimer::start() {
+  writer_.with_engine([this](EngineWriter::Handle handle) {
+    if (handle.get() != nullptr && reclaimer_of(handle.get()) != nullptr) schedule(kIntervalNs);
+  });
+}
+
+void ReclaimTimer::end_callbacks() {
+  if (timer_ != 0) runtime_.executor->cancel(std::exchange(timer_, 0));
+  alive_.reset();
+}
+
+void ReclaimTimer::schedule(uint64_t delay_ns) {
+  timer_ = runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + delay_ns, [this] {
+    timer_ = 0;
+    // A handle would keep a failed engine from being reopened.
+    if (writer_.state() != EngineState::kHealthy) return schedule(kIntervalNs);
+    writer_.with_engine([this, alive = std::weak_ptr<bool>(alive_)](EngineWriter::Handle handle) {
+      if (!alive.expired()) step(std::move(handle));
+    });
+  });
+}
+
+void ReclaimTimer::step(EngineWriter::Handle handle) {
+  plugin::SpaceReclaimer* reclaimer = handle.get() != nullptr ? reclaimer_of(handle.get()) : nullptr;
+  if (reclaimer == nullptr) return schedule(kIntervalNs);
+  struct Job {
+    EngineWriter::Handle handle;
+    plugin::Status status;
+    uint32_t more = 0;
+  };
+  auto job = std::make_shared<Job>(Job{std::move(handle), {}});
+  runtime_.executor->offload(
+      Lane::kBulk,
+      [job, reclaimer, live = live_bytes_] { job->status = reclaimer->reclaim(live, &job->more); },
+      [this, job, alive = std::weak_ptr<bool>(alive_)] {
+        job->handle = EngineWriter::Handle();
+        if (alive.expired()) return;
+        if (!job->status.ok()) {
+          log_warn(runtime_.log,
+                   std::string("cannot reclaim disk space; retrying later: ") + job->status.text());
+          return schedule(kRetryNs);
+        }
+        // Also when idle: the engine's own compactions change its size without a write.
+        writer_.refresh_disk_size([this, job, alive] {
+          if (!alive.expired()) schedule(job->more != 0 ? 0 : kIntervalNs);
+        });
+      });
+}
+
+}  // namespace quorate::mvcc

@@ -1,0 +1,40 @@
+// Tells an engine that has a SpaceReclaimer how much data is live, once a second, and runs its steps on
+// Lane::kBulk. Does nothing for other engines. [loop]
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "mvcc/engine_writer.h"
+#include "quorate/runtime.h"
+
+namespace quorate::mvcc {
+
+class ReclaimTimer {
+ public:
+  static constexpr uint64_t kIntervalNs = 1'000'000'000;
+  static constexpr uint64_t kRetryNs = 30 * kIntervalNs;  // after an error: steps need disk space themselves
+
+  // `writer` and `live_bytes` are borrowed.
+  ReclaimTimer(const Runtime& runtime, EngineWriter* writer, const uint64_t* live_bytes)
+      : runtime_(runtime), writer_(*writer), live_bytes_(*live_bytes) {}
+  ~ReclaimTimer() { end_callbacks(); }
+  ReclaimTimer(const ReclaimTimer&) = delete;
+  ReclaimTimer& operator=(const ReclaimTimer&) = delete;
+
+  void start();
+  // No further step begins. Afterwards any thread may destroy the object.
+  void end_callbacks();
+
+ private:
+  void schedule(uint64_t delay_ns);
+  void step(EngineWriter::Handle handle);
+
+  const Runtime runtime_;
+  EngineWriter& writer_;
+  const uint64_t& live_bytes_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  TimerId timer_ = 0;
+};
+
+}  // namespace quorate::mvcc
