@@ -1,5 +1,6 @@
 #include "store.h"
 
+#include <algorithm>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -180,7 +181,7 @@ Status LevelStore::open(const plugin::OpenInfo& info, const Settings& settings, 
     return Status(Code::kInvalid, "keyspaces: " + std::to_string(info.keyspaces) + " is more than " +
                                       std::to_string(kMaxKeyspaces));
   }
-  auto store = plugin::Ref<LevelStore>::adopt(new LevelStore(events));
+  auto store = plugin::Ref<LevelStore>::adopt(new LevelStore(events, settings));
   store->env_ = make_host_env(files, store.get());
   store->logger_ = make_host_logger(log);
   store->cache_.reset(leveldb::NewLRUCache(settings.block_cache));
@@ -232,6 +233,7 @@ Status LevelStore::write(plugin::View<plugin::WriteOp> batch, Mark mark) noexcep
       return Status(Code::kInvalid, "the mark is lower than that of an earlier write");
     batch_.Clear();
     if (Status s = fill(batch); !s.ok()) return s;
+    const std::lock_guard writing(database_->write_mutex);
     leveldb::Status s = database_->db->Write({}, &batch_);
     if (batch_.ApproximateSize() > kMaxKeptBatchBytes) {
       std::destroy_at(&batch_);  // neither Clear() nor assignment frees the buffer
@@ -239,6 +241,9 @@ Status LevelStore::write(plugin::View<plugin::WriteOp> batch, Mark mark) noexcep
     }
     if (!s.ok()) return poison_.set(to_plugin(s, "write"));
     marks_.written(log_.load(), mark);  // that log, or an earlier one
+    if (std::any_of(batch.begin(), batch.end(),
+                    [](const plugin::WriteOp& op) { return op.kind != plugin::WriteKind::kPut; }))
+      compactor_.note_deletions();
     return Status();
   });
 }
@@ -306,12 +311,21 @@ Status LevelStore::compact(uint32_t keyspace, ByteView begin, ByteView end) noex
     std::shared_lock lock(database_->gate);
     if (Status s = usable(); !s.ok()) return s;
     if (Status s = database_->check(keyspace); !s.ok()) return s;
-    const std::string low = stored_key(keyspace, begin);
-    const std::string high = stored_end(keyspace, end);
-    const Slice from(low);
-    const Slice to(high);
-    database_->db->CompactRange(&from, &to);
-    return background_status();
+    const leveldb::Status s = compactor_.compact(stored_key(keyspace, begin), stored_end(keyspace, end));
+    const Status background = background_status();
+    return background.ok() ? to_plugin(s, "compact") : background;
+  });
+}
+
+Status LevelStore::reclaim(uint64_t live_bytes, uint32_t* more) noexcept {
+  return plugin::guarded([&] {
+    std::shared_lock lock(database_->gate);
+    if (Status s = usable(); !s.ok()) return s;
+    bool has_more = false;
+    const leveldb::Status s = compactor_.reclaim(live_bytes, &has_more);
+    *more = has_more ? 1 : 0;
+    const Status background = has_more ? background_status() : Status();
+    return background.ok() ? to_plugin(s, "compact") : background;
   });
 }
 

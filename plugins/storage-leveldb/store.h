@@ -13,6 +13,7 @@
 #include <mutex>
 #include <string>
 
+#include "compactor.h"
 #include "host_env.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/storage_support.h"
@@ -33,12 +34,15 @@ inline constexpr uint32_t kMaxKeyspaces = 255;  // the byte 255 lies behind all 
 
 struct Database : plugin::SharedDatabase<leveldb::DB, leveldb::Snapshot> {
   uint32_t keyspaces = 0;
+  std::mutex write_mutex;  // held around writes, so that the Compactor can read a key and write it back
   plugin::Status check(uint32_t keyspace) const {
     return keyspace < keyspaces ? plugin::Status() : plugin::no_keyspace(keyspace);
   }
 };
 
-class LevelStore final : public plugin::Counted<plugin::Store>, private EnvEvents {
+class LevelStore final : public plugin::Counted<plugin::Store>,
+                         public plugin::SpaceReclaimer,
+                         private EnvEvents {
  public:
   static plugin::Status open(const plugin::OpenInfo& info, const Settings& settings, plugin::Files* files,
                              plugin::Log* log, plugin::StorageEvents* events, plugin::Store** out);
@@ -51,9 +55,14 @@ class LevelStore final : public plugin::Counted<plugin::Store>, private EnvEvent
   uint64_t approximate_size() noexcept override;
   void statistics(plugin::StatisticsSink* sink) noexcept override;
   plugin::Status close() noexcept override;
+  void* query(const char* id) noexcept override {
+    return std::string_view(id) == SpaceReclaimer::kId ? static_cast<SpaceReclaimer*>(this) : nullptr;
+  }
+  plugin::Status reclaim(uint64_t live_bytes, uint32_t* more) noexcept override;
 
  private:
-  explicit LevelStore(plugin::StorageEvents* events) : events_(events), poison_(events) {}
+  LevelStore(plugin::StorageEvents* events, const Settings& settings)
+      : events_(events), compactor_(database_.get(), settings), poison_(events) {}
   ~LevelStore() override { (void)close(); }
 
   void write_failed(const plugin::Status& s) override { (void)poison_.set(s); }
@@ -67,6 +76,7 @@ class LevelStore final : public plugin::Counted<plugin::Store>, private EnvEvent
 
   plugin::StorageEvents* const events_;
   const std::shared_ptr<Database> database_ = std::make_shared<Database>();
+  Compactor compactor_;
   std::unique_ptr<leveldb::Env> env_;
   std::unique_ptr<leveldb::Logger> logger_;
   std::unique_ptr<leveldb::Cache> cache_;

@@ -8,7 +8,6 @@
 #include <string>
 #include <utility>
 
-#include "blob_cleaner.h"
 #include "host_files.h"
 #include "memtable.h"
 #include "quorate/plugin/options.h"
@@ -28,8 +27,6 @@ constexpr rocksdb::CompressionType kCompressions[] = {rocksdb::kNoCompression, r
 constexpr const char* kCompressionWords[] = {"none", "lz4", "snappy", "zstd"};
 
 constexpr size_t kMaxKeptBatchBytes = 4u << 20;  // a larger buffer is freed after its write
-
-constexpr uint64_t kBlobSlackMemtables = 16;  // garbage in blob files that is always tolerated
 
 class Listener final : public rocksdb::EventListener {
  public:
@@ -82,7 +79,6 @@ rocksdb::DBOptions database_options(const Settings& settings, rocksdb::Env* env,
 rocksdb::ColumnFamilyOptions family_options(const Settings& settings, uint32_t keyspace,
                                             std::shared_ptr<rocksdb::Cache> cache) {
   rocksdb::ColumnFamilyOptions o;
-  // Large values are written once, into blob files: compactions then merge only their keys.
   o.enable_blob_files = keyspace == 0 && settings.min_blob_size != 0;
   o.min_blob_size = settings.min_blob_size;
   o.blob_compression_type = kCompressions[settings.compression];
@@ -92,6 +88,8 @@ rocksdb::ColumnFamilyOptions family_options(const Settings& settings, uint32_t k
   o.compression = kCompressions[settings.compression];
   o.bottommost_compression = rocksdb::kDisableCompressionOption;
   o.level_compaction_dynamic_level_bytes = true;
+  o.max_bytes_for_level_base = settings.compaction_bytes();
+  o.max_compaction_bytes = settings.compaction_bytes();
   o.target_file_size_base = settings.file_size;
   o.target_file_size_multiplier = 2;
   o.level0_file_num_compaction_trigger = 4;
@@ -203,9 +201,8 @@ Status Settings::apply(plugin::View<plugin::Option> options) {
 
 Status RocksStore::open(const plugin::OpenInfo& info, const Settings& settings, plugin::Files* files,
                         plugin::Log* log, plugin::StorageEvents* events, plugin::Store** out) {
-  auto store = plugin::Ref<RocksStore>::adopt(new RocksStore(events, info.read_only != 0));
+  auto store = plugin::Ref<RocksStore>::adopt(new RocksStore(events, info.read_only != 0, settings));
   store->env_ = rocksdb::NewCompositeEnv(make_host_file_system(files));
-  store->settings_ = settings;
   store->inflows_ = std::vector<Inflow>(info.keyspaces);
   rocksdb::DBOptions options = database_options(settings, store->env_.get(), log, store.get());
   if (Status s = check_directory(info, options); !s.ok()) return s;
@@ -264,6 +261,9 @@ Status RocksStore::write(plugin::View<plugin::WriteOp> batch, Mark mark) noexcep
     if (batch_.GetDataSize() > kMaxKeptBatchBytes) batch_ = rocksdb::WriteBatch();
     if (!s.ok()) return poison_.set(to_plugin(s, "write"));
     marks_.written(database_->db->GetLatestSequenceNumber(), mark);
+    if (std::any_of(batch.begin(), batch.end(),
+                    [](const plugin::WriteOp& op) { return op.kind != plugin::WriteKind::kPut; }))
+      compactor_.note_deletions();
     start_compactions();
     return Status();
   });
@@ -325,7 +325,6 @@ Status RocksStore::flush() {
   const Mark mark = marks_.last_written();
   if (marks_.durable() >= mark) return Status();
   tie_small_flushes();
-  plan_blob_cleaning();
   rocksdb::FlushOptions options;
   options.wait = true;
   options.allow_write_stall = true;
@@ -334,26 +333,6 @@ Status RocksStore::flush() {
   if (Status poisoned = usable(); !poisoned.ok()) return poisoned;
   if (marks_.raise(mark) && events_ != nullptr) events_->on_durable(mark);
   return Status();
-}
-
-// RocksDB's own setting would copy the oldest values in every compaction, whether or not that frees anything.
-// REQUIRES: flush_mutex_ is held.
-void RocksStore::plan_blob_cleaning() {
-  rocksdb::ColumnFamilyMetaData family;
-  database_->db->GetColumnFamilyMetaData(database_->families[0], &family);
-  std::vector<BlobFileUsage> files;
-  files.reserve(family.blob_files.size());
-  for (const rocksdb::BlobMetaData& file : family.blob_files)
-    files.push_back({file.total_blob_bytes, file.garbage_blob_bytes});
-  const size_t count = blob_files_to_clean(files, kBlobSlackMemtables * settings_.memtable);
-  const double cutoff =
-      count == 0 ? 0 : std::min(1.0, (static_cast<double>(count) + 0.5) / static_cast<double>(files.size()));
-  if (cutoff == blob_cutoff_) return;
-  const rocksdb::Status s = database_->db->SetOptions(
-      database_->families[0], {{"enable_blob_garbage_collection", count == 0 ? "false" : "true"},
-                               {"blob_garbage_collection_age_cutoff", std::to_string(cutoff)},
-                               {"blob_garbage_collection_force_threshold", "0.5"}});
-  if (s.ok()) blob_cutoff_ = cutoff;  // otherwise the next flush tries again
 }
 
 // Keys ascend, so the table of one flush lies behind all others, and RocksDB moves such tables down as they
@@ -391,16 +370,22 @@ Status RocksStore::compact(uint32_t keyspace, ByteView begin, ByteView end) noex
     low.append(begin.chars(), begin.size);
     std::string high(1, end.empty() ? kTie : kKeyPrefix);
     high.append(end.chars(), end.size);
-    Slice from(low);
-    Slice to(high);
-    rocksdb::CompactRangeOptions options;
-    options.exclusive_manual_compaction = false;
-    options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
-    options.blob_garbage_collection_age_cutoff = 1;
-    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-    rocksdb::Status s = database_->db->CompactRange(options, database_->families[keyspace], &from, &to);
+    rocksdb::Status s = compactor_.compact_tables(keyspace, low, high);
+    // Blob files are ordered by age and not by key, so they are cleaned with a defragmentation's last range.
+    if (s.ok() && keyspace == 0 && end.empty()) s = compactor_.clean_blob_files();
     if (!s.ok()) return poison_.set(to_plugin(s, "compact"));
     return Status();
+  });
+}
+
+Status RocksStore::reclaim(uint64_t live_bytes, uint32_t* more) noexcept {
+  return plugin::guarded([&] {
+    std::shared_lock lock(database_->gate);
+    if (Status s = usable(); !s.ok()) return s;
+    bool has_more = false;
+    const rocksdb::Status s = compactor_.reclaim(live_bytes, &has_more);
+    *more = has_more ? 1 : 0;
+    return s.ok() ? Status() : poison_.set(to_plugin(s, "compact"));
   });
 }
 

@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "compactor.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/storage_support.h"
 
@@ -25,9 +26,11 @@ struct Settings {
   uint64_t compression = 1;  // a place in kCompressionWords
   uint64_t open_files = 512;
   uint64_t file_size = 16 << 20;
-  uint64_t min_blob_size = 4 << 10;  // 0: all values stay in the tables
+  uint64_t min_blob_size = 0;  // 0: all values stay in the tables
   bool direct_writes = true;
   plugin::Status apply(plugin::View<plugin::Option> options);
+  // The size of the first level and of one compaction's input, which bounds the space that it needs.
+  uint64_t compaction_bytes() const { return 4 * memtable; }
 };
 
 // The database as the store and its views share it.
@@ -41,7 +44,7 @@ struct Database : plugin::SharedDatabase<rocksdb::DB, rocksdb::Snapshot> {
   }
 };
 
-class RocksStore final : public plugin::Counted<plugin::Store> {
+class RocksStore final : public plugin::Counted<plugin::Store>, public plugin::SpaceReclaimer {
  public:
   static plugin::Status open(const plugin::OpenInfo& info, const Settings& settings, plugin::Files* files,
                              plugin::Log* log, plugin::StorageEvents* events, plugin::Store** out);
@@ -54,6 +57,10 @@ class RocksStore final : public plugin::Counted<plugin::Store> {
   uint64_t approximate_size() noexcept override;
   void statistics(plugin::StatisticsSink* sink) noexcept override;
   plugin::Status close() noexcept override;
+  void* query(const char* id) noexcept override {
+    return std::string_view(id) == SpaceReclaimer::kId ? static_cast<SpaceReclaimer*>(this) : nullptr;
+  }
+  plugin::Status reclaim(uint64_t live_bytes, uint32_t* more) noexcept override;
 
   // From RocksDB's threads.
   void on_flushed(uint64_t sequence);
@@ -61,8 +68,8 @@ class RocksStore final : public plugin::Counted<plugin::Store> {
   void on_stall(rocksdb::WriteStallCondition condition);
 
  private:
-  RocksStore(plugin::StorageEvents* events, bool read_only)
-      : events_(events), read_only_(read_only), poison_(events) {}
+  RocksStore(plugin::StorageEvents* events, bool read_only, const Settings& settings)
+      : events_(events), read_only_(read_only), settings_(settings), poison_(events) {}
   ~RocksStore() override { (void)close(); }
 
   plugin::Status flush();
@@ -70,13 +77,13 @@ class RocksStore final : public plugin::Counted<plugin::Store> {
   plugin::Status fill(plugin::View<plugin::WriteOp> batch);
   void tie_small_flushes();
   void start_compactions();
-  void plan_blob_cleaning();
 
   plugin::StorageEvents* const events_;
   const bool read_only_;
   const std::shared_ptr<Database> database_ = std::make_shared<Database>();
   std::unique_ptr<rocksdb::Env> env_;
-  Settings settings_;
+  const Settings settings_;
+  Compactor compactor_{database_.get(), settings_};
   plugin::Marks marks_;
   plugin::Poison poison_;
   std::mutex flush_mutex_;
@@ -85,7 +92,6 @@ class RocksStore final : public plugin::Counted<plugin::Store> {
     uint64_t small_flushes = 0;      // in a row; under flush_mutex_
   };
   std::vector<Inflow> inflows_;       // of each keyspace
-  double blob_cutoff_ = 0;            // the share of blob files being cleaned; under flush_mutex_
   bool compactions_started_ = false;  // of write()
   rocksdb::WriteBatch batch_;         // of write(), kept for its memory
 };

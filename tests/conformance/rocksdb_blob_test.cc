@@ -1,17 +1,14 @@
-// Large values, which storage-rocksdb keeps in blob files.
-#include "../../plugins/storage-rocksdb/blob_cleaner.h"
+// Large values, which storage-rocksdb keeps in blob files if min_blob_size is set.
 #include "conformance/engine.h"
 
 namespace quorate::check {
 namespace {
 
 using plugin::Code;
-using plugin::WriteKind;
 using test::FileFault;
 using test::FileOp;
 
 constexpr uint64_t kSeed = 78;
-constexpr uint64_t kMiB = 1 << 20;
 
 // The harness's values are small, so most of them become blobs only with this limit.
 Engine engine_with_blobs() {
@@ -32,14 +29,6 @@ Disk disk_with_blobs(const Engine& engine, uint64_t batches) {
   for (uint64_t i = 1; i <= batches; ++i) subject.must_write(make_batch(kSeed, i, true), i);
   subject.must_close();
   return disk;
-}
-
-TEST(RocksDbBlobs, OldFilesAreCleanedOnlyWhenGarbageOutweighsLiveValues) {
-  using Files = std::vector<rocks::BlobFileUsage>;
-  EXPECT_EQ(rocks::blob_files_to_clean(Files{}, 10), 0u);
-  EXPECT_EQ(rocks::blob_files_to_clean(Files{{100, 0}, {100, 99}}, 10), 0u);
-  EXPECT_EQ(rocks::blob_files_to_clean(Files{{100, 99}, {100, 99}}, 200), 0u);
-  EXPECT_EQ(rocks::blob_files_to_clean(Files{{100, 99}, {100, 99}, {100, 90}, {100, 0}}, 200), 2u);
 }
 
 TEST(RocksDbBlobs, AFailedFlushLosesNothing) {
@@ -74,33 +63,6 @@ TEST(RocksDbBlobs, AMissingOrShortFileIsCorruption) {
   EXPECT_EQ(Subject(engine.target, disk).open().code(), Code::kCorruption);
   ASSERT_TRUE(disk.files->remove(path.c_str()).ok());
   EXPECT_EQ(Subject(engine.target, disk).open().code(), Code::kCorruption);
-}
-
-// One value in a hundred is never deleted, so that no blob file ever becomes empty by itself.
-TEST(RocksDbBlobs, LongLivedValuesDoNotKeepTheSpaceOfDeletedOnes) {
-  constexpr uint64_t kValues = 10'000, kValueBytes = 10'000, kFirst = 1'000'000, kAge = 200;
-  const Engine engine("storage-rocksdb", {{"memtable", "1MiB"}, {"compression", "none"}});
-  Subject subject(engine.target);
-  subject.must_open();
-  Model model;
-  for (uint64_t i = 1; i <= kValues; ++i) {
-    Batch batch = {{WriteKind::kPut, kRecords, std::to_string(kFirst + i),
-                    std::string(kValueBytes, static_cast<char>(i))}};
-    if (i > kAge && i % 100 != 0)
-      batch.push_back({WriteKind::kDelete, kRecords, std::to_string(kFirst + i - kAge), ""});
-    model.apply(batch);
-    subject.must_write(batch, i);
-    if (i % 100 == 0) subject.must_sync(i);
-  }
-  EXPECT_TRUE(test::wait_until(test::Millis(20'000), [&] {
-    return subject.store()->approximate_size() < 40 * kMiB;
-  })) << subject.store()->approximate_size();
-  EXPECT_LT(subject.disk().files->counters().bytes_written, kValues * kValueBytes * 5 / 4);
-
-  ASSERT_TRUE(subject.store()->compact(kRecords, {}, {}).ok());
-  EXPECT_LT(subject.store()->approximate_size(), 4 * kMiB);
-  EXPECT_GT(subject.store()->approximate_size(), 2 * kMiB);
-  require_contents(subject.view().get(), model, "after cleaning");
 }
 
 }  // namespace

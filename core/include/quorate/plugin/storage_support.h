@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <deque>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -122,8 +123,18 @@ class SharedDatabase {
   const Snapshot* take_snapshot() {
     const Snapshot* snapshot = db->GetSnapshot();
     std::lock_guard lock(mutex_);
-    snapshots_.insert(snapshot);
+    snapshots_.emplace(snapshot, snapshots_taken_++);
     return snapshot;
+  }
+  // [thread-safe] How many snapshots were taken so far, and whether one of the first `count` is still held.
+  uint64_t snapshots_taken() {
+    std::lock_guard lock(mutex_);
+    return snapshots_taken_;
+  }
+  bool holds_snapshot_among_first(uint64_t count) {
+    std::lock_guard lock(mutex_);
+    return std::any_of(snapshots_.begin(), snapshots_.end(),
+                       [count](const auto& held) { return held.second < count; });
   }
   // [thread-safe] Its end; nothing happens when the database was closed before. Takes the gate.
   void drop_snapshot(const Snapshot* snapshot) {
@@ -143,7 +154,7 @@ class SharedDatabase {
   }
   void release_snapshots() {
     std::lock_guard lock(mutex_);
-    for (const Snapshot* snapshot : snapshots_) db->ReleaseSnapshot(snapshot);
+    for (const auto& held : snapshots_) db->ReleaseSnapshot(held.first);
     snapshots_.clear();
   }
   // To be asked by long scans now and then.
@@ -152,7 +163,8 @@ class SharedDatabase {
  private:
   std::atomic<bool> closing_{false};
   std::mutex mutex_;
-  std::set<const Snapshot*> snapshots_;
+  std::map<const Snapshot*, uint64_t> snapshots_;  // and how many were taken before each
+  uint64_t snapshots_taken_ = 0;
 };
 
 inline Status no_keyspace(uint32_t keyspace) {

@@ -1,0 +1,132 @@
+#include "compactor.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "store.h"
+
+namespace quorate::rocks {
+namespace {
+
+using Family = rocksdb::ColumnFamilyMetaData;
+
+rocksdb::CompactRangeOptions manual_compaction() {
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.allow_write_stall = true;  // or it waits until a busy store is idle
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kSkip;
+  return options;
+}
+
+std::vector<plugin::TableExtent> tables_of(const Family& family) {
+  std::vector<plugin::TableExtent> tables;
+  for (const rocksdb::LevelMetaData& level : family.levels)
+    for (const rocksdb::SstFileMetaData& table : level.files)
+      tables.push_back({table.smallestkey, table.largestkey, table.size});
+  return tables;
+}
+
+// RocksDB lists blob files by ascending number, which is their age.
+bool has_blob_file_up_to(const Family& family, uint64_t number) {
+  return !family.blob_files.empty() && family.blob_files.front().blob_file_number <= number;
+}
+
+// Enough to be worth copying the live values: a quarter of the files' bytes.
+bool has_much_blob_garbage(const Family& family) {
+  uint64_t garbage = 0;
+  for (const rocksdb::BlobMetaData& file : family.blob_files) garbage += file.garbage_blob_bytes;
+  return garbage > family.blob_file_size / 4;
+}
+
+const rocksdb::SstFileMetaData* table_with_oldest_blob(const Family& family) {
+  const rocksdb::SstFileMetaData* found = nullptr;
+  for (const rocksdb::LevelMetaData& level : family.levels) {
+    for (const rocksdb::SstFileMetaData& table : level.files) {
+      if (table.oldest_blob_file_number == 0) continue;
+      if (found == nullptr || table.oldest_blob_file_number < found->oldest_blob_file_number) found = &table;
+    }
+  }
+  return found;
+}
+
+}  // namespace
+
+Compactor::Compactor(Database* database, const Settings& settings)
+    : database_(*database),
+      step_bytes_(settings.compaction_bytes()),
+      keeps_blobs_(settings.min_blob_size != 0),
+      trigger_(settings.compaction_bytes()) {}
+
+Family Compactor::metadata() const {
+  Family family;
+  database_.db->GetColumnFamilyMetaData(database_.families[0], &family);
+  return family;
+}
+
+rocksdb::Status Compactor::reclaim(uint64_t live_bytes, bool* more) {
+  const Family family = metadata();
+  const uint64_t file_bytes = family.size + family.blob_file_size;
+  *more = true;
+  if (pass_position_) {
+    const std::string end(1, kTie);
+    const std::string first = *std::exchange(pass_position_, std::nullopt);
+    const std::string last = plugin::end_of_step(tables_of(family), first, end, step_bytes_);
+    if (last != end) pass_position_ = last;
+    return compact_tables(0, first, last);
+  }
+  if (!has_blob_file_up_to(family, last_blob_file_) &&
+      (!keeps_blobs_ || (trigger_.is_over_limit(file_bytes, live_bytes) && has_much_blob_garbage(family))))
+    last_blob_file_ = last_blob_file_to_clean(family);
+  if (has_blob_file_up_to(family, last_blob_file_)) return clean_oldest_blob_files(family, last_blob_file_);
+  *more = trigger_.is_due(file_bytes, live_bytes, database_);
+  if (*more) pass_position_ = std::string();
+  return rocksdb::Status::OK();
+}
+
+// RocksDB divides the range into compactions of max_compaction_bytes, and removes each one's inputs at once.
+rocksdb::Status Compactor::compact_tables(uint32_t keyspace, const std::string& first,
+                                          const std::string& last) {
+  const rocksdb::Slice from(first);
+  const rocksdb::Slice to(last);
+  return database_.db->CompactRange(manual_compaction(), database_.families[keyspace], &from, &to);
+}
+
+rocksdb::Status Compactor::clean_blob_files() {
+  Family family = metadata();
+  const uint64_t last_file = last_blob_file_to_clean(family);
+  for (; has_blob_file_up_to(family, last_file) && !database_.closing(); family = metadata())
+    if (rocksdb::Status s = clean_oldest_blob_files(family, last_file); !s.ok()) return s;
+  return rocksdb::Status::OK();
+}
+
+uint64_t Compactor::last_blob_file_to_clean(const Family& family) const {
+  uint64_t last = 0;
+  for (const rocksdb::BlobMetaData& file : family.blob_files)
+    if (!keeps_blobs_ || file.garbage_blob_bytes != 0) last = file.blob_file_number;
+  return last;
+}
+
+// Rewrites one table that refers to the oldest file. Its values in the oldest files move into the new tables,
+// or into a new blob file. REQUIRES: has_blob_file_up_to(family, last_file).
+rocksdb::Status Compactor::clean_oldest_blob_files(const Family& family, uint64_t last_file) {
+  const rocksdb::SstFileMetaData* table = table_with_oldest_blob(family);
+  if (table == nullptr) return rocksdb::Status::Corruption("no table refers to the blob files");
+  double count = 0;
+  uint64_t live_bytes = 0;
+  for (const rocksdb::BlobMetaData& file : family.blob_files) {
+    if (file.blob_file_number > last_file || live_bytes >= step_bytes_) break;
+    live_bytes += file.total_blob_bytes - file.garbage_blob_bytes;
+    ++count;
+  }
+  rocksdb::CompactRangeOptions options = manual_compaction();
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
+  options.blob_garbage_collection_age_cutoff =  // a share of the files, which RocksDB rounds down
+      std::min(1.0, (count + 0.5) / static_cast<double>(family.blob_files.size()));
+  const rocksdb::Slice from(table->smallestkey);
+  const rocksdb::Slice to(table->largestkey);
+  return database_.db->CompactRange(options, database_.families[0], &from, &to);
+}
+
+}  // namespace quorate::rocks
