@@ -329,6 +329,7 @@ Status Database::usage(Usage* out) const {
     MDB_stat stat{};
     code = mdb_stat(txn.get(), trees_[i], &stat);
     out->tree_bytes += (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
+    out->overflow_bytes += stat.ms_overflow_pages * stat.ms_psize;
     out->entries += stat.ms_entries;
     out->depth = std::max<uint64_t>(out->depth, stat.ms_depth);
   }

@@ -32,7 +32,8 @@ using Transaction = std::unique_ptr<MDB_txn, AbortTransaction>;
 
 struct Usage {
   uint64_t file_bytes = 0;
-  uint64_t tree_bytes = 0;  // in the pages of the keyspaces
+  uint64_t tree_bytes = 0;      // in the pages of the keyspaces
+  uint64_t overflow_bytes = 0;  // those of them that hold large values, which no copy packs more tightly
   uint64_t entries = 0;
   uint64_t depth = 0;
   uint64_t transactions = 0;

@@ -181,9 +181,12 @@ class LmdbStore final : public plugin::Counted<plugin::Store> {
       const std::shared_ptr<Database> database = shared_->current();
       Usage usage;
       if (Status s = database->usage(&usage); !s.ok()) return s;
-      const bool is_dense = was_rewritten_ && deletions_ <= usage.entries / 16 &&
-                            usage.file_bytes <= usage.tree_bytes + usage.tree_bytes / 16;
-      return is_dense ? Status() : replace_file(database.get());
+      // Deletions leave pages partly empty. Only after a rewrite are they known to be full.
+      const bool are_pages_full = was_rewritten_ && deletions_ <= usage.entries / 16;
+      const uint64_t needed = are_pages_full ? usage.tree_bytes : usage.overflow_bytes;
+      if (usage.file_bytes <= needed + needed / 16) return Status();
+      if (Status s = check_space_for_copy(usage); !s.ok()) return s;
+      return replace_file(database.get());
     });
   }
 
@@ -247,6 +250,18 @@ class LmdbStore final : public plugin::Counted<plugin::Store> {
     if (shared_->closed) return closed();
     if (read_only_) return Status(Code::kInvalid, "the store was opened for reading only");
     return poison_.get();
+  }
+
+  // A copy that filled the disk would make writes to the core's log fail.
+  Status check_space_for_copy(const Usage& usage) const {
+    constexpr uint64_t kMiB = 1 << 20;
+    const uint64_t needed = usage.tree_bytes + usage.tree_bytes / 8;
+    uint64_t free = 0;
+    if (!files_->free_space(directory_.c_str(), &free).ok() || free >= needed) return Status();
+    return Status(Code::kNoSpace,
+                  "cannot defragment the LMDB database in " + directory_ + ": the copy needs " +
+                      std::to_string(needed / kMiB + 1) + " MiB of free disk space, and there are " +
+                      std::to_string(free / kMiB) + " MiB; free some, or delete keys and compact first");
   }
 
   void remove_new_file() {

@@ -1,5 +1,6 @@
 // storage-lmdb on a real directory: LMDB's limits, and disks that fail or lose power.
 #include <gtest/gtest.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -18,6 +19,7 @@
 namespace {
 // If set, called before each write or sync of a file. A result other than 0 is the call's errno.
 std::function<int(bool is_sync)> disk_hook;
+bool disk_is_reported_full = false;
 
 bool refused(bool is_sync) {
   const int error = disk_hook ? disk_hook(is_sync) : 0;
@@ -33,6 +35,11 @@ extern "C" ssize_t pwrite(int fd, const void* data, size_t size, off_t offset) {
 }
 extern "C" ssize_t writev(int fd, const iovec* parts, int count) {
   return refused(false) ? -1 : syscall(SYS_writev, fd, parts, count);
+}
+extern "C" int statvfs(const char* path, struct statvfs* out) noexcept {
+  const int result = statvfs64(path, reinterpret_cast<struct statvfs64*>(out));
+  if (disk_is_reported_full) out->f_bavail = 0;
+  return result;
 }
 #pragma GCC visibility pop
 
@@ -211,6 +218,25 @@ TEST_F(Lmdb, DefragmentationShrinksTheFileUnderAnOpenView) {
   fill(5);
   ASSERT_TRUE(open().ok());
   EXPECT_TRUE(contents(view()) == model_);
+}
+
+TEST_F(Lmdb, DefragmentationDoesNotCopyADenseFile) {
+  for (int i = 0; i < 10; ++i) ASSERT_TRUE(write({{std::to_string(i), std::string(1 << 20, 'v')}}).ok());
+  ASSERT_TRUE(open().ok());
+  disk_hook = [](bool) { return EIO; };
+  EXPECT_TRUE(store_->compact(0, {}, {}).ok());
+}
+
+TEST_F(Lmdb, DefragmentationWithoutSpaceForTheCopyWritesNothing) {
+  fill(20);
+  disk_hook = [](bool) { return EIO; };
+  disk_is_reported_full = true;
+  const Status s = store_->compact(0, {}, {});
+  disk_is_reported_full = false;
+  disk_hook = nullptr;
+  EXPECT_EQ(s.code(), Code::kNoSpace);
+  EXPECT_NE(std::string(s.text()).find("MiB of free disk space"), std::string::npos) << s.text();
+  fill(1);
 }
 
 TEST_F(Lmdb, AFailedDefragmentationChangesNothing) {
