@@ -12,6 +12,8 @@ namespace {
 constexpr size_t kBlobBytes = 256u << 10;    // well below the 4 MiB that a gRPC client accepts
 constexpr size_t kQueuedBlobs = 5;           // about one step: the next is made while these are sent
 constexpr uint64_t kMemoryBytes = 4u << 20;  // of a call: the saver's step, and two steps of messages
+// The engine cannot free space that its view sees, so a client must keep reading.
+constexpr uint64_t kStallSeconds = 60;
 
 plugin::Buffer encode_blob(std::string_view blob, uint64_t remaining) {
   return wire::encode_to_buffer(
@@ -81,7 +83,23 @@ class SnapshotCall final : public ServerStreamCall {
       members.push_back({id, m.name, m.peer_urls, m.client_urls, m.is_learner});
     revision_ = frozen.state.revision;
     job_ = std::make_shared<SnapshotJob>(std::move(frozen), std::move(members), context().new_sha256());
+    restart_stall_timer();
     pump();
+  }
+
+  void restart_stall_timer() {
+    Executor& executor = *context().runtime().executor;
+    executor.cancel(std::exchange(stall_timer_, 0));
+    if (ended()) return;
+    stall_timer_ = executor.at(executor.clock().monotonic_ns() + kStallSeconds * 1'000'000'000,
+                               [self = plugin::Ref<SnapshotCall>::share(this)] { self->on_stall(); });
+  }
+
+  void on_stall() {
+    stall_timer_ = 0;
+    if (queue_.empty()) return restart_stall_timer();  // it is the server that is slow
+    fail(plugin::Status(plugin::Code::kIo,
+                        "the client has read nothing for " + std::to_string(kStallSeconds) + " s"));
   }
 
   void pump() {
@@ -89,6 +107,7 @@ class SnapshotCall final : public ServerStreamCall {
     while (!ended() && !queue_.empty() && !has_much_queued()) {
       send(std::move(queue_.front()));
       queue_.pop_front();
+      restart_stall_timer();
     }
     pumping_ = false;
     if (ended() || working_ || queue_.size() > kQueuedBlobs) return;
@@ -121,11 +140,15 @@ class SnapshotCall final : public ServerStreamCall {
 
   void log(LogLevel level, std::string_view text) { log_at(context().runtime().log, level, text); }
 
-  void ended_now() override { job_.reset(); }  // releases the engine's view
+  void ended_now() override {
+    job_.reset();  // releases the engine's view
+    if (stall_timer_ != 0) context().runtime().executor->cancel(std::exchange(stall_timer_, 0));
+  }
 
   std::shared_ptr<SnapshotJob> job_;
   std::deque<plugin::Buffer> queue_;
   int64_t revision_ = 0;
+  TimerId stall_timer_ = 0;
   bool working_ = false, pumping_ = false;
 };
 
