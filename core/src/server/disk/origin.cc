@@ -242,7 +242,7 @@ Status check_restored_directory(FileSystem& files, const NodeOptions& node) {
                                 " did not finish; repeat it with --restore-from, or delete " + staging};
   }
   if (Status s = check_single_member(files, node); !s.ok()) return s;
-  if (!is_file(files, etcd_database(node))) return {};
+  if (!is_file(files, etcd_database(node)) || needs_import(files, node)) return {};
   plugin::Ref<File> lock;
   if (Status s = backup::lock_etcd_log(files, etcd_log_directory(node), &lock); !s.ok())
     return {s.code(), node.data_directory + ": " + s.text()};
