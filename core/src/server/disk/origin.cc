@@ -168,6 +168,37 @@ Status mark_imported(FileSystem& files, Log* log, const NodeOptions& node) {
   return files.sync_dir(imported.c_str());
 }
 
+Status check_directory(FileSystem& files, const NodeOptions& node) {
+  const std::string staging = member_directory(node) + NewMember::kStagingSuffix;
+  if (is_directory(files, staging)) {
+    return {Code::kInvalid, "a restore into " + node.data_directory +
+                                " did not finish; repeat it with --restore-from, or delete " + staging};
+  }
+  if (Status s = check_single_member(files, node); !s.ok()) return s;
+  if (!is_file(files, etcd_database(node)) || needs_import(files, node)) return {};
+  plugin::Ref<File> lock;
+  if (Status s = backup::lock_etcd_log(files, etcd_log_directory(node), &lock); !s.ok())
+    return {s.code(), node.data_directory + ": " + s.text()};
+  const std::string note = read_origin(files, imported_directory(node), kImportNote);
+  const bool is_known = note.empty() ? holds_nothing(files, etcd_database(node))
+                                     : compare_with_import(files, node, note) != EtcdFiles::kChanged;
+  return is_known ? Status() : refuse_etcd_files(node, is_directory(files, imported_directory(node)));
+}
+
+void mark_directory(FileSystem& files, Log* log, const NodeOptions& node) {
+  const Status status =
+      is_directory(files, imported_directory(node)) ? mark_imported(files, log, node) : Status();
+  if (!status.ok())
+    log_warn(log, "cannot mark etcd's files as imported; the next start tries again",
+             {{"error", status.text()}});
+  if (!is_file(files, etcd_database(node))) return;
+  log_warn(
+      log,
+      "etcd's database in the data directory gets no writes, so a copy of it is not a backup. Back up with "
+      "`etcdctl snapshot save`, and delete member/snap unless etcd is to start on it again",
+      {{"file", etcd_database(node)}});
+}
+
 }  // namespace
 
 bool is_file(FileSystem& files, const std::string& path) {
@@ -226,7 +257,6 @@ bool has_restore_note(FileSystem& files, const NodeOptions& node, std::string_vi
 
 namespace quorate {
 
-using plugin::Code;
 using plugin::Status;
 
 bool needs_import(FileSystem& files, const NodeOptions& node) {
@@ -235,36 +265,11 @@ bool needs_import(FileSystem& files, const NodeOptions& node) {
 }
 
 Status check_restored_directory(FileSystem& files, const NodeOptions& node) {
-  using namespace server;
-  const std::string staging = member_directory(node) + NewMember::kStagingSuffix;
-  if (is_directory(files, staging)) {
-    return {Code::kInvalid, "a restore into " + node.data_directory +
-                                " did not finish; repeat it with --restore-from, or delete " + staging};
-  }
-  if (Status s = check_single_member(files, node); !s.ok()) return s;
-  if (!is_file(files, etcd_database(node)) || needs_import(files, node)) return {};
-  plugin::Ref<File> lock;
-  if (Status s = backup::lock_etcd_log(files, etcd_log_directory(node), &lock); !s.ok())
-    return {s.code(), node.data_directory + ": " + s.text()};
-  const std::string note = read_origin(files, imported_directory(node), kImportNote);
-  const bool is_known = note.empty() ? holds_nothing(files, etcd_database(node))
-                                     : compare_with_import(files, node, note) != EtcdFiles::kChanged;
-  return is_known ? Status() : refuse_etcd_files(node, is_directory(files, imported_directory(node)));
+  return server::check_directory(files, node);
 }
 
 void mark_stale_files(FileSystem& files, Log* log, const NodeOptions& node) {
-  using namespace server;
-  const Status status =
-      is_directory(files, imported_directory(node)) ? mark_imported(files, log, node) : Status();
-  if (!status.ok())
-    log_warn(log, "cannot mark etcd's files as imported; the next start tries again",
-             {{"error", status.text()}});
-  if (!is_file(files, etcd_database(node))) return;
-  log_warn(
-      log,
-      "etcd's database in the data directory gets no writes, so a copy of it is not a backup. Back up with "
-      "`etcdctl snapshot save`, and delete member/snap unless etcd is to start on it again",
-      {{"file", etcd_database(node)}});
+  server::mark_directory(files, log, node);
 }
 
 }  // namespace quorate
