@@ -25,6 +25,7 @@ namespace fs = std::filesystem;
 using Words = std::vector<std::string>;
 
 constexpr int64_t kCompacted = 10;
+constexpr char kQuoratectl[] = QUORATE_BINARY_DIR "/bin/quoratectl";
 
 const ServerKind& etcd() { return etcd_371().binary.empty() ? etcd_34() : etcd_371(); }
 
@@ -409,8 +410,7 @@ TEST_F(Backup, ARestoreThatIsCopiedOverTheDataIsRefused) {
   ctl(server, {"put", "mistake", "1"});
   EXPECT_EQ(server.stop(), 0);
   output_of({etcdutl(), "snapshot", "restore", file_, "--data-dir", folder_ / "theirs"});
-  output_of(
-      {QUORATE_BINARY_DIR "/bin/quoratectl", "snapshot", "restore", file_, "--data-dir", folder_ / "ours"});
+  output_of({kQuoratectl, "snapshot", "restore", file_, "--data-dir", folder_ / "ours"});
   copy_from(folder_ / "theirs");
   expect_refusal(server, {"a restore was copied over it"});
   copy_from(folder_ / "ours");
