@@ -150,7 +150,7 @@ TEST_F(CatchUpTest, TheLogIsLimitedByTheSizeOfTheData) {
 
 TEST_F(CatchUpTest, TheLogDoesNotFillTheDisk) {
   ASSERT_NO_FATAL_FAILURE(pause_learner());
-  rig.member(leader).files->set_part_quota("/wal/", 20 * kSegment);
+  rig.member(leader).files->set_part_quota(kWal, 20 * kSegment);
   for (int i = 0; i < 15; ++i) {
     write(10);
     rig.time.run_for(kSecond);
