@@ -155,6 +155,7 @@ std::string SteadyLoad::value(size_t size) { return noise_.substr(++values_ * 10
 
 void SteadyLoad::run() {
   if (!preload("static/", shape_.static_values, 8 << 10)) return;
+  if (!preload("static-small/", 4 * shape_.static_values, 900)) return;
   if (!preload("long-lived/", shape_.long_lived_keys, kLongLivedBytes)) return;
   for (;;) {
     const auto next = std::chrono::steady_clock::now() + shape_.period;

@@ -21,7 +21,7 @@ class SteadyLoad {
 
   struct Shape {
     Millis period;             // of a round, at least
-    uint64_t static_values;    // of 8 KiB
+    uint64_t static_values;    // of 8 KiB, and four times as many of 900 bytes
     uint64_t large_values;     // of 32 KiB, overwritten in each round
     uint64_t long_lived_keys;  // of 5 KB; each round overwrites one of them
   };

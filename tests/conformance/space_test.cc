@@ -202,7 +202,7 @@ TEST_P(Space, OverwritesBesideStaticDataStayWithinTheBound) {
   uint64_t peak = 0;
   for (int round = 0; round < 200; ++round) {
     const std::vector<std::string> current = records.put(16, 32 * kKiB);
-    records.put(32, 100);
+    records.put(32, 900);  // enough to fill tables that no later compaction touches
     records.put(1, 5000);
     records.remove(std::exchange(previous, current));
     const uint64_t bound = GetParam().factor * records.live() + GetParam().slack;
