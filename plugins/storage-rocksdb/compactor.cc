@@ -58,9 +58,9 @@ Compactor::Compactor(Database* database, const Settings& settings)
       keeps_blobs_(settings.min_blob_size != 0),
       trigger_(settings.compaction_bytes()) {}
 
-Family Compactor::metadata() const {
+Family Compactor::metadata(uint32_t keyspace) const {
   Family family;
-  database_.db->GetColumnFamilyMetaData(database_.families[0], &family);
+  database_.db->GetColumnFamilyMetaData(database_.families[keyspace], &family);
   return family;
 }
 
@@ -70,10 +70,9 @@ rocksdb::Status Compactor::reclaim(uint64_t live_bytes, bool* more) {
   *more = true;
   if (pass_position_) {
     const std::string end(1, kTie);
-    const std::string first = *std::exchange(pass_position_, std::nullopt);
-    const std::string last = plugin::end_of_step(tables_of(family), first, end, step_bytes_);
-    if (last != end) pass_position_ = last;
-    return compact_tables(0, first, last);
+    rocksdb::Status s = step(0, &*pass_position_, end);
+    if (*pass_position_ == end) pass_position_.reset();
+    return s;
   }
   if (!has_blob_file_up_to(family, last_blob_file_) &&
       (!keeps_blobs_ || (trigger_.is_over_limit(file_bytes, live_bytes) && has_much_blob_garbage(family))))
@@ -84,11 +83,19 @@ rocksdb::Status Compactor::reclaim(uint64_t live_bytes, bool* more) {
   return rocksdb::Status::OK();
 }
 
-// RocksDB divides the range into compactions of max_compaction_bytes, and removes each one's inputs at once.
-rocksdb::Status Compactor::compact_tables(uint32_t keyspace, const std::string& first,
-                                          const std::string& last) {
+// In steps, because one manual compaction can need free space for its whole range.
+rocksdb::Status Compactor::compact_tables(uint32_t keyspace, std::string first, const std::string& last) {
+  while (first < last && !database_.closing())
+    if (rocksdb::Status s = step(keyspace, &first, last); !s.ok()) return s;
+  return rocksdb::Status::OK();
+}
+
+// Advances *position, also when it fails. REQUIRES: *position < end.
+rocksdb::Status Compactor::step(uint32_t keyspace, std::string* position, const std::string& end) {
+  const std::string first = std::exchange(
+      *position, plugin::end_of_step(tables_of(metadata(keyspace)), *position, end, step_bytes_));
   const rocksdb::Slice from(first);
-  const rocksdb::Slice to(last);
+  const rocksdb::Slice to(*position);
   return database_.db->CompactRange(manual_compaction(), database_.families[keyspace], &from, &to);
 }
 

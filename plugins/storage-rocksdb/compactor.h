@@ -29,12 +29,13 @@ class Compactor {
   // [serial] One step of SpaceReclaimer::reclaim().
   rocksdb::Status reclaim(uint64_t live_bytes, bool* more);
   // [thread-safe] Both keys are inclusive.
-  rocksdb::Status compact_tables(uint32_t keyspace, const std::string& first, const std::string& last);
+  rocksdb::Status compact_tables(uint32_t keyspace, std::string first, const std::string& last);
   // [thread-safe] Removes all blob files that have garbage; all of them if blob files are turned off.
   rocksdb::Status clean_blob_files();
 
  private:
-  rocksdb::ColumnFamilyMetaData metadata() const;
+  rocksdb::ColumnFamilyMetaData metadata(uint32_t keyspace = 0) const;
+  rocksdb::Status step(uint32_t keyspace, std::string* position, const std::string& end);
   uint64_t last_blob_file_to_clean(const rocksdb::ColumnFamilyMetaData& family) const;
   rocksdb::Status clean_oldest_blob_files(const rocksdb::ColumnFamilyMetaData& family, uint64_t last_file);
 
