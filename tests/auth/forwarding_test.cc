@@ -103,6 +103,29 @@ TEST_F(Forwarding, AFullFollowerServesNoSerializableReadThatWasRevoked) {
   EXPECT_EQ(as(login("root"), Id::kKVRange, read), "");
 }
 
+TEST_F(Forwarding, ABackupIsCurrentOrFails) {
+  const auto save = [&](const std::string& token) {
+    member = follower;
+    (void)as(token, Id::kMaintenanceSnapshot, api::SnapshotRequest());
+    EXPECT_TRUE(wait([&] { return last->ended; }));
+    return last->text;
+  };
+  delay(follower);
+  ASSERT_EQ(put(root, "a"), "");
+  EXPECT_EQ(save(root), "");
+  EXPECT_PRED2(has, rig.logs(),
+               "sent a snapshot of revision " + std::to_string(replica(leader).store->revision()));
+
+  fill_disk(follower);
+  EXPECT_PRED2(has, save(root), "save from another member");
+
+  rig.kill(leader);
+  rig.kill((leader + 2) % 3);
+  ASSERT_TRUE(wait([&] { return !replica(follower).raft->leader(); }));
+  EXPECT_EQ(save(root), "");
+  EXPECT_PRED2(has, rig.logs(), "saving a snapshot without a leader");
+}
+
 TEST_F(Forwarding, AMemberWithoutALeaderServesAnAdministratorByWhatItKnows) {
   rig.time.run_for(kSecond);
   rig.member(leader).machine->pause();

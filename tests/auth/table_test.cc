@@ -151,8 +151,9 @@ class Table : public AuthTest, public testing::WithParamInterface<Door> {
   bool is_unavailable(const api::Method& method, const std::string& error) const {
     if (GetParam() == Door::kLearner && method.on_learner != api::OnLearner::kYes)
       return error == api::info(api::Error::kNotSupportedForLearner).text;
-    return is_full() && method.kind != api::MethodKind::kUnary && method.id != Id::kLeaseKeepAlive &&
-           method.id != Id::kMaintenanceSnapshot && error == server::member_is_behind().text;
+    if (!is_full() || method.kind == api::MethodKind::kUnary || method.id == Id::kLeaseKeepAlive)
+      return false;
+    return has(error, "this member is behind its cluster");
   }
 
   void check(const api::Method& method, const Who& who) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "server/server.h"
+#include "support/zero_digest.h"
 
 namespace quorate::test {
 
@@ -168,6 +169,7 @@ Status ClusterRig::start(size_t i) {
   environment.engine_capabilities = capabilities;
   environment.stopwatch = &m.machine->stopwatch();
   environment.dialer = m.dialer.get();
+  environment.new_sha256 = new_zero_digest;
   environment.auth = m.auth.get();
   NodeEvents events;
   events.on_serving = [&m] { m.serving = true; };

@@ -4,19 +4,10 @@
 #include <stdexcept>
 #include <utility>
 
-#include "quorate/sha256.h"
+#include "support/zero_digest.h"
 #include "wal/format.h"
 
 namespace quorate::test {
-namespace {
-
-// Lets the node stream backups without OpenSSL. Their digest is not valid.
-struct ZeroDigest final : Sha256 {
-  void add(std::string_view) override {}
-  std::string finish() override { return std::string(kBytes, 0); }
-};
-
-}  // namespace
 
 void ClientCall::write(plugin::View<plugin::Buffer> message) noexcept {
   std::string bytes;
@@ -116,7 +107,7 @@ plugin::Status NodeRig::start() {
   environment.runtime.log = log.get();
   environment.engine = engine_.get();
   environment.stopwatch = stopwatch;
-  environment.new_sha256 = []() -> std::unique_ptr<Sha256> { return std::make_unique<ZeroDigest>(); };
+  environment.new_sha256 = new_zero_digest;
   environment.engine_capabilities = descriptor_->capabilities;
   NodeEvents events;
   ready = false;

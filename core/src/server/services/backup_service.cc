@@ -44,8 +44,9 @@ struct SnapshotJob {
   std::vector<plugin::Buffer> messages;
 };
 
-// Like etcd's, it saves what this member has applied and needs no quorum: it is how data leaves a cluster
-// that has lost one. The next step is made while the client reads the last.
+// While there is a leader, the snapshot has every write that was acknowledged before the call. Without one it
+// has what this member has applied: that is how data leaves a cluster that has lost its quorum. The next step
+// is made while the client reads the last.
 class SnapshotCall final : public ServerStreamCall {
  public:
   using ServerStreamCall::ServerStreamCall;
@@ -60,6 +61,26 @@ class SnapshotCall final : public ServerStreamCall {
     if (context().new_sha256() == nullptr) return finish(api::unimplemented("this program has no SHA-256"));
     if (context().store().engine_state() != mvcc::EngineState::kHealthy)
       return fail(plugin::Status(plugin::Code::kIo, "the storage engine is full or failing"));
+    if (context().membership().members().size() == 1) return admit();
+    if (!context().admin().leader()) return admit_without_leader();
+    // Where all disks are full, no barrier may pass, and nobody has more than the leader.
+    if (context().admin().is_leader() && !context().admin().disk_errors().empty()) return admit();
+    if (context().requests().must_proxy()) return fail_as_behind();
+    context().requests().read_index(
+        [self = plugin::Ref<SnapshotCall>::share(this)](const std::optional<api::RpcError>& failed) {
+          if (self->ended()) return;
+          if (!failed) return self->admit();
+          if (self->context().admin().stopping()) return self->finish(*failed);
+          self->context().admin().leader() ? self->fail_as_behind() : self->admit_without_leader();
+        });
+  }
+
+  void fail_as_behind() {
+    fail(plugin::Status(plugin::Code::kIo, "this member is behind its cluster; save from another member"));
+  }
+
+  void admit_without_leader() {
+    log(LogLevel::kWarn, "saving a snapshot without a leader; it may lack writes that other members have");
     admit();
   }
 
