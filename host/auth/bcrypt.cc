@@ -44,12 +44,18 @@ Status compute(std::string_view password, const char* setting, std::string* hash
   return status;
 }
 
-// 0: `hash` is not a bcrypt hash.
+// As etcd reads a hash: whatever its variant is, and whatever follows it, such as a newline.
+std::string normalized(std::string_view hash) {
+  const size_t prefix = hash.starts_with("$2$") ? kPrefixSize - 1 : kPrefixSize;
+  if (!hash.starts_with("$2") || hash.size() < prefix || hash[prefix - 1] != '$') return {};
+  return std::string(kVariant).append(hash.substr(prefix, kHashSize - kPrefixSize));
+}
+
+// Of a normalized hash. 0: it is not a bcrypt hash.
 uint32_t cost_of(std::string_view hash) {
   constexpr std::string_view kAlphabet = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
   const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
   if (hash.size() != kHashSize || !is_digit(hash[4]) || !is_digit(hash[5]) || hash[6] != '$') return 0;
-  if (!hash.starts_with("$2a$") && !hash.starts_with("$2b$") && !hash.starts_with("$2y$")) return 0;
   if (hash.find_first_not_of(kAlphabet, 7) != std::string_view::npos) return 0;
   const auto cost = static_cast<uint32_t>((hash[4] - '0') * 10 + (hash[5] - '0'));
   return cost >= 4 && cost <= 31 ? cost : 0;
@@ -67,8 +73,10 @@ Status bcrypt_hash(std::string_view password, uint32_t cost, std::string* hash) 
   return {};
 }
 
-Status bcrypt_check(std::string_view password, std::string_view hash, uint32_t cost) {
+Status bcrypt_check(std::string_view password, std::string_view stored, uint32_t cost) {
+  password = password.substr(0, kMaxPasswordBytes);
   if (Status s = check_form(password); !s.ok()) return s;
+  const std::string hash = normalized(stored);
   const uint32_t own_cost = cost_of(hash);
   if (own_cost > std::max(cost, kMaxForeignCost))
     return Status(Code::kUnsupported, "the password hash has bcrypt cost " + std::to_string(own_cost) +
@@ -77,7 +85,7 @@ Status bcrypt_check(std::string_view password, std::string_view hash, uint32_t c
   if (own_cost == 0) {
     if (Status s = bcrypt_hash(password, cost, &computed); !s.ok()) return s;
   } else {
-    const std::string setting = kVariant + std::string(hash.substr(kPrefixSize, kSettingSize - kPrefixSize));
+    const std::string setting = hash.substr(0, kSettingSize);
     if (Status s = compute(password, setting.c_str(), &computed); !s.ok()) return s;
     if (computed.size() == kHashSize &&
         CRYPTO_memcmp(&computed[kSettingSize], &hash[kSettingSize], kHashSize - kSettingSize) == 0)

@@ -13,8 +13,9 @@ namespace quorate::host {
 // bcrypt would cut it off.
 plugin::Status bcrypt_hash(std::string_view password, uint32_t cost, std::string* hash);
 
+// Only the first 72 bytes count, as in etcd, whose older releases let users set longer passwords.
 // invalid: the password does not match. A malformed hash matches nothing, and takes the time of `cost`.
 // unsupported: the hash's cost is above both `cost` and 16, and would hold up the logins of other users.
-plugin::Status bcrypt_check(std::string_view password, std::string_view hash, uint32_t cost);
+plugin::Status bcrypt_check(std::string_view password, std::string_view stored, uint32_t cost);
 
 }  // namespace quorate::host

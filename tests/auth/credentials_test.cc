@@ -143,6 +143,16 @@ TEST_F(Logins, AClientWithAnOldPasswordLocksNobodyOut) {
   EXPECT_EQ(try_login("app", password_of("app")), "");
 }
 
+TEST_F(Logins, AnImportedUserWithAVeryLongNameIsThatUser) {
+  const std::string name(2 * auth::kMaxNameBytes, 'n');
+  std::string_view role = "root";
+  const std::string record = wire::encode_to_string(api::User{
+      .name = name, .password = replica(0).auth.find_user("app")->password_hash, .roles = {&role, 1}});
+  for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(replica(i).auth.restore("auth/user/" + name, record));
+  ASSERT_EQ(try_login(name, password_of("app")), "");
+  EXPECT_EQ(put(token(), "a"), "");
+}
+
 TEST_F(Logins, GuessingOneUsersPasswordLocksNoOtherUserOut) {
   for (int i = 0; i < 100; ++i) ASSERT_NE(try_login("app", std::to_string(i)), "");
   EXPECT_TRUE(has(try_login("app", password_of("app")), "too many failed logins"));

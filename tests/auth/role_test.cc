@@ -75,6 +75,12 @@ TEST_F(Roles, ARangeMayBeCoveredByPiecesOfSeveralRoles) {
   EXPECT_TRUE(may_read({"even", "odd"}, "a", std::string_view("\0", 1)));
 }
 
+TEST_F(Roles, AnImportedPermissionWithAnEmptyKeyAllowsNothing) {
+  api::Permission permission{Type::kRead, "", std::string_view("\0", 1)};
+  ASSERT_TRUE(store.restore("auth/role/old", wire::encode_to_string(api::Role{"old", {&permission, 1}})));
+  EXPECT_FALSE(may_read({"old"}, "a"));
+}
+
 TEST_F(Roles, ASharedRoleIsInMemoryOnce) {
   constexpr int kCount = 1000;
   for (int i = 0; i < kCount; ++i) {

@@ -52,13 +52,13 @@ TEST(Bcrypt, MakesSaltedHashesInEtcdsFormat) {
 
 // libcrypt's own $2a$ gives another hash for this password than etcd's does.
 TEST(Bcrypt, ReadsEveryPrefixAsEtcdDoes) {
-  for (const std::string prefix : {"$2a$", "$2b$", "$2y$"})
+  for (const std::string prefix : {"$2a$", "$2b$", "$2x$", "$2y$", "$2$"})
     EXPECT_TRUE(
         bcrypt_check("\xff\xff\xa3", prefix + "05$/OK.fbVrR/bpIqNJ5ianF.CE5elHaaO4EbggVDjb8P19RukzXSM3e", 4)
             .ok());
 }
 
-TEST(Bcrypt, NeverTruncatesAPassword) {
+TEST(Bcrypt, SetsNoPasswordThatItWouldTruncate) {
   const std::string longest(72, 'p');
   std::string hash;
   EXPECT_EQ(text_of(bcrypt_hash(longest + "x", 4, &hash)),
@@ -66,7 +66,9 @@ TEST(Bcrypt, NeverTruncatesAPassword) {
   EXPECT_EQ(text_of(bcrypt_hash({"a\0b", 3}, 4, &hash)), "invalid: bcrypt: password contains a NUL byte");
   ASSERT_TRUE(bcrypt_hash(longest, 4, &hash).ok());
   EXPECT_TRUE(bcrypt_check(longest, hash, 4).ok());
-  EXPECT_FALSE(bcrypt_check(longest + "x", hash, 4).ok());
+  EXPECT_TRUE(bcrypt_check(longest + "x", hash, 4).ok()) << "etcd 3.4 has stored this hash for it";
+  EXPECT_TRUE(bcrypt_check(longest, hash + "\n", 4).ok());
+  EXPECT_FALSE(bcrypt_check(longest.substr(1), hash, 4).ok());
   ASSERT_TRUE(bcrypt_hash("a", 4, &hash).ok());
   EXPECT_FALSE(bcrypt_check({"a\0b", 3}, hash, 4).ok());
 }
@@ -74,8 +76,8 @@ TEST(Bcrypt, NeverTruncatesAPassword) {
 TEST(Bcrypt, AMalformedOrTooExpensiveHashMatchesNothing) {
   std::string hash;
   ASSERT_TRUE(bcrypt_hash("", 4, &hash).ok());
-  for (const std::string& wrong : {std::string(), std::string("*0"), hash.substr(0, 29), hash + "x",
-                                   "$2x$" + hash.substr(4), "$2a$99" + hash.substr(6)})
+  for (const std::string& wrong : {std::string(), std::string("*0"), hash.substr(0, 29), hash.substr(0, 59),
+                                   std::string("$2"), "$3a$" + hash.substr(4), "$2a$99" + hash.substr(6)})
     EXPECT_EQ(bcrypt_check("", wrong, 4).code(), Code::kInvalid) << wrong;
   EXPECT_EQ(
       text_of(bcrypt_check("", "$2a$31" + hash.substr(6), 4)),

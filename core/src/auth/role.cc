@@ -21,6 +21,7 @@ api::Permission decode_permission(std::string_view record, size_t offset) {
 
 void allow(const api::Permission& permission, Role::Keys* keys) {
   using Type = api::Permission::Type;
+  if (permission.key.empty()) return;  // etcd 3.4 stores such a permission, which allows nothing
   const api::Interval interval = api::Interval::of(permission.key, permission.range_end);
   const bool both = permission.permType == Type::kReadWrite;
   if (both || permission.permType == Type::kRead) keys->read.add(interval);

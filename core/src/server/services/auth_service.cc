@@ -156,7 +156,7 @@ class Login : public std::enable_shared_from_this<Login> {
                                      });
     }
     backend.check_password(password_, password_hash_, [self = shared_from_this()](const Status& status) {
-      self->verified(status, {.name = std::string(self->name_.substr(0, auth::kMaxNameBytes))});
+      self->verified(status, {.name = std::string(self->name_)});
     });
   }
 
