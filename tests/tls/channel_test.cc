@@ -308,9 +308,10 @@ TEST_F(ChannelTest, CertificatesGetEtcdsVerdicts) {
   namespace qt = quorate::test;
   const std::vector<qt::Arrangement> all = qt::make_arrangements();
   if (!qt::env_or("QUORATE_RECORD", "").empty()) qt::record_verdicts(all);
-  start(net_options);
   for (const qt::Arrangement& arrangement : all) {
     SCOPED_TRACE(arrangement.name);
+    net.reset();  // all listeners together would exceed the usual limit of open files
+    start(net_options);
     arrangement.write(dir / "case");
     const std::string version = arrangement.is_tls12 ? "TLS1.2" : "TLS1.3", ca_file = dir / "case.ca";
     const auto listen_as = [&](ListenerRole role) {
