@@ -120,7 +120,9 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     if (parts_.raft.leader()) return;
     hooks_.on_fatal("member " + api::to_hex(from.value) +
                     " refuses this one: " + std::string(peer::kOtherDirectoryText) +
-                    ". A member whose data is lost must be removed and added again: etcdctl member remove " +
+                    ". If you are restoring a backup, that member still has its old data: stop it, move its "
+                    "data away and restore it, too. Otherwise, a member whose data is lost must be removed "
+                    "and added again: etcdctl member remove " +
                     api::to_hex(parts_.membership.self) +
                     ", etcdctl member add, then a start with an empty --data-dir and "
                     "--initial-cluster-state existing. Where a majority of the members lost their data, "
