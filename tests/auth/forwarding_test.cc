@@ -118,6 +118,7 @@ TEST_F(Forwarding, ABackupIsCurrentOrFails) {
 
   fill_disk(follower);
   EXPECT_PRED2(has, save(root), "save from another member");
+  EXPECT_EQ(last->code, api::GrpcCode::kFailedPrecondition);
 
   rig.kill(leader);
   rig.kill((leader + 2) % 3);

@@ -60,7 +60,7 @@ class SnapshotCall final : public ServerStreamCall {
   void begin(const plugin::Buffer&) override {
     if (context().new_sha256() == nullptr) return finish(api::unimplemented("this program has no SHA-256"));
     if (context().store().engine_state() != mvcc::EngineState::kHealthy)
-      return fail(plugin::Status(plugin::Code::kIo, "the storage engine is full or failing"));
+      return refuse("the storage engine is full or failing");
     if (context().membership().members().size() == 1) return admit();
     if (!context().admin().leader()) return admit_without_leader();
     // Where all disks are full, no barrier may pass, and nobody has more than the leader.
@@ -75,9 +75,12 @@ class SnapshotCall final : public ServerStreamCall {
         });
   }
 
-  void fail_as_behind() {
-    fail(plugin::Status(plugin::Code::kIo, "this member is behind its cluster; save from another member"));
+  // Not Unavailable, on which etcdctl would try this member again without end.
+  void refuse(const std::string& why) {
+    finish({api::GrpcCode::kFailedPrecondition,
+            "etcdserver: cannot make a snapshot: " + why + "; save from another member"});
   }
+  void fail_as_behind() { refuse("this member is behind its cluster"); }
 
   void admit_without_leader() {
     log(LogLevel::kWarn, "saving a snapshot without a leader; it may lack writes that other members have");
