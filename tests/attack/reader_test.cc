@@ -170,6 +170,8 @@ TEST_F(Readers, AWatchWithAStreamOfItsOwn) {
       }
       return quiet;
     }));
+    // The allocator keeps the buffers of the requests for a second after they are freed.
+    (void)wait_until(Millis(3000), [&] { return grown_since(before) / watches <= 1024; });
     const uint64_t each = grown_since(before) / watches;
     std::printf("%lu watches, each with a stream: %lu bytes each\n", watches, each);
     EXPECT_LE(each, 1024u);

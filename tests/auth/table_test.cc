@@ -100,13 +100,18 @@ class Table : public AuthTest, public testing::WithParamInterface<Door> {
     restore_key();
     if (GetParam() == Door::kFullFollower) {
       for (const Who& who : users) set_root_role(who.name, true);
-      fill_disk(door);
+      freeze();
       for (const Who& who : users) set_root_role(who.name, false);
     } else if (GetParam() == Door::kFullSinceBeforeEnabling) {
       ASSERT_EQ(as(root, Id::kAuthDisable, api::AuthDisableRequest()), "");
-      fill_disk(door);
+      freeze();
       enable();
     }
+  }
+  // A defragmentation or a snapshot would free a segment of the log, and the member would go on.
+  void freeze() {
+    fill_disk(door);
+    rig.member(door).files->fail({.path_part = "/wal/", .repeated = true, .code = plugin::Code::kNoSpace});
   }
   void enable() {
     ASSERT_EQ(as("", Id::kAuthEnable, api::AuthEnableRequest()), "");
