@@ -445,6 +445,7 @@ TEST_F(Backup, AMemberThatOnceJoinedRestoresWithItsUsualFlags) {
   EXPECT_TRUE(contains(checked.err, R"("revision":"2","keys":"1")")) << checked.err;
   ASSERT_TRUE(server.start()) << server.log();
   EXPECT_EQ(ctl(server, {"get", "k"}), "k\nv\n");
+  EXPECT_EQ(server.stop(), 0);  // a running member changes its own files
   EXPECT_EQ(dry_run(server).code, 0);
 }
 
