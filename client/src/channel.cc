@@ -14,6 +14,11 @@
 
 #include "hosts_file.h"
 
+#ifdef __SANITIZE_THREAD__
+extern "C" void __tsan_acquire(void* address);
+extern "C" void __tsan_release(void* address);
+#endif
+
 namespace quorate::client {
 namespace {
 
@@ -45,7 +50,19 @@ class Tag {
  public:
   virtual ~Tag() = default;
   virtual void complete(bool ok) = 0;
-  void* tag() { return this; }
+  // gRPC is not built for ThreadSanitizer, which must be told that the queue orders these two.
+  void* tag() {
+#ifdef __SANITIZE_THREAD__
+    __tsan_release(this);
+#endif
+    return this;
+  }
+  static Tag* of(void* tag) {
+#ifdef __SANITIZE_THREAD__
+    __tsan_acquire(tag);
+#endif
+    return static_cast<Tag*>(tag);
+  }
 };
 
 class Waiter final : public Tag {
@@ -397,7 +414,7 @@ class GrpcTransport final : public Transport {
   void run() {
     void* tag = nullptr;
     bool ok = false;
-    while (queue_.Next(&tag, &ok)) static_cast<Tag*>(tag)->complete(ok);
+    while (queue_.Next(&tag, &ok)) Tag::of(tag)->complete(ok);
   }
 
   grpc::CompletionQueue queue_;

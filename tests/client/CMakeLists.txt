@@ -1,6 +1,6 @@
 find_package(OpenSSL 3 REQUIRED)
 quorate_add_tests(client LIBRARIES quorate_client quorate_host OpenSSL::SSL OpenSSL::Crypto DEPENDS quorate_node)
-target_sources(test_client PRIVATE ../tls/pki.cc ../tls/arrangements.cc)
+target_sources(test_client PRIVATE ../tls/pki.cc ../tls/arrangements.cc ../tls/tsan.cc)
 # The examples are built outside this tree, but must fit its libraries.
 set(flags "${CMAKE_CXX_FLAGS}")
 if(QUORATE_SANITIZE)
