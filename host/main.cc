@@ -21,9 +21,9 @@
 #include "host/commands/startup_errors.h"
 #include "host/config/config_auth.h"
 #include "host/config/config_tls.h"
-#include "host/gateway/gateway.h"
 #include "host/loader/guarded_engine.h"
 #include "host/loader/loader_seal.h"
+#include "host/proxy/gateway.h"
 
 namespace quorate::host {
 namespace {

@@ -255,7 +255,7 @@ Findings check_folders(const Tree& tree) {
   };
   static const Order kOrders[] = {
       {"core/src/server/", "server/", {"services/", "rpc/", "integrity/", "replication/", "disk/", "state/"}},
-      {"host/", "host/", {"gateway/", "commands/", "auth/", "config/", "loader/", "net/", "loop/", "log/"}}};
+      {"host/", "host/", {"proxy/", "commands/", "auth/", "config/", "loader/", "net/", "loop/", "log/"}}};
   constexpr size_t kMaxFiles = 30;
   constexpr int kUnknown = -1;
   const auto rank = [](const Order& order, std::string_view name) {

@@ -1,4 +1,4 @@
-#include "host/gateway/tcp_proxy.h"
+#include "host/proxy/tcp_proxy.h"
 
 #include <ifaddrs.h>
 #include <netinet/tcp.h>

@@ -1,4 +1,4 @@
-#include "host/gateway/gateway.h"
+#include "host/proxy/gateway.h"
 
 #include <algorithm>
 #include <boost/program_options/options_description.hpp>
@@ -11,8 +11,8 @@
 #include "host/config/config_urls.h"
 #include "host/config/flags_parse.h"
 #include "host/config/flags_values.h"
-#include "host/gateway/tcp_proxy.h"
 #include "host/log/log.h"
+#include "host/proxy/tcp_proxy.h"
 
 namespace quorate::host {
 namespace {
