@@ -8,7 +8,7 @@ import sys
 import urllib.parse
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.append(f"{HERE}/../monitoring")
+sys.path.append(f"{HERE}/../http")
 from cluster import Cluster, Member, make_certificate, wait_until  # noqa: E402, F401
 
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}

@@ -7,8 +7,8 @@
 #include <filesystem>
 #include <future>
 
-#include "auth_check/member.h"
 #include "host/auth/detached_pool.h"
+#include "plugins/member.h"
 
 namespace quorate::test {
 namespace {

@@ -7,7 +7,7 @@ namespace quorate::test {
 namespace {
 
 void expect_success(const std::string& script, const std::string& test) {
-  const Command command{{"/usr/bin/python3", "-B", QUORATE_SOURCE_DIR "/tests/monitoring/" + script,
+  const Command command{{"/usr/bin/python3", "-B", QUORATE_SOURCE_DIR "/tests/http/" + script,
                          env_or("QUORATE_BIN", QUORATE_BINARY_DIR "/bin/quorate"), test}};
   const Ended ended = run(command, Millis(200'000));
   EXPECT_EQ(ended.code, 0) << ended.out << ended.err;

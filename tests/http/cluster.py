@@ -5,12 +5,10 @@ import json
 import os
 import ssl
 import subprocess
-import sys
 import tempfile
 import urllib.parse
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "http"))
-from member import free_ports, make_certificate, wait_until  # noqa: E402
+from member import free_ports, make_certificate, wait_until
 
 
 def fetch(url, method="GET", body=None, headers=None, context=None):

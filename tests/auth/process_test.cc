@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <future>
 
-#include "auth_e2e/jwt_keys.h"
+#include "auth/jwt_keys.h"
 #include "e2e/ctl_script.h"
 #include "tls/pki.h"
 
@@ -23,9 +23,7 @@ constexpr char kInvalidToken[] = "etcdserver: invalid auth token";
 constexpr char kLoginFailed[] = "etcdserver: authentication failed, invalid user ID or password";
 constexpr char kPassword[] = "canary-password-7f3a";
 
-std::string data_file(const std::string& name) {
-  return QUORATE_SOURCE_DIR "/tests/auth_e2e/testdata/" + name;
-}
+std::string data_file(const std::string& name) { return QUORATE_SOURCE_DIR "/tests/auth/testdata/" + name; }
 bool has(const std::string& text, const std::string& part) { return text.find(part) != std::string::npos; }
 
 // A single member, and a client that takes requests as text.

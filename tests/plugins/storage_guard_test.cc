@@ -20,7 +20,7 @@ class FaultyStorage : public testing::Test {
     if (etcdctl().empty()) GTEST_SKIP() << "needs etcdctl";
     const std::string plugins = server_.folder() + "/faulty.toml";
     write_text(plugins, "[storage]\nplugin = 'storage-faulty'\npath = '" QUORATE_BINARY_DIR
-                        "/tests/storage_guard/libstorage-faulty.so'\n");
+                        "/tests/plugins/libstorage-faulty.so'\n");
     // Without a cache, reads reach the engine.
     server_.setup().flags = {"--plugins", plugins, "--cache-bytes=0"};
     ASSERT_TRUE(server_.start()) << server_.log();

@@ -28,7 +28,7 @@ TEST_P(Template, BuildsPassesAndServesFromAMovedPrefix) {
       EXPECT_EQ(text.find(path), std::string::npos) << file.path() << " names " << path;
   }
 
-  Command command{{QUORATE_SOURCE_DIR "/tests/sdk/templates.sh", moved, GetParam()}};
+  Command command{{QUORATE_SOURCE_DIR "/tests/plugins/templates.sh", moved, GetParam()}};
   if (plugin::this_sanitizer()[0] != 0) command.env = {"UNSEALED=1"};
   const Ended ended = run(command, std::chrono::minutes(15));
   EXPECT_EQ(ended.code, 0) << ended.out << ended.err;

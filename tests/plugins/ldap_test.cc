@@ -10,8 +10,8 @@
 #include <map>
 #include <set>
 
-#include "auth_check/member.h"
-#include "ldap/slapd.h"
+#include "plugins/member.h"
+#include "plugins/slapd.h"
 #include "quorate/plugin/auth.h"
 #include "runtime/posix_files.h"
 #include "support/manual_executor.h"

@@ -5,11 +5,11 @@
 
 #include "cluster_e2e/cluster.h"
 #include "ctl/v2/client.h"
-#include "proxy/socket.h"
 #include "support/process_server/etcdctl.h"
 #include "support/process_server/server.h"
 #include "support/process_server/transcript.h"
 #include "tls/pki.h"
+#include "tools/socket.h"
 
 namespace quorate::test {
 namespace {
@@ -142,7 +142,7 @@ void expect_output_of_etcdctl(const std::string& path) {
 TEST(CtlV2Script, CommandsPrintWhatEtcdctlPrints) { expect_output_of_etcdctl("/tests/v2/testdata/v2.ctl"); }
 
 TEST(CtlV2Script, FlagsAndFormatsPrintWhatEtcdctlPrints) {
-  expect_output_of_etcdctl("/tests/ctl_v2/testdata/flags.ctl");
+  expect_output_of_etcdctl("/tests/tools/testdata/v2/flags.ctl");
 }
 
 TEST(CtlV2Script, AnUnreachableClusterIsReportedAsByEtcdctl) {

@@ -9,7 +9,7 @@
 
 #include <filesystem>
 
-#include "auth_e2e/jwt_keys.h"
+#include "auth/jwt_keys.h"
 #include "host/auth/bcrypt.h"
 #include "host/auth/token_cache.h"
 #include "host/commands/main_plugins.h"
@@ -365,7 +365,7 @@ TEST_F(Jwt, ACachedTokenExpires) {
 
 // etcd 3.4, which the other tests compare with, has no EdDSA.
 TEST_F(Jwt, AcceptsAnEdDsaTokenOfEtcd371) {
-  const std::string data = QUORATE_SOURCE_DIR "/tests/auth_e2e/testdata/eddsa-3.7.1";
+  const std::string data = QUORATE_SOURCE_DIR "/tests/auth/testdata/eddsa-3.7.1";
   ASSERT_EQ(use_jwt({{"sign-method", "EdDSA"}, {"pub-key", data + ".pub"}}), "ok");
   EXPECT_EQ(verify(split_lines(read_text(data + ".token")).at(0)), "root@3");
 }

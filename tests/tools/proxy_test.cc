@@ -6,8 +6,8 @@
 #include <random>
 #include <utility>
 
-#include "proxy/socket.h"
 #include "support/process.h"
+#include "tools/socket.h"
 
 namespace quorate::test {
 namespace {
@@ -20,7 +20,7 @@ std::string binary() { return env_or("QUORATE_BIN", QUORATE_BINARY_DIR "/bin/quo
 std::string address(uint16_t port) { return "127.0.0.1:" + std::to_string(port); }
 bool contains(const std::string& text, const std::string& part) { return text.find(part) != text.npos; }
 
-class Gateway : public testing::Test {
+class Proxy : public testing::Test {
  protected:
   void start(const std::string& endpoints, const Words& flags = {}, Words argv = {}) {
     argv.insert(argv.end(), {binary(), "gateway", "start", "--listen-addr", address(port_)});
@@ -57,7 +57,7 @@ class Gateway : public testing::Test {
   std::unique_ptr<Process> process_;
 };
 
-TEST_F(Gateway, TakesMembersInTurnAndAcceptsUrlsNamesAndRepeatedFlags) {
+TEST_F(Proxy, TakesMembersInTurnAndAcceptsUrlsNamesAndRepeatedFlags) {
   const Socket a = Socket::listen(a_);
   const Socket b = Socket::listen(b_);
   start("https://" + address(a_) + "/, " + address(a_),
@@ -66,7 +66,7 @@ TEST_F(Gateway, TakesMembersInTurnAndAcceptsUrlsNamesAndRepeatedFlags) {
   EXPECT_TRUE(logs(R"("flag has no effect","flag-name":"insecure-discovery")")) << process_->err();
 }
 
-TEST_F(Gateway, SkipsADeadMemberUntilAProbeSucceeds) {
+TEST_F(Proxy, SkipsADeadMemberUntilAProbeSucceeds) {
   const Socket b = Socket::listen(b_);
   start(both_, {"--retry-delay=20ms"});
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(arrives_at(b));
@@ -78,7 +78,7 @@ TEST_F(Gateway, SkipsADeadMemberUntilAProbeSucceeds) {
   for (const Socket* member : {&a, &b}) ASSERT_TRUE(arrives_at(*member));
 }
 
-TEST_F(Gateway, TriesInactiveMembersOnlyWhenNoOtherIsReachable) {
+TEST_F(Proxy, TriesInactiveMembersOnlyWhenNoOtherIsReachable) {
   start(both_, {"--retry-delay=1h"});
   EXPECT_TRUE(Socket::connect(port_).ends());
   EXPECT_TRUE(logs("no endpoint is reachable"));
@@ -91,7 +91,7 @@ TEST_F(Gateway, TriesInactiveMembersOnlyWhenNoOtherIsReachable) {
   EXPECT_TRUE(arrives_at(a));
 }
 
-TEST_F(Gateway, SkipsAMemberThatDoesNotAnswer) {
+TEST_F(Proxy, SkipsAMemberThatDoesNotAnswer) {
   // With a full backlog, the kernel drops connection attempts, as a machine that is switched off does.
   const Socket a = Socket::listen(a_, 0);
   const Socket filler = Socket::connect(a_);
@@ -101,7 +101,7 @@ TEST_F(Gateway, SkipsAMemberThatDoesNotAnswer) {
   EXPECT_TRUE(logs("the connection attempt timed out"));
 }
 
-TEST_F(Gateway, ForwardsAHalfCloseInEitherDirection) {
+TEST_F(Proxy, ForwardsAHalfCloseInEitherDirection) {
   const Socket a = Socket::listen(a_);
   start(address(a_));
   const size_t idle = descriptors();
@@ -122,7 +122,7 @@ TEST_F(Gateway, ForwardsAHalfCloseInEitherDirection) {
   }
 }
 
-TEST_F(Gateway, AResetOnOneSideClosesTheOther) {
+TEST_F(Proxy, AResetOnOneSideClosesTheOther) {
   const Socket a = Socket::listen(a_);
   start(address(a_));
   const size_t idle = descriptors();
@@ -137,7 +137,7 @@ TEST_F(Gateway, AResetOnOneSideClosesTheOther) {
   }
 }
 
-TEST_F(Gateway, ASlowReaderStopsItsWriterAndNobodyElse) {
+TEST_F(Proxy, ASlowReaderStopsItsWriterAndNobodyElse) {
   const Socket a = Socket::listen(a_);
   start(address(a_));
   const Socket client = Socket::connect(port_);
@@ -163,7 +163,7 @@ TEST_F(Gateway, ASlowReaderStopsItsWriterAndNobodyElse) {
   EXPECT_TRUE(client.ends());
 }
 
-TEST_F(Gateway, RefusesClientsBeyondTheDescriptorLimitAndRecovers) {
+TEST_F(Proxy, RefusesClientsBeyondTheDescriptorLimitAndRecovers) {
   const Socket a = Socket::listen(a_);
   start(address(a_), {}, {"/bin/sh", "-c", R"(ulimit -n 46 && exec "$@")", "sh"});
   ASSERT_TRUE(logs(R"("max-clients":"10")")) << process_->err();
@@ -182,7 +182,7 @@ TEST_F(Gateway, RefusesClientsBeyondTheDescriptorLimitAndRecovers) {
   EXPECT_TRUE(arrives_at(a));
 }
 
-TEST_F(Gateway, SurvivesRunningOutOfDescriptorsAndBlamesNoMember) {
+TEST_F(Proxy, SurvivesRunningOutOfDescriptorsAndBlamesNoMember) {
   const Socket a = Socket::listen(a_);
   start(address(a_));
   const size_t idle = descriptors();
@@ -205,7 +205,7 @@ TEST_F(Gateway, SurvivesRunningOutOfDescriptorsAndBlamesNoMember) {
   EXPECT_FALSE(contains(process_->err(), "deactivated"));
 }
 
-TEST_F(Gateway, StopsOnSigtermAndCanRestartAtOnce) {
+TEST_F(Proxy, StopsOnSigtermAndCanRestartAtOnce) {
   const Socket a = Socket::listen(a_);
   start(address(a_));
   const Socket client = Socket::connect(port_);
@@ -232,7 +232,7 @@ void expect_error(Words arguments, int code, const std::string& text) {
   EXPECT_EQ(split_lines(ended.err).size(), 1u) << ended.err;
 }
 
-TEST_F(Gateway, RefusesItsOwnAddressAsAnEndpoint) {
+TEST_F(Proxy, RefusesItsOwnAddressAsAnEndpoint) {
   const std::string port = ":" + std::to_string(port_);
   const std::pair<std::string, std::string> cases[] = {
       {"127.0.0.1", "127.0.0.1"}, {"127.0.0.1", "localhost"},          {"localhost", "127.0.0.1"},
@@ -243,7 +243,7 @@ TEST_F(Gateway, RefusesItsOwnAddressAsAnEndpoint) {
                  1, endpoint + port + ": it is the gateway's own address");
 }
 
-TEST_F(Gateway, AWrongCommandLineGetsOneLineWithTheCure) {
+TEST_F(Proxy, AWrongCommandLineGetsOneLineWithTheCure) {
   expect_error({"gateway"}, 2, "use `quorate gateway start");
   expect_error({"gateway", "strat"}, 2, R"("strat"; did you mean `quorate gateway start`?)");
   expect_error({"gatway", "start"}, 1, "did you mean `quorate gateway`?");
@@ -270,7 +270,7 @@ TEST_F(Gateway, AWrongCommandLineGetsOneLineWithTheCure) {
   expect_error(with("--retry-delay=1s"), 1, "Address already in use; stop the process");
 }
 
-TEST_F(Gateway, HelpNamesTheCommandAndItsFlags) {
+TEST_F(Proxy, HelpNamesTheCommandAndItsFlags) {
   EXPECT_TRUE(contains(run({{binary(), "--help"}, {}, {}}).out, "quorate gateway start"));
   for (const Words& argv :
        {Words{binary(), "gateway", "--help"}, Words{binary(), "gateway", "start", "-h"}}) {
@@ -280,7 +280,7 @@ TEST_F(Gateway, HelpNamesTheCommandAndItsFlags) {
   }
 }
 
-TEST_F(Gateway, AWatchContinuesWhenTheMemberBehindItIsKilled) {
+TEST_F(Proxy, AWatchContinuesWhenTheMemberBehindItIsKilled) {
   const std::string etcdctl = env_or("QUORATE_ETCDCTL", find_program("etcdctl"));
   if (etcdctl.empty()) GTEST_SKIP() << "etcdctl is not installed";
   const Words names = {"m0", "m1", "m2"};

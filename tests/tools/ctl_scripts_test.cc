@@ -15,7 +15,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-const std::string kRecording = QUORATE_SOURCE_DIR "/tests/ctl/testdata/recorded-3.7.1.txt";
+const std::string kRecording = QUORATE_SOURCE_DIR "/tests/tools/testdata/recorded-3.7.1.txt";
 
 bool is_recording() { return !env_or("QUORATE_RECORD", "").empty(); }
 
@@ -81,7 +81,7 @@ Recording play_all(const ServerKind& kind) {
   // The scripts run side by side, except one that must revoke a lease within its TTL of two seconds.
   recording["lease.ctl"] = play(QUORATE_SOURCE_DIR "/tests/e2e/testdata/lease.ctl", kind);
   std::map<std::string, std::future<Transcript>> running;
-  for (const char* folder : {"e2e", "cluster_e2e", "auth_e2e", "ctl"}) {
+  for (const char* folder : {"e2e", "cluster_e2e", "auth", "tools"}) {
     for (const auto& entry :
          fs::directory_iterator(fs::path(QUORATE_SOURCE_DIR "/tests") / folder / "testdata")) {
       const fs::path& path = entry.path();
@@ -95,7 +95,7 @@ Recording play_all(const ServerKind& kind) {
 
 void expect_as_recorded(const ServerKind& kind) {
   const std::vector<Explained> explained =
-      load_explained(QUORATE_SOURCE_DIR "/tests/ctl/testdata/differences.txt");
+      load_explained(QUORATE_SOURCE_DIR "/tests/tools/testdata/differences.txt");
   Recording recorded = load_recording(kRecording);
   const Recording played = play_all(kind);
   EXPECT_EQ(played.size(), recorded.size());

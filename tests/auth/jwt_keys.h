@@ -12,7 +12,7 @@ namespace quorate::test {
 
 inline constexpr const char* kSignMethods[] = {"HS256", "HS384", "HS512", "RS256", "RS384", "RS512", "PS256",
                                                "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"};
-inline constexpr char kSamplePlugin[] = QUORATE_BINARY_DIR "/tests/auth_e2e/libauth-directory.so";
+inline constexpr char kSamplePlugin[] = QUORATE_BINARY_DIR "/tests/auth/libauth-directory.so";
 
 // Writes `path`.key and `path`.pub, and returns `path`. All RSA methods get the same key, which is slow to
 // make.

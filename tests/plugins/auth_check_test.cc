@@ -1,7 +1,7 @@
 // `quorate-plugin-check auth` on the shipped plugins and on planted bugs, and a member whose plugin throws.
 #include <gtest/gtest.h>
 
-#include "auth_check/member.h"
+#include "plugins/member.h"
 
 namespace quorate::test {
 namespace {
@@ -12,7 +12,7 @@ std::string shipped(const std::string& name) {
   return QUORATE_BINARY_DIR "/lib/quorate/plugins/lib" + name + ".so";
 }
 std::string built_here(const std::string& name) {
-  return QUORATE_BINARY_DIR "/tests/auth_check/lib" + name + ".so";
+  return QUORATE_BINARY_DIR "/tests/plugins/lib" + name + ".so";
 }
 
 // The names of the checks that a passing run has proved.
@@ -137,7 +137,7 @@ TEST(AuthCheck, NamesTheContractThatEachFaultBreaks) {
         << contract;
 }
 
-// ---- A member whose plugin throws. tests/auth_e2e has verifiers that hang or answer nonsense.
+// ---- A member whose plugin throws. tests/auth has verifiers that hang or answer nonsense.
 
 constexpr char kThrew[] = "plugin auth-sound: let an exception escape";
 constexpr char kPassword[] = "ann's long password";

@@ -1,5 +1,0 @@
-find_package(OpenSSL 3 REQUIRED)
-quorate_add_plugin(auth-directory SOURCES sample/plugin.cc NO_INSTALL OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-quorate_add_tests(auth_e2e GRPC_PCH TIMEOUT 400 LIBRARIES OpenSSL::SSL OpenSSL::Crypto quorate_host quorate_test_server
-  DEPENDS quorate_node auth-directory)
-target_sources(test_auth_e2e PRIVATE ../e2e/ctl_script.cc ../tls/pki.cc)
