@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.2.0 LANGUAGES C CXX)
+project(quorate VERSION 0.3.0 LANGUAGES C CXX)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
 # The binary finds its plugins at ../lib/quorate/plugins, so that a prefix can be moved: no multiarch folder.
