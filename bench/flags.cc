@@ -3,35 +3,20 @@
 #include <charconv>
 #include <optional>
 
+#include "quorate/plugin/duration.h"
+
 namespace quorate::bench {
 namespace {
 
 constexpr uint64_t kMaxCount = 1'000'000'000'000;
 constexpr uint64_t kMaxSize = 128 << 20;
+constexpr uint64_t kMaxDurationNs = 1'000'000'000'000'000'000 - 1;
 
 template <typename T>
 std::optional<T> parse(std::string_view text) {
   T value{};
   const auto [end, error] = std::from_chars(text.begin(), text.end(), value);
   return error == std::errc() && end == text.end() ? std::optional(value) : std::nullopt;
-}
-
-// As in Go: "1m30s", "250ms", "0".
-std::optional<uint64_t> parse_duration(std::string_view text) {
-  static const std::map<std::string_view, double> kUnits = {{"ns", 1e-9}, {"us", 1e-6}, {"ms", 1e-3},
-                                                            {"s", 1},     {"m", 60},    {"h", 3600}};
-  if (text == "0") return 0;
-  double seconds = 0;
-  do {
-    const size_t digits = std::min(text.find_first_not_of("0123456789."), text.size());
-    const size_t end = std::min(text.find_first_of("0123456789.", digits), text.size());
-    const std::optional<double> amount = parse<double>(text.substr(0, digits));
-    const auto unit = kUnits.find(text.substr(digits, end - digits));
-    if (!amount || unit == kUnits.end()) return {};
-    seconds += *amount * unit->second;
-    text.remove_prefix(end);
-  } while (!text.empty());
-  return seconds < 1e9 ? std::optional(to_ns(seconds)) : std::nullopt;
 }
 
 // What the value should have been, or null if it is valid.
@@ -50,7 +35,8 @@ const char* expectation(Flag::Type type, const std::string& value) {
     case Flag::kReal:
       return real >= 0 && real <= 1e6 ? nullptr : "a number from 0 to 1000000";
     case Flag::kDuration:
-      return parse_duration(value) ? nullptr : "a duration such as 500ms, 10s or 1m30s";
+      return plugin::parse_duration(value, kMaxDurationNs) ? nullptr
+                                                           : "a duration such as 500ms, 10s or 1m30s";
     default:
       return nullptr;
   }
@@ -158,7 +144,9 @@ std::vector<std::string> Arguments::all(const std::string& name) const {
 bool Arguments::on(const std::string& name) const { return text(name) == "true"; }
 uint64_t Arguments::number(const std::string& name) const { return parse<uint64_t>(text(name)).value(); }
 double Arguments::real(const std::string& name) const { return parse<double>(text(name)).value(); }
-uint64_t Arguments::duration(const std::string& name) const { return parse_duration(text(name)).value(); }
+uint64_t Arguments::duration(const std::string& name) const {
+  return plugin::parse_duration(text(name)).value();
+}
 
 bool Arguments::choice(const std::string& name, std::string_view no, std::string_view yes) const {
   if (text(name) == no || text(name) == yes) return text(name) == yes;

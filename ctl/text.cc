@@ -5,6 +5,9 @@
 #include <cmath>
 #include <cstdio>
 
+#include "quorate/plugin/base64.h"
+#include "wire/go_json.h"
+
 namespace quorate::ctl {
 namespace {
 
@@ -175,32 +178,14 @@ std::optional<std::vector<std::string>> split_words(std::string_view line) {
 }
 
 std::string json_quote(std::string_view text) {
-  std::string out = "\"";
-  while (!text.empty()) {
-    const Rune rune = first_rune(text);
-    const uint32_t c = rune.value;
-    if (rune.size == 0)
-      out.append("\\ufffd");
-    else if (const size_t at = kEscaped.find(text[0]); at != kEscaped.npos && c != '\a' && c != '\v')
-      out.append({'\\', kEscapes[at]});
-    else if (c < 0x20 || c == '<' || c == '>' || c == '&' || c == 0x2028 || c == 0x2029)
-      out.append("\\u").append(hex(c, 4));
-    else
-      out.append(text.substr(0, rune.size));
-    text.remove_prefix(std::max<size_t>(rune.size, 1));
-  }
-  return out + '"';
+  std::string out;
+  wire::append_go_json_string(text, wire::GoJson::kEtcdctl, &out);
+  return out;
 }
 
 std::string base64(std::string_view bytes) {
-  constexpr char kDigits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   std::string out;
-  for (size_t at = 0; at < bytes.size(); at += 3) {
-    const size_t size = std::min<size_t>(3, bytes.size() - at);
-    uint32_t group = 0;
-    for (size_t i = 0; i < 3; ++i) group = group << 8 | (i < size ? static_cast<uint8_t>(bytes[at + i]) : 0);
-    for (size_t i = 0; i < 4; ++i) out.push_back(i <= size ? kDigits[group >> (18 - 6 * i) & 63] : '=');
-  }
+  plugin::append_base64(bytes, &out);
   return out;
 }
 

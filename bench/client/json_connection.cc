@@ -1,5 +1,4 @@
 // The /v3 JSON gateway over HTTP/1.1. Messages are translated in one pass, by a table of the fields in use.
-#include <openssl/evp.h>
 #include <strings.h>
 
 #include <array>
@@ -10,6 +9,8 @@
 
 #include "client/connection.h"
 #include "client/proto.h"
+#include "quorate/plugin/base64.h"
+#include "quorate/plugin/json_string.h"
 
 namespace quorate::bench {
 namespace {
@@ -84,9 +85,6 @@ const std::array<Route, kMethodCount> kRoutes = {{
     {"auth/authenticate", &kLogin, &kLoginResponse},
 }};
 
-const uint8_t* as_bytes(const char* text) { return reinterpret_cast<const uint8_t*>(text); }
-uint8_t* as_bytes(char* text) { return reinterpret_cast<uint8_t*>(text); }
-
 void append_json(std::string& out, std::string_view message, const Schema& schema);
 
 void append_json_value(std::string& out, const Field& field, const FieldReader& reader) {
@@ -95,16 +93,11 @@ void append_json_value(std::string& out, const Field& field, const FieldReader& 
   } else if (field.type == kBool) {
     out += reader.number != 0 ? "true" : "false";
   } else if (field.type == kBytes) {
-    const size_t at = out.size() + 1;
-    out.append((reader.bytes.size() + 2) / 3 * 4 + 2, '"');
-    EVP_EncodeBlock(as_bytes(out.data() + at), as_bytes(reader.bytes.data()), reader.bytes.size());
-    out.back() = '"';  // in place of the encoder's terminator
+    out += '"';
+    plugin::append_base64(reader.bytes, &out);
+    out += '"';
   } else if (field.type == kText) {
-    out += '"';
-    for (const char c : reader.bytes)
-      out +=
-          c == '"' || c == '\\' || static_cast<uint8_t>(c) < ' ' ? format("\\u%04x", c) : std::string(1, c);
-    out += '"';
+    plugin::append_json_string(reader.bytes, &out, /*short_escapes=*/"");
   } else {
     append_json(out, reader.bytes, *field.schema);
   }
@@ -213,11 +206,10 @@ class JsonReader {
     }
     if (field.type != kBytes) return;
     const size_t start = begin_length(field.number);
-    out_.resize(start + text.size() / 4 * 3 + 3);
-    const int size = EVP_DecodeBlock(as_bytes(out_.data() + start), as_bytes(text.data()), text.size());
-    const int padding = text.ends_with("==") ? 2 : text.ends_with('=');
-    if (size < padding) malformed();
-    out_.resize(start + size - padding);
+    out_.resize(start + plugin::max_decoded_size(text));
+    const std::optional<size_t> size = plugin::decode_base64(text, out_.data() + start);
+    if (!size) malformed();
+    out_.resize(start + *size);
     end_length(start);
   }
 

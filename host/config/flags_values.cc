@@ -4,6 +4,8 @@
 #include <cstdio>
 #include <utility>
 
+#include "quorate/plugin/duration.h"
+
 namespace quorate::host {
 
 using plugin::Code;
@@ -41,58 +43,6 @@ std::optional<uint64_t> parse_digits(std::string_view text, uint64_t base, bool 
   return value;
 }
 
-// One unit of a duration at the front of *text, in nanoseconds; 0: none.
-uint64_t take_unit(std::string_view* text) {
-  struct Unit {
-    std::string_view name;
-    uint64_t ns;
-  };
-  constexpr Unit kUnits[] = {
-      {"ns", 1},         {"us", 1'000},        {"\xc2\xb5s", 1'000},  {"\xce\xbcs", 1'000},
-      {"ms", 1'000'000}, {"s", 1'000'000'000}, {"m", 60'000'000'000}, {"h", 3'600'000'000'000}};
-  size_t length = 0;
-  while (length < text->size() && (*text)[length] != '.' && digit_of((*text)[length]) > 9) ++length;
-  std::string_view name = text->substr(0, length);
-  for (const Unit& unit : kUnits) {
-    if (unit.name != name) continue;
-    text->remove_prefix(length);
-    return unit.ns;
-  }
-  return 0;
-}
-
-std::string_view take_digits(std::string_view* text) {
-  size_t length = 0;
-  while (length < text->size() && digit_of((*text)[length]) <= 9) ++length;
-  std::string_view digits = text->substr(0, length);
-  text->remove_prefix(length);
-  return digits;
-}
-
-// "1.5h": a number and its unit. False: malformed or beyond 292 years.
-bool add_term(std::string_view* text, uint64_t* total) {
-  std::string_view whole = take_digits(text);
-  std::string_view fraction;
-  if (!text->empty() && text->front() == '.') {
-    text->remove_prefix(1);
-    fraction = take_digits(text);
-  }
-  if (whole.empty() && fraction.empty()) return false;
-  uint64_t unit = take_unit(text);
-  std::optional<uint64_t> number = whole.empty() ? 0 : parse_digits(whole, 10);
-  constexpr auto kMost = static_cast<uint64_t>(INT64_MAX);
-  if (unit == 0 || !number || *number > kMost / unit) return false;
-  uint64_t ns = *number * unit;
-  uint64_t scale = unit;
-  for (char c : fraction) {
-    scale /= 10;
-    ns += static_cast<uint64_t>(digit_of(c)) * scale;
-  }
-  if (ns > kMost - *total) return false;
-  *total += ns;
-  return true;
-}
-
 }  // namespace
 
 std::optional<uint64_t> parse_unsigned(std::string_view text) {
@@ -125,12 +75,9 @@ std::optional<int64_t> parse_signed(std::string_view text) {
 std::optional<int64_t> parse_duration(std::string_view text) {
   bool negative = !text.empty() && text[0] == '-';
   if (!text.empty() && (text[0] == '-' || text[0] == '+')) text.remove_prefix(1);
-  if (text == "0") return 0;
-  if (text.empty()) return {};
-  uint64_t total = 0;
-  while (!text.empty())
-    if (!add_term(&text, &total)) return {};
-  return negative ? -static_cast<int64_t>(total) : static_cast<int64_t>(total);
+  std::optional<uint64_t> ns = plugin::parse_duration(text);
+  if (!ns) return {};
+  return negative ? -static_cast<int64_t>(*ns) : static_cast<int64_t>(*ns);
 }
 
 std::vector<std::string> split_list(std::string_view text, char separator) {

@@ -1,10 +1,10 @@
 // auth-jwt: etcd's JSON Web Tokens. See README.md.
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <vector>
 
 #include "quorate/plugin/auth.h"
+#include "quorate/plugin/duration.h"
 #include "signer.h"
 
 namespace quorate::jwt {
@@ -28,28 +28,6 @@ struct Options {
   double ttl_s = 300;
 };
 
-// A duration as Go writes it, "1h30m", in seconds.
-std::optional<double> parse_duration(std::string_view text) {
-  constexpr std::pair<std::string_view, double> kUnits[] = {
-      {"ns", 1e-9}, {"us", 1e-6}, {"\u00b5s", 1e-6}, {"ms", 1e-3}, {"s", 1}, {"m", 60}, {"h", 3600}};
-  constexpr char kNumber[] = "0123456789.";
-  double seconds = 0;
-  if (text.starts_with('+')) text.remove_prefix(1);
-  while (!text.empty()) {
-    const size_t unit_at = text.find_first_not_of(kNumber);
-    if (unit_at == std::string_view::npos) return std::nullopt;
-    double number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + unit_at, number);
-    const std::string_view name = text.substr(unit_at, text.find_first_of(kNumber, unit_at) - unit_at);
-    const auto* unit =
-        std::find_if(std::begin(kUnits), std::end(kUnits), [&](const auto& u) { return u.first == name; });
-    if (error != std::errc() || end != text.data() + unit_at || unit == std::end(kUnits)) return std::nullopt;
-    seconds += number * unit->second;
-    text.remove_prefix(unit_at + name.size());
-  }
-  return seconds;
-}
-
 Status set_option(const std::string& name, const std::string& value, Options* out) {
   if (name == "priv-key") {
     out->private_key = value;
@@ -60,9 +38,10 @@ Status set_option(const std::string& name, const std::string& value, Options* ou
     if (out->method == nullptr)
       return invalid("option sign-method: '" + value + "' is not one of " + method_names());
   } else if (name == "ttl") {
-    constexpr double kMaxSeconds = 9.3e9;  // the longest duration of Go
-    out->ttl_s = parse_duration(value).value_or(0);
-    if (out->ttl_s <= 0 || out->ttl_s > kMaxSeconds)
+    constexpr uint64_t kMaxNs = 9'300'000'000'000'000'000u;  // Go's longest duration, rounded up
+    const std::string_view duration = std::string_view(value).substr(value.starts_with('+') ? 1 : 0);
+    out->ttl_s = static_cast<double>(plugin::parse_duration(duration, kMaxNs).value_or(0)) / 1e9;
+    if (out->ttl_s <= 0)
       return invalid("option ttl: '" + value + "' is not a positive duration such as 10m or 1h30m");
   } else {
     return invalid("unknown option '" + name + "'; known: sign-method, priv-key, pub-key, ttl");

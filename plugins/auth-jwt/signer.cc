@@ -8,6 +8,8 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "quorate/plugin/base64.h"
+
 namespace quorate::jwt {
 namespace {
 
@@ -35,23 +37,15 @@ unsigned char* bytes_of(std::string* text) { return reinterpret_cast<unsigned ch
 int size_of(std::string_view text) { return static_cast<int>(text.size()); }
 
 std::string to_base64url(std::string_view bytes) {
-  std::string text(bytes.size() / 3 * 4 + 5, '\0');
-  text.resize(static_cast<size_t>(EVP_EncodeBlock(bytes_of(&text), bytes_of(bytes), size_of(bytes))));
-  std::erase(text, '=');
-  std::replace(text.begin(), text.end(), '+', '-');
-  std::replace(text.begin(), text.end(), '/', '_');
+  std::string text;
+  plugin::append_base64(bytes, &text, plugin::Base64::kUrl);
   return text;
 }
 
 // Empty: `text` is empty, or is not the canonical encoding of anything.
 std::string from_base64url(std::string_view text) {
-  std::string padded(text);
-  std::replace(padded.begin(), padded.end(), '-', '+');
-  std::replace(padded.begin(), padded.end(), '_', '/');
-  padded.resize((text.size() + 3) / 4 * 4, '=');
-  std::string bytes(padded.size(), '\0');
-  if (EVP_DecodeBlock(bytes_of(&bytes), bytes_of(padded), size_of(padded)) < 0) return {};
-  bytes.resize(text.size() * 3 / 4);
+  std::string bytes(plugin::max_decoded_size(text), '\0');
+  bytes.resize(plugin::decode_base64(text, bytes.data()).value_or(0));
   return to_base64url(bytes) == text ? bytes : std::string();
 }
 

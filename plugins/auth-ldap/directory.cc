@@ -2,6 +2,8 @@
 
 #include <deque>
 
+#include "quorate/plugin/json_string.h"
+
 namespace quorate::ldap {
 namespace {
 
@@ -211,16 +213,18 @@ Status Directory::log_in(std::string_view name, std::string_view password, User*
 
 void Directory::warn(std::string_view message, std::string_view field, std::string_view value) const {
   constexpr char kHex[] = "0123456789abcdef";
-  std::string json = "{\"";
-  json.append(field).append("\":\"");
+  std::string shown;
   for (const char c : value.substr(0, 1024)) {
     const auto byte = static_cast<uint8_t>(c);
     if (byte < ' ' || byte > '~' || c == '"' || c == '\\')
-      json.append("\\\\").append({kHex[byte >> 4], kHex[byte & 15]});  // \XX, as in a DN
+      shown.append({'\\', kHex[byte >> 4], kHex[byte & 15]});  // \XX, as in a DN
     else
-      json += c;
+      shown += c;
   }
-  json += "\"}";
+  std::string json = "{";
+  plugin::append_json_string(field, &json);
+  plugin::append_json_string(shown, &json.append(":"));
+  json += '}';
   log_->write(plugin::LogLevel::kWarn, {message.data(), message.size()}, {json.data(), json.size()});
 }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "quorate/plugin/json_string.h"
+
 namespace quorate::tls {
 namespace {
 
@@ -18,13 +20,12 @@ constexpr int64_t kDay = 86400;
 constexpr int64_t kExpiryNotice = 30 * kDay;
 constexpr uint32_t kLooksBetweenRetries = 20;  // a read may fail for a reason that passes, such as EMFILE
 
+// Control characters become blanks.
 void append_quoted(std::string_view text, std::string* json) {
-  *json += '"';
-  for (const char c : text) {
-    if (c == '"' || c == '\\') *json += '\\';
-    *json += static_cast<unsigned char>(c) < 0x20 ? ' ' : c;
-  }
-  *json += '"';
+  std::string line(text);
+  std::ranges::replace_if(
+      line, [](unsigned char c) { return c < ' '; }, ' ');
+  plugin::append_json_string(line, json);
 }
 
 Status about(const NamedFile& file, const std::string& problem) {

@@ -3,11 +3,12 @@
 // Beast 1.81 asserts on valid input: a last chunk whose bytes arrive one by one.
 #define BOOST_DISABLE_ASSERTS
 #include <array>
-#include <boost/beast/core/detail/base64.hpp>
 #include <boost/beast/core/detail/sha1.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/rfc7230.hpp>
 #include <boost/beast/http/status.hpp>
+
+#include "quorate/plugin/base64.h"
 
 namespace quorate::http {
 namespace {
@@ -173,8 +174,8 @@ std::string websocket_accept(std::string_view key) {
   beast::detail::update(context, kGuid.data(), kGuid.size());
   std::array<char, beast::detail::sha1_context::digest_size> digest{};
   beast::detail::finish(context, digest.data());
-  std::string accept(beast::detail::base64::encoded_size(digest.size()), '\0');
-  beast::detail::base64::encode(accept.data(), digest.data(), digest.size());
+  std::string accept;
+  plugin::append_base64({digest.data(), digest.size()}, &accept);
   return accept;
 }
 

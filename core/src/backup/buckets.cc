@@ -6,6 +6,7 @@
 #include "api/ids.h"
 #include "auth/auth_store.h"
 #include "mvcc/records.h"
+#include "quorate/plugin/json_string.h"
 #include "wire/codec.h"
 #include "wire/json_lexer.h"
 #include "wire/reader.h"
@@ -98,16 +99,9 @@ bool is_own_record(std::string_view name) {
 }
 
 std::string json_string(std::string_view text) {
-  std::string out = "\"";
-  for (char c : text) {
-    if (c == '"' || c == '\\' || static_cast<uint8_t>(c) < 0x20) {
-      constexpr char kHex[] = "0123456789abcdef";
-      out.append("\\u00").append(1, kHex[c >> 4]).append(1, kHex[c & 15]);
-    } else {
-      out += c;
-    }
-  }
-  return out + '"';
+  std::string out;
+  plugin::append_json_string(text, &out, /*short_escapes=*/"");
+  return out;
 }
 
 std::string json_list(const std::vector<std::string>& texts) {

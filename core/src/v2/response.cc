@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "v2/request.h"
+#include "wire/go_json.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -54,18 +55,6 @@ std::pair<uint32_t, std::string_view> describe(ErrorCode code) {
   return {500, "Raft Internal Error"};
 }
 
-void append_ascii(char c, std::string* out) {
-  constexpr std::string_view kShort = "\"\\\n\r\t", kLetters = "\"\\nrt", kHex = "0123456789abcdef";
-  if (c >= ' ' && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&') {
-    *out += c;
-  } else if (const size_t at = kShort.find(c); at != std::string_view::npos) {
-    out->append({'\\', kLetters[at]});
-  } else {
-    const auto byte = static_cast<uint8_t>(c);
-    out->append("\\u00").append({kHex[byte >> 4], kHex[byte & 15]});
-  }
-}
-
 }  // namespace
 
 Response make_error(ErrorCode code, std::string_view cause, uint64_t index) {
@@ -107,22 +96,7 @@ bool decode(const plugin::Buffer& message, Response* out) {
 }
 
 void append_string(std::string_view text, std::string* out) {
-  *out += '"';
-  while (!text.empty()) {
-    const bool is_ascii = static_cast<uint8_t>(text.front()) < 0x80;
-    const size_t size = is_ascii ? 1 : wire::utf8_sequence_size(text);
-    if (is_ascii) {
-      append_ascii(text.front(), out);
-    } else if (size == 0) {
-      *out += "\\ufffd";
-    } else if (text.starts_with("\xe2\x80\xa8") || text.starts_with("\xe2\x80\xa9")) {
-      *out += text[2] == '\xa8' ? "\\u2028" : "\\u2029";
-    } else {
-      *out += text.substr(0, size);
-    }
-    text.remove_prefix(size == 0 ? 1 : size);
-  }
-  *out += '"';
+  wire::append_go_json_string(text, wire::GoJson::kV2Api, out);
 }
 
 void append_time(uint64_t unix_ns, std::string* out) {

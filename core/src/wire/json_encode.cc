@@ -1,6 +1,7 @@
 #include <array>
 #include <charconv>
 
+#include "quorate/plugin/json_string.h"
 #include "wire/access.h"
 #include "wire/base64.h"
 #include "wire/json.h"
@@ -92,55 +93,9 @@ void append_message(const MessageTable& table, const void* message, std::string*
   *out += '}';
 }
 
-void append_escaped(char c, std::string* out) {
-  constexpr char kHex[] = "0123456789abcdef";
-  switch (c) {
-    case '"':
-      *out += "\\\"";
-      return;
-    case '\\':
-      *out += "\\\\";
-      return;
-    case '\b':
-      *out += "\\b";
-      return;
-    case '\f':
-      *out += "\\f";
-      return;
-    case '\n':
-      *out += "\\n";
-      return;
-    case '\r':
-      *out += "\\r";
-      return;
-    case '\t':
-      *out += "\\t";
-      return;
-    default:
-      *out += "\\u00";
-      *out += kHex[static_cast<uint8_t>(c) >> 4];
-      *out += kHex[static_cast<uint8_t>(c) & 15];
-  }
-}
-
 }  // namespace
 
-void append_json_string(std::string_view s, std::string* out) {
-  *out += '"';
-  for (size_t i = 0; i < s.size();) {
-    auto c = static_cast<uint8_t>(s[i]);
-    if (c < 0x20 || c == '"' || c == '\\') {
-      append_escaped(s[i++], out);
-    } else if (c < 0x80) {
-      *out += s[i++];
-    } else {
-      size_t n = utf8_sequence_size(s.substr(i));
-      *out += n == 0 ? std::string_view("\xef\xbf\xbd") : s.substr(i, n);
-      i += n == 0 ? 1 : n;
-    }
-  }
-  *out += '"';
-}
+void append_json_string(std::string_view s, std::string* out) { plugin::append_json_string(s, out); }
 
 void to_json(const MessageTable& table, const void* message, std::string* out) {
   append_message(table, message, out);
