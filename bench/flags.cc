@@ -1,12 +1,16 @@
 #include "flags.h"
 
+#include <algorithm>
 #include <charconv>
 #include <optional>
 
+#include "host/config/command_line.h"
 #include "quorate/plugin/duration.h"
 
 namespace quorate::bench {
 namespace {
+
+using command_line::Token;
 
 constexpr uint64_t kMaxCount = 1'000'000'000'000;
 constexpr uint64_t kMaxSize = 128 << 20;
@@ -25,7 +29,7 @@ const char* expectation(Flag::Type type, const std::string& value) {
   const double real = parse<double>(value).value_or(-1);
   switch (type) {
     case Flag::kSwitch:
-      return value == "true" || value == "false" ? nullptr : "true or false";
+      return command_line::parse_switch(value) ? nullptr : "true or false";
     case Flag::kCount:
       return count <= kMaxCount ? nullptr : "a whole number from 0 to 10^12";
     case Flag::kPositive:
@@ -42,21 +46,18 @@ const char* expectation(Flag::Type type, const std::string& value) {
   }
 }
 
-const Flag* find_flag(const Flags& flags, std::string_view name) {
-  for (const Flag& flag : flags)
-    if (flag.name == name) return &flag;
-  return nullptr;
+std::vector<Token> scan(const std::vector<std::string>& words, const Flags& flags) {
+  std::vector<command_line::FlagSyntax> syntax;
+  syntax.reserve(flags.size());
+  for (const Flag& flag : flags) syntax.push_back({flag.name, flag.type != Flag::kSwitch});
+  return command_line::scan(words, syntax);
 }
 
-// The index of the first word that is neither one of these flags nor its value. The first flag of a name
-// counts.
+// The index of the first word that may be a command, if the line has these flags.
 size_t skip_flags(const std::vector<std::string>& words, const Flags& flags) {
-  size_t i = 0;
-  for (; i < words.size() && words[i].starts_with('-'); ++i) {
-    const Flag* flag = find_flag(flags, words[i].substr(std::min<size_t>(2, words[i].size())));
-    if (flag != nullptr && flag->type != Flag::kSwitch) ++i;
-  }
-  return i;
+  for (const Token& token : scan(words, flags))
+    if (!token.word.starts_with('-')) return token.position;
+  return words.size();
 }
 
 // The index of the command's name. A flag before it may be a switch of one command and take a value in
@@ -101,28 +102,12 @@ Arguments::Arguments(const std::vector<std::string>& words, const std::vector<Co
   Flags flags = command->flags;
   if (command->make_workload) flags.insert(flags.end(), connection_flags.begin(), connection_flags.end());
   for (const Flag& flag : flags) values_.emplace(flag.name, flag.fallback);
-  bool only_operands = false;
-  for (size_t i = 0; i < words.size(); ++i) {
-    const std::string& word = words[i];
-    if (i == position) continue;
-    if (only_operands || !word.starts_with('-')) {
-      operands.push_back(word);
-      continue;
-    }
-    only_operands = word == "--";
-    if (only_operands) continue;
-    const size_t equals = std::min(word.find('='), word.size());
-    const Flag* flag = word.starts_with("--") ? find_flag(flags, word.substr(2, equals - 2)) : nullptr;
-    if (flag == nullptr)
-      throw UsageError(format("%s has no flag %s", command->name.c_str(), word.substr(0, equals).c_str()));
-    if (equals < word.size())
-      set(*flag, word.substr(equals + 1));
-    else if (flag->type == Flag::kSwitch)
-      set(*flag, "true");
-    else if (++i < words.size())
-      set(*flag, words[i]);
-    else
-      throw UsageError(format("%s needs a value", word.c_str()));
+  for (const Token& token : scan(words, flags)) {
+    if (token.kind == Token::kUnknownFlag)
+      throw UsageError(format("%s has no flag %s", command->name.c_str(), token.spelling().c_str()));
+    if (token.kind == Token::kMissingValue) throw UsageError(format("%s needs a value", token.word.c_str()));
+    if (token.kind == Token::kFlag) set(*std::ranges::find(flags, token.name, &Flag::name), token.value);
+    if (token.kind == Token::kOperand && token.position != position) operands.push_back(token.word);
   }
   if (operands.size() < command->min_operands)
     throw UsageError(format("%s needs %s", command->name.c_str(), command->operands.c_str()));
@@ -141,7 +126,9 @@ std::vector<std::string> Arguments::all(const std::string& name) const {
   return given(name) ? given_.at(name) : std::vector<std::string>();
 }
 
-bool Arguments::on(const std::string& name) const { return text(name) == "true"; }
+bool Arguments::on(const std::string& name) const {
+  return command_line::parse_switch(text(name)).value_or(false);
+}
 uint64_t Arguments::number(const std::string& name) const { return parse<uint64_t>(text(name)).value(); }
 double Arguments::real(const std::string& name) const { return parse<double>(text(name)).value(); }
 uint64_t Arguments::duration(const std::string& name) const {

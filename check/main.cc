@@ -10,10 +10,14 @@
 
 #include "check/runner.h"
 #include "check/suite.h"
+#include "host/config/command_line.h"
 #include "host/loader/loader.h"
 
 namespace quorate::check {
 namespace {
+
+using command_line::FlagSyntax;
+using command_line::Token;
 
 constexpr int kBroken = 1;
 constexpr int kCannotCheck = 2;
@@ -43,12 +47,15 @@ Files are written below $TMPDIR, or else /var/tmp.
 Exit code: 0 no contract is broken, 1 one is broken, 2 the plugin could not be checked.
 )";
 
+constexpr FlagSyntax kCommonFlags[] = {{"only", true}, {"timeout", true}, {"long"}, {"verbose"}};
+
 struct Invocation {
   host::PluginRequest request;
   Suite suite;
   Target target;
   std::vector<std::string> only;
   int timeout_seconds = 30;
+  bool verbose = false;
 };
 
 [[noreturn]] void usage_error(const std::string& text) {
@@ -79,72 +86,74 @@ void select_checks(std::string_view names, Invocation* in) {
   }
 }
 
-void set_flag(const std::string& name, const std::string& value, Invocation* in) {
-  if (name == "only") {
+bool is_on(const Token& flag) {
+  const std::optional<bool> on = command_line::parse_switch(flag.value);
+  if (!on) usage_error("--" + flag.name + " takes true or false, not " + quote(flag.value));
+  return *on;
+}
+
+[[noreturn]] void unknown_flag(const Token& flag) {
+  usage_error("unknown flag " + quote(flag.spelling()) + " (a plugin's option is KEY=VALUE)");
+}
+
+void set_flag(const Token& flag, Invocation* in) {
+  const bool is_setting = std::ranges::count(in->suite.settings, flag.name, &Setting::name) != 0;
+  if (!is_setting && std::ranges::count(kCommonFlags, flag.name, &FlagSyntax::name) == 0) unknown_flag(flag);
+  if (flag.kind == Token::kMissingValue) usage_error(flag.word + " needs a value");
+  const std::string& value = flag.value;
+  if (is_setting) {
+    in->target.settings[flag.name] = value;
+  } else if (flag.name == "long") {
+    in->target.thorough = is_on(flag);
+  } else if (flag.name == "verbose") {
+    in->verbose = is_on(flag);
+  } else if (flag.name == "only") {
     select_checks(value, in);
-  } else if (name == "timeout") {
+  } else {
     const char* end = value.data() + value.size();
     const auto parsed = std::from_chars(value.data(), end, in->timeout_seconds);
     if (parsed.ec != std::errc() || parsed.ptr != end || in->timeout_seconds <= 0)
       usage_error("--timeout takes a positive number of seconds, not " + quote(value));
-  } else {
-    in->target.settings[name] = value;
   }
 }
 
-// Takes the flag at *at, and its value if that is the next argument.
-void take_flag(const std::vector<std::string>& arguments, size_t* at, Invocation* in) {
-  const std::string& argument = arguments[*at];
-  const size_t equals = argument.find('=');
-  const std::string name = argument.substr(2, equals == std::string::npos ? equals : equals - 2);
-  if (argument == "--long") {
-    in->target.thorough = true;
-  } else if (argument == "--verbose") {
-    print_plugin_log();
-  } else if (name != "only" && name != "timeout" &&
-             std::ranges::none_of(in->suite.settings, [&](const Setting& s) { return s.name == name; })) {
-    usage_error("unknown flag " + quote(argument.substr(0, equals)) + " (a plugin's option is KEY=VALUE)");
-  } else if (equals != std::string::npos) {
-    set_flag(name, argument.substr(equals + 1), in);
-  } else if (++*at < arguments.size()) {
-    set_flag(name, arguments[*at], in);
-  } else {
-    usage_error(argument + " needs a value");
+// With the flags of every kind, since they may precede KIND.
+std::vector<Token> scan(const std::vector<std::string>& arguments) {
+  std::vector<std::string> settings;
+  for (const KindOfSuite& entry : kSuites)
+    for (const Setting& setting : entry.make().settings) settings.push_back(setting.name);
+  std::vector<FlagSyntax> flags(std::begin(kCommonFlags), std::end(kCommonFlags));
+  for (const std::string& name : settings) flags.push_back({name, true});
+  std::vector<Token> tokens = command_line::scan(arguments, flags);
+  for (Token& token : tokens) {
+    if (token.kind != Token::kUnknownFlag) continue;
+    if (token.word.starts_with("--")) unknown_flag(token);
+    token.kind = Token::kOperand;  // the name of a file or an option may start with one dash
   }
-}
-
-// The index of the first argument that is neither a flag nor a flag's value; it may be past the end.
-size_t find_kind(const std::vector<std::string>& arguments) {
-  size_t at = 0;
-  while (at < arguments.size() && arguments[at].starts_with("--")) {
-    const std::string& flag = arguments[at];
-    at += flag == "--long" || flag == "--verbose" || flag.find('=') != std::string::npos ? 1 : 2;
-  }
-  return at;
+  return tokens;
 }
 
 Invocation parse(const std::vector<std::string>& arguments) {
-  const size_t kind = find_kind(arguments);
-  if (kind + 1 >= arguments.size()) usage_error("KIND and FILE.so are needed");
+  const std::vector<Token> tokens = scan(arguments);
+  const auto kind = std::ranges::find(tokens, Token::kOperand, &Token::kind);
+  if (tokens.end() - kind < 2) usage_error("KIND and FILE.so are needed");
   const auto* entry = std::ranges::find_if(
-      kSuites, [&](const KindOfSuite& suite) { return arguments[kind] == plugin::kind_name(suite.kind); });
-  if (entry == std::end(kSuites))
-    usage_error("KIND is storage, transport or auth, not " + quote(arguments[kind]));
+      kSuites, [&](const KindOfSuite& suite) { return kind->word == plugin::kind_name(suite.kind); });
+  if (entry == std::end(kSuites)) usage_error("KIND is storage, transport or auth, not " + quote(kind->word));
   Invocation in;
   in.request.kind = entry->kind;
   in.suite = entry->make();
-  for (size_t at = 0; at < arguments.size(); ++at) {
-    if (at == kind) continue;
-    const std::string& argument = arguments[at];
-    const size_t equals = argument.find('=');
-    if (argument.starts_with("--"))
-      take_flag(arguments, &at, &in);
+  for (const Token& token : tokens) {
+    if (token.position == kind->position || token.kind == Token::kEndOfFlags) continue;
+    const size_t equals = token.word.find('=');
+    if (token.kind != Token::kOperand)
+      set_flag(token, &in);
     else if (in.request.path.empty())
-      in.request.path = argument;
+      in.request.path = token.word;
     else if (equals == std::string::npos || equals == 0)
-      usage_error(quote(argument) + " is not an option of the form KEY=VALUE");
+      usage_error(quote(token.word) + " is not an option of the form KEY=VALUE");
     else
-      in.target.options.emplace_back(argument.substr(0, equals), argument.substr(equals + 1));
+      in.target.options.emplace_back(token.word.substr(0, equals), token.word.substr(equals + 1));
   }
   if (in.request.path.empty()) usage_error("FILE.so is needed");
   in.request.options = in.target.options;
@@ -242,6 +251,7 @@ int run(const std::vector<std::string>& arguments) {
   if (has("--help") || has("-h")) return print_help(), 0;
   if (has("--version")) return std::puts("quorate-plugin-check " QUORATE_VERSION), 0;
   Invocation in = parse(arguments);
+  if (in.verbose) print_plugin_log();
   identify(&in);
   return run_suite(in);
 }

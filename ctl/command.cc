@@ -3,26 +3,26 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <boost/program_options.hpp>
 #include <cstring>
 #include <numeric>
+#include <utility>
 
 #include "ctl/commands.h"
 #include "ctl/help.h"
 #include "ctl/terminal.h"
 #include "ctl/text.h"
 #include "ctl/v2/commands.h"
+#include "host/config/command_line.h"
 #include "host/config/flags_values.h"
 
 namespace quorate::ctl {
 namespace {
 
-namespace po = boost::program_options;
+using command_line::Token;
 
 constexpr Flag kHelpFlag{"help", FlagType::kBool, "", "", 'h'};
 constexpr Flag kVersionFlag{"version"};  // in place of a command
 constexpr Flag kShortVersionFlag{"version", FlagType::kBool, "", "", 'v'};
-constexpr char kDashes[] = "--";  // the key of the pseudo-option that holds the words after "--"
 
 // The edits that turn one text into the other. Swapping two neighbours is one edit.
 size_t edit_distance(std::string_view a, std::string_view b) {
@@ -111,22 +111,21 @@ class Parser {
     size_t name_words = 0;
     do {
       enter_scope(named != nullptr ? named : result_.command);
-      read_options();
+      read_tokens();
     } while (descend(&name_words));
 
     for (const Flag* flag : flags_) result_.values_[std::string(flag->name)].text = flag->default_value;
-    for (const po::option& option : options_) {
-      if (option.string_key == kDashes) {
+    for (const Token& token : tokens_) {
+      if (token.kind == Token::kEndOfFlags) {
         result_.operands_before_dashes = result_.operands.size();
-        result_.operands.insert(result_.operands.end(), option.value.begin(), option.value.end());
-      } else if (option.unregistered) {
-        throw unknown_flag(option);
-      } else if (const Flag* flag = find_flag(option.string_key)) {
-        set(*flag, option.value.at(0), "--" + option.string_key);
+      } else if (token.kind == Token::kUnknownFlag) {
+        throw unknown_flag(token);
+      } else if (token.kind == Token::kFlag) {
+        set(*find_flag(token.name), token.value, "--" + token.name);
       } else if (name_words > 0) {
         --name_words;
       } else {
-        result_.operands.push_back(option.value.at(0));
+        result_.operands.push_back(token.word);
       }
     }
     if (help_command_) result_.values_["help"].text = "true";
@@ -182,83 +181,29 @@ class Parser {
     return 0;
   }
 
-  void read_options() {
-    po::options_description description;
-    for (const Flag* flag : flags_) {
-      std::string name(flag->name);
-      if (find_flag(name) != flag) continue;  // the command's flag hides a global one
-      if (flag->letter != 0 && find_flag({&flag->letter, 1}) == flag) name.append({',', flag->letter});
-      description.add_options()(name.c_str(), po::value<std::string>());
-    }
-    namespace style = po::command_line_style;
-    try {
-      options_ =
-          po::command_line_parser(words_)
-              .options(description)
-              .style(style::unix_style & ~(style::allow_guessing | style::allow_sticky))
-              .extra_style_parser([this](std::vector<std::string>& rest) { return take_go_flag(&rest); })
-              .allow_unregistered()
-              .run()
-              .options;
-    } catch (const po::error& error) {
-      throw Failure(1, error.what());
-    }
-  }
-
-  // Takes the forms in which Go's flag syntax differs from Boost's: a switch with an optional "=value", an
-  // empty value, a value that starts with a dash, "-w=json", "-long" and "--".
-  std::vector<po::option> take_go_flag(std::vector<std::string>* rest) const {
-    const std::string word = rest->front();
-    if (word == kDashes) {
-      const po::option option(kDashes, {rest->begin() + 1, rest->end()});
-      rest->clear();
-      return {option};
-    }
-    if (word.size() < 2 || word[0] != '-') return {};
-    const size_t dashes = word[1] == '-' ? 2 : 1, equals = word.find('=');
-    const std::string name = word.substr(dashes, equals - dashes);
-    const Flag* flag =
-        (dashes == 1) == (name.size() == 1) || program_.single_dash_flags ? find_flag(name) : nullptr;
-    po::option option;
-    option.original_tokens = {word};
-    if (program_.single_dash_flags && word[1] >= '0' && word[1] <= '9') {
-      option.value = {word};  // a negative number is an operand
-    } else if (flag == nullptr) {
-      const Flag* letter = dashes == 1 ? find_flag(word.substr(1, 1)) : nullptr;
-      // "-wjson", but not a misspelt "-write-out".
-      if (letter != nullptr && letter->type != FlagType::kBool && !program_.single_dash_flags &&
-          !find_flag(name))
-        return {};
-      option.string_key = "unknown flag";
-    } else {
-      option.string_key = flag->name;
-      if (equals != word.npos) {
-        option.value = {word.substr(equals + 1)};
-      } else if (flag->type == FlagType::kBool) {
-        option.value = {"true"};
-      } else if (rest->size() == 1) {
-        throw Failure(1, "the flag " + word + " needs a value");
-      } else if (name.size() == 1 || dashes == 1 || (*rest)[1].starts_with('-')) {
-        option.value = {(*rest)[1]};
-        rest->erase(rest->begin());
-      } else {
-        return {};
-      }
-    }
-    rest->erase(rest->begin());
-    return {option};
+  void read_tokens() {
+    using command_line::Style;
+    std::vector<command_line::FlagSyntax> syntax;
+    syntax.reserve(flags_.size());
+    for (const Flag* flag : flags_)
+      syntax.push_back({flag->name, flag->type != FlagType::kBool, flag->letter});
+    tokens_ = command_line::scan(words_, syntax,
+                                 program_.single_dash_flags ? Style::kEitherDash : Style::kDoubleDash);
+    if (!tokens_.empty() && tokens_.back().kind == Token::kMissingValue)
+      throw Failure(1, "the flag " + tokens_.back().word + " needs a value");
   }
 
   // Reads one more word of the command's name. False if the name is complete.
   bool descend(size_t* name_words) {
     const Command* group = result_.command;
     if (group != nullptr && group->run) return false;
-    const po::option* unknown = nullptr;
+    const Token* unknown = nullptr;
     size_t seen = 0;
-    for (const po::option& option : options_) {
-      if (option.unregistered && unknown == nullptr) unknown = &option;
-      if (!option.string_key.empty() || seen++ < *name_words) continue;
-      const std::string& word = option.value.at(0);
+    for (const Token& token : tokens_) {
+      if (token.kind == Token::kEndOfFlags) break;
+      if (token.kind == Token::kUnknownFlag && unknown == nullptr) unknown = &token;
+      if (token.kind != Token::kOperand || seen++ < *name_words) continue;
+      const std::string& word = token.word;
       ++*name_words;
       if (group == nullptr && word == "help") return help_command_ = true;
       result_.command = find_subcommand(program_, group, word);
@@ -286,9 +231,8 @@ class Parser {
     return join(parts, " ");
   }
 
-  Failure unknown_flag(const po::option& option) const {
-    const std::string& word = option.original_tokens.at(0);
-    const std::string name = word.substr(0, word.find('='));
+  Failure unknown_flag(const Token& token) const {
+    const std::string name = token.spelling();
     std::vector<std::string> names;
     names.reserve(flags_.size());
     for (const Flag* flag : flags_) names.push_back("--" + std::string(flag->name));
@@ -324,7 +268,7 @@ class Parser {
   const Program& program_;
   const std::vector<std::string>& words_;
   std::vector<const Flag*> flags_;  // in scope, innermost first
-  std::vector<po::option> options_;
+  std::vector<Token> tokens_;
   bool help_command_ = false;
   Arguments result_;
 };

@@ -6,16 +6,20 @@ find_library(QUORATE_CRYPTO libcrypto.a REQUIRED)
 find_library(QUORATE_CRYPT libcrypt.a REQUIRED)
 find_library(QUORATE_YAML_CPP libyaml-cpp.a REQUIRED)
 
+# A library of its own, because quorate-bench links nothing else of the host.
+add_library(quorate_command_line STATIC config/command_line.cc)
+target_include_directories(quorate_command_line PUBLIC ${PROJECT_SOURCE_DIR})
+
 # The library holds everything but main(), so that tests link what the binary runs.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
-list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
+list(FILTER sources EXCLUDE REGEX "/(main|command_line)\\.cc$")
 add_library(quorate_host STATIC ${sources})
 target_include_directories(quorate_host PUBLIC ${PROJECT_SOURCE_DIR})
 target_compile_definitions(quorate_host PRIVATE BOOST_DLL_USE_STD_FS
   SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY  # Debian has these two as shared libraries only
   QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
 set_property(SOURCE commands/host_metrics.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(quorate_host PUBLIC quorate_core PRIVATE
+target_link_libraries(quorate_host PUBLIC quorate_core quorate_command_line PRIVATE
   Boost::headers Boost::program_options ${QUORATE_CRYPTO} ${QUORATE_CRYPT} ${QUORATE_YAML_CPP}
   Threads::Threads ${CMAKE_DL_LIBS})
 

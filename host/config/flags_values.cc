@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "host/config/command_line.h"
 #include "quorate/plugin/duration.h"
 
 namespace quorate::host {
@@ -11,13 +12,7 @@ namespace quorate::host {
 using plugin::Code;
 using plugin::Status;
 
-std::optional<bool> parse_bool(std::string_view text) {
-  for (std::string_view yes : {"1", "t", "T", "TRUE", "true", "True"})
-    if (text == yes) return true;
-  for (std::string_view no : {"0", "f", "F", "FALSE", "false", "False"})
-    if (text == no) return false;
-  return {};
-}
+std::optional<bool> parse_bool(std::string_view text) { return command_line::parse_switch(text); }
 
 namespace {
 

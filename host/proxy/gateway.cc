@@ -1,13 +1,12 @@
 #include "host/proxy/gateway.h"
 
 #include <algorithm>
-#include <boost/program_options/options_description.hpp>
-#include <boost/program_options/parsers.hpp>
 
 #include "host/commands/main_output.h"
 #include "host/commands/main_signals.h"
 #include "host/commands/notify.h"
 #include "host/commands/startup_errors.h"
+#include "host/config/command_line.h"
 #include "host/config/config_urls.h"
 #include "host/config/flags_parse.h"
 #include "host/config/flags_values.h"
@@ -17,7 +16,7 @@
 namespace quorate::host {
 namespace {
 
-namespace po = boost::program_options;
+using command_line::Token;
 using plugin::Code;
 using plugin::LogLevel;
 using plugin::Status;
@@ -28,6 +27,8 @@ struct GatewayFlag {
   const char* name;
   const char* default_text;
   const char* help;
+
+  bool is_switch() const { return std::string_view(default_text) == "false"; }
 };
 
 constexpr GatewayFlag kGatewayFlags[] = {
@@ -119,44 +120,28 @@ Status unknown_word(const std::string& word) {
                  (near.empty() ? "; see quorate gateway --help" : "; did you mean --" + near + "?"));
 }
 
-// Boost refuses "--flag=", which scripts produce from an unset variable.
-std::vector<po::option> take_empty_value(std::vector<std::string>& arguments) {
-  const std::string word = arguments.front();
-  if (word.size() < 4 || !word.starts_with("--") || word.find('=') != word.size() - 1) return {};
-  arguments.erase(arguments.begin());
-  po::option option(word.substr(2, word.size() - 3), {""});
-  option.original_tokens = {word};
-  return {option};
-}
-
 Status parse_flags(const std::vector<std::string>& arguments, GatewayConfig* config) {
-  po::options_description known;
-  known.add_options()("help,h", "");
-  for (const GatewayFlag& flag : kGatewayFlags) {
-    auto* value = po::value<std::string>();
-    if (std::string_view(flag.default_text) == "false") value->implicit_value("true");
-    known.add_options()(flag.name, value);
-  }
-  std::vector<po::option> options;
-  try {
-    po::command_line_parser parser(arguments);
-    parser.options(known).style(po::command_line_style::unix_style ^ po::command_line_style::allow_guessing);
-    options = parser.extra_style_parser(take_empty_value).allow_unregistered().run().options;
-  } catch (const po::error& error) {
-    return invalid(error.what());
-  }
-  for (const po::option& option : options) {
-    if (option.unregistered || option.position_key >= 0)
-      return unknown_word(option.original_tokens.empty() ? "-" : option.original_tokens.front());
-    config->help = option.string_key == "help";
+  std::vector<command_line::FlagSyntax> known = {{"help", false, 'h'}};
+  for (const GatewayFlag& flag : kGatewayFlags) known.push_back({flag.name, !flag.is_switch()});
+  const std::vector<Token> tokens = command_line::scan(arguments, known);
+  if (!tokens.empty() && tokens.back().kind == Token::kMissingValue)
+    return invalid("the required argument for option '" + tokens.back().word + "' is missing");
+  for (size_t i = 0; i < tokens.size(); ++i) {
+    const Token& token = tokens[i];
+    if (token.kind == Token::kEndOfFlags) continue;
+    // Two forms that only the gateway takes: "-help", and "--insecure-discovery VALUE".
+    config->help =
+        token.name == "help" || (token.kind == Token::kUnknownFlag && token.word.starts_with("-h"));
     if (config->help) return {};
-    const std::string value = option.value.empty() ? "true" : option.value.front();
-    if (Status status = set_flag(option.string_key, value, config); !status.ok()) return status;
+    if (token.kind != Token::kFlag) return unknown_word(token.word);
+    const bool value_follows = token.word == "--insecure-discovery" && i + 1 < tokens.size() &&
+                               tokens[i + 1].kind == Token::kOperand;
+    const std::string& value = value_follows ? tokens[++i].word : token.value;
+    if (Status status = set_flag(token.name, value, config); !status.ok()) return status;
   }
   for (const GatewayFlag& flag : kGatewayFlags) {
-    const auto is_flag = [&flag](const po::option& option) { return option.string_key == flag.name; };
-    if (std::any_of(options.begin(), options.end(), is_flag)) continue;
-    if (std::string_view(flag.default_text) != "false") (void)set_flag(flag.name, flag.default_text, config);
+    if (!flag.is_switch() && std::ranges::count(tokens, flag.name, &Token::name) == 0)
+      (void)set_flag(flag.name, flag.default_text, config);
   }
   return {};
 }
