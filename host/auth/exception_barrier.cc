@@ -3,10 +3,12 @@
 #include <cxxabi.h>
 
 #include <csetjmp>
+#include <cstdio>
 #include <cstdlib>
 #include <exception>
 #include <mutex>
 #include <string>
+#include <utility>
 
 namespace quorate::host {
 namespace {
@@ -14,33 +16,54 @@ namespace {
 using plugin::Code;
 using plugin::Status;
 
-thread_local std::jmp_buf* way_back = nullptr;  // set while this thread is in a plugin
-thread_local Status reason;
+struct Barrier {
+  std::jmp_buf way_back;
+  const std::exception_ptr outer_exception = std::current_exception();  // that the caller is handling
+};
+
+thread_local Barrier* current = nullptr;  // set while this thread is in a plugin
+thread_local char reason[512];            // not on the heap: the handler must not throw
 std::terminate_handler next_handler = nullptr;
 
-// Ok: the process is out of memory.
-Status describe_current_exception() {
-  if (!std::current_exception())
-    return Status(Code::kInternal, "let an exception escape, or called terminate()");
+// A plugin may ask for an absurd size that a client sent. But if small allocations fail too, the exception
+// may come from a host function that the plugin called, which must not be abandoned.
+bool is_memory_exhausted() {
+  constexpr size_t kProbeBytes = 1u << 20;
+  void* volatile probe = std::malloc(kProbeBytes);  // volatile, or the compiler removes the call
+  const bool failed = probe == nullptr;
+  std::free(probe);
+  return failed;
+}
+
+void set_reason(const char* suffix, const char* text = "") {
+  std::snprintf(reason, sizeof reason, "let an exception escape%s%s", suffix, text);
+}
+
+// Sets `reason`. False: the process has to end.
+bool can_recover(const Barrier& barrier) {
+  if (std::current_exception() == barrier.outer_exception) {
+    set_reason(", or called terminate()");
+    return !is_memory_exhausted();
+  }
   try {
     throw;
-  } catch (const std::bad_alloc&) {
-    return {};
+  } catch (const std::bad_alloc& error) {
+    set_reason(": ", error.what());
+    return !is_memory_exhausted();
   } catch (const std::exception& error) {
-    return Status(Code::kInternal, std::string("let an exception escape: ") + error.what());
+    set_reason(": ", error.what());
   } catch (...) {
-    return Status(Code::kInternal, "let an exception escape");
+    set_reason("");
   }
+  return true;
 }
 
 [[noreturn]] void on_terminate() {
-  if (std::jmp_buf* target = std::exchange(way_back, nullptr)) {
-    reason = describe_current_exception();
-    if (!reason.ok()) {
-      // The runtime has begun to catch the exception. This frees it.
-      if (std::current_exception()) abi::__cxa_end_catch();
-      std::longjmp(*target, 1);
-    }
+  if (Barrier* barrier = std::exchange(current, nullptr); barrier != nullptr && can_recover(*barrier)) {
+    // The runtime has begun to catch the exception, and the plugin may have thrown it inside a catch block.
+    // Ending those handlers frees their exceptions.
+    while (std::current_exception() != barrier->outer_exception) abi::__cxa_end_catch();
+    std::longjmp(barrier->way_back, 1);
   }
   if (next_handler != nullptr) next_handler();
   std::abort();
@@ -48,14 +71,18 @@ Status describe_current_exception() {
 
 }  // namespace
 
-Status call_behind_barrier(void (*call)(const void*), const void* context) {
+Status call_behind_barrier(void (*call)(const void*), const void* context) noexcept {
   static std::once_flag installed;
   std::call_once(installed, [] { next_handler = std::set_terminate(on_terminate); });
-  std::jmp_buf here;
-  if (setjmp(here) != 0) return std::exchange(reason, {});
-  way_back = &here;
+  Barrier barrier;
+  Barrier* const outer = current;
+  if (setjmp(barrier.way_back) != 0) {
+    current = outer;
+    return Status(Code::kInternal, std::string(reason));
+  }
+  current = &barrier;
   call(context);
-  way_back = nullptr;
+  current = outer;
   return {};
 }
 

@@ -154,6 +154,7 @@ TEST(ThrowingPlugin, AVerifierFailsOnlyThatRequest) {
     EXPECT_PRED2(has, member.login("eve", "guess"), std::string(kThrew) + ": planted exception");
     EXPECT_PRED2(has, member.put_team_key("guess"), kThrew);
   }
+  EXPECT_PRED2(has, member.login("huge", "guess"), std::string(kThrew) + ": std::bad_alloc");
   EXPECT_EQ(member.put_team_key(member.login("ann", kPassword)), "ok");
   EXPECT_EQ(member.put_team_key("token-of-ann"), "ok");
   EXPECT_EQ(member.stop(), 0);

@@ -27,6 +27,8 @@ PrincipalInfo ann() {
   return info;
 }
 
+[[noreturn]] void throw_bad_alloc() { throw std::bad_alloc(); }
+
 void throw_if(bool condition) {
   if (condition) throw std::runtime_error("planted exception");
 }
@@ -103,6 +105,7 @@ class Mutant final : public Counted<Channel>,
   }
 
   void verify_password(ByteView name, ByteView password, Completion* completion) noexcept override {
+    if (fault == "throws-in-verifiers" && text_of(name) == "huge") throw_bad_alloc();
     throw_if(fault == "throws-in-verifiers" && text_of(name) != "ann");
     const std::lock_guard lock(mutex_);
     if (fault == "never-completes") return unanswered_.push_back(Ref<Completion>::share(completion));
