@@ -180,14 +180,16 @@ class ScratchDirectory {
   std::string path_;
 };
 
-// Only children run the plugin's code.
-Outcome run_check(const Invocation& in, const std::function<void(const Target&)>& check) {
+// Only children run the plugin's code. `on_load_error` gives the verdict if the loader refuses the file.
+Outcome run_check(const Invocation& in, const std::function<void(const Target&)>& check,
+                  void (*on_load_error)(const std::string&) = fail) {
   const ScratchDirectory directory;
   const auto in_child = [&] {
     step("loading the plugin");
     static Host* const services = plugin::make<Host>().detach();
     const host::LoadedPlugin* loaded = nullptr;
-    if (const plugin::Status s = host::Loader(services).load(in.request, &loaded); !s.ok()) fail(s.text());
+    if (const plugin::Status s = host::Loader(services).load(in.request, &loaded); !s.ok())
+      on_load_error(s.text());
     Target target = in.target;
     target.descriptor = loaded->descriptor;
     target.directory = directory.path();
@@ -213,10 +215,11 @@ void identify(Invocation* in) {
                              plugin::kind_name(in->request.kind) + "; run quorate-plugin-check " +
                              plugin::kind_name(info.kind));
   in->request.name = info.name;
-  const Outcome loaded = run_check(*in, [](const Target&) {});
-  if (loaded.verdict != Outcome::kProved)
-    throw std::runtime_error(loaded.why.starts_with("plugin ") ? loaded.why
-                                                               : "loading " + path + ": " + loaded.why);
+  const Outcome loaded = run_check(
+      *in, [](const Target&) {}, skip);
+  if (loaded.verdict == Outcome::kNotProved)
+    throw std::runtime_error(loaded.why);  // the loader names the file
+  if (loaded.verdict != Outcome::kProved) throw std::runtime_error("loading " + path + ": " + loaded.why);
   std::printf("%s\n", host::describe_plugin(info, sha256).c_str());
 }
 

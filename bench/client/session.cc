@@ -33,6 +33,17 @@ int wait_for_events(int epoll, std::span<epoll_event> events, uint64_t ns) {
   return epoll_wait(epoll, events.data(), events.size(), (ns + kMillisecond - 1) / kMillisecond);
 }
 
+struct TimedOut : Failure {
+  using Failure::Failure;
+};
+
+std::string describe_failure(const Endpoint& endpoint, const Failure& failure) {
+  if (dynamic_cast<const SocketFailure*>(&failure) != nullptr) return failure.what();
+  const bool timed_out = dynamic_cast<const TimedOut*>(&failure) != nullptr;
+  return format("%s: %s", endpoint.name.c_str(),
+                timed_out ? "no response; see --dial-timeout" : failure.what());
+}
+
 // Empty if the server refuses it. Some servers want a login for it, and a login may fail in a wrong cluster.
 std::string member_list(const Target& target, const Endpoint& endpoint) {
   for (const std::string& user : {std::string(), target.user}) {
@@ -69,10 +80,7 @@ std::vector<std::string> check_endpoints(Target& target) {
     try {
       list = member_list(target, endpoint);
     } catch (const Failure& failure) {
-      std::string reason = failure.what();
-      if (reason.starts_with("waited ")) reason = "no response; see --dial-timeout";
-      if (!reason.starts_with(endpoint.name))
-        reason = format("%s: %s", endpoint.name.c_str(), reason.c_str());
+      const std::string reason = describe_failure(endpoint, failure);
       warnings.push_back("leaving out the endpoint " + reason);
       reasons.append("\n    ").append(reason);
       continue;
@@ -175,7 +183,7 @@ void Session::poll(uint64_t deadline) {
 void Session::poll_until(const char* what, const std::function<bool()>& condition) {
   for (const uint64_t deadline = now_ns() + target_.timeout; !condition(); poll(deadline)) {
     if (now_ns() > deadline)
-      throw Failure(format("waited %g s for %s; see --timeout", to_seconds(target_.timeout), what));
+      throw TimedOut(format("waited %g s for %s; see --timeout", to_seconds(target_.timeout), what));
   }
 }
 

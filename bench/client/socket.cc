@@ -119,7 +119,7 @@ Socket::Socket(const Endpoint& endpoint, const TlsContext& tls, std::string_view
   if (endpoint.tls) handshake(endpoint, tls, alpn, deadline);
 }
 
-void Socket::fail(const std::string& what) const { throw Failure(name_ + ": " + what); }
+void Socket::fail(const std::string& what) const { throw SocketFailure(name_ + ": " + what); }
 
 bool Socket::wait(short events, uint64_t deadline) const {
   for (pollfd entry{fd(), events, 0}; now_ns() < deadline;) {

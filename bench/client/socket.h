@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "base.h"
+
 struct ssl_ctx_st;
 struct ssl_st;
 
@@ -32,6 +34,11 @@ TlsContext make_tls_context(const TlsOptions& options);
 
 // Writes a new self-signed certificate for 127.0.0.1, and its key.
 void write_certificate(const std::string& cert_path, const std::string& key_path);
+
+// Its text begins with the endpoint's name.
+struct SocketFailure : Failure {
+  using Failure::Failure;
+};
 
 class Socket {
  public:
