@@ -1,6 +1,7 @@
 // Members, endpoints, maintenance, users and roles.
 #include <future>
 
+#include "client/src/reason.h"
 #include "ctl/context.h"
 #include "ctl/terminal.h"
 
@@ -302,12 +303,12 @@ int auth_enable(const Arguments& arguments) {
   const Context context(arguments);
   pb::AuthEnableResponse response;
   client::Status status = context.try_call("Auth/AuthEnable", pb::AuthEnableRequest(), response);
-  if (status.message == "etcdserver: root user does not have root role") {
+  if (client::reason_of(status) == client::Reason::kRootLacksRole) {
     pb::AuthRoleAddRequest role;
     role.set_name("root");
     pb::AuthRoleAddResponse added;
     status = context.try_call("Auth/RoleAdd", role, added);
-    if (status.message != "etcdserver: role name already exists") check(status);
+    if (client::reason_of(status) != client::Reason::kRoleExists) check(status);
     pb::AuthUserGrantRoleRequest grant;
     grant.set_user("root");
     grant.set_role("root");

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "client/src/reason.h"
 #include "ctl/endpoints.h"
 #include "ctl/terminal.h"
 
@@ -55,7 +56,7 @@ void warn_of_unknown_variables() {
 }  // namespace
 
 std::string describe(const client::Status& status) {
-  if (status.message.starts_with("etcdserver: ")) return status.message;
+  if (client::has_server_text(status)) return status.message;
   if (status.code == Code::kCanceled && status.endpoint.empty()) return "context canceled";
   std::string text = status.message;
   if (status.code == Code::kUnavailable && status.endpoint.empty()) {
@@ -70,13 +71,13 @@ std::string describe(const client::Status& status) {
   }
   if (text.find(":2380:") != text.npos || text.find(":2380 ") != text.npos)
     text += "; did you mean port 2379?";
-  if (status.message.starts_with("trying to send message larger")) text += "; raise --max-request-bytes";
+  if (client::reason_of(status) == client::Reason::kTooLargeToSend) text += "; raise --max-request-bytes";
   std::replace(text.begin(), text.end(), '\n', ' ');
   return text;
 }
 
 void check_login(const client::Status& status) {
-  if (status.message.find(": authentication failed") != std::string::npos)
+  if (client::reason_of(status) == client::Reason::kLoginFailed)
     throw Failure(kBadConnection, describe(status));
 }
 

@@ -12,6 +12,7 @@
 
 #include "channel.h"
 #include "quorate/client/proto/rpc.pb.h"
+#include "reason.h"
 #include "settings.h"
 
 namespace quorate::client {
@@ -286,7 +287,7 @@ Result<Token> Balancer::token(const CallOptions& call, Deadline deadline) {
   pb::AuthenticateResponse response;
   Status status =
       this->call(kAuthenticate, request, response, {time_until(deadline), call.stop, call.endpoint});
-  if (status.message == "etcdserver: authentication is not enabled") status = {};
+  if (reason_of(status) == Reason::kAuthNotEnabled) status = {};
   if (!is_printable(response.token())) status = malformed(response);
 
   lock.lock();
@@ -321,7 +322,7 @@ Status Balancer::send(const Pool& pool, Attempt attempt, bool read_only, const s
     if (attempt.stop.stop_requested() || !is_member_failure(status)) return status;
     endpoint.suspect = true;
     if (status.outcome_unknown) return status;
-    if (status.message.ends_with("for learner")) learners.insert(&endpoint);
+    if (reason_of(status) == Reason::kLearner) learners.insert(&endpoint);
     if (learners.size() == pool.size()) return status;
     if (!backoff.wait(deadline - kMinRetryTime, attempt.stop))
       return attempt.stop.stop_requested() ? canceled() : status;

@@ -5,20 +5,14 @@
 #include <condition_variable>
 #include <mutex>
 
+#include "reason.h"
+
 namespace quorate::client {
 namespace {
 
-// Refusals on arrival that concern one member. "not supported for learner" has another code in etcd 3.4.
-bool is_refusal_by_member(std::string_view text) {
-  constexpr std::array<std::string_view, 7> kTexts = {
-      "etcdserver: no leader",
-      "etcdserver: too many requests",
-      "etcdserver: rpc not supported for learner",
-      "etcdserver: not capable",
-      "etcdserver: this member is joining its cluster",
-      "etcdserver: this member is behind its cluster",
-      "etcdserver: this member is repairing its data; use another member"};
-  return std::find(kTexts.begin(), kTexts.end(), text) != kTexts.end();
+bool is_refusal_by_member(const Status& status) {
+  const Reason reason = reason_of(status);
+  return reason == Reason::kMemberRefuses || reason == Reason::kLearner;
 }
 
 }  // namespace
@@ -74,23 +68,19 @@ bool is_member_failure(const Status& status) {
     case Code::kCanceled:  // by a server that is stopping; callers check their own stop token first
       return true;
     case Code::kUnknown:
-      return status.message.starts_with("context ") || status.message.starts_with("raft") ||
-             status.message == "Stream removed";
     case Code::kInternal:
-      return status.message.find("RST_STREAM") != std::string::npos;
+      return reason_of(status) == Reason::kInterrupted;
     default:
-      return is_refusal_by_member(status.message);
+      return is_refusal_by_member(status);
   }
 }
 
 bool is_token_refusal(const Status& status) {
-  return status.code == Code::kUnauthenticated || status.message == "etcdserver: user name is empty" ||
-         status.message.ends_with("revision of auth store is old") ||
-         status.message == "auth: revision in header is old";
+  return status.code == Code::kUnauthenticated || reason_of(status) == Reason::kTokenRefused;
 }
 
 bool is_certainly_not_applied(const Status& status) {
-  if (is_refusal_by_member(status.message) || is_token_refusal(status)) return true;
+  if (is_refusal_by_member(status) || is_token_refusal(status)) return true;
   switch (status.code) {
     case Code::kInvalidArgument:
     case Code::kNotFound:
@@ -100,11 +90,11 @@ bool is_certainly_not_applied(const Status& status) {
     case Code::kOutOfRange:
     case Code::kUnimplemented:
       return true;
-    case Code::kUnavailable:  // gRPC had no connection to put the request on
-      return status.message.starts_with("failed to connect to all addresses");
+    case Code::kUnavailable:
+      return reason_of(status) == Reason::kNotConnected;
     case Code::kResourceExhausted:
       // Not "database space exceeded": etcd applies the write that crosses the quota.
-      return status.message.starts_with("grpc: received message larger than max");
+      return reason_of(status) == Reason::kTooLargeToReceive;
     default:
       return false;
   }
