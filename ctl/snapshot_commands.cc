@@ -194,11 +194,6 @@ int snapshot_restore(const Arguments& arguments) {
       });
   bar.reset();
   log->flush(500);
-  // The server's advice for this case names a flag that only the server has.
-  const std::string message(status.text());
-  if (const size_t end = message.rfind(" already has data;"); end != message.npos)
-    throw Failure(kError,
-                  message.substr(0, end) + " already has data; move it away or use another directory");
   require_ok(status);
   print_error("Snapshot restored to " + config.node.data_directory + "\n");
   return 0;

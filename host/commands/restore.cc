@@ -57,6 +57,8 @@ class DataLoader {
   }
   ~DataLoader() { executor_.finish_lanes(); }
 
+  void set_existing_data_advice(const char* advice) { environment_.existing_data_advice = advice; }
+
   bool was_restored_from(const RestoreOptions& options) const {
     return quorate::was_restored_from(environment_, node_, options);
   }
@@ -172,7 +174,9 @@ Status restore_snapshot(const NodeOptions& node, const EngineChoice& engine, con
                         LogSink* log, const decltype(RestoreEnvironment::progress)& progress) {
   RestoreOptions resolved = options;
   if (Status s = resolve_path(&resolved); !s.ok()) return s;
-  return DataLoader(node, engine, log, false, progress).restore(resolved);
+  DataLoader loader(node, engine, log, false, progress);
+  loader.set_existing_data_advice("move it away or use another directory");  // a tool has no --restore-from
+  return loader.restore(resolved);
 }
 
 Status prepare_data(const Config& config, const std::string& engine_name, const EngineChoice& engine,

@@ -38,6 +38,9 @@ struct RestoreEnvironment {
   // Not empty: a dry run. A restore or import makes all of its checks, but builds the member in `member` and
   // `wal` below this empty directory, which the caller removes. The node's directories are only read.
   std::string dry_run_directory = {};
+  // Ends the error for a directory that already has data.
+  const char* existing_data_advice =
+      "to keep it, start without --restore-from, and to replace it, move it away";
 };
 
 struct RestoreOptions {
@@ -61,7 +64,7 @@ struct Restored {
 // and token; the id of a cluster of several also from the snapshot. The parents of the data and WAL
 // directories must exist. After an error nothing is left of the attempt; after a crash the same call
 // succeeds. Errors: invalid (the options, or the directory has data), busy, not_found, corruption,
-// incompatible, no_space, io.
+// incompatible, no_space, retryable (out of memory), io.
 plugin::Status restore(const RestoreEnvironment& environment, const NodeOptions& node,
                        const RestoreOptions& options, Restored* out);
 

@@ -78,9 +78,8 @@ Status DryRunDirectory::check_fits(const NodeOptions& node) const {
 }
 
 Status DryRunDirectory::explain(const Status& error) const {
-  const std::string text = error.text();
-  const bool is_own = error.code() == Code::kNoSpace && text.find(path_) != std::string::npos;
-  return is_own ? Status(error.code(), text + kCure) : error;
+  // A dry run writes nowhere else.
+  return error.code() == Code::kNoSpace ? Status(error.code(), std::string(error.text()) + kCure) : error;
 }
 
 void DryRunDirectory::exit_if_interrupted() const {

@@ -26,26 +26,27 @@ std::vector<std::string> paths_in(FileSystem& files, const std::string& director
   return paths;
 }
 
-Status has_data(const std::string& directory) {
-  return {Code::kInvalid,
-          directory +
-              " already has data; to keep it, start without --restore-from, and to replace it, move it away"};
+Status has_data(const RestoreEnvironment& environment, const std::string& directory) {
+  return {Code::kInvalid, directory + " already has data; " + environment.existing_data_advice};
 }
 
 // A start that ended before it made a member leaves a lock file and empty directories.
-Status check_unused(FileSystem& files, const std::string& directory) {
+Status check_unused(const RestoreEnvironment& environment, const std::string& directory) {
+  FileSystem& files = *environment.runtime.files;
   Status status;
   for (const std::string& path : paths_in(files, directory, &status)) {
-    const bool used = is_directory(files, path) ? !check_unused(files, path).ok() : !path.ends_with(kLock);
-    if (used) return has_data(directory);
+    const bool used =
+        is_directory(files, path) ? !check_unused(environment, path).ok() : !path.ends_with(kLock);
+    if (used) return has_data(environment, directory);
   }
   return status;
 }
 
-Status check_no_log(FileSystem& files, const std::string& directory) {
+Status check_no_log(const RestoreEnvironment& environment, const std::string& directory) {
+  FileSystem& files = *environment.runtime.files;
   Status status;
   for (const std::string& path : paths_in(files, directory, &status)) {
-    if (path.ends_with(".wal")) return has_data(directory);
+    if (path.ends_with(".wal")) return has_data(environment, directory);
   }
   return status;
 }
@@ -88,7 +89,7 @@ NewMember::~NewMember() {
 }
 
 Status NewMember::begin() {
-  if (Status s = check_unused(files_, directory_); !s.ok()) return s;
+  if (Status s = check_unused(environment_, directory_); !s.ok()) return s;
   if (!environment_.dry_run_directory.empty()) {
     if (Status s = divert_to_dry_run(); !s.ok()) return s;
   }
@@ -96,12 +97,12 @@ Status NewMember::begin() {
   if (Status s = files_.make_dir(staging_.c_str()); !s.ok()) return s;
   Status status = files_.lock((staging_ + kLock).c_str(), lock_.out());
   if (status.code() == Code::kBusy) return {Code::kBusy, "another process is writing " + staging_};
-  if (status.ok()) status = check_unused(files_, directory_);  // another one may just have finished
+  if (status.ok()) status = check_unused(environment_, directory_);  // another one may just have finished
   if (status.ok()) status = clear_staging();
   if (status.ok()) status = files_.sync_dir(parent_of(staging_).c_str());
   if (!status.ok() || wal_.empty()) return status;
 
-  status = check_no_log(files_, wal_);
+  status = check_no_log(environment_, wal_);
   made_wal_ = !is_directory(files_, wal_);
   return status.ok() ? write_file(kOwnLog + 1, wal_) : status;
 }
@@ -109,7 +110,7 @@ Status NewMember::begin() {
 // Makes the remaining checks of the real directories that need no write.
 Status NewMember::divert_to_dry_run() {
   if (!wal_.empty() && !owns_log(files_, directory_ + kStagingSuffix, wal_)) {
-    if (Status s = check_no_log(files_, wal_); !s.ok()) return s;
+    if (Status s = check_no_log(environment_, wal_); !s.ok()) return s;
   }
   directory_ = environment_.dry_run_directory + "/member";
   wal_ = environment_.dry_run_directory + "/wal";
@@ -236,7 +237,7 @@ Status NewMember::commit(const Membership& membership, Restored* out) {
   if (status.ok() && is_directory(files_, directory_)) {
     plugin::Ref<File> lock;  // a member that waits to join has no data yet
     status = files_.lock((directory_ + kLock).c_str(), lock.out());
-    if (status.ok()) status = check_unused(files_, directory_);
+    if (status.ok()) status = check_unused(environment_, directory_);
     if (status.ok()) status = remove_tree(files_, directory_);
   }
   if (status.ok()) status = files_.rename(staging_.c_str(), directory_.c_str());

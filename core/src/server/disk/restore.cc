@@ -38,7 +38,7 @@ Status catch_out_of_memory(const Work& work) {
   try {
     return work();
   } catch (const std::bad_alloc&) {
-    return {Code::kNoSpace,
+    return {Code::kRetryable,
             "there is not enough memory to read it; if the file is not damaged, raise the memory limit"};
   }
 }
