@@ -75,11 +75,12 @@ class LargeBodies {
 
 // Why the caller is refused; empty if the error is of another kind.
 std::string denial_of(const api::RpcError& error) {
-  const std::string_view denied = api::info(Error::kPermissionDenied).text;
-  if (error.text.starts_with(std::string(denied).append(": user ")))  // and what that user lacks
-    return std::string(kInsufficientCredentials).append(error.text, denied.size());
-  for (const Error known : {Error::kUserEmpty, Error::kUserNotFound, Error::kPermissionDenied,
-                            Error::kInvalidAuthToken, Error::kAuthOldRevision})
+  if (error.grpc_code == GrpcCode::kPermissionDenied) {  // details may follow etcd's text
+    const size_t details = std::min(api::info(Error::kPermissionDenied).text.size(), error.text.size());
+    return std::string(kInsufficientCredentials).append(error.text, details);
+  }
+  for (const Error known :
+       {Error::kUserEmpty, Error::kUserNotFound, Error::kInvalidAuthToken, Error::kAuthOldRevision})
     if (error == api::rpc_error(known)) return std::string(kInsufficientCredentials);
   return error.grpc_code == GrpcCode::kUnauthenticated ? error.text : "";
 }
