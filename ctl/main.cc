@@ -35,6 +35,8 @@ int run(std::vector<std::string> words) {
     for (const std::string& word : completions.words) print(word + "\n");
     return completions.files ? 1 : 0;
   }
+  // The parser takes these too, but not with the operands that `version` ignores.
+  if (first == "--version" || (first == "-v" && &program != &v3_program())) words[0] = "version";
   return run_program(program, words);
 }
 
