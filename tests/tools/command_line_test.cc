@@ -53,7 +53,7 @@ void expect_errors(const char* program, const std::vector<std::pair<std::string,
 }
 
 TEST(CommandLine, OfTheBenchmark) {
-  const std::string wrong = "--total must be a whole number from 0 to 10^12, not '-x'";
+  const std::string wrong = "--total must be a whole number from 1 to 10^12, not '-x'";
   expect_errors("quorate-bench", {{"--total=-x range k", wrong},
                                   {"--total -x range k", wrong},
                                   {"range --total -x k", wrong},
