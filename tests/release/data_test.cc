@@ -1,181 +1,154 @@
-// Data directories that release 4f02aaf wrote open in this build and give the answers that the release gave.
-// With QUORATE_MAKE_DATA (see make-data) each test first writes its directories and records the answers.
+// Data directories and a snapshot that releases wrote open in this build, and give the answers that the
+// release gave. With QUORATE_MAKE_DATA (see make-data) each test first writes its directories and records the
+// answers.
 #include <gtest/gtest.h>
 
 #include <filesystem>
-#include <set>
-#include <sstream>
+#include <fstream>
 
-#include "support/process_server/api_client.h"
+#include "release/client.h"
+#include "release/directory.h"
+#include "release/workload.h"
 
 namespace quorate::test {
 namespace {
 namespace api = etcdserverpb;
 
-const std::string kTestData = QUORATE_SOURCE_DIR "/tests/release/testdata/";
-const std::string kAllKeys(1, '\0');
-constexpr int64_t kCompacted = 12;
-
 struct Variant {
-  std::string engine;
-  bool killed;
-  int members;
+  std::string release;
+  std::string engine;  // "mixed": a different one for each member
+  bool killed = false;
+  int members = 1;
+
+  bool has_users() const { return release != "0.1.0"; }  // and v2 keys and blob files
+  // Only this value makes 0.2.0 write a segment of version 2, so its clusters have users in version 1.
+  bool has_huge_value() const { return has_users() && members == 1; }
+  std::string engine_of(int member) const {
+    return engine == "mixed" ? std::array{"rocksdb", "leveldb", "lmdb"}.at(member - 1) : engine;
+  }
 
   std::string name() const { return engine + (killed ? "_killed_" : "_stopped_") + std::to_string(members); }
-  std::string archive() const { return kTestData + name() + ".tar.gz"; }
-  std::string answers() const { return kTestData + "answers_" + std::to_string(members) + ".txt"; }
+  std::string folder() const { return QUORATE_SOURCE_DIR "/tests/release/testdata/" + release + "/"; }
+  std::string archive() const { return folder() + name() + ".tar.gz"; }
+  std::string snapshot() const { return folder() + "snapshot.tar.gz"; }
+  std::string answers() const { return folder() + "answers_" + std::to_string(members) + ".txt"; }
 };
 
-std::ostream& operator<<(std::ostream& out, const Variant& variant) { return out << variant.name(); }
-
-template <class Response = api::PutResponse>
-Response call(const Server& server, const std::string& method, const google::protobuf::Message& request) {
-  const auto answer = UnaryCaller(server.connect()).call(method, request);
-  EXPECT_TRUE(answer.status.ok()) << method << ": " << answer.status.error_message();
-  const auto* response = dynamic_cast<const Response*>(answer.message.get());
-  return response != nullptr ? *response : Response();
+std::ostream& operator<<(std::ostream& out, const Variant& variant) {
+  return out << variant.release << " " << variant.name();
 }
 
-api::PutRequest put(const std::string& key, const std::string& value, int64_t lease = 0) {
-  api::PutRequest request;
-  request.set_key(key);
-  request.set_value(value);
-  request.set_lease(lease);
-  return request;
+// Log segments are mostly zeros, which go into the archive as holes.
+void pack(const TempDir& folder, const std::string& pattern, const std::string& archive) {
+  const Ended packed = run({{find_program("sh"), "-ec",
+                             R"(cd "$0"; find $1 -type f -size +64k -exec fallocate --dig-holes {} \;
+                                tar --sparse --sort=name --owner=0 --group=0 --numeric-owner -czf "$2" $1)",
+                             folder.path(), pattern, archive}},
+                           Millis(120000));
+  ASSERT_EQ(packed.code, 0) << packed.err;
 }
 
-// Puts, overwrites, deletions, a transaction and leases. Lease ids are `base` + 1 to 3.
-void write_round(const Server& server, int64_t base) {
-  const std::string round = std::to_string(base);
-  for (int64_t i = 1; i <= 3; ++i) {
-    api::LeaseGrantRequest grant;
-    grant.set_id(base + i);
-    grant.set_ttl(86400 * i);
-    call(server, "LeaseGrant", grant);
-    if (i != 3) call(server, "Put", put("leased/" + std::to_string(base + i), round, base + i));
-  }
-  for (int i = 0; i < 8; ++i)
-    call(server, "Put", put("key/" + std::to_string(i % 5), std::to_string(base + i)));
-  call(server, "Put", put(std::string("\0\xff", 2) + round, ""));
-  call(server, "Put", put("large", std::string(70000 + base, 'v')));
-  api::TxnRequest txn;
-  *txn.add_success()->mutable_request_put() = put("txn/" + round, "a", base + 1);
-  *txn.add_success()->mutable_request_put() = put("txn/shared", round);
-  api::DeleteRangeRequest* removal = txn.add_success()->mutable_request_delete_range();
-  removal->set_key("key/1");
-  removal->set_range_end("key/3");
-  call(server, "Txn", txn);
-  api::LeaseRevokeRequest revoke;
-  revoke.set_id(base + 2);
-  call(server, "LeaseRevoke", revoke);
+void unpack(const std::string& archive, const TempDir& folder) {
+  const Ended unpacked =
+      run({{find_program("tar"), "--no-same-owner", "-xzf", archive, "-C", folder.path()}});
+  ASSERT_EQ(unpacked.code, 0) << unpacked.err;
 }
 
-api::AlarmRequest alarm(api::AlarmRequest::AlarmAction action) {
-  api::AlarmRequest request;
-  request.set_action(action);
-  request.set_memberid(7);
-  request.set_alarm(api::NOSPACE);
-  return request;
+void save_snapshot(const Server& server, const std::string& archive) {
+  const TempDir folder;
+  std::ofstream file(folder / "snapshot.db", std::ios::binary);
+  grpc::ClientContext context;
+  const auto stub = api::Maintenance::NewStub(server.connect());
+  const auto stream = stub->Snapshot(&context, {});
+  for (api::SnapshotResponse part; stream->Read(&part);) file << part.blob();
+  ASSERT_EQ(stream->Finish().error_message(), "");
+  file.close();
+  pack(folder, "snapshot.db", archive);
 }
 
-std::string text_of(mvccpb::KeyValue kv) {
-  const size_t size = kv.value().size();
-  if (size <= 100) return kv.ShortDebugString();
-  kv.clear_value();  // HashKV covers it
-  return kv.ShortDebugString() + " value of " + std::to_string(size) + " bytes";
-}
-
-// Everything that a client can learn about the member's state, without what changes from run to run.
-std::string describe(const Server& server) {
-  std::ostringstream out;
-  api::RangeRequest range;
-  range.set_key(kAllKeys);
-  range.set_range_end(kAllKeys);
-  const auto now = call<api::RangeResponse>(server, "Range", range);
-  const int64_t revision = now.header().revision();
-  out << "cluster " << now.header().cluster_id() << " revision " << revision << "\n";
-  for (const auto& kv : now.kvs()) out << "key " << text_of(kv) << "\n";
-  range.set_revision(kCompacted);
-  const auto oldest = call<api::RangeResponse>(server, "Range", range);
-  for (const auto& kv : oldest.kvs()) out << "oldest " << text_of(kv) << "\n";
-  range.set_revision(kCompacted - 1);
-  out << "before that: " << UnaryCaller(server.connect()).call("Range", range).status.error_message() << "\n";
-
-  WatchStream watch(server.connect());
-  api::WatchRequest create;
-  create.mutable_create_request()->set_key(kAllKeys);
-  create.mutable_create_request()->set_range_end(kAllKeys);
-  create.mutable_create_request()->set_start_revision(kCompacted + 1);
-  watch.send(create);
-  api::WatchResponse events;
-  for (int64_t seen = 0; seen < revision && watch.next(&events);) {
-    for (const auto& event : events.events()) {
-      out << mvccpb::Event::EventType_Name(event.type()) << " " << text_of(event.kv()) << "\n";
-      seen = event.kv().mod_revision();
-    }
-  }
-  for (int64_t at : {kCompacted + 1, (kCompacted + revision) / 2, revision}) {
-    api::HashKVRequest request;
-    request.set_revision(at);
-    const auto hash = call<api::HashKVResponse>(server, "HashKV", request);
-    out << "hash at " << at << ": " << hash.hash() << " compacted " << hash.compact_revision() << "\n";
-  }
-
-  std::set<std::string> unordered;
-  const auto leases = call<api::LeaseLeasesResponse>(server, "LeaseLeases", api::LeaseLeasesRequest());
-  for (const auto& lease : leases.leases()) {
-    api::LeaseTimeToLiveRequest request;
-    request.set_id(lease.id());
-    request.set_keys(true);
-    const auto answer = call<api::LeaseTimeToLiveResponse>(server, "LeaseTimeToLive", request);
-    const std::string name = "lease " + std::to_string(lease.id()) + " ";
-    unordered.insert(name + "granted " + std::to_string(answer.grantedttl()));
-    for (const std::string& key : answer.keys()) unordered.insert(name + key);
-  }
-  const auto members = call<api::MemberListResponse>(server, "MemberList", api::MemberListRequest());
-  for (const auto& member : members.members()) unordered.insert("member " + member.ShortDebugString());
-  const auto alarms = call<api::AlarmResponse>(server, "Alarm", alarm(api::AlarmRequest::GET));
-  for (const auto& raised : alarms.alarms()) unordered.insert("alarm " + raised.ShortDebugString());
-  for (const std::string& line : unordered) out << line << "\n";
-  return out.str();
+// The facts of each member's directory in the archive.
+std::vector<DirectoryFacts> inspect(const Variant& variant) {
+  const TempDir copy;
+  unpack(variant.archive(), copy);
+  std::vector<DirectoryFacts> facts;
+  for (int i = 1; i <= variant.members; ++i)
+    facts.push_back(inspect_directory(copy / ("m" + std::to_string(i)), variant.engine_of(i)));
+  return facts;
 }
 
 class ReleasedData : public testing::TestWithParam<Variant> {
  protected:
+  void TearDown() override { set_default_token(""); }
+
   // The URLs in the member list are Unix sockets relative to the members' common working directory, so the
   // recorded directories claim no port.
-  void start(const TempDir& folder) {
+  void start(const TempDir& folder, const std::vector<std::string>& flags = {}) {
     servers_.clear();
+    set_default_token("");
     std::string cluster;
     for (int i = 1; i <= GetParam().members; ++i)
       cluster += (i == 1 ? "m" : ",m") + std::to_string(i) + "=unix://peer:" + std::to_string(i);
     for (int i = 1; i <= GetParam().members; ++i) {
       const std::string name = "m" + std::to_string(i), peer = "unix://peer:" + std::to_string(i);
-      const ServerSetup setup{.flags = {"--name", name, "--data-dir", name, "--listen-peer-urls", peer,
-                                        "--initial-advertise-peer-urls", peer, "--initial-cluster", cluster,
-                                        "--advertise-client-urls", "unix://client:" + std::to_string(i),
-                                        "--strict-reconfig-check=false"},
-                              .engine = "storage-" + GetParam().engine,
-                              .launcher = {find_program("env"), "-C", folder.path()}};
+      ServerSetup setup{.flags = {"--name", name, "--data-dir", name, "--listen-peer-urls", peer,
+                                  "--initial-advertise-peer-urls", peer, "--initial-cluster", cluster,
+                                  "--advertise-client-urls", "unix://client:" + std::to_string(i),
+                                  "--strict-reconfig-check=false"},
+                        .engine = "storage-" + GetParam().engine_of(i),
+                        .launcher = {find_program("env"), "-C", folder.path()}};
+      if (GetParam().has_users()) setup.flags.insert(setup.flags.end(), {"--enable-v2", "--bcrypt-cost=4"});
+      setup.flags.insert(setup.flags.end(), flags.begin(), flags.end());
       servers_.push_back(std::make_unique<Server>(quorate(), setup));
       servers_.back()->launch();
     }
     for (const auto& server : servers_) ASSERT_TRUE(server->wait_ready()) << server->log();
   }
 
+  // A member that cannot read its files logs an error, and may then get the right state from its log or
+  // peers.
   void stop() {
+    for (const auto& server : servers_)
+      EXPECT_EQ(server->log().find(R"("level":"error")"), std::string::npos) << server->log();
     for (const auto& server : servers_) EXPECT_EQ(server->stop(), 0) << server->log();
   }
 
+  void write(int64_t base) {
+    if (GetParam().has_users()) {
+      write_users(*servers_[0], base);
+      write_v2_keys(*servers_[0], base);
+    }
+    write_round(*servers_[0], base);
+  }
+
+  void set_alarm(const std::string& action) {
+    call_text(*servers_[0], "Alarm", "action: " + action + " memberID: 7 alarm: NOSPACE");
+  }
+
+  static std::string describe(const Server& server) {
+    if (!GetParam().has_users()) return describe_store(server);
+    log_in_as_root(server);
+    std::string text = describe_store(server);
+    text += describe_users(server);
+    return text + describe_v2_keys(server);
+  }
+
+  // It takes writes, and what this build adds to the released data opens again.
+  void check_writes_and_restart() {
+    set_alarm("DEACTIVATE");
+    write(300);
+    const std::string written = describe(*servers_[0]);
+    EXPECT_NE(written.find("txn/300"), std::string::npos);
+    stop();
+    ASSERT_NO_FATAL_FAILURE(start(folder_));
+    for (const auto& server : servers_) EXPECT_EQ(describe(*server), written);
+  }
+
   // The first round is in the engine's files after the restart. The second may be in the log alone.
-  void make() {
-    const TempDir folder;
+  void write_both_rounds(const TempDir& folder) {
     ASSERT_NO_FATAL_FAILURE(start(folder));
-    write_round(*servers_[0], 100);
-    api::CompactionRequest compaction;
-    compaction.set_revision(kCompacted);
-    compaction.set_physical(true);
-    call(*servers_[0], "Compact", compaction);
+    if (GetParam().has_users()) enable_auth(*servers_[0]);
+    write(100);
+    call_text(*servers_[0], "Compact", "physical: true revision: " + std::to_string(kCompacted));
     api::MemberAddRequest add;
     add.add_peerurls("unix://peer:9");
     add.set_islearner(true);
@@ -183,59 +156,103 @@ class ReleasedData : public testing::TestWithParam<Variant> {
     remove.set_id(call<api::MemberAddResponse>(*servers_[0], "MemberAdd", add).member().id());
     call(*servers_[0], "MemberRemove", remove);
     stop();
-    ASSERT_NO_FATAL_FAILURE(start(folder));
-    write_round(*servers_[0], 200);
-    call(*servers_[0], "Alarm", alarm(api::AlarmRequest::ACTIVATE));
+    ASSERT_NO_FATAL_FAILURE(start(folder, {"--max-request-bytes=40000000"}));
+    if (GetParam().has_users()) log_in_as_root(*servers_[0]);
+    if (GetParam().has_huge_value()) write_huge_value(*servers_[0]);
+    write(200);
+    set_alarm("ACTIVATE");
+  }
 
-    // All variants of one size must agree.
-    if (!std::filesystem::exists(GetParam().answers()))
-      write_text(GetParam().answers(), describe(*servers_[0]));
-    for (const auto& server : servers_) ASSERT_EQ(describe(*server), read_text(GetParam().answers()));
-    if (!GetParam().killed) stop();
+  void make_archive() {
+    const TempDir folder;
+    ASSERT_NO_FATAL_FAILURE(write_both_rounds(folder));
+    if (!GetParam().killed) {
+      // All variants of one size must agree. The first, a single member, also saves the snapshot.
+      if (!std::filesystem::exists(GetParam().answers()))
+        write_text(GetParam().answers(), describe(*servers_[0]));
+      for (const auto& server : servers_) ASSERT_EQ(describe(*server), read_text(GetParam().answers()));
+      if (GetParam().has_users() && !std::filesystem::exists(GetParam().snapshot()))
+        save_snapshot(*servers_[0], GetParam().snapshot());
+      stop();
+    }
     for (const auto& server : servers_) server->kill9();
-    // Log segments are mostly zeros, which go into the archive as holes.
-    const Ended packed = run({{find_program("sh"), "-ec",
-                               R"(cd "$0"; find m? -type f -size +64k -exec fallocate --dig-holes {} \;
-                                  tar --sparse --sort=name --owner=0 --group=0 -czf "$1" m?)",
-                               folder.path(), GetParam().archive()}},
-                             Millis(120000));
-    ASSERT_EQ(packed.code, 0) << packed.err;
+    pack(folder, "m?", GetParam().archive());
+  }
+
+  // An engine may store an entry within 10 ms, so the kill can come too late.
+  void make() {
+    const auto is_behind = [](const DirectoryFacts& facts) { return facts.unapplied_entries > 0; };
+    for (int attempt = 0; attempt < 20 && !HasFailure(); ++attempt) {
+      ASSERT_NO_FATAL_FAILURE(make_archive());
+      if (!GetParam().killed || std::ranges::all_of(inspect(GetParam()), is_behind)) return;
+    }
   }
 
   const TempDir folder_;
   std::vector<std::unique_ptr<Server>> servers_;
 };
 
-TEST_P(ReleasedData, OpensWhole) {
-  if (!env_or("QUORATE_MAKE_DATA", "").empty()) {
-    ASSERT_NO_FATAL_FAILURE(make());
+void check_archive_has_what_it_is_for(const Variant& variant) {
+  const std::vector<DirectoryFacts> all = inspect(variant);
+  for (int i = 1; i <= variant.members; ++i) {
+    SCOPED_TRACE("m" + std::to_string(i));
+    const DirectoryFacts& facts = all[i - 1];
+    EXPECT_EQ(facts.last_segment_version, variant.has_huge_value() ? 2U : 1U);
+    EXPECT_EQ(facts.blob_files > 0, variant.has_users() && variant.engine_of(i) == "rocksdb");
+    if (variant.killed) {
+      EXPECT_GT(facts.unapplied_entries, 0);
+    }
   }
-  const Ended unpacked =
-      run({{find_program("tar"), "--no-same-owner", "-xzf", GetParam().archive(), "-C", folder_.path()}});
-  ASSERT_EQ(unpacked.code, 0) << unpacked.err;
-  ASSERT_NO_FATAL_FAILURE(start(folder_));
-  for (const auto& server : servers_) EXPECT_EQ(describe(*server), read_text(GetParam().answers()));
-
-  // It takes writes, and what this build adds to the released files opens again.
-  call(*servers_[0], "Alarm", alarm(api::AlarmRequest::DEACTIVATE));
-  write_round(*servers_[0], 300);
-  const std::string written = describe(*servers_[0]);
-  EXPECT_NE(written.find("txn/300"), std::string::npos);
-  stop();
-  ASSERT_NO_FATAL_FAILURE(start(folder_));
-  for (const auto& server : servers_) EXPECT_EQ(describe(*server), written);
 }
 
-std::vector<Variant> variants() {
+TEST_P(ReleasedData, OpensWhole) {
+  if (env_or("QUORATE_MAKE_DATA", "") == GetParam().release) {
+    ASSERT_NO_FATAL_FAILURE(make());
+  }
+  check_archive_has_what_it_is_for(GetParam());
+  ASSERT_NO_FATAL_FAILURE(unpack(GetParam().archive(), folder_));
+  ASSERT_NO_FATAL_FAILURE(start(folder_));
+  for (const auto& server : servers_) EXPECT_EQ(describe(*server), read_text(GetParam().answers()));
+  check_writes_and_restart();
+}
+
+class ReleasedSnapshot : public ReleasedData {};
+
+TEST_P(ReleasedSnapshot, RestoresWhole) {
+  // A restore founds a new cluster.
+  const auto without_ids = [](const std::string& text) {
+    std::string kept;
+    for (const std::string& line : split_lines(text.substr(text.find("revision"))))
+      if (!line.starts_with("member ")) kept += line + "\n";
+    return kept;
+  };
+  ASSERT_NO_FATAL_FAILURE(unpack(GetParam().snapshot(), folder_));
+  ASSERT_NO_FATAL_FAILURE(start(folder_, {"--restore-from=snapshot.db"}));
+  EXPECT_EQ(without_ids(describe(*servers_[0])), without_ids(read_text(GetParam().answers())));
+  check_writes_and_restart();
+}
+
+// The stopped ones come first: they record the answers.
+std::vector<Variant> variants(const std::string& release, const std::vector<std::string>& single_members,
+                              const std::vector<std::string>& clusters) {
   std::vector<Variant> all;
-  for (const char* engine : {"rocksdb", "leveldb"})
-    for (bool killed : {false, true})
-      for (int members : {1, 3}) all.push_back({engine, killed, members});
+  for (const bool killed : {false, true}) {
+    for (const std::string& engine : single_members) all.push_back({release, engine, killed, 1});
+    for (const std::string& engine : clusters) all.push_back({release, engine, killed, 3});
+  }
   return all;
 }
 
-INSTANTIATE_TEST_SUITE_P(Release, ReleasedData, testing::ValuesIn(variants()),
+INSTANTIATE_TEST_SUITE_P(Release_0_1_0, ReleasedData,
+                         testing::ValuesIn(variants("0.1.0", {"rocksdb", "leveldb"}, {"rocksdb", "leveldb"})),
                          [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_2_0, ReleasedData,
+                         testing::ValuesIn(variants("0.2.0", {"rocksdb", "leveldb", "lmdb"}, {"mixed"})),
+                         [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_2_0, ReleasedSnapshot,
+                         testing::Values(Variant{"0.2.0", "rocksdb"}, Variant{"0.2.0", "leveldb"},
+                                         Variant{"0.2.0", "lmdb"}, Variant{"0.2.0", "memory"}),
+                         [](const auto& test) { return test.param.engine; });
 
 }  // namespace
 }  // namespace quorate::test
