@@ -38,6 +38,21 @@ TEST_F(AuthTest, AStaleFollowerServesNoReadOrWriteThatWasRevoked) {
   }
 }
 
+TEST_F(AuthTest, ADeleteThatIsAppliedInSlicesIsAuthorizedAgain) {
+  for (size_t i = 0; i < 3; ++i) rig.member(i).options.apply_slice_keys = 2;
+  start_secured();
+  const std::string user = user_with_role("user");
+  grant("user", Type::kWrite, "a", "b");
+  for (int i = 0; i < 10; ++i) ASSERT_EQ(put(user, "a" + std::to_string(i)), "");
+  const size_t follower = a_follower();
+  delay(follower);
+  revoke("user", "a", "b");
+  ASSERT_LT(replica(follower).auth.revision(), replica(member).auth.revision());
+  member = follower;
+  EXPECT_EQ(as(user, Id::kKVDeleteRange, api::DeleteRangeRequest{.key = "a", .range_end = "b"}), kDenied);
+  EXPECT_TRUE(replica(follower).store->get("a0"));
+}
+
 TEST_F(AuthTest, ATokenEndsWithDisuseAPasswordChangeItsUserOrDisabling) {
   start_secured();
   std::string user = user_with_role("user");
@@ -168,6 +183,22 @@ TEST_F(AuthTest, UsersAndRolesSurviveARestartAndReachANewMemberBySnapshot) {
     EXPECT_EQ(put(user, "a"), kDenied);
     EXPECT_EQ(get("", "a"), kAnonymous);
   }
+}
+
+TEST_F(AuthTest, ANewRoleWithADeletedRolesNameIsNotGrantedAfterARestart) {
+  start_secured();
+  (void)user_with_role("user");
+  ASSERT_EQ(as(root, Id::kAuthRoleDelete, api::AuthRoleDeleteRequest{.role = "user"}), "");
+  ASSERT_EQ(as(root, Id::kAuthRoleAdd, api::AuthRoleAddRequest{.name = "user"}), "");
+  grant("user", Type::kRead, "a");
+  rig.time.run_for(30 * kSecond);  // the restart must read the records, not replay the log
+  const uint64_t revision = replica(0).auth.revision();
+  rig.kill(0);
+  ASSERT_TRUE(rig.start(0).ok());
+  ASSERT_EQ(replica(0).auth.revision(), revision);
+  ASSERT_TRUE(rig.run_until_ready());
+  rig.client().disconnect(rig.member(0).client_url);
+  EXPECT_EQ(get(login("user"), "a"), kDenied);
 }
 
 TEST_F(AuthTest, AMemberThatCrashedBeforeItSyncedTheEnablingServesNoAnonymousClient) {

@@ -6,11 +6,13 @@
 #include <filesystem>
 
 #include "backup/database.h"
+#include "backup/etcd_log.h"
 #include "backup/save.h"
 #include "snapshot/receiver.h"
 #include "snapshot/rig.h"
 #include "support/process.h"
 #include "wal/format.h"
+#include "wire/writer.h"
 
 namespace quorate::test {
 namespace {
@@ -394,6 +396,24 @@ TEST(Restore, RefusesBadInputAndLeavesNothing) {
   EXPECT_FALSE(full.files.exists("/new"));
 }
 
+// etcd was saved in the middle of a compaction, and has removed revision 3 already.
+TEST(Restore, FinishesAScheduledCompaction) {
+  const auto key_of = [](int64_t revision) {
+    return std::string(mvcc::chars_of(mvcc::RecordKey({revision, 0}, false).view()));
+  };
+  Entries keys;
+  for (const int64_t revision : {4, 5}) {
+    const mvcc::KeyValueView kv{"k", "v", 2, revision, revision - 1, 0};
+    keys[key_of(revision)] = mvcc::chars_of(mvcc::encode(kv).view());
+  }
+  const Entries meta = {{"finishedCompactRev", key_of(2)}, {"scheduledCompactRev", key_of(4)}};
+  Machine machine;
+  ASSERT_TRUE(is_ok(machine.restore(bolt_file({{"key", keys}, {"meta", meta}}), {.skip_hash_check = true})));
+  ASSERT_TRUE(is_ok(machine.open()));
+  EXPECT_EQ(machine.recovered.compacted, 4);
+  EXPECT_EQ(machine.recovered.revision, 5);
+}
+
 TEST(Restore, RefusesDirectoriesWithDataAndKeepsThem) {
   const std::string good = read_text(recorded() / "snapshot.db");
   Machine machine;
@@ -529,6 +549,30 @@ TEST(Import, RefusesADamagedOrMissingLog) {
   Machine machine;
   machine.put("/new/member/snap/db", files.at("member/snap/db"));
   EXPECT_TRUE(fails(machine.import(), "--restore-from '/new/member/snap/db'"));
+}
+
+TEST(Import, TheLogIsAheadIfTheDatabaseLacksTheLastChangeOfALease) {
+  constexpr uint32_t kGrant = 8, kRevoke = 9;  // fields of etcd's InternalRaftRequest
+  constexpr int64_t kLease = 7;
+  const auto is_ahead = [&](std::initializer_list<uint32_t> kinds, bool has_lease) {
+    backup::EtcdLog log;
+    for (const uint32_t kind : kinds) {
+      wire::Writer lease, request;
+      if (kind == kGrant) lease.varint_field(1, 60);
+      lease.varint_field(kind == kGrant ? 2 : 1, kLease);
+      request.message_field(kind, lease.view());
+      log.unapplied.emplace_back(request.view());
+    }
+    backup::StateRecords records;
+    if (has_lease) records[backup::lease_record_name(kLease)] = "60";
+    return backup::is_ahead(log, records, {});
+  };
+  for (const bool has_lease : {false, true}) {
+    EXPECT_EQ(is_ahead({kGrant}, has_lease), !has_lease);
+    EXPECT_EQ(is_ahead({kRevoke}, has_lease), has_lease);
+    EXPECT_EQ(is_ahead({kGrant, kRevoke}, has_lease), has_lease);
+    EXPECT_EQ(is_ahead({kRevoke, kGrant}, has_lease), !has_lease);
+  }
 }
 
 // The power fails at each operation in turn. Afterwards the member is whole, or the same command makes it so.

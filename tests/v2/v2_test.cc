@@ -101,6 +101,39 @@ TEST_F(V2Store, ARestoredStoreHasTheSameHistoryAndWritesTheSameRecords) {
   EXPECT_EQ(restored.watchers().oldest(), store.index() - 30);
 }
 
+TEST_F(V2Store, ARestoredKeyExpiresOnTime) {
+  set("/a", "v", 9);
+  v2::Store restored;
+  for (const auto& [key, value] : records) ASSERT_TRUE(restored.restore(key, value)) << key;
+  restored.expire(9 * kSecondNs - 1, write);
+  EXPECT_EQ(restored.nodes(), 1u);
+  restored.expire(9 * kSecondNs, write);
+  EXPECT_EQ(restored.nodes(), 0u);
+}
+
+TEST_F(V2Store, ACompareOfValueAndIndexNeedsBoth) {
+  for (const Action action : {Action::kCompareAndSwap, Action::kCompareAndDelete}) {
+    set("/a", "v");
+    const uint64_t index = store.index();
+    const auto status_if = [&](const char* value, uint64_t modified) {
+      return store.apply({.action = action, .path = "/a", .previous_value = value, .index = modified}, write)
+          .status;
+    };
+    EXPECT_EQ(status_if("v", index - 1), 412u);
+    EXPECT_EQ(status_if("other", index), 412u);
+    EXPECT_EQ(status_if("v", index), 200u);
+  }
+}
+
+TEST_F(V2Store, TheHistoryOfADirectoryOmitsSiblingsThatBeginWithItsName) {
+  set("/dir/a", "v");
+  const std::vector own{store.index()};
+  set("/dir2/a", "v");
+  set("/d/a", "v");
+  ASSERT_TRUE(store.apply({.action = Action::kDelete, .path = "/d", .recursive = true}, write).ok());
+  EXPECT_EQ(store.watchers().replay("/dir", true, 1), own);
+}
+
 TEST_F(V2Store, AnExpiryWritesOnlyTheEventsThatAreKept) {
   for (int i = 0; i < 70; ++i) set("/" + std::to_string(i), std::string(1u << 20, 'v'), 1);
   size_t events = 0;
