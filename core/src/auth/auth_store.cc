@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "auth/identity.h"
+#include "base/mutant.h"
 #include "wire/base64.h"
 #include "wire/codec.h"
 
@@ -234,7 +235,7 @@ AuthStore::Result AuthStore::change(const api::AuthRoleDeleteRequest& request, c
   roles_.erase(role);
   write(record_key(kRoleRecord, request.role), "");
   for (auto& [name, user] : users_) {
-    if (std::erase(user.roles, request.role) != 0) save(name, user, write);
+    if (std::erase(user.roles, request.role) != 0 && !QUORATE_MUTANT(66)) save(name, user, write);
   }
   return commit(write);
 }

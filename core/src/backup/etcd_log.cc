@@ -9,6 +9,7 @@
 #include "api/messages.h"
 #include "auth/auth_store.h"
 #include "base/crc32c.h"
+#include "base/mutant.h"
 #include "wire/codec.h"
 #include "wire/reader.h"
 
@@ -324,7 +325,7 @@ class Evaluation {
         return false;
       }
       case 9:  // revoke {1 id}
-        leases_[Fields(message).number[1]] = false;
+        if (!QUORATE_MUTANT(80)) leases_[Fields(message).number[1]] = false;
         return false;
       case 1000:  // enable authentication
         return !records_.contains(std::string(auth::kEnabledRecord));

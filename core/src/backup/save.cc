@@ -1,5 +1,7 @@
 #include "backup/save.h"
 
+#include "base/mutant.h"
+
 namespace quorate::backup {
 namespace {
 
@@ -50,7 +52,7 @@ Status Saver::end_pass() {
   // An engine that has lost a record must not yield a backup that looks whole.
   const std::string difference =
       state_.contents ? mvcc::describe_difference(*state_.contents, pass_->found) : "";
-  if (!difference.empty()) return {Code::kCorruption, difference};
+  if (!difference.empty() && !QUORATE_MUTANT(76)) return {Code::kCorruption, difference};
   pass_->writer.end_bucket(kKeyBucket);
   const BoltLayout layout = pass_->writer.finish();
   if (layout_)

@@ -224,7 +224,7 @@ bool Applier::denied(const EntryView& entry, Outcome* out) const {
     method = api::MethodId::kV2Write;
     if (v2::Request r;
         v2::decode(request, &r) && r.reaches_into_directory() && state_.v2.is_directory(r.path)) {
-      r.recursive = true;
+      if (!QUORATE_MUTANT(75)) r.recursive = true;
       request = recursive = v2::encode(r);
     }
   } else if (entry.kind == EntryKind::kPut) {
@@ -256,7 +256,7 @@ void Applier::change_auth(mvcc::Apply& apply, std::string_view request, Outcome*
   out->error = state_.auth.apply(
       change, request.substr(request.empty() ? 0 : 1),
       [&apply](std::string_view key, std::string_view value) { apply.set_meta(key, value); });
-  if (!state_.auth.enabled()) state_.tokens.clear();
+  if (!state_.auth.enabled() && !QUORATE_MUTANT(70)) state_.tokens.clear();
 }
 
 void Applier::log_in(std::string_view request, uint64_t now_ns, Outcome* out) {
@@ -513,7 +513,8 @@ Applier::Progress Applier::apply_slice(Index index, Term term, const plugin::Buf
 std::vector<mvcc::KeyVersion> Applier::wanted() const { return sliced_->execution->wanted(); }
 
 Applier::Progress Applier::slice(mvcc::Apply& apply, const EntryView& entry, bool answer, Outcome* out) {
-  if (!std::exchange(sliced_->authorized, true) && denied(entry, out)) return Progress::kDone;
+  if (!std::exchange(sliced_->authorized, true) && !QUORATE_MUTANT(68) && denied(entry, out))
+    return Progress::kDone;
   if (entry.kind == EntryKind::kLeaseRevoke)
     return revoke(apply, entry.request, slice_keys_, out) ? Progress::kDone : Progress::kMore;
   Sliced& s = *sliced_;
