@@ -51,6 +51,10 @@ TEST(Sim, NoSeedBreaksAPromise) {
   std::printf("%s", ledger.text().c_str());
   if (last - first < 500) return;
   for (const auto& [name, count] : ledger.counts) EXPECT_GT(count, 0u) << name << " never happens";
+  for (const std::string what : {"site auth: served", "site auth: denied"}) {
+    EXPECT_GT(ledger.counts[what], 0u) << what;
+    EXPECT_GT(ledger.counts[what + " at a member that cannot follow"], 0u) << what;
+  }
   const std::vector<std::string> sites = all_sites();
   EXPECT_GE(sites.size(), 40u);
   EXPECT_EQ(std::set(sites.begin(), sites.end()).size(), sites.size()) << "two sites have one name";

@@ -11,6 +11,7 @@
 #include "quorate/plugin/crc32c.h"
 #include "raft/invariants.h"
 #include "resources.h"
+#include "revocations.h"
 #include "server/server.h"
 
 namespace quorate::sim {
@@ -87,6 +88,7 @@ class Simulation {
       nemesis_.look_after();
       if (std::string found = observe(); !found.empty()) return found;
       if (!workload_.violation.empty()) return workload_.violation;
+      if (!revocations_.violation.empty()) return revocations_.violation;
     }
     return "";
   }
@@ -108,7 +110,7 @@ class Simulation {
         return std::string("the first start fails: ") + std::string(s.text());
     }
     std::string violation = wait("no leader at the start", 10 * kSecond, [&] { return all_ready(); });
-    auth_changes_.start();
+    Revocations::runs_in(plan_.seed) ? revocations_.start() : auth_changes_.start();
     workload_.start_monitors(std::min<size_t>(rig_.size(), 2));
     const uint64_t began = rig_.time.now();
     size_t a = 0, f = 0;
@@ -139,6 +141,7 @@ class Simulation {
   std::string rest() {
     sites_.end();
     auth_changes_.stop();
+    revocations_.stop();
     nemesis_.heal();
     workload_.rest();
     std::string violation =
@@ -306,6 +309,7 @@ class Simulation {
     r.acts = acts_;
     r.faults = nemesis_.struck;
     r.sites = sites_.happened();
+    r.sites.insert(revocations_.counts.begin(), revocations_.counts.end());
     for (const KvRecord& record : workload_.history.kv) {
       r.acknowledged += record.outcome == Outcome::kOk ? 1 : 0;
       r.unknown += record.outcome == Outcome::kUnknown || record.outcome == Outcome::kPending ? 1 : 0;
@@ -355,6 +359,7 @@ class Simulation {
   Nemesis nemesis_;
   Workload workload_;
   AuthChanges auth_changes_{&rig_, plan_.seed};
+  Revocations revocations_{&rig_, plan_.seed};
   std::vector<Watched> watched_;
   raft::ClusterInvariants invariants_;
   Consensus consensus_;

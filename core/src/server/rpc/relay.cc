@@ -1,5 +1,6 @@
 #include "server/rpc/relay.h"
 
+#include "base/mutant.h"
 #include "peer/acceptor.h"
 #include "peer/methods.h"
 #include "server/rpc/own_call.h"
@@ -150,6 +151,7 @@ void carry_out(ServiceContext& context, const peer::Request& request,
 
 void request_decision(Call& call, bool with_identity, const plugin::Buffer& request,
                       UniqueFunction<void(std::optional<Decision>)> done) {
+  if (QUORATE_MUTANT(63) && call.context().requests().must_proxy()) return done(std::nullopt);
   Caller caller = call.caller();
   if (!with_identity) caller.identity = nullptr;
   ServiceContext& context = call.context();

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/mutant.h"
 #include "server/replication/replica.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/request_limits.h"
@@ -93,7 +94,7 @@ bool Requests::must_proxy() const { return replica_.must_proxy(); }
 
 void Requests::ask_leader(const Call& call, AskCall ask, bool repeatable,
                           UniqueFunction<void(const LeaderAnswer&)> done) {
-  ask.caller = encode_caller(call.caller(), call.remote());
+  if (!QUORATE_MUTANT(63) || !must_proxy()) ask.caller = encode_caller(call.caller(), call.remote());
   replica_.cluster->ask_leader(std::move(ask), replica_.now_ns() + timeout_ns(), repeatable, std::move(done));
 }
 

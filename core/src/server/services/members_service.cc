@@ -6,6 +6,7 @@
 #include <set>
 
 #include "api/ids.h"
+#include "base/mutant.h"
 #include "server/rpc/relay.h"
 #include "server/services/services.h"
 
@@ -252,7 +253,7 @@ std::optional<api::RpcError> unfit(ServiceContext& context, const AskCall& ask) 
 }
 
 void change_members(ServiceContext& context, plugin::Ref<UnaryCall> call) {
-  if (context.requests().must_proxy()) return relay(std::move(call));
+  if (context.requests().must_proxy() && !QUORATE_MUTANT(63)) return relay(std::move(call));
   AskCall ask{Question::kChangeMembers, static_cast<uint64_t>(call->method().id),
               std::string(call->message().chars(), call->message().size())};
   if (auto error = unfit(context, ask)) return call->finish(*error);
