@@ -312,11 +312,19 @@ void decide_change(ServiceContext& context, const AskCall& call,
   const bool is_method = call.number < api::kMethodCount &&
                          api::method(static_cast<MethodId>(call.number)).service() == "etcdserverpb.Cluster";
   const MethodId method = is_method ? static_cast<MethodId>(call.number) : MethodId::kClusterMemberRemove;
-  check_caller(context, call, method, plugin::Buffer::copy_of({call.bytes.data(), call.bytes.size()}),
-               [&context, call, done = std::move(done)](const std::optional<api::RpcError>& denial) mutable {
-                 if (denial) return done({LeaderAnswer::Kind::kFailed, *denial, 0, {}});
-                 propose_change(context, call, std::move(done));
-               });
+  auto check = [&context, call, method,
+                done = std::move(done)](const std::optional<api::RpcError>& failed) mutable {
+    if (failed) return done({LeaderAnswer::Kind::kFailed, *failed, 0, {}});
+    check_caller(
+        context, call, method, plugin::Buffer::copy_of({call.bytes.data(), call.bytes.size()}),
+        [&context, call, done = std::move(done)](const std::optional<api::RpcError>& denial) mutable {
+          if (denial) return done({LeaderAnswer::Kind::kFailed, *denial, 0, {}});
+          propose_change(context, call, std::move(done));
+        });
+  };
+  if (!context.auth().enabled()) return check(std::nullopt);
+  // A leader that was deposed without knowing it has stale users and roles.
+  context.requests().read_index(std::move(check));
 }
 
 }  // namespace quorate::server::cluster
