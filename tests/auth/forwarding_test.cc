@@ -71,6 +71,25 @@ TEST_F(Forwarding, ALaggingFollowerWritesNothingForATokenOfAnOldPassword) {
     EXPECT_EQ(replica(i).store->state_hash(), replica(leader).store->state_hash());
 }
 
+// Both followers admit the write before they know that the change is committed. One then leads, one forwards.
+TEST_F(Forwarding, ANewLeaderWritesNothingForATokenOfAnOldPassword) {
+  member = leader;
+  change_password("admin");
+  rig.kill(leader);
+  std::vector<CallRef> puts;
+  for (const size_t i : {(leader + 1) % 3, (leader + 2) % 3}) {
+    ASSERT_LT(replica(i).store->applied(), replica(follower).raft->log().last().index);
+    member = i;
+    puts.push_back(open(admin, Id::kKVPut));
+    puts.back()->write(wire::encode_to_buffer(api::PutRequest{.key = "a", .value = "v"}));
+    puts.back()->half_close();
+  }
+  ASSERT_TRUE(wait([&] { return puts[0]->ended && puts[1]->ended; }));
+  for (const CallRef& call : puts) EXPECT_FALSE(call->ok());
+  ASSERT_EQ(put(login("root"), "b"), "");
+  EXPECT_FALSE(replica(member).store->get("a"));
+}
+
 TEST_F(Forwarding, AFollowerRaisesItsOwnQuotaAlarm) {
   rig.kill(follower);
   rig.member(follower).options.quota_bytes = 10'000;

@@ -23,9 +23,7 @@ Cluster::Hooks PeerService::cluster_hooks() {
     }
     return true;
   };
-  hooks.check_forwarded = [this](const EntryView& entry) {
-    return context_.authorizer().check_forwarded(entry);
-  };
+  hooks.check_forwarded = [this](const EntryView& entry) { return context_.authorizer().check_entry(entry); };
   hooks.versions = [this] { return peer::Versions{replica_.required_protocol(), replica_.newest_protocol}; };
   hooks.on_contradicted = [this] { repair_.on_contradicted(); };
   hooks.on_note = [this](const std::string& note) { store_note(note); };

@@ -62,6 +62,10 @@ Pipeline::Events Server::pipeline_events() {
     if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
   };
   events.has_clients = [this] { return !context_.calls().empty(); };
+  events.check_entry = [this](const plugin::Buffer& entry) -> std::optional<api::RpcError> {
+    const std::optional<EntryView> view = replica_.auth.enabled() ? decode_entry(entry) : std::nullopt;
+    return view ? context_.authorizer().check_entry(*view) : std::nullopt;
+  };
   events.hand_over = [this](MemberId leader, Term term, uint64_t first, std::vector<plugin::Buffer> entries,
                             HandedOver handed) {
     replica_.cluster->hand_over(leader, term, first, std::move(entries), std::move(handed));

@@ -489,7 +489,10 @@ void Cluster::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer
 
 bool Cluster::on_request(peer::Request request, peer::Answer answer) {
   if (request.method == peer::kProposeMethod) {
-    answer({}, encode(propose_for(request.from, request.message)));
+    Task propose = [this, request = std::move(request), answer = std::move(answer)]() mutable {
+      answer({}, encode(propose_for(request.from, request.message)));
+    };
+    parts_.raft.is_leader() ? parts_.pipeline.when_auth_is_applied(std::move(propose)) : propose();
     return true;
   }
   if (request.method == peer::kAskMethod) {
@@ -525,8 +528,9 @@ LeaderAnswer Cluster::propose_for(MemberId from, const plugin::Buffer& message) 
     const Origin origin = origin_of(entry);
     const std::optional<EntryView> view = decode_entry(entry);
     if (origin.member != from.value || !view) return malformed;
-    // The sender has admitted it by older users and roles than this member's.
-    if (call.applied && call.applied < parts_.pipeline.applied()) {
+    // The sender may have admitted it by older users and roles. Release 0.2.0 tells no index, and its own
+    // entries name no caller.
+    if (call.applied) {
       if (const auto denial = hooks_.check_forwarded(*view))
         entry = with_origin(encode_refusal(*denial), origin);
     }

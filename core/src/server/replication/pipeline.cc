@@ -57,7 +57,12 @@ Pipeline::Pipeline(Parts parts, Events events)
           parts.runtime, parts.raft, parts.wal,
           {.max_bytes = [this] { return std::max(parts_.retained_log_bytes, parts_.store->logical_size()); },
            .out_of_space = [this] { return out_of_space(); },
-           .on_fed = [this] { schedule(); }}) {}
+           .on_fed = [this] { schedule(); }}) {
+  const raft::RaftLog& log = parts_.raft.log();
+  for (Index i = std::max(log.base().index, parts_.raft.applied_index()) + 1; i <= log.last().index;
+       i = i + 1)
+    note_auth_change(log.at(i));
+}
 
 Pipeline::~Pipeline() {
   for (TimerId timer : {retry_timer_, tell_timer_}) parts_.runtime.executor->cancel(timer);
@@ -143,6 +148,17 @@ void Pipeline::when_applied(Index index, Task task) {
   when_applied_.push_back({index, std::move(task)});
 }
 
+void Pipeline::when_auth_is_applied(Task task) {
+  if (!has_unapplied_auth_change()) return task();
+  when_applied(last_auth_change_, std::move(task));
+}
+
+void Pipeline::note_auth_change(const raft::Entry& entry) {
+  if (entry.type != raft::EntryType::kNormal) return;
+  const std::optional<EntryView> view = decode_entry(entry.data);
+  if (view && view->kind == EntryKind::kAuthChange) last_auth_change_ = entry.index;
+}
+
 void Pipeline::schedule() {
   if (scheduled_ || in_turn_) return;
   scheduled_ = true;
@@ -223,7 +239,8 @@ bool Pipeline::propose_queue() {
   if (others_first_ && !sliced_ && queue_.size() < kMostGathered) return false;
   // What was queued before this member led waits for room, or for a leader that has some.
   if (const raft::Leader* leader = parts_.raft.as_leader())
-    return !leader->transfer_to && (lone() || !out_of_space()) && propose_own();
+    return !leader->transfer_to && (lone() || (!out_of_space() && !has_unapplied_auth_change())) &&
+           propose_own();
   return parts_.raft.leader() && now_ns() >= hand_over_after_ns_ && hand_over_queue();
 }
 
@@ -233,8 +250,13 @@ bool Pipeline::propose_own() {
   std::vector<plugin::Buffer> batch;
   batch.reserve(queue.size());
   std::erase_if(queue, [&](Pending& pending) {
-    if (!pending.only_in || pending.only_in == parts_.raft.term()) return false;
-    Outcome outcome{.error = api::rpc_error(api::Error::kNotLeader)};
+    std::optional<api::RpcError> error;
+    if (pending.only_in && pending.only_in != parts_.raft.term())
+      error = api::rpc_error(api::Error::kNotLeader);
+    // It may have been admitted by older users and roles, even as a follower.
+    if (!pending.only_in && !lone()) error = events_.check_entry(pending.entry);
+    if (!error) return false;
+    Outcome outcome{.error = std::move(error)};
     pending.waiter(outcome);
     return true;
   });
@@ -426,6 +448,9 @@ void Pipeline::handle_reads(raft::Ready& ready) {
 
 void Pipeline::append(raft::AppendTask task) {
   if (entries_need_version_2(task.entries)) parts_.wal.require_version_2();
+  // An append may replace the end of the log.
+  if (!task.entries.empty()) last_auth_change_ = std::min(last_auth_change_, task.entries.front().index - 1);
+  for (const raft::Entry& entry : task.entries) note_auth_change(entry);
   wal::Batch batch;
   batch.hard_state = task.hard_state;
   batch.entries = std::move(task.entries);
@@ -619,7 +644,7 @@ void Pipeline::applied(const raft::Entry& entry, std::optional<Waiter>& waiter, 
   parts_.raft.on_applied(entry.index);
   events_.on_applied(entry);
   trim_log(entry.index);
-  if (held_ack_ && !has_apply_backlog()) schedule();
+  if ((held_ack_ && !has_apply_backlog()) || entry.index == last_auth_change_) schedule();
   const raft::Leader* leader = parts_.raft.as_leader();
   if (leader != nullptr && !leading_ && entry.index >= leader->first_own) {
     leading_ = true;

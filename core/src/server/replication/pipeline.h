@@ -91,6 +91,8 @@ class Pipeline {
     std::function<void(MemberId, Index least)> need_snapshot;  // see Snapshots::need
     std::function<void(const raft::SnapshotOffer&)> snapshot_offer;
     std::function<bool()> has_clients;  // some call of theirs is open here
+    // Why the caller that an entry names may not have it appended, if so.
+    std::function<std::optional<api::RpcError>(const plugin::Buffer& entry)> check_entry;
   };
   Pipeline(Parts parts, Events events);
   ~Pipeline();
@@ -112,6 +114,9 @@ class Pipeline {
   // Calls `task` once the entry at `index` has been applied here; at once if it has, unless another one is
   // half applied: what is not in the store (leases, members) shows that.
   void when_applied(Index index, Task task);
+  // Calls `task` once the changes of users and roles that the log holds now are applied. Another member may
+  // have acknowledged one of them already, so a leader judges no caller before that.
+  void when_auth_is_applied(Task task);
   // Lets the raft core's outputs happen; called at the end of every turn in which something was fed to it.
   void schedule();
   // To be called now and then in a cluster of several: gives up what has waited for too long.
@@ -180,6 +185,8 @@ class Pipeline {
   // Whether anything was fed to the raft core or to the leader.
   bool propose_queue();
   bool propose_own();
+  void note_auth_change(const raft::Entry& entry);
+  bool has_unapplied_auth_change() const { return last_auth_change_ > applied(); }
   bool hand_over_queue();
   void hand_over(std::vector<Waiters::Marked> batch);
   void on_handed_over(const std::vector<uint64_t>& requests, const HandOver& result);
@@ -236,7 +243,8 @@ class Pipeline {
   bool log_was_full_ = false;  // and was told; until an append succeeds
   TimerId retry_timer_ = 0;
   TimerId tell_timer_ = 0;
-  Index told_commit_;  // to the other members, at the latest when tell_timer_ is due
+  Index told_commit_;       // to the other members, at the latest when tell_timer_ is due
+  Index last_auth_change_;  // the log has no change of users or roles after it
   Waiters waiters_;
   Term applied_term_;
   std::deque<raft::Entry> committed_;

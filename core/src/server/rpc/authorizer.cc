@@ -318,7 +318,7 @@ Authorizer::Denial Authorizer::check_read(Call& call, std::string_view key, std:
   return denial;
 }
 
-Authorizer::Denial Authorizer::check_forwarded(const EntryView& entry) const {
+Authorizer::Denial Authorizer::check_entry(const EntryView& entry) const {
   if (!replica_.auth.enabled()) return std::nullopt;
   auth::Identity identity;
   const bool is_known = auth::decode_identity(entry.identity, &identity);

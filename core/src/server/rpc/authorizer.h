@@ -43,8 +43,8 @@ class Authorizer {
   Denial check_also(Call& call, plugin::Buffer request);
   // Whether a stream that is reading these keys may go on.
   Denial check_read(Call& call, std::string_view key, std::string_view range_end);
-  // On the leader: what applying does not check of an entry that a follower has admitted.
-  Denial check_forwarded(const EntryView& entry) const;
+  // On the leader: what applying does not check of an entry, whichever member has admitted it.
+  Denial check_entry(const EntryView& entry) const;
 
   // ---- Records
   // An admitted request has failed, which may be by a later check.
