@@ -55,6 +55,9 @@ TEST(Sim, NoSeedBreaksAPromise) {
     EXPECT_GT(ledger.counts[what], 0u) << what;
     EXPECT_GT(ledger.counts[what + " at a member that cannot follow"], 0u) << what;
   }
+  for (const char* what :
+       {"site auth: watched", "site v2: wrote", "site v2: read", "site v2: compare failed"})
+    EXPECT_GT(ledger.counts[what], 0u) << what;
   const std::vector<std::string> sites = all_sites();
   EXPECT_GE(sites.size(), 40u);
   EXPECT_EQ(std::set(sites.begin(), sites.end()).size(), sites.size()) << "two sites have one name";

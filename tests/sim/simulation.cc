@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "auth_changes.h"
+#include "authorization.h"
 #include "check.h"
 #include "consensus.h"
 #include "nemesis.h"
@@ -11,8 +12,8 @@
 #include "quorate/plugin/crc32c.h"
 #include "raft/invariants.h"
 #include "resources.h"
-#include "revocations.h"
 #include "server/server.h"
+#include "v2_load.h"
 
 namespace quorate::sim {
 
@@ -88,7 +89,7 @@ class Simulation {
       nemesis_.look_after();
       if (std::string found = observe(); !found.empty()) return found;
       if (!workload_.violation.empty()) return workload_.violation;
-      if (!revocations_.violation.empty()) return revocations_.violation;
+      if (!authorization_.violation.empty()) return authorization_.violation;
     }
     return "";
   }
@@ -110,7 +111,8 @@ class Simulation {
         return std::string("the first start fails: ") + std::string(s.text());
     }
     std::string violation = wait("no leader at the start", 10 * kSecond, [&] { return all_ready(); });
-    Revocations::runs_in(plan_.seed) ? revocations_.start() : auth_changes_.start();
+    Authorization::runs_in(plan_.seed) ? authorization_.start() : auth_changes_.start();
+    v2_.start();
     workload_.start_monitors(std::min<size_t>(rig_.size(), 2));
     const uint64_t began = rig_.time.now();
     size_t a = 0, f = 0;
@@ -141,7 +143,8 @@ class Simulation {
   std::string rest() {
     sites_.end();
     auth_changes_.stop();
-    revocations_.stop();
+    authorization_.stop();
+    v2_.stop();
     nemesis_.heal();
     workload_.rest();
     std::string violation =
@@ -158,6 +161,7 @@ class Simulation {
                        [&] { return workload_.known() >= revision && workload_.watches_reached(revision); });
     }
     if (violation.empty()) violation = leases_ended();
+    if (violation.empty()) violation = v2_is_intact();
     if (violation.empty()) violation = agreement();
     if (violation.empty()) violation = nothing_left();
     return violation;
@@ -197,6 +201,13 @@ class Simulation {
     auto response = call->reply<api::LeaseLeasesResponse>(arena);
     if (response.leases.empty()) return "";
     return std::string("lease ") + std::to_string(response.leases[0].ID) + " lives on, and nobody renews it";
+  }
+
+  std::string v2_is_intact() {
+    v2_.read_all();
+    const std::string violation =
+        wait("v2 keys are not read", 10 * kSecond, [&] { return v2_.has_read_all(); });
+    return violation.empty() ? v2_.verdict(!struck(Fault::kClockStep, Fault::kClockStep)) : violation;
   }
 
   // The same contents and state everywhere.
@@ -309,7 +320,8 @@ class Simulation {
     r.acts = acts_;
     r.faults = nemesis_.struck;
     r.sites = sites_.happened();
-    r.sites.insert(revocations_.counts.begin(), revocations_.counts.end());
+    r.sites.insert(authorization_.counts.begin(), authorization_.counts.end());
+    r.sites.insert(v2_.counts.begin(), v2_.counts.end());
     for (const KvRecord& record : workload_.history.kv) {
       r.acknowledged += record.outcome == Outcome::kOk ? 1 : 0;
       r.unknown += record.outcome == Outcome::kUnknown || record.outcome == Outcome::kPending ? 1 : 0;
@@ -359,7 +371,8 @@ class Simulation {
   Nemesis nemesis_;
   Workload workload_;
   AuthChanges auth_changes_{&rig_, plan_.seed};
-  Revocations revocations_{&rig_, plan_.seed};
+  Authorization authorization_{&rig_, plan_.seed};
+  V2Load v2_{&rig_, plan_.seed};
   std::vector<Watched> watched_;
   raft::ClusterInvariants invariants_;
   Consensus consensus_;
