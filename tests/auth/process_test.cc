@@ -1,7 +1,6 @@
 // Users, roles, tokens and the audit log with the real program, etcdctl and etcd.
 //
 //   QUORATE_RECORD=1   writes the recording anew, from QUORATE_ETCD_NEW and etcdctl 3.4
-//   QUORATE_BENCH=1    runs the benchmark
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 #include <signal.h>
@@ -413,7 +412,6 @@ TEST(Secrets, ReachNoLogAuditLogOrDataFile) {
 // ---- Benchmark
 
 TEST(Benchmark, FiftyLoginsBesideAnEstablishedClient) {
-  if (env_or("QUORATE_BENCH", "").empty()) GTEST_SKIP() << "runs only with QUORATE_BENCH=1";
   using Clock = std::chrono::steady_clock;
   Member member({"--bcrypt-cost=10"});
   member.start_with_users();

@@ -1,5 +1,5 @@
 // Published vectors for quorum arithmetic and membership changes, in etcd-io/raft's datadriven format. They
-// live beside the repository, not in it; the tables in quorum_test.cc and config_test.cc stand on their own.
+// are not in the repository; the tables in quorum_test.cc and config_test.cc stand on their own.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -13,15 +13,12 @@ namespace quorate::raft::testing {
 namespace {
 
 std::string vectors(const std::string& folder) {
-  const char* shared = std::getenv("QUORATE_SHARED");
-  return (shared != nullptr ? std::string(shared) : std::string(QUORATE_SOURCE_DIR) + "/../shared") +
-         "/raft-vectors/" + folder;
+  const char* parent = std::getenv("QUORATE_RAFT_VECTORS");
+  return parent != nullptr ? std::string(parent) + "/" + folder : std::string();
 }
 
-#define REQUIRE_VECTORS(files)                                                                        \
-  if ((files).empty())                                                                                \
-  GTEST_SKIP() << "NO VECTORS: put them beside the repository in shared/raft-vectors, or name their " \
-                  "parent in QUORATE_SHARED"
+#define REQUIRE_VECTORS(files) \
+  if ((files).empty()) GTEST_SKIP() << "no vectors: name their folder in QUORATE_RAFT_VECTORS"
 
 // ---- quorum
 // --------------------------------------------------------------------------------------------------------

@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 #include <cstring>
+#include <string>
 
 #include "support/mutant.h"
 
@@ -24,11 +25,28 @@ void take_rounds(int* argc, char** argv) {
   argv[kept] = nullptr;
 }
 
+// These share the tests' rigs, but are no tests of this tree alone. They run when a filter names them.
+constexpr char kOnRequest[] =
+    // ./dev record
+    "*WhenAsked:"
+    // ./dev record --check
+    "*.Etcd371AnswersAsRecorded*:*.OursAndEtcd371AnswerAlike:*.PrintTheSameAgainstEtcd371:"
+    "Errors.AreThoseOfRpctypes:Vectors.*:"
+    // ./dev measure, and scripts/soak.d
+    "Benchmark.*:*.Benchmark*:Upgrade.*";
+
+void leave_out_cases_on_request() {
+  const std::string filter = GTEST_FLAG_GET(filter);
+  if (filter == "*") GTEST_FLAG_SET(filter, std::string("-") + kOnRequest);
+  if (filter.starts_with('-')) GTEST_FLAG_SET(filter, filter + ":" + kOnRequest);
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   testing::InitGoogleTest(&argc, argv);
   take_rounds(&argc, argv);
+  leave_out_cases_on_request();
   quorate::test::plant_mutant();
   return RUN_ALL_TESTS();
 }

@@ -210,9 +210,10 @@ TEST(Words, UnfinishedWorkAndPathsOfOneMachine) {
   EXPECT_TRUE(refuses(check_words, "a.cc", "// " + later + ": more\n"));
   EXPECT_TRUE(refuses(check_words, "a.md", "\n" + std::string("FIX") + "ME\n", 2));
   EXPECT_TRUE(accepts(check_words, "a.cc", "int my" + later + "s;\n"));
-  EXPECT_TRUE(refuses(check_words, "a.txt", "see " + std::string("/wo") + "rk/main\n"));
-  EXPECT_TRUE(refuses(check_words, "a.cc", "\"" + std::string("/tmp") + "/ref\"\n"));
-  EXPECT_TRUE(accepts(check_words, "a.cc", "\"data/wo" + std::string("rk/x\"\n")));
+  const std::string home = std::string("/") + "home/";
+  EXPECT_TRUE(refuses(check_words, "a.txt", "see " + home + "someone\n"));
+  EXPECT_TRUE(refuses(check_words, "a.cc", "\"" + home + "someone\"\n"));
+  EXPECT_TRUE(accepts(check_words, "a.cc", "\"data" + home + "x\"\n"));
 }
 
 TEST(Links, FilesAndHeadingsExist) {

@@ -52,12 +52,10 @@ const std::vector<Word>& banned_words() {
 }
 
 const std::vector<Word>& machine_paths() {
-  static const std::string why = "a path of one machine";
-  static const std::vector<Word> paths = {
-      {std::string("/wo") + "rk/", why},  {std::string("/tmp") + "/ref", why},
-      {std::string("/tmp") + "/q/", why}, {std::string("/ro") + "ot/", why},
-      {std::string("/fa") + "rm/", why},
+  const auto homes_in = [](const std::string& folder) {
+    return Word{"/" + folder + "/", "a path in someone's home directory"};
   };
+  static const std::vector<Word> paths = {homes_in("home"), homes_in("root"), homes_in("Users")};
   return paths;
 }
 
@@ -67,7 +65,7 @@ bool stands_alone(std::string_view line, size_t at, size_t size) {
   return begins && ends;
 }
 
-// A path stands at its beginning: "a/work/b" is another one.
+// A path stands at its beginning: "a/home/b" is another one.
 bool begins_path(std::string_view line, size_t at) {
   return at == 0 || (!is_identifier_char(line[at - 1]) && line[at - 1] != '.' && line[at - 1] != '/' &&
                      line[at - 1] != '-' && line[at - 1] != '}');

@@ -463,7 +463,7 @@ TEST_F(TlsServer, FlagsReplaceTheOptionsOfPluginsToml) {
 }
 
 // A benchmark: test_tls --gtest_also_run_disabled_tests --gtest_filter='*Benchmark*'
-TEST_F(TlsServer, DISABLED_BenchmarkAnEstablishedClientBesideNewConnections) {
+TEST_F(TlsServer, BenchmarkAnEstablishedClientBesideNewConnections) {
   constexpr int kSeconds = 10, kDiallers = 16;
   make_certificates(true);
   ASSERT_TRUE(start(1, mutual()));

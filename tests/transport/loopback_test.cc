@@ -42,15 +42,12 @@ void add_piece(plugin::LongMessage* message, std::string_view bytes) {
   message->piece({&piece, 1});
 }
 
-TEST_P(Contract, AMessageMayComeInPieces) {
-  Loopback net(GetParam());
+TEST(GrpcLongMessage, MayComeInPieces) {
+  Loopback net(kGrpc);
   auto call = net.unary("/p.S/M", "question");
   ServerSide& side = *net.handler.calls.at(0);
   plugin::LongMessage* message = long_message(side);
-  if (message == nullptr) {
-    EXPECT_NE(GetParam(), kGrpc);
-    GTEST_SKIP() << GetParam() << " has no long messages";
-  }
+  ASSERT_NE(message, nullptr);
   call.writer->request(1);
   message->begin(9);
   add_piece(message, "one ");
@@ -68,13 +65,13 @@ TEST_P(Contract, AMessageMayComeInPieces) {
   EXPECT_EQ(net.server->charged(), 0);
 }
 
-TEST_P(Contract, AMessageThatIsCutShortOrTooLongIsAnError) {
+TEST(GrpcLongMessage, ThatIsCutShortOrTooLongIsAnError) {
   for (bool too_long : {false, true}) {
-    Loopback net(GetParam());
+    Loopback net(kGrpc);
     auto call = net.unary("/p.S/M", "question");
     ServerSide& side = *net.handler.calls.at(0);
     plugin::LongMessage* message = long_message(side);
-    if (message == nullptr) GTEST_SKIP() << GetParam() << " has no long messages";
+    ASSERT_NE(message, nullptr);
     message->begin(9);
     add_piece(message, too_long ? "more than nine" : "one ");
     finish(side.writer.get(), 14, "it went away");
