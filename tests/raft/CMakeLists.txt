@@ -1,1 +1,1 @@
-quorate_add_tests(raft)
+quorate_add_tests(raft OPTIMISED)
