@@ -90,6 +90,23 @@ TEST_F(Forwarding, ANewLeaderWritesNothingForATokenOfAnOldPassword) {
   EXPECT_FALSE(replica(member).store->get("a"));
 }
 
+TEST_F(Forwarding, ADeposedLeaderJudgesNoChangeOfMembersByItsOwnUsers) {
+  rig.member(leader).machine->pause();
+  const size_t third = (leader + 2) % 3;
+  ASSERT_TRUE(wait([&] { return replica(follower).raft->is_leader() || replica(third).raft->is_leader(); }));
+  member = follower;
+  change_password("admin");
+  for (const size_t i : {follower, third}) rig.net.block(rig.member(i).name, rig.member(leader).name);
+  member = leader;
+  const CallRef call = open(admin, Id::kClusterMemberRemove);
+  call->send(api::MemberRemoveRequest{.ID = 1});
+  call->half_close();
+  rig.time.run_for(kSecond / 10);
+  rig.member(leader).machine->resume();
+  ASSERT_TRUE(wait([&] { return call->ended; }, 20 * kSecond));
+  EXPECT_FALSE(call->ok() || has(call->text, "member not found")) << call->text;
+}
+
 TEST_F(Forwarding, AFollowerRaisesItsOwnQuotaAlarm) {
   rig.kill(follower);
   rig.member(follower).options.quota_bytes = 10'000;
