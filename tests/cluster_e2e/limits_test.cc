@@ -194,6 +194,7 @@ class Resources : public testing::TestWithParam<const char*> {};
 INSTANTIATE_TEST_SUITE_P(, Resources, testing::Values("storage-rocksdb", "storage-leveldb"));
 
 TEST_P(Resources, AMemberWithoutAFreeFileDescriptorWaitsAndGoesOn) {
+  if (kSanitized) GTEST_SKIP() << "UBSan needs a descriptor to check an object's dynamic type";
   Server server(quorate(), setup_of(GetParam(), {"--cache-bytes=65536"}));
   ASSERT_TRUE(server.start()) << server.log();
   UnaryCaller caller(server.connect());
