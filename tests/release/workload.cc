@@ -1,6 +1,5 @@
 #include "release/workload.h"
 
-#include <regex>
 #include <set>
 #include <sstream>
 
@@ -215,8 +214,14 @@ std::string describe_v2_keys(const Server& server) {
   const std::string index = std::to_string(std::atoi(text.substr(text.rfind(' ') + 1).c_str()));
   text += call_v2(server, "root", "GET", "/[100-300:100]/_hidden");
   text += call_v2(server, "root", "GET", "/?wait=true&recursive=true&waitIndex=[4-" + index + "]");
-  static const std::regex kExpiry(R"re("expiration":"(\d\d)[^"]*","ttl":\d+)re");
-  return std::regex_replace(abbreviated(text), kExpiry, R"("expiration":"$1..")");
+  text = abbreviated(text);
+  constexpr std::string_view kExpiry = R"("expiration":")", kTtl = R"("ttl":)";
+  for (size_t at = text.find(kExpiry); at != std::string::npos; at = text.find(kExpiry, at)) {
+    at += kExpiry.size() + 2;
+    const size_t end = text.find_first_not_of("0123456789", text.find(kTtl, at) + kTtl.size());
+    text.replace(at, end - at, "..\"");
+  }
+  return text;
 }
 
 }  // namespace quorate::test
