@@ -63,7 +63,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has the alarm {{ $labels.alarm_type }} and refuses writes."
-          description: Remove the cause, then run etcdctl alarm disarm.
+          description: Remove the cause, then run quoratectl alarm disarm.
       - alert: QuorateQuotaNearlyUsed
         expr: >-
           quorate_quota_used_bytes{job=~".*quorate.*"} / (etcd_server_quota_backend_bytes > 0) > 0.85
