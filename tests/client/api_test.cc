@@ -3,6 +3,7 @@
 
 #include "client/fixture.h"
 #include "rpc.pb.h"
+#include "support/sanitizer.h"
 #include "tls/pki.h"
 
 namespace quorate::client {
@@ -211,9 +212,10 @@ TEST_P(Api, WatchesAndStreams) {
 TEST_P(Api, SessionKeepsItsLeaseAndReportsTheLoss) {
   const Members server(binary(), 1);
   const Client client = client_for(server.endpoints());
-  const Session session = must(Session::open(client, 2s));
+  const auto ttl = test::kSanitized ? 10s : 2s;  // under ThreadSanitizer a call can take seconds
+  const Session session = must(Session::open(client, ttl));
   ASSERT_OK(client.put("kept", "", {.lease = session.lease()}));
-  const Lease unattended = must(client.grant(2s));
+  const Lease unattended = must(client.grant(ttl));
   ASSERT_OK(client.put("dropped", "", {.lease = unattended.id}));
   ASSERT_TRUE(eventually([&] { return count(client, "dropped") == 0; }));
   EXPECT_EQ(client.renew(unattended.id).status().code, Code::kNotFound);
