@@ -9,6 +9,7 @@
 
 #include "cluster_e2e/cluster_script.h"
 #include "e2e/ctl_script.h"
+#include "support/process_server/etcdctl.h"
 
 namespace quorate::test {
 namespace {
@@ -114,14 +115,15 @@ void expect_as_recorded(const ServerKind& kind) {
   }
 }
 
+// The runners start whatever etcdctl() names.
 class Scripts : public testing::Test {
   void SetUp() override {
     const std::string original = fs::path(etcd_371().binary).replace_filename("etcdctl");
-    // The runners start whatever this names.
-    setenv("QUORATE_ETCDCTL", is_recording() ? original.c_str() : QUORATE_BINARY_DIR "/bin/quoratectl", 1);
-    ASSERT_EQ(etcdctl(), getenv("QUORATE_ETCDCTL"));
-    unsetenv("QUORATE_ETCDCTL");
+    before_ = replace_etcdctl(is_recording() ? original : QUORATE_BINARY_DIR "/bin/quoratectl");
   }
+  void TearDown() override { replace_etcdctl(before_); }
+
+  std::string before_;
 };
 
 TEST_F(Scripts, AreRecordedWhenAsked) {

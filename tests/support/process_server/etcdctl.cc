@@ -7,9 +7,16 @@
 
 namespace quorate::test {
 
-const std::string& etcdctl() {
-  static const std::string path = find_program(env_or("QUORATE_ETCDCTL", "etcdctl"));
+static std::string& etcdctl_path() {
+  static std::string path = find_program(env_or("QUORATE_ETCDCTL", "etcdctl"));
   return path;
+}
+
+const std::string& etcdctl() { return etcdctl_path(); }
+
+std::string replace_etcdctl(std::string path) {
+  (void)etcdctl_is_34();  // which stays a fact about the real one
+  return std::exchange(etcdctl_path(), std::move(path));
 }
 
 bool etcdctl_is_34() {

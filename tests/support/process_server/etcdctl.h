@@ -11,6 +11,8 @@ namespace quorate::test {
 
 const std::string& etcdctl();  // empty: not on this machine
 bool etcdctl_is_34();
+// Makes etcdctl() name another program, and returns the one before. No script may be running.
+std::string replace_etcdctl(std::string path);
 // A line as a shell splits it: blanks and quotes.
 std::vector<std::string> shell_words(std::string_view line);
 
