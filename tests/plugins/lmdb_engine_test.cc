@@ -268,7 +268,12 @@ TEST_F(Lmdb, AFailedWriteOrSyncStopsWritesAndLosesNothing) {
     ASSERT_EQ(s.code(), code) << s.text();
     EXPECT_EQ(write(random_changes()).code(), code);
     EXPECT_EQ(store_->sync(mark_).code(), code);
-    ASSERT_TRUE(contents(view()) == model_);
+    if (Ref<plugin::ReadView> after; (s = store_->new_read_view(after.out())).ok()) {
+      ASSERT_TRUE(contents(after) == model_);
+    } else {  // LMDB begins no read once the write of a meta page has failed
+      ASSERT_NE(std::string(s.text()).find("meta page"), std::string::npos) << s.text();
+      ASSERT_EQ(s.code(), Code::kIo);
+    }
     s = open();
     ASSERT_TRUE(s.ok()) << s.text();
     ASSERT_TRUE(contents(view()) == model_);
