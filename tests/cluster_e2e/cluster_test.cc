@@ -175,8 +175,11 @@ TEST_P(Backup, AMemberThatIsRestoredElectsNobodyWhileWhoKnowsMoreIsAway) {
   if (GetParam()) fs::remove_all(data);
   fs::copy(backup, data, fs::copy_options::recursive | fs::copy_options::overwrite_existing);
   for (size_t i : {1, 2}) cluster[i].launch();
+  const auto has_noticed = [&] {
+    return cluster[1].log().find("the write-ahead log is a copy") != std::string::npos;
+  };
+  EXPECT_TRUE(wait_until(Millis(30000), has_noticed)) << cluster[1].log();
   EXPECT_FALSE(cluster[2].wait_ready(Millis(3000))) << cluster.log();
-  EXPECT_NE(cluster[1].log().find("the write-ahead log is a copy"), std::string::npos) << cluster[1].log();
   ASSERT_TRUE(cluster.restart(0) && cluster[1].wait_ready() && cluster[2].wait_ready()) << cluster.log();
   EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
 }
