@@ -1,5 +1,3 @@
-set(Boost_USE_STATIC_LIBS ON)
-find_package(Boost 1.81 REQUIRED COMPONENTS program_options)
 find_package(CURL REQUIRED)
 
 # The library holds everything but main(), so that tests link what the program runs.
@@ -10,7 +8,7 @@ target_include_directories(quorate_ctl PUBLIC ${PROJECT_SOURCE_DIR})
 set_property(SOURCE commands.cc main.cc
   PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 # The host brings the offline snapshot commands, and the parsers of flag values.
-target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_host Boost::program_options CURL::libcurl resolv)
+target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_host CURL::libcurl resolv)
 # The host's static OpenSSL must not replace parts of the shared one that gRPC and curl use.
 target_link_options(quorate_ctl INTERFACE -Wl,--exclude-libs,libcrypto.a)
 
