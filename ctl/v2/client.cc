@@ -312,9 +312,9 @@ const Reply& require_success(const Reply& reply) {
   return reply;
 }
 
-Node to_node(const Json& json, int depth) {
+// Not inlined, so that its temporaries take no stack at each level of the recursion below.
+[[gnu::noinline]] void read_fields(const Json& json, int depth, Node& node) {
   if (depth > kMaxNodeDepth) throw RequestError("client: the response has over 4096 levels of directories");
-  Node node;
   node.key = field<std::string>(json, "key");
   node.value = field<std::string>(json, "value");
   node.dir = field<bool>(json, "dir");
@@ -322,16 +322,25 @@ Node to_node(const Json& json, int depth) {
   node.modified_index = field<uint64_t>(json, "modifiedIndex");
   node.expiration = field<std::string>(json, "expiration");
   node.ttl = field<int64_t>(json, "ttl");
-  if (const auto children = json.find("nodes"); children != json.end())
-    for (const Json& child : *children) node.nodes.push_back(to_node(child, depth + 1));
+  if (json.contains("nodes")) node.nodes.resize(json["nodes"].size());
+}
+
+void read_node(const Json& json, int depth, Node& node) {
+  read_fields(json, depth, node);
+  for (size_t i = 0; i < node.nodes.size(); ++i) read_node(json["nodes"].at(i), depth + 1, node.nodes[i]);
+}
+
+Node to_node(const Json& json) {
+  Node node;
+  read_node(json, 0, node);
   return node;
 }
 
 KeyResponse to_key_response(const Reply& reply) {
   return read_body(require_success(reply), [&reply](const Json& json) {
-    KeyResponse response{field<std::string>(json, "action"), to_node(json.at("node"), 0), {}, reply.index};
+    KeyResponse response{field<std::string>(json, "action"), to_node(json.at("node")), {}, reply.index};
     if (const auto previous = json.find("prevNode"); previous != json.end() && previous->is_object())
-      response.previous = to_node(*previous, 0);
+      response.previous = to_node(*previous);
     return response;
   });
 }

@@ -146,7 +146,7 @@ Verdict judge_host(const Include& inc) {
 }
 
 Verdict judge_tool(const Include& inc) {
-  if (inc.name == "boost/program_options.hpp" || starts_with(inc.name, "fmt/")) return {};
+  if (starts_with(inc.name, "fmt/")) return {};
   if (any_prefix(inc.name, kHostOnly)) return "only the host knows this library";
   return {};
 }

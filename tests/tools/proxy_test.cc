@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "support/process.h"
+#include "support/sanitizer.h"
 #include "tools/socket.h"
 
 namespace quorate::test {
@@ -183,6 +184,7 @@ TEST_F(Proxy, RefusesClientsBeyondTheDescriptorLimitAndRecovers) {
 }
 
 TEST_F(Proxy, SurvivesRunningOutOfDescriptorsAndBlamesNoMember) {
+  if (kSanitized) GTEST_SKIP() << "a sanitizer needs descriptors, to tell what memory it may read";
   const Socket a = Socket::listen(a_);
   start(address(a_));
   const size_t idle = descriptors();
