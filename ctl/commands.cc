@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "ctl/help.h"
+#include "ctl/statefulset/agent.h"
 #include "ctl/terminal.h"
 #include "ctl/text.h"
 #include "quorate/options.h"
@@ -286,6 +287,7 @@ std::vector<Command> auth_commands() {
 
 std::vector<Command> local_commands() {
   return {
+    statefulset::agent_command(),
     {"completion", "bash|zsh|fish|powershell", 1, 1, "Print a completion script for a shell", "",
      "source <(quoratectl completion bash)", {}, completion},
     lenient({"options", "", 0, 0, "Print the global flags", "", "quoratectl options", {}, options}),
