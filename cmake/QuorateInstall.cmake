@@ -3,8 +3,9 @@
 # (the server and its plugins) and `sdk` are all that the author of a plugin needs.
 install(FILES ${PROJECT_SOURCE_DIR}/plugins.toml DESTINATION etc/quorate COMPONENT node)
 install(FILES ${PROJECT_SOURCE_DIR}/packaging/quorate.service DESTINATION lib/systemd/system)
-install(FILES ${PROJECT_SOURCE_DIR}/packaging/prometheus-alerts.yml
+install(FILES ${PROJECT_SOURCE_DIR}/packaging/helm/prometheus-alerts.yml
   ${PROJECT_SOURCE_DIR}/packaging/grafana-dashboard.json DESTINATION share/quorate/monitoring)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/packaging/helm DESTINATION share/quorate)
 # The documents lie to each other as in the tree: their links lead on, to the plugins' options among others.
 foreach(document README.md CONTRIBUTING.md LICENSE NOTICE Procfile plugins.toml)
   install(FILES ${PROJECT_SOURCE_DIR}/${document} DESTINATION share/doc/quorate)

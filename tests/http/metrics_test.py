@@ -22,7 +22,7 @@ from cluster import Cluster, fetch, free_ports, wait_until
 BINARY = sys.argv.pop(1)
 HERE = os.path.dirname(os.path.abspath(__file__))
 FAMILIES = f"{HERE}/testdata/families.jsonl"
-RULES = f"{HERE}/../../packaging/prometheus-alerts.yml"
+RULES = f"{HERE}/../../packaging/helm/prometheus-alerts.yml"
 DASHBOARD = f"{HERE}/../../packaging/grafana-dashboard.json"
 # What docs/monitoring.md lists as absent.
 ABSENT = ["go_*", "promhttp_*", "process_network_*", "etcd_server_go_version", "etcd_server_feature_enabled",

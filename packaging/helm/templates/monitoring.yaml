@@ -1,0 +1,33 @@
+{{- if .Values.serviceMonitor.enabled }}
+{{- $name := include "quorate.name" . }}
+{{- $job := printf "quorate/%s/%s" .Release.Namespace .Release.Name }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ $name }}
+  {{- include "quorate.metadata" . | nindent 2 }}
+    {{- with .Values.serviceMonitor.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "quorate.selector" . | nindent 6 }}
+  endpoints:
+    - port: health
+      interval: {{ .Values.serviceMonitor.interval }}
+      # The rules take a job for a cluster.
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: {{ quote $job }}}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}
+  {{- include "quorate.metadata" . | nindent 2 }}
+    {{- with .Values.serviceMonitor.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  {{- .Files.Get "prometheus-alerts.yml" | replace `job=~".*quorate.*"` (printf "job=%q" $job) | nindent 2 }}
+{{- end }}
