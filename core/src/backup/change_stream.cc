@@ -1,0 +1,233 @@
+#include "backup/change_stream.h"
+
+#include <algorithm>
+
+#include "auth/auth_store.h"
+#include "base/crc32c.h"
+#include "base/mutant.h"
+#include "mvcc/records.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace quorate::backup {
+namespace {
+
+using plugin::Code;
+using plugin::Status;
+using wire::FieldReader;
+using wire::Writer;
+
+constexpr uint64_t kVersion = 1;
+constexpr int64_t kMaxTtlSeconds = 9'000'000'000;
+
+void put(Writer& out, uint32_t number, int64_t value) {
+  out.varint_field(number, static_cast<uint64_t>(value));
+}
+int64_t number_of(const FieldReader& field) {
+  return field.is_varint() ? static_cast<int64_t>(field.varint()) : 0;
+}
+std::string_view bytes_of(const FieldReader& field) { return field.is_bytes() ? field.bytes() : ""; }
+
+void put_event(Writer& out, const Event& event) {
+  Writer fields(event.key.size() + event.value.size() + 64);
+  put(fields, 1, event.is_delete ? 1 : 0);
+  fields.bytes_field(2, event.key);
+  fields.bytes_field(3, event.value);
+  put(fields, 4, event.create_revision);
+  put(fields, 5, event.version);
+  put(fields, 6, event.lease);
+  out.message_field(3, fields.view());
+}
+
+uint32_t digest_of(const ChangedRevision& revision) {
+  uint32_t digest = 0;
+  for (const Event& event : revision.events) {
+    Writer bytes;
+    put_event(bytes, event);
+    digest = crc32c(bytes.view().data(), bytes.size(), digest);
+  }
+  return digest;
+}
+
+bool is_valid(const Event& event, int64_t revision) {
+  if (event.key.empty()) return false;
+  if (event.is_delete) return event == Event{true, event.key};
+  return event.create_revision > 0 && event.create_revision <= revision && event.version > 0 &&
+         event.version <= mvcc::State::kMaxRevision;
+}
+
+bool parse(std::string_view bytes, Event* out) {
+  FieldReader field(bytes);
+  while (field.next()) {
+    if (field.number() == 1) out->is_delete = number_of(field) != 0;
+    if (field.number() == 2) out->key = bytes_of(field);
+    if (field.number() == 3) out->value = bytes_of(field);
+    if (field.number() == 4) out->create_revision = number_of(field);
+    if (field.number() == 5) out->version = number_of(field);
+    if (field.number() == 6) out->lease = number_of(field);
+  }
+  return field.ok();
+}
+
+bool parse(std::string_view bytes, ChangedRevision* out) {
+  FieldReader field(bytes);
+  while (field.next()) {
+    if (field.number() == 1) out->revision = number_of(field);
+    if (field.number() == 2) out->time_ns = number_of(field);
+    if (field.number() == 3 && !parse(bytes_of(field), &out->events.emplace_back())) return false;
+  }
+  return field.ok() && !out->events.empty() &&
+         std::all_of(out->events.begin(), out->events.end(),
+                     [&](const Event& event) { return is_valid(event, out->revision); });
+}
+
+bool parse(std::string_view bytes, LeaseGrant* out) {
+  FieldReader field(bytes);
+  while (field.next()) {
+    if (field.number() == 1) out->id = number_of(field);
+    if (field.number() == 2) out->ttl_seconds = number_of(field);
+  }
+  return field.ok() && out->id != 0 && out->ttl_seconds > 0 && out->ttl_seconds <= kMaxTtlSeconds;
+}
+
+bool parse(std::string_view bytes, std::vector<int64_t>* ids) {
+  FieldReader field(bytes);
+  while (field.next()) ids->push_back(number_of(field));
+  return field.ok() && std::find(ids->begin(), ids->end(), 0) == ids->end();
+}
+
+bool parse(std::string_view bytes, StateRecords* out) {
+  FieldReader field(bytes);
+  while (field.next()) {
+    const std::string name(bytes_of(field));
+    if (!field.next() || !is_auth_record(name) || !auth::AuthStore().restore(name, bytes_of(field)))
+      return false;
+    (*out)[name] = bytes_of(field);
+  }
+  return field.ok();
+}
+
+bool parse_field(const FieldReader& field, ChangeBatch* out) {
+  if (field.number() == 2) return parse(bytes_of(field), &out->revisions.emplace_back());
+  if (field.number() == 3) out->end.revision = number_of(field);
+  if (field.number() == 4) out->end.keys = number_of(field);
+  if (field.number() == 5) out->end.digest = static_cast<uint32_t>(number_of(field));
+  if (field.number() == 6) out->time_ns = number_of(field);
+  if (field.number() == 7) out->compacted = number_of(field);
+  if (field.number() == 8) return parse(bytes_of(field), &out->granted.emplace_back());
+  if (field.number() == 9) return parse(bytes_of(field), &(out->ended = {}));
+  if (field.number() == 10) return parse(bytes_of(field), &out->all_leases.emplace());
+  if (field.number() == 11) return parse(bytes_of(field), &out->auth.emplace());
+  return true;
+}
+
+void put_ids(Writer& out, uint32_t number, const std::vector<int64_t>& ids) {
+  Writer list;
+  for (const int64_t id : ids) put(list, 1, id);
+  out.message_field(number, list.view());
+}
+
+}  // namespace
+
+bool is_auth_record(std::string_view name) {
+  return name == auth::kEnabledRecord || name == auth::kRevisionRecord ||
+         name.starts_with(auth::kUserRecord) || name.starts_with(auth::kRoleRecord);
+}
+
+std::string encode(const ChangeBatch& batch) {
+  Writer out;
+  out.varint_field(1, kVersion);
+  for (const ChangedRevision& revision : batch.revisions) {
+    Writer fields;
+    put(fields, 1, revision.revision);
+    put(fields, 2, revision.time_ns);
+    for (const Event& event : revision.events) put_event(fields, event);
+    out.message_field(2, fields.view());
+  }
+  put(out, 3, batch.end.revision);
+  put(out, 4, batch.end.keys);
+  if (batch.end.digest) out.varint_field(5, uint64_t{1} << 32 | *batch.end.digest);
+  put(out, 6, batch.time_ns);
+  put(out, 7, batch.compacted);
+  for (const LeaseGrant& lease : batch.granted) {
+    Writer fields;
+    put(fields, 1, lease.id);
+    put(fields, 2, lease.ttl_seconds);
+    out.message_field(8, fields.view());
+  }
+  if (!batch.ended.empty()) put_ids(out, 9, batch.ended);
+  if (batch.all_leases) put_ids(out, 10, *batch.all_leases);
+  if (batch.auth) {
+    Writer records;
+    for (const auto& [name, record] : *batch.auth) {
+      records.message_field(1, name);
+      records.message_field(2, record);
+    }
+    out.message_field(11, records.view());
+  }
+  return std::string(out.view());
+}
+
+Status decode(std::string_view bytes, ChangeBatch* out) {
+  *out = {};
+  FieldReader field(bytes);
+  bool ok = field.next() && field.number() == 1 && field.is_varint();
+  if (ok && field.varint() != kVersion)
+    return {Code::kIncompatible, "its changes have version " + std::to_string(field.varint()) +
+                                     "; use the release that wrote them, or a later one"};
+  while (ok && field.next()) ok = parse_field(field, out);
+  const Position& end = out->end;
+  ok = ok && field.ok() && end.revision > std::ssize(out->revisions) &&
+       end.revision <= mvcc::State::kMaxRevision && end.keys >= 0 && out->compacted >= 0 &&
+       out->compacted <= end.revision;
+  for (int64_t i = 0; ok && i < std::ssize(out->revisions); ++i)
+    ok = out->revisions[i].revision == end.revision - std::ssize(out->revisions) + 1 + i;
+  return ok ? Status() : Status(Code::kCorruption, "its changes are malformed");
+}
+
+void ChangeAssembler::begin_watch(bool overlap) {
+  overlap_ = overlap;
+  open_ = {};
+}
+
+Status ChangeAssembler::add(int64_t revision, Event event, int64_t time_ns) {
+  if (revision != open_.revision) {
+    if (Status s = end_response(); !s.ok()) return s;
+    const int64_t expected = position_.revision + (overlap_ ? 0 : 1);
+    if (revision != expected && !QUORATE_MUTANT(84))
+      return {Code::kCorruption, "the source sent revision " + std::to_string(revision) + " in place of " +
+                                     std::to_string(expected)};
+    open_.revision = revision;
+  }
+  if (!is_valid(event, revision))
+    return {Code::kCorruption, "the source sent a malformed event in revision " + std::to_string(revision)};
+  open_.time_ns = time_ns;
+  open_.events.push_back(std::move(event));
+  return {};
+}
+
+Status ChangeAssembler::end_response() {
+  if (open_.events.empty()) return {};
+  ChangedRevision revision = std::exchange(open_, {});
+  const uint32_t digest = digest_of(revision);
+  if (overlap_ && position_.digest.value_or(digest) != digest && !QUORATE_MUTANT(85))
+    return {Code::kCorruption, "the source has other events in revision " +
+                                   std::to_string(revision.revision) + ", so it was restored or replaced"};
+  position_.digest = digest;
+  if (std::exchange(overlap_, false)) return {};
+  position_.revision = revision.revision;
+  bytes_ += sizeof revision;
+  for (const Event& event : revision.events) {
+    position_.keys += event.is_delete ? -1 : static_cast<int>(event.version == 1);
+    bytes_ += sizeof event + event.key.size() + event.value.size();
+  }
+  whole_.push_back(std::move(revision));
+  return {};
+}
+
+ChangeBatch ChangeAssembler::take() {
+  bytes_ = 0;
+  return {.revisions = std::exchange(whole_, {}), .end = position_};
+}
+
+}  // namespace quorate::backup

@@ -1,0 +1,153 @@
+// The change stream and its replay, in this process.
+#include "backup/change_stream.h"
+
+#include <gtest/gtest.h>
+
+#include "backup/replay.h"
+#include "support/fault_files.h"
+
+namespace quorate::backup {
+namespace {
+
+Event put(const std::string& key, int64_t created, int64_t version = 1, int64_t lease = 0) {
+  return {false, key, "v" + std::to_string(version), created, version, lease};
+}
+Event del(const std::string& key) { return {true, key}; }
+
+// Revisions 2 to 5. The keys `a` and `c` remain.
+ChangeBatch history() {
+  ChangeAssembler assembler({.revision = 1});
+  const std::pair<int64_t, Event> events[] = {
+      {2, put("a", 2)}, {3, put("a", 2, 2)}, {3, put("b", 3)}, {4, del("b")}, {5, put("c", 5, 1, -7)}};
+  for (const auto& [revision, event] : events)
+    EXPECT_TRUE(assembler.add(revision, event, revision * 10).ok());
+  EXPECT_TRUE(assembler.end_response().ok());
+  return assembler.take();
+}
+
+TEST(ChangeStream, KeepsWholeRevisionsAndCountsKeys) {
+  const ChangeBatch batch = history();
+  ASSERT_EQ(batch.revisions.size(), 4u);
+  EXPECT_EQ(batch.revisions[1], (ChangedRevision{3, 30, {put("a", 2, 2), put("b", 3)}}));
+  EXPECT_EQ(batch.end.revision, 5);
+  EXPECT_EQ(batch.end.keys, 2);
+
+  ChangeAssembler assembler(batch.end);
+  ASSERT_TRUE(assembler.add(6, del("a"), 0).ok());
+  EXPECT_EQ(assembler.take(), ChangeBatch{.end = batch.end}) << "a fragment may follow";
+  assembler.begin_watch(false);
+  ASSERT_TRUE(assembler.add(6, del("c"), 0).ok());
+  ASSERT_TRUE(assembler.end_response().ok());
+  EXPECT_EQ(assembler.take().revisions.at(0).events, std::vector{del("c")});
+}
+
+TEST(ChangeStream, RefusesAGap) {
+  ChangeAssembler assembler(history().end);
+  EXPECT_STREQ(assembler.add(7, del("a"), 0).text(), "the source sent revision 7 in place of 6");
+}
+
+TEST(ChangeStream, ComparesTheOverlap) {
+  for (const bool is_same : {true, false}) {
+    ChangeAssembler assembler(history().end);
+    assembler.begin_watch(true);
+    ASSERT_TRUE(assembler.add(5, put("c", 5, 1, is_same ? -7 : 8), 0).ok());
+    EXPECT_TRUE(assembler.is_comparing());
+    EXPECT_EQ(assembler.add(6, del("a"), 0).ok(), is_same);
+    EXPECT_TRUE(assembler.take().revisions.empty());
+  }
+}
+
+TEST(ChangeStream, EveryFieldSurvivesEncoding) {
+  ChangeBatch batch = history(), decoded;
+  batch.time_ns = 99;
+  batch.compacted = 3;
+  batch.granted = {{-7, 30}};
+  batch.ended = {4, 5};
+  batch.all_leases.emplace();
+  batch.auth = StateRecords{{"auth/revision", "4"}};
+  ASSERT_TRUE(decode(encode(batch), &decoded).ok());
+  EXPECT_EQ(decoded, batch);
+
+  batch.auth = StateRecords{{"alarm/1/1", "1"}};
+  EXPECT_EQ(decode(encode(batch), &decoded).code(), plugin::Code::kCorruption);
+  batch = history();
+  batch.revisions.erase(batch.revisions.begin() + 1);
+  EXPECT_EQ(decode(encode(batch), &decoded).code(), plugin::Code::kCorruption);
+  EXPECT_EQ(decode("\x08\x02", &decoded).code(), plugin::Code::kIncompatible);
+}
+
+class ChangeReplay : public testing::Test {
+ protected:
+  ChangeReplay() {
+    std::string body;
+    BoltWriter writer(&body);
+    writer.end_bucket(kKeyBucket);
+    StateWriter(&writer).finish({}, {});
+    const std::string header = BoltWriter::header(writer.finish());
+    files_->put("/base", mvcc::bytes_of(header + body));
+    EXPECT_TRUE(base_.open(*files_, "/base").ok());
+    EXPECT_TRUE(replay_.emplace(base_).scan_base().ok());
+  }
+
+  // The revisions of the result's records.
+  std::vector<int64_t> write(const ChangeBatch& batch) {
+    std::string file, header;
+    EXPECT_TRUE(
+        replay_->write_base([&](std::string_view bytes) { return file += bytes, plugin::Status(); }).ok());
+    EXPECT_TRUE(replay_->write(batch).ok());
+    EXPECT_TRUE(replay_->finish(&header).ok());
+    files_->put("/result", mvcc::bytes_of(file.replace(0, header.size(), header)));
+    EXPECT_TRUE(result_.open(*files_, "/result").ok());
+    EXPECT_TRUE(read_state_records(result_.bolt(), &records_).ok());
+    std::vector<int64_t> revisions;
+    const auto note = [&](std::string_view key, std::string_view) {
+      revisions.push_back(key[7]);
+      return plugin::Status();
+    };
+    EXPECT_TRUE(result_.bolt().for_each(kKeyBucket, note).ok());
+    return revisions;
+  }
+
+  const plugin::Ref<test::FaultFiles> files_ = plugin::make<test::FaultFiles>();
+  Database base_, result_;
+  StateRecords records_;
+  std::optional<Replay> replay_;
+};
+
+TEST_F(ChangeReplay, StopsAtTheRevisionThatWasAskedFor) {
+  ASSERT_TRUE(replay_->scan(history(), 3, false).ok());
+  EXPECT_EQ(write(history()), (std::vector<int64_t>{2, 3, 3}));
+  EXPECT_EQ(result_.summary().revision, 3);
+}
+
+TEST_F(ChangeReplay, ACompactionRemovesReplacedAndDeletedRecords) {
+  ChangeBatch batch = history();
+  batch.compacted = 4;
+  ASSERT_TRUE(replay_->scan(batch, 5, true).ok());
+  EXPECT_EQ(write(batch), (std::vector<int64_t>{3, 5}));
+  EXPECT_EQ(result_.summary().compacted, 4);
+}
+
+TEST_F(ChangeReplay, ALeaseExistsForAsLongAsItHasKeys) {
+  ChangeBatch batch = history();
+  batch.granted = {{-7, 30}, {8, 40}, {9, 50}};
+  ASSERT_TRUE(replay_->scan(batch, 5, true).ok());
+  ASSERT_TRUE(replay_->scan({.end = batch.end, .ended = {-7, 8}}, 5, true).ok());
+  write(batch);
+  EXPECT_EQ(records_, (StateRecords{{lease_record_name(-7), "30"}, {lease_record_name(9), "50"}}));
+}
+
+TEST_F(ChangeReplay, RefusesChangesOfAnotherHistory) {
+  std::vector<ChangeBatch> batches(4, history());
+  batches[0].revisions[1].events[0].version = 3;
+  batches[1].revisions[2].events[0].key = "missing";
+  batches[2].revisions.erase(batches[2].revisions.begin());
+  batches[3].end.keys = 1;
+  for (const ChangeBatch& batch : batches) {
+    ASSERT_TRUE(replay_.emplace(base_).scan_base().ok());
+    EXPECT_EQ(replay_->scan(batch, 5, true).code(), plugin::Code::kCorruption);
+  }
+}
+
+}  // namespace
+}  // namespace quorate::backup
