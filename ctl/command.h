@@ -88,6 +88,8 @@ class Arguments {
   std::chrono::nanoseconds duration(std::string_view flag) const;
   const std::string& text(std::string_view flag) const;
   std::vector<std::string> list(std::string_view flag) const;
+  // For a string whose value comes from elsewhere, such as a file.
+  void set(const std::string& flag, std::string text) { values_.at(flag) = {std::move(text), true}; }
 
  private:
   friend class Parser;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "ctl/archive/commands.h"
 #include "ctl/help.h"
 #include "ctl/statefulset/agent.h"
 #include "ctl/terminal.h"
@@ -306,7 +307,7 @@ Program make_program() {
       "Exit codes: 0 success, 1 error, 2 login or lease request failed, 3 invalid input, 4 unsupported "
       "value or format, 5 interrupted, 6 I/O error, 128 wrong arguments.",
       kGlobalFlags};
-  for (const auto& part : {key_commands(), cluster_commands(), auth_commands(), local_commands()})
+  for (const auto& part : {key_commands(), cluster_commands(), archive::commands(), auth_commands(), local_commands()})
     program.commands.insert(program.commands.end(), part.begin(), part.end());
   program.operands_exit_code = kBadArguments;
   program.environment_prefix = "ETCDCTL_";

@@ -1,14 +1,10 @@
 // Saving a snapshot, and reading one offline with the server's own code.
-#include <fcntl.h>
 #include <signal.h>
-#include <sys/file.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#include <cstring>
 #include <filesystem>
 
 #include "ctl/context.h"
+#include "ctl/snapshot_file.h"
 #include "ctl/terminal.h"
 #include "host/commands/main_check.h"
 #include "host/commands/main_plugins.h"
@@ -16,87 +12,6 @@
 #include "host/commands/service_user.h"
 
 namespace quorate::ctl {
-namespace {
-
-using File = std::unique_ptr<FILE, int (*)(FILE*)>;
-
-// Writes PATH.part, which becomes PATH when it is complete and on disk, and is removed otherwise.
-class PartFile {
- public:
-  explicit PartFile(const std::string& path) : path_(path), part_(path + ".part") {
-    struct stat named {
-    }, opened{};
-    if (path.empty() || (stat(path.c_str(), &named) == 0 && !S_ISREG(named.st_mode)))
-      throw Failure(kInterrupted, "cannot save to " + go_quote(path) + ": it is not a regular file");
-    const int fd = open(part_.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600);
-    require(fd >= 0, "create");
-    file_.reset(fdopen(fd, "w"));
-    require(file_ != nullptr, "open");
-    // The holder of the lock may have renamed the file since we opened it.
-    if ((flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) || fstat(fd, &opened) != 0 ||
-        lstat(part_.c_str(), &named) != 0 || opened.st_ino != named.st_ino)
-      throw Failure(kInterrupted, "another process is saving to " + go_quote(path));
-    require(ftruncate(fd, 0) == 0, "truncate");
-    // A leftover may be readable by others. Some file systems have no modes.
-    if ((opened.st_mode & 077) != 0) fchmod(fd, 0600);
-  }
-
-  ~PartFile() {
-    if (!renamed_) unlink(part_.c_str());
-  }
-
-  void append(std::string_view bytes) {
-    require(fwrite(bytes.data(), 1, bytes.size(), file_.get()) == bytes.size(), "write");
-  }
-
-  void commit() {
-    require(fflush(file_.get()) == 0, "write");
-    require(fsync(fileno(file_.get())) == 0, "sync");
-    require(rename(part_.c_str(), path_.c_str()) == 0, "rename");
-    renamed_ = true;
-    const File folder(fopen(std::filesystem::absolute(path_).parent_path().c_str(), "re"), fclose);
-    if (folder) require(fsync(fileno(folder.get())) == 0 || errno == EINVAL, "sync the directory of");
-  }
-
- private:
-  void require(bool succeeded, const char* action) const {
-    if (succeeded) return;
-    const std::string reason = strerror(errno);
-    throw Failure(kInterrupted, std::string("cannot ") + action + " " + go_quote(part_) + ": " + reason);
-  }
-
-  const std::string path_, part_;
-  File file_{nullptr, fclose};
-  bool renamed_ = false;
-};
-
-// Copies the stream into the file and checks the SHA-256 that ends it. Returns the server's version.
-std::string download(client::Stream& stream, PartFile& file) {
-  ProgressBar bar("Saving", ProgressBar::Unit::kBytes);
-  const std::unique_ptr<Sha256> hash = host::new_sha256();
-  std::string version, tail;  // the bytes that are not hashed yet, because they may be the digest
-  uint64_t size = 0;
-  for (pb::SnapshotResponse part; stream.read(part);) {
-    if (version.empty()) version = part.version();
-    file.append(part.blob());
-    tail += part.blob();
-    const size_t hashed = tail.size() - std::min<size_t>(tail.size(), Sha256::kBytes);
-    hash->add({tail.data(), hashed});
-    tail.erase(0, hashed);
-    size += part.blob().size();
-    bar.set(size, size + part.remaining_bytes());
-  }
-  check(stream.status(), kInterrupted);
-  if (hash->finish() != tail)
-    throw Failure(kInterrupted, "the snapshot does not match its SHA-256; nothing was saved");
-  return version;
-}
-
-void require_ok(const plugin::Status& status) {
-  if (!status.ok()) throw Failure(kError, status.text());
-}
-
-}  // namespace
 
 int snapshot_save(const Arguments& arguments) {
   const Context context(arguments);
@@ -112,7 +27,7 @@ int snapshot_save(const Arguments& arguments) {
   PartFile file(arguments.operands[0]);
   const auto stream =
       value_of(context.stream("Maintenance/Snapshot", pb::SnapshotRequest(), options), kInterrupted);
-  const std::string version = download(*stream, file);
+  const std::string version = download_snapshot(*stream, [&](std::string_view bytes) { file.append(bytes); });
   file.commit();
   print("Snapshot saved at " + arguments.operands[0] + "\n" +
         (version.empty() ? "" : "Server version " + version + "\n"));

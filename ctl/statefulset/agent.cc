@@ -8,22 +8,20 @@
 #include <mutex>
 #include <random>
 
+#include "ctl/agent_log.h"
 #include "ctl/commands.h"
+#include "ctl/http_responder.h"
 #include "ctl/statefulset/cluster.h"
-#include "ctl/statefulset/placeholder.h"
 #include "ctl/statefulset/probes.h"
 #include "ctl/statefulset/volume.h"
 #include "ctl/terminal.h"
-#include "host/log/log.h"
 
 namespace quorate::ctl::statefulset {
 namespace {
 
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
-using plugin::LogLevel;
 
-constexpr auto kRepeatLogAfter = 30s;
 // With the server's own shutdown, this fits into the chart's grace period of 60 s.
 constexpr auto kLeaveTimeout = 30s;
 
@@ -119,7 +117,7 @@ class Agent {
                            "--listen-client-urls=" + Pods::url(pods_.tls, ip, pods_.client_port),
                            "--listen-metrics-urls=" + Pods::url(false, ip, pods_.health_port)});
     while (pause(&server)) {
-      if (!attempt("cannot manage the members", [this] { supervise(); })) own_member_.reset();
+      if (!log_.attempt("cannot manage the members", [this] { supervise(); })) own_member_.reset();
     }
     if (!server.has_exited()) leave_if_surplus(server);
     return server.stop();
@@ -130,15 +128,16 @@ class Agent {
 
   // Returns the server's --initial-cluster, or nothing if the pod is stopped first.
   std::optional<std::string> become_member() {
-    std::optional<Placeholder> placeholder;
+    std::optional<HttpResponder> placeholder;
     for (bool is_waiting = false; !is_stopping_ && (!is_waiting || pause());) {
       if (!volume_.has_data() && !placeholder)
-        placeholder.emplace(arguments_.text("listen-ip"), pods_.health_port, empty_state(pods_, ordinal_));
+        placeholder.emplace(arguments_.text("listen-ip"), pods_.health_port,
+                            [this](std::string_view path) { return answer_while_empty(path); });
       std::optional<Cluster> cluster;
       View view = look(&cluster);
       const Step step = next_start_step(pods_, view);
       if (step.kind == Step::kRefuse) throw Failure(kError, step.reason);
-      if (!step.reason.empty()) log(LogLevel::kInfo, step.reason);
+      if (!step.reason.empty()) log_.info(step.reason);
       is_waiting = true;
       switch (step.kind) {
         case Step::kFound:
@@ -153,10 +152,11 @@ class Agent {
           is_waiting = false;
           break;
         case Step::kRemoveMember:
-          is_waiting = !attempt("cannot remove the former member", [&] { cluster->remove(step.member); });
+          is_waiting =
+              !log_.attempt("cannot remove the former member", [&] { cluster->remove(step.member); });
           break;
         case Step::kJoin:
-          if (attempt("cannot join yet", [&] { view.cluster = join_as_learner(*cluster); }))
+          if (log_.attempt("cannot join yet", [&] { view.cluster = join_as_learner(*cluster); }))
             return pods_.initial_cluster(*view.cluster);
           break;
         default:
@@ -164,6 +164,11 @@ class Agent {
       }
     }
     return std::nullopt;
+  }
+
+  // [thread-safe] The kubelet shall neither restart a waiting pod nor send it clients.
+  HttpResponder::Response answer_while_empty(std::string_view path) const {
+    return {path == "/livez" || path == kStatePath ? 200 : 503, empty_state(pods_, ordinal_)};
   }
 
   // Sets `cluster` to the other pods that run a server, if there are any.
@@ -181,7 +186,7 @@ class Agent {
     for (int ordinal = 0; ordinal < std::ssize(view.pods); ++ordinal)
       if (is_running(view.pods[ordinal])) endpoints.push_back(pods_.client_url(ordinal));
     if (endpoints.empty()) return view;
-    attempt("cannot list the members", [&] {
+    log_.attempt("cannot list the members", [&] {
       cluster->emplace(options(endpoints));
       view.cluster = (*cluster)->members();
     });
@@ -227,7 +232,7 @@ class Agent {
       enable_auth(cluster);
     };
     bool is_done = false;
-    while (!is_done && pause(&server)) is_done = attempt("cannot set the cluster up yet", set_up);
+    while (!is_done && pause(&server)) is_done = log_.attempt("cannot set the cluster up yet", set_up);
     const int exit_code = server.stop();
     if (is_stopping_) return false;
     if (exit_code != 0 || !is_done) throw Failure(kError, "cannot create the cluster; see the server's log");
@@ -249,25 +254,26 @@ class Agent {
     const pb::MemberListResponse list = cluster.members();
     const MemberChanges changes = member_changes(pods_, list, replicas());
     for (const uint64_t member : changes.promote)
-      if (attempt("cannot promote the learner " + hex(member) + " yet", [&] { cluster.promote(member); }))
-        log(LogLevel::kInfo, "promoted the learner " + hex(member));
+      if (log_.attempt("cannot promote the learner " + hex(member) + " yet",
+                       [&] { cluster.promote(member); }))
+        log_.info("promoted the learner " + hex(member));
     for (const uint64_t member : changes.remove)
-      if (attempt("cannot remove the surplus member " + hex(member), [&] { cluster.remove(member); }))
-        log(LogLevel::kInfo, "removed the surplus member " + hex(member));
+      if (log_.attempt("cannot remove the surplus member " + hex(member), [&] { cluster.remove(member); }))
+        log_.info("removed the surplus member " + hex(member));
   }
 
   void enable_auth(const Cluster& cluster) {
     const std::string password = root_password();
     if (password.empty() || cluster.is_auth_enabled()) return;
     cluster.enable_auth(password);
-    log(LogLevel::kInfo, "enabled authentication with the root password");
+    log_.info("enabled authentication with the root password");
   }
 
   // The server must still vote for its own removal: the pods that stay may be no majority.
   void leave_if_surplus(const Server& server) {
     const std::optional<int> count = replicas();
     if (!is_surplus(ordinal_, count)) return;
-    log(LogLevel::kInfo, "the StatefulSet was scaled down; leaving the cluster");
+    log_.info("the StatefulSet was scaled down; leaving the cluster");
     std::vector<std::string> endpoints;
     endpoints.reserve(*count);
     for (int ordinal = 0; ordinal < *count; ++ordinal) endpoints.push_back(pods_.client_url(ordinal));
@@ -277,10 +283,10 @@ class Agent {
       if (const pb::Member* member = pods_.member_of(ordinal_, list)) cluster.remove(member->id());
     };
     for (const Clock::time_point deadline = Clock::now() + kLeaveTimeout; Clock::now() < deadline;) {
-      if (server.has_exited() || attempt("cannot leave the cluster yet", leave)) return;
+      if (server.has_exited() || log_.attempt("cannot leave the cluster yet", leave)) return;
       std::this_thread::sleep_for(arguments_.duration("interval"));
     }
-    log(LogLevel::kWarn, "stopping as a member; if the other pods have no quorum now, scale up again");
+    log_.warn("stopping as a member; if the other pods have no quorum now, scale up again");
   }
 
   // ---- Shared
@@ -320,30 +326,8 @@ class Agent {
     const client::Result<int> count =
         read_replicas(api_server_, arguments_.text("service-account"), pods_.set);
     if (count.ok()) return *count;
-    log(LogLevel::kWarn, "cannot read the number of replicas", count.status().message);
+    log_.warn("cannot read the number of replicas", count.status().message);
     return std::nullopt;
-  }
-
-  // False if `action` fails, which is logged.
-  bool attempt(const std::string& failure_message, const std::function<void()>& action) {
-    try {
-      action();
-      return true;
-    } catch (const std::exception& error) {
-      log(LogLevel::kWarn, failure_message, error.what());
-      return false;
-    }
-  }
-
-  // A line in the server's format. The loops retry, so repetitions are held back.
-  void log(LogLevel level, const std::string& message, const std::string& error = {}) {
-    const Clock::time_point now = Clock::now();
-    std::erase_if(logged_, [&](const auto& entry) { return now - entry.second > kRepeatLogAfter; });
-    if (!logged_.emplace(message + error, now).second) return;
-    const std::chrono::nanoseconds time = std::chrono::system_clock::now().time_since_epoch();
-    print_error(host::format_line(host::LogFormat::kJson, level, time.count(), "pod-agent", message,
-                                  error.empty() ? "" : host::json_fields({{"error", error}})) +
-                "\n");
   }
 
   // Waits for one interval. False if the pod is stopping or the server has exited.
@@ -366,7 +350,7 @@ class Agent {
   const std::string api_server_;
   const Volume volume_;
   std::optional<Cluster> own_member_;
-  std::map<std::string, Clock::time_point> logged_;
+  AgentLog log_{"pod-agent"};
   std::mutex mutex_;
   std::condition_variable changed_;
   std::atomic<bool> is_stopping_ = false;

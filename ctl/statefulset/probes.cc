@@ -2,9 +2,10 @@
 
 #include <curl/curl.h>
 
-#include <fstream>
 #include <memory>
 #include <nlohmann/json.hpp>
+
+#include "ctl/terminal.h"
 
 namespace quorate::ctl::statefulset {
 namespace {
@@ -80,16 +81,6 @@ client::Result<int> read_replicas(const std::string& api_server, const std::stri
   } catch (const nlohmann::json::exception& error) {
     return failure(url + ": unexpected response: " + error.what());
   }
-}
-
-std::optional<std::string> read_line_file(const std::string& path) {
-  std::ifstream file(path);
-  std::string text(kMaxBodyBytes, 0);
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  if (!file.eof()) return std::nullopt;
-  text.resize(file.gcount());
-  text.erase(text.find_last_not_of("\r\n") + 1);
-  return text;
 }
 
 }  // namespace quorate::ctl::statefulset

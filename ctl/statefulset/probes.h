@@ -20,7 +20,4 @@ PodState probe(const Pods& pods, int ordinal);
 client::Result<int> read_replicas(const std::string& api_server, const std::string& service_account,
                                   const std::string& set);
 
-// A file's contents without the line ends after them, or nothing if it cannot be read.
-std::optional<std::string> read_line_file(const std::string& path);
-
 }  // namespace quorate::ctl::statefulset

@@ -7,7 +7,7 @@
 #include <fstream>
 
 #include "ctl/commands.h"
-#include "ctl/statefulset/probes.h"
+#include "ctl/terminal.h"
 
 namespace quorate::ctl::statefulset {
 namespace {

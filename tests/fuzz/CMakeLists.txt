@@ -2,15 +2,17 @@
 # program of its own, bin/fuzz_<name>, which libFuzzer drives (scripts/soak.d/10-fuzz).
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
+find_package(OpenSSL 3 REQUIRED)
+set(libraries PkgConfig::NGHTTP2 OpenSSL::Crypto ${QUORATE_ZSTD})
 
 # What targets share with the tests of their parts. The host's reader of descriptors is compiled in: all of the host
 # would be a great deal to instrument for it.
 set(shared target.cc
   ../mvcc/fault_engine.cc ../mvcc/model.cc ../raft/node.cc ../transport/conversation.cc ../transport/peers.cc
-  ../../host/loader/loader_elf.cc ../../host/loader/loader_refusals.cc)
+  ../../host/loader/loader_elf.cc ../../host/loader/loader_refusals.cc ../../ctl/archive/object.cc)
 list(TRANSFORM shared PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 
-quorate_add_tests(fuzz TIMEOUT 200 LIBRARIES PkgConfig::NGHTTP2 DEPENDS transport-grpc transport-http)
+quorate_add_tests(fuzz TIMEOUT 200 LIBRARIES ${libraries} DEPENDS transport-grpc transport-http)
 list(REMOVE_ITEM shared ${CMAKE_CURRENT_SOURCE_DIR}/target.cc)
 target_sources(test_fuzz PRIVATE ${shared})
 target_include_directories(test_fuzz PRIVATE ${PROJECT_SOURCE_DIR})
@@ -19,7 +21,7 @@ if(QUORATE_FUZZ)
   add_library(fuzz_shared STATIC EXCLUDE_FROM_ALL target.cc libfuzzer/main.cc ${shared})
   target_include_directories(fuzz_shared PUBLIC ${PROJECT_SOURCE_DIR})
   target_compile_definitions(fuzz_shared PUBLIC QUORATE_BINARY_DIR="${PROJECT_BINARY_DIR}")
-  target_link_libraries(fuzz_shared PUBLIC quorate_test_support PkgConfig::NGHTTP2)
+  target_link_libraries(fuzz_shared PUBLIC quorate_test_support ${libraries})
   target_link_options(fuzz_shared INTERFACE -fsanitize=fuzzer -rdynamic)
   add_custom_target(quorate_fuzzers)
   file(GLOB targets CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*_target.cc)

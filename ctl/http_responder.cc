@@ -1,4 +1,4 @@
-#include "ctl/statefulset/placeholder.h"
+#include "ctl/http_responder.h"
 
 #include <netdb.h>
 #include <netinet/in.h>
@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include <cstring>
+#include <memory>
 
 #include "ctl/commands.h"
-#include "ctl/statefulset/probes.h"
 
-namespace quorate::ctl::statefulset {
+namespace quorate::ctl {
 namespace {
 
 // Connections are served one at a time, so a silent one must not hold the others up for long.
@@ -41,12 +41,13 @@ int listen_at(const std::string& ip, int port) {
 
 }  // namespace
 
-Placeholder::Placeholder(const std::string& ip, int port, std::string state) : state_(std::move(state)) {
+HttpResponder::HttpResponder(const std::string& ip, int port, Handler handler)
+    : handler_(std::move(handler)) {
   if (ip == "0.0.0.0") listener_ = listen_at("::", port);
   if (listener_ < 0) listener_ = listen_at(ip, port);
   if (listener_ < 0)
-    throw Failure(kError, "cannot listen at " + Pods::url(false, ip, port) + ": " + strerror(errno) +
-                              "; check --listen-ip and --health-port");
+    throw Failure(kError, "cannot listen at port " + std::to_string(port) + " of " + ip + ": " +
+                              strerror(errno) + "; choose a free port, and an IP address of this machine");
   thread_ = std::jthread([this](const std::stop_token& stop) {
     while (!stop.stop_requested()) {
       const int connection = accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
@@ -60,26 +61,27 @@ Placeholder::Placeholder(const std::string& ip, int port, std::string state) : s
   });
 }
 
-Placeholder::~Placeholder() {
+HttpResponder::~HttpResponder() {
   thread_.request_stop();
   shutdown(listener_, SHUT_RDWR);  // interrupts accept4()
   thread_.join();
   close(listener_);
 }
 
-void Placeholder::respond(int connection) const {
+void HttpResponder::respond(int connection) const {
   pollfd readable{connection, POLLIN, 0};
   char buffer[4096];
   if (poll(&readable, 1, kRequestWaitMs) != 1) return;
   const ssize_t size = recv(connection, buffer, sizeof buffer, 0);
   if (size <= 0) return;
-  const std::string_view request(buffer, size);
-  const bool is_ok =
-      request.starts_with("GET /livez") || request.starts_with("GET " + std::string(kStatePath));
-  const std::string response = std::string("HTTP/1.1 ") + (is_ok ? "200 OK" : "503 Service Unavailable") +
-                               "\r\nConnection: close\r\nContent-Type: text/plain\r\nContent-Length: " +
-                               std::to_string(state_.size()) + "\r\n\r\n" + state_;
+  std::string_view path(buffer, size);
+  path.remove_prefix(path.find(' ') + 1);
+  const auto [status, body] = handler_(path.substr(0, path.find_first_of(" ?")));
+  const std::string response =
+      "HTTP/1.1 " + std::to_string(status) +
+      " \r\nConnection: close\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: " +
+      std::to_string(body.size()) + "\r\n\r\n" + body;
   send(connection, response.data(), response.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-}  // namespace quorate::ctl::statefulset
+}  // namespace quorate::ctl

@@ -1,0 +1,53 @@
+// Where a continuous backup keeps its objects: a directory, or a prefix in an S3 bucket.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace quorate::ctl::archive {
+
+using Sink = std::function<void(std::string_view bytes)>;
+
+// A new object. Nothing of it is visible before commit(), and destruction discards it. [serial]
+class Upload {
+ public:
+  virtual ~Upload() = default;
+  virtual void append(std::string_view bytes) = 0;
+  // Durable when it returns. False if the name exists; that object is unchanged.
+  virtual bool commit() = 0;
+};
+
+// Objects are immutable. Names are relative, with slashes. [thread-safe] Errors are thrown as Failure.
+class Store {
+ public:
+  virtual ~Store() = default;
+  // For messages.
+  virtual std::string location() const = 0;
+  // The names that begin with "timeline-", in any order.
+  virtual std::vector<std::string> list() = 0;
+  // Passes the object, or with a `limit` only its first bytes, to `sink`, which may throw. False: no such
+  // object.
+  virtual bool read(const std::string& name, const Sink& sink, uint64_t limit = 0) = 0;
+  // The store must outlive the result.
+  virtual std::unique_ptr<Upload> create(const std::string& name) = 0;
+  // A missing object is no error.
+  virtual void remove(const std::string& name) = 0;
+};
+
+// `create`: make the directory if it is missing, and delete what killed writers have left in it.
+std::unique_ptr<Store> open_directory(const std::string& path, bool create);
+
+struct S3Options {
+  std::string bucket, prefix;
+  std::string endpoint;  // empty: Amazon's
+  std::string region;
+  std::string ca_file;
+  std::string credentials_file;  // in the AWS CLI's format, read for each request; empty: AWS_* variables
+};
+// Does not use the network.
+std::unique_ptr<Store> open_s3(S3Options options);
+
+}  // namespace quorate::ctl::archive
