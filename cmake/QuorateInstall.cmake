@@ -2,7 +2,8 @@
 # prefix: `cmake --install build/release --prefix DIR`, and DIR may be moved afterwards. The components `node`
 # (the server and its plugins) and `sdk` are all that the author of a plugin needs.
 install(FILES ${PROJECT_SOURCE_DIR}/plugins.toml DESTINATION etc/quorate COMPONENT node)
-install(FILES ${PROJECT_SOURCE_DIR}/packaging/quorate.service DESTINATION lib/systemd/system)
+install(FILES ${PROJECT_SOURCE_DIR}/packaging/quorate.service ${PROJECT_SOURCE_DIR}/packaging/quorate-backup.service
+  DESTINATION lib/systemd/system)
 install(FILES ${PROJECT_SOURCE_DIR}/packaging/helm/prometheus-alerts.yml
   ${PROJECT_SOURCE_DIR}/packaging/grafana-dashboard.json DESTINATION share/quorate/monitoring)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/packaging/helm DESTINATION share/quorate)

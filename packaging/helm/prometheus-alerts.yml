@@ -120,3 +120,23 @@ groups:
         annotations:
           summary: "A watcher on {{ $labels.instance }} is {{ $value }} revisions behind."
           description: Its client reads too slowly. A compaction past its position cancels the watch.
+
+  # For `quoratectl backup run`. Its job has "backup" in its name, and not "quorate", because it is no member.
+  - name: quorate-backup
+    rules:
+      - alert: QuorateBackupBehind
+        expr: min by (job) (quorate_backup_age_seconds{job=~".*backup.*"}) > 300
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old."
+          description: The agent's log says whether the cluster or the store fails.
+      - alert: QuorateBackupAgentGone
+        expr: >-
+          count by (job) (last_over_time(quorate_backup_age_seconds{job=~".*backup.*"}[1d]))
+          unless count by (job) (quorate_backup_age_seconds{job=~".*backup.*"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No backup agent of {{ $labels.job }} can be scraped."
+          description: Start it again before the cluster compacts the changes that it has missed.

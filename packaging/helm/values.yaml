@@ -35,6 +35,21 @@ rootPassword:
   secretName: ""
   key: password
 
+# Continuous backup (docs/backup.md), to either a bucket or a volume.
+backup:
+  enabled: false
+  to: ""  # s3://BUCKET/PREFIX
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and if needed AWS_ENDPOINT_URL and AWS_REGION.
+  s3SecretName: ""
+  claimName: ""  # an existing PersistentVolumeClaim
+  # A Secret whose entry "key" encrypts the backup. Keep a copy outside this Kubernetes cluster.
+  keySecretName: ""
+  interval: 10s
+  retain: 7d
+  extraArgs: []
+  resources:
+    requests: {cpu: 50m, memory: 256Mi}
+
 # Lets only the members reach the peer port, if the cluster's network plugin enforces policies.
 networkPolicy:
   enabled: true

@@ -109,11 +109,13 @@ def install_chart(work):
                  "names": {"kind": kind, "plural": f"{kind.lower()}s"},
                  "versions": [{"name": "v1", "served": True, "storage": True, "schema": {
                      "openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}}]},
-    } for kind in ("ServiceMonitor", "PrometheusRule")]))
+    } for kind in ("ServiceMonitor", "PodMonitor", "PrometheusRule")]))
     run("kubectl", "wait", "--for=condition=Established", "crd", "--all")
     values = ("--set=tls.secretName=db-tls,rootPassword.secretName=db-root,rootPassword.key=secret,"
               "serviceMonitor.enabled=true,engineOptions.block_cache=16MiB,engineOptions.open_files=256")
-    for flags in ([], [values], [values, "--set=tls.requireClientCertificate=true"]):
+    backup = "--set=backup.enabled=true,backup.keySecretName=key,backup."
+    for flags in ([], [backup + "claimName=backups"], [values, "--set=tls.requireClientCertificate=true"],
+                  [values, backup + "to=s3://bucket/db,backup.s3SecretName=s3"]):
         run("helm", "lint", "--strict", CHART, *flags)
         run("kubectl", "create", "--dry-run=server", "--validate=strict", "-f", "-",
             stdin=run("helm", "template", "db", CHART, "-n", "shop", *flags))

@@ -37,3 +37,25 @@ plugin = "storage-{{ .Values.engine }}"
 {{- end }}
 {{- end }}
 {{- end -}}
+
+{{- define "quorate.secretMounts" -}}
+{{- if .Values.tls.secretName }}
+- {name: tls, mountPath: /etc/quorate/tls, readOnly: true}
+{{- end }}
+{{- if .Values.rootPassword.secretName }}
+- {name: root, mountPath: /etc/quorate/root, readOnly: true}
+{{- end }}
+{{- end -}}
+
+{{- define "quorate.secretVolumes" -}}
+{{- with .Values.tls.secretName }}
+- name: tls
+  secret: {secretName: {{ quote . }}}
+{{- end }}
+{{- with .Values.rootPassword.secretName }}
+- name: root
+  secret:
+    secretName: {{ quote . }}
+    items: [{key: {{ quote $.Values.rootPassword.key }}, path: password}]
+{{- end }}
+{{- end -}}

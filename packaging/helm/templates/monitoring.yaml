@@ -29,5 +29,6 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  {{- .Files.Get "prometheus-alerts.yml" | replace `job=~".*quorate.*"` (printf "job=%q" $job) | nindent 2 }}
+  {{- .Files.Get "prometheus-alerts.yml" | replace `job=~".*quorate.*"` (printf "job=%q" $job)
+      | replace `job=~".*backup.*"` (printf `job="backup/%s/%s"` .Release.Namespace .Release.Name) | nindent 2 }}
 {{- end }}

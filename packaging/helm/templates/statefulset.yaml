@@ -130,25 +130,11 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
             - {name: config, mountPath: /etc/quorate/config, readOnly: true}
-            {{- if .Values.tls.secretName }}
-            - {name: tls, mountPath: /etc/quorate/tls, readOnly: true}
-            {{- end }}
-            {{- if .Values.rootPassword.secretName }}
-            - {name: root, mountPath: /etc/quorate/root, readOnly: true}
-            {{- end }}
+            {{- include "quorate.secretMounts" . | nindent 12 }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
-        {{- with .Values.tls.secretName }}
-        - name: tls
-          secret: {secretName: {{ quote . }}}
-        {{- end }}
-        {{- with .Values.rootPassword.secretName }}
-        - name: root
-          secret:
-            secretName: {{ quote . }}
-            items: [{key: {{ quote $.Values.rootPassword.key }}, path: password}]
-        {{- end }}
+        {{- include "quorate.secretVolumes" . | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
