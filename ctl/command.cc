@@ -349,7 +349,10 @@ const Command* find_subcommand(const Program& program, const Command* group, std
   std::vector<const Command*> abbreviated;
   for (const Command* command : subcommands(program, group)) {
     if (last_word(*command) == word || command->alias == word) return command;
-    if (last_word(*command).starts_with(word)) abbreviated.push_back(command);
+    if (!last_word(*command).starts_with(word)) continue;
+    if (!abbreviated.empty() && command->generation < abbreviated[0]->generation) abbreviated.clear();
+    if (abbreviated.empty() || command->generation == abbreviated[0]->generation)
+      abbreviated.push_back(command);
   }
   return abbreviated.size() == 1 ? abbreviated[0] : nullptr;
 }

@@ -59,6 +59,7 @@ struct Command {
   std::function<int(const Arguments&)> run = {};  // returns the exit code or throws Failure
   std::string_view alias = {};                    // another spelling of the last word of the name
   bool ignores_extra_operands = false;            // with a warning, where etcdctl ignores them silently
+  int generation = 0;  // higher for later releases; a prefix stands for a command of the lowest that has it
 };
 
 struct Program {
@@ -114,7 +115,8 @@ std::string suggestion(std::string_view word, const std::vector<std::string>& ca
 
 // The commands directly below `group`; null stands for the program.
 std::vector<const Command*> subcommands(const Program& program, const Command* group);
-// The one of them that `word` names or uniquely abbreviates, or null.
+// The one of them that `word` names or uniquely abbreviates, or null. A command of a later generation does
+// not make an abbreviation ambiguous.
 const Command* find_subcommand(const Program& program, const Command* group, std::string_view word);
 // The last word of the command's name.
 std::string_view last_word(const Command& command);
