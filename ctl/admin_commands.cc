@@ -3,19 +3,13 @@
 
 #include "client/src/reason.h"
 #include "ctl/context.h"
+#include "ctl/member_names.h"
 #include "ctl/terminal.h"
 
 namespace quorate::ctl {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-
-uint64_t parse_member(const std::string& text) {
-  const std::optional<uint64_t> id = to_uint(text, 16);
-  if (id) return *id;
-  throw Failure(kBadArguments,
-                "the member ID " + go_quote(text) + " is not hexadecimal; \"member list\" shows the IDs");
-}
 
 std::vector<std::string> peer_urls(const Arguments& arguments) {
   std::vector<std::string> urls = arguments.list("peer-urls");
@@ -38,8 +32,8 @@ std::string member_line(uint64_t member, const std::string& change, const pb::Re
 template <typename Response, typename Request>
 int change_member(const Arguments& arguments, std::string_view method, Request request,
                   const std::string& change) {
-  request.set_id(parse_member(arguments.operands[0]));
   const Context context(arguments);
+  request.set_id(resolve_member(context, arguments.operands[0]));
   const auto response = context.call<Response>(method, request);
   context.printer().member_change(response, member_line(request.id(), change, response.header()));
   return 0;
@@ -265,9 +259,9 @@ int defrag(const Arguments& arguments) {
 }
 
 int move_leader(const Arguments& arguments) {
-  pb::MoveLeaderRequest request;
-  request.set_targetid(parse_member(arguments.operands[0]));
   const Context context(arguments);
+  pb::MoveLeaderRequest request;
+  request.set_targetid(resolve_member(context, arguments.operands[0]));
   client::Status failed;
   for (const std::string& endpoint : context.endpoints()) {
     pb::StatusResponse member;

@@ -7,6 +7,8 @@
 #include "ctl/archive/commands.h"
 #include "ctl/help.h"
 #include "ctl/statefulset/agent.h"
+#include "ctl/local_cluster/command.h"
+#include "ctl/status/command.h"
 #include "ctl/terminal.h"
 #include "ctl/text.h"
 #include "quorate/options.h"
@@ -38,6 +40,12 @@ Command lenient(Command command) {
   return command;
 }
 
+// For a command that release 0.2.0 lacks, so that the abbreviations in scripts keep their meaning.
+Command added(Command command) {
+  command.generation = 1;
+  return command;
+}
+
 // clang-format off
 const std::vector<Flag> kGlobalFlags = {
     {"endpoints", kList, "127.0.0.1:2379", "Members to connect to, as HOST:PORT or URLs"},
@@ -62,6 +70,7 @@ const std::vector<Flag> kGlobalFlags = {
     {"insecure-discovery", kBool, "true", "If false, discovered endpoints need a certificate for the domain"},
     {"debug", kBool, "", "Print the settings in effect to standard error"}};
 
+constexpr char kMemberOperand[] = "MEMBER is a hexadecimal ID, or the name of a member that has started.";
 constexpr Flag kPrefix{"prefix", kBool, "", "Select all keys that start with KEY"};
 constexpr Flag kFromKey{"from-key", kBool, "", "Select all keys from KEY on, in byte order"};
 constexpr Flag kConsistency{"consistency", kString, "l", "Linearizable, or serializable and possibly stale", 0, "l s"};
@@ -160,18 +169,25 @@ std::vector<Command> key_commands() {
 
 std::vector<Command> cluster_commands() {
   return {
+    added({"status", "", 0, 0, "Print the state of all members, and what needs attention",
+     "One endpoint is enough: it names the others. Exits with 1 if something does not work, such as a member that "
+     "is unreachable or an active alarm. Warnings alone exit with 0.",
+     "quoratectl status\n"
+     "quoratectl --endpoints=10.0.0.1:2379 status -w json", {}, status::run}),
+
     {"member", "", 0, 0, "List and change the members of the cluster"},
     lenient({"member list", "", 0, 0, "Print the members", "", "quoratectl member list -w table", {kConsistency},
      member_list}),
     {"member add", "NAME", 1, 1, "Add a member and print the settings to start it with", "",
      "quoratectl member add node4 --peer-urls=http://10.0.0.4:2380 --learner",
      {kPeerUrls, {"learner", kBool, "", "Add it without a vote, to be promoted when it has caught up"}}, member_add},
-    {"member promote", "ID", 1, 1, "Give a learner a vote", "", "quoratectl member promote 8e9e05c52164694d", {},
-     member_promote},
-    {"member update", "ID", 1, 1, "Change a member's peer URLs", "",
+    {"member promote", "MEMBER", 1, 1, "Give a learner a vote", kMemberOperand,
+     "quoratectl member promote node4", {}, member_promote},
+    {"member update", "MEMBER", 1, 1, "Change a member's peer URLs", kMemberOperand,
      "quoratectl member update 8e9e05c52164694d --peer-urls=http://10.0.0.9:2380", {kPeerUrls}, member_update},
-    {"member remove", "ID", 1, 1, "Remove a member", "", "quoratectl member remove 8e9e05c52164694d", {},
-     member_remove},
+    {"member remove", "MEMBER", 1, 1, "Remove a member", kMemberOperand,
+     "quoratectl member remove node4\n"
+     "quoratectl member remove 8e9e05c52164694d", {}, member_remove},
 
     {"endpoint", "", 0, 0, "Inspect each endpoint", "", "", {kCluster}},
     lenient({"endpoint health", "", 0, 0, "Check that each endpoint has a quorum and no alarm", "",
@@ -187,8 +203,9 @@ std::vector<Command> cluster_commands() {
     {"alarm disarm", "", 0, 0, "Clear all alarms", "", "quoratectl alarm disarm", {}, alarm_disarm},
     lenient({"defrag", "", 0, 0, "Return unused storage of each endpoint to the file system", "",
      "quoratectl defrag --cluster --command-timeout=5m", {kCluster}, defrag}),
-    {"move-leader", "ID", 1, 1, "Transfer leadership to a member", "The leader must be among the endpoints.",
-     "quoratectl --endpoints=10.0.0.1:2379,10.0.0.2:2379 move-leader 8e9e05c52164694d", {}, move_leader},
+    {"move-leader", "MEMBER", 1, 1, "Transfer leadership to a member",
+     "MEMBER is a hexadecimal ID or a name. The leader must be among the endpoints.",
+     "quoratectl --endpoints=10.0.0.1:2379,10.0.0.2:2379 move-leader node2", {}, move_leader},
 
     {"snapshot", "", 0, 0, "Save, inspect and restore backups"},
     {"snapshot save", "FILE", 1, 1, "Save a snapshot of one endpoint",
@@ -289,6 +306,19 @@ std::vector<Command> auth_commands() {
 std::vector<Command> local_commands() {
   return {
     statefulset::agent_command(),
+    added({"local-cluster", "[-- FLAG...]", 0, kAnyNumber, "Run a cluster on this machine, to try things out",
+     "Runs until interrupted. A later start with the same --data-dir continues with the same members and data. "
+     "Each FLAG is passed to every member.\n\n"
+     "If you kill a member, the others keep running. SIGUSR1 starts it again.",
+     "quoratectl local-cluster\n"
+     "quoratectl local-cluster --members=5 --engines=rocksdb,lmdb --tls\n"
+     "quoratectl local-cluster -- --quota-backend-bytes=1000000",
+     {{"members", kInt, "", "Number of members, from 1 to 9 (default 3)"},
+      {"engines", kList, "", "Storage engines, which the members take in turn (default rocksdb)", 0,
+       "rocksdb leveldb lmdb memory"},
+      {"tls", kBool, "", "Encrypt all connections, with a self-signed certificate"},
+      {"port", kInt, "", "First port to use; busy ones are skipped (default 2379)"},
+      {"data-dir", kPath, "local-cluster.etcd", "Directory for the members' data and logs"}}, local_cluster::run}),
     {"completion", "bash|zsh|fish|powershell", 1, 1, "Print a completion script for a shell", "",
      "source <(quoratectl completion bash)", {}, completion},
     lenient({"options", "", 0, 0, "Print the global flags", "", "quoratectl options", {}, options}),

@@ -12,30 +12,12 @@
 #include "support/process_server/etcdctl.h"
 #include "support/process_server/server.h"
 #include "tls/pki.h"
+#include "tools/ctl_run.h"
 
 namespace quorate::test {
 namespace {
 
 namespace fs = std::filesystem;
-
-const std::string kProgram = QUORATE_BINARY_DIR "/bin/quoratectl";
-constexpr Millis kWait(30000);
-
-bool has(const std::string& text, const std::string& part) { return text.find(part) != std::string::npos; }
-
-std::string unused_endpoint() { return "127.0.0.1:" + std::to_string(free_port()); }
-
-Command command_for(const std::string& endpoints, const std::string& line) {
-  Command command{{kProgram, "--endpoints=" + endpoints}};
-  for (std::string& word : shell_words(line)) command.argv.push_back(std::move(word));
-  return command;
-}
-
-// The exit code, then both outputs.
-std::string outcome(const Ended& ended) { return std::to_string(ended.code) + " " + ended.out + ended.err; }
-std::string outcome(const std::string& endpoints, const std::string& line) {
-  return outcome(run(command_for(endpoints, line)));
-}
 
 // In the script, quoratectl is on the PATH and talks to `endpoint`.
 Command shell(const std::string& endpoint, const std::string& script) {
@@ -50,7 +32,8 @@ TEST(Mistakes, GetOneLineWithTheNearestMatch) {
   const std::pair<const char*, const char*> cases[] = {
       {"gte a", R"(1 Error: unknown command "gte" for "quoratectl"; did you mean "get"?)"},
       {"delete a", R"(1 Error: unknown command "delete" for "quoratectl"; did you mean "del"?)"},
-      {"l", R"(1 Error: unknown command "l" for "quoratectl"; did you mean "lease" or "lock"?)"},
+      {"l",
+       R"(1 Error: unknown command "l" for "quoratectl"; did you mean "lease" or "lock" or "local-cluster"?)"},
       {"xyzzy", R"(1 Error: unknown command "xyzzy" for "quoratectl"; see "quoratectl --help")"},
       {"set a b", R"(1 Error: "set" is a v2 command; set ETCDCTL_API=2, or see "quoratectl --help" for v3)"},
       {"ls -r /", R"(1 Error: "ls" is a v2 command; set ETCDCTL_API=2, or see "quoratectl --help" for v3)"},
@@ -139,6 +122,55 @@ TEST(Parser, ReadsGoFlagSyntax) {
   EXPECT_EQ(arguments.duration("dial-timeout"), Millis(61500));
   EXPECT_TRUE(arguments.boolean("prefix") && arguments.given("user"));
   EXPECT_FALSE(arguments.boolean("hex") || arguments.boolean("insecure-transport") || arguments.given("rev"));
+}
+
+// A failure here means that a new command lacks added() in the command table.
+TEST(Parser, AbbreviationsOfRelease020KeepTheirMeaning) {
+  const std::pair<const char*, const char*> groups[] = {
+      {"",
+       "put get del watch txn compaction lease lock elect member endpoint alarm defrag move-leader snapshot "
+       "make-mirror check downgrade auth user role completion options version"},
+      {"member", "list add promote update remove"},
+      {"endpoint", "health status hashkv"},
+      {"alarm", "list disarm"},
+      {"snapshot", "save status restore"},
+      {"lease", "grant keep-alive timetolive revoke list"},
+      {"auth", "enable disable status"},
+      {"user", "add get list passwd grant-role revoke-role delete"},
+      {"role", "add get list grant-permission revoke-permission delete"},
+      {"check", "perf datascale"},
+      {"downgrade", "validate enable cancel"}};
+  const auto meaning = [](const std::string& group, const std::string& word) {
+    const ctl::Program& program = ctl::v3_program();
+    const ctl::Command* found =
+        ctl::find_subcommand(program, ctl::find_subcommand(program, nullptr, group), word);
+    return found == nullptr ? "" : std::string(ctl::last_word(*found));
+  };
+  for (const auto& [group, text] : groups) {
+    const std::vector<std::string> names = ctl::split(text, ' ');
+    for (const std::string& name : names) {
+      for (std::string word = name; !word.empty(); word.pop_back()) {
+        const auto matches =
+            std::ranges::count_if(names, [&](const std::string& n) { return n.starts_with(word); });
+        EXPECT_EQ(meaning(group, word), matches == 1 ? name : "") << group << " " << word;
+      }
+    }
+  }
+  EXPECT_EQ(meaning("", "stat"), "status");
+  EXPECT_EQ(meaning("", "loca"), "local-cluster");
+}
+
+TEST(Parser, APrefixStandsForACommandOfTheLowestGeneration) {
+  ctl::Program program;
+  program.commands = {{.name = "stand", .generation = 1},
+                      {.name = "state", .generation = 1},
+                      {.name = "snap"},
+                      {.name = "stateful", .generation = 2},
+                      {.name = "sn", .generation = 2}};
+  const std::pair<const char*, int> cases[] = {{"s", 2}, {"sta", -1}, {"stat", 1}, {"statef", 3}, {"sn", 4}};
+  for (const auto& [word, index] : cases)
+    EXPECT_EQ(ctl::find_subcommand(program, nullptr, word), index < 0 ? nullptr : &program.commands[index])
+        << word;
 }
 
 TEST(Parser, EveryFlagMayStandBeforeEachWordOfItsCommand) {

@@ -1,0 +1,83 @@
+// What `quoratectl status` knows of a cluster. No I/O. Texts come from servers and may hold any bytes.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace quorate::ctl::status {
+
+struct Alarm {
+  uint64_t member = 0;
+  std::string type;  // NOSPACE, CORRUPT
+  auto operator<=>(const Alarm&) const = default;
+};
+
+struct Expiry {
+  int64_t unix_s = 0;
+  std::string file;  // empty: the certificate of the TLS handshake
+};
+
+// What one endpoint says of the member behind it, in its Status response or in its metrics.
+struct Report {
+  std::string endpoint;
+  std::string status_error, metrics_error;        // why that source is missing
+  uint64_t id = 0;                                // 0: neither source answered, and the rest is unknown
+  uint64_t cluster_id = 0, leader = 0, term = 0;  // from Status only, else 0
+  bool has_leader = false, is_leader = false, is_learner = false;
+  uint64_t committed = 0, applied = 0;  // log indexes
+  bool is_etcd = false;
+  std::string quorate_version, api_version, engine;  // empty: unknown
+  uint64_t used = 0, quota = 0;                      // bytes; a quota of 0 is unknown or off
+  std::set<Alarm> alarms;                            // of all members
+  std::vector<std::string> errors;                   // other than alarms and a missing leader
+  std::optional<Expiry> expiry;                      // the earliest
+};
+
+struct Member {
+  uint64_t id = 0;
+  std::string name;  // empty until it has started, and if the members could not be listed
+  bool is_learner = false;
+  std::vector<std::string> peer_urls, client_urls;
+  std::optional<Report> report;
+  std::string error;  // why there is no report
+
+  bool has_started() const { return !name.empty() || !client_urls.empty() || report; }
+};
+
+struct Cluster {
+  uint64_t id = 0;
+  std::string list_error;  // not empty: `members` has only those behind the given endpoints
+  std::vector<Member> members;
+  std::vector<Report> strangers;  // endpoints that belong to none of the members
+};
+
+// Files each report under the member whose ID it has, whichever URL it came from. Sorts the members by name.
+void add_reports(const std::vector<Report>& reports, Cluster* cluster);
+
+// Adds one of the `errors` of a Status response.
+void add_status_error(std::string_view text, Report* report);
+
+// The leader of the latest term that has one, or 0.
+uint64_t leader_of(const Cluster& cluster);
+// The entries that some member has committed and `report`'s member has not applied.
+uint64_t lag_of(const Cluster& cluster, const Report& report);
+// The alarms that any member knows of.
+std::set<Alarm> alarms_of(const Cluster& cluster);
+// "0.3.0" for Quorate, "etcd 3.7.1", or "API 3.7.1" if it may be either.
+std::string version_of(const Report& report);
+int percent_of_quota(const Report& report);  // REQUIRES: it has a quota
+
+// `text` itself, or quoted if it has characters that a terminal would not show as they are.
+std::string printable(std::string_view text);
+// How the output calls a member: by its name, else its endpoint or ID. Printable.
+std::string label_of(const Member& member);
+// "2027-01-31" and "2027-01-31T12:00:00Z".
+std::string format_date(int64_t unix_s);
+std::string format_time(int64_t unix_s);
+
+}  // namespace quorate::ctl::status

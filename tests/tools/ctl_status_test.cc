@@ -1,0 +1,300 @@
+// `quoratectl status`, and members given by name.
+#include <gtest/gtest.h>
+
+#include <ctime>
+#include <nlohmann/json.hpp>
+
+#include "cluster_e2e/cluster.h"
+#include "ctl/member_names.h"
+#include "ctl/status/metrics.h"
+#include "ctl/status/output.h"
+#include "tls/pki.h"
+#include "tools/ctl_run.h"
+
+namespace quorate::test {
+namespace {
+
+namespace status = ctl::status;
+using nlohmann::json;
+
+// ---- Without a server
+
+class Findings : public testing::Test {
+ protected:
+  static constexpr int64_t kNow = 1'800'000'000, kDay = 86400;
+
+  // Three healthy members, of which n1 leads.
+  Findings() {
+    for (uint64_t id = 1; id <= 3; ++id) {
+      const std::string name = "n" + std::to_string(id);
+      cluster_.members.push_back({.id = id, .name = name, .client_urls = {"http://" + name + ":1"}});
+      reports_.push_back({.endpoint = "http://" + name + ":1",
+                          .id = id,
+                          .cluster_id = cluster_.id,
+                          .leader = 1,
+                          .term = 2,
+                          .has_leader = true,
+                          .is_leader = id == 1,
+                          .committed = 9000,
+                          .applied = 9000,
+                          .quorate_version = "1.0.0",
+                          .used = 10,
+                          .quota = 100});
+    }
+  }
+
+  status::Cluster inspected() const {
+    status::Cluster cluster = cluster_;
+    status::add_reports(reports_, &cluster);
+    return cluster;
+  }
+  // Such as "unreachable@3! no-spare": the kind, its member, and "!" for an error.
+  std::string found() const {
+    std::vector<std::string> words;
+    for (const status::Finding& f : status::find_problems(inspected(), kNow))
+      words.push_back(f.kind + (f.member == 0 ? "" : "@" + ctl::hex(f.member)) + (f.is_error ? "!" : ""));
+    return ctl::join(words, " ");
+  }
+  std::string text() const { return status::to_text(inspected(), status::find_problems(inspected(), kNow)); }
+  void take_down(size_t i) { reports_[i] = {.endpoint = reports_[i].endpoint, .status_error = "refused"}; }
+
+  status::Cluster cluster_{.id = 7};
+  std::vector<status::Report> reports_;
+};
+
+TEST_F(Findings, FollowTheLossOfMembers) {
+  EXPECT_EQ(found(), "");
+  take_down(2);
+  EXPECT_EQ(found(), "unreachable@3! no-spare");
+  take_down(1);
+  EXPECT_EQ(found(), "no-quorum! unreachable@2! unreachable@3!");
+  reports_[0].leader = 0;
+  reports_[0].has_leader = reports_[0].is_leader = false;
+  EXPECT_EQ(found(), "no-leader! unreachable@2! unreachable@3!");
+}
+
+TEST_F(Findings, BeginAtTheirThresholds) {
+  reports_[0].used = 84;
+  reports_[1].applied = 4000;
+  reports_[2].expiry = {kNow + 14 * kDay};
+  EXPECT_EQ(found(), "");
+  reports_[0].used = 85;
+  reports_[1].applied = 3999;
+  reports_[2].expiry = {kNow + 14 * kDay - 1};
+  EXPECT_EQ(found(), "quota@1 lag@2 certificate@3");
+  reports_[2].expiry = {kNow};
+  EXPECT_EQ(found(), "certificate@3! quota@1 lag@2");
+}
+
+TEST_F(Findings, NameTheLeaderOfTheLatestTerm) {
+  for (const size_t i : {1, 2}) {
+    reports_[i].term = 3;
+    reports_[i].leader = 2;
+  }
+  EXPECT_EQ(status::leader_of(inspected()), 2u);
+  EXPECT_EQ(found(), "old-leader@1");
+}
+
+TEST_F(Findings, CoverUnfinishedChanges) {
+  reports_[1].quorate_version = "1.1.0";
+  EXPECT_PRED2(has, text(), "different versions: 1.0.0 on n1, n3; 1.1.0 on n2.");
+  cluster_.members.push_back({.id = 4, .is_learner = true});
+  EXPECT_EQ(found(), "not-started@4 versions");
+  cluster_.members.back().is_learner = false;
+  EXPECT_EQ(found(), "not-started@4! no-spare even-size versions");
+}
+
+TEST_F(Findings, AMemberOfAnotherClusterDoesNotCountAsUp) {
+  reports_[2].cluster_id = 8;
+  EXPECT_EQ(found(), "unreachable@3! stranger! no-spare");
+}
+
+TEST_F(Findings, ShowAServersTextAsText) {
+  cluster_.members[0].name = "a\x1b[2J\nb\xff";
+  status::add_status_error("disk\x1b[2J", &reports_[0]);
+  status::add_status_error("memberID:2  alarm:CORRUPT ", &reports_[0]);
+  EXPECT_EQ(found(), "alarm! member-error@1!");
+  EXPECT_PRED2(has, text(), "The alarm CORRUPT is active for n2.");
+  EXPECT_FALSE(has(text(), "\x1b") || has(text(), "\nb")) << text();
+  EXPECT_TRUE(json::accept(status::to_json(inspected(), status::find_problems(inspected(), kNow))));
+}
+
+TEST(StatusMetrics, SurviveACutAtEveryByte) {
+  const std::string page = R"(# TYPE etcd_server_id gauge
+etcd_server_id{server_id="1f"} 1
+etcd_server_quota_backend_bytes 2.147483648e+09
+quorate_quota_used_bytes NaN
+quorate_certificate_expiry_timestamp_seconds{path="/a"} 9
+quorate_certificate_expiry_timestamp_seconds{use="x",path="/b,\"}"} 5
+)";
+  for (size_t size = 0; size < page.size(); ++size) {
+    const uint64_t id = status::parse_metrics(page.substr(0, size)).id;
+    EXPECT_TRUE(id == 0 || id == 0x1f) << size;
+  }
+  const status::Report report = status::parse_metrics(page);
+  EXPECT_EQ(report.id, 0x1fu);
+  EXPECT_EQ(report.quota, 1u << 31);
+  EXPECT_EQ(report.used, 0u);
+  EXPECT_EQ(report.expiry.value_or(status::Expiry()).file, "/b,\"}");
+}
+
+TEST(MemberNames, AnIdComesBeforeAName) {
+  etcdserverpb::MemberListResponse list;
+  for (const auto& [id, name] :
+       {std::pair(0xa, "db1"), {0xb, "a"}, {0xc, "twin"}, {0xd, "twin"}, {0xe, ""}}) {
+    list.add_members()->set_id(id);
+    list.mutable_members()->rbegin()->set_name(name);
+  }
+  const auto find = [&](const char* text) -> std::string {
+    try {
+      return ctl::hex(ctl::find_member(list, text));
+    } catch (const ctl::Failure& failure) {
+      return failure.what();
+    }
+  };
+  EXPECT_EQ(find("a"), "a");
+  EXPECT_EQ(find("db1"), "a");
+  EXPECT_EQ(find("77"), "77");
+  EXPECT_EQ(find("twin"), "several members are named \"twin\"; give one of their IDs: c, d");
+  EXPECT_PRED2(has, find(""), "a member that has not started has only its ID: e");
+  EXPECT_PRED2(has, find("n9"), "no member is named \"n9\"; the names are \"db1\", \"a\"");
+}
+
+// ---- With servers
+
+// Waits for the findings of these kinds, and returns the JSON output.
+json await_status(const std::string& endpoint, const std::string& kinds, const std::string& flags = "") {
+  json output;
+  Ended ended;
+  const bool is_found = wait_until(kWait, [&] {
+    ended = run(command_for(endpoint, "status -w json " + flags));
+    if (!json::accept(ended.out)) return false;
+    output = json::parse(ended.out);
+    std::vector<std::string> found;
+    for (const json& finding : output["findings"]) found.push_back(finding["kind"]);
+    return ctl::join(found, " ") == kinds;
+  });
+  EXPECT_TRUE(is_found) << "expected \"" << kinds << "\": " << outcome(ended);
+  EXPECT_EQ(ended.code, has(ended.out, R"("severity":"error")") ? 1 : 0);
+  return output;
+}
+
+ServerSetup quick(const std::string& engine = "storage-memory") {
+  return {{"--bcrypt-cost=4", "--election-timeout=500", "--heartbeat-interval=50"}, engine};
+}
+
+// One field of all members.
+std::string column(json& output, const char* field) {
+  std::vector<std::string> values;
+  for (json& member : output["members"])
+    values.push_back(member[field].is_string() ? member[field].get<std::string>() : member[field].dump());
+  return ctl::join(values, " ");
+}
+
+TEST(Status, ShowsAClusterFromOneEndpointWhileItsMembersFail) {
+  Cluster cluster(quorate(), {quick("storage-rocksdb"), quick("storage-lmdb"), quick()});
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  ASSERT_EQ(cluster.move_leader(1), "");
+  ASSERT_TRUE(cluster.caught_up());
+  const std::string endpoint = cluster[0].endpoint();
+  json output = await_status(endpoint, "");
+  EXPECT_EQ(column(output, "name"), "infra1 infra2 infra3");
+  EXPECT_EQ(column(output, "role"), "follower leader follower");
+  EXPECT_EQ(column(output, "engine"), "rocksdb lmdb memory");
+  EXPECT_EQ(column(output, "lag"), "0 0 0");
+  EXPECT_EQ(output["leader"], ctl::hex(cluster.id(1)));
+  EXPECT_PRED2(has, outcome(endpoint, "version"),
+               ": " + output["members"][2].value("quorateVersion", "") + "\n");
+  EXPECT_PRED2(has, outcome(endpoint, "status"), "┘\nNothing needs attention.\n");
+
+  cluster[2].kill9();
+  output = await_status(endpoint, "unreachable no-spare", "--command-timeout=1s");
+  EXPECT_EQ(column(output, "state"), "up up unreachable");
+  cluster[1].kill9();
+  output = await_status(endpoint, "no-leader unreachable unreachable", "--command-timeout=1s");
+  EXPECT_TRUE(output["leader"].is_null());
+  cluster[0].kill9();
+  EXPECT_PRED2(has, outcome(endpoint, "status --command-timeout=300ms"), "1 Error: ");
+}
+
+TEST(Status, ShowsTheQuotaAndItsAlarm) {
+  ServerSetup setup = quick();
+  setup.flags.emplace_back("--quota-backend-bytes=200000");
+  Server server(quorate(), setup);
+  ASSERT_TRUE(server.start()) << server.log();
+  const std::string put = "put a " + std::string(15000, 'x');
+  ASSERT_TRUE(wait_until(kWait, [&] { return has(outcome(server.endpoint(), put), "space exceeded"); }));
+  json output = await_status(server.endpoint(), "alarm quota");
+  EXPECT_EQ(column(output, "alarms"), R"(["NOSPACE"])");
+  EXPECT_EQ(column(output, "quotaBytes"), "200000");
+}
+
+TEST(Status, ShowsTheCertificateThatExpiresFirst) {
+  const TempDir dir;
+  const Credential ca = Credential::authority("ca");
+  const std::string trusted = ca.write(dir / "ca") + ".crt", client = ca.issue().write(dir / "client");
+  const int64_t earliest = std::time(nullptr) + int64_t{3} * 86400;
+  const std::string own = ca.issue({.until_days = 3}).write(dir / "own"),
+                    url = "https://" + unused_endpoint();
+  Server server(quorate(), {{"--listen-client-urls=" + url, "--advertise-client-urls=" + url,
+                             "--cert-file=" + own + ".crt", "--key-file=" + own + ".key",
+                             "--trusted-ca-file=" + trusted},
+                            "storage-memory"});
+  ASSERT_TRUE(server.start()) << server.log();
+  json output = await_status(url, "certificate",
+                             "--cacert=" + trusted + " --cert=" + client + ".crt --key=" + client + ".key");
+  EXPECT_GE(column(output, "certificateExpiry"), status::format_time(earliest));
+  EXPECT_LT(column(output, "certificateExpiry"), status::format_time(earliest + 3600));
+  EXPECT_EQ(column(output, "engine"), "memory");
+}
+
+TEST(Status, LogsInOnceForAllMembers) {
+  Cluster cluster(quorate(), {quick(), quick()});
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  const std::string endpoint = cluster[0].endpoint();
+  for (const char* line : {"user add root:pw", "user grant-role root root", "auth enable"})
+    ASSERT_EQ(run(command_for(endpoint, line)).code, 0) << line;
+  json output = await_status(endpoint, "even-size", "--user=root:pw");
+  EXPECT_EQ(column(output, "state"), "up up");
+  EXPECT_PRED2(has, outcome(endpoint, "status --user=root:wrong"),
+               "2 Error: etcdserver: authentication failed");
+  EXPECT_PRED2(has, outcome(endpoint, "status"), "log in with --user");
+  // Nobody can log in without a quorum, so the metrics have to do.
+  cluster[1].kill9();
+  output = await_status(endpoint, "no-member-list no-leader", "--user=root:pw --command-timeout=1s");
+  EXPECT_EQ(column(output, "engine"), "memory");
+}
+
+TEST(Status, ShowsWhatItCanOfEtcd) {
+  if (etcd_34().binary.empty()) GTEST_SKIP() << "no etcd 3.4 on PATH (QUORATE_ETCD)";
+  Server server(etcd_34(), quick(""));
+  ASSERT_TRUE(server.start()) << server.log();
+  json output = await_status(server.endpoint(), "");
+  EXPECT_EQ(column(output, "role") + " " + column(output, "engine"), "leader bbolt");
+  EXPECT_EQ(column(output, "quorateVersion"), "null");
+  EXPECT_EQ(column(output, "quotaBytes"), "2147483648");
+  EXPECT_PRED2(has, outcome(server.endpoint(), "status"), "etcd 3.4.");
+}
+
+TEST(MemberNames, PromoteMoveLeaderAndRemoveTakeThem) {
+  ServerSetup setup = quick();
+  setup.flags.emplace_back("--strict-reconfig-check=false");
+  Cluster cluster(quorate(), {setup});
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  ASSERT_EQ(cluster.add(setup, true), "");
+  const std::string first = cluster[0].endpoint(), old_id = ctl::hex(cluster.id(0));
+  json output = await_status(first, "learner");
+  EXPECT_EQ(column(output, "role"), "leader learner");
+  EXPECT_EQ(outcome(first, "member remove infra3").substr(0, 39),
+            "128 Error: no member is named \"infra3\";");
+  ASSERT_TRUE(
+      wait_until(kWait, [&] { return has(outcome(first, "member promote infra2"), " promoted in "); }));
+  ASSERT_TRUE(cluster.caught_up());
+  EXPECT_PRED2(has, outcome(first, "move-leader infra2"), "to " + ctl::hex(cluster.id(1)) + "\n");
+  EXPECT_PRED2(has, outcome(cluster[1].endpoint(), "member remove infra1"), old_id + " removed from ");
+  output = await_status(cluster[1].endpoint(), "");
+  EXPECT_EQ(column(output, "name"), "infra2");
+}
+
+}  // namespace
+}  // namespace quorate::test
