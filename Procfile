@@ -1,5 +1,5 @@
-# Three members on this machine, with the names and ports of etcd's own Procfile. `scripts/local-cluster` starts them,
-# and so does any tool that reads Procfiles. `./dev build release quorate_node` makes the program.
+# Three members on this machine, with the names and ports of etcd's own Procfile. Any tool that reads Procfiles starts
+# them. `./dev build release quorate_node` makes the program. `quoratectl local-cluster` needs no such tool.
 
 quorate1: build/release/bin/quorate --name infra1 --data-dir build/cluster/infra1 --listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379 --listen-peer-urls http://127.0.0.1:12380 --initial-advertise-peer-urls http://127.0.0.1:12380 --initial-cluster-token etcd-cluster-1 --initial-cluster 'infra1=http://127.0.0.1:12380,infra2=http://127.0.0.1:22380,infra3=http://127.0.0.1:32380' --initial-cluster-state new
 quorate2: build/release/bin/quorate --name infra2 --data-dir build/cluster/infra2 --listen-client-urls http://127.0.0.1:22379 --advertise-client-urls http://127.0.0.1:22379 --listen-peer-urls http://127.0.0.1:22380 --initial-advertise-peer-urls http://127.0.0.1:22380 --initial-cluster-token etcd-cluster-1 --initial-cluster 'infra1=http://127.0.0.1:12380,infra2=http://127.0.0.1:22380,infra3=http://127.0.0.1:32380' --initial-cluster-state new
