@@ -285,17 +285,6 @@ TEST(Text, IsFormattedAsInGo) {
     EXPECT_FALSE(ctl::split_words(malformed)) << malformed;
 }
 
-TEST(Discovery, ReadsSrvRecordsByPriority) {
-  const auto record = [](char priority, char host) {
-    return std::string{0, 0, 33, 0, 1, 0, 0, 0, 0, 0, 9, 0, priority, 0, 0, 1, 2, 1, host, 0};
-  };
-  const std::string response =
-      std::string{0, 1, '\x80', 0, 0, 0, 0, 2, 0, 0, 0, 0} + record(9, 'a') + record(1, 'b');
-  EXPECT_EQ(ctl::parse_srv_response(response), (std::vector<std::string>{"b:258", "a:258"}));
-  for (size_t size = 0; size < response.size(); ++size)
-    EXPECT_TRUE(ctl::parse_srv_response(response.substr(0, size)).empty()) << size;
-}
-
 // ---- With a server
 
 class Ctl : public testing::Test {

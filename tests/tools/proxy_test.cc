@@ -266,8 +266,7 @@ TEST_F(Proxy, AWrongCommandLineGetsOneLineWithTheCure) {
       {"--endpoints=127.0.0.1:0", "is not a TCP address"},
       {"--endpoints=127.0.0.1:65536", "is not a TCP address"},
       {"--endpoints=unix://socket", "is not a TCP address"},
-      {"--listen-addr=nowhere", R"(--listen-addr: "nowhere" is not a TCP address)"},
-      {"--discovery-srv=example.invalid", "list the members with --endpoints"}};
+      {"--listen-addr=nowhere", R"(--listen-addr: "nowhere" is not a TCP address)"}};
   for (const auto& [flag, text] : cases) expect_error(with(flag), 2, text);
   expect_error(with("--retry-delay=1s"), 1, "Address already in use; stop the process");
 }
