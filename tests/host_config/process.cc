@@ -45,11 +45,12 @@ constexpr auto kPatience = std::chrono::seconds(30);
 
 std::vector<std::string> environment_texts(const Process::Environment& environment) {
   std::vector<std::string> texts;
+  // They come first, so that getenv() prefers them to inherited variables of the same name.
+  for (const auto& [name, value] : environment) texts.push_back(name + "=" + value);
   for (char** entry = environ; *entry != nullptr; ++entry) {
     std::string text = *entry;
     if (text.compare(0, 5, "ETCD_") != 0 && text.compare(0, 8, "QUORATE_") != 0) texts.push_back(text);
   }
-  for (const auto& [name, value] : environment) texts.push_back(name + "=" + value);
   return texts;
 }
 
