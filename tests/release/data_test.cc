@@ -232,6 +232,23 @@ TEST_P(ReleasedSnapshot, RestoresWhole) {
   check_writes_and_restart();
 }
 
+// WAL version 3. A member with the gate LeaseCheckpoint was killed 40 s after the grant of lease 7.
+TEST(LeaseCheckpointData, KeepsTheRemainingTime) {
+  const TempDir folder;
+  ASSERT_NO_FATAL_FAILURE(
+      unpack(QUORATE_SOURCE_DIR "/tests/release/testdata/lease-checkpoints.tar.gz", folder));
+  Server server(quorate(), {.flags = {"--data-dir", folder / "data"}, .engine = "storage-leveldb"});
+  ASSERT_TRUE(server.start()) << server.log();
+  api::LeaseTimeToLiveRequest request;
+  request.set_id(7);
+  const auto lease = call<api::LeaseTimeToLiveResponse>(server, "LeaseTimeToLive", request);
+  EXPECT_EQ(lease.grantedttl(), 10'000);
+  EXPECT_LT(lease.ttl(), 9'980);
+  EXPECT_GT(lease.ttl(), 9'800);
+  ASSERT_EQ(server.stop(), 0);
+  EXPECT_EQ(inspect_directory(folder / "data", "leveldb").last_segment_version, 3u);
+}
+
 // The stopped ones come first: they record the answers.
 std::vector<Variant> variants(const std::string& release, const std::vector<std::string>& single_members,
                               const std::vector<std::string>& clusters) {

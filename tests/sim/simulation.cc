@@ -81,6 +81,12 @@ class Simulation {
       o.snapshot_bytes_per_second = dice.chance(200'000) ? 0 : dice.heavy(64 << 10, 4);
       o.retained_log_bytes = dice.heavy(64 << 10, 8);
     }
+    // A third of the runs checkpoint leases, and in those a member may still lack the feature gate.
+    const bool checkpoints = dice.chance(333'000);
+    for (size_t i = 0; checkpoints && i < rig_.size(); ++i) {
+      rig_.member(i).options.lease_checkpoint_interval_ns =
+          dice.chance(200'000) ? 0 : dice.between(1, 6) * kSecond;
+    }
   }
 
   // Runs to that time; a violation that shows at once ends it.

@@ -231,11 +231,11 @@ TEST_F(WalDamage, UnreadableSectorsAreNamed) {
 }
 
 TEST_F(WalDamage, ALaterFormatIsRefused) {
-  // A header of version 2 with a right checksum, in both copies.
+  // A header of the next version with a right checksum, in both copies.
   std::string bytes = m_.files->get(segments_[0]);
   SegmentHeader header;
   ASSERT_EQ(decode_segment_header({bytes.data(), bytes.size()}, 0, &header), HeaderCheck::kGood);
-  header.version = kLargeBatchVersion + 1;
+  header.version = kNewestVersion + 1;
   std::vector<uint8_t> both = encode_segment_header(&header);
   bytes.replace(0, both.size(), reinterpret_cast<char*>(both.data()), both.size());
   m_.files->put(segments_[0], {bytes.data(), bytes.size()});

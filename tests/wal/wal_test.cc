@@ -131,7 +131,7 @@ TEST(Wal, ARequiredVersionTwoPrecedesTheNextEntryAndSurvivesRecycling) {
     Machine m;
     ASSERT_TRUE(m.create().ok());
     m.files->fail_power_at(nth);
-    m.wal->require_version_2();
+    m.wal->require_version(kLargeBatchVersion);
     const bool appended = m.append({entry(1, 1, "user")}).ok();
     m.kill();
     m.files->power_cut(PowerCut::random(nth));
@@ -143,7 +143,7 @@ TEST(Wal, ARequiredVersionTwoPrecedesTheNextEntryAndSurvivesRecycling) {
     }
     ASSERT_EQ(version_of_newest_segment(m), kLargeBatchVersion) << nth;
     if (!appended) continue;
-    m.wal->require_version_2();
+    m.wal->require_version(kLargeBatchVersion);
     for (uint64_t index = 2; index < 12; ++index) {
       ASSERT_TRUE(m.append({entry(1, index, std::string(30'000, 'x'))}).ok());
       m.wal->release(Index(index));
@@ -161,7 +161,7 @@ TEST(Wal, OnAFullDiskARequiredVersionTwoStopsEntriesAndBasesButNoVote) {
   ASSERT_TRUE(m.files->remove(("/data/wal/" + spare_name(2)).c_str()).ok());
   ASSERT_TRUE(m.recover().ok());
   m.files->set_quota(m.files->used());
-  m.wal->require_version_2();
+  m.wal->require_version(kLargeBatchVersion);
   m.executor.run_until_idle();
   Batch vote, base;
   vote.hard_state = raft::HardState{Term(1), MemberId(1)};

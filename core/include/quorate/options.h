@@ -53,6 +53,8 @@ struct NodeOptions {
   bool early_first_election = true;
   uint64_t watch_progress_interval_ns = 600'000'000'000;
   uint64_t auth_token_ttl_ns = 300'000'000'000;  // a simple token expires when it is unused for so long
+  // While this member leads, it checkpoints leases so that elections prolong none by more than this. 0: off.
+  uint64_t lease_checkpoint_interval_ns = 0;
 
   // What is logged as slow: entries that take longer to apply and reads that take longer to answer; unary
   // calls.

@@ -6,6 +6,7 @@
 #include "api/ids.h"
 #include "auth/auth_store.h"
 #include "base/mutant.h"
+#include "lease/checkpoint.h"
 #include "mvcc/records.h"
 #include "quorate/plugin/json_string.h"
 #include "wire/codec.h"
@@ -92,9 +93,10 @@ Status malformed(std::string_view bucket) {
           "the database is damaged: bucket '" + std::string(bucket) + "' has a malformed entry"};
 }
 
+// Lease checkpoints are left out of a backup, because their leases may be renewed after it was taken.
 bool is_own_record(std::string_view name) {
-  for (std::string_view prefix :
-       {kLeaseRecord, kAlarmRecord, kMemberRecord, kRemovedRecord, kUserRecord, kRoleRecord})
+  for (std::string_view prefix : {kLeaseRecord, lease::kCheckpointRecords, kAlarmRecord, kMemberRecord,
+                                  kRemovedRecord, kUserRecord, kRoleRecord})
     if (name.starts_with(prefix)) return false;
   return name != kClusterVersionRecord && name != auth::kEnabledRecord && name != auth::kRevisionRecord;
 }

@@ -1,6 +1,7 @@
 #include "lease/lessor.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/buggify.h"
@@ -47,13 +48,65 @@ void Lessor::move_key(std::string_view key, LeaseId from, LeaseId to) {
   if (auto at = leases_.find(to); to != 0 && at != leases_.end()) at->second.keys.emplace(key);
 }
 
+std::optional<Checkpoint> Lessor::checkpoint(LeaseId id) const {
+  const auto at = leases_.find(id);
+  if (at == leases_.end() || at->second.checkpoint_since == 0) return std::nullopt;
+  return Checkpoint{id, at->second.checkpoint_seconds, at->second.checkpoint_since};
+}
+
+bool Lessor::apply_checkpoint(const Checkpoint& proposed, uint64_t index, uint64_t now_ns) {
+  const auto at = leases_.find(proposed.id);
+  if (at == leases_.end()) return false;
+  Lease& lease = at->second;
+  if (proposed.remaining_seconds == 0) return std::exchange(lease.checkpoint_since, 0) != 0;
+  // The lease may have been renewed, or revoked and granted again, since the leader measured its time. That
+  // time is therefore trusted only if the lease has had the same checkpoint throughout.
+  if (lease.checkpoint_since == 0) {
+    const int64_t seconds = QUORATE_MUTANT(82) ? proposed.remaining_seconds : lease.ttl_seconds;
+    restore_checkpoint({proposed.id, seconds, index}, now_ns);
+    return true;
+  }
+  if (proposed.since != lease.checkpoint_since || proposed.remaining_seconds >= lease.checkpoint_seconds)
+    return false;
+  lease.checkpoint_seconds = proposed.remaining_seconds;
+  if (!leading_) lease.deadline_ns = std::min(lease.deadline_ns, deadline(now_ns, lease.checkpoint_seconds));
+  return true;
+}
+
+// A leader's own deadline is exact, so it stays.
+void Lessor::restore_checkpoint(const Checkpoint& stored, uint64_t now_ns) {
+  Lease& lease = leases_.at(stored.id);
+  lease.checkpoint_seconds = stored.remaining_seconds;
+  lease.checkpoint_since = stored.since;
+  if (!leading_) lease.deadline_ns = deadline(now_ns, stored.remaining_seconds);
+}
+
+std::vector<LeaseId> Lessor::to_checkpoint(int64_t short_ttl_seconds) const {
+  std::vector<LeaseId> ids;
+  for (const auto& [id, lease] : leases_) {
+    if (lease.checkpoint_since != 0 || lease.ttl_seconds > short_ttl_seconds) ids.push_back(id);
+  }
+  return ids;
+}
+
+std::optional<Checkpoint> Lessor::next_checkpoint(LeaseId id, uint64_t now_ns) const {
+  const auto at = leases_.find(id);
+  if (!leading_ || at == leases_.end() || at->second.revoking) return std::nullopt;
+  // Rounded up, and so never 0.
+  return Checkpoint{id, remaining_seconds(id, now_ns) + 1, at->second.checkpoint_since};
+}
+
 void Lessor::lead(uint64_t now_ns) {
   leading_ = true;
   due_ = {};
   list_in_use_.reset();
   for (auto& [id, lease] : leases_) {
     lease.revoking = false;
-    schedule(id, lease, QUORATE_MUTANT(50) ? lease.deadline_ns : now_ns);
+    if (lease.checkpoint_since != 0) {
+      due_.push({lease.deadline_ns, id});
+    } else {
+      schedule(id, lease, QUORATE_MUTANT(50) ? lease.deadline_ns : now_ns);
+    }
   }
 }
 

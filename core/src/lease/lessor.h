@@ -5,11 +5,15 @@
 // only the applied revoke removes anything. A lease is never ended early: a new leader gives each its full
 // time again, and a stall of the loop is added to every deadline. etcd-surface §1.5.
 //
+// The exception is a lease that has a checkpoint. No renewal of it is acknowledged before an entry has reset
+// that checkpoint, so every member can keep its deadline, and a new leader goes on with its own.
+//
 // [loop]
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <queue>
 #include <set>
 #include <string>
@@ -17,9 +21,9 @@
 #include <unordered_map>
 #include <vector>
 
-namespace quorate::lease {
+#include "lease/checkpoint.h"
 
-using LeaseId = int64_t;
+namespace quorate::lease {
 
 inline constexpr int64_t kMaxTtlSeconds = 9'000'000'000;
 
@@ -47,12 +51,28 @@ class Lessor {
     due_ = {};
     keys_in_use_.clear();
     list_in_use_.reset();
+    checkpoints_used_ = false;
   }
   // A key moves from one lease to another; 0: none. An id that does not exist (any more) is passed over.
   void move_key(std::string_view key, LeaseId from, LeaseId to);
 
+  // ---- Checkpoints.
+  // Nothing if the lease has none, or is unknown.
+  std::optional<Checkpoint> checkpoint(LeaseId id) const;
+  // Applies a checkpoint of the entry at `index`. Returns whether checkpoint() has changed.
+  bool apply_checkpoint(const Checkpoint& proposed, uint64_t index, uint64_t now_ns);
+  // Sets checkpoint() from a state record. REQUIRES: exists(stored.id).
+  void restore_checkpoint(const Checkpoint& stored, uint64_t now_ns);
+  // Whether the cluster has ever had one.
+  bool checkpoints_used() const { return checkpoints_used_; }
+  void set_checkpoints_used() { checkpoints_used_ = true; }
+  // The leases that have a checkpoint or a TTL above `short_ttl_seconds`, in no particular order.
+  std::vector<LeaseId> to_checkpoint(int64_t short_ttl_seconds) const;
+  // What a leader proposes for the lease. Nothing if it is unknown or about to be revoked.
+  std::optional<Checkpoint> next_checkpoint(LeaseId id, uint64_t now_ns) const;
+
   // ---- The leader's clock.
-  // From now on this member decides; every lease gets its full time.
+  // From now on this member decides; every lease without a checkpoint gets its full time.
   void lead(uint64_t now_ns);
   void follow();
   bool leading() const { return leading_; }
@@ -80,7 +100,9 @@ class Lessor {
  private:
   struct Lease {
     int64_t ttl_seconds = 0;
-    uint64_t deadline_ns = 0;  // on the leader, without stalls that came later
+    uint64_t deadline_ns = 0;  // on the leader, or with a checkpoint; without stalls that came later
+    int64_t checkpoint_seconds = 0;
+    uint64_t checkpoint_since = 0;  // 0: it has no checkpoint
     bool revoking = false;
     Keys keys;
   };
@@ -99,6 +121,7 @@ class Lessor {
 
   const int64_t min_ttl_;
   bool leading_ = false;
+  bool checkpoints_used_ = false;
   uint64_t stalled_ns_ = 0;
   std::unordered_map<LeaseId, Lease> leases_;
   std::priority_queue<Due, std::vector<Due>, std::greater<>> due_;

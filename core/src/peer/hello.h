@@ -20,7 +20,9 @@ inline constexpr uint32_t kOldestVersion = 1;
 inline constexpr uint32_t kAuthVersion = 2;
 // The same, and entries for the keys of the v2 API.
 inline constexpr uint32_t kV2ApiVersion = 3;
-inline constexpr uint32_t kNewestVersion = 3;
+// The same, and lease checkpoints.
+inline constexpr uint32_t kLeaseCheckpointVersion = 4;
+inline constexpr uint32_t kNewestVersion = 4;
 
 // Those that a member offers and accepts. The oldest rises once its cluster uses what a later one has added.
 struct Versions {

@@ -254,7 +254,7 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   replica_.metadata = log.metadata;
   replica_.base_members = log.base.members;
   if (Status s = replica_.restore_state(recovered); !s.ok()) return s;
-  if (entries_need_version_2(log.entries)) replica_.wal->require_version_2();
+  replica_.wal->require_version(wal_version_for_entries(log.entries));
   if (options.force_new_cluster) {
     if (Status s = force_new_cluster(&log); !s.ok()) return s;
   }

@@ -37,6 +37,7 @@ Pipeline::Events Server::pipeline_events() {
   events.on_leading = [this] {
     replica_.lessor.lead(replica_.now_ns());
     gate_.on_leading(bootstrap_.result());
+    checkpointer_.on_leading();
   };
   events.on_fatal = [this](const std::string& why) { fatal(why); };
   events.on_state_lost = [this](const std::string& why) {
@@ -130,6 +131,7 @@ void Server::housekeeping() {
   if (gap > 2 * kHousekeeping) replica_.lessor.add_stall(gap - kHousekeeping);
   confirm_tokens();
   sweep_leases();
+  checkpointer_.tick();
   sweep_v2_keys();
   replica_.wal->idle_mark();
   if (!replica_.cluster->alone()) {

@@ -3,7 +3,7 @@
 //   Bootstrap        opens the data directory          ServiceContext   what RPC handlers use
 //   Replica          state, log and Raft               StateRepair      checks and replaces the state
 //   PeerService      requests of other members         ReadyGate        when clients are served
-//   NodeMonitor      health checks and metrics
+//   NodeMonitor      health checks and metrics         LeaseCheckpointer  when leases are checkpointed
 //
 // [loop]
 #pragma once
@@ -14,6 +14,7 @@
 
 #include "quorate/node.h"
 #include "server/bootstrap.h"
+#include "server/lease_checkpointer.h"
 #include "server/node_monitor.h"
 #include "server/peer_service.h"
 #include "server/ready_gate.h"
@@ -73,6 +74,7 @@ class Server final : public Node {
   ReadyGate gate_;
   PeerService peer_service_;
   NodeMonitor monitor_{replica_, context_, repair_};
+  LeaseCheckpointer checkpointer_{replica_, context_.admin()};
   std::unique_ptr<Compactor> compactor_;
   TimerId housekeeping_timer_ = 0;
   uint64_t last_housekeeping_ns_ = 0;

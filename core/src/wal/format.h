@@ -16,9 +16,12 @@ constexpr uint64_t kSector = 512;
 // What a copy of a segment header is a multiple of: a page lost to the disk or to its cache is not both.
 constexpr uint64_t kHeaderPage = 4096;
 // A segment has version 2 only if it is made for a batch above kMaxBatchBytes, or to keep out programs that
-// know only version 1 (Wal::require_version_2()). Nothing else differs, so they can read any other log.
+// know only version 1 (Wal::require_version()). Nothing else differs, so they can read any other log.
 constexpr uint32_t kFormatVersion = 1;
 constexpr uint32_t kLargeBatchVersion = 2;
+// As version 2. It keeps out programs that do not know lease checkpoints.
+constexpr uint32_t kLeaseCheckpointVersion = 3;
+constexpr uint32_t kNewestVersion = kLeaseCheckpointVersion;
 constexpr uint64_t kHeaderFixed = 64;
 constexpr uint64_t kBatchFixed = 64;
 constexpr uint64_t kRecordFixed = 8;

@@ -87,7 +87,7 @@ struct Options {
   bool sync = true;                           // false: --unsafe-no-fsync, a power cut may lose anything
   Clock* clock = nullptr;                     // times syncs, uncached; null: the executor's
   telemetry::WalMetrics* metrics = nullptr;   // may be null; outlives the Wal
-  bool version_2 = false;                     // create(): as Wal::require_version_2(), from the first segment
+  uint32_t version = 1;                       // create(): as Wal::require_version(), from the first segment
 };
 
 // The largest things a log takes. An entry that does not fit into half a segment gets a larger segment.
@@ -220,9 +220,10 @@ class Wal {
   // it, so that damage to it can no longer look like a torn tail. Does nothing when that has happened, or
   // anything is in flight.
   void idle_mark();
-  // Makes the log one that a reader of version 1 refuses: entries and bases that are appended from now on go
-  // into segments of version 2, and one is begun at once. Call it again after each recover().
-  void require_version_2();
+  // Makes the log one that a reader of older versions refuses: entries and bases that are appended from now
+  // on go into segments of at least this version, and one is begun at once. Call it again after each
+  // recover().
+  void require_version(uint32_t version);
   // Who does not lead others gains by syncing on the loop; see Options::inline_sync_limit_ns.
   void allow_inline(bool allow);
 

@@ -49,7 +49,7 @@ Writer::Writer(const Runtime& runtime, const Options& options, Ref<File> lock, R
       segment_bytes_(tail.header.segment_bytes),
       max_batch_bytes_(tail.header.max_batch_bytes()),
       version_(tail.header.version),
-      min_version_(options.version_2 ? kLargeBatchVersion : kFormatVersion),
+      min_version_(options.version),
       salt_(tail.header.salt),
       offset_(tail.offset),
       next_batch_(tail.next_batch),
@@ -144,8 +144,9 @@ void Writer::idle_mark() {
   pump();
 }
 
-void Writer::require_version_2() {
-  if (std::exchange(min_version_, kLargeBatchVersion) == kLargeBatchVersion) return;
+void Writer::require_version(uint32_t version) {
+  if (version <= min_version_) return;
+  min_version_ = version;
   if (version_ >= min_version_ || failed()) return;
   queue_.emplace_back().upgrade = true;
   pump();
@@ -332,7 +333,7 @@ void Writer::rotate(uint64_t batch_bytes) {
   header->segment_bytes = options_.segment_bytes;
   header->version = min_version_;
   // Entries come from the leader, whose request limit may be higher than this member's.
-  if (batch_bytes > kMaxBatchBytes) header->version = kLargeBatchVersion;
+  if (batch_bytes > kMaxBatchBytes) header->version = std::max(min_version_, kLargeBatchVersion);
   if (batch_bytes > header->max_batch_bytes()) header->segment_bytes += padded(2 * batch_bytes, kHeaderPage);
   header->first_batch = next_batch_;
   header->state = state_;

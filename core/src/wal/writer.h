@@ -30,7 +30,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   Index discarded() const { return discarded_; }
   void read(const EntryRange& range, const ReadCursor& cursor, uint64_t bytes, ReadDone done);
   void idle_mark();
-  void require_version_2();
+  void require_version(uint32_t version);
   void allow_inline(bool allow) { inline_allowed_ = allow; }
   void close();  // no callback runs any more
 
@@ -48,7 +48,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
     AppendDone done;
     Position start;        // index != 0: the record that lets older segments go
     bool mark = false;     // the empty batch of idle_mark()
-    bool upgrade = false;  // the empty batch of require_version_2()
+    bool upgrade = false;  // the empty batch of require_version()
     bool begun = false;    // all but the entries is in a batch already,
     size_t written = 0;    // and so many of these
     bool own() const { return !mark && batch.is_raft_own(); }

@@ -218,8 +218,8 @@ Status Migration::verify(const snapshot::Receiver& receiver) {
 }
 
 Status Migration::make_switch() {
-  if (server::state_needs_version_2(recovered_.meta) || server::entries_need_version_2(log_.entries))
-    wal_->require_version_2();
+  wal_->require_version(std::max(server::wal_version_for_state(recovered_.meta),
+                                 server::wal_version_for_entries(log_.entries)));
   // The directory's own entry came with new_engine_directory(); what is in it was synced when it was closed.
   Status status;
   bool done = false;

@@ -228,7 +228,7 @@ Status NewMember::commit(const Membership& membership, Restored* out) {
   const wal::Base base{recovered_.applied, recovered_.applied_term, encode_members(membership), engine_};
   const wal::Options options{.directory = wal_.empty() ? staging_ + "/wal" : wal_,
                              .segment_bytes = node_.wal_segment_bytes,
-                             .version_2 = state_needs_version_2(recovered_.meta)};
+                             .version = wal_version_for_state(recovered_.meta)};
   std::unique_ptr<wal::Wal> log;
   Status status =
       wal::Wal::create(environment_.runtime, options, metadata, base, {base.term, MemberId()}, &log);

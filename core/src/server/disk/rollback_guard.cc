@@ -1,31 +1,40 @@
 #include "server/disk/rollback_guard.h"
 
 #include "auth/auth_store.h"
+#include "lease/checkpoint.h"
 #include "server/state/entry.h"
 #include "v2/store.h"
+#include "wal/format.h"
 
 namespace quorate::server {
 namespace {
 
-// Without users and roles every other change of them, such as a mistaken `auth enable`, has no effect.
-bool needs_version_2(const raft::Entry& entry) {
-  if (entry.type != raft::EntryType::kNormal) return false;
+uint32_t wal_version_for(const raft::Entry& entry) {
+  if (entry.type != raft::EntryType::kNormal) return wal::kFormatVersion;
   const std::optional<EntryView> view = decode_entry(entry.data);
-  if (!view || view->request.empty()) return false;
-  if (view->kind == EntryKind::kV2Write) return true;
+  if (!view || view->request.empty()) return wal::kFormatVersion;
+  if (view->kind == EntryKind::kLeaseCheckpoint) return wal::kLeaseCheckpointVersion;
+  // Without users and roles every other change of them, such as a mistaken `auth enable`, has no effect.
   const auto change = static_cast<auth::Change>(view->request[0]);
-  return view->kind == EntryKind::kAuthChange &&
-         (change == auth::Change::kUserAdd || change == auth::Change::kRoleAdd);
+  const bool adds_user_or_role = view->kind == EntryKind::kAuthChange &&
+                                 (change == auth::Change::kUserAdd || change == auth::Change::kRoleAdd);
+  return adds_user_or_role || view->kind == EntryKind::kV2Write ? wal::kLargeBatchVersion
+                                                                : wal::kFormatVersion;
 }
 
 }  // namespace
 
-bool entries_need_version_2(std::span<const raft::Entry> entries) {
-  return std::any_of(entries.begin(), entries.end(), needs_version_2);
+uint32_t wal_version_for_entries(std::span<const raft::Entry> entries) {
+  uint32_t version = wal::kFormatVersion;
+  for (const raft::Entry& entry : entries) version = std::max(version, wal_version_for(entry));
+  return version;
 }
 
-bool record_needs_version_2(std::string_view name) {
-  return name.starts_with(auth::kRecordPrefix) || name.starts_with(v2::kRecordPrefix);
+uint32_t wal_version_for_record(std::string_view name) {
+  if (name.starts_with(lease::kCheckpointRecords)) return wal::kLeaseCheckpointVersion;
+  return name.starts_with(auth::kRecordPrefix) || name.starts_with(v2::kRecordPrefix)
+             ? wal::kLargeBatchVersion
+             : wal::kFormatVersion;
 }
 
 }  // namespace quorate::server

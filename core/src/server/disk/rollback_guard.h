@@ -1,6 +1,7 @@
-// Decides which data release 0.1.0 must not open. It would ignore users, roles and v2 keys, and serve
-// everyone. It refuses a log with a segment of version 2, so a member that has such data calls
-// wal::Wal::require_version_2(). Other members can still be rolled back to that release.
+// Decides which data an older release must not open. Release 0.1.0 would ignore users, roles and v2 keys, and
+// serve everyone. Release 0.2.0 would renew a lease without resetting its checkpoint. Each refuses a log with
+// a segment of a version that it does not know, so a member that has such data calls
+// wal::Wal::require_version(). Other members can still be rolled back.
 //
 // [thread-safe, no-block]
 #pragma once
@@ -13,16 +14,17 @@
 
 namespace quorate::server {
 
-// Whether applying one of the entries may make the first user, role or v2 key.
-bool entries_need_version_2(std::span<const raft::Entry> entries);
+// The lowest version of a log segment that keeps out the releases that would misread the entries.
+uint32_t wal_version_for_entries(std::span<const raft::Entry> entries);
 
-bool record_needs_version_2(std::string_view name);
+uint32_t wal_version_for_record(std::string_view name);
 
 // `records`: the store's state records, as pairs of name and value.
 template <typename Records>
-bool state_needs_version_2(const Records& records) {
-  return std::any_of(records.begin(), records.end(),
-                     [](const auto& record) { return record_needs_version_2(record.first); });
+uint32_t wal_version_for_state(const Records& records) {
+  uint32_t version = 1;
+  for (const auto& record : records) version = std::max(version, wal_version_for_record(record.first));
+  return version;
 }
 
 }  // namespace quorate::server

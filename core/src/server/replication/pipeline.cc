@@ -447,7 +447,7 @@ void Pipeline::handle_reads(raft::Ready& ready) {
 // ---------------------------------------------------------------------------------------------------------
 
 void Pipeline::append(raft::AppendTask task) {
-  if (entries_need_version_2(task.entries)) parts_.wal.require_version_2();
+  parts_.wal.require_version(wal_version_for_entries(task.entries));
   // An append may replace the end of the log.
   if (!task.entries.empty()) last_auth_change_ = std::min(last_auth_change_, task.entries.front().index - 1);
   for (const raft::Entry& entry : task.entries) note_auth_change(entry);

@@ -70,7 +70,7 @@ mvcc::StoreOptions Replica::store_options() const {
 }
 
 plugin::Status Replica::restore_state(const mvcc::Recovered& recovered) {
-  if (state_needs_version_2(recovered.meta)) wal->require_version_2();
+  wal->require_version(wal_version_for_state(recovered.meta));
   lessor.clear();
   alarms.clear();
   auth.clear();

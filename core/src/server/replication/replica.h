@@ -88,6 +88,7 @@ struct Replica {
   uint64_t request_timeout_ns() const { return 5'000'000'000 + 2 * options.election_ms * 1'000'000; }
   // The oldest peer protocol whose members can apply this cluster's log.
   uint32_t required_protocol() const {
+    if (lessor.checkpoints_used()) return peer::kLeaseCheckpointVersion;
     if (v2.was_written()) return peer::kV2ApiVersion;
     return auth.revision() > 1 ? peer::kAuthVersion : peer::kOldestVersion;
   }

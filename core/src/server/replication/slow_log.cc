@@ -173,6 +173,7 @@ void SlowLog::slow_apply(uint64_t took, const plugin::Buffer& entry,
         {EntryKind::kLogin, "authenticate", nullptr},
         {EntryKind::kV2Write, "v2_write", nullptr},
         {EntryKind::kV2Expire, "v2_expire", nullptr},
+        {EntryKind::kLeaseCheckpoint, "lease_checkpoint", nullptr},
     };
     for (const auto& kind : kKinds) {
       if (kind.kind != decoded->kind) continue;

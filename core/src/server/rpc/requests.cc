@@ -68,6 +68,14 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
   call->on_outcome(refused);
 }
 
+void Requests::propose_as_leader(EntryKind kind, std::string_view request, ReadWaiter done) {
+  const auto shared = std::make_shared<ReadWaiter>(std::move(done));
+  const auto error = replica_.pipeline->propose(
+      encode_entry(kind, request), [shared](Outcome& outcome) { (*shared)(outcome.error); },
+      /*own_only=*/true);
+  if (error) (*shared)(error);
+}
+
 void Requests::read_barrier(plugin::Ref<UnaryCall> call, Read read) {
   if (replica_.is_learner()) return call->finish(api::rpc_error(api::Error::kNotSupportedForLearner));
   if (replica_.must_proxy()) return relay(std::move(call));

@@ -2,6 +2,7 @@
 #include <list>
 #include <optional>
 
+#include "base/mutant.h"
 #include "server/rpc/pieces.h"
 #include "server/rpc/relay.h"
 #include "server/services/services.h"
@@ -213,6 +214,23 @@ class KeepAliveCall final : public StreamCall {
   bool half_closed_ = false;
 };
 
+// Other members count a checkpointed lease down, so its renewal holds only once the reset is committed. That
+// does not depend on whether this member proposes checkpoints.
+void reset_checkpoint(ServiceContext& context, lease::LeaseId id, LeaderAnswer renewed,
+                      UniqueFunction<void(const LeaderAnswer&)> done) {
+  const lease::Checkpoint reset{.id = id};
+  context.requests().propose_as_leader(
+      EntryKind::kLeaseCheckpoint, lease::encode_checkpoints({&reset, 1}),
+      [renewed = std::move(renewed),
+       done = std::move(done)](const std::optional<api::RpcError>& error) mutable {
+        if (!error) return done(renewed);
+        // Unless the disk is full, the member that asks tries again until its request times out.
+        const bool is_final = *error == api::rpc_error(api::Error::kNoSpace);
+        done(is_final ? LeaderAnswer{LeaderAnswer::Kind::kFailed, *error, 0, {}}
+                      : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+      });
+}
+
 }  // namespace
 
 plugin::StreamReader* keep_alive(const NewCall& call) { return new KeepAliveCall(call); }
@@ -231,6 +249,8 @@ void answer_for_leader(ServiceContext& context, const AskCall& ask,
     if (renews) {
       answer.number = lessor.renew(id, context.now_ns());
       if (answer.number > 0) ++context.metrics().renewed_leases;
+      if (answer.number > 0 && lessor.checkpoint(id) && !QUORATE_MUTANT(81))
+        return reset_checkpoint(context, id, std::move(answer), std::move(done));
     } else {
       answer.number = lessor.exists(id) ? lessor.remaining_seconds(id, context.now_ns()) : -1;
     }

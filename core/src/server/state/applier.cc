@@ -95,6 +95,16 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
       state_.membership.cluster_version = value;
     }
   }
+  for (const auto& [key, value] : recovered.meta) {
+    lease::Checkpoint checkpoint;
+    if (key == lease::kCheckpointsUsedRecord) {
+      state_.lessor.set_checkpoints_used();
+    } else if (key.starts_with(lease::kCheckpointRecords)) {
+      if (!lease::decode_checkpoint_record(key, value, &checkpoint) || !state_.lessor.exists(checkpoint.id))
+        return damaged(key);
+      state_.lessor.restore_checkpoint(checkpoint, now_ns);
+    }
+  }
   if (!overlay_members(recovered.meta, &state_.membership)) return damaged(kMemberRecord);
   state_.store.for_each_leased(
       [&](std::string_view key, int64_t lease) { state_.lessor.move_key(key, 0, lease); });
@@ -308,6 +318,8 @@ void Applier::dispatch(mvcc::Apply& apply, const EntryView& entry, bool answer, 
     case EntryKind::kLeaseRevoke:
       revoke(apply, entry.request, UINT64_MAX, out);
       return;
+    case EntryKind::kLeaseCheckpoint:
+      return checkpoint_leases(apply, entry.request, now_ns, out);
     case EntryKind::kAlarm:
       return alarm(apply, entry.request, out);
     case EntryKind::kPublish:
@@ -433,9 +445,29 @@ bool Applier::revoke(mvcc::Apply& apply, std::string_view bytes, uint64_t keys, 
     state_.lessor.move_key(key, r.ID, 0);
   }
   if (!attached->empty()) return false;
+  if (state_.lessor.checkpoint(r.ID)) apply.set_meta(lease::checkpoint_record_name(r.ID), "");
   state_.lessor.revoke(r.ID);
   apply.set_meta(lease_key(r.ID), "");
   return true;
+}
+
+// No alarm refuses it, because renewals wait for their resets.
+void Applier::checkpoint_leases(mvcc::Apply& apply, std::string_view bytes, uint64_t now_ns, Outcome* out) {
+  std::vector<lease::Checkpoint> checkpoints;
+  if (!lease::decode_checkpoints(bytes, &checkpoints)) {
+    out->error = api::untranslated("etcdserver: malformed request in a log entry");
+    return;
+  }
+  lease::Lessor& lessor = state_.lessor;
+  const Index index = state_.store.applied() + 1;
+  for (const lease::Checkpoint& proposed : checkpoints) {
+    if (!lessor.apply_checkpoint(proposed, index.value, now_ns)) continue;
+    if (!lessor.checkpoints_used()) apply.set_meta(lease::kCheckpointsUsedRecord, "1");
+    lessor.set_checkpoints_used();
+    const std::optional<lease::Checkpoint> stored = lessor.checkpoint(proposed.id);
+    apply.set_meta(lease::checkpoint_record_name(proposed.id),
+                   stored ? lease::encode_checkpoint_record(*stored) : "");
+  }
 }
 
 void Applier::alarm(mvcc::Apply& apply, std::string_view bytes, Outcome* out) {

@@ -109,6 +109,7 @@ class Applier {
   void compact(mvcc::Apply&, std::string_view request, Outcome* out);
   void grant(mvcc::Apply&, std::string_view request, uint64_t now_ns, Outcome* out);
   bool revoke(mvcc::Apply&, std::string_view request, uint64_t keys, Outcome* out);
+  void checkpoint_leases(mvcc::Apply&, std::string_view request, uint64_t now_ns, Outcome* out);
   void alarm(mvcc::Apply&, std::string_view request, Outcome* out);
   void publish(mvcc::Apply&, std::string_view request, Outcome* out);
   void cluster_version(mvcc::Apply&, std::string_view request, Outcome* out);

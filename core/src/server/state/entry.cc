@@ -67,7 +67,8 @@ std::optional<EntryView> decode_entry(const plugin::Buffer& data) {
   const size_t head = (data.data()[0] & kHasOrigin) != 0 ? 1 + kOriginSize : 1;
   if (data.size() < head) return std::nullopt;
   const uint8_t kind = data.data()[0] & ~(kHasOrigin | kHasIdentity);
-  if (kind < static_cast<uint8_t>(EntryKind::kPut) || kind > static_cast<uint8_t>(EntryKind::kRefusal)) {
+  if (kind < static_cast<uint8_t>(EntryKind::kPut) ||
+      kind > static_cast<uint8_t>(EntryKind::kLeaseCheckpoint)) {
     return std::nullopt;
   }
   std::string_view rest(data.chars() + head, data.size() - head);

@@ -32,6 +32,8 @@ enum class EntryKind : uint8_t {
   // Stands for a forwarded entry that the leader has refused. It needs no newer protocol: releases that do
   // not know it fail the request, too.
   kRefusal = 15,
+  // ---- Peer protocol 4
+  kLeaseCheckpoint = 16,  // lease::encode_checkpoints()
 };
 
 // `identity`: auth::encode_identity() of who asked, while authentication is enabled; otherwise empty.
