@@ -1,13 +1,10 @@
 #include "ctl/endpoints.h"
 
-#include <arpa/nameser.h>
-#include <resolv.h>
-
 #include <algorithm>
-#include <map>
 
 #include "ctl/command.h"
 #include "ctl/text.h"
+#include "host/net/srv.h"
 
 namespace quorate::ctl {
 namespace {
@@ -25,14 +22,6 @@ bool is_host(std::string_view text) {
     return isalnum(c) != 0 ||
            std::string_view(is_ipv6 ? "[]:.%-_" : ".-_").find(static_cast<char>(c)) != text.npos;
   });
-}
-
-std::vector<std::string> lookup_srv(const std::string& name) {
-  std::string response(NS_MAXMSG, '\0');
-  const int size = res_query(name.c_str(), ns_c_in, ns_t_srv,
-                             reinterpret_cast<unsigned char*>(response.data()), NS_MAXMSG);
-  response.resize(std::clamp(size, 0, NS_MAXMSG));
-  return parse_srv_response(response);
 }
 
 }  // namespace
@@ -84,41 +73,12 @@ std::string check_endpoint(const std::string& endpoint, int exit_code) {
   return scheme + (host.empty() ? "localhost" : "") + address;
 }
 
-std::vector<std::string> parse_srv_response(const std::string& response) {
-  constexpr int kNameOffset = 6;  // after priority, weight and port
-  ns_msg message;
-  const auto* bytes = reinterpret_cast<const unsigned char*>(response.data());
-  if (ns_initparse(bytes, static_cast<int>(response.size()), &message) != 0) return {};
-  std::multimap<unsigned, std::string> by_priority;
-  for (int i = 0; i < ns_msg_count(message, ns_s_an); ++i) {
-    ns_rr record;
-    if (ns_parserr(&message, ns_s_an, i, &record) != 0) break;
-    if (ns_rr_type(record) != ns_t_srv || ns_rr_rdlen(record) <= kNameOffset) continue;
-    const unsigned char* data = ns_rr_rdata(record);
-    char host[NS_MAXDNAME];
-    if (dn_expand(bytes, bytes + response.size(), data + kNameOffset, host, sizeof host) < 0 || host[0] == 0)
-      continue;
-    by_priority.emplace(ns_get16(data),
-                        std::string(host).append(":").append(std::to_string(ns_get16(data + 4))));
-  }
-  std::vector<std::string> targets;
-  targets.reserve(by_priority.size());
-  for (const auto& entry : by_priority) targets.push_back(entry.second);
-  return targets;
-}
-
 std::vector<std::string> discover_endpoints(const std::string& domain, const std::string& name,
                                             bool insecure) {
-  const std::string suffix = (name.empty() ? "" : "-" + name) + "._tcp." + domain;
-  const std::string secure_name = "_etcd-client-ssl" + suffix, plain_name = "_etcd-client" + suffix;
   std::vector<std::string> urls;
-  for (const std::string& target : lookup_srv(secure_name)) urls.push_back("https://" + target);
-  if (insecure) {
-    for (const std::string& target : lookup_srv(plain_name)) urls.push_back("http://" + target);
-  }
-  if (urls.empty())
-    throw Failure(1, "--discovery-srv: DNS has no usable SRV record for " + go_quote(secure_name) +
-                         (insecure ? " or " + go_quote(plain_name) : ""));
+  const plugin::Status status = host::discover_urls(
+      {.service = "etcd-client", .domain = domain, .suffix = name, .also_plaintext = insecure}, &urls);
+  if (!status.ok()) throw Failure(1, std::string("--discovery-srv: ") + status.text());
   return urls;
 }
 

@@ -15,7 +15,4 @@ std::string check_endpoint(const std::string& endpoint, int exit_code);
 std::vector<std::string> discover_endpoints(const std::string& domain, const std::string& name,
                                             bool insecure);
 
-// The HOST:PORT of each SRV record in a DNS response, by priority. Malformed records are left out.
-std::vector<std::string> parse_srv_response(const std::string& response);
-
 }  // namespace quorate::ctl

@@ -21,7 +21,7 @@ target_compile_definitions(quorate_host PRIVATE BOOST_DLL_USE_STD_FS
 set_property(SOURCE commands/host_metrics.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(quorate_host PUBLIC quorate_core quorate_command_line PRIVATE
   Boost::headers Boost::program_options ${QUORATE_CRYPTO} ${QUORATE_CRYPT} ${QUORATE_YAML_CPP}
-  Threads::Threads ${CMAKE_DL_LIBS})
+  Threads::Threads resolv ${CMAKE_DL_LIBS})
 
 find_package(Git QUIET)
 set(git_sha unknown)

@@ -13,6 +13,7 @@
 #include "host/commands/restore.h"
 #include "host/commands/service_user.h"
 #include "host/commands/startup_errors.h"
+#include "host/config/config_discovery.h"
 #include "host/net/address.h"
 #include "runtime/posix_files.h"
 #include "server/disk/data_dir.h"
@@ -150,15 +151,21 @@ Status check_folders(const Config& config) {
   return status.ok() ? check_data_access(config.node) : status;
 }
 
-Status check_new_member(const Config& config, LogSink* log) {
-  Config effective = config;
-  if (!config.values.text("restore-from").empty()) effective.node.join_existing = false;
+Status prepare_new_member(Config* config, LogSink* log) {
+  if (needs_discovery(*config)) {
+    // A member that has lost its log still knows the others.
+    const std::string member = server::DataDir::member_of(machine().files, config->node.data_directory);
+    if (access((member + "/" + std::string(server::kIdentity)).c_str(), F_OK) == 0) return {};
+    if (Status s = discover_members(config, log); !s.ok()) return s;
+  }
+  Config effective = *config;
+  if (!config->values.text("restore-from").empty()) effective.node.join_existing = false;
   return check_bootstrap(effective, {.log = log});
 }
 
-int check_config(const Config& config, const PluginsConfig& plugins, LogSink* log) {
+int check_config(Config config, const PluginsConfig& plugins, LogSink* log) {
   Status status = check_folders(config);
-  if (status.ok() && !is_initialized(config)) status = check_new_member(config, log);
+  if (status.ok() && !is_initialized(config)) status = prepare_new_member(&config, log);
   if (status.ok()) status = check_writable("--data-dir", config.node.data_directory);
   if (status.ok() && !config.node.wal_directory.empty())
     status = check_writable("--wal-dir", config.node.wal_directory);

@@ -10,11 +10,12 @@ namespace quorate::host {
 bool is_initialized(const Config& config);
 // What is there already under --data-dir and --wal-dir must be a folder whose files this user can read.
 plugin::Status check_folders(const Config& config);
-// check_bootstrap(), where a restore always forms a new cluster.
-plugin::Status check_new_member(const Config& config, LogSink* log);
+// Completes *config from DNS if --discovery-srv asks for that. Then check_bootstrap(), where a restore always
+// forms a new cluster.
+plugin::Status prepare_new_member(Config* config, LogSink* log);
 // Looks at the disk and at the addresses, loads the plugins, checks their options, makes a dry run of
 // a restore or an import, and prints the effective
 // configuration on stdout. 0 or 1.
-int check_config(const Config& config, const PluginsConfig& plugins, LogSink* log);
+int check_config(Config config, const PluginsConfig& plugins, LogSink* log);
 
 }  // namespace quorate::host

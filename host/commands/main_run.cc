@@ -22,6 +22,7 @@
 #include "host/commands/restore.h"
 #include "host/commands/startup_errors.h"
 #include "host/config/config_auth.h"
+#include "host/config/config_discovery.h"
 #include "host/loop/loop.h"
 #include "host/net/address.h"
 #include "host/net/descriptors.h"
@@ -57,10 +58,18 @@ Status make_folder(const char* flag, const std::string& path) {
   return folder_error(flag, path, errno);
 }
 
+// Flags are among the options of auth-tls by now.
+bool has_peer_ca(const PluginsConfig& plugins) {
+  for (const PluginChoice& auth : plugins.auth)
+    for (const auto& [name, value] : auth.request.options)
+      if (name == "peer-trusted-ca-file" && !value.empty()) return true;
+  return false;
+}
+
 class Run {
  public:
-  Run(const Config& config, const PluginsConfig& plugins, LogSink* log)
-      : config_(config),
+  Run(Config config, const PluginsConfig& plugins, LogSink* log)
+      : config_(std::move(config)),
         plugin_config_(plugins),
         sink_(log),
         log_(lasting(log->named("core"))),
@@ -92,7 +101,8 @@ class Run {
   Status start() {
     if (Status s = check_folders(config_); !s.ok()) return s;
     bool is_old = is_initialized(config_);
-    if (Status s = is_old ? Status() : check_new_member(config_, sink_); !s.ok()) return s;
+    const bool discovers = !is_old && needs_discovery(config_);
+    if (Status s = is_old ? Status() : prepare_new_member(&config_, sink_); !s.ok()) return s;
     // A restore makes the folders itself, so that one that fails leaves none.
     if (Status s = config_.values.text("restore-from").empty() ? make_folders() : Status(); !s.ok()) return s;
     // Whose data it is shows when it is opened.
@@ -113,6 +123,8 @@ class Run {
                                            plugin_config_.peer_transport);
     dialer_->secure_with(channel_.get());
     dialer_->dial_from(config_.peer_source);
+    // As in etcd. Whoever forges the records can name a host for which a public CA gives them a certificate.
+    if (discovers && !has_peer_ca(plugin_config_)) dialer_->expect_name(config_.values.text("discovery-srv"));
     plugins_.auth_offload()->start(executor_.get());
     NetOptions net;
     net.offload = plugins_.auth_offload();
@@ -370,7 +382,7 @@ class Run {
     return code;
   }
 
-  const Config& config_;
+  Config config_;  // discovery completes it before anything else reads it
   const PluginsConfig& plugin_config_;
   LogSink* sink_;
   plugin::Log* log_;

@@ -37,7 +37,7 @@ Status PeerDialer::options_for(const std::string& text, plugin::Lane lane, plugi
   out->address = url.address();
   out->authority = url.is_unix() ? "localhost" : url.address();
   out->channel = url.is_secure() ? channel_ : nullptr;
-  out->server_name = url.server_name();
+  out->server_name = server_name_.empty() ? url.server_name() : server_name_;
   out->source = source_;
   out->transport = transport_;
   out->transport_name = name_;

@@ -33,6 +33,11 @@ class PeerDialer final : public Dialer {
   void secure_with(plugin::Channel* channel) { channel_ = channel; }
   // See DialOptions::source.
   void dial_from(const SocketAddress& source) { source_ = source; }
+  // The other members' certificates must be valid for this domain, in place of the hosts in their URLs.
+  void expect_name(std::string domain) {
+    if (domain.ends_with('.')) domain.pop_back();
+    server_name_ = std::move(domain);
+  }
 
   void dial(const std::string& url, plugin::Lane lane, plugin::DialEvents* events, Connected connected,
             Closed closed) override;
@@ -51,6 +56,7 @@ class PeerDialer final : public Dialer {
   Net* net_ = nullptr;
   plugin::Channel* channel_ = nullptr;
   SocketAddress source_;
+  std::string server_name_;  // empty: that of each URL
 };
 
 }  // namespace quorate::host

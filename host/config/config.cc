@@ -6,6 +6,7 @@
 #include <charconv>
 #include <climits>
 #include <filesystem>
+#include <map>
 
 #include "base/assert.h"
 #include "base/limits.h"
@@ -193,7 +194,18 @@ Status read_cluster(Config* config) {
       static_cast<uint32_t>(at_most(config, "max-learners", static_cast<uint64_t>(learners), UINT32_MAX));
   // etcd treats its default, which many files spell out, as if the flag were not set.
   const std::string& cluster = values.text("initial-cluster");
-  if (cluster.empty() || (cluster == "default=http://localhost:2380" && node.name != "default")) {
+  const bool is_default = cluster.empty() || cluster == "default=http://localhost:2380";
+  const bool has_domain = !values.text("discovery-srv").empty();
+  if (has_domain && !is_default)
+    config->notices.push_back(
+        {Notice::Level::kWarn,
+         "--discovery-srv is ignored because --initial-cluster is set; remove one of them",
+         {}});
+  if (has_domain && is_default) {
+    // The list stays empty until discover_members(), which only a member without data calls.
+    advertise_default_host(config, "initial-advertise-peer-urls", config->listen_peer,
+                           &config->advertise_peer);
+  } else if (cluster.empty() || (is_default && node.name != "default")) {
     config->initial_cluster = {{node.name, config->advertise_peer}};
   } else if (Status s = parse_members(values.text("initial-cluster"), &config->initial_cluster); !s.ok()) {
     return at(values, "initial-cluster", s);
@@ -435,10 +447,11 @@ void choose_peer_source(Config* config) {
 }
 
 Status read_feature_gates(Config* config) {
-  bool local_address = false;
-  const Status status =
-      check_feature_gates(config->values.text("feature-gates"), &config->notices, &local_address);
-  if (status.ok() && local_address) choose_peer_source(config);
+  constexpr uint64_t kCheckpointIntervalNs = 300'000'000'000;  // as in etcd
+  FeatureGates gates;
+  const Status status = check_feature_gates(config->values.text("feature-gates"), &config->notices, &gates);
+  if (gates.local_address) choose_peer_source(config);
+  if (gates.lease_checkpoint) config->node.lease_checkpoint_interval_ns = kCheckpointIntervalNs;
   return at(config->values, "feature-gates", status);
 }
 
@@ -526,28 +539,29 @@ Status parse_retention(CompactionMode mode, const std::string& text, int64_t* ou
   return {};
 }
 
-Status check_feature_gates(const std::string& text, std::vector<Notice>* notices, bool* local_address) {
+Status check_feature_gates(const std::string& text, std::vector<Notice>* notices, FeatureGates* gates) {
   struct Gate {
     const char* name;
     bool default_value;
     const char* why = "";
   };
   static constexpr char kCompared[] = "members always compare their state every second";
-  static constexpr char kNoCheckpoints[] = "leases are not checkpointed: a new leader restarts their TTL";
   constexpr Gate kGates[] = {
       {"StopGRPCServiceOnDefrag", false, "defragmentation does not change the gRPC health status"},
       {"InitialCorruptCheck", false, kCompared},
       {"CompactHashCheck", false, kCompared},
       {"TxnModeWriteWithSharedBuffer", true},
-      {"LeaseCheckpoint", false, kNoCheckpoints},
-      {"LeaseCheckpointPersist", false, kNoCheckpoints},
+      {"LeaseCheckpoint", false},
+      {"LeaseCheckpointPersist", false},
       {"SetMemberLocalAddr", false},
       {"FastLeaseKeepAlive", true},
       {"PriorityRequest", false, "LeaseRevoke requests have no priority over others"},
-      {"AllAlpha", false, kNoCheckpoints},
+      {"AllAlpha", false},
       {"AllBeta", true},
   };
-  std::optional<bool> local;  // overrides AllAlpha, in any order
+  // The gates that have an effect. Each overrides AllAlpha, in any order.
+  std::map<std::string, std::optional<bool>> honoured = {
+      {"SetMemberLocalAddr", {}}, {"LeaseCheckpoint", {}}, {"LeaseCheckpointPersist", {}}};
   bool all_alpha = false;
   for (const std::string& item : split_list(text)) {
     const std::string part(trimmed(item));
@@ -572,15 +586,23 @@ Status check_feature_gates(const std::string& text, std::vector<Notice>* notices
       return invalid(text);
     }
     if (name == "AllAlpha") all_alpha = *on;
-    if (name == "SetMemberLocalAddr") local = on;
-    if (name == "SetMemberLocalAddr" || *on == gate->default_value) continue;
+    if (honoured.contains(name)) honoured[name] = on;
+    if (honoured.contains(name) || *on == gate->default_value) continue;
     Notice notice{Notice::Level::kWarn, "feature gate is without effect", {{"gate", part}}};
     if (name == "AllAlpha")
-      notice.message = "of the alpha feature gates, only SetMemberLocalAddr has an effect";
+      notice.message =
+          "of the alpha feature gates, only SetMemberLocalAddr and LeaseCheckpoint have an effect";
     if (*on && *gate->why != 0) notice.fields.emplace_back("why", gate->why);
     notices->push_back(std::move(notice));
   }
-  if (local_address != nullptr) *local_address = local.value_or(all_alpha);
+  const FeatureGates on{.local_address = honoured["SetMemberLocalAddr"].value_or(all_alpha),
+                        .lease_checkpoint = honoured["LeaseCheckpoint"].value_or(all_alpha)};
+  // As in etcd since 3.6, checkpoints are always persisted.
+  if (honoured["LeaseCheckpointPersist"].value_or(false) && !on.lease_checkpoint)
+    notices->push_back({Notice::Level::kWarn,
+                        "feature gate is without effect",
+                        {{"gate", "LeaseCheckpointPersist=true"}, {"why", "it needs LeaseCheckpoint=true"}}});
+  if (gates != nullptr) *gates = on;
   return {};
 }
 

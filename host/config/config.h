@@ -71,9 +71,13 @@ plugin::Status apply_yaml(const std::string& text, const std::string& name, Flag
                           std::vector<Notice>* notices);
 // From values to everything else in *config.
 plugin::Status build_config(Config* config);
-// --feature-gates: invalid for a gate that does not exist. *local_address: whether SetMemberLocalAddr is on.
+struct FeatureGates {
+  bool local_address = false;     // SetMemberLocalAddr
+  bool lease_checkpoint = false;  // LeaseCheckpoint
+};
+// --feature-gates: invalid for a gate that does not exist, which leaves *gates as it is.
 plugin::Status check_feature_gates(const std::string& text, std::vector<Notice>* notices,
-                                   bool* local_address = nullptr);
+                                   FeatureGates* gates = nullptr);
 // --auto-compaction-retention, as NodeOptions has it.
 plugin::Status parse_retention(CompactionMode mode, const std::string& text, int64_t* out);
 

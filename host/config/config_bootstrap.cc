@@ -90,13 +90,10 @@ Status check_advertised(const Config& config, const std::vector<Url>& own, const
 
 // If discovery were ignored, each new member would form a cluster of its own and accept writes there.
 Status check_discovery(const FlagValues& values) {
-  if (!values.text("initial-cluster").empty()) return {};
-  for (const char* flag : {"discovery-endpoints", "discovery-srv"})
-    if (!values.text(flag).empty())
-      return invalid(values.where(flag) +
-                     ": discovery is not supported, and without it this new member would form a separate "
-                     "cluster; list all members in --initial-cluster");
-  return {};
+  if (!values.text("initial-cluster").empty() || values.text("discovery-endpoints").empty()) return {};
+  return invalid(values.where("discovery-endpoints") +
+                 ": discovery is not supported, and without it this new member would form a separate "
+                 "cluster; list all members in --initial-cluster, or in DNS for --discovery-srv");
 }
 
 }  // namespace

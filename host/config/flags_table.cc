@@ -31,7 +31,7 @@ constexpr char kLegacy[] = "Legacy";
 
 constexpr char kBbolt[] = "it tunes bbolt; an engine's options are in plugins.toml";
 constexpr char kNoDiscovery[] =
-    "discovery is not supported; a new member needs --initial-cluster, one with data needs neither";
+    "a discovery service is not supported; a new member needs --initial-cluster or --discovery-srv";
 constexpr char kComparing[] = "members compare their state every second";
 constexpr char kNoTracing[] = "traces are not exported";
 constexpr char kLongGone[] = "etcd ignores it, too";
@@ -144,10 +144,11 @@ const std::vector<FlagRow> kFlags = {
      "discovery-config.client.auth.password"},
     {kClustering, "discovery-fallback", kText, "exit", kRefused, "What to do when discovery fails: exit.",
      "the v2 proxy is gone", ""},
-    {kClustering, "discovery-srv", kText, "", kNoEffect, "A DNS domain whose SRV records name the members.",
-     kNoDiscovery},
-    {kClustering, "discovery-srv-name", kText, "", kNoEffect, "A suffix of the records' names.",
-     kNoDiscovery},
+    {kClustering, "discovery-srv", kText, "", kHonoured,
+     "A DNS domain whose SRV records list the members, in place of --initial-cluster. Only a member without "
+     "data looks them up."},
+    {kClustering, "discovery-srv-name", kText, "", kHonoured,
+     "A suffix of the service name in those records, for several clusters in one domain."},
 
     {kSecurity, "cert-file", kText, "", kHonoured, "Server certificate for client connections.", "",
      "client-transport-security.cert-file"},
@@ -253,7 +254,10 @@ const std::vector<FlagRow> kFlags = {
      "How often to check whether a downgrade is complete.", "downgrades are not supported"},
     {kBehaviour, "feature-gates", kText, "", kHonoured,
      "NAME=true,NAME=false. With SetMemberLocalAddr, a member dials the others from its advertised IP "
-     "address. The other gates of etcd 3.7.1 are accepted and logged as having no effect."},
+     "address. With LeaseCheckpoint, elections do not keep a lease alive; checkpoints are always persisted, "
+     "so "
+     "LeaseCheckpointPersist adds nothing. The other gates of etcd 3.7.1 are accepted and logged as having "
+     "no effect."},
     {kBehaviour, "v2-deprecation", kText, "write-only", kNoEffect, "How the v2 store is phased out.",
      "deprecated; the default is enforced, as in etcd"},
 

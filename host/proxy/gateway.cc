@@ -11,6 +11,7 @@
 #include "host/config/flags_parse.h"
 #include "host/config/flags_values.h"
 #include "host/log/log.h"
+#include "host/net/srv.h"
 #include "host/proxy/tcp_proxy.h"
 
 namespace quorate::host {
@@ -37,15 +38,16 @@ constexpr GatewayFlag kGatewayFlags[] = {
      "The members' client addresses or URLs, comma-separated. May be repeated."},
     {"retry-delay", "1m0s", "The time between probes of an unreachable member."},
     {"dial-timeout", "2s", "How long to wait for a member to accept a connection before trying the next."},
-    {"discovery-srv", "", "Refused: DNS discovery is not supported."},
-    {"discovery-srv-name", "", "Without effect: it belongs to --discovery-srv."},
-    {"insecure-discovery", "false", "Without effect: it belongs to --discovery-srv."},
-    {"trusted-ca-file", "", "Without effect: it belongs to --discovery-srv. TLS passes through unchanged."},
+    {"discovery-srv", "", "A DNS domain whose SRV records list the members, in place of --endpoints."},
+    {"discovery-srv-name", "", "A suffix of the service name in those records."},
+    {"insecure-discovery", "false", "Also use the records of members without TLS, _etcd-client._tcp."},
+    {"trusted-ca-file", "", "Without effect: TLS passes through unchanged, and clients verify the members."},
 };
 
 struct GatewayConfig {
   TcpProxyOptions proxy;
-  std::vector<std::string> without_effect;  // flags that were given
+  SrvQuery discovery{.service = "etcd-client", .also_plaintext = false};  // no domain: none
+  std::vector<std::string> without_effect;                                // flags that were given
   bool help = false;
 };
 
@@ -101,10 +103,31 @@ Status set_flag(const std::string& name, const std::string& value, GatewayConfig
   if (name == "endpoints") return add_endpoints(value, &proxy.endpoints);
   if (name == "retry-delay") return parse_delay(name, value, &proxy.retry_delay);
   if (name == "dial-timeout") return parse_delay(name, value, &proxy.dial_timeout);
-  if (value.empty()) return {};
-  if (name == "discovery-srv")
-    return invalid("--discovery-srv: DNS discovery is not supported; list the members with --endpoints");
-  config->without_effect.push_back(name);
+  if (name == "discovery-srv") {
+    config->discovery.domain = value;
+    return {};
+  }
+  if (name == "discovery-srv-name") config->discovery.suffix = value;
+  if (name == "insecure-discovery") config->discovery.also_plaintext = parse_bool(value).value_or(false);
+  if (!value.empty()) config->without_effect.push_back(name);
+  return {};
+}
+
+// Replaces the endpoints with those that DNS lists.
+Status discover_endpoints(GatewayConfig* config) {
+  std::erase_if(config->without_effect, [](const std::string& flag) { return flag != "trusted-ca-file"; });
+  std::vector<std::string> urls;
+  if (Status status = discover_urls(config->discovery, &urls); !status.ok())
+    return invalid(
+        std::string("--discovery-srv: ") + status.text() +
+        (config->discovery.also_plaintext ? "" : ". Members without TLS need --insecure-discovery"));
+  std::vector<std::string>& endpoints = config->proxy.endpoints;
+  endpoints.clear();
+  for (const std::string& url : urls) {
+    if (!add_endpoints(url, &endpoints).ok())
+      return invalid("--discovery-srv: an SRV record for " + config->discovery.names() +
+                     " has the invalid target " + in_quotes(url) + "; correct the record");
+  }
   return {};
 }
 
@@ -197,6 +220,9 @@ int run_gateway(const std::vector<std::string>& arguments) {
   GatewayConfig config;
   if (Status status = parse_arguments(arguments, &config); !status.ok()) return fail(status, 2);
   if (config.help) return write_out(gateway_help()) ? 0 : 1;
+  if (!config.discovery.domain.empty()) {
+    if (Status status = discover_endpoints(&config); !status.ok()) return fail(status, 1);
+  }
   return serve(config);
 }
 

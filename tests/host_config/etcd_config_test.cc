@@ -161,8 +161,7 @@ TEST(EtcdFlags, UnusualValuesAreAcceptedWithAWarning) {
       {"--auto-compaction-retention=-1h", "history is not compacted"},
       {"--metrics=all", "flag=metrics"},
       {"--backend-bbolt-freelist-type=hashmap", "flag=backend-bbolt-freelist-type"},
-      {"--feature-gates=LeaseCheckpoint=true,LeaseCheckpointPersist=true",
-       "gate=LeaseCheckpointPersist=true"},
+      {"--feature-gates=LeaseCheckpointPersist=true", "why=it needs LeaseCheckpoint=true"},
       {"--feature-gates=AllAlpha=true", "gate=AllAlpha=true"},
       {"--feature-gates=AllBeta=false", "gate=AllBeta=false"},
       {"--feature-gates=StopGRPCServiceOnDefrag=true", "why=defragmentation does not change"},
@@ -220,6 +219,18 @@ TEST(EtcdFlags, SetMemberLocalAddrChoosesAnAdvertisedAddress) {
   EXPECT_EQ(from_flags({"--feature-gates=" + on, "--initial-advertise-peer-urls=" + one}).warnings, "");
 }
 
+TEST(EtcdFlags, LeaseCheckpointsFollowTheirGate) {
+  const auto interval = [](const std::string& gates) {
+    return from_flags({"--feature-gates=" + gates}).config.node.lease_checkpoint_interval_ns / 1'000'000'000;
+  };
+  for (const char* on :
+       {"LeaseCheckpoint=true", "LeaseCheckpoint=true,LeaseCheckpointPersist=true", "AllAlpha=true"})
+    EXPECT_EQ(interval(on), 300u) << on;
+  for (const char* off : {"", "LeaseCheckpointPersist=true", "LeaseCheckpoint=false,AllAlpha=true"})
+    EXPECT_EQ(interval(off), 0u) << off;
+  EXPECT_EQ(from_flags({"--feature-gates=LeaseCheckpoint=true,LeaseCheckpointPersist=true"}).warnings, "");
+}
+
 TEST(EtcdFlags, HarmlessOdditiesAreAccepted) {
   EXPECT_EQ(from_flags({"--auth-token="}).error, "");
   EXPECT_EQ(
@@ -253,7 +264,7 @@ TEST(EtcdFlags, DefaultsFollowTheNameAndTheDefaultRoute) {
 }
 
 TEST(EtcdFlags, DiscoveryStopsOnlyANewMember) {
-  const Outcome r = from_flags({"--discovery-srv=example.org", "--discovery-password=canary"});
+  const Outcome r = from_flags({"--discovery-endpoints=example.org:1", "--discovery-password=canary"});
   EXPECT_EQ(r.error, "");
   EXPECT_TRUE(has(check_bootstrap(r.config).text(), "list all members in --initial-cluster"));
   EXPECT_FALSE(has(describe(r.config) + r.warnings, "canary"));
