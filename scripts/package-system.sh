@@ -1,0 +1,55 @@
+# shellcheck shell=bash
+# For scripts/package and scripts/package-image: the libraries and licences of the system that the programs were
+# built against. The caller sets `arch` (Debian's name) and `sysroot` (empty for this system, or made by scripts/sysroot).
+
+triplet=$(dpkg-architecture -A "${arch:?}" -q DEB_TARGET_MULTIARCH)
+: "${sysroot?}"
+
+query() { dpkg-query --admindir="$sysroot/var/lib/dpkg" "$@"; }
+
+# libraries_of FILE...: the paths of the shared libraries that these load, directly or not. ldd would have to run them.
+libraries_of() {
+  local -A seen=()
+  local files=("$@") name folder
+  while ((${#files[@]})); do
+    local names
+    names=$(LC_ALL=C readelf -d "${files[@]}" | sed -n 's/.*(NEEDED).*\[\(.*\)\]$/\1/p')
+    files=()
+    for name in $names; do
+      [[ -z ${seen[$name]:-} ]] || continue
+      for folder in "usr/lib/$triplet" "lib/$triplet" usr/lib; do
+        [[ -e $sysroot/$folder/$name ]] || continue
+        seen[$name]=1
+        files+=("$sysroot/$folder/$name")
+        echo "$sysroot/$folder/$name"
+        continue 2
+      done
+      echo "package: $name is not in $sysroot/usr/lib/$triplet" >&2
+      return 1
+    done
+  done
+}
+
+# packages_of FILE...: the packages that own these files, each once.
+packages_of() {
+  # With its folder, since other architectures' packages have files of the same name.
+  realpath -- "$@" | awk -F/ '{ print "*/" $(NF-1) "/" $NF }' |
+    xargs -d '\n' dpkg-query --admindir="$sysroot/var/lib/dpkg" -S | sed '/^diversion /d; s/[:,].*//' | sort -u
+}
+
+# The packages whose code is compiled into the programs, from static libraries or from headers.
+embedded_packages() {
+  packages_of "$sysroot/usr/lib/$triplet"/lib{crypto,crypt,yaml-cpp,boost_program_options}.a \
+    "$sysroot"/usr/include/{spdlog/spdlog.h,fmt/format.h,toml++/toml.h,cereal/cereal.hpp,nlohmann/json.hpp}
+}
+
+# copy_licenses FOLDER PACKAGE...: with the common licence texts, to which Debian's copyright files refer.
+copy_licenses() {
+  local package
+  mkdir -p "$1"
+  for package in "${@:2}"; do
+    cp "$sysroot/usr/share/doc/$package/copyright" "$1/$package" ||
+      echo "package: this system keeps no licence text of $package; add it before you distribute the result" >&2
+  done
+  cp -R /usr/share/common-licenses "$1/"
+}
