@@ -1,6 +1,10 @@
 cmake_minimum_required(VERSION 3.25)
 project(quorate VERSION 0.3.0 LANGUAGES C CXX)
 
+if(POLICY CMP0167)
+  cmake_policy(SET CMP0167 NEW)  # Boost's own CMake files: CMake 3.30 deprecates its FindBoost
+endif()
+
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
 # The binary finds its plugins at ../lib/quorate/plugins, so that a prefix can be moved: no multiarch folder.
 set(CMAKE_INSTALL_LIBDIR lib CACHE PATH "Libraries, relative to the prefix")

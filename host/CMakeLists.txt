@@ -3,6 +3,16 @@ set(Boost_USE_STATIC_LIBS ON)
 find_package(Boost 1.81 REQUIRED COMPONENTS program_options)
 find_package(Threads REQUIRED)
 find_library(QUORATE_CRYPTO libcrypto.a REQUIRED)
+# Debian 13's libcrypto.a calls zlib and zstd.
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(CRYPTO REQUIRED libcrypto)
+set(compressors "")
+foreach(name z zstd)
+  if(name IN_LIST CRYPTO_STATIC_LIBRARIES)
+    find_library(QUORATE_STATIC_${name} lib${name}.a REQUIRED)
+    list(APPEND compressors ${QUORATE_STATIC_${name}} -Wl,--exclude-libs,lib${name}.a)
+  endif()
+endforeach()
 find_library(QUORATE_CRYPT libcrypt.a REQUIRED)
 find_library(QUORATE_YAML_CPP libyaml-cpp.a REQUIRED)
 
@@ -20,7 +30,7 @@ target_compile_definitions(quorate_host PRIVATE BOOST_DLL_USE_STD_FS
   QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
 set_property(SOURCE commands/host_metrics.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(quorate_host PUBLIC quorate_core quorate_command_line PRIVATE
-  Boost::headers Boost::program_options ${QUORATE_CRYPTO} ${QUORATE_CRYPT} ${QUORATE_YAML_CPP}
+  Boost::headers Boost::program_options ${QUORATE_CRYPTO} ${compressors} ${QUORATE_CRYPT} ${QUORATE_YAML_CPP}
   Threads::Threads resolv ${CMAKE_DL_LIBS})
 
 find_package(Git QUIET)
