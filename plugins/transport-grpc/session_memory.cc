@@ -1,6 +1,7 @@
 #include "session_memory.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <bit>
@@ -12,7 +13,7 @@
 namespace quorate::grpc {
 namespace {
 
-constexpr size_t kPage = 4096, kWholeFrame = 16u << 10;
+constexpr size_t kWholeFrame = 16u << 10;
 
 SessionMemory& self(void* user) { return *static_cast<SessionMemory*>(user); }
 
@@ -54,8 +55,10 @@ void* SessionMemory::allocate_large(size_t size) {
     large_[large_count_++] = static_cast<char*>(block) + (is_table ? size - 1 : 0);
   if (size < kWholeFrame) return block;
   const auto begin = reinterpret_cast<uintptr_t>(block);
-  const uintptr_t first = (begin + kPage - 1) / kPage * kPage, end = (begin + size) / kPage * kPage;
-  madvise(reinterpret_cast<void*>(first), end - first, MADV_DONTNEED);
+  // The kernel rounds the length up to its own pages, which have 4, 16 or 64 KiB on arm64.
+  const auto page = static_cast<uintptr_t>(getpagesize());
+  const uintptr_t first = (begin + page - 1) / page * page, end = (begin + size) / page * page;
+  if (first < end) madvise(reinterpret_cast<void*>(first), end - first, MADV_DONTNEED);
   return block;
 }
 

@@ -1,1 +1,3 @@
 quorate_add_tests(mvcc DEPENDS storage-memory)
+# record_cache_test.cc plays a kernel with large pages.
+target_link_options(test_mvcc PRIVATE -Wl,--wrap=munmap)

@@ -8,7 +8,27 @@
 #include <string>
 
 namespace quorate::mvcc {
+
+thread_local bool refuse_munmap = false;
+int real_munmap(void* address, size_t size) asm("__real_munmap");
+int wrapped_munmap(void* address, size_t size) asm("__wrap_munmap");
+int wrapped_munmap(void* address, size_t size) { return refuse_munmap ? -1 : real_munmap(address, size); }
+
 namespace {
+
+// With pages of 16 or 64 KiB, munmap refuses most multiples of 4 KiB. The rest of the slab must not leak.
+TEST(RecordCache, ASlabThatCannotBeShortenedKeepsItsSize) {
+  for (const bool refused : {false, true}) {
+    RecordCache cache(1 << 24), other(1 << 24);
+    const std::string record((64 << 10) - 100, 'r');
+    other.add({record.data(), record.size()});
+    const uint64_t whole = other.bytes();
+    refuse_munmap = refused;
+    cache.take_over(other);
+    refuse_munmap = false;
+    EXPECT_EQ(cache.bytes(), refused ? whole : 64 << 10);
+  }
+}
 
 // A trickle of writes, between two of which reads fill the whole cache.
 TEST(RecordCache, NewRecordsOutliveTheirEvictionAndKeepLittleElse) {

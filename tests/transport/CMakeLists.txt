@@ -6,4 +6,6 @@ quorate_add_tests(transport TIMEOUT 120 LIBRARIES PkgConfig::NGHTTP2 ZLIB::ZLIB 
 # They are tested as parts, too: the plugin shows one symbol.
 target_sources(test_transport PRIVATE ${PROJECT_SOURCE_DIR}/plugins/transport-grpc/frame_gate.cc
   ${PROJECT_SOURCE_DIR}/plugins/transport-grpc/session_memory.cc)
+# session_memory_test.cc plays a kernel with large pages.
+target_link_options(test_transport PRIVATE -Wl,--wrap=getpagesize,--wrap=madvise)
 target_include_directories(test_transport PRIVATE ${PROJECT_SOURCE_DIR}/plugins)

@@ -9,6 +9,23 @@
 #include <vector>
 
 namespace quorate::grpc {
+
+// Set while a test plays a kernel with pages of that size.
+thread_local size_t played_page = 0;
+thread_local std::vector<std::pair<uintptr_t, size_t>> advised;
+
+int real_getpagesize() asm("__real_getpagesize");
+int wrapped_getpagesize() asm("__wrap_getpagesize");
+int wrapped_getpagesize() { return played_page != 0 ? static_cast<int>(played_page) : real_getpagesize(); }
+
+int real_madvise(void* address, size_t size, int advice) asm("__real_madvise");
+int wrapped_madvise(void* address, size_t size, int advice) asm("__wrap_madvise");
+int wrapped_madvise(void* address, size_t size, int advice) {
+  if (played_page == 0) return real_madvise(address, size, advice);
+  advised.emplace_back(reinterpret_cast<uintptr_t>(address), size);
+  return 0;
+}
+
 namespace {
 
 class SessionMemoryTest : public testing::Test {
@@ -28,6 +45,26 @@ class SessionMemoryTest : public testing::Test {
   const nghttp2_mem m_ = memory_.allocator();
   void* const user_ = m_.mem_user_data;
 };
+
+// The kernel rounds a length up to whole pages, and would zero the block's neighbours.
+TEST_F(SessionMemoryTest, OnlyWholePagesInsideABlockAreGivenBack) {
+  for (const size_t page : {4u << 10, 16u << 10, 64u << 10}) {
+    for (size_t size = 16u << 10; size < 200'000; size += 9000) {
+      advised.clear();
+      played_page = page;
+      void* const block = m_.malloc(size, user_);
+      played_page = 0;
+      const auto begin = reinterpret_cast<uintptr_t>(block);
+      EXPECT_TRUE(size < 2 * page || !advised.empty()) << page << " " << size;
+      for (const auto& [first, length] : advised) {
+        EXPECT_TRUE(first % page == 0 && length % page == 0) << page << " " << size;
+        EXPECT_TRUE(first >= begin && length <= size && first + length <= begin + size)
+            << page << " " << size;
+      }
+      m_.free(block, user_);
+    }
+  }
+}
 
 // Thirty places; each step frees, grows, shrinks or fills one, all equally likely. Sizes are 1 to 300 bytes,
 // and one in fifty up to 20,000: together more than the cells hold about half of the time.

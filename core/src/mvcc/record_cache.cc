@@ -84,7 +84,8 @@ RecordCache::Moved RecordCache::take_over(RecordCache& other) {
   // Many small ones may come: none keeps room that nobody will fill.
   Slab& last = *other.slabs_.back();
   const uint64_t kept = std::max(round_to_page(last.used), kPage);
-  if (kept < last.size) munmap(last.memory + kept, std::exchange(last.size, kept) - kept);
+  // A kernel with larger pages may refuse the address. The slab then keeps its size, to be unmapped whole.
+  if (kept < last.size && munmap(last.memory + kept, last.size - kept) == 0) last.size = kept;
   moved.by_ = first_ + slabs_.size() - other.first_;
   other.first_ += other.slabs_.size();
   other.mapped_ = 0;
