@@ -24,6 +24,14 @@ add_compile_options(-Wall -Wextra -Wno-unused-parameter -Wno-missing-field-initi
 # Nobody replaces our functions at load time. Unless told so, gcc inlines none of them in position-independent code.
 add_compile_options(-fno-semantic-interposition -fno-plt)
 
+# char is signed, as on x86-64, where the tests run. CRC-32C needs instructions that ARMv8.0 left optional.
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
+  add_compile_options(-fsigned-char)
+  if(NOT CMAKE_CXX_FLAGS MATCHES "-m(arch|cpu)=")
+    add_compile_options(-march=armv8-a+crc)
+  endif()
+endif()
+
 # What ships is hardened: position-independent, with a stack protector and read-only relocations.
 if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
   include(CheckPIESupported)

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # For scripts/package and scripts/package-image: the libraries and licences of the system that the programs were
-# built against. The caller sets `arch` (Debian's name) and `sysroot` (empty for this system, or made by scripts/sysroot).
+# built against. The caller sets `arch` (Debian's name) and `sysroot` (empty for this system, or from scripts/sysroot).
 
 triplet=$(dpkg-architecture -A "${arch:?}" -q DEB_TARGET_MULTIARCH)
 : "${sysroot?}"

@@ -35,8 +35,13 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
   expect_parts(output_of("dpkg-deb -f *.deb Depends"), {"adduser", "librocksdb", "libssl3"});
   expect_parts(
       output_of(
-          "dpkg-deb -x *.deb deb && cat deb/lib/systemd/system/quorate.service deb/etc/quorate/plugins.toml"),
+          "dpkg-deb -x *.deb deb && cat $(find deb -name quorate.service) deb/etc/quorate/plugins.toml"),
       {"User=quorate", "[storage]"});
+  // The plugins are stripped, and have the checksums of the stripped files.
+  const std::string sections = output_of("readelf -WS deb/usr/lib/quorate/plugins/libstorage-rocksdb.so");
+  EXPECT_EQ(sections.find(".symtab"), std::string::npos);
+  expect_parts(sections, {".quorate.checksum"});
+  output_of("deb/usr/bin/quorate --check-config --data-dir data --plugins deb/etc/quorate/plugins.toml");
   expect_parts(output_of("zcat deb/usr/share/man/man1/quorate.1.gz"),
                {".TP\n.B \\-\\-data\\-dir", ".SS Member"});
   expect_parts(output_of("zcat deb/usr/share/man/man1/quoratectl.1.gz"), {"quoratectl lease grant SECONDS"});
