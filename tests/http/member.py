@@ -32,6 +32,8 @@ def make_certificate(folder, name, subject, issuer=None):
     if issuer:
         command += ["-CA", issuer[0], "-CAkey", issuer[1], "-addext", "subjectAltName=IP:127.0.0.1",
                     "-addext", "basicConstraints=CA:FALSE"]
+    else:
+        command += ["-addext", "keyUsage=keyCertSign"]  # Python 3.13 insists on it
     subprocess.run(command, check=True, capture_output=True)
     return cert, key
 

@@ -283,8 +283,16 @@ void expect_success(const std::string& script, const std::string& test) {
   EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
 }
 
-TEST(V2Api, ScriptsGetEtcdsResponses) { expect_success("compare_test.py", "Scripts"); }
-TEST(V2Api, RandomRequestsGetEtcdsResponses) { expect_success("compare_test.py", "Random"); }
+// etcd 3.5 answers some v2 requests differently.
+void expect_as_etcd_34(const std::string& test) {
+  const std::string etcd = find_program("etcd");
+  if (etcd.empty() || run({{etcd, "--version"}}).out.find("etcd Version: 3.4.") == std::string::npos)
+    GTEST_SKIP() << "no etcd 3.4 on PATH";
+  expect_success("compare_test.py", test);
+}
+
+TEST(V2Api, ScriptsGetEtcdsResponses) { expect_as_etcd_34("Scripts"); }
+TEST(V2Api, RandomRequestsGetEtcdsResponses) { expect_as_etcd_34("Random"); }
 TEST(V2Api, KeysAndTtlsAreDurable) { expect_success("member_test.py", "Durability"); }
 TEST(V2Api, UsersAndRolesApply) { expect_success("member_test.py", "Users"); }
 TEST(V2Api, LimitsHold) { expect_success("member_test.py", "Limits"); }
