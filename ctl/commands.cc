@@ -6,8 +6,8 @@
 
 #include "ctl/archive/commands.h"
 #include "ctl/help.h"
-#include "ctl/statefulset/agent.h"
 #include "ctl/local_cluster/command.h"
+#include "ctl/statefulset/agent.h"
 #include "ctl/status/command.h"
 #include "ctl/terminal.h"
 #include "ctl/text.h"
@@ -44,6 +44,12 @@ Command lenient(Command command) {
 Command added(Command command) {
   command.generation = 1;
   return command;
+}
+
+std::vector<Command> backup_commands() {
+  std::vector<Command> commands = archive::commands();
+  std::transform(commands.begin(), commands.end(), commands.begin(), added);
+  return commands;
 }
 
 // clang-format off
@@ -305,7 +311,7 @@ std::vector<Command> auth_commands() {
 
 std::vector<Command> local_commands() {
   return {
-    statefulset::agent_command(),
+    added(statefulset::agent_command()),
     added({"local-cluster", "[-- FLAG...]", 0, kAnyNumber, "Run a cluster on this machine, to try things out",
      "Runs until interrupted. A later start with the same --data-dir continues with the same members and data. "
      "Each FLAG is passed to every member.\n\n"
@@ -337,7 +343,8 @@ Program make_program() {
       "Exit codes: 0 success, 1 error, 2 login or lease request failed, 3 invalid input, 4 unsupported "
       "value or format, 5 interrupted, 6 I/O error, 128 wrong arguments.",
       kGlobalFlags};
-  for (const auto& part : {key_commands(), cluster_commands(), archive::commands(), auth_commands(), local_commands()})
+  for (const auto& part :
+       {key_commands(), cluster_commands(), backup_commands(), auth_commands(), local_commands()})
     program.commands.insert(program.commands.end(), part.begin(), part.end());
   program.operands_exit_code = kBadArguments;
   program.environment_prefix = "ETCDCTL_";
