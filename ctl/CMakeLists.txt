@@ -9,7 +9,7 @@ target_include_directories(quorate_ctl PUBLIC ${PROJECT_SOURCE_DIR})
 set_property(SOURCE commands.cc main.cc
   PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 # The host brings the offline snapshot commands, and the parsers of flag values.
-target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_host CURL::libcurl ${QUORATE_ZSTD} resolv)
+target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_host CURL::libcurl ${QUORATE_ZSTD})
 # The host's static OpenSSL must not replace parts of the shared one that gRPC and curl use.
 target_link_options(quorate_ctl INTERFACE -Wl,--exclude-libs,libcrypto.a)
 

@@ -165,7 +165,7 @@ std::string tables_of(const Survey& found) {
   std::string text = format_table({"TIMELINE", "FROM", "TO", "REVISIONS", "SNAPSHOTS"}, periods);
   if (!bursts.empty())
     text += "\nThe largest bursts of deletes:\n" +
-            format_table({"TIMELINE", "BEGAN", "DELETES", "COMMON PREFIX", "REVISION BEFORE"}, bursts);
+            format_table({"TIMELINE", "BEGAN", "DELETES", "MAIN PREFIX", "REVISION BEFORE"}, bursts);
   return text;
 }
 

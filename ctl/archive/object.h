@@ -23,7 +23,7 @@ struct WrongKey : BadObject {
 struct Burst {
   int64_t revision = 0, time_ns = 0;  // of the first
   int64_t deletes = 0;
-  std::string prefix{};  // common to their keys, shortened
+  std::string prefix{};  // of most of their keys, shortened
 };
 
 // A snapshot's has only the fields up to `size`.

@@ -22,10 +22,12 @@ bool is_ready(const std::future<T>& result) {
   return result.valid() && result.wait_for(0s) == std::future_status::ready;
 }
 
-void add_to(Burst& burst, const backup::ChangedRevision& revision, const std::string& key) {
-  if (burst.deletes++ == 0) burst = {revision.revision, revision.time_ns, 1, key.substr(0, kMaxBurstPrefix)};
-  std::string& prefix = burst.prefix;
-  prefix.erase(std::mismatch(prefix.begin(), prefix.end(), key.begin(), key.end()).first, prefix.end());
+// What nine tenths of the keys begin with. REQUIRES: there are some.
+std::string main_prefix(std::vector<std::string_view>& keys) {
+  std::sort(keys.begin(), keys.end());
+  const std::string_view first = keys[keys.size() / 20].substr(0, kMaxBurstPrefix),
+                         last = keys[keys.size() - 1 - keys.size() / 20];
+  return {first.begin(), std::mismatch(first.begin(), first.end(), last.begin(), last.end()).first};
 }
 
 }  // namespace
@@ -33,17 +35,22 @@ void add_to(Burst& burst, const backup::ChangedRevision& revision, const std::st
 std::vector<Burst> bursts_of(const backup::ChangeBatch& batch) {
   constexpr int64_t kLargeRevision = 10;
   std::vector<Burst> bursts;
+  std::vector<std::vector<std::string_view>> keys;
   for (const backup::ChangedRevision& revision : batch.revisions) {
     const int64_t deletes = std::count_if(revision.events.begin(), revision.events.end(),
                                           [](const backup::Event& event) { return event.is_delete; });
     if (deletes == 0) continue;
     // A large revision starts its own, so that it is not dated by an unrelated delete just before it.
     if (bursts.empty() || revision.time_ns - bursts.back().time_ns >= kSecond ||
-        (deletes >= kLargeRevision && deletes > bursts.back().deletes))
-      bursts.emplace_back();
+        (deletes >= kLargeRevision && deletes > bursts.back().deletes)) {
+      bursts.push_back({revision.revision, revision.time_ns});
+      keys.emplace_back();
+    }
+    bursts.back().deletes += deletes;
     for (const backup::Event& event : revision.events)
-      if (event.is_delete) add_to(bursts.back(), revision, event.key);
+      if (event.is_delete) keys.back().emplace_back(event.key);
   }
+  for (size_t i = 0; i < bursts.size(); ++i) bursts[i].prefix = main_prefix(keys[i]);
   std::stable_sort(bursts.begin(), bursts.end(),
                    [](const Burst& a, const Burst& b) { return a.deletes > b.deletes; });
   bursts.resize(std::min(bursts.size(), kMaxBursts));
@@ -271,22 +278,17 @@ void Recorder::advance_snapshot() {
       Snapshot snapshot = download_.get();
       new_auth_ = std::move(snapshot.auth);
       must_write_ = true;
-      responses_at_download_ = follower_.state().responses;
-      if (snapshot.is_wanted) downloaded_ = std::move(snapshot);
+      if (!snapshot.is_wanted) return;
+      downloaded_ = std::move(snapshot);
+      follower_.reconnect();
     });
   }
-  if (downloaded_) {
-    // The snapshot belongs to this timeline if the watch still continues it after the download, and if the
-    // change files before it are ours.
-    if (follower_.state().responses == responses_at_download_) {
-      if (Clock::now() < progress_again_at_) return;
-      progress_again_at_ = Clock::now() + 200ms;
-      follower_.request_progress();
-    } else if (queue_.empty() && stored_revision_ >= downloaded_->header.end.revision) {
-      upload_ =
-          std::async(std::launch::async, &Recorder::upload, this, *std::exchange(downloaded_, std::nullopt));
-    }
-  }
+  // The snapshot belongs to this timeline if the source still continues it after the download, and if the
+  // change files before it are ours.
+  if (downloaded_ && follower_.state().is_verified && queue_.empty() &&
+      stored_revision_ >= downloaded_->header.end.revision)
+    upload_ =
+        std::async(std::launch::async, &Recorder::upload, this, *std::exchange(downloaded_, std::nullopt));
   if (is_ready(upload_) && !attempt("cannot store the snapshot", [&] {
         stored_snapshot_ = upload_.get();
         last_.snapshot = stored_snapshot_->name;

@@ -107,9 +107,8 @@ class Recorder {
   Follower follower_;
 
   std::optional<Header> stored_snapshot_;
-  Clock::time_point snapshot_began_, snapshot_again_at_, progress_again_at_;
+  Clock::time_point snapshot_began_, snapshot_again_at_;
   std::optional<Snapshot> downloaded_;
-  uint64_t responses_at_download_ = 0;
   // Last, because their threads use the members above.
   std::future<Snapshot> download_;
   std::future<Header> upload_;

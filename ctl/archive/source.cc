@@ -121,6 +121,7 @@ Follower::Follower(const Context& context, AgentLog& log, uint64_t cluster_id, c
 Follower::State Follower::state() const {
   const std::lock_guard lock(mutex_);
   State state = state_;
+  state.is_verified &= !must_reconnect_;
   state.is_full = assembler_.bytes() >= kMaxBytes;
   state.revision = assembler_.position().revision;
   return state;
@@ -132,31 +133,30 @@ backup::ChangeBatch Follower::take() {
   return assembler_.take();
 }
 
-void Follower::request_progress() {
-  std::unique_lock lock(mutex_);
-  const std::shared_ptr<client::Stream> stream = stream_;
-  lock.unlock();
-  pb::WatchRequest request;
-  request.mutable_progress_request();
-  if (stream) stream->write(request);
+void Follower::reconnect() {
+  const std::lock_guard lock(mutex_);
+  must_reconnect_ = true;
+  if (stream_) stream_->cancel();
 }
 
 void Follower::run(const std::stop_token& stop) {
   const Source source(context_, stop);
   while (!stop.stop_requested()) {
-    std::string broken;
+    std::string broken, failure;
     try {
       read(*connect(source), stop);
     } catch (const HistoryBroken& error) {
       broken = error.what();
     } catch (const std::exception& error) {
-      if (!stop.stop_requested()) log_.warn("cannot follow the source; retrying", error.what());
+      failure = error.what();
     }
     std::unique_lock lock(mutex_);
     state_.is_verified = false;
     state_.broken = broken;
     stream_.reset();
-    if (!broken.empty()) return;
+    if (!broken.empty() || stop.stop_requested()) return;
+    if (std::exchange(must_reconnect_, false)) continue;
+    log_.warn("cannot follow the source; retrying", failure);
     has_room_.wait_for(lock, stop, 250ms, [] { return false; });
   }
 }
@@ -181,6 +181,7 @@ std::shared_ptr<client::Stream> Follower::connect(const Source& source) {
   const bool overlap = position.revision > std::max<int64_t>(source.compacted(0), 1);
   std::shared_ptr<client::Stream> stream = source.watch(position.revision + (overlap ? 0 : 1));
   lock.lock();
+  if (must_reconnect_) stream->cancel();
   assembler_.begin_watch(overlap);
   state_.is_verified = !overlap;
   return stream_ = stream;
@@ -211,7 +212,6 @@ void Follower::read(client::Stream& stream, const std::stop_token& stop) {
     if (status.ok() && !response.fragment() && !response.events().empty()) status = assembler_.end_response();
     if (!status.ok()) throw HistoryBroken(status.text());
     state_.is_verified = !assembler_.is_comparing();
-    if (state_.is_verified) ++state_.responses;
   }
   throw Failure(kError, "the watch has ended: " + describe(stream.status()));
 }

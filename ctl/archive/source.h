@@ -66,8 +66,7 @@ class Follower {
     bool is_verified = false;  // connected to the same history
     bool is_full = false;
     int64_t revision = 0;
-    uint64_t responses = 0;  // on verified streams
-    std::string broken{};    // why it has stopped for good
+    std::string broken{};  // why it has stopped for good
   };
 
   // `context` and `log` are borrowed.
@@ -75,8 +74,8 @@ class Follower {
 
   State state() const;
   backup::ChangeBatch take();
-  // Makes State::responses grow even if the source is idle.
-  void request_progress();
+  // Connects anew. The state is not verified until that connection has proved the history.
+  void reconnect();
 
  private:
   void run(const std::stop_token& stop);
@@ -90,6 +89,7 @@ class Follower {
   std::condition_variable_any has_room_;
   backup::ChangeAssembler assembler_;
   State state_;
+  bool must_reconnect_ = false;
   std::shared_ptr<client::Stream> stream_;
   std::jthread thread_;
 };

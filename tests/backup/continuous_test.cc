@@ -29,7 +29,7 @@ using Keys = std::map<std::string, std::tuple<std::string, int64_t, int64_t, int
 
 const std::string kCtl = QUORATE_BINARY_DIR "/bin/quoratectl";
 const std::string kSecret = "0123456789abcdef0123456789abcdef";
-constexpr Millis kWait(120'000);
+constexpr Millis kWait(60'000);
 const bool kIsSoak = getenv("QUORATE_SOAK") != nullptr;
 
 bool has(const std::string& text, const std::string& part) { return text.find(part) != text.npos; }
