@@ -79,7 +79,10 @@ std::string to_pem(const EVP_PKEY* key, bool is_private) {
   return size > 0 ? std::string(data, static_cast<size_t>(size)) : std::string();
 }
 
-bool is_in_libjwt(const Method* method) { return jwt_str_alg(method->name) != JWT_ALG_INVAL; }
+// libjwt 1.17 knows the PS methods, but cannot sign them with an ordinary RSA key.
+bool is_in_libjwt(const Method* method) {
+  return method->digest == nullptr && jwt_str_alg(method->name) != JWT_ALG_INVAL;
+}
 
 // OpenSSL's error queue belongs to the thread, and auth-tls reads it.
 struct ErrorQueueCleaner {
