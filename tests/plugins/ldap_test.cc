@@ -349,7 +349,7 @@ TEST_F(Ldap, AReplacedTlsFileTakesEffectAtTheNextLogin) {
 TEST_F(Ldap, SendsNoPasswordToAServerThatItCannotVerify) {
   const Slapd good, other_host({.certificate = {.common_name = "127.0.0.1", .names = "DNS:other.test"}}),
       expired({.certificate = {.names = "IP:127.0.0.1", .from_days = -9, .until_days = -2}}),
-      old({.settings = "TLSCipherSuite NORMAL:-VERS-ALL:+VERS-TLS1.1\n"}), plain({.has_tls = false});
+      old({.newest_tls = 1}), plain({.has_tls = false});
   for (const Slapd* slapd : {&good, &other_host, &expired, &old}) {
     for (const std::string& url : {slapd->ldaps_url, slapd->ldap_url}) {
       use(by_dn(*slapd, {{"url", url}, {"ca-file", (slapd == &good ? expired.dir : slapd->dir) / "ca.crt"}}));
@@ -363,7 +363,7 @@ TEST_F(Ldap, SendsNoPasswordToAServerThatItCannotVerify) {
 }
 
 TEST_F(Ldap, AcceptsTls12) {
-  const Slapd slapd({.settings = "TLSCipherSuite NORMAL:-VERS-ALL:+VERS-TLS1.2\n"});
+  const Slapd slapd({.newest_tls = 2});
   use(by_dn(slapd));
   EXPECT_EQ(login(), kAnn);
 }

@@ -20,6 +20,7 @@ inline constexpr char kTeam[] = "cn=team,ou=groups,dc=test";
 struct SlapdSetup {
   CertificateSpec certificate = {.common_name = "directory", .names = "IP:127.0.0.1"};
   bool has_tls = true;
+  int newest_tls = 3;             // 1.N
   std::string settings;           // further global lines of slapd.conf
   std::string database_settings;  // lines for the database, before its own access rules
   std::string referral_url;       // where cn=away and ou=away point; empty: to this server
@@ -43,6 +44,7 @@ class Slapd {
               "directory " + dir / "db" + "\n" + setup.database_settings +
               "access to attrs=userPassword by * auth\naccess to * by users read by * auth\n";
     write_text(dir / "slapd.conf", config);
+    limit_tls(setup.newest_tls);
     must_run({{"/usr/sbin/slapadd", "-q", "-f", dir / "slapd.conf"},
               {},
               entries(setup.referral_url.empty() ? ldap_url : setup.referral_url)});
@@ -53,7 +55,7 @@ class Slapd {
     const std::string log = dir / ("log" + std::to_string(++starts_));
     process_ = std::make_unique<Process>(Command{{"/usr/sbin/slapd", "-d", "stats", "-f", dir / "slapd.conf",
                                                   "-h", has_tls_ ? ldap_url + " " + ldaps_url : ldap_url},
-                                                 {},
+                                                 environment_,
                                                  {}},
                                          log);
     // It listens a moment after it has logged that it starts.
@@ -84,11 +86,25 @@ class Slapd {
   }
 
   const TempDir dir;
-  const Credential ca = Credential::authority("directory-ca");
+  // Of several CAs with one name, OpenSSL tries only the first.
+  const Credential ca = Credential::authority(std::filesystem::path(dir.path()).filename());
   const std::string ldap_url = "ldap://127.0.0.1:" + std::to_string(free_port());
   const std::string ldaps_url = "ldaps://127.0.0.1:" + std::to_string(free_port());
 
  private:
+  // slapd has no setting for it. Debian 12 builds it with GnuTLS, Debian 13 with OpenSSL.
+  void limit_tls(int newest) {
+    if (newest == 3) return;
+    write_text(dir / "gnutls.conf", std::string("[overrides]\ndisabled-version = tls1.3\n") +
+                                        (newest < 2 ? "disabled-version = tls1.2\n" : ""));
+    write_text(dir / "openssl.conf",
+               "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\n"
+               "CipherString = DEFAULT:@SECLEVEL=0\nMaxProtocol = TLSv1." +
+                   std::to_string(newest) + "\n");
+    environment_ = {"GNUTLS_SYSTEM_PRIORITY_FILE=" + dir / "gnutls.conf",
+                    "OPENSSL_CONF=" + dir / "openssl.conf"};
+  }
+
   static void must_run(const Command& command) {
     if (const Ended ended = run(command); ended.code != 0)
       throw std::runtime_error(command.argv[0] + ": " + ended.err);
@@ -125,6 +141,7 @@ class Slapd {
   }
 
   const bool has_tls_;
+  std::vector<std::string> environment_;
   int starts_ = 0;
   std::unique_ptr<Process> process_;
 };
