@@ -6,7 +6,11 @@
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <map>
+#include <mutex>
 #include <system_error>
+#include <thread>
+#include <utility>
 
 #include "x509/chain.h"
 #include "x509/names.h"
@@ -76,10 +80,15 @@ std::string without_port(const std::string& name) {
 struct Marker {
   std::string pem;
   std::vector<x509::Certificate> parsed;
+  std::mutex mutex;
+  std::map<SSL*, std::thread::id> unfinished;  // see on_new_connection()
 };
 
+thread_local SSL* newest_unfinished = nullptr;
+
 bool has_marker(const SSL* ssl, const Marker& marker) {
-  X509_STORE* store = SSL_CTX_get_cert_store(SSL_get_SSL_CTX(ssl));
+  const SSL_CTX* context = SSL_get_SSL_CTX(ssl);
+  X509_STORE* store = context == nullptr ? nullptr : SSL_CTX_get_cert_store(context);
   if (store == nullptr || X509_STORE_lock(store) != 1) return false;
   const STACK_OF(X509_OBJECT)* roots = X509_STORE_get0_objects(store);
   const X509* root =
@@ -90,13 +99,41 @@ bool has_marker(const SSL* ssl, const Marker& marker) {
 }
 
 // gRPC offers only the curve P-256, which in TLS 1.2 rules out certificates on any other, and it has no
-// setting for that. OpenSSL calls this for every new connection of the process; the marker tells ours.
-void on_new_connection(void* connection, void*, CRYPTO_EX_DATA*, int, long, void* marker) {
-  SSL* ssl = static_cast<SSL*>(connection);
-  if (!has_marker(ssl, *static_cast<const Marker*>(marker))) return;
+// setting for that. The marker tells our connections from the others of the process.
+void offer_more(SSL* ssl, const Marker& marker) {
+  if (!has_marker(ssl, marker)) return;
   SSL_set1_groups_list(ssl, "P-256:X25519:P-384:P-521");
   if (std::getenv("GRPC_SSL_CIPHER_SUITES") == nullptr)
     SSL_set_cipher_list(ssl, "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES+SHA1");
+}
+
+// OpenSSL 3.0 calls this when a connection is complete, but 3.5 before it even has its context. Then the work
+// waits for the BIO that gRPC makes next, on the same thread and before the handshake.
+void on_new_connection(void* connection, void*, CRYPTO_EX_DATA*, int, long, void* argument) {
+  SSL* ssl = static_cast<SSL*>(connection);
+  Marker& marker = *static_cast<Marker*>(argument);
+  if (SSL_get_SSL_CTX(ssl) != nullptr) return offer_more(ssl, marker);
+  const std::lock_guard lock(marker.mutex);
+  marker.unfinished[ssl] = std::this_thread::get_id();
+  newest_unfinished = ssl;
+}
+
+void on_new_bio(void*, void*, CRYPTO_EX_DATA*, int, long, void* argument) {
+  SSL* ssl = std::exchange(newest_unfinished, nullptr);
+  if (ssl == nullptr) return;
+  Marker& marker = *static_cast<Marker*>(argument);
+  const std::lock_guard lock(marker.mutex);
+  // A connection that is not gRPC's may be gone by now.
+  const auto found = marker.unfinished.find(ssl);
+  if (found == marker.unfinished.end() || found->second != std::this_thread::get_id()) return;
+  marker.unfinished.erase(found);
+  offer_more(ssl, marker);
+}
+
+void on_free_connection(void* connection, void*, CRYPTO_EX_DATA*, int, long, void* argument) {
+  Marker& marker = *static_cast<Marker*>(argument);
+  const std::lock_guard lock(marker.mutex);
+  marker.unfinished.erase(static_cast<SSL*>(connection));
 }
 
 }  // namespace
@@ -141,8 +178,10 @@ const std::string& marker_root() {
     std::string key;
     // If this fails, so does every handshake: gRPC has no root.
     if (x509::make_self_signed({}, std::time(nullptr), 1, &made->pem, &key) &&
-        x509::parse_certificates(made->pem, x509::FileKind::kChain, &made->parsed).empty())
-      SSL_get_ex_new_index(0, made, on_new_connection, nullptr, nullptr);
+        x509::parse_certificates(made->pem, x509::FileKind::kChain, &made->parsed).empty()) {
+      BIO_get_ex_new_index(0, made, on_new_bio, nullptr, nullptr);
+      SSL_get_ex_new_index(0, made, on_new_connection, nullptr, on_free_connection);
+    }
     return made;
   }();
   return marker->pem;
