@@ -22,9 +22,14 @@ class Order final : public MemTableRep::KeyComparator {
  private:
   static constexpr size_t kTrailer = 8, kWord = 8;
 
+  // Not GetLengthPrefixedSlice(): the header declares it, but not every build of RocksDB exports it.
   static Slice key_of(const char* entry) {
-    const auto length = static_cast<uint8_t>(*entry);
-    return length < 0x80 ? Slice(entry + 1, length) : rocksdb::GetLengthPrefixedSlice(entry);
+    size_t length = 0;
+    for (unsigned shift = 0;; shift += 7) {
+      const auto byte = static_cast<uint8_t>(*entry++);
+      length |= size_t{byte & 0x7fu} << shift;
+      if (byte < 0x80) return {entry, length};
+    }
   }
   static uint64_t word_at(const char* bytes) {
     uint64_t word = 0;
