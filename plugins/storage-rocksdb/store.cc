@@ -61,6 +61,7 @@ rocksdb::DBOptions database_options(const Settings& settings, rocksdb::Env* env,
   o.use_direct_io_for_flush_and_compaction = settings.direct_writes;
   o.writable_file_max_buffer_size = 256 << 10;  // each table gets a new one, page fault by page fault
   o.paranoid_checks = true;
+  o.fail_if_options_file_error = false;  // nothing reads that file; the default of RocksDB 7, but not of 9
   o.max_bgerror_resume_count = 0;
   o.avoid_flush_during_shutdown = true;  // close() decides
   o.max_open_files = static_cast<int>(settings.open_files);
