@@ -69,7 +69,9 @@ class Walk {
   Status failed(int error) { return refuse(Refusal::kCannotOpen, plugin_, {std::strerror(error)}); }
 
   Status to_root() {
-    at_ = OpenFile(open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
+    // The same folder, except under `qemu-user -L`, where "/" opens the folder of the emulated libraries.
+    at_ = OpenFile(open("/proc/self/root", O_PATH | O_DIRECTORY | O_CLOEXEC));
+    if (at_.get() < 0) at_ = OpenFile(open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
     where_.clear();
     return at_.get() < 0 ? failed(errno) : check("/");
   }
