@@ -4,7 +4,7 @@
 
 #include "ctl/command.h"
 #include "ctl/text.h"
-#include "host/net/srv.h"
+#include "host/config/srv.h"
 
 namespace quorate::ctl {
 namespace {

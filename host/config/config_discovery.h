@@ -2,7 +2,7 @@
 #pragma once
 
 #include "host/config/config.h"
-#include "host/net/srv.h"
+#include "host/config/srv.h"
 
 namespace quorate::host {
 

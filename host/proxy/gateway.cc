@@ -10,8 +10,8 @@
 #include "host/config/config_urls.h"
 #include "host/config/flags_parse.h"
 #include "host/config/flags_values.h"
+#include "host/config/srv.h"
 #include "host/log/log.h"
-#include "host/net/srv.h"
 #include "host/proxy/tcp_proxy.h"
 
 namespace quorate::host {

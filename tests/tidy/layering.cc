@@ -182,11 +182,13 @@ Verdict judge(std::string_view path, const Include& inc) {
   if (starts_with(path, "x509/")) return judge_x509(inc);
   if (starts_with(inc.name, "x509/"))
     return starts_with(path, "plugins/auth-tls/") || path == "client/src/tls.cc" ||
-                   starts_with(path, "tests/")
+                   starts_with(path, "ctl/local_cluster/") || starts_with(path, "tests/")
                ? Verdict()
-               : "only auth-tls and the client's tls.cc use x509/";
+               : "only auth-tls, the client's tls.cc and local-cluster use x509/";
   if (starts_with(path, "core/include/quorate/plugin/")) return judge_sdk(inc);
   if (starts_with(path, "core/")) return judge_core(path, inc);
+  // For the size of a page.
+  if (path == "plugins/transport-grpc/session_memory.cc" && inc.name == "unistd.h") return {};
   if (starts_with(path, "plugins/")) {
     std::string_view rest = path.substr(8);
     return judge_plugin(rest.substr(0, rest.find('/')), inc);

@@ -1,4 +1,4 @@
-#include "host/net/srv.h"
+#include "host/config/srv.h"
 
 #include <arpa/nameser.h>
 #include <netdb.h>
