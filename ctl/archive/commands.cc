@@ -2,6 +2,8 @@
 
 #include <signal.h>
 
+#include <cstring>
+
 #include "ctl/archive/agent.h"
 #include "ctl/archive/restore.h"
 #include "ctl/archive/survey.h"
@@ -23,8 +25,10 @@ const std::string& required(const Arguments& arguments, const std::string& flag)
 }
 
 Key read_key(const std::string& path) {
+  errno = EFBIG;  // unless opening or reading fails
   const std::optional<std::string> text = read_line_file(path);
-  if (!text) throw Failure(kError, "the key file " + go_quote(path) + " cannot be read, or is over 64 KiB");
+  const std::string cause = strerror(errno);
+  if (!text) throw Failure(kError, "cannot read the key file " + go_quote(path) + ": " + cause);
   return key_from_secret(trim(*text));
 }
 
@@ -124,6 +128,9 @@ int restore_command(const Arguments& arguments) {
     text += "Restored revision " + to_string(result.revision) + " of timeline " + to_string(result.timeline) +
             ", as of " + format_time(result.time_ns) + ", with " + to_string(result.keys) + " keys to " +
             path + "\n";
+    if (arguments.given("time") && result.next_time_ns != 0)
+      text += "The next revision was received at " + format_time(result.next_time_ns) +
+              ". If the agent was down until then, it is older; use --revision.\n";
     if (result.is_at_end && !arguments.given("revision"))
       text += "The timeline has nothing after " + format_time(result.end_time_ns) + ".\n";
     return text;
@@ -144,6 +151,7 @@ std::string json_of(const Period& period) {
         "{\"revision\":" + to_string(burst.revision) + ",\"time\":" + json_quote(format_time(burst.time_ns)) +
         ",\"deletes\":" + to_string(burst.deletes) + ",\"prefix\":" + json_quote(burst.prefix) + "}");
   return "{\"timeline\":" + to_string(period.timeline) +
+         ",\"clusterId\":" + json_quote(hex(period.cluster_id)) +
          ",\"firstRevision\":" + to_string(period.first_revision) +
          ",\"lastRevision\":" + to_string(period.last_revision) +
          ",\"firstTime\":" + json_quote(format_time(period.first_time_ns)) +
@@ -154,7 +162,7 @@ std::string json_of(const Period& period) {
 std::string tables_of(const Survey& found) {
   std::vector<Row> periods, bursts;
   for (const Period& period : found.periods) {
-    periods.push_back({to_string(period.timeline), format_time(period.first_time_ns),
+    periods.push_back({to_string(period.timeline), hex(period.cluster_id), format_time(period.first_time_ns),
                        format_time(period.last_time_ns),
                        to_string(period.first_revision) + " to " + to_string(period.last_revision),
                        to_string(period.snapshots)});
@@ -162,7 +170,7 @@ std::string tables_of(const Survey& found) {
       bursts.push_back({to_string(period.timeline), format_time(burst.time_ns), to_string(burst.deletes),
                         go_quote(burst.prefix), to_string(burst.revision - 1)});
   }
-  std::string text = format_table({"TIMELINE", "FROM", "TO", "REVISIONS", "SNAPSHOTS"}, periods);
+  std::string text = format_table({"TIMELINE", "CLUSTER", "FROM", "TO", "REVISIONS", "SNAPSHOTS"}, periods);
   if (!bursts.empty())
     text += "\nThe largest bursts of deletes:\n" +
             format_table({"TIMELINE", "BEGAN", "DELETES", "MAIN PREFIX", "REVISION BEFORE"}, bursts);
@@ -207,7 +215,7 @@ int verify_command(const Arguments& arguments) {
     for (const auto& snapshot : timeline.snapshots)
       step([&] {
         const Restored result = verify(archive, timeline, snapshot.first);
-        print("Timeline " + to_string(timeline.number) + ": the revisions " + to_string(snapshot.second) +
+        print(timeline.snapshot_name(snapshot.first) + ": the revisions " + to_string(snapshot.second) +
               " to " + to_string(result.revision) + " can be restored\n");
         ++passed;
       });

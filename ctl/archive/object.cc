@@ -90,7 +90,7 @@ std::string encode(const Header& header) {
   out.varint_field(3, header.time_ns);
   out.varint_field(4, header.end.revision);
   out.varint_field(5, header.end.keys);
-  if (header.end.digest) out.varint_field(6, uint64_t{1} << 32 | *header.end.digest);
+  out.bytes_field(6, header.digests);
   out.varint_field(7, header.size);
   out.varint_field(8, header.cluster_id);
   out.varint_field(9, header.compacted);
@@ -119,7 +119,7 @@ Header decode_header(std::string_view bytes) {
     if (field.number() == 3) header.time_ns = static_cast<int64_t>(number);
     if (field.number() == 4) header.end.revision = static_cast<int64_t>(number);
     if (field.number() == 5) header.end.keys = static_cast<int64_t>(number);
-    if (field.number() == 6) header.end.digest = static_cast<uint32_t>(number);
+    if (field.number() == 6) header.digests = text;
     if (field.number() == 7) header.size = static_cast<int64_t>(number);
     if (field.number() == 8) header.cluster_id = number;
     if (field.number() == 9) header.compacted = static_cast<int64_t>(number);

@@ -35,6 +35,7 @@ struct Header {
   int64_t size = 0;  // of a snapshot; of a change file: of all changes since the last snapshot
 
   // What an agent needs to continue after it.
+  std::string digests{};  // ChangeAssembler::digests()
   uint64_t cluster_id = 0;
   int64_t compacted = 0;
   uint64_t auth_revision = 0;

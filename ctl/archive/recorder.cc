@@ -22,11 +22,11 @@ bool is_ready(const std::future<T>& result) {
   return result.valid() && result.wait_for(0s) == std::future_status::ready;
 }
 
-// What nine tenths of the keys begin with. REQUIRES: there are some.
+// What four fifths of the keys begin with. REQUIRES: there are some.
 std::string main_prefix(std::vector<std::string_view>& keys) {
   std::sort(keys.begin(), keys.end());
-  const std::string_view first = keys[keys.size() / 20].substr(0, kMaxBurstPrefix),
-                         last = keys[keys.size() - 1 - keys.size() / 20];
+  const std::string_view first = keys[keys.size() / 10].substr(0, kMaxBurstPrefix),
+                         last = keys[keys.size() - 1 - keys.size() / 10];
   return {first.begin(), std::mismatch(first.begin(), first.end(), last.begin(), last.end()).first};
 }
 
@@ -73,7 +73,7 @@ Recorder::Recorder(const Context& context, const Archive& archive, const Schedul
       stored_revision_(last_.end.revision),
       must_write_(next_sequence_ == 0),
       checked_revision_(last_.end.revision),
-      follower_(context, log, last_.cluster_id, last_.end),
+      follower_(context, log, last_.cluster_id, backup::ChangeAssembler(last_.end, last_.digests)),
       stored_snapshot_(std::move(tip.snapshot)) {
   progress_.queued_bytes = 0;
   last_.snapshot = stored_snapshot_ ? stored_snapshot_->name : "";
@@ -101,6 +101,7 @@ Recorder::End Recorder::run(const std::function<void()>& on_idle) {
                 broken_);
       return End::kBroken;
     }
+    check_snapshot();
     advance_snapshot();
     update_age();
     on_idle();
@@ -123,7 +124,7 @@ bool Recorder::attempt(const std::string& failure_message, const std::function<v
 
 void Recorder::tick() {
   const std::optional<Poll> polled = poll();
-  backup::ChangeBatch batch = follower_.take();
+  backup::ChangeBatch batch = follower_.take(&last_.digests);
   batch.compacted = last_.compacted;
   if (polled) {
     attempt("cannot check the compaction", [&] { check_compaction(*polled, batch); });
@@ -262,6 +263,20 @@ void Recorder::update_age() {
   progress_.snapshot_time_ns = stored_snapshot_->time_ns;
   for (; !marks_.empty() && marks_.front().second <= stored_revision_; marks_.pop_front())
     progress_.current_at_ns = marks_.front().first;
+}
+
+// Without this, changes would be stored in vain for up to a day after someone has emptied the store.
+void Recorder::check_snapshot() {
+  if (!stored_snapshot_ || !queue_.empty() || Clock::now() < check_again_at_) return;
+  attempt("cannot read the last snapshot", [this] {
+    try {
+      archive_.read(stored_snapshot_->name);
+    } catch (const BadObject&) {
+      stored_snapshot_.reset();
+      throw;
+    }
+  });
+  check_again_at_ = Clock::now() + 6 * schedule_.interval;
 }
 
 bool Recorder::is_snapshot_due() const {

@@ -73,6 +73,7 @@ class Recorder {
   bool store_queued();
   void update_age();
 
+  void check_snapshot();
   void advance_snapshot();
   Snapshot download(Snapshot snapshot) const;
   Header upload(const Snapshot& snapshot) const;
@@ -107,7 +108,7 @@ class Recorder {
   Follower follower_;
 
   std::optional<Header> stored_snapshot_;
-  Clock::time_point snapshot_began_, snapshot_again_at_;
+  Clock::time_point snapshot_began_, snapshot_again_at_, check_again_at_;
   std::optional<Snapshot> downloaded_;
   // Last, because their threads use the members above.
   std::future<Snapshot> download_;

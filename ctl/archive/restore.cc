@@ -132,7 +132,10 @@ class Restorer {
                                 "it does not follow the object before it, so one of them is foreign");
     int64_t last = replay_->revision();
     for (const backup::ChangedRevision& revision : batch.revisions) {
-      if (revision.revision > target_.revision || revision.time_ns > target_.time_ns) break;
+      if (revision.revision > target_.revision || revision.time_ns > target_.time_ns) {
+        if (revision.revision > last) result_.next_time_ns = revision.time_ns;
+        break;
+      }
       if (revision.revision <= last) continue;
       last = revision.revision;
       result_.time_ns = std::max(result_.time_ns, revision.time_ns);
@@ -242,12 +245,14 @@ Restored restore(const Archive& archive, const Target& target, File& output) {
   const Restored result = restorer.scan();
   // The source has gone on after this timeline, so its end is not the moment that was asked for.
   if (!by_revision && result.is_at_end && target.time_ns > result.end_time_ns &&
-      start.timeline != &timelines.back())
+      start.timeline != &timelines.back()) {
+    require_no_lost_snapshot(archive, *std::next(start.timeline));
     throw Failure(kError, "the backup has a gap there: timeline " + std::to_string(result.timeline) +
                               " ends at " + format_time(result.end_time_ns) +
                               ", and the last revision that can be reached is " +
                               std::to_string(result.revision) + "; restore that with --timeline " +
                               std::to_string(result.timeline));
+  }
   restorer.write(output);
   return result;
 }

@@ -19,8 +19,9 @@ struct Restored {
   int64_t revision = 0;
   int64_t time_ns = 0;  // when the revision was received, or the snapshot taken if that is later
   uint64_t keys = 0, changes = 0;
-  int64_t end_time_ns = 0;  // of the last object that was read
-  bool is_at_end = false;   // the timeline has nothing later
+  int64_t next_time_ns = 0;  // when the next revision was received; 0: not known
+  int64_t end_time_ns = 0;   // of the last object that was read
+  bool is_at_end = false;    // the timeline has nothing later
 };
 
 // Writes nothing to `output` before all input has been checked.

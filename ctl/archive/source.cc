@@ -111,11 +111,12 @@ std::unique_ptr<client::Stream> Source::watch(int64_t start_revision) const {
   throw_cancellation(response);
 }
 
-Follower::Follower(const Context& context, AgentLog& log, uint64_t cluster_id, const backup::Position& start)
+Follower::Follower(const Context& context, AgentLog& log, uint64_t cluster_id,
+                   backup::ChangeAssembler assembler)
     : context_(context),
       log_(log),
       cluster_id_(cluster_id),
-      assembler_(start),
+      assembler_(std::move(assembler)),
       thread_([this](const std::stop_token& stop) { run(stop); }) {}
 
 Follower::State Follower::state() const {
@@ -127,9 +128,10 @@ Follower::State Follower::state() const {
   return state;
 }
 
-backup::ChangeBatch Follower::take() {
+backup::ChangeBatch Follower::take(std::string* digests) {
   const std::lock_guard lock(mutex_);
   has_room_.notify_all();
+  *digests = assembler_.digests();
   return assembler_.take();
 }
 
@@ -177,13 +179,15 @@ std::shared_ptr<client::Stream> Follower::connect(const Source& source) {
   if (count->keys != position.keys)
     throw HistoryBroken("the source has another number of keys at revision " + revision +
                         " than its events gave");
-  // The first revision has no events, and those of the compacted one may be incomplete.
-  const bool overlap = position.revision > std::max<int64_t>(source.compacted(0), 1);
-  std::shared_ptr<client::Stream> stream = source.watch(position.revision + (overlap ? 0 : 1));
+  const int64_t compacted = source.compacted(0);
+  lock.lock();
+  const int64_t start = assembler_.watch_start(compacted);
+  lock.unlock();
+  std::shared_ptr<client::Stream> stream = source.watch(start);
   lock.lock();
   if (must_reconnect_) stream->cancel();
-  assembler_.begin_watch(overlap);
-  state_.is_verified = !overlap;
+  assembler_.begin_watch(start);
+  state_.is_verified = !assembler_.is_comparing();
   return stream_ = stream;
 }
 

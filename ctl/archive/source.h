@@ -70,10 +70,11 @@ class Follower {
   };
 
   // `context` and `log` are borrowed.
-  Follower(const Context& context, AgentLog& log, uint64_t cluster_id, const backup::Position& start);
+  Follower(const Context& context, AgentLog& log, uint64_t cluster_id, backup::ChangeAssembler assembler);
 
   State state() const;
-  backup::ChangeBatch take();
+  // *digests: those at the end of the batch.
+  backup::ChangeBatch take(std::string* digests);
   // Connects anew. The state is not verified until that connection has proved the history.
   void reconnect();
 

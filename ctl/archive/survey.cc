@@ -50,6 +50,7 @@ void survey_timeline(const Archive& archive, const Timeline& timeline, Survey* s
       if (std::exchange(previous, header.id) != header.previous)
         throw archive.bad_object(header.name,
                                  "it does not follow the object before it, so one of them is foreign");
+      period->cluster_id = header.cluster_id;
       period->last_revision = std::max(period->last_revision, header.end.revision);
       period->last_time_ns = std::max(period->last_time_ns, header.time_ns);
       std::copy_if(header.bursts.begin(), header.bursts.end(), std::back_inserter(period->bursts),
@@ -100,8 +101,6 @@ std::vector<Burst> largest_bursts(const std::vector<Burst>& seconds, size_t coun
                    prefix.end());
     }
   }
-  std::stable_sort(bursts.begin(), bursts.end(),
-                   [](const Burst& a, const Burst& b) { return a.deletes > b.deletes; });
   return bursts;
 }
 

@@ -9,8 +9,8 @@ namespace quorate::ctl::archive {
 struct Period {
   uint64_t timeline = 0;
   int64_t first_revision = 0, last_revision = 0, first_time_ns = 0, last_time_ns = 0;
-  uint64_t snapshots = 0;
-  std::vector<Burst> bursts{};  // the largest first
+  uint64_t snapshots = 0, cluster_id = 0;
+  std::vector<Burst> bursts{};  // the highest peak first
 };
 
 struct Survey {

@@ -56,7 +56,8 @@ TEST(ArchiveObject, NeedsItsKey) {
 }
 
 TEST(ArchiveObject, TheLargestHeaderFitsIntoTheFirstRead) {
-  Header header{std::string(60, 'n'), std::string(32, 'p'), INT64_MAX, {INT64_MAX, INT64_MAX, 1}};
+  Header header{std::string(60, 'n'), std::string(32, 'p'), INT64_MAX, {INT64_MAX, INT64_MAX}};
+  header.digests.resize(backup::ChangeAssembler::kMaxDigests * backup::ChangeAssembler::kDigestBytes);
   header.snapshot = header.name;
   header.bursts.assign(kMaxBursts, {INT64_MAX, INT64_MAX, INT64_MAX, std::string(kMaxBurstPrefix, 'x')});
   EXPECT_LT(encode(header).size() + 1024, kMaxHeaderBytes);

@@ -35,7 +35,7 @@ TEST(ChangeStream, KeepsWholeRevisionsAndCountsKeys) {
   ChangeAssembler assembler(batch.end);
   ASSERT_TRUE(assembler.add(6, del("a"), 0).ok());
   EXPECT_EQ(assembler.take(), ChangeBatch{.end = batch.end}) << "a fragment may follow";
-  assembler.begin_watch(false);
+  assembler.begin_watch(6);
   ASSERT_TRUE(assembler.add(6, del("c"), 0).ok());
   ASSERT_TRUE(assembler.end_response().ok());
   EXPECT_EQ(assembler.take().revisions.at(0).events, std::vector{del("c")});
@@ -46,14 +46,23 @@ TEST(ChangeStream, RefusesAGap) {
   EXPECT_STREQ(assembler.add(7, del("a"), 0).text(), "the source sent revision 7 in place of 6");
 }
 
-TEST(ChangeStream, ComparesTheOverlap) {
-  for (const bool is_same : {true, false}) {
-    ChangeAssembler assembler(history().end);
-    assembler.begin_watch(true);
-    ASSERT_TRUE(assembler.add(5, put("c", 5, 1, is_same ? -7 : 8), 0).ok());
-    EXPECT_TRUE(assembler.is_comparing());
-    EXPECT_EQ(assembler.add(6, del("a"), 0).ok(), is_same);
-    EXPECT_TRUE(assembler.take().revisions.empty());
+TEST(ChangeStream, ComparesTheLastRevisionsThatAreNotCompacted) {
+  ChangeAssembler first({.revision = 1});
+  EXPECT_EQ(first.watch_start(0), 2);
+  for (int64_t revision = 2; revision <= 1000; ++revision)
+    ASSERT_TRUE(first.add(revision, put("a", 2, revision), 0).ok());
+  ASSERT_TRUE(first.end_response().ok());
+  EXPECT_EQ(first.watch_start(0), 745);
+  EXPECT_EQ(first.watch_start(1000), 1001);
+  for (const int64_t different : {0, 901, 1000}) {
+    ChangeAssembler again(first.position(), first.digests());
+    again.begin_watch(again.watch_start(900));
+    EXPECT_TRUE(again.is_comparing());
+    bool is_same = true;
+    for (int64_t revision = 901; is_same && revision <= 1001; ++revision)
+      is_same = again.add(revision, put(revision == different ? "b" : "a", 2, revision), 0).ok();
+    EXPECT_EQ(is_same, different == 0);
+    EXPECT_TRUE(again.take().revisions.empty());
   }
 }
 

@@ -390,20 +390,22 @@ TEST_F(Continuous, ARestoredSourceAndACompactedGapEachStartATimeline) {
   server.stop();
   fs::copy(server.data_dir(), folder_ / "copy", fs::copy_options::recursive);
   ASSERT_TRUE(server.start());
-  ASSERT_TRUE(is_stored(put("key", "first")));
+  put("key", "first");
+  ASSERT_TRUE(is_stored(put("ready")));
   running.reset();
 
-  // The same cluster ID, revision and number of keys: only the overlap differs.
+  // The same cluster ID, number of keys and last revision: only an earlier one differs.
   server.stop();
   fs::remove_all(server.data_dir());
   fs::rename(folder_ / "copy", server.data_dir());
   ASSERT_TRUE(server.start()) << server.log();
-  ASSERT_EQ(put("key", "second"), 3);
+  put("key", "second");
+  ASSERT_EQ(put("ready"), 4);
   running = agent();
-  ASSERT_TRUE(is_stored(3, 2));
+  ASSERT_TRUE(is_stored(4, 2));
   EXPECT_TRUE(has(running->err(), "other events in revision 3"));
-  EXPECT_TRUE(has(restore({"--revision=3"}).err, "choose one with --timeline"));
-  EXPECT_EQ(std::get<0>(restored({"--revision=3", "--timeline=1"})["key"]), "first");
+  EXPECT_TRUE(has(restore({"--revision=4"}).err, "choose one with --timeline"));
+  EXPECT_EQ(std::get<0>(restored({"--revision=4", "--timeline=1"})["key"]), "first");
   EXPECT_EQ(std::get<0>(restored()["key"]), "second");
   running.reset();
 
@@ -411,14 +413,23 @@ TEST_F(Continuous, ARestoredSourceAndACompactedGapEachStartATimeline) {
   const std::string in_gap = archive::format_time(archive::now_ns());
   ASSERT_TRUE(client_->compact(put("kept")).ok());
   running = agent();
-  ASSERT_TRUE(is_stored(5, 3));
-  EXPECT_TRUE(has(restore({"--time=" + in_gap}).err, "the last revision that can be reached is 3"));
-  EXPECT_EQ(restore({"--revision=4"}).code, 1);
+  ASSERT_TRUE(is_stored(6, 3));
+  EXPECT_TRUE(has(restore({"--time=" + in_gap}).err, "the last revision that can be reached is 4"));
+  EXPECT_EQ(restore({"--revision=5"}).code, 1);
   EXPECT_EQ(backup({"verify"}).code, 0);
   running.reset();
   archive::expire(archive_, archive::now_ns(), {});
   EXPECT_EQ(archive_.timelines().size(), 1u);
   EXPECT_EQ(restored(), current_keys());
+}
+
+TEST_F(Continuous, AnEmptiedStoreGetsANewSnapshot) {
+  ASSERT_NO_FATAL_FAILURE(start_source());
+  const auto running = agent();
+  ASSERT_TRUE(is_stored(put("key")));
+  for (const std::string& name : archive_.store->list()) archive_.store->remove(name);
+  EXPECT_TRUE(wait_until(kWait, [&] { return restore().code == 0; }));
+  EXPECT_EQ(keys_in_file(output_), current_keys());
 }
 
 TEST_F(Continuous, FollowsUsersAndNeedsRoot) {

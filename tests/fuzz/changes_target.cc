@@ -15,7 +15,7 @@ std::vector<std::string> seeds() {
   const backup::ChangeBatch batch{{{2, 1, {{false, "a", "v", 2, 1, 7}, {false, "b", "", 2, 1, 0}}},
                                    {3, 2, {{true, "b"}}},
                                    {4, 2, {{false, "a", "w", 2, 2, 8}}}},
-                                  {4, 1, 5},
+                                  {4, 1},
                                   3,
                                   3,
                                   {{7, 60}},

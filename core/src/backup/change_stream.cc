@@ -39,14 +39,14 @@ void put_event(Writer& out, const Event& event) {
   out.message_field(3, fields.view());
 }
 
-uint32_t digest_of(const ChangedRevision& revision) {
+std::string digest_of(const ChangedRevision& revision) {
   uint32_t digest = 0;
   for (const Event& event : revision.events) {
     Writer bytes;
     put_event(bytes, event);
     digest = crc32c(bytes.view().data(), bytes.size(), digest);
   }
-  return digest;
+  return {reinterpret_cast<const char*>(&digest), sizeof digest};
 }
 
 bool is_valid(const Event& event, int64_t revision) {
@@ -111,7 +111,6 @@ bool parse_field(const FieldReader& field, ChangeBatch* out) {
   if (field.number() == 2) return parse(bytes_of(field), &out->revisions.emplace_back());
   if (field.number() == 3) out->end.revision = number_of(field);
   if (field.number() == 4) out->end.keys = number_of(field);
-  if (field.number() == 5) out->end.digest = static_cast<uint32_t>(number_of(field));
   if (field.number() == 6) out->time_ns = number_of(field);
   if (field.number() == 7) out->compacted = number_of(field);
   if (field.number() == 8) return parse(bytes_of(field), &out->granted.emplace_back());
@@ -146,7 +145,6 @@ std::string encode(const ChangeBatch& batch) {
   }
   put(out, 3, batch.end.revision);
   put(out, 4, batch.end.keys);
-  if (batch.end.digest) out.varint_field(5, uint64_t{1} << 32 | *batch.end.digest);
   put(out, 6, batch.time_ns);
   put(out, 7, batch.compacted);
   for (const LeaseGrant& lease : batch.granted) {
@@ -185,18 +183,23 @@ Status decode(std::string_view bytes, ChangeBatch* out) {
   return ok ? Status() : Status(Code::kCorruption, "its changes are malformed");
 }
 
-void ChangeAssembler::begin_watch(bool overlap) {
-  overlap_ = overlap;
+int64_t ChangeAssembler::watch_start(int64_t compacted) const {
+  // Without any digest, that of the last revision is learned. The first revision has no events.
+  const auto overlap = static_cast<int64_t>(std::max<size_t>(digests_.size() / kDigestBytes, 1));
+  return std::clamp(std::max<int64_t>(compacted, 1), position_.revision - overlap, position_.revision) + 1;
+}
+
+void ChangeAssembler::begin_watch(int64_t start) {
+  next_ = start;
   open_ = {};
 }
 
 Status ChangeAssembler::add(int64_t revision, Event event, int64_t time_ns) {
   if (revision != open_.revision) {
     if (Status s = end_response(); !s.ok()) return s;
-    const int64_t expected = position_.revision + (overlap_ ? 0 : 1);
-    if (revision != expected && !QUORATE_MUTANT(84))
+    if (revision != next_ && !QUORATE_MUTANT(84))
       return {Code::kCorruption, "the source sent revision " + std::to_string(revision) + " in place of " +
-                                     std::to_string(expected)};
+                                     std::to_string(next_)};
     open_.revision = revision;
   }
   if (!is_valid(event, revision))
@@ -209,12 +212,19 @@ Status ChangeAssembler::add(int64_t revision, Event event, int64_t time_ns) {
 Status ChangeAssembler::end_response() {
   if (open_.events.empty()) return {};
   ChangedRevision revision = std::exchange(open_, {});
-  const uint32_t digest = digest_of(revision);
-  if (overlap_ && position_.digest.value_or(digest) != digest && !QUORATE_MUTANT(85))
+  const std::string digest = digest_of(revision);
+  next_ = revision.revision + 1;
+  if (revision.revision <= position_.revision) {
+    if (digests_.empty()) digests_ = digest;
+    const size_t back = (position_.revision - revision.revision + 1) * kDigestBytes;
+    if (QUORATE_MUTANT(85) ||
+        (back <= digests_.size() && digests_.compare(digests_.size() - back, kDigestBytes, digest) == 0))
+      return {};
     return {Code::kCorruption, "the source has other events in revision " +
                                    std::to_string(revision.revision) + ", so it was restored or replaced"};
-  position_.digest = digest;
-  if (std::exchange(overlap_, false)) return {};
+  }
+  if (digests_.size() >= kMaxDigests * kDigestBytes) digests_.erase(0, kDigestBytes);
+  digests_ += digest;
   position_.revision = revision.revision;
   bytes_ += sizeof revision;
   for (const Event& event : revision.events) {

@@ -27,11 +27,10 @@ struct ChangedRevision {
   bool operator==(const ChangedRevision&) const = default;
 };
 
-// A point in a history, with what it takes to recognise that history again.
+// A point in a history.
 struct Position {
   int64_t revision = 0;
   int64_t keys = 0;
-  std::optional<uint32_t> digest{};  // of that revision's events, if they were seen
   bool operator==(const Position&) const = default;
 };
 
@@ -65,18 +64,26 @@ bool is_auth_record(std::string_view name);
 // After an error only take() and position() may be called: the revisions before it are good. [serial]
 class ChangeAssembler {
  public:
-  explicit ChangeAssembler(const Position& start) : position_(start) {}
+  static constexpr size_t kDigestBytes = 4, kMaxDigests = 256;
 
-  // Begins a watch, and drops a revision that the last one left incomplete. With `overlap` the watch starts
-  // at position().revision, which is compared and not kept; otherwise at the next.
-  void begin_watch(bool overlap);
+  // `digests`: what digests() returned at that position, or nothing.
+  explicit ChangeAssembler(const Position& start, std::string digests = {})
+      : position_(start), digests_(std::move(digests)) {}
+
+  // Where a watch should start so that the last revisions can be compared. Those up to `compacted` cannot.
+  int64_t watch_start(int64_t compacted) const;
+  // Begins a watch there, and drops a revision that the last one left incomplete. The revisions up to
+  // position() are compared and not kept.
+  void begin_watch(int64_t start);
   // Errors: corruption (a gap, or another history).
   plugin::Status add(int64_t revision, Event event, int64_t time_ns);
   // After a response that is no fragment. Errors as for add().
   plugin::Status end_response();
 
   // Whether the overlap is still to come.
-  bool is_comparing() const { return overlap_; }
+  bool is_comparing() const { return next_ <= position_.revision; }
+  // Of the last revisions up to position(), oldest first. They identify this history.
+  const std::string& digests() const { return digests_; }
   const Position& position() const { return position_; }
   // The memory that take() would free.
   uint64_t bytes() const { return bytes_; }
@@ -85,7 +92,8 @@ class ChangeAssembler {
 
  private:
   Position position_;
-  bool overlap_ = false;
+  std::string digests_;
+  int64_t next_ = position_.revision + 1;  // that the watch must send
   ChangedRevision open_;
   std::vector<ChangedRevision> whole_;
   uint64_t bytes_ = 0;
