@@ -373,7 +373,11 @@ Ref<plugin::Engine> guard_engine(Ref<plugin::Engine> engine, const std::string& 
 }
 
 void exit_if_in_storage_call() {
-  if (current_call == nullptr || !std::current_exception()) return;
+  if (current_call == nullptr) return;
+  // A compiler may call terminate() without catching the exception first.
+  if (!std::current_exception())
+    current_call->guard->exit(std::string(current_call->method) +
+                              " let an exception escape, or called terminate()");
   const Status thrown = plugin::guarded([]() -> Status { std::rethrow_exception(std::current_exception()); });
   current_call->guard->exit(std::string(current_call->method) + " let an exception escape: " + thrown.text());
 }

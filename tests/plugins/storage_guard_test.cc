@@ -3,6 +3,7 @@
 
 #include "support/process_server/etcdctl.h"
 #include "support/process_server/server.h"
+#include "support/sanitizer.h"
 
 namespace quorate::test {
 namespace {
@@ -127,7 +128,12 @@ TEST_F(FaultyStorage, AScanOutOfOrderFailsAHashAndAStart) {
 TEST_F(FaultyStorage, AnEscapedExceptionEndsTheProcess) {
   set_fault("write throws unguarded");
   put("third");
-  expect_exit("write() let an exception escape: planted");
+  // Under ThreadSanitizer, g++ terminates without catching the exception, so its text is lost.
+  expect_exit(kSanitized ? "write() let an exception escape" : "write() let an exception escape: planted");
+  restart();
+  set_fault("write terminates");
+  put("fourth");
+  expect_exit("write() let an exception escape, or called terminate()");
   restart();
 }
 

@@ -28,6 +28,7 @@ struct Faults {
   // The faults that any method can have.
   Status before(const std::string& method) const {
     while (has(method + " hangs")) usleep(10'000);
+    if (has(method + " terminates")) std::terminate();
     if (has(method + " throws unguarded")) throw std::runtime_error("planted");
     return plugin::guarded([&] {
       if (has(method + " throws")) throw std::runtime_error("planted");
