@@ -46,7 +46,8 @@ class Inspection {
                   report.cluster_id == 0 ? "" : " of the cluster " + hex(report.cluster_id), "."},
                  ""));
     check_versions();
-    std::ranges::stable_partition(findings_, &Finding::is_error);
+    std::stable_partition(findings_.begin(), findings_.end(),
+                          [](const Finding& one) { return one.is_error; });
     return std::move(findings_);
   }
 

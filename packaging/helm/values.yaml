@@ -8,16 +8,17 @@ image:
   repository: quorate
   tag: ""  # default: the chart's appVersion
   pullPolicy: IfNotPresent
-  pullSecrets: []
+  pullSecrets: []  # names
 
-# rocksdb, leveldb, lmdb or memory. A volume can only be opened by the engine that wrote it.
+# rocksdb, leveldb or lmdb; memory is for tests, because its log only grows. A volume can only be opened by the
+# engine that wrote it.
 engine: rocksdb
 # Options of that engine, as its README lists them.
 engineOptions: {}
 
 # More flags for the server. The chart sets those for names, URLs, the data directory and TLS.
 extraArgs: []
-# How much history to keep. "0" keeps all, for clients that compact by themselves.
+# How much history to keep, in h, m or s. "0" keeps all, for clients that compact by themselves.
 autoCompactionRetention: 1h
 
 storage:

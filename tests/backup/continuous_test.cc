@@ -28,6 +28,7 @@ using Words = std::vector<std::string>;
 using Keys = std::map<std::string, std::tuple<std::string, int64_t, int64_t, int64_t, int64_t>>;
 
 const std::string kCtl = QUORATE_BINARY_DIR "/bin/quoratectl";
+const std::string kBench = QUORATE_BINARY_DIR "/bin/quorate-bench";
 const std::string kSecret = "0123456789abcdef0123456789abcdef";
 constexpr Millis kWait(60'000);
 const bool kIsSoak = getenv("QUORATE_SOAK") != nullptr;
@@ -482,10 +483,9 @@ TEST_F(Continuous, Benchmark) {
   ASSERT_NO_FATAL_FAILURE(start_source());
   const auto running = agent({"--interval=10s"});
   ASSERT_TRUE(is_stored(1));
-  const Ended load =
-      run({{QUORATE_BINARY_DIR "/bin/quorate-bench", "put", "--endpoints=" + endpoints_[0], "--rate=10000",
-            "--duration=" + env_or("QUORATE_BACKUP_SECONDS", "60") + "s", "--clients=100"}},
-          Millis(3'600'000));
+  const Ended load = run({{kBench, "put", "--endpoints=" + endpoints_[0], "--rate=10000",
+                           "--duration=" + env_or("QUORATE_BACKUP_SECONDS", "60") + "s", "--clients=100"}},
+                         Millis(3'600'000));
   ASSERT_EQ(load.code, 0) << load.err;
   const int64_t ended = archive::now_ns();
   ASSERT_TRUE(is_stored(put("last")));

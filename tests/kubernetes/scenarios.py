@@ -114,7 +114,9 @@ def install_chart(work):
     values = ("--set=tls.secretName=db-tls,rootPassword.secretName=db-root,rootPassword.key=secret,"
               "serviceMonitor.enabled=true,engineOptions.block_cache=16MiB,engineOptions.open_files=256")
     backup = "--set=backup.enabled=true,backup.keySecretName=key,backup."
-    for flags in ([], [backup + "claimName=backups"], [values, "--set=tls.requireClientCertificate=true"],
+    assert "retention=1000000\n" in run("helm", "template", CHART, "-f", "-", stdin="autoCompactionRetention: 1000000")
+    for flags in ([], [backup + "claimName=backups", "--set=image.pullSecrets={a,b}"],
+                  [values, "--set=tls.requireClientCertificate=true"],
                   [values, backup + "to=s3://bucket/db,backup.s3SecretName=s3"]):
         run("helm", "lint", "--strict", CHART, *flags)
         run("kubectl", "create", "--dry-run=server", "--validate=strict", "-f", "-",

@@ -28,7 +28,7 @@ spec:
       securityContext:
         {{- toYaml .Values.podSecurityContext | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{ toJson . }}
+      imagePullSecrets: [{{ range . }}{name: {{ quote . }}}, {{ end }}]
       {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{ toJson . }}

@@ -32,7 +32,7 @@ spec:
       securityContext:
         {{- toYaml .Values.podSecurityContext | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{ toJson . }}
+      imagePullSecrets: [{{ range . }}{name: {{ quote . }}}, {{ end }}]
       {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{ toJson . }}
@@ -72,7 +72,7 @@ spec:
             - --
             - quorate
             - --plugins=/etc/quorate/config/plugins.toml
-            - --auto-compaction-retention={{ .Values.autoCompactionRetention }}
+            - --auto-compaction-retention={{ toJson .Values.autoCompactionRetention | trimAll "\"" }}
             {{- if .Values.tls.secretName }}
             - --cert-file=/etc/quorate/tls/tls.crt
             - --key-file=/etc/quorate/tls/tls.key
