@@ -49,7 +49,8 @@ TEST(Build, EveryPluginExportsOneSymbol) {
 TEST(Build, TheHostSharesOnlyTheRunTimeWithPlugins) {
   if (plugin::this_sanitizer()[0] != 0) GTEST_SKIP() << "a sanitizer brings libraries of its own";
   const std::set<std::string> shared = {"libjemalloc.so.2", "libstdc++.so.6", "libm.so.6",
-                                        "libgcc_s.so.1",    "libc.so.6",      "ld-linux-x86-64.so.2"};
+                                        "libgcc_s.so.1",    "libc.so.6",      "ld-linux-x86-64.so.2",
+                                        "libresolv.so.2"};  // part of the C library
   const std::string binary = std::string(QUORATE_BINARY_DIR) + "/bin/quorate";
   std::vector<std::string> needed = last_words("readelf -d '" + binary + "' | grep NEEDED");
   EXPECT_FALSE(needed.empty());
