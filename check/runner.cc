@@ -134,6 +134,7 @@ Outcome run_in_child(const std::function<void()>& check, int timeout_seconds) {
   for (const int number : {SIGCHLD, SIGINT, SIGTERM, SIGHUP}) sigaddset(&signals, number);
   signal(SIGCHLD, SIG_DFL);  // if it is ignored, the exit status is lost
   sigprocmask(SIG_BLOCK, &signals, &before);
+  prctl(PR_SET_CHILD_SUBREAPER, 1);
   std::fflush(nullptr);
   const pid_t child = fork();
   if (child < 0) throw std::system_error(errno, std::generic_category(), "fork");
@@ -145,6 +146,8 @@ Outcome run_in_child(const std::function<void()>& check, int timeout_seconds) {
   kill(-child, SIGKILL);
   int status = 0;
   waitpid(child, &status, 0);
+  // A killed worker may still be creating a file in the directory that the caller removes next.
+  while (waitpid(-child, nullptr, 0) > 0) continue;
   if (ended) interpret(status, &outcome);
   outcome.step = report->has_verdict ? report->step_of_verdict : report->step;
   munmap(shared, sizeof(Report));
