@@ -462,7 +462,7 @@ TEST_F(Continuous, MistakesAreNamed) {
   endpoints_ = {"127.0.0.1:" + to_string(free_port())};
   write_text(folder_ / "short", "password\n");
   const std::pair<Words, const char*> cases[] = {
-      {{"run", "--command-timeout=200ms"}, "refused"},
+      {{"run", "--command-timeout=200ms"}, "cannot connect to"},
       {{"run", "--retain=week"}, "such as 12h or 7d"},
       {{"run", "--to=https://example.org/bucket"}, "s3://BUCKET/PREFIX"},
       {{"run", "--key-file=" + folder_ / "short"}, "at least 32 bytes"},
