@@ -256,7 +256,9 @@ Findings check_folders(const Tree& tree) {
     std::vector<std::string_view> folders;  // each includes only those after it; files at the top include all
   };
   static const Order kOrders[] = {
-      {"core/src/server/", "server/", {"services/", "rpc/", "integrity/", "replication/", "disk/", "state/"}},
+      {"core/src/server/",
+       "server/",
+       {"services/", "standby/", "rpc/", "integrity/", "replication/", "disk/", "state/"}},
       {"host/", "host/", {"proxy/", "commands/", "auth/", "config/", "loader/", "net/", "loop/", "log/"}}};
   constexpr size_t kMaxFiles = 30;
   constexpr int kUnknown = -1;

@@ -41,4 +41,13 @@ class Dialer {
   }
 };
 
+// Connections to the source of a standby. dial() takes a client URL, and its sessions speak gRPC.
+class SourceDialer : public Dialer {
+ public:
+  // Gets /metrics of a client URL. `done` runs once, within a few seconds, and never before this call has
+  // returned. [loop]
+  using Fetched = UniqueFunction<void(const plugin::Status&, const std::string& page)>;
+  virtual void fetch_metrics(const std::string& url, Fetched done) = 0;
+};
+
 }  // namespace quorate

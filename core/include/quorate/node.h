@@ -34,6 +34,8 @@ struct NodeEnvironment {
   Clock* stopwatch = nullptr;
   // How the other members are reached. Null: a cluster of one only. Outlives the node.
   Dialer* dialer = nullptr;
+  // How the source of a standby is reached. May be null. Outlives the node.
+  SourceDialer* source = nullptr;
   // Password hashing and the auth plugins (quorate/auth.h). Null: no user can have a password. Outlives the
   // node.
   AuthBackend* auth = nullptr;

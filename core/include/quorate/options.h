@@ -17,6 +17,13 @@ inline constexpr int64_t kDefaultQuotaBytes = int64_t{2} << 30;
 
 enum class CompactionMode : uint32_t { kPeriodic = 0, kRevision = 1 };
 
+// How a member of a standby reaches its source.
+struct StandbyOptions {
+  std::vector<std::string> urls;                    // the source's client URLs; empty: none
+  std::string user, password;                       // with the role root; no user: no login
+  uint64_t compare_interval_ns = 3600'000'000'000;  // between comparisons of hashes; 0: only when in doubt
+};
+
 struct NodeOptions {
   // Identity and place.
   std::string name = "default";
@@ -34,6 +41,8 @@ struct NodeOptions {
   bool force_new_cluster = false;
   bool strict_reconfig = true;  // membership changes that could cost the quorum are refused
   uint32_t max_learners = 1;
+  // With URLs, a restore makes a standby, and data that is not a standby's is refused.
+  StandbyOptions standby;
 
   // The engine as plugins.toml names it; stamped into the data directory.
   std::string engine_name;  // "rocksdb"

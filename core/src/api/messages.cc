@@ -3,6 +3,8 @@
 #include <array>
 #include <cstddef>
 
+#include "api/messages_standby.h"
+
 // A table per message. M is the message within its own table.
 #define F(number, name) wire::make_field<decltype(M::name)>(number, #name, offsetof(M, name))
 #define S(number, name) wire::make_field<decltype(M::name)>(number, #name, offsetof(M, name), true)
@@ -204,5 +206,15 @@ EMPTY_TABLE(HealthListRequest, "grpc.health.v1.HealthListRequest")
 TABLE(HealthListEntry, "grpc.health.v1.HealthListResponse.StatusesEntry", FLAGGED_S(1, key, kExplicit),
       FLAGGED_F(2, value, kExplicit))
 TABLE(HealthListResponse, "grpc.health.v1.HealthListResponse", F(1, statuses))
+
+// ---- quoratepb --------------------------------------------------------------------------------------------
+
+TABLE(StandbyStatusRequest, "quoratepb.StandbyStatusRequest", F(1, check))
+TABLE(StandbyPromoteRequest, "quoratepb.StandbyPromoteRequest", F(1, dry_run), F(2, ignore_clients),
+      F(3, force), F(4, bump_revision))
+TABLE(StandbyResponse, "quoratepb.StandbyResponse", F(1, header), S(2, role), F(3, cause), F(4, source_urls),
+      F(5, source_cluster_id), F(6, source_revision), F(7, lag_ms), F(8, compared_revision),
+      F(9, compared_unix_seconds), F(10, promoted_revision), F(11, forced), F(12, source_fenced),
+      F(13, blockers), F(14, has_v2_keys))
 
 }  // namespace quorate::api

@@ -1,6 +1,7 @@
 #include "api/methods.h"
 
 #include "api/messages.h"
+#include "api/messages_standby.h"
 #include "base/assert.h"
 
 namespace quorate::api {
@@ -116,6 +117,13 @@ constexpr std::array<Method, kMethodCount> kMethods = {{
     M(kHealthWatch, "/grpc.health.v1.Health/Watch", kServerStream, kLocal, kNo, HealthCheckRequest,
       HealthCheckResponse),
 }};
+
+constexpr std::array<Method, kOwnMethodCount> kOwnMethods = {{
+    M(kStandbyStatus, "/quoratepb.Standby/Status", kUnary, kLeader, kNo, StandbyStatusRequest,
+      StandbyResponse),
+    M(kStandbyPromote, "/quoratepb.Standby/Promote", kUnary, kLeader, kNo, StandbyPromoteRequest,
+      StandbyResponse),
+}};
 #undef M
 
 constexpr std::array<Method, kV2MethodCount> kV2Methods = {{
@@ -176,12 +184,19 @@ const std::array<Method, kMethodCount>& methods() { return kMethods; }
 
 const Method& method(MethodId id) {
   auto i = static_cast<size_t>(id);
-  QUORATE_ASSERT(i < kMethodCount + kV2MethodCount, "a method id is one of the enum");
+  QUORATE_ASSERT(i < kMethodCount + kV2MethodCount + kOwnMethodCount, "a method id is one of the enum");
+  if (i >= kMethodCount + kV2MethodCount) return kOwnMethods[i - kMethodCount - kV2MethodCount];
   return i < kMethodCount ? kMethods[i] : kV2Methods[i - kMethodCount];
 }
 
 const Method* find_v2_method(std::string_view path) {
   for (const Method& m : kV2Methods)
+    if (m.path == path) return &m;
+  return nullptr;
+}
+
+const Method* find_own_method(std::string_view path) {
+  for (const Method& m : kOwnMethods)
     if (m.path == path) return &m;
   return nullptr;
 }

@@ -68,11 +68,19 @@ enum class MethodId : uint8_t {
   kV2Write,
   kV2Watch,
   kV2Statistics,
+  // The RPCs that etcd does not have: see find_own_method().
+  kStandbyStatus,
+  kStandbyPromote,
 };
-// Of the RPCs.
+// Of etcd's RPCs.
 inline constexpr size_t kMethodCount = static_cast<size_t>(MethodId::kHealthWatch) + 1;
 inline constexpr size_t kV2MethodCount = 4;
-inline constexpr bool is_v2(MethodId id) { return id >= MethodId::kV2Read; }
+inline constexpr size_t kOwnMethodCount = 2;
+inline constexpr bool is_etcd_rpc(MethodId id) { return id < MethodId::kV2Read; }
+inline constexpr bool is_v2(MethodId id) { return id >= MethodId::kV2Read && id <= MethodId::kV2Statistics; }
+inline constexpr bool is_standby(MethodId id) {
+  return id == MethodId::kStandbyStatus || id == MethodId::kStandbyPromote;
+}
 inline constexpr bool is_watch(MethodId id) { return id == MethodId::kWatch || id == MethodId::kV2Watch; }
 // A client's call may have a v2 method only if its writer answers query() for this id, which no transport
 // does.
@@ -117,5 +125,7 @@ const Method* find_gateway(std::string_view path);
 // These methods have no message tables, and are neither in methods() nor found by find_method().
 // [thread-safe]
 const Method* find_v2_method(std::string_view path);
+// Quorate's own RPCs, which are neither in methods() nor found by find_method(). [thread-safe]
+const Method* find_own_method(std::string_view path);
 
 }  // namespace quorate::api

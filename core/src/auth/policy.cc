@@ -205,13 +205,15 @@ constexpr Policy kPolicies[] = {
     {Id::kV2Write, Level::kUser, by_v2},
     {Id::kV2Watch, Level::kUser, by_v2},
     {Id::kV2Statistics, Level::kUser},
+    {Id::kStandbyStatus, Level::kRoot},
+    {Id::kStandbyPromote, Level::kRoot},
 };
 
 constexpr bool lists_every_method() {
   for (size_t i = 0; i < std::size(kPolicies); ++i) {
     if (static_cast<size_t>(kPolicies[i].method) != i) return false;
   }
-  return std::size(kPolicies) == api::kMethodCount + api::kV2MethodCount;
+  return std::size(kPolicies) == api::kMethodCount + api::kV2MethodCount + api::kOwnMethodCount;
 }
 static_assert(lists_every_method(), "every method needs a policy, in the order of MethodId");
 

@@ -29,7 +29,8 @@ constexpr char kScheduledCompaction[] = "scheduledCompactRev", kFinishedCompacti
 
 // The store's state records (docs/formats.md).
 constexpr std::string_view kLeaseRecord = "lease/", kAlarmRecord = "alarm/", kMemberRecord = "member/",
-                           kRemovedRecord = "removed/", kClusterVersionRecord = "cluster_version";
+                           kRemovedRecord = "removed/", kClusterVersionRecord = "cluster_version",
+                           kStandbyRecord = "standby";
 using auth::kRoleRecord;
 using auth::kUserRecord;
 
@@ -98,7 +99,8 @@ bool is_own_record(std::string_view name) {
   for (std::string_view prefix : {kLeaseRecord, lease::kCheckpointRecords, kAlarmRecord, kMemberRecord,
                                   kRemovedRecord, kUserRecord, kRoleRecord})
     if (name.starts_with(prefix)) return false;
-  return name != kClusterVersionRecord && name != auth::kEnabledRecord && name != auth::kRevisionRecord;
+  return name != kClusterVersionRecord && name != kStandbyRecord && name != auth::kEnabledRecord &&
+         name != auth::kRevisionRecord;
 }
 
 std::string json_string(std::string_view text) {

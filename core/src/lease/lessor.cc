@@ -30,6 +30,20 @@ void Lessor::grant(LeaseId id, int64_t ttl_seconds, uint64_t now_ns) {
   if (leading_) schedule(id, at->second, now_ns);
 }
 
+void Lessor::copy_grant(LeaseId id, int64_t ttl_seconds) {
+  QUORATE_ASSERT(!leading_, "a standby keeps no deadlines");
+  leases_[id].ttl_seconds = ttl_seconds;
+  list_in_use_.reset();
+}
+
+std::vector<LeaseId> Lessor::ids() const {
+  std::vector<LeaseId> ids;
+  ids.reserve(leases_.size());
+  for (const auto& lease : leases_) ids.push_back(lease.first);
+  std::sort(ids.begin(), ids.end());
+  return ids;
+}
+
 void Lessor::revoke(LeaseId id) {
   const size_t removed = leases_.erase(id);
   QUORATE_ASSERT(removed == 1, "an unknown lease is revoked");

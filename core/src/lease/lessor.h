@@ -43,6 +43,8 @@ class Lessor {
   bool exists(LeaseId id) const { return leases_.contains(id); }
   // REQUIRES: !exists(id). `now_ns`: when the time begins, if this member leads.
   void grant(LeaseId id, int64_t ttl_seconds, uint64_t now_ns);
+  // For a standby: grants the lease, or changes its TTL. REQUIRES: !leading().
+  void copy_grant(LeaseId id, int64_t ttl_seconds);
   // Removes the lease; what is attached to it is of no lease then. REQUIRES: exists(id).
   void revoke(LeaseId id);
   // Forgets every lease: the state comes from elsewhere.
@@ -91,6 +93,7 @@ class Lessor {
   int64_t granted_ttl(LeaseId id) const;                         // 0: unknown
   int64_t remaining_seconds(LeaseId id, uint64_t now_ns) const;  // floor; the full time on a follower
   const Keys* keys(LeaseId id) const;
+  std::vector<LeaseId> ids() const;                // ascending
   std::vector<LeaseId> by_remaining_time() const;  // the shortest first; ties by id
   // What `encode` makes of them. It is always the same function. REQUIRES: exists(id).
   Bytes encoded_keys(LeaseId id, std::string (*encode)(const Keys&));

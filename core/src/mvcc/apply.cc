@@ -183,6 +183,12 @@ void ApplyImpl::set_meta(std::string_view key, std::string_view value) {
   store_.writer_.batch().put_meta(meta_key_, meta_value_);
 }
 
+void ApplyImpl::skip_revisions(int64_t count) {
+  check_writable();
+  QUORATE_ASSERT(next_sub_ == 0 && count > 0, "only an entry without events skips revisions");
+  store_.state_.revision = published_ += count;
+}
+
 Apply::Found ApplyImpl::range(const RangeQuery& query) const {
   ++store_.writer_.metrics().ranges;
   Found out;

@@ -27,6 +27,7 @@ class ApplyImpl final : public Apply {
                  const std::function<void(std::string_view, const KeyVersion&)>& deleted,
                  Walk* walk) override;
   void set_meta(std::string_view key, std::string_view value) override;
+  void skip_revisions(int64_t count) override;
   Found range(const RangeQuery& query) const override;
   Revision position() const override { return {published_ + 1, next_sub_}; }
 

@@ -168,6 +168,8 @@ class Apply {
   // A change to the meta keyspace (leases, alarms, members ...), in the same atomic batch. Empty value:
   // remove.
   virtual void set_meta(std::string_view key, std::string_view value) = 0;
+  // Raises the revision without a change. REQUIRES: the entry changes no key, and compacts at the result.
+  virtual void skip_revisions(int64_t count) = 0;
   // A Range as of this point of the entry (records may be cold: they are resolved by Store::fetch once the
   // entry has been committed; the versions named here stay readable until the entry's answers have been
   // sent).

@@ -22,7 +22,9 @@ inline constexpr uint32_t kAuthVersion = 2;
 inline constexpr uint32_t kV2ApiVersion = 3;
 // The same, and lease checkpoints.
 inline constexpr uint32_t kLeaseCheckpointVersion = 4;
-inline constexpr uint32_t kNewestVersion = 4;
+// The same, and the entries of a standby.
+inline constexpr uint32_t kStandbyVersion = 5;
+inline constexpr uint32_t kNewestVersion = 5;
 
 // Those that a member offers and accepts. The oldest rises once its cluster uses what a later one has added.
 struct Versions {

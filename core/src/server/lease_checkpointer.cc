@@ -33,8 +33,7 @@ void LeaseCheckpointer::tick() {
 }
 
 bool LeaseCheckpointer::may_propose() {
-  if (replica_.options.lease_checkpoint_interval_ns == 0 || !replica_.pipeline->leading() ||
-      replica_.halted())
+  if (replica_.options.lease_checkpoint_interval_ns == 0 || !replica_.lessor.leading() || replica_.halted())
     return false;
   const auto error = admin_.require_protocol(peer::kLeaseCheckpointVersion, "lease checkpoints");
   if (error && replica_.lessor.size() != 0 && !std::exchange(warned_, true))

@@ -34,7 +34,7 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
         });
     if (error) (*shared)(false);
   };
-  return {[&replica] { return replica.pipeline->leading(); },
+  return {[&replica] { return replica.pipeline->leading() && !replica.standby.is_standby(); },
           [&replica] { return replica.store->revision(); }, compact};
 }
 
@@ -43,7 +43,7 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
 Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents events)
     : events_(std::move(events)),
       replica_(environment, std::move(options)),
-      context_(replica_, handler_table()),
+      context_(replica_, handler_table(), standby_),
       bootstrap_(replica_, [this] { return store_events(); }),
       repair_(replica_, context_.calls(),
               {.store_events = [this] { return store_events(); },
@@ -51,6 +51,7 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
                    [this] {
                      on_members_changed();
                      on_auth_changed();
+                     standby_.update();
                      gate_.catch_up();  // clients may have seen more than the snapshot holds
                    },
                .on_fatal = [this](const std::string& why) { fatal(why); }}),
@@ -61,6 +62,7 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
                  },
              .on_ready =
                  [this] {
+                   if (Status s = standby_.check_options(); !s.ok()) return fatal(s.text());
                    if (events_.on_ready) events_.on_ready();
                  },
              .on_fatal = [this](const std::string& why) { fatal(why); }}),
@@ -68,6 +70,7 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
 
 // Whatever may hold a call goes first, since a call that ends uses the context.
 Server::~Server() {
+  standby_.close();
   context_.limits().drop_waiters();
   if (replica_.store) mvcc::Store::retire(std::move(replica_.store))();
   context_.requests().drop_early_reads();
@@ -81,7 +84,10 @@ Server::~Server() {
 
 Status Server::open() {
   if (Status s = bootstrap_.open(); !s.ok()) return s;
-  if (!replica_.joining) assemble();
+  if (replica_.joining) return {};
+  // A member that has applied nothing may be about to get a standby's state from the leader.
+  if (Status s = replica_.store->applied() ? standby_.check_options() : Status(); !s.ok()) return s;
+  assemble();
   return {};
 }
 
@@ -129,6 +135,7 @@ void Server::assemble() {
   repair_.assemble(bootstrap_.result().replay_until, bootstrap_.result().damaged_store);
   compactor_ = std::make_unique<Compactor>(*runtime.executor, options.compaction_mode,
                                            options.compaction_retention, compactor_hooks(replica_));
+  standby_.update();
 }
 
 void Server::begin() {
@@ -176,7 +183,8 @@ void Server::end_calls() {
   // Streams, locks and elections end now; other calls get their response.
   context_.calls().finish_if(
       [](const Call& call) {
-        return call.method().kind != api::MethodKind::kUnary || call.method().work == api::Work::kComposite;
+        return call.method().kind != api::MethodKind::kUnary || call.method().work == api::Work::kComposite ||
+               api::is_standby(call.method().id);
       },
       api::rpc_error(api::Error::kStopped));
   const uint64_t timeout_ns = removed_ ? 0 : 5 * kSecond;  // the others do not respond to a removed member
@@ -195,6 +203,7 @@ void Server::end_calls() {
 Status Server::close() {
   replica_.stopping = true;
   monitor_.close();
+  standby_.close();
   bootstrap_.cancel_join();
   if (replica_.pipeline) replica_.pipeline->stop(api::rpc_error(api::Error::kStopped));
   if (replica_.snapshots) replica_.snapshots->stop();

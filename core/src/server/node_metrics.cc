@@ -5,6 +5,7 @@
 #include "server/node_monitor.h"
 #include "server/repair.h"
 #include "server/rpc/service_context.h"
+#include "server/standby/standby.h"
 #include "telemetry/node_metrics.h"
 
 namespace quorate::server {
@@ -264,6 +265,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_v2(replica_.v2, out);
   write_peers(replica_, out);
   write_integrity(replica_, repair_.self_check(), out);
+  context_.standby().write_metrics(out);
   if (!replica_.halted()) replica_.store->refresh_engine_statistics();
 }
 

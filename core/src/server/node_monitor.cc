@@ -31,6 +31,7 @@ void NodeMonitor::probe(Probe probe, ProbeDone done) {
   if (probe == Probe::kAlive) return done({});
   if (replica_.joining) return done("etcdserver: this member is joining its cluster");
   if (!replica_.state_is_good()) return done(member_is_repairing().text);
+  if (const auto error = context_.admin().standby_error()) return done(error->text);
   if (probe == Probe::kSerializableRead)
     return done(context_.requests().serves_local_reads() ? std::string() : member_is_behind().text);
   if (replica_.cluster->leaderless()) return done(api::rpc_error(api::Error::kNoLeader).text);
@@ -46,7 +47,7 @@ void NodeMonitor::await_read_index(ProbeDone done) {
     });
   }
   if (std::exchange(reading_, true)) return;
-  replica_.pipeline->read_index([this](const std::optional<api::RpcError>& error) {
+  context_.requests().read_keys([this](const std::optional<api::RpcError>& error) {
     reading_ = false;
     finish_probes(error ? error->text : std::string());
   });

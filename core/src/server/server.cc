@@ -30,14 +30,15 @@ Pipeline::Events Server::pipeline_events() {
     if (role.role != raft::RoleKind::kLeader) {
       replica_.lessor.follow();
       repair_.on_not_leader();
+      standby_.update();
     }
     replica_.snapshots->led_by(role.leader);
     replica_.cluster->on_role(role);
   };
   events.on_leading = [this] {
-    replica_.lessor.lead(replica_.now_ns());
     gate_.on_leading(bootstrap_.result());
-    checkpointer_.on_leading();
+    lead_leases();
+    standby_.update();
   };
   events.on_fatal = [this](const std::string& why) { fatal(why); };
   events.on_state_lost = [this](const std::string& why) {
@@ -52,6 +53,7 @@ Pipeline::Events Server::pipeline_events() {
   events.on_base = [this](Index) { repair_.on_base(); };
   events.on_applied = [this](const raft::Entry& entry) {
     if (replica_.auth.generation() != auth_generation_) on_auth_changed();
+    standby_.on_applied();
     if (replica_.cluster->alone()) return;
     repair_.self_check().applied(entry.index, replica_.store->state_hash());
     if (gate_.caught_up()) context_.limits().check_applied(entry);
@@ -113,6 +115,13 @@ void Server::on_auth_changed() {
   context_.calls().for_each([](Call& call) { call.on_auth_change(); });
 }
 
+// A standby's leases end on its source.
+void Server::lead_leases() {
+  if (!replica_.pipeline->leading() || replica_.standby.is_standby()) return;
+  replica_.lessor.lead(replica_.now_ns());
+  checkpointer_.on_leading();
+}
+
 // The host sends the clients to other members at once, and drains the node.
 void Server::on_removed() {
   if (std::exchange(removed_, true) || replica_.stopping) return;
@@ -133,6 +142,7 @@ void Server::housekeeping() {
   sweep_leases();
   checkpointer_.tick();
   sweep_v2_keys();
+  standby_.tick();
   replica_.wal->idle_mark();
   if (!replica_.cluster->alone()) {
     repair_.self_check().tick(now);

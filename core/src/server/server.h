@@ -4,6 +4,7 @@
 //   Replica          state, log and Raft               StateRepair      checks and replaces the state
 //   PeerService      requests of other members         ReadyGate        when clients are served
 //   NodeMonitor      health checks and metrics         LeaseCheckpointer  when leases are checkpointed
+//   Standby          follows another cluster
 //
 // [loop]
 #pragma once
@@ -19,6 +20,7 @@
 #include "server/peer_service.h"
 #include "server/ready_gate.h"
 #include "server/repair.h"
+#include "server/standby/standby.h"
 #include "server/state/compactor.h"
 
 namespace quorate::server {
@@ -60,6 +62,7 @@ class Server final : public Node {
   void on_members_changed();
   void on_auth_changed();
   void on_removed();
+  void lead_leases();
   void housekeeping();
   void confirm_tokens();
   void sweep_leases();
@@ -75,6 +78,7 @@ class Server final : public Node {
   PeerService peer_service_;
   NodeMonitor monitor_{replica_, context_, repair_};
   LeaseCheckpointer checkpointer_{replica_, context_.admin()};
+  Standby standby_{replica_, context_, [this] { lead_leases(); }};
   std::unique_ptr<Compactor> compactor_;
   TimerId housekeeping_timer_ = 0;
   uint64_t last_housekeeping_ns_ = 0;

@@ -11,7 +11,6 @@ namespace quorate::v2 {
 namespace {
 
 constexpr std::string_view kIndexRecord = "v2/index";   // the index, and the oldest one of the history
-constexpr std::string_view kNodeRecord = "v2/node";     // + path
 constexpr std::string_view kEventRecord = "v2/recent";  // + "/" + index; sorts after kIndexRecord
 enum NodeField : uint32_t { kCreated = 1, kModified, kExpires, kIsDirectory, kValue };
 enum EventField : uint32_t { kPath = 1, kRemovesDirectory, kJson };

@@ -22,6 +22,7 @@
 namespace quorate::v2 {
 
 inline constexpr std::string_view kRecordPrefix = "v2/";
+inline constexpr std::string_view kNodeRecord = "v2/node";  // + path
 
 struct Node {
   std::string value;

@@ -21,7 +21,9 @@ constexpr uint32_t kFormatVersion = 1;
 constexpr uint32_t kLargeBatchVersion = 2;
 // As version 2. It keeps out programs that do not know lease checkpoints.
 constexpr uint32_t kLeaseCheckpointVersion = 3;
-constexpr uint32_t kNewestVersion = kLeaseCheckpointVersion;
+// As version 2. It keeps out programs that would take a standby for an ordinary cluster.
+constexpr uint32_t kStandbyVersion = 4;
+constexpr uint32_t kNewestVersion = kStandbyVersion;
 constexpr uint64_t kHeaderFixed = 64;
 constexpr uint64_t kBatchFixed = 64;
 constexpr uint64_t kRecordFixed = 8;

@@ -8,7 +8,9 @@
 #include "server/disk/data_dir.h"
 #include "server/disk/new_member.h"
 #include "server/disk/origin.h"
+#include "server/state/standby_state.h"
 #include "telemetry/log.h"
+#include "v2/store.h"
 
 namespace quorate {
 namespace {
@@ -119,6 +121,22 @@ Status check_digest(const backup::Database& database, const std::string& digest,
           "--skip-hash-check"};
 }
 
+// The source's alarms are its own.
+Status make_standby(const RestoreOptions& options, backup::StateRecords* records) {
+  if (options.bump_revision != 0)
+    return {Code::kInvalid, "a standby has the revisions of its source; remove --bump-revision"};
+  for (const auto& record : *records) {
+    if (record.first.starts_with(v2::kNodeRecord))
+      return {Code::kIncompatible,
+              "it holds keys of the v2 API, which a standby cannot follow; remove "
+              "--standby-of, or delete them on the source and save again"};
+  }
+  std::erase_if(*records, [](const auto& record) { return record.first.starts_with("alarm/"); });
+  (*records)[std::string(server::kStandbyRecord)] =
+      server::encode(server::StandbyState{.role = server::StandbyRole::kFollowing});
+  return {};
+}
+
 Status restore_member(const RestoreEnvironment& environment, const NodeOptions& node,
                       const RestoreOptions& options, server::Membership membership, Restored* out) {
   FileSystem& files = *environment.runtime.files;
@@ -140,6 +158,7 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
   if (status.ok()) status = compute_digest(environment, database, &digest);
   if (status.ok() && !options.skip_hash_check) status = check_digest(database, digest, is_live_file);
   if (status.ok()) status = backup::read_state_records(database.bolt(), &records);
+  if (status.ok() && !node.standby.urls.empty()) status = make_standby(options, &records);
   if (!status.ok()) return status;
   if (options.bump_revision > static_cast<uint64_t>(mvcc::State::kMaxRevision / 2) ||
       database.summary().revision > mvcc::State::kMaxRevision / 2)

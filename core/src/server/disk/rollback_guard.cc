@@ -3,6 +3,7 @@
 #include "auth/auth_store.h"
 #include "lease/checkpoint.h"
 #include "server/state/entry.h"
+#include "server/state/standby_state.h"
 #include "v2/store.h"
 #include "wal/format.h"
 
@@ -31,6 +32,7 @@ uint32_t wal_version_for_entries(std::span<const raft::Entry> entries) {
 }
 
 uint32_t wal_version_for_record(std::string_view name) {
+  if (name == kStandbyRecord) return wal::kStandbyVersion;
   if (name.starts_with(lease::kCheckpointRecords)) return wal::kLeaseCheckpointVersion;
   return name.starts_with(auth::kRecordPrefix) || name.starts_with(v2::kRecordPrefix)
              ? wal::kLargeBatchVersion

@@ -1,5 +1,6 @@
 // Decides which data an older release must not open. Release 0.1.0 would ignore users, roles and v2 keys, and
-// serve everyone. Release 0.2.0 would renew a lease without resetting its checkpoint. Each refuses a log with
+// serve everyone. Release 0.2.0 would renew a lease without resetting its checkpoint, and take writes on
+// a standby. Each refuses a log with
 // a segment of a version that it does not know, so a member that has such data calls
 // wal::Wal::require_version(). Other members can still be rolled back.
 //

@@ -76,8 +76,10 @@ plugin::Status Replica::restore_state(const mvcc::Recovered& recovered) {
   auth.clear();
   tokens.clear();
   v2.clear();
-  applier = std::make_unique<Applier>(Applier::State{*store, lessor, alarms, membership, auth, tokens, v2},
-                                      options.apply_slice_keys);
+  standby = {};
+  applier =
+      std::make_unique<Applier>(Applier::State{*store, lessor, alarms, membership, auth, tokens, v2, standby},
+                                options.apply_slice_keys);
   return applier->restore(recovered, now_ns());
 }
 

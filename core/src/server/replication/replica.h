@@ -55,6 +55,7 @@ struct Replica {
   auth::AuthStore auth;
   auth::TokenTable tokens{options.auth_token_ttl_ns};  // not replicated, but fed by the log
   v2::Store v2;
+  StandbyState standby;
   SlowLog slow_log;
   std::unique_ptr<mvcc::Store> store;
   std::string store_directory;  // its name in the data directory, as the log's Base has it
@@ -88,6 +89,7 @@ struct Replica {
   uint64_t request_timeout_ns() const { return 5'000'000'000 + 2 * options.election_ms * 1'000'000; }
   // The oldest peer protocol whose members can apply this cluster's log.
   uint32_t required_protocol() const {
+    if (standby.role != StandbyRole::kNone) return peer::kStandbyVersion;
     if (lessor.checkpoints_used()) return peer::kLeaseCheckpointVersion;
     if (v2.was_written()) return peer::kV2ApiVersion;
     return auth.revision() > 1 ? peer::kAuthVersion : peer::kOldestVersion;
@@ -95,6 +97,7 @@ struct Replica {
   bool halted() const { return stopping || failed; }
   bool state_is_good() const { return health == StateHealth::kGood; }
   bool is_learner() const;
+  bool can_reach_source() const { return environment.source != nullptr && !options.standby.urls.empty(); }
   bool engine_is_volatile() const { return (environment.engine_capabilities & plugin::kCapVolatile) != 0; }
   // The member needs a snapshot to continue, and its disk has no space for it.
   bool lacks_snapshot_room() const;

@@ -36,6 +36,8 @@ class Admin {
   bool stopping() const;
   // False: the member's state is invalid, or may be, and clients are refused.
   bool state_is_good() const;
+  // Set: the cluster is a broken standby, and clients are refused.
+  std::optional<api::RpcError> standby_error() const;
 
   // The gate for features whose entries an older release would skip. Returns an error that names a member,
   // unless all members that have ever run are known to speak this version of the peer protocol. `feature`: a

@@ -40,8 +40,8 @@ const Caller& Call::caller() const {
 }
 
 telemetry::RpcMetrics* Call::metrics() const {
-  return caller().origin == Caller::Origin::kClient && !api::is_v2(method_) ? &context_.metrics().rpc
-                                                                            : nullptr;
+  return caller().origin == Caller::Origin::kClient && api::is_etcd_rpc(method_) ? &context_.metrics().rpc
+                                                                                 : nullptr;
 }
 
 Call::~Call() {

@@ -54,6 +54,11 @@ bool served_with_invalid_state(api::MethodId id) {
          id == api::MethodId::kHealthList || id == api::MethodId::kHealthWatch;
 }
 
+bool served_by_broken_standby(api::MethodId id) {
+  return served_with_invalid_state(id) || api::is_standby(id) || id == api::MethodId::kAuthenticate ||
+         id == api::MethodId::kMaintenanceSnapshot;
+}
+
 void Dispatcher::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
                          plugin::StreamReader** out) {
   admit(info, caller_of(info), writer, out);
@@ -84,6 +89,7 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
   if (method == nullptr &&
       (caller.origin == Caller::Origin::kProxied || writer->query(api::kV2CallerId) != nullptr))
     method = api::find_v2_method(path);
+  if (method == nullptr) method = api::find_own_method(path);
   if (from_peer && method != nullptr && method->id != api::MethodId::kClusterMemberList) method = nullptr;
   if (method == nullptr) return refuse(api::unknown_method(path));
   if (const auto error = refusal(info, method, from_peer)) return refuse(*error);
@@ -105,6 +111,8 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
   }
   if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))
     return member_is_repairing();
+  if (replica_.standby.role == StandbyRole::kBroken && !served_by_broken_standby(method->id))
+    return standby_is_broken(replica_.standby);
   if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
   if (api::is_watch(method->id) && replica_.must_proxy()) return member_is_behind();

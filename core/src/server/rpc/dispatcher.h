@@ -27,6 +27,8 @@ api::RpcError member_is_behind();
 api::RpcError member_is_repairing();
 // Whether a member serves the method while its state is invalid.
 bool served_with_invalid_state(api::MethodId id);
+// The same for a broken standby, from which an operator must be able to learn the cause and save the data.
+bool served_by_broken_standby(api::MethodId id);
 
 class Dispatcher {
  public:

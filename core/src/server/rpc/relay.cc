@@ -42,6 +42,7 @@ std::optional<Forwarded> decode(const peer::Request& request, Caller::Origin ori
   }
   const api::Method* method = api::find_method(path);
   if (method == nullptr) method = api::find_v2_method(path);
+  if (method == nullptr) method = api::find_own_method(path);
   std::optional<Caller> caller = decode_caller(bytes, origin, request.from);
   if (method == nullptr || !caller) return std::nullopt;
   return Forwarded{*method, plugin::Buffer::copy_of({message.data(), message.size()}), std::move(*caller)};
@@ -119,13 +120,13 @@ class CheckedCall final : public Call {
 bool can_be_proxied(const api::Method& method) {
   return method.kind == api::MethodKind::kUnary &&
          (method.work == api::Work::kRead || method.work == api::Work::kReplicated ||
-          method.id == api::MethodId::kLeaseTimeToLive);
+          method.id == api::MethodId::kLeaseTimeToLive || api::is_standby(method.id));
 }
 
-void relay(plugin::Ref<UnaryCall> call) {
+void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns) {
   const plugin::Buffer request = encode(*call, call->caller(), call->message());
   Requests& requests = call->context().requests();
-  requests.call_leader(peer::kCallMethod, request, requests.timeout_ns(),
+  requests.call_leader(peer::kCallMethod, request, timeout_ns != 0 ? timeout_ns : requests.timeout_ns(),
                        [call = std::move(call)](const api::RpcError& error, const plugin::Buffer& answer) {
                          if (error.ok()) return call->reply(answer);
                          if (error == malformed()) return call->finish(member_is_behind());

@@ -17,8 +17,8 @@ class ServiceContext;
 struct AskCall;
 
 bool can_be_proxied(const api::Method& method);
-// At the member, which is not the leader. Answers the call.
-void relay(plugin::Ref<UnaryCall> call);
+// At the member, which is not the leader. Answers the call. `timeout_ns` 0: that of a request.
+void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns = 0);
 // At the leader.
 void carry_out(ServiceContext& context, const peer::Request& request,
                UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer);

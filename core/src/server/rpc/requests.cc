@@ -46,6 +46,11 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
       max_request_bytes(replica_.options, call->caller()))
     return call->finish(api::rpc_error(api::Error::kRequestTooLarge));
   if (replica_.must_proxy()) return relay(std::move(call));
+  if (Upstream* source = upstream(); source != nullptr && kind <= EntryKind::kLeaseRevoke) {
+    return source->forward(call, [this, kind, request, call, answer = std::move(answer)]() mutable {
+      propose(kind, std::move(request), std::move(call), std::move(answer));
+    });
+  }
   Pipeline& pipeline = *replica_.pipeline;
   if (const auto busy = pipeline.refusal();
       busy && *busy == api::rpc_error(api::Error::kRequestTooManyRequests)) {
@@ -79,7 +84,21 @@ void Requests::propose_as_leader(EntryKind kind, std::string_view request, ReadW
 void Requests::read_barrier(plugin::Ref<UnaryCall> call, Read read) {
   if (replica_.is_learner()) return call->finish(api::rpc_error(api::Error::kNotSupportedForLearner));
   if (replica_.must_proxy()) return relay(std::move(call));
-  read_index(waiter_for(std::move(call), std::move(read)));
+  // Logins and administration must work while a standby's source is lost.
+  const api::MethodId method = call->method().id;
+  ReadWaiter waiter = waiter_for(std::move(call), std::move(read));
+  if (method == api::MethodId::kKVRange || method == api::MethodId::kKVTxn)
+    return read_keys(std::move(waiter));
+  read_index(std::move(waiter));
+}
+
+void Requests::read_keys(ReadWaiter waiter) {
+  if (Upstream* source = upstream()) return source->read_barrier(std::move(waiter));
+  read_index(std::move(waiter));
+}
+
+Upstream* Requests::upstream() const {
+  return upstream_ != nullptr && replica_.standby.is_standby() ? upstream_ : nullptr;
 }
 
 void Requests::read_index(ReadWaiter waiter) { replica_.pipeline->read_index(std::move(waiter)); }

@@ -16,11 +16,28 @@ namespace quorate::server {
 
 struct Replica;
 
+// The source of a standby, as handlers use it. No callback runs after the node has closed.
+class Upstream {
+ public:
+  using ReadWaiter = UniqueFunction<void(const std::optional<api::RpcError>&)>;
+  // Neither an error nor a TTL: the cluster has been promoted, and renews the lease itself.
+  using Renewed = UniqueFunction<void(const api::RpcError&, std::optional<int64_t> ttl_seconds)>;
+
+  // Has the source answer the call. If the cluster is promoted first, `run_locally` runs instead.
+  virtual void forward(plugin::Ref<UnaryCall> call, Task run_locally) = 0;
+  // Waits until this member has applied every write that either cluster has acknowledged.
+  virtual void read_barrier(ReadWaiter done) = 0;
+  virtual void renew(int64_t lease, Renewed done) = 0;
+
+ protected:
+  ~Upstream() = default;
+};
+
 class Requests {
  public:
   using OnOutcome = UniqueFunction<void(UnaryCall&, Outcome&)>;
   using Read = UniqueFunction<void(UnaryCall&)>;
-  using ReadWaiter = UniqueFunction<void(const std::optional<api::RpcError>&)>;
+  using ReadWaiter = Upstream::ReadWaiter;
 
   explicit Requests(Replica& replica) : replica_(replica) {}
 
@@ -34,6 +51,8 @@ class Requests {
   // Linearizable: runs `read` once everything that was committed before now is applied.
   void read_barrier(plugin::Ref<UnaryCall> call, Read read);
   void read_index(ReadWaiter waiter);
+  // The same for a read of keys, which on a standby waits for the source's writes too.
+  void read_keys(ReadWaiter waiter);
   // Serializable: the state may be stale, but never older than what this member has served before. So after a
   // start or a snapshot the read waits until the member has caught up.
   void read_local(plugin::Ref<UnaryCall> call, Read read);
@@ -54,6 +73,10 @@ class Requests {
   uint64_t timeout_ns() const;
   api::RpcError timeout_error(uint64_t since_ns) const;
 
+  // Null unless the cluster is a standby.
+  Upstream* upstream() const;
+  void set_upstream(Upstream* upstream) { upstream_ = upstream; }
+
   // ---- For ReadyGate, which decides when serializable reads are served.
   void allow_local_reads(bool allowed) { local_reads_ = allowed; }
   bool serves_local_reads() const { return local_reads_; }
@@ -63,6 +86,7 @@ class Requests {
 
  private:
   Replica& replica_;
+  Upstream* upstream_ = nullptr;
   bool local_reads_ = false;
   std::vector<ReadWaiter> early_reads_;
 };

@@ -5,8 +5,9 @@
 
 namespace quorate::server {
 
-ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers)
+ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby& standby)
     : replica_(replica),
+      standby_(standby),
       calls_(*replica.runtime.executor),
       limits_(replica),
       requests_(replica),
@@ -103,6 +104,10 @@ const telemetry::PeerMetrics* Admin::peer_metrics(MemberId member) const {
 
 bool Admin::stopping() const { return replica_.stopping; }
 bool Admin::state_is_good() const { return replica_.state_is_good(); }
+std::optional<api::RpcError> Admin::standby_error() const {
+  if (replica_.standby.role != StandbyRole::kBroken) return std::nullopt;
+  return standby_is_broken(replica_.standby);
+}
 bool Admin::is_leader() const { return replica_.raft->is_leader(); }
 bool Admin::is_established_leader() const { return replica_.pipeline->leading(); }
 

@@ -26,9 +26,11 @@ class Hub;
 
 namespace quorate::server {
 
+class Standby;
+
 class ServiceContext {
  public:
-  ServiceContext(Replica& replica, HandlerTable handlers);
+  ServiceContext(Replica& replica, HandlerTable handlers, Standby& standby);
   ServiceContext(const ServiceContext&) = delete;
   ServiceContext& operator=(const ServiceContext&) = delete;
 
@@ -38,6 +40,7 @@ class ServiceContext {
   Authorizer& authorizer() { return authorizer_; }
   CallRegistry& calls() { return calls_; }
   Dispatcher& dispatcher() { return dispatcher_; }
+  Standby& standby() { return standby_; }
   std::weak_ptr<ServiceContext> weak() const { return self_; }
 
   const Runtime& runtime() const;
@@ -71,6 +74,7 @@ class ServiceContext {
  private:
   const std::shared_ptr<ServiceContext> self_{this, [](ServiceContext*) {}};
   Replica& replica_;
+  Standby& standby_;
   HeaderWriter header_;
   CallRegistry calls_;
   Limits limits_;

@@ -114,6 +114,8 @@ void time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   api::LeaseTimeToLiveRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (context.requests().must_proxy()) return relay(std::move(call));
+  if (Upstream* source = context.requests().upstream())
+    return source->forward(call, [&context, call] { time_to_live(context, call); });
   context.requests().ask_leader(*call, {Question::kLeaseTime, static_cast<uint64_t>(request.ID), {}}, true,
                                 [&context, call](const LeaderAnswer& answer) {
                                   if (call->ended()) return;
@@ -127,6 +129,8 @@ void time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call) {
 }
 
 void list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+  if (Upstream* source = context.requests().upstream())
+    return source->forward(call, [&context, call] { list(context, call); });
   plugin::Buffer leases = piece_of(context.lessor().encoded_list(encode_leases));
   if (comes_later(*call, leases.size(), [&context, call] { list(context, call); })) return;
   const api::ResponseHeader header = context.make_header(context.store().revision());
@@ -154,15 +158,7 @@ class KeepAliveCall final : public StreamCall {
     if (std::exchange(is_new_, false)) writer().request(at_once() - 1);
     // The header comes from before the renewal: who sees a lease renewed at revision r must not have missed
     // its revoke at r (etcd-surface §3.2).
-    const auto asked = asked_.insert(asked_.end(), {request.ID, context().store().revision(), {}});
-    context().requests().ask_leader(
-        *this, {Question::kRenewLease, static_cast<uint64_t>(request.ID), {}}, true,
-        [this, asked, keep = plugin::Ref<Call>::share(this)](const LeaderAnswer& answer) {
-          if (ended()) return;
-          if (answer.kind == LeaderAnswer::Kind::kFailed) return finish(answer.error);
-          asked->ttl = answer.number;
-          answer_in_order();
-        });
+    renew(asked_.insert(asked_.end(), {request.ID, context().store().revision(), {}}));
   }
   void on_requests_end() override {
     half_closed_ = true;
@@ -179,6 +175,26 @@ class KeepAliveCall final : public StreamCall {
     std::optional<int64_t> ttl;  // once the leader has answered
   };
 
+  void renew(std::list<Asked>::iterator asked) {
+    const auto keep = plugin::Ref<Call>::share(this);
+    if (Upstream* source = context().requests().upstream()) {
+      return source->renew(asked->id,
+                           [this, asked, keep](const api::RpcError& error, std::optional<int64_t> ttl) {
+                             if (ended()) return;
+                             if (!error.ok()) return finish(error);
+                             asked->ttl = ttl;
+                             ttl ? answer_in_order() : renew(asked);
+                           });
+    }
+    context().requests().ask_leader(*this, {Question::kRenewLease, static_cast<uint64_t>(asked->id), {}},
+                                    true, [this, asked, keep](const LeaderAnswer& answer) {
+                                      if (ended()) return;
+                                      if (answer.kind == LeaderAnswer::Kind::kFailed)
+                                        return finish(answer.error);
+                                      asked->ttl = answer.number;
+                                      answer_in_order();
+                                    });
+  }
   void answer_in_order() {
     while (!ended() && !asked_.empty() && asked_.front().ttl) {
       const Asked& first = asked_.front();
@@ -243,7 +259,9 @@ void answer_for_leader(ServiceContext& context, const AskCall& ask,
                   done = std::move(done)](const std::optional<api::RpcError>& failed) mutable {
     if (failed) return done({LeaderAnswer::Kind::kFailed, *failed, 0, {}});
     // The round may have gone to another leader than this one has been meanwhile.
-    if (!context.admin().is_established_leader()) return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+    // A standby's leader keeps no deadlines.
+    if (!context.admin().is_established_leader() || !context.lessor().leading())
+      return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
     lease::Lessor& lessor = context.lessor();
     LeaderAnswer answer{LeaderAnswer::Kind::kDone, {}, 0, context.store().applied()};
     if (renews) {

@@ -92,6 +92,8 @@ void status(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   }
   for (const std::string& error : context.admin().disk_errors())
     response.errors.push_back(arena, arena.copy(error));
+  if (const auto error = context.admin().standby_error())
+    response.errors.push_back(arena, arena.copy(error->text));
   call->reply(wire::encode_to_buffer(response));
 }
 
@@ -157,8 +159,9 @@ const api::RpcError kUnknownService{api::GrpcCode::kNotFound, "unknown service"}
 
 // Only the server as a whole has a status; it serves until it stops.
 Serving status_of(ServiceContext& context) {
-  return context.admin().stopping() || !context.admin().state_is_good() ? Serving::kNotServing
-                                                                        : Serving::kServing;
+  const Admin& admin = context.admin();
+  return admin.stopping() || !admin.state_is_good() || admin.standby_error() ? Serving::kNotServing
+                                                                             : Serving::kServing;
 }
 
 class WatchCall final : public ServerStreamCall {

@@ -69,6 +69,10 @@ Handler handler_of(api::MethodId id) {
       return v2_api::write;
     case Id::kV2Statistics:
       return v2_api::statistics;
+    case Id::kStandbyStatus:
+      return standby_api::status;
+    case Id::kStandbyPromote:
+      return standby_api::promote;
     default:
       return api::method(id).service() == "etcdserverpb.Auth" ? users::serve : nullptr;
   }

@@ -69,6 +69,10 @@ void write(ServiceContext&, plugin::Ref<UnaryCall>);
 void statistics(ServiceContext&, plugin::Ref<UnaryCall>);
 plugin::StreamReader* watch(const NewCall&);
 }  // namespace v2_api
+namespace standby_api {
+void status(ServiceContext&, plugin::Ref<UnaryCall>);
+void promote(ServiceContext&, plugin::Ref<UnaryCall>);
+}  // namespace standby_api
 namespace watches {
 plugin::StreamReader* open(const NewCall&);
 }

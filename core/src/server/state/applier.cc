@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "server/state/members_record.h"
+#include "server/state/standby_applier.h"
 #include "v2/store.h"
 #include "wire/codec.h"
 
@@ -44,6 +45,26 @@ bool parse_decimal(std::string_view text, int64_t* out) {
   return error == std::errc() && end == text.data() + text.size();
 }
 
+// Only the source changes what a standby copies. A CORRUPT alarm would not stop that, and so is no fence.
+std::optional<api::RpcError> refusal_by_standby(const EntryView& entry) {
+  const auto refuse = [](const char* what) {
+    return api::RpcError{api::GrpcCode::kFailedPrecondition,
+                         std::string("etcdserver: this cluster is a standby; ") + what};
+  };
+  wire::Arena arena;
+  api::AlarmRequest alarm;
+  if (entry.kind == EntryKind::kAlarm &&
+      wire::decode(&alarm, entry.request, arena) == wire::DecodeError::kNone &&
+      alarm.action == api::AlarmRequest::AlarmAction::kActivate && alarm.alarm == AlarmType::kCorrupt)
+    return refuse("it cannot be fenced before it is promoted");
+  if (entry.kind == EntryKind::kAuthChange) return refuse("change users and roles on its source");
+  if (entry.kind == EntryKind::kV2Write) return refuse("it has no keys of the v2 API");
+  // From a member that has just joined, and has not seen the role yet.
+  if (entry.kind <= EntryKind::kLeaseRevoke || entry.kind == EntryKind::kLeaseCheckpoint)
+    return api::RpcError{api::GrpcCode::kUnavailable, refuse("try again").text};
+  return std::nullopt;
+}
+
 }  // namespace
 
 // A transaction; a delete is one of a single operation.
@@ -54,6 +75,7 @@ struct Applier::Sliced {
   api::RequestOp op;
   TxnOutcome removed;
   std::optional<Execution> execution;
+  std::optional<StandbyApplier> standby;
   bool authorized = false;
 };
 
@@ -91,6 +113,8 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
       if (!state_.auth.restore(name, value)) return damaged(key);
     } else if (name.starts_with(v2::kRecordPrefix)) {
       if (!state_.v2.restore(name, value)) return damaged(key);
+    } else if (name == kStandbyRecord) {
+      if (!decode(value, &state_.standby)) return damaged(key);
     } else if (name == kClusterVersionKey) {
       state_.membership.cluster_version = value;
     }
@@ -140,6 +164,8 @@ Applier::Needs Applier::needs(const plugin::Buffer& data) {
     api::LeaseRevokeRequest r;
     const auto* keys = decodes(&r) ? state_.lessor.keys(r.ID) : nullptr;
     out.slices = keys != nullptr && keys->size() > slice_keys_;
+  } else if (entry->kind == EntryKind::kStandbyChanges) {
+    out.slices = StandbyApplier::has_more_events(entry->request, slice_keys_);
   }
   uint64_t bytes = 0;
   for (const mvcc::KeyVersion& version : deciding) bytes += version.record_size;
@@ -226,6 +252,10 @@ void Applier::remove_member(mvcc::Apply& apply, uint64_t id, const peer::Promise
 // The member that admitted the request may have had stale users and roles, and a lease's keys may have
 // changed.
 bool Applier::denied(const EntryView& entry, Outcome* out) const {
+  if (state_.standby.is_standby()) {
+    out->error = refusal_by_standby(entry);
+    return out->error.has_value();
+  }
   if (!state_.auth.enabled()) return false;
   api::MethodId method = api::MethodId::kAuthDisable;  // stands for every change: all need root
   std::string_view request = entry.request;
@@ -336,6 +366,11 @@ void Applier::dispatch(mvcc::Apply& apply, const EntryView& entry, bool answer, 
       return write_v2(apply, entry.request, answer, out);
     case EntryKind::kV2Expire:
       return expire_v2(apply, entry.request, out);
+    case EntryKind::kStandbyChanges:
+      StandbyApplier(state_).apply_changes(apply, entry.request, UINT64_MAX, out);
+      return;
+    case EntryKind::kStandbyCommand:
+      return StandbyApplier(state_).apply_command(apply, entry.request, out);
     case EntryKind::kRefusal:
       out->error = decode_refusal(entry.request);
       return;
@@ -550,6 +585,11 @@ Applier::Progress Applier::slice(mvcc::Apply& apply, const EntryView& entry, boo
   if (entry.kind == EntryKind::kLeaseRevoke)
     return revoke(apply, entry.request, slice_keys_, out) ? Progress::kDone : Progress::kMore;
   Sliced& s = *sliced_;
+  if (entry.kind == EntryKind::kStandbyChanges) {
+    if (!s.standby) s.standby.emplace(state_);
+    return s.standby->apply_changes(apply, entry.request, slice_keys_, out) ? Progress::kDone
+                                                                            : Progress::kMore;
+  }
   const bool removes = entry.kind == EntryKind::kDeleteRange;
   if (!s.execution && removes) {
     if (!decode_delete(entry.request, s.arena, &s.remove, out)) return Progress::kDone;

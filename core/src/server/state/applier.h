@@ -20,6 +20,7 @@
 #include "server/state/alarms.h"
 #include "server/state/entry.h"
 #include "server/state/membership.h"
+#include "server/state/standby_state.h"
 #include "server/state/txn.h"
 
 namespace quorate::auth {
@@ -57,6 +58,7 @@ class Applier {
     auth::AuthStore& auth;
     auth::TokenTable& tokens;  // local: what is applied does not depend on it
     v2::Store& v2;
+    StandbyState& standby;
   };
   // `slice_keys`: more than so many keys are not looked at in one turn of the loop. What is applied does not
   // depend on it.
@@ -94,7 +96,7 @@ class Applier {
   void apply_change(const raft::Entry&, const char* refused, Outcome* out);
 
  private:
-  // Checks the entry against the users and roles that are applied; true: refused.
+  // Checks the entry against the cluster's role, and the users and roles that are applied; true: refused.
   bool denied(const EntryView&, Outcome* out) const;
   void change_auth(mvcc::Apply&, std::string_view request, Outcome* out);
   void log_in(std::string_view request, uint64_t now_ns, Outcome* out);

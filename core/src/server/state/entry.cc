@@ -68,7 +68,7 @@ std::optional<EntryView> decode_entry(const plugin::Buffer& data) {
   if (data.size() < head) return std::nullopt;
   const uint8_t kind = data.data()[0] & ~(kHasOrigin | kHasIdentity);
   if (kind < static_cast<uint8_t>(EntryKind::kPut) ||
-      kind > static_cast<uint8_t>(EntryKind::kLeaseCheckpoint)) {
+      kind > static_cast<uint8_t>(EntryKind::kStandbyCommand)) {
     return std::nullopt;
   }
   std::string_view rest(data.chars() + head, data.size() - head);

@@ -34,6 +34,9 @@ enum class EntryKind : uint8_t {
   kRefusal = 15,
   // ---- Peer protocol 4
   kLeaseCheckpoint = 16,  // lease::encode_checkpoints()
+  // ---- Peer protocol 5
+  kStandbyChanges = 17,  // backup::ChangeBatch, with at most one revision
+  kStandbyCommand = 18,  // StandbyCommand
 };
 
 // `identity`: auth::encode_identity() of who asked, while authentication is enabled; otherwise empty.

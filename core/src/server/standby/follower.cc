@@ -1,0 +1,277 @@
+#include "server/standby/follower.h"
+
+#include <set>
+
+#include "api/ids.h"
+#include "base/limits.h"
+#include "server/standby/queries.h"
+
+namespace quorate::server::standby {
+namespace {
+
+using api::MethodId;
+using plugin::Status;
+
+// Of changes that are received and not applied. The log takes four times as much.
+constexpr uint64_t kMaxPendingBytes = 16u << 20;
+constexpr uint64_t kHistoryStepBytes = 1u << 20;
+constexpr uint64_t kRetryNs = 100 * kMillisecond;
+// A watch that delivers nothing for so long, although the source is ahead, is made anew. etcd prepares a long
+// backlog before it sends any of it.
+constexpr uint64_t kStallNs = 30 * kSecond;
+
+backup::Event to_event(bool is_delete, const api::KeyValue& kv) {
+  if (is_delete) return {true, std::string(kv.key)};
+  return {false, std::string(kv.key), std::string(kv.value), kv.create_revision, kv.version, kv.lease};
+}
+
+uint64_t size_of(const backup::ChangedRevision& revision) {
+  constexpr uint64_t kOverhead = 48;  // at least what an event's other fields take in an entry
+  uint64_t bytes = kOverhead;
+  for (const backup::Event& event : revision.events)
+    bytes += kOverhead + event.key.size() + event.value.size();
+  return bytes;
+}
+
+std::string too_large(int64_t revision) {
+  return "revision " + std::to_string(revision) + " of the source is larger than the limit of " +
+         std::to_string(kRequestCeilingBytes >> 20) + " MiB";
+}
+
+}  // namespace
+
+Follower::Follower(Session& session)
+    : session_(session), lifetime_(session.executor()), attempt_(session.executor()) {
+  session_.source.on_disconnect = [this] { restart("the connection was lost"); };
+  connect();
+}
+
+Follower::~Follower() {
+  session_.source.on_disconnect = nullptr;
+  stop();
+}
+
+void Follower::stop() {
+  attempt_.reset();
+  if (watch_) std::exchange(watch_, {})->cancel();
+  ++watch_number_;
+  is_verified_ = is_paused_ = false;
+  held_bytes_ = fragment_bytes_ = 0;
+}
+
+void Follower::restart(const std::string& why) {
+  if (session_.is_broken()) return stop();
+  if (const uint64_t other = session_.source.other_cluster())
+    return fail("the source's URLs lead to another cluster, " + api::to_hex(other) + ", so it was restored");
+  failure_ = why;
+  session_.warn("cannot follow the source; retrying", why);
+  const bool was_verified = is_verified_;
+  stop();
+  attempt_.after(was_verified ? 0 : kRetryNs, [this] { connect(); });
+}
+
+void Follower::fail(const std::string& cause) {
+  failure_ = cause;
+  stop();
+  session_.declare_broken(cause);
+}
+
+void Follower::tick(int64_t source_revision) {
+  if (!watch_) return;
+  const uint64_t now = session_.replica.now_ns();
+  if (is_paused_ || (is_verified_ && assembler_->position().revision >= source_revision)) progress_ns_ = now;
+  if (now - progress_ns_ > kStallNs) restart("the watch delivers no events");
+}
+
+// ---- Proving that the history continues
+
+void Follower::connect() {
+  // The last watch's entries decide where this one starts.
+  if (proposed_entries_ != 0) return attempt_.after(kMillisecond, [this] { connect(); });
+  start_ = {session_.revision(), static_cast<int64_t>(session_.replica.store->keys())};
+  session_.source.call<api::AuthRoleListResponse>(
+      MethodId::kAuthRoleList, api::AuthRoleListRequest(),
+      attempt_.guard([this](const api::RpcError& error, const api::AuthRoleListResponse&) {
+        if (error == api::rpc_error(api::Error::kPermissionDenied) ||
+            error == api::rpc_error(api::Error::kUserNotFound))
+          return restart("the standby's user lacks the role root on the source; set --standby-user");
+        error.ok() ? check_revision() : restart(error.text);
+      }));
+}
+
+void Follower::check_revision() {
+  read_header(
+      session_.source, attempt_.guard([this](const api::RpcError& error, const api::ResponseHeader& header) {
+        if (!error.ok()) return restart(error.text);
+        if (header.revision >= start_.revision) return check_keys();
+        fail("the source is at revision " + std::to_string(header.revision) + ", before the standby's " +
+             std::to_string(start_.revision) + ", so it was restored or is another cluster");
+      }));
+}
+
+void Follower::check_keys() {
+  const auto on_oldest = [this](const api::RpcError& error, int64_t oldest) {
+    if (!error.ok()) return restart(error.text);
+    // A watch at the compacted revision itself may omit events.
+    const int64_t start = std::min(oldest, start_.revision) + 1;
+    assembler_.emplace(backup::Position{start - 1});
+    read_history({start, 0}, start);
+  };
+  count_keys(session_.source, start_.revision,
+             attempt_.guard([this, on_oldest](const api::RpcError& error, int64_t keys) {
+               const std::string revision = std::to_string(start_.revision);
+               if (error == api::rpc_error(api::Error::kCompacted))
+                 return fail("the source has compacted the changes after revision " + revision);
+               if (!error.ok()) return restart(error.text);
+               if (keys != start_.keys) {
+                 return fail("at revision " + revision + " the source has " + std::to_string(keys) +
+                             " keys and the standby " + std::to_string(start_.keys) +
+                             ", so the source was restored or an event was lost");
+               }
+               constexpr auto kOverlap = static_cast<int64_t>(backup::ChangeAssembler::kMaxDigests);
+               const int64_t low = std::max({int64_t{1}, session_.compacted(), start_.revision - kOverlap});
+               find_oldest_revision(session_.source, low, start_.revision, attempt_.guard(on_oldest));
+             }));
+}
+
+// Feeds this standby's own last revisions to the assembler, for their digests.
+void Follower::read_history(mvcc::Revision from, int64_t start) {
+  if (from.main > start_.revision) return watch(start);
+  session_.replica.store->history(
+      from, kHistoryStepBytes, false, attempt_.guard([this, start](const mvcc::Store::History& history) {
+        if (history.error != mvcc::ReadError::kNone) return restart("cannot read the standby's own history");
+        for (const mvcc::Event& event : history.events) {
+          wire::Arena arena;
+          api::KeyValue kv;
+          if (wire::decode(&kv, {event.record.chars(), event.record.size()}, arena) !=
+                  wire::DecodeError::kNone ||
+              !assembler_->add(event.revision.main, to_event(event.is_delete, kv), 0).ok())
+            return fail("the standby's own history is incomplete at revision " +
+                        std::to_string(event.revision.main));
+        }
+        (void)assembler_->take();
+        attempt_.after(0, [this, next = history.next, start] { read_history(next, start); });
+      }));
+}
+
+void Follower::watch(int64_t start) {
+  (void)assembler_->end_response();
+  assembler_.emplace(start_, std::string(assembler_->digests()));
+  assembler_->begin_watch(start);
+  is_unproven_ = is_unproven_ || (start > start_.revision && start_.revision > 1);
+  progress_ns_ = session_.replica.now_ns();
+  constexpr std::string_view kAll("\0", 1);
+  const api::WatchCreateRequest create{
+      .key = kAll, .range_end = kAll, .start_revision = start, .fragment = true};
+  api::WatchRequest request;
+  request.set_create_request(&create);
+  watch_ = session_.source.open({.method = MethodId::kWatch,
+                                 .request = wire::encode_to_buffer(request),
+                                 .on_message = [this](const plugin::Buffer& message) { on_message(message); },
+                                 .on_end = [this](const api::RpcError& error,
+                                                  bool) { restart("the watch has ended: " + error.text); }});
+}
+
+void Follower::on_verified() {
+  if (session_.state().source_cluster != 0) {
+    is_verified_ = true;
+    return;
+  }
+  StandbyCommand bind{.kind = StandbyCommand::Kind::kBind, .cluster = session_.source.cluster()};
+  session_.replica.runtime.random->fill(&bind.fence, sizeof bind.fence);
+  bind.fence >>= 1;
+  // The next attempt finds the standby bound, or binds it.
+  stop();
+  ++proposed_entries_;
+  session_.propose(bind, lifetime_.guard([this](const api::RpcError&) { --proposed_entries_; }));
+  connect();
+}
+
+// ---- Following
+
+void Follower::on_message(const plugin::Buffer& message) {
+  wire::Arena arena;
+  arena.limit_to(4 * kRequestCeilingBytes);
+  api::WatchResponse response;
+  if (wire::decode(&response, {message.chars(), message.size()}, arena) != wire::DecodeError::kNone)
+    return restart("the watch sent a malformed response");
+  // The next attempt finds out whether a compaction has left a gap.
+  if (response.compact_revision != 0) return restart("the source has compacted a revision of the watch");
+  if (response.canceled)
+    return restart("the source cancelled the watch: " + std::string(response.cancel_reason));
+
+  Status status;
+  const int64_t whole = assembler_->position().revision;
+  for (const api::Event& event : response.events) {
+    if (event.kv == nullptr) return restart("the watch sent a malformed response");
+    const bool is_delete = event.type == api::Event::EventType::kDelete;
+    if (status.ok()) status = assembler_->add(event.kv->mod_revision, to_event(is_delete, *event.kv), 0);
+  }
+  // A progress notification may come between fragments.
+  if (!response.events.empty()) {
+    progress_ns_ = session_.replica.now_ns();
+    const bool is_one_revision = assembler_->position().revision == whole;
+    fragment_bytes_ = response.fragment && is_one_revision ? fragment_bytes_ + message.size() : 0;
+    if (status.ok() && !response.fragment) status = assembler_->end_response();
+  }
+  if (!status.ok()) return fail(status.text());
+  if (fragment_bytes_ > kRequestCeilingBytes) return fail(too_large(assembler_->position().revision + 1));
+  is_paused_ = true;
+  if (!is_verified_ && !assembler_->is_comparing()) on_verified();
+  if (watch_) propose_received();
+  read_on();
+}
+
+void Follower::read_on() {
+  if (!watch_ || !is_paused_ || assembler_->bytes() + held_bytes_ + proposed_bytes_ > kMaxPendingBytes)
+    return;
+  is_paused_ = false;
+  watch_->request_next();
+}
+
+// A lease enters the log with its TTL no later than its first key, so that a forced promotion never ends it
+// early. What arrives during a look-up shares the next one.
+void Follower::propose_received() {
+  if (held_bytes_ != 0 || assembler_->bytes() == 0) return;
+  const uint64_t bytes = assembler_->bytes();
+  backup::ChangeBatch batch = assembler_->take();
+  std::set<int64_t> unknown;
+  for (const backup::ChangedRevision& revision : batch.revisions) {
+    for (const backup::Event& event : revision.events) {
+      if (event.lease != 0 && !session_.replica.lessor.exists(event.lease)) unknown.insert(event.lease);
+    }
+  }
+  if (unknown.empty()) return propose(std::move(batch));
+  held_bytes_ = bytes;
+  look_up_leases(
+      session_.source, {unknown.begin(), unknown.end()},
+      attempt_.guard([this, batch = std::move(batch)](const api::RpcError& error,
+                                                      const std::vector<backup::LeaseGrant>& leases) mutable {
+        if (!error.ok()) return restart(error.text);
+        held_bytes_ = 0;
+        batch.granted = leases;
+        propose(std::move(batch));
+        if (watch_) propose_received();
+        read_on();
+      }));
+}
+
+void Follower::propose(backup::ChangeBatch batch) {
+  for (backup::ChangedRevision& revision : batch.revisions) {
+    const uint64_t bytes = size_of(revision);
+    if (bytes > kRequestCeilingBytes) return fail(too_large(revision.revision));
+    backup::ChangeBatch entry{.end = {revision.revision}, .granted = std::exchange(batch.granted, {})};
+    entry.revisions.push_back(std::move(revision));
+    ++proposed_entries_;
+    proposed_bytes_ += bytes;
+    session_.propose(entry,
+                     lifetime_.guard([this, bytes, number = watch_number_](const api::RpcError& error) {
+                       --proposed_entries_;
+                       proposed_bytes_ -= bytes;
+                       if (number != watch_number_) return;
+                       error.ok() ? read_on() : restart("the standby's log refused a change: " + error.text);
+                     }));
+  }
+}
+
+}  // namespace quorate::server::standby

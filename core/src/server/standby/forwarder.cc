@@ -1,0 +1,299 @@
+#include "server/standby/forwarder.h"
+
+#include "base/mutant.h"
+#include "server/rpc/request_limits.h"
+#include "server/standby/queries.h"
+#include "wire/reader.h"
+
+namespace quorate::server::standby {
+namespace {
+
+using api::MethodId;
+using plugin::Ref;
+using Failure = std::optional<api::RpcError>;
+
+constexpr uint64_t kRetryNs = 50 * kMillisecond;
+// An aborted promotion lifts its fence within this many retries.
+constexpr int kMaxRefusals = 60;
+constexpr uint32_t kHeaderField = 1;
+
+std::string_view text_of(const plugin::Buffer& bytes) { return {bytes.chars(), bytes.size()}; }
+
+template <typename Message>
+bool parse(std::string_view bytes, wire::Arena& arena, Message* out) {
+  return wire::decode(out, bytes, arena) == wire::DecodeError::kNone;
+}
+
+// Of a response's header; 0: malformed.
+int64_t revision_of(const plugin::Buffer& response) {
+  wire::Arena arena;
+  api::ResponseHeader header;
+  wire::FieldReader field(text_of(response));
+  while (field.next()) {
+    if (field.number() == kHeaderField && (!field.is_bytes() || !parse(field.bytes(), arena, &header)))
+      return 0;
+  }
+  return field.ok() ? header.revision : 0;
+}
+
+bool is_lease_query(const Call& call) {
+  return call.method().id == MethodId::kLeaseTimeToLive || call.method().id == MethodId::kLeaseLeases;
+}
+
+api::RpcError source_is_behind() {
+  return {api::GrpcCode::kUnavailable, "etcdserver: the source is behind its standby; was it restored?"};
+}
+
+}  // namespace
+
+Forwarder::Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters& revisions)
+    : replica_(replica),
+      context_(context),
+      revisions_(revisions),
+      scope_(replica.runtime.executor),
+      current_at_ns_(replica.now_ns()) {}
+
+// Before the call's own limit, so that the client learns the cause.
+uint64_t Forwarder::deadline_ns() const {
+  return replica_.now_ns() + replica_.request_timeout_ns() - kSecond;
+}
+
+api::RpcError Forwarder::not_connected() const {
+  return {api::GrpcCode::kUnavailable,
+          replica_.can_reach_source()
+              ? "etcdserver: the standby has not verified its source yet; see `quoratectl standby status`"
+              : "etcdserver: this member belongs to a standby; start it with --standby-of"};
+}
+
+void Forwarder::on_state() {
+  if (!source_ && state().follows() && state().source_cluster != 0 && replica_.can_reach_source()) {
+    source_ = std::make_unique<SourceClient>(replica_.runtime.executor, replica_.environment.source,
+                                             replica_.options.standby, state().source_cluster);
+  }
+  for (const Shared& forward : std::exchange(held_, {})) send(forward);
+  if (state().follows()) return ask_revision();
+  if (source_) source_->close();
+  // A promoted member has all that it will get from the source.
+  const api::RpcError result = state().is_standby() ? standby_is_broken(state()) : api::RpcError();
+  for (std::vector<Read>* reads : {&asked_reads_, &queued_reads_}) {
+    for (Read& read : std::exchange(*reads, {})) read.done(result);
+  }
+}
+
+void Forwarder::tick() {
+  for (const Shared& forward : std::exchange(held_, {})) send(forward);
+  const uint64_t now = replica_.now_ns();
+  for (std::vector<Read>* reads : {&asked_reads_, &queued_reads_}) {
+    const auto end = std::find_if(reads->begin(), reads->end(),
+                                  [now](const Read& read) { return read.deadline_ns > now; });
+    std::vector<Read> expired(std::make_move_iterator(reads->begin()), std::make_move_iterator(end));
+    reads->erase(reads->begin(), end);
+    const api::RpcError error = !source_           ? not_connected()
+                                : read_error_.ok() ? api::rpc_error(api::Error::kTimeout)
+                                                   : read_error_;
+    for (Read& read : expired) read.done(error);
+  }
+  // The heartbeat measures the lag, and finds a dead connection before a client's write does.
+  if (!state().follows() || std::exchange(has_heartbeat_, true)) return;
+  queued_reads_.push_back({deadline_ns(), scope_.guard([this, now](const api::RpcError& error) {
+                             has_heartbeat_ = false;
+                             if (error.ok()) current_at_ns_ = now;
+                           })});
+  ask_revision();
+}
+
+// ---- Linearizable reads
+
+// The source's revision covers the writes before a promotion, and the read index those after it.
+void Forwarder::read_barrier(Requests::ReadWaiter done) {
+  if (!state().follows()) return done(standby_is_broken(state()));
+  struct Barrier {
+    Requests::ReadWaiter done;
+    int parts = 2;
+    void pass(const Failure& failure) {
+      if (parts == 0) return;
+      parts = failure ? 0 : parts - 1;
+      if (parts == 0) done(failure);
+    }
+  };
+  const auto barrier = std::make_shared<Barrier>(Barrier{std::move(done)});
+  queued_reads_.push_back({deadline_ns(), [barrier](const api::RpcError& error) {
+                             barrier->pass(error.ok() ? Failure() : error);
+                           }});
+  ask_revision();
+  if (QUORATE_MUTANT(90)) return barrier->pass({});
+  replica_.pipeline->read_index([barrier](const Failure& failure) { barrier->pass(failure); });
+}
+
+// One request at a time, for all reads that came before it.
+void Forwarder::ask_revision() {
+  if (is_asking_ || queued_reads_.empty() || !source_ || !state().follows()) return;
+  is_asking_ = true;
+  asked_reads_ = std::exchange(queued_reads_, {});
+  read_header(*source_, [this, applied = replica_.store->revision()](const api::RpcError& error,
+                                                                     const api::ResponseHeader& header) {
+    read_error_ = error.ok() && header.revision < applied ? source_is_behind() : error;
+    if (!read_error_.ok()) {
+      read_error_.grpc_code = api::GrpcCode::kUnavailable;
+      queued_reads_.insert(queued_reads_.begin(), std::make_move_iterator(asked_reads_.begin()),
+                           std::make_move_iterator(asked_reads_.end()));
+      asked_reads_.clear();
+      return scope_.after(kRetryNs, [this] {
+        is_asking_ = false;
+        ask_revision();
+      });
+    }
+    source_revision_ = header.revision;
+    for (Read& read : std::exchange(asked_reads_, {}))
+      revisions_.wait(QUORATE_MUTANT(91) ? 0 : header.revision, read.deadline_ns, std::move(read.done));
+    is_asking_ = false;
+    ask_revision();
+  });
+}
+
+// ---- Forwarded calls
+
+bool Forwarder::involves_leases(const UnaryCall& call) const {
+  wire::Arena arena(max_decoded_bytes(replica_.options, call.caller()));
+  auth::Access access;
+  return auth::expand(call.method().id, text_of(call.message()), arena, &access) !=
+             wire::DecodeError::kNone ||
+         !access.leases.empty();
+}
+
+void Forwarder::forward(Ref<UnaryCall> call, Task run_locally) {
+  call->charge(call->message().size());
+  const auto forward = std::make_shared<Forward>(Forward{call, std::move(run_locally), deadline_ns()});
+  const auto then_send = [this, forward](const Failure& failure) {
+    failure ? forward->call->finish(*failure) : send(forward);
+  };
+  // A fenced source still answers these, so the member must learn first whether it has been promoted.
+  if (is_lease_query(*call)) return replica_.pipeline->read_index(scope_.guard(then_send));
+  if (!replica_.auth.enabled() || !involves_leases(*call)) return send(forward);
+  // The permission for a lease depends on its keys, and the source will not check this caller.
+  read_barrier(scope_.guard([this, call, then_send](const Failure& failure) {
+    if (failure) return call->finish(*failure);
+    context_.authorizer().authorize_again(call, call->message(), scope_.guard(then_send));
+  }));
+}
+
+void Forwarder::send(const Shared& forward) {
+  UnaryCall& call = *forward->call;
+  if (call.ended()) return;
+  if (!state().is_standby()) return forward->run_locally();
+  if (!state().follows()) return call.finish(standby_is_broken(state()));
+  if (replica_.now_ns() >= forward->deadline_ns)
+    return call.finish(source_ ? api::rpc_error(api::Error::kTimeout) : not_connected());
+  if (!source_ || (state().role == StandbyRole::kFencing && !is_lease_query(call)))
+    return held_.push_back(forward);
+  ++forwarded_calls_;
+  forward->revision = replica_.store->revision();
+  source_->call_raw(
+      {.method = call.method().id,
+       .request = call.message(),
+       .deadline_ns = forward->deadline_ns,
+       .is_wanted = [forward] { return !forward->call->ended(); }},
+      [this, forward](const api::RpcError& error, bool was_sent, const plugin::Buffer& response) {
+        if (error.ok()) return on_response(forward, response);
+        if (error == api::rpc_error(api::Error::kCorrupt)) return on_refused(forward);
+        const bool is_repeatable = !was_sent || is_lease_query(*forward->call);
+        if (is_repeatable && !state().follows()) return send(forward);
+        forward->call->finish(error);
+      });
+}
+
+// The write has had no effect. This member may not know yet that the fence is its own cluster's.
+void Forwarder::on_refused(const Shared& forward) {
+  replica_.pipeline->read_index(scope_.guard([this, forward](const Failure& failure) {
+    if (failure) return forward->call->finish(*failure);
+    if (state().role != StandbyRole::kFollowing) return send(forward);
+    if (state().attempts == 0 || ++forward->refusals > kMaxRefusals)
+      return forward->call->finish(api::rpc_error(api::Error::kCorrupt));
+    scope_.after(kRetryNs, [this, forward] { send(forward); });
+  }));
+}
+
+void Forwarder::on_response(const Shared& forward, const plugin::Buffer& response) {
+  const int64_t revision = revision_of(response);
+  if (revision <= 0) return forward->call->finish(api::untranslated("the source's response is malformed"));
+  // A lease query is answered by one member, which may lag.
+  if (revision < forward->revision && !is_lease_query(*forward->call))
+    return forward->call->finish(source_is_behind());
+  revisions_.wait(revision, forward->deadline_ns,
+                  scope_.guard([this, forward, revision, response](const api::RpcError& error) {
+                    const Ref<UnaryCall>& call = forward->call;
+                    if (!error.ok()) return call->finish(error);
+                    if (!is_lease_query(*call) || !replica_.auth.enabled())
+                      return copy_and_reply(forward, revision, response);
+                    // The response may name keys that the member did not have when it admitted the call.
+                    context_.authorizer().authorize_again(
+                        call, call->message(), scope_.guard([=, this](const Authorizer::Denial& denial) {
+                          denial ? forward->call->finish(*denial) : reply(*forward->call, revision, response);
+                        }));
+                  }));
+}
+
+// No watch shows a grant or a compaction. The leader's poll would copy them too, but after the response.
+void Forwarder::copy_and_reply(const Shared& forward, int64_t revision, const plugin::Buffer& response) {
+  UnaryCall& call = *forward->call;
+  wire::Arena arena;
+  backup::ChangeBatch batch{.end = {revision}};
+  if (api::LeaseGrantResponse grant;
+      call.method().id == MethodId::kLeaseGrant && parse(text_of(response), arena, &grant))
+    batch.granted.push_back({grant.ID, grant.TTL});
+  if (api::CompactionRequest compaction;
+      call.method().id == MethodId::kKVCompact && parse(text_of(call.message()), arena, &compaction))
+    batch.compacted = compaction.revision;
+  if ((batch.granted.empty() && batch.compacted == 0) || !state().follows())
+    return reply(call, revision, response);
+  // The call has succeeded on the source, whatever becomes of the proposal.
+  const auto error = replica_.pipeline->propose(
+      encode_entry(EntryKind::kStandbyChanges, backup::encode(batch)),
+      scope_.guard([=, this](Outcome&) { reply(*forward->call, revision, response); }));
+  if (error) reply(call, revision, response);
+}
+
+// With this member's header, so that a client sees one cluster before and after a promotion.
+void Forwarder::reply(UnaryCall& call, int64_t revision, const plugin::Buffer& response) {
+  wire::Writer out(HeaderWriter::kMaxSize + response.size());
+  context_.header().write(out, revision, context_.term());
+  for (wire::FieldReader field(text_of(response)); field.next();) {
+    if (field.number() != kHeaderField) out.append(field.raw());
+  }
+  call.reply(out.take());
+}
+
+// ---- Keep-alives
+
+void Forwarder::renew(int64_t lease, Renewed done) {
+  // A promotion gives every lease its full TTL. One that was committed before this request must be seen here,
+  // or the source would promise time that the new primary does not know of.
+  const uint64_t deadline = deadline_ns();
+  if (QUORATE_MUTANT(92)) return renew(lease, deadline, std::move(done));
+  replica_.pipeline->read_index(
+      scope_.guard([this, lease, deadline, done = std::move(done)](const Failure& failure) mutable {
+        failure ? done(*failure, std::nullopt) : renew(lease, deadline, std::move(done));
+      }));
+}
+
+// Each has a stream of its own, because a fenced etcd never answers for a lease that has expired.
+void Forwarder::renew(int64_t lease, uint64_t deadline, Renewed done) {
+  if (!state().is_standby()) return done({}, std::nullopt);
+  if (!state().follows()) return done(standby_is_broken(state()), std::nullopt);
+  if (!source_) return done(not_connected(), std::nullopt);
+  ++forwarded_calls_;
+  source_->call<api::LeaseKeepAliveResponse>(
+      MethodId::kLeaseKeepAlive, api::LeaseKeepAliveRequest{.ID = lease},
+      [this, lease, deadline, done = std::move(done)](const api::RpcError& error,
+                                                      const api::LeaseKeepAliveResponse& response) mutable {
+        if (error.ok() && (response.TTL > 0 || state().is_standby())) return done({}, response.TTL);
+        if (state().follows() && replica_.now_ns() >= deadline)
+          return done({api::GrpcCode::kUnavailable, error.text}, std::nullopt);
+        scope_.after(state().follows() ? kRetryNs : 0,
+                     [this, lease, deadline, done = std::move(done)]() mutable {
+                       renew(lease, deadline, std::move(done));
+                     });
+      });
+}
+
+}  // namespace quorate::server::standby

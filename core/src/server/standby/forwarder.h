@@ -1,0 +1,74 @@
+// How each member of a standby serves its clients: it forwards writes and lease calls to the source, and
+// answers a linearizable read once it has applied the source's revision. The Authorizer has admitted every
+// call; the source sees only the standby's own login.
+//
+// [loop]
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "server/rpc/service_context.h"
+#include "server/standby/revision_waiters.h"
+#include "server/standby/source_client.h"
+
+namespace quorate::server::standby {
+
+class Forwarder final : public Upstream {
+ public:
+  // All outlive it.
+  Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters& revisions);
+
+  void forward(plugin::Ref<UnaryCall> call, Task run_locally) override;
+  void read_barrier(Requests::ReadWaiter done) override;
+  void renew(int64_t lease, Renewed done) override;
+
+  // To be called when the standby's state has changed, and once at first.
+  void on_state();
+  // To be called periodically.
+  void tick();
+
+  int64_t source_revision() const { return source_revision_; }  // 0: not known
+  // The time since this member last had all of the source's revisions, or since it was made.
+  uint64_t lag_ns() const { return replica_.now_ns() - current_at_ns_; }
+  uint64_t forwarded_calls() const { return forwarded_calls_; }
+
+ private:
+  struct Forward {
+    plugin::Ref<UnaryCall> call;
+    Task run_locally;
+    uint64_t deadline_ns = 0;
+    int64_t revision = 0;  // of this member, when the call was sent
+    int refusals = 0;      // by a fence
+  };
+  using Shared = std::shared_ptr<Forward>;
+  struct Read {
+    uint64_t deadline_ns;
+    Done done;
+  };
+  const StandbyState& state() const { return replica_.standby; }
+  uint64_t deadline_ns() const;
+  api::RpcError not_connected() const;
+  bool involves_leases(const UnaryCall& call) const;
+  void send(const Shared& forward);
+  void on_refused(const Shared& forward);
+  void on_response(const Shared& forward, const plugin::Buffer& response);
+  void copy_and_reply(const Shared& forward, int64_t revision, const plugin::Buffer& response);
+  void reply(UnaryCall& call, int64_t revision, const plugin::Buffer& response);
+  void ask_revision();
+  void renew(int64_t lease, uint64_t deadline_ns, Renewed done);
+
+  Replica& replica_;
+  ServiceContext& context_;
+  RevisionWaiters& revisions_;
+  Scope scope_;
+  std::unique_ptr<SourceClient> source_;  // null until the leader has verified the source
+  std::vector<Shared> held_;              // until the state changes
+  std::vector<Read> queued_reads_, asked_reads_;
+  api::RpcError read_error_;  // of the last request for the source's revision
+  bool is_asking_ = false, has_heartbeat_ = false;
+  int64_t source_revision_ = 0;
+  uint64_t current_at_ns_, forwarded_calls_ = 0;
+};
+
+}  // namespace quorate::server::standby

@@ -1,0 +1,195 @@
+#include "server/standby/leader.h"
+
+#include "server/standby/other_clients.h"
+#include "server/standby/queries.h"
+
+namespace quorate::server::standby {
+namespace {
+
+using Kind = StandbyCommand::Kind;
+
+// For a forced promotion, a source that has not answered within this time is lost.
+constexpr uint64_t kLostAfterNs = 5 * kSecond;
+
+}  // namespace
+
+Leader::Leader(Replica& replica, RevisionWaiters& revisions, const Limits& limits)
+    : session_(replica, revisions), limits_(limits), scope_(replica.runtime.executor) {}
+
+void Leader::on_state() {
+  const StandbyState& state = session_.state();
+  if (state.role == role_ && state.attempts == attempts_) return;
+  role_ = state.role;
+  attempts_ = state.attempts;
+  if (state.follows() && !following_) following_ = std::make_unique<Following>(session_);
+  fence_.on_role(state.follows() ? &following_->poller : nullptr);
+  if (!state.follows()) {
+    scope_.reset();
+    following_.reset();
+  }
+  for (const Shared& request : std::list(requests_)) {
+    if (!state.follows()) {
+      request->blockers.clear();
+      finish(request, state.is_standby() ? standby_is_broken(state).text : "");
+    } else if (role_ == StandbyRole::kFollowing && request->fence == state.fence() && request->fence != 0) {
+      finish(request, "the promotion was aborted, and the source stays in charge: " + state.cause);
+    }
+  }
+}
+
+void Leader::tick(int64_t source_revision) {
+  if (!following_) return;
+  auto& [follower, poller, comparison] = *following_;
+  follower.tick(source_revision);
+  if (role_ == StandbyRole::kFollowing) poller.tick();
+  const bool lacks_overlap = follower.take_unproven();
+  comparison.tick(poller.take_unproven() || lacks_overlap);
+}
+
+void Leader::check(bool ignore_clients, Checked done) {
+  start({{.ignore_clients = ignore_clients}, nullptr, std::move(done)});
+}
+
+void Leader::promote(const api::StandbyPromoteRequest& request, UniqueFunction<bool()> is_wanted,
+                     Checked done) {
+  start({request, std::move(is_wanted), std::move(done)});
+}
+
+void Leader::start(Request given) {
+  const Shared request = requests_.emplace_back(std::make_shared<Request>(std::move(given)));
+  const StandbyState& state = session_.state();
+  if (!state.follows()) return finish(request, state.is_standby() ? standby_is_broken(state).text : "");
+  if (request->options.force) return force(request);
+  if (state.role == StandbyRole::kFencing) {
+    if (!request->is_wanted || request->options.dry_run) return finish(request, "a promotion is under way");
+    request->fence = state.fence();
+    return;
+  }
+  check_self(*request);
+  const Follower& follower = following_->follower;
+  if (follower.is_verified()) return check_alarms(request);
+  // A new leader needs a moment to connect.
+  scope_.after(kSecond, [this, request, &follower] {
+    if (follower.is_verified()) return check_alarms(request);
+    finish(request, "the standby is not following its source: " + follower.failure());
+  });
+}
+
+// ---- Checks
+
+void Leader::check_self(Request& request) const {
+  const int64_t quota = limits_.quota();
+  if (quota >= 0 && static_cast<int64_t>(limits_.quota_used()) >= quota) {
+    request.blockers.push_back("the data exceeds the standby's quota of " + std::to_string(quota) +
+                               " bytes; raise --quota-backend-bytes");
+  } else if (session_.replica.alarms.active(api::AlarmType::kNoSpace)) {
+    request.blockers.emplace_back("the standby has a NOSPACE alarm; run `quoratectl alarm disarm` on it");
+  }
+}
+
+void Leader::check_alarms(const Shared& request) {
+  list_fences(session_.source,
+              scope_.guard([this, request](const api::RpcError& error, const std::vector<uint64_t>& fences) {
+                if (!error.ok()) return finish(request, "cannot list the source's alarms: " + error.text);
+                const std::string foreign = describe_foreign_fence(session_.state(), fences);
+                if (!foreign.empty()) request->blockers.push_back(foreign);
+                check_source(request);
+              }));
+}
+
+// Only Quorate answers this.
+void Leader::check_source(const Shared& request) {
+  session_.source.call<api::StandbyResponse>(
+      api::MethodId::kStandbyStatus, api::StandbyStatusRequest(),
+      scope_.guard([this, request](const api::RpcError& error, const api::StandbyResponse& source) {
+        if (!error.ok() && error.grpc_code != api::GrpcCode::kUnimplemented)
+          return finish(request, "cannot read the source's role: " + error.text);
+        if (error.ok() && source.role != name_of(StandbyRole::kNone) &&
+            source.role != name_of(StandbyRole::kPrimary))
+          request->blockers.emplace_back("the source is a standby itself; promote it first");
+        if (source.has_v2_keys)
+          request->blockers.emplace_back("the source has keys of the v2 API, which a standby does not copy");
+        check_clients(request);
+      }));
+}
+
+void Leader::check_clients(const Shared& request) {
+  if (request->options.ignore_clients) return compare(request);
+  find_other_clients(session_, scope_.guard([this, request](const std::vector<std::string>& findings) {
+    request->blockers.insert(request->blockers.end(), findings.begin(), findings.end());
+    compare(request);
+  }));
+}
+
+// ---- Promotion
+
+void Leader::compare(const Shared& request) {
+  if (const Poller& poller = following_->poller; !request->is_wanted && !poller.auth_failure().empty())
+    return finish(request, "cannot copy the source's users and roles: " + poller.auth_failure());
+  if (!request->is_wanted || !request->blockers.empty()) return finish(request);
+  following_->comparison.run(scope_.guard([this, request](const api::RpcError& error) {
+    error.ok() ? catch_up(request, false) : finish(request, "cannot confirm equal hashes: " + error.text);
+  }));
+}
+
+// The first round looks up every lease, so the second leaves little to do while writes wait.
+void Leader::catch_up(const Shared& request, bool is_last) {
+  Poller& poller = following_->poller;
+  poller.sync(!is_last, scope_.guard([this, request, is_last, &poller](const api::RpcError& error) {
+    if (!error.ok()) return finish(request, "cannot catch up with the source: " + error.text);
+    if (!request->is_wanted()) return finish(request, "the request was cancelled");
+    if (poller.is_copying_auth())
+      return scope_.after(kSecond / 4, [this, request] { catch_up(request, true); });
+    if (!poller.auth_failure().empty())
+      return finish(request, "cannot copy the source's users and roles: " + poller.auth_failure());
+    if (!is_last) return catch_up(request, true);
+    request->options.dry_run ? finish(request) : begin_fencing(request);
+  }));
+}
+
+void Leader::begin_fencing(const Shared& request) {
+  const StandbyState& state = session_.state();
+  request->fence = state.fence() + (state.role == StandbyRole::kFencing ? 0 : 1);
+  if (state.role == StandbyRole::kFencing) return;
+  session_.propose(StandbyCommand{.kind = Kind::kFence, .fence = request->fence},
+                   scope_.guard([this, request](const api::RpcError& error) {
+                     // Another request may have begun the same attempt.
+                     if (!error.ok() && session_.state().fence() != request->fence)
+                       finish(request, error.text);
+                   }));
+}
+
+void Leader::force(const Shared& request) {
+  const auto promote = [this, request] {
+    if (session_.is_broken()) return;  // on_state() follows
+    if (request->options.dry_run) return finish(request);
+    if (!request->is_wanted()) return finish(request, "the request was cancelled");
+    session_.propose(StandbyCommand{.kind = Kind::kForce, .bump = request->options.bump_revision},
+                     scope_.guard([this, request](const api::RpcError& error) {
+                       if (!error.ok()) finish(request, error.text);
+                     }));
+  };
+  // One failure may be only an election of the source's.
+  const auto ask = [this, request, promote,
+                    deadline = session_.replica.now_ns() + kLostAfterNs](auto again) -> void {
+    const uint64_t now = session_.replica.now_ns();
+    if (now >= deadline) return promote();
+    read_header(session_.source,
+                scope_.guard([this, request, again](const api::RpcError& error, const api::ResponseHeader&) {
+                  if (!error.ok()) return scope_.after(kSecond / 10, [again] { again(again); });
+                  finish(request, "the source answers; promote without --force, or stop the source first");
+                }),
+                std::min(deadline - now, SourceClient::kTimeoutNs));
+  };
+  ask(ask);
+}
+
+void Leader::finish(const Shared& request, const std::string& blocker) {
+  if (!request->done) return;
+  const Shared kept = request;
+  requests_.remove(kept);
+  if (!blocker.empty()) kept->blockers.push_back(blocker);
+  std::exchange(kept->done, nullptr)(std::move(kept->blockers));
+}
+
+}  // namespace quorate::server::standby

@@ -1,0 +1,118 @@
+#include "server/standby/queries.h"
+
+#include "lease/lessor.h"
+
+namespace quorate::server::standby {
+namespace {
+
+using api::MethodId;
+
+constexpr std::string_view kFirstKey("\0", 1);
+
+void count(SourceClient& source, std::string_view range_end, int64_t revision, uint64_t timeout_ns,
+           SourceClient::Done<api::TxnResponse> done) {
+  const api::RangeRequest range{
+      .key = kFirstKey, .range_end = range_end, .revision = revision, .count_only = true};
+  api::RequestOp op;
+  op.set_request_range(&range);
+  api::TxnRequest txn;
+  txn.success = {&op, 1};
+  source.call<api::TxnResponse>(MethodId::kKVTxn, txn, std::move(done), timeout_ns);
+}
+
+// The revisions before `low` are compacted, and `end` is not, or is beyond the search.
+void bisect(SourceClient& source, int64_t low, int64_t probe, int64_t end, SourceClient::Done<int64_t> done) {
+  count(source, {}, probe, SourceClient::kTimeoutNs,
+        [&source, low, probe, end, done = std::move(done)](const api::RpcError& error,
+                                                           const api::TxnResponse&) mutable {
+          if (!error.ok() && error != api::rpc_error(api::Error::kCompacted)) return done(error, 0);
+          if (error.ok()) end = probe;
+          if (!error.ok()) low = probe + 1;
+          if (low == end) return done({}, low);
+          bisect(source, low, low + (end - low) / 2, end, std::move(done));
+        });
+}
+
+struct LookUp {
+  SourceClient& source;
+  std::vector<int64_t> ids;
+  SourceClient::Done<std::vector<backup::LeaseGrant>> done;
+  std::vector<backup::LeaseGrant> found{};
+  api::RpcError error{};
+  size_t in_flight = 0;
+};
+
+void continue_look_up(const std::shared_ptr<LookUp>& state) {
+  constexpr size_t kMaxInFlight = 64;
+  while (state->error.ok() && !state->ids.empty() && state->in_flight < kMaxInFlight) {
+    const int64_t id = state->ids.back();
+    state->ids.pop_back();
+    ++state->in_flight;
+    state->source.call<api::LeaseTimeToLiveResponse>(
+        MethodId::kLeaseTimeToLive, api::LeaseTimeToLiveRequest{.ID = id},
+        [state, id](const api::RpcError& error, const api::LeaseTimeToLiveResponse& response) {
+          --state->in_flight;
+          if (!error.ok() && error != api::rpc_error(api::Error::kLeaseNotFound)) state->error = error;
+          if (response.grantedTTL > 0)
+            state->found.push_back({id, std::min(response.grantedTTL, lease::kMaxTtlSeconds)});
+          continue_look_up(state);
+        });
+  }
+  if (state->in_flight == 0) state->done(state->error, state->found);
+}
+
+}  // namespace
+
+void read_header(SourceClient& source, SourceClient::Done<api::ResponseHeader> done, uint64_t timeout_ns) {
+  count(source, {}, 0, timeout_ns,
+        [done = std::move(done)](const api::RpcError& error, const api::TxnResponse& response) mutable {
+          done(error, error.ok() ? *response.header : api::ResponseHeader());
+        });
+}
+
+void count_keys(SourceClient& source, int64_t revision, SourceClient::Done<int64_t> done) {
+  constexpr uint64_t kTimeoutNs = 60 * kSecond;  // etcd visits every key
+  count(source, kFirstKey, revision, kTimeoutNs,
+        [done = std::move(done)](const api::RpcError& error, const api::TxnResponse& response) mutable {
+          if (!error.ok()) return done(error, 0);
+          if (response.responses.size() != 1 || response.responses[0].response_range == nullptr)
+            return done(api::untranslated("the response is malformed"), 0);
+          done({}, response.responses[0].response_range->count);
+        });
+}
+
+void find_oldest_revision(SourceClient& source, int64_t low, int64_t high, SourceClient::Done<int64_t> done) {
+  bisect(source, low, low, high + 1, std::move(done));
+}
+
+void look_up_leases(SourceClient& source, std::vector<int64_t> ids,
+                    SourceClient::Done<std::vector<backup::LeaseGrant>> done) {
+  continue_look_up(std::make_shared<LookUp>(LookUp{source, std::move(ids), std::move(done)}));
+}
+
+void list_fences(SourceClient& source, SourceClient::Done<std::vector<uint64_t>> done) {
+  source.call<api::AlarmResponse>(
+      MethodId::kMaintenanceAlarm, api::AlarmRequest(),
+      [done = std::move(done)](const api::RpcError& error, const api::AlarmResponse& response) mutable {
+        std::vector<uint64_t> fences;
+        for (const api::AlarmMember& alarm : response.alarms) {
+          if (alarm.alarm == api::AlarmType::kCorrupt) fences.push_back(alarm.memberID);
+        }
+        done(error, fences);
+      });
+}
+
+void set_fence(SourceClient& source, uint64_t fence, bool is_raised,
+               UniqueFunction<void(const api::RpcError&)> done) {
+  using Action = api::AlarmRequest::AlarmAction;
+  const api::AlarmRequest request{.action = is_raised ? Action::kActivate : Action::kDeactivate,
+                                  .memberID = fence,
+                                  .alarm = api::AlarmType::kCorrupt};
+  source.call<api::AlarmResponse>(
+      MethodId::kMaintenanceAlarm, request,
+      [done = std::move(done)](const api::RpcError& error, const api::AlarmResponse&) mutable {
+        done(error);
+      });
+}
+
+}  // namespace quorate::server::standby

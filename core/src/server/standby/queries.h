@@ -1,0 +1,34 @@
+// What a standby asks its source in more than one place. Keys are read by transactions only, so that every
+// Range call that the source counts is another client's.
+//
+// [loop] `done` runs once, never before the function returns, and not after `source` is destroyed.
+#pragma once
+
+#include <vector>
+
+#include "backup/change_stream.h"
+#include "server/standby/source_client.h"
+
+namespace quorate::server::standby {
+
+// Linearizable. The member that the header names has applied the header's revision.
+void read_header(SourceClient& source, SourceClient::Done<api::ResponseHeader> done,
+                 uint64_t timeout_ns = SourceClient::kTimeoutNs);
+
+// The number of keys at a revision. Errors: also kCompacted and kFutureRev.
+void count_keys(SourceClient& source, int64_t revision, SourceClient::Done<int64_t> done);
+
+// The first of the revisions `low` to `high` that can still be read, which is the compacted one unless it is
+// `low`; high + 1 if there is none. REQUIRES: 1 <= low <= high.
+void find_oldest_revision(SourceClient& source, int64_t low, int64_t high, SourceClient::Done<int64_t> done);
+
+// The granted TTLs. Leases that have ended are left out. REQUIRES: `ids` is not empty.
+void look_up_leases(SourceClient& source, std::vector<int64_t> ids,
+                    SourceClient::Done<std::vector<backup::LeaseGrant>> done);
+
+// The member ids of the CORRUPT alarms.
+void list_fences(SourceClient& source, SourceClient::Done<std::vector<uint64_t>> done);
+void set_fence(SourceClient& source, uint64_t fence, bool is_raised,
+               UniqueFunction<void(const api::RpcError&)> done);
+
+}  // namespace quorate::server::standby

@@ -1,0 +1,304 @@
+#include "server/standby/source_client.h"
+
+#include <array>
+#include <cstdio>
+
+#include "api/ids.h"
+
+namespace quorate::server::standby {
+namespace {
+
+using api::Error;
+using api::MethodId;
+using plugin::Ref;
+
+constexpr int kMaxLogins = 3;  // for one call
+
+plugin::ByteView view(std::string_view text) { return {text.data(), text.size()}; }
+
+bool needs_login(const api::RpcError& error) {
+  return error == api::rpc_error(Error::kInvalidAuthToken) || error == api::rpc_error(Error::kUserEmpty) ||
+         error == api::rpc_error(Error::kAuthOldRevision);
+}
+
+// Earlier releases have known faults in their watches.
+bool is_supported(const std::string& version) {
+  std::array<unsigned, 3> numbers{};
+  return std::sscanf(version.c_str(), "%9u.%9u.%9u", &numbers[0], &numbers[1], &numbers[2]) == 3 &&
+         numbers >= std::array<unsigned, 3>{3, 5, 22};
+}
+
+}  // namespace
+
+SourceCall::SourceCall(SourceClient* client, std::weak_ptr<bool> client_lives, Options options)
+    : client_(client), client_lives_(std::move(client_lives)), options_(std::move(options)) {}
+
+void SourceCall::request_next() {
+  if (writer_ && !is_over()) writer_->request(1);
+}
+
+// The callbacks stay, because one of them may be the caller.
+void SourceCall::cancel() {
+  is_over_ = true;
+  if (!client_lives_.expired()) client_->executor_->cancel(std::exchange(timer_, 0));
+  if (const Ref<plugin::ClientWriter> writer = std::move(writer_)) writer->cancel();
+}
+
+void SourceCall::finish(const api::RpcError& error, bool was_sent) {
+  const auto self = Ref<SourceCall>::share(this);
+  cancel();
+  options_.on_end(error, was_sent);
+}
+
+void SourceCall::on_message(plugin::Buffer message) noexcept {
+  const auto self = Ref<SourceCall>::share(this);
+  has_message_ = true;
+  is_over() ? cancel() : options_.on_message(message);
+}
+
+void SourceCall::on_end(const plugin::End& end) noexcept {
+  const auto self = Ref<SourceCall>::share(this);
+  writer_.reset();
+  if (!is_over()) client_->on_ended(*this, end);
+}
+
+// Lives until the dialer has let go of it.
+class SourceClient::Connection final : public plugin::DialEvents {
+ public:
+  explicit Connection(SourceClient* client) : client_(client) {}
+
+  void on_connected(const plugin::Status& status, plugin::ClientSession* session) {
+    if (!status.ok()) return fail(status.text());
+    session_ = Ref<plugin::ClientSession>::share(session);
+    if (client_ == nullptr) return abandon();
+    if (is_ready_) client_->log_in();
+  }
+  void on_ready() noexcept override {
+    is_ready_ = true;
+    if (client_ != nullptr && session_) client_->log_in();
+  }
+  void on_draining() noexcept override { fail("the server is closing the connection"); }
+  void on_closed(const plugin::Status& why) {
+    session_.reset();
+    fail(why.ok() ? "the connection was closed" : why.text());
+  }
+  void abandon() {
+    client_ = nullptr;
+    if (const Ref<plugin::ClientSession> session = std::move(session_)) session->drain();
+  }
+  plugin::ClientSession* session() const { return session_.get(); }
+
+ private:
+  void fail(const std::string& why) {
+    if (client_ != nullptr) client_->disconnect(why);
+  }
+
+  SourceClient* client_;  // null: abandoned
+  Ref<plugin::ClientSession> session_;
+  bool is_ready_ = false;
+};
+
+SourceClient::SourceClient(Executor* executor, Dialer* dialer, const StandbyOptions& options,
+                           uint64_t cluster)
+    : executor_(executor), dialer_(dialer), options_(options), cluster_(cluster) {}
+
+SourceClient::~SourceClient() {
+  for (const Ref<SourceCall>& call : waiting_) call->cancel();
+  if (connection_) connection_->abandon();
+}
+
+Ref<SourceCall> SourceClient::make_call(SourceCall::Options options) {
+  auto call = plugin::make<SourceCall>(this, alive_, std::move(options));
+  if (call->options_.deadline_ns == 0) return call;
+  call->timer_ = executor_->at(call->options_.deadline_ns, [call] {
+    call->timer_ = 0;
+    call->is_over() ? call->cancel() : call->client_->on_expired(*call);
+  });
+  return call;
+}
+
+Ref<SourceCall> SourceClient::open(SourceCall::Options options) {
+  Ref<SourceCall> call = make_call(std::move(options));
+  if (is_ready_ && waiting_.empty() && send(*call)) return call;
+  waiting_.push_back(call);
+  if (waiting_.size() == 1) executor_->post(scope_.guard([this] { flush(); }));
+  return call;
+}
+
+void SourceClient::gather_response(SourceCall::Options* options, RawDone done) {
+  const auto response = std::make_shared<std::optional<plugin::Buffer>>();
+  options->on_message = [response](const plugin::Buffer& message) { *response = message; };
+  options->on_end = [response, done = std::move(done)](const api::RpcError& error, bool was_sent) mutable {
+    if (error.ok() && !*response) return done(api::untranslated("the source sent no response"), true, {});
+    done(error, was_sent, response->value_or(plugin::Buffer()));
+  };
+}
+
+void SourceClient::call_raw(SourceCall::Options options, RawDone done) {
+  gather_response(&options, std::move(done));
+  open(std::move(options));
+}
+
+void SourceClient::close() {
+  if (std::exchange(is_closed_, true)) return;
+  on_disconnect = nullptr;
+  disconnect("the standby no longer follows it");
+  executor_->post(scope_.guard([this] { flush(); }));
+}
+
+// ---- Connecting
+
+void SourceClient::connect() {
+  const auto connection = connection_ = std::make_shared<Connection>(this);
+  ++connection_number_;
+  dialer_->dial(
+      options_.urls[url_], plugin::Lane::kControl, connection.get(),
+      [connection](const plugin::Status& status, plugin::ClientSession* session) {
+        connection->on_connected(status, session);
+      },
+      [connection](const plugin::Status& why) { connection->on_closed(why); });
+}
+
+template <typename Response, typename Request>
+void SourceClient::call_in_handshake(MethodId method, const Request& request, Done<Response> done) {
+  SourceCall::Options options{method, wire::encode_to_buffer(request), now_ns() + kTimeoutNs};
+  gather_response(&options, decoding<Response>(handshake_.guard(std::move(done))));
+  const Ref<SourceCall> call = make_call(std::move(options));
+  call->is_handshake_ = true;
+  if (send(*call)) return;
+  call->cancel();
+  handshake_.after(0, [this] { disconnect("the connection takes no calls"); });
+}
+
+void SourceClient::log_in() {
+  is_ready_ = false;
+  token_.clear();
+  if (options_.user.empty()) return check_server();
+  call_in_handshake<api::AuthenticateResponse>(
+      MethodId::kAuthenticate, api::AuthenticateRequest{.name = options_.user, .password = options_.password},
+      [this](const api::RpcError& error, const api::AuthenticateResponse& response) {
+        if (!error.ok() && error != api::rpc_error(Error::kAuthNotEnabled))
+          return disconnect("cannot log in as " + options_.user + ": " + error.text);
+        token_ = response.token;
+        check_server();
+      });
+}
+
+void SourceClient::check_server() {
+  call_in_handshake<api::StatusResponse>(
+      MethodId::kMaintenanceStatus, api::StatusRequest(),
+      [this](const api::RpcError& error, const api::StatusResponse& status) {
+        if (error == api::rpc_error(Error::kUserEmpty) && options_.user.empty())
+          return disconnect("it requires a login; set --standby-user and --standby-password-file");
+        if (!error.ok()) return disconnect(error.text);
+        const std::string version(status.version.substr(0, 32));
+        if (!is_supported(version))
+          return disconnect("it is etcd " + version + "; upgrade it to 3.5.22 or later");
+        if (cluster_ == 0) cluster_ = status.header->cluster_id;
+        if (cluster_ != status.header->cluster_id) {
+          other_cluster_ = status.header->cluster_id;
+          return disconnect("it belongs to another cluster, " + api::to_hex(other_cluster_));
+        }
+        if (status.isLearner) return disconnect("it is a learner");
+        failures_ = other_cluster_ = 0;
+        is_ready_ = was_ready_ = true;
+        flush();
+      });
+}
+
+void SourceClient::disconnect(const std::string& why) {
+  handshake_.reset();
+  is_ready_ = false;
+  if (!connection_) return;
+  last_failure_ = options_.urls[url_] + ": " + why;
+  std::exchange(connection_, nullptr)->abandon();
+  url_ = (url_ + 1) % options_.urls.size();
+  const bool had_served = std::exchange(was_ready_, false);
+  failures_ += had_served ? 0 : 1;
+  const bool all_failed = failures_ != 0 && failures_ % options_.urls.size() == 0;
+  is_pausing_ = true;
+  scope_.after(all_failed ? 500 * kMillisecond : kMillisecond, [this] {
+    is_pausing_ = false;
+    flush();
+  });
+  if (had_served && on_disconnect) on_disconnect();
+}
+
+// ---- Calls
+
+void SourceClient::flush() {
+  for (size_t left = waiting_.size(); left > 0 && !waiting_.empty(); --left) {
+    const Ref<SourceCall> call = std::move(waiting_.front());
+    waiting_.pop_front();
+    if (call->is_over()) continue;
+    if (is_closed_ || (call->options_.is_wanted && !call->options_.is_wanted())) {
+      call->finish(unreachable(), false);
+    } else if (!is_ready_ || !send(*call)) {
+      waiting_.push_back(call);
+      if (is_ready_) disconnect("the connection takes no calls");
+    }
+  }
+  if (!waiting_.empty() && !connection_ && !is_pausing_ && !is_closed_) connect();
+}
+
+bool SourceClient::send(SourceCall& call) {
+  if (!connection_ || connection_->session() == nullptr) return false;
+  const MethodId method = call.options_.method;
+  std::array<plugin::Header, 2> metadata;
+  size_t count = 0;
+  if (!token_.empty()) metadata[count++] = {view("token"), view(token_)};
+  // A member without a leader then ends the watch, which would otherwise fall silent.
+  if (method == MethodId::kWatch) metadata[count++] = {view("hasleader"), view("true")};
+  plugin::CallInfo info;
+  info.method = view(api::method(method).path);
+  info.metadata = {metadata.data(), count};
+  info.deadline_ns = call.options_.deadline_ns;
+  if (!connection_->session()->open_call(info, &call, call.writer_.out()).ok()) return false;
+  call.connection_ = connection_number_;
+  call.sent_ns_ = now_ns();
+  call.token_ = token_;
+  call.writer_->write({&call.options_.request, 1});
+  if (method != MethodId::kWatch) call.writer_->half_close();
+  return true;
+}
+
+api::RpcError SourceClient::unreachable() const {
+  return {api::GrpcCode::kUnavailable, "etcdserver: the standby cannot reach its source: " + last_failure_};
+}
+
+void SourceClient::on_expired(SourceCall& call) {
+  if (!call.writer_) return call.finish(unreachable(), false);
+  // A client's own deadline may be too short to say anything about the server.
+  const bool is_silent = now_ns() - call.sent_ns_ >= kTimeoutNs / 2;
+  if (is_silent && !call.is_handshake_ && call.connection_ == connection_number_)
+    disconnect("a request timed out");
+  if (!call.is_over()) call.finish(api::rpc_error(Error::kTimeout), true);
+}
+
+void SourceClient::on_ended(SourceCall& call, const plugin::End& end) {
+  const bool is_answer = end.cause == plugin::EndCause::kFinished;
+  const auto code = static_cast<api::GrpcCode>(end.code);
+  api::RpcError error{code, std::string(end.text.chars(), end.text.size)};
+  if (!is_answer || code > api::GrpcCode::kUnauthenticated)
+    error = {api::GrpcCode::kUnavailable,
+             "etcdserver: the call to the standby's source failed: " + error.text};
+  if (call.is_handshake_) return call.finish(error, true);
+
+  const bool is_current = connection_ && call.connection_ == connection_number_;
+  if (needs_login(error)) {
+    if (options_.user.empty() || call.has_message_ || ++call.logins_ > kMaxLogins) {
+      // The token is the standby's, so its client must not take the error for its own.
+      return call.finish(
+          {api::GrpcCode::kUnavailable, "etcdserver: the source refuses the standby (" + error.text +
+                                            "); check --standby-user and --standby-password-file"},
+          false);
+    }
+    waiting_.push_back(Ref<SourceCall>::share(&call));
+    if (is_current && is_ready_ && call.token_ == token_) return log_in();
+    return flush();
+  }
+  if (is_current && error.grpc_code == api::GrpcCode::kUnavailable) disconnect(error.text);
+  if (!call.is_over()) call.finish(error, true);
+}
+
+}  // namespace quorate::server::standby

@@ -1,0 +1,167 @@
+#include "server/standby/standby.h"
+
+#include "server/standby/forwarder.h"
+#include "server/standby/leader.h"
+#include "telemetry/log.h"
+
+namespace quorate::server {
+
+struct Standby::Parts {
+  Parts(Replica& replica, ServiceContext& context)
+      : revisions(replica), forwarder(replica, context, revisions) {}
+
+  StandbyState seen;  // when the parts were last told
+  standby::RevisionWaiters revisions;
+  standby::Forwarder forwarder;
+  std::unique_ptr<standby::Leader> leader;
+};
+
+Standby::Standby(Replica& replica, ServiceContext& context, Task on_promoted)
+    : replica_(replica), context_(context), on_promoted_(std::move(on_promoted)) {}
+
+Standby::~Standby() = default;
+
+plugin::Status Standby::check_options() const {
+  if (replica_.options.standby.urls.empty() || replica_.standby.role != StandbyRole::kNone) return {};
+  return {plugin::Code::kInvalid,
+          "--standby-of: this member's data is not a standby's. Start every member with an empty --data-dir, "
+          "--restore-from and --standby-of; or remove the flag to serve this data on its own"};
+}
+
+void Standby::update() {
+  if (replica_.standby.role == StandbyRole::kNone || is_closed_) return;
+  if (!parts_) {
+    parts_ = std::make_unique<Parts>(replica_, context_);
+    context_.requests().set_upstream(&parts_->forwarder);
+    if (replica_.standby.follows() && !replica_.can_reach_source())
+      log_error(replica_.runtime.log, "this member belongs to a standby; start it with --standby-of");
+  }
+  on_change();
+  update_leader();
+}
+
+void Standby::on_change() {
+  if (parts_->seen != replica_.standby) {
+    announce(std::exchange(parts_->seen, replica_.standby));
+    parts_->forwarder.on_state();
+    if (parts_->leader) parts_->leader->on_state();
+    update_leader();
+  }
+  parts_->revisions.release();
+}
+
+void Standby::announce(const StandbyState& before) {
+  const StandbyState& state = replica_.standby;
+  Log* const log = replica_.runtime.log;
+  if (state.source_fenced && !before.source_fenced && before.role == StandbyRole::kPrimary)
+    log_warn(log, "the old source has returned and is now fenced; it may have taken writes meanwhile");
+  if (state.role == before.role) return;
+  log_at(log, state.role == StandbyRole::kBroken ? LogLevel::kError : LogLevel::kInfo, "standby role",
+         {{"role", name_of(state.role)},
+          {"revision", replica_.store->revision()},
+          LogField::if_present("cause", state.cause)});
+  if (state.role == StandbyRole::kBroken) {
+    context_.calls().for_each([](Call& call) { call.on_health(); });
+    context_.calls().finish_if([](const Call& call) { return !served_by_broken_standby(call.method().id); },
+                               standby_is_broken(state));
+  }
+  if (state.role != StandbyRole::kPrimary || !before.follows()) return;
+  if (state.forced && replica_.store->compacted() > state.promoted_revision) {
+    // A watch may be waiting for a revision that only the source had. When it resumes, it is told that this
+    // is compacted.
+    context_.calls().finish_if(
+        [](const Call& call) { return api::is_watch(call.method().id); },
+        {api::GrpcCode::kUnavailable, "etcdserver: the revision was bumped; watch again"});
+    replica_.hub->replace_store(*replica_.store);
+  }
+  on_promoted_();
+}
+
+void Standby::update_leader() {
+  const StandbyState& state = replica_.standby;
+  // A source that was never verified may be any cluster, so it is not fenced after a forced promotion.
+  const bool has_work = state.is_standby() || (!state.source_fenced && state.source_cluster != 0);
+  const bool is_wanted = has_work && replica_.pipeline->leading() && replica_.can_reach_source();
+  if (is_wanted == (parts_->leader != nullptr)) return;
+  if (is_wanted) {
+    parts_->leader = std::make_unique<standby::Leader>(replica_, parts_->revisions, context_.limits());
+    return parts_->leader->on_state();
+  }
+  parts_->leader.reset();
+  if (replica_.pipeline->leading()) return;
+  context_.calls().finish_if([](const Call& call) { return api::is_standby(call.method().id); },
+                             api::rpc_error(api::Error::kLeaderChanged));
+}
+
+void Standby::tick() {
+  if (!parts_) return;
+  parts_->revisions.expire();
+  parts_->forwarder.tick();
+  if (parts_->leader) parts_->leader->tick(parts_->forwarder.source_revision());
+}
+
+void Standby::close() {
+  is_closed_ = true;
+  context_.requests().set_upstream(nullptr);
+  parts_.reset();
+}
+
+void Standby::describe(wire::Arena& arena, api::StandbyResponse* out) const {
+  const StandbyState& state = replica_.standby;
+  out->role = name_of(state.role);
+  out->cause = state.cause;
+  for (const std::string& url : replica_.options.standby.urls) out->source_urls.push_back(arena, url);
+  out->source_cluster_id = state.source_cluster;
+  out->compared_revision = state.compared_revision;
+  out->compared_unix_seconds = state.compared_unix_s;
+  out->promoted_revision = state.promoted_revision;
+  out->forced = state.forced;
+  out->source_fenced = state.source_fenced;
+  out->has_v2_keys = replica_.v2.nodes() != 0;
+  if (!parts_ || !state.is_standby()) return;
+  out->source_revision = parts_->forwarder.source_revision();
+  out->lag_ms = parts_->forwarder.lag_ns() / standby::kMillisecond;
+}
+
+std::vector<std::string> Standby::why_no_leader() const {
+  const StandbyState& state = replica_.standby;
+  if (state.role == StandbyRole::kPrimary) return {};
+  if (state.role == StandbyRole::kNone) return {"this cluster is not a standby"};
+  if (state.role == StandbyRole::kBroken) return {standby_is_broken(state).text};
+  if (!replica_.pipeline->leading()) return {"the standby has no leader"};
+  return {"the standby's leader, " + replica_.options.name + ", was started without --standby-of"};
+}
+
+void Standby::check(Checked done) {
+  if (!parts_ || !parts_->leader) return done(why_no_leader());
+  parts_->leader->check(false, std::move(done));
+}
+
+void Standby::promote(const api::StandbyPromoteRequest& request, UniqueFunction<bool()> is_wanted,
+                      Checked done) {
+  if (!parts_ || !parts_->leader) return done(why_no_leader());
+  parts_->leader->promote(request, std::move(is_wanted), std::move(done));
+}
+
+void Standby::write_metrics(telemetry::MetricsWriter* out) const {
+  if (!parts_) return;
+  const StandbyState& state = replica_.standby;
+  for (const StandbyRole role :
+       {StandbyRole::kFollowing, StandbyRole::kFencing, StandbyRole::kPrimary, StandbyRole::kBroken})
+    out->gauge("quorate_standby_role", "1 for the role of a cluster that began as a standby.",
+               state.role == role, {{"role", name_of(role)}});
+  out->gauge("quorate_standby_source_fenced", "1 once a promotion has fenced the source.",
+             state.source_fenced);
+  if (!state.is_standby()) return;
+  const standby::Forwarder& forwarder = parts_->forwarder;
+  out->gauge("quorate_standby_lag_seconds", "Time since this member last had all of the source's revisions.",
+             static_cast<double>(forwarder.lag_ns()) / standby::kSecond);
+  out->gauge("quorate_standby_lag_revisions", "Revisions that the source has reported and this member lacks.",
+             std::max<int64_t>(forwarder.source_revision() - replica_.store->revision(), 0));
+  out->gauge("quorate_standby_last_comparison_timestamp_seconds",
+             "When the hashes of the standby and its source were last found equal.", state.compared_unix_s);
+  out->counter("quorate_standby_forwarded_calls_total", "Clients' calls that were sent to the source.",
+               forwarder.forwarded_calls());
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,59 @@
+// The part of a member that makes its cluster a standby of another one (docs/standby.md). It starts and
+// stops the Forwarder and the Leader as the replicated role changes. In a cluster that never was a standby
+// it holds neither, and costs one comparison for each entry.
+//
+// [loop] Owned by the Server.
+#pragma once
+
+#include <memory>
+
+#include "api/messages_standby.h"
+#include "server/rpc/service_context.h"
+
+namespace quorate::server {
+
+class Standby {
+ public:
+  using Checked = UniqueFunction<void(std::vector<std::string> blockers)>;
+
+  // Both outlive it. `on_promoted` runs when this member applies a promotion.
+  Standby(Replica& replica, ServiceContext& context, Task on_promoted);
+  ~Standby();
+
+  // An error if the member has --standby-of and its data is not a standby's, so that it would take writes.
+  // REQUIRES: the member has the cluster's state, at any index.
+  plugin::Status check_options() const;
+
+  // ---- Events
+  // The state was loaded or replaced, or this member has gained or lost the leadership.
+  void update();
+  void on_applied() {
+    if (parts_) on_change();
+  }
+  // To be called periodically.
+  void tick();
+  // Drops everything without a callback.
+  void close();
+
+  // ---- For the Standby service and the metrics
+  void describe(wire::Arena& arena, api::StandbyResponse* out) const;
+  // See standby::Leader. If the member stops leading, the calls of the service are ended instead.
+  void check(Checked done);
+  void promote(const api::StandbyPromoteRequest& request, UniqueFunction<bool()> is_wanted, Checked done);
+  void write_metrics(telemetry::MetricsWriter* out) const;
+
+ private:
+  struct Parts;
+  void on_change();
+  void announce(const StandbyState& before);
+  void update_leader();
+  std::vector<std::string> why_no_leader() const;
+
+  Replica& replica_;
+  ServiceContext& context_;
+  Task on_promoted_;
+  std::unique_ptr<Parts> parts_;  // null: the role is none
+  bool is_closed_ = false;
+};
+
+}  // namespace quorate::server
