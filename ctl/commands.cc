@@ -7,6 +7,7 @@
 #include "ctl/archive/commands.h"
 #include "ctl/help.h"
 #include "ctl/local_cluster/command.h"
+#include "ctl/standby_commands.h"
 #include "ctl/statefulset/agent.h"
 #include "ctl/status/command.h"
 #include "ctl/terminal.h"
@@ -343,8 +344,10 @@ Program make_program() {
       "Exit codes: 0 success, 1 error, 2 login or lease request failed, 3 invalid input, 4 unsupported "
       "value or format, 5 interrupted, 6 I/O error, 128 wrong arguments.",
       kGlobalFlags};
+  std::vector<Command> standby = standby_commands();
+  standby.front() = added(standby.front());
   for (const auto& part :
-       {key_commands(), cluster_commands(), backup_commands(), auth_commands(), local_commands()})
+       {key_commands(), cluster_commands(), backup_commands(), standby, auth_commands(), local_commands()})
     program.commands.insert(program.commands.end(), part.begin(), part.end());
   program.operands_exit_code = kBadArguments;
   program.environment_prefix = "ETCDCTL_";

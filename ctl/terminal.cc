@@ -13,7 +13,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
-#include <fstream>
 #include <utility>
 
 #include "ctl/command.h"
@@ -90,15 +89,6 @@ std::optional<std::string> read_line() {
   if (std::exchange(is_first, false) && line.starts_with("\xef\xbb\xbf")) line.erase(0, 3);
   if (line.ends_with('\r')) line.pop_back();
   return line;
-}
-
-std::optional<std::string> read_line_file(const std::string& path) {
-  std::ifstream file(path);
-  std::string text(64 << 10, 0);
-  text.resize(file.read(text.data(), std::ssize(text)).gcount());
-  if (!file.eof()) return std::nullopt;
-  text.erase(text.find_last_not_of("\r\n") + 1);
-  return text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0);
 }
 
 std::string read_password(std::string_view prompt) {

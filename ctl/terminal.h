@@ -19,8 +19,6 @@ void print_error(std::string_view text);  // to stderr; never throws
 std::string read_stdin();  // all of it
 // The next line without its LF or CRLF, and the first without a byte order mark. Nothing at the end.
 std::optional<std::string> read_line();
-// A file of under 64 KiB, without a byte order mark and the line ends after it. Nothing if it cannot be read.
-std::optional<std::string> read_line_file(const std::string& path);
 // Reads a line without echo; empty at the end of the input. The prompt goes to stderr.
 std::string read_password(std::string_view prompt);
 

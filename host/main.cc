@@ -18,6 +18,7 @@
 #include "host/commands/main_run.h"
 #include "host/commands/main_signals.h"
 #include "host/commands/service_user.h"
+#include "host/commands/standby/source_flags.h"
 #include "host/commands/startup_errors.h"
 #include "host/config/config_auth.h"
 #include "host/config/config_tls.h"
@@ -137,6 +138,8 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
     return fail({1, "/proc is not mounted, and plugins are loaded through it; mount it", {}}, *config,
                 log.get());
   Status status = find_plugins(config->plugins_file, config->node.data_directory, plugins);
+  if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
+  status = read_standby_flags(config);
   if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
   add_tls_options(*config, plugins);
   add_jwt_options(*config, plugins);

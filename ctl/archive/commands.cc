@@ -11,6 +11,7 @@
 #include "ctl/snapshot_file.h"
 #include "ctl/terminal.h"
 #include "host/commands/main_plugins.h"
+#include "host/config/config_file.h"
 
 namespace quorate::ctl::archive {
 namespace {
@@ -26,7 +27,7 @@ const std::string& required(const Arguments& arguments, const std::string& flag)
 
 Key read_key(const std::string& path) {
   errno = EFBIG;  // unless opening or reading fails
-  const std::optional<std::string> text = read_line_file(path);
+  const std::optional<std::string> text = host::read_line_file(path);
   const std::string cause = strerror(errno);
   if (!text) throw Failure(kError, "cannot read the key file " + go_quote(path) + ": " + cause);
   return key_from_secret(trim(*text));
@@ -63,7 +64,7 @@ int64_t period_of(const Arguments& arguments, const std::string& flag) {
 
 Arguments with_password(Arguments arguments) {
   if (!arguments.given("password-file")) return arguments;
-  const std::string password = read_line_file(required(arguments, "password-file")).value_or("");
+  const std::string password = host::read_line_file(required(arguments, "password-file")).value_or("");
   if (password.empty() || arguments.text("user").empty())
     throw Failure(kBadArguments, "--password-file needs --user, and a readable file that is not empty");
   arguments.set("password", password);

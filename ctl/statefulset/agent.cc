@@ -15,6 +15,7 @@
 #include "ctl/statefulset/probes.h"
 #include "ctl/statefulset/volume.h"
 #include "ctl/terminal.h"
+#include "host/config/config_file.h"
 
 namespace quorate::ctl::statefulset {
 namespace {
@@ -308,7 +309,7 @@ class Agent {
   std::string root_password() const {
     const std::string& path = arguments_.text("root-password-file");
     if (path.empty()) return {};
-    std::string password = read_line_file(path).value_or("");
+    std::string password = host::read_line_file(path).value_or("");
     if (password.empty())
       throw Failure(kError, "the root password in " + path + " is empty or unreadable; check the Secret");
     return password;

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "ctl/terminal.h"
+#include "host/config/config_file.h"
 
 namespace quorate::ctl::statefulset {
 namespace {
@@ -64,8 +65,8 @@ PodState probe(const Pods& pods, int ordinal) {
 client::Result<int> read_replicas(const std::string& api_server, const std::string& service_account,
                                   const std::string& set) {
   // Read each time: the kubelet replaces the token before it expires.
-  const std::optional<std::string> token = read_line_file(service_account + "/token");
-  const std::optional<std::string> space = read_line_file(service_account + "/namespace");
+  const std::optional<std::string> token = host::read_line_file(service_account + "/token");
+  const std::optional<std::string> space = host::read_line_file(service_account + "/namespace");
   if (!token || !space)
     return failure("cannot read token and namespace in " + service_account + "; mount the service account");
   const std::string url =

@@ -8,6 +8,7 @@
 
 #include "ctl/commands.h"
 #include "ctl/terminal.h"
+#include "host/config/config_file.h"
 
 namespace quorate::ctl::statefulset {
 namespace {
@@ -53,7 +54,7 @@ void Volume::commit_scratch() const {
 }
 
 std::optional<Identity> Volume::identity() const {
-  const std::vector<std::string> words = split(read_line_file(data_ / kIdentityFile).value_or(""), ' ');
+  const std::vector<std::string> words = split(host::read_line_file(data_ / kIdentityFile).value_or(""), ' ');
   if (words.size() != 2) return std::nullopt;
   const std::optional<uint64_t> cluster = to_uint(words[0], 16), member = to_uint(words[1], 16);
   if (!cluster || !member) return std::nullopt;

@@ -12,6 +12,7 @@
 #include "host/commands/main_tls.h"
 #include "host/commands/restore.h"
 #include "host/commands/service_user.h"
+#include "host/commands/standby/source_dialer.h"
 #include "host/commands/startup_errors.h"
 #include "host/config/config_discovery.h"
 #include "host/net/address.h"
@@ -152,10 +153,17 @@ Status check_folders(const Config& config) {
 }
 
 Status prepare_new_member(Config* config, LogSink* log) {
+  // A member that has lost its log still knows the others.
+  const std::string member = server::DataDir::member_of(machine().files, config->node.data_directory);
+  const bool has_identity = access((member + "/" + std::string(server::kIdentity)).c_str(), F_OK) == 0;
+  if (!config->node.standby.urls.empty() && !has_identity && !config->node.join_existing &&
+      config->values.text("restore-from").empty()) {
+    return {plugin::Code::kInvalid,
+            "--standby-of: a new standby starts from a snapshot of its source; save one with `quoratectl "
+            "snapshot save`, and give every member --restore-from with that file"};
+  }
   if (needs_discovery(*config)) {
-    // A member that has lost its log still knows the others.
-    const std::string member = server::DataDir::member_of(machine().files, config->node.data_directory);
-    if (access((member + "/" + std::string(server::kIdentity)).c_str(), F_OK) == 0) return {};
+    if (has_identity) return {};
     if (Status s = discover_members(config, log); !s.ok()) return s;
   }
   Config effective = *config;
@@ -182,6 +190,7 @@ int check_config(Config config, const PluginsConfig& plugins, LogSink* log) {
   std::vector<Ref<plugin::Transport>> transports;
   if (status.ok()) status = loaded.create(plugins, &engine, &transports);  // touches nothing
   if (status.ok()) status = SecureChannel().open(loaded, config, true);
+  if (status.ok()) status = HostSourceDialer().open(config, plugins, &loaded, transports, true);
   if (status.ok()) {
     const PluginRequest& storage = plugins.storage.request;
     status = prepare_data(config, storage.name, {engine, loaded.engine_capabilities(), storage.options}, log);

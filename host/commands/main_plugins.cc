@@ -125,6 +125,20 @@ Status Plugins::create_auth(const PluginChoice& choice, const LoadedPlugin& load
   return named(choice.where, named(name, escaped.ok() ? status : escaped));
 }
 
+Status Plugins::create_again(const PluginsConfig& config, std::string_view name,
+                             const std::vector<std::pair<std::string, std::string>>& options,
+                             Ref<plugin::Object>* out) {
+  for (size_t i = 0; i < loaded_auth_.size(); ++i) {
+    PluginRequest request = config.auth[i].request;
+    if (request.name != name || loaded_auth_[i] == nullptr) continue;
+    request.options = options;
+    request.host = services(full_plugin_name(request.kind, request.name), true);
+    void* made = nullptr;
+    return loader_.create(*loaded_auth_[i], request, nullptr, &made, out->out());
+  }
+  return Status(plugin::Code::kNotFound);
+}
+
 Status Plugins::make_engine(const PluginChoice& choice, Ref<plugin::Engine>* out, uint64_t* capabilities) {
   const LoadedPlugin* loaded = nullptr;
   if (Status s = load_one(choice, &loaded); !s.ok()) return s;

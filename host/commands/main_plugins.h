@@ -51,6 +51,12 @@ class Plugins {
   // The Offload service of the auth plugins. Whoever has the loop starts and stops it.
   AuthOffload* auth_offload() const { return auth_offload_; }
 
+  // After load(): another instance of the auth plugin `name`, with other options. not_found: it is not
+  // loaded.
+  plugin::Status create_again(const PluginsConfig& config, std::string_view name,
+                              const std::vector<std::pair<std::string, std::string>>& options,
+                              plugin::Ref<plugin::Object>* out);
+
   // Both, for a storage engine alone.
   plugin::Status make_engine(const PluginChoice& choice, plugin::Ref<plugin::Engine>* out,
                              uint64_t* capabilities);

@@ -20,6 +20,7 @@
 #include "host/commands/notify.h"
 #include "host/commands/peer_dialer.h"
 #include "host/commands/restore.h"
+#include "host/commands/standby/source_dialer.h"
 #include "host/commands/startup_errors.h"
 #include "host/config/config_auth.h"
 #include "host/config/config_discovery.h"
@@ -111,6 +112,7 @@ class Run {
     if (Status s = plugins_.load(plugin_config_); !s.ok()) return s;
     if (Status s = plugins_.create(plugin_config_, &engine_, &transports_); !s.ok()) return s;
     if (Status s = channel_.open(plugins_, config_, false); !s.ok()) return s;
+    if (Status s = source_.open(config_, plugin_config_, &plugins_, transports_, false); !s.ok()) return s;
     if (Status s = open_audit_log(); !s.ok()) return s;
     const PluginRequest& storage = plugin_config_.storage.request;
     const EngineChoice engine{engine_, plugins_.engine_capabilities(), storage.options};
@@ -131,6 +133,7 @@ class Run {
     net.log = host_log_;
     net.max_connections = max_connections();
     net_ = std::make_unique<Net>(executor_.get(), nullptr, net);
+    source_.use(executor_.get(), net_.get());
     // Who comes while the node starts waits in the system's queue until it can answer: client libraries use
     // other members meanwhile. Those that are refused try again less and less often, and would stay away
     // longer than the start took.
@@ -198,6 +201,7 @@ class Run {
     environment.engine_capabilities = plugins_.engine_capabilities();
     environment.stopwatch = &machine().clock;
     environment.dialer = dialer_.get();
+    environment.source = &source_;
     environment.new_sha256 = new_sha256;
     NodeOptions options = config_.node;
     options.engine_name = plugin_config_.storage.request.name;
@@ -309,6 +313,7 @@ class Run {
     say(LogLevel::kInfo, "received SIGHUP; reloading the TLS files and reopening the audit log, if any");
     audit_log_.reopen();
     channel_.reload_now();
+    source_.channel().reload_now();
   }
 
   // On the signals' thread.
@@ -344,6 +349,7 @@ class Run {
     });
     node_->drain([this] {
       dialer_->use(nullptr);  // or the node would call again whom it has just left
+      source_.stop();
       net_->drain([this] { executor_->stop(); });
       // No call is left. A client that sits on an idle connection without reading does not answer the
       // goodbye.
@@ -359,8 +365,10 @@ class Run {
       phase_ = Phase::kLeaving;
     }
     if (dialer_) dialer_->use(nullptr);
+    source_.stop();
     net_.reset();
     channel_.stop();
+    source_.channel().stop();
     if (auth_) auth_->stop();
     plugins_.auth_offload()->stop();
     if (executor_) executor_->finish_lanes();  // a write to the engine may be under way
@@ -390,6 +398,7 @@ class Run {
   Plugins plugins_{sink_, static_cast<uint64_t>(
                               std::max<int64_t>(config_.values.signed_number("storage-call-timeout"), 0))};
   SecureChannel channel_;
+  HostSourceDialer source_;
   Ref<plugin::Engine> engine_;
   std::vector<Ref<plugin::Transport>> transports_;
   std::unique_ptr<AsioExecutor> executor_;

@@ -25,6 +25,16 @@ Status SecureChannel::open(const Plugins& plugins, const Config& config, bool ch
   return status;
 }
 
+Status SecureChannel::open(plugin::Object* root, bool check_only) {
+  channel_ = static_cast<plugin::Channel*>(root->query(plugin::Channel::kId));
+  auto* const files = static_cast<plugin::ChannelFiles*>(root->query(plugin::ChannelFiles::kId));
+  if (files == nullptr) return {};
+  const Status status = files->load(check_only);
+  if (status.ok() && !check_only && files->reload_interval_ns() != 0)
+    thread_ = std::thread([this, files] { keep_reloading(files); });
+  return status;
+}
+
 Status SecureChannel::choose(const Plugins& plugins, plugin::ChannelFiles** files) {
   std::string chosen;
   for (const AuthPlugin& auth : plugins.auth()) {

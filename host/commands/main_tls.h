@@ -19,6 +19,8 @@ class SecureChannel {
   // listen URLs that need it. With `check_only` nothing is written and no thread starts. `plugins` outlives
   // this.
   plugin::Status open(const Plugins& plugins, const Config& config, bool check_only);
+  // The same for a plugin's root that only dials. It is borrowed.
+  plugin::Status open(plugin::Object* root, bool check_only);
   void stop();
 
   plugin::Channel* get() const { return channel_; }  // null: no auth plugin is a channel

@@ -618,16 +618,20 @@ namespace {
 
 // --config-file, and the flags that count beside it. A service may have variables only, so those count, too.
 Status read_file(const FlagValues& flags, const Environment& environment, Config* config) {
-  for (const char* flag :
-       {"plugins", "check-config", "restore-from", "bump-revision", "mark-compacted", "skip-hash-check"}) {
+  std::vector<const char*> beside = {"plugins",       "check-config",   "restore-from",
+                                     "bump-revision", "mark-compacted", "skip-hash-check"};
+  for (const FlagRow& row : kFlags) {
+    if (std::string_view(row.name).starts_with("standby-")) beside.push_back(row.name);
+  }
+  for (const char* flag : beside) {
     for (const auto& [name, value] : environment) {
       if (value.empty() || name != env_name(flag_row(flag))) continue;
       Status status = config->values.set(flag_index(flag), value, FlagSource::kEnvironment, name);
       if (!status.ok()) return status;
     }
   }
-  for (const char* name : {"config-file", "plugins", "check-config", "restore-from", "bump-revision",
-                           "mark-compacted", "skip-hash-check"}) {
+  beside.push_back("config-file");
+  for (const char* name : beside) {
     const FlagValue& flag = flags.get(name);
     if (!flag.given()) continue;
     Status status = config->values.set(flag_index(name), flag.text, flag.source, flag.where);

@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <fstream>
 #include <string_view>
 
 #include "host/loader/loader_file.h"
@@ -32,6 +33,15 @@ Status read_all(const std::string& path, int fd, std::string* out) {
 }
 
 }  // namespace
+
+std::optional<std::string> read_line_file(const std::string& path) {
+  std::ifstream file(path);
+  std::string text(64 << 10, 0);
+  text.resize(file.read(text.data(), std::ssize(text)).gcount());
+  if (!file.eof()) return std::nullopt;
+  text.erase(text.find_last_not_of("\r\n") + 1);
+  return text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0);
+}
 
 std::string with_unix_line_ends(const std::string& text) {
   if (text.find('\0') != std::string::npos) return text;

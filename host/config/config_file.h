@@ -1,6 +1,7 @@
 // Reads small files that people write.
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "quorate/plugin/base.h"
@@ -12,6 +13,8 @@ plugin::Status read_text_file(const std::string& path, std::string* out);
 // As above, and nobody but root and this process' user may have a hand in it (see open_configuration of
 // loader_file.h, also for *shared).
 plugin::Status read_trusted_file(const std::string& path, std::string* out, std::string* shared);
+// A file of under 64 KiB, without a byte order mark and the line ends after it. Nothing if it cannot be read.
+std::optional<std::string> read_line_file(const std::string& path);
 
 // `text` with every CR and CRLF replaced by LF. UTF-16 is left alone.
 std::string with_unix_line_ends(const std::string& text);

@@ -293,6 +293,26 @@ const std::vector<FlagRow> kFlags = {
      "With --bump-revision: mark the new revision as compacted.", "", ""},
     {kQuorate, "skip-hash-check", kBool, "false", kHonoured,
      "With --restore-from: accept a wrong or missing SHA-256.", "", ""},
+    {kQuorate, "standby-of", kText, "", kHonoured,
+     "The client URLs of a cluster to follow, separated by commas. The first start needs --restore-from with "
+     "a "
+     "snapshot of that cluster.",
+     "", ""},
+    {kQuorate, "standby-user", kText, "", kHonoured,
+     "With --standby-of: a user with the role root on the source.", "", ""},
+    {kQuorate, "standby-password-file", kText, "", kHonoured, "A file with the password of --standby-user.",
+     "", ""},
+    {kQuorate, "standby-trusted-ca-file", kText, "", kHonoured,
+     "With --standby-of: the authority that signed the source's certificates. Empty: those of the system.",
+     "", ""},
+    {kQuorate, "standby-cert-file", kText, "", kHonoured,
+     "With --standby-of: a client certificate for the source.", "", ""},
+    {kQuorate, "standby-key-file", kText, "", kHonoured, "The key of --standby-cert-file.", "", ""},
+    {kQuorate, "standby-compare-interval", kDuration, "1h0m0s", kHonoured,
+     "How often a standby compares its hash with the source's, for which both read all data. 0: only at "
+     "first, "
+     "when in doubt, and for a promotion.",
+     "", ""},
     {kQuorate, "audit-log", kText, "", kHonoured,
      "A file for the audit log, reopened on SIGHUP. Empty: no audit log."},
     {kQuorate, "cache-bytes", kUnsigned, "234881024", kHonoured,

@@ -1,0 +1,38 @@
+// How the member of a standby reaches its source: by gRPC, whatever its peers speak, and with the
+// certificates of the --standby-* flags.
+#pragma once
+
+#include <optional>
+
+#include "host/commands/main_tls.h"
+#include "host/commands/peer_dialer.h"
+
+namespace quorate::host {
+
+class HostSourceDialer final : public SourceDialer {
+ public:
+  // Before the loop runs; does nothing without --standby-of. `transports` are those of `plugin_config`. They
+  // and `plugins` outlive the loop. With `check_only` no thread starts.
+  plugin::Status open(const Config& config, const PluginsConfig& plugin_config, Plugins* plugins,
+                      const std::vector<plugin::Ref<plugin::Transport>>& transports, bool check_only);
+  // Both are borrowed. Before the first dial.
+  void use(Executor* executor, Net* net);
+  // No more dials.
+  void stop();
+  SecureChannel& channel() { return channel_; }
+
+  void dial(const std::string& url, plugin::Lane lane, plugin::DialEvents* events, Connected connected,
+            Closed closed) override;
+  void fetch_metrics(const std::string& url, Fetched done) override;
+
+ private:
+  PeerDialer dialer_for(plugin::Transport* transport) const;
+
+  plugin::Transport* grpc_ = nullptr;
+  plugin::Ref<plugin::Object> tls_;
+  SecureChannel channel_;
+  Executor* executor_ = nullptr;
+  Net* net_ = nullptr;
+};
+
+}  // namespace quorate::host
