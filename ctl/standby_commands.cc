@@ -41,6 +41,14 @@ int64_t lag_of(const StandbyResponse& response) {
   return std::max<int64_t>(response.source_revision() - response.header().revision(), 0);
 }
 
+std::string describe_lag(const StandbyResponse& response) {
+  if (response.source_revision() == 0) return "unknown, because this member has not reached the source";
+  const std::chrono::milliseconds age(response.lag_ms());
+  const std::string revisions = to_string(lag_of(response)) + " revisions";
+  const std::string lag = age < 5s ? revisions : lag_of(response) == 0 ? "unknown" : "at least " + revisions;
+  return lag + "; last up to date " + format_duration(age) + " ago";
+}
+
 std::string describe_primary(const StandbyResponse& response) {
   const std::string revision = to_string(response.promoted_revision());
   if (!response.forced()) {
@@ -60,11 +68,8 @@ std::string describe_status(const StandbyResponse& response) {
   if (response.role() == "primary") return text + describe_primary(response);
   text += "Source:      " + join(texts_of(response.source_urls(), printable), ", ");
   if (response.source_cluster_id() != 0) text += " (cluster " + hex(response.source_cluster_id()) + ")";
-  text += "\nRevision:    " + to_string(response.header().revision()) + "\nLag:         ";
-  text += response.source_revision() == 0
-              ? "unknown, because this member has not reached the source"
-              : to_string(lag_of(response)) + " revisions; last up to date " +
-                    format_duration(std::chrono::milliseconds(response.lag_ms())) + " ago";
+  text += "\nRevision:    " + to_string(response.header().revision());
+  if (response.role() != "broken") text += "\nLag:         " + describe_lag(response);
   text += "\nHashes:      ";
   text += response.compared_revision() == 0
               ? "not compared yet"

@@ -48,6 +48,9 @@ class SourceDialer : public Dialer {
   // returned. [loop]
   using Fetched = UniqueFunction<void(const plugin::Status&, const std::string& page)>;
   virtual void fetch_metrics(const std::string& url, Fetched done) = 0;
+  // For after the source has refused the password: the one that is configured now. Empty: none is known.
+  // [loop]
+  virtual std::string reread_password() { return {}; }
 };
 
 }  // namespace quorate

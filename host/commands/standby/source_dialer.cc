@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "host/commands/standby/source_flags.h"
+#include "host/config/config_file.h"
 
 namespace quorate::host {
 namespace {
@@ -94,6 +95,7 @@ Status with_flag_names(const Status& status) {
 Status HostSourceDialer::open(const Config& config, const PluginsConfig& plugin_config, Plugins* plugins,
                               const std::vector<Ref<plugin::Transport>>& transports, bool check_only) {
   if (config.node.standby.urls.empty()) return {};
+  password_file_ = config.values.text("standby-password-file");
   for (size_t i = 0; i < transports.size(); ++i) {
     if (plugin_config.transports[i].request.name == "grpc") grpc_ = transports[i].get();
   }
@@ -129,6 +131,8 @@ void HostSourceDialer::dial(const std::string& url, plugin::Lane lane, plugin::D
                             Connected connected, Closed closed) {
   dialer_for(grpc_).dial(url, lane, events, std::move(connected), std::move(closed));
 }
+
+std::string HostSourceDialer::reread_password() { return read_line_file(password_file_).value_or(""); }
 
 void HostSourceDialer::fetch_metrics(const std::string& url, Fetched done) {
   const auto transport = plugin::make<MetricsTransport>();

@@ -24,10 +24,12 @@ class HostSourceDialer final : public SourceDialer {
   void dial(const std::string& url, plugin::Lane lane, plugin::DialEvents* events, Connected connected,
             Closed closed) override;
   void fetch_metrics(const std::string& url, Fetched done) override;
+  std::string reread_password() override;
 
  private:
   PeerDialer dialer_for(plugin::Transport* transport) const;
 
+  std::string password_file_;
   plugin::Transport* grpc_ = nullptr;
   plugin::Ref<plugin::Object> tls_;
   SecureChannel channel_;

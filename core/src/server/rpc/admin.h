@@ -36,7 +36,7 @@ class Admin {
   bool stopping() const;
   // False: the member's state is invalid, or may be, and clients are refused.
   bool state_is_good() const;
-  // Set: the cluster is a broken standby, and clients are refused.
+  // Set: the cluster is a broken standby, or this member of a standby has no source to call.
   std::optional<api::RpcError> standby_error() const;
 
   // The gate for features whose entries an older release would skip. Returns an error that names a member,

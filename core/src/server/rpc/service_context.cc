@@ -105,8 +105,10 @@ const telemetry::PeerMetrics* Admin::peer_metrics(MemberId member) const {
 bool Admin::stopping() const { return replica_.stopping; }
 bool Admin::state_is_good() const { return replica_.state_is_good(); }
 std::optional<api::RpcError> Admin::standby_error() const {
-  if (replica_.standby.role != StandbyRole::kBroken) return std::nullopt;
-  return standby_is_broken(replica_.standby);
+  if (replica_.standby.role == StandbyRole::kBroken) return standby_is_broken(replica_.standby);
+  if (!replica_.standby.follows() || replica_.can_reach_source()) return std::nullopt;
+  return api::RpcError{api::GrpcCode::kUnavailable,
+                       "etcdserver: this member belongs to a standby; start it with --standby-of"};
 }
 bool Admin::is_leader() const { return replica_.raft->is_leader(); }
 bool Admin::is_established_leader() const { return replica_.pipeline->leading(); }

@@ -40,6 +40,11 @@ bool is_lease_query(const Call& call) {
   return call.method().id == MethodId::kLeaseTimeToLive || call.method().id == MethodId::kLeaseLeases;
 }
 
+api::RpcError not_connected() {
+  return {api::GrpcCode::kUnavailable,
+          "etcdserver: the standby has not verified its source yet; see `quoratectl standby status`"};
+}
+
 api::RpcError source_is_behind() {
   return {api::GrpcCode::kUnavailable, "etcdserver: the source is behind its standby; was it restored?"};
 }
@@ -56,13 +61,6 @@ Forwarder::Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters&
 // Before the call's own limit, so that the client learns the cause.
 uint64_t Forwarder::deadline_ns() const {
   return replica_.now_ns() + replica_.request_timeout_ns() - kSecond;
-}
-
-api::RpcError Forwarder::not_connected() const {
-  return {api::GrpcCode::kUnavailable,
-          replica_.can_reach_source()
-              ? "etcdserver: the standby has not verified its source yet; see `quoratectl standby status`"
-              : "etcdserver: this member belongs to a standby; start it with --standby-of"};
 }
 
 void Forwarder::on_state() {
@@ -106,7 +104,7 @@ void Forwarder::tick() {
 
 // The source's revision covers the writes before a promotion, and the read index those after it.
 void Forwarder::read_barrier(Requests::ReadWaiter done) {
-  if (!state().follows()) return done(standby_is_broken(state()));
+  if (const Failure error = context_.admin().standby_error()) return done(error);
   struct Barrier {
     Requests::ReadWaiter done;
     int parts = 2;
@@ -181,7 +179,7 @@ void Forwarder::send(const Shared& forward) {
   UnaryCall& call = *forward->call;
   if (call.ended()) return;
   if (!state().is_standby()) return forward->run_locally();
-  if (!state().follows()) return call.finish(standby_is_broken(state()));
+  if (const Failure error = context_.admin().standby_error()) return call.finish(*error);
   if (replica_.now_ns() >= forward->deadline_ns)
     return call.finish(source_ ? api::rpc_error(api::Error::kTimeout) : not_connected());
   if (!source_ || (state().role == StandbyRole::kFencing && !is_lease_query(call)))
@@ -279,7 +277,7 @@ void Forwarder::renew(int64_t lease, Renewed done) {
 // Each has a stream of its own, because a fenced etcd never answers for a lease that has expired.
 void Forwarder::renew(int64_t lease, uint64_t deadline, Renewed done) {
   if (!state().is_standby()) return done({}, std::nullopt);
-  if (!state().follows()) return done(standby_is_broken(state()), std::nullopt);
+  if (const Failure error = context_.admin().standby_error()) return done(*error, std::nullopt);
   if (!source_) return done(not_connected(), std::nullopt);
   ++forwarded_calls_;
   source_->call<api::LeaseKeepAliveResponse>(

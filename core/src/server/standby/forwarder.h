@@ -48,7 +48,6 @@ class Forwarder final : public Upstream {
   };
   const StandbyState& state() const { return replica_.standby; }
   uint64_t deadline_ns() const;
-  api::RpcError not_connected() const;
   bool involves_leases(const UnaryCall& call) const;
   void send(const Shared& forward);
   void on_refused(const Shared& forward);

@@ -173,6 +173,10 @@ void Leader::force(const Shared& request) {
   const auto ask = [this, request, promote,
                     deadline = session_.replica.now_ns() + kLostAfterNs](auto again) -> void {
     const uint64_t now = session_.replica.now_ns();
+    if (session_.source.refused_ns() >= deadline - kLostAfterNs) {
+      return finish(request, "the source is running, and refuses the standby (" + session_.source.refusal() +
+                                 "); correct the --standby-* flags, or stop the source first");
+    }
     if (now >= deadline) return promote();
     read_header(session_.source,
                 scope_.guard([this, request, again](const api::RpcError& error, const api::ResponseHeader&) {

@@ -9,6 +9,8 @@ namespace quorate::server::standby {
 namespace {
 
 constexpr char kCure[] = "; move them to the standby, or use --ignore-clients";
+// The standby's own keep-alive streams last for one renewal, so they are rarely open in every round.
+constexpr size_t kRounds = 6;
 constexpr size_t kMaxUrls = 64;  // the source supplies the list
 
 class Census : public std::enable_shared_from_this<Census> {
@@ -27,63 +29,69 @@ class Census : public std::enable_shared_from_this<Census> {
         if (urls.size() < kMaxUrls) urls.emplace(url);
       }
     }
-    fetch(urls, &Member::first, &Census::pause);
+    fetch(urls);
   }
 
  private:
   struct Member {
     std::string name, url;
-    std::optional<ClientCounts> first, second;
+    std::vector<ClientCounts> samples;  // one for each round, unless one has failed
   };
 
-  void fetch(const std::set<std::string>& urls, std::optional<ClientCounts> Member::*sample,
-             void (Census::*next)()) {
+  void fetch(const std::set<std::string>& urls) {
     pending_ = urls.size();
-    if (urls.empty()) return (this->*next)();
+    if (urls.empty()) return report();
     for (const std::string& url : urls) {
       session_.replica.environment.source->fetch_metrics(
-          url, session_.scope().guard([self = shared_from_this(), url, sample, next](
-                                          const plugin::Status& status, const std::string& page) {
-            const ClientCounts counts = parse_client_counts(page);
-            if (const auto at = self->members_.find(counts.member); at != self->members_.end()) {
-              at->second.*sample = counts;
-              at->second.url = url;
-            }
-            self->errors_[url] = status.ok() ? "the page is not this member's" : status.text();
-            if (--self->pending_ == 0) (self.get()->*next)();
-          }));
+          url, session_.scope().guard(
+                   [self = shared_from_this(), url](const plugin::Status& status, const std::string& page) {
+                     self->errors_[url] = status.ok() ? "the page is not this member's" : status.text();
+                     self->take(url, parse_client_counts(page));
+                   }));
     }
   }
 
-  void pause() {
-    session_.scope().after(kSecond, [self = shared_from_this()] {
-      std::set<std::string> urls;
-      for (const auto& [id, member] : self->members_) {
-        if (member.first) urls.insert(member.url);
-      }
-      self->fetch(urls, &Member::second, &Census::report);
-    });
+  void take(const std::string& url, const ClientCounts& counts) {
+    if (const auto at = members_.find(counts.member);
+        at != members_.end() && at->second.samples.size() == round_) {
+      at->second.samples.push_back(counts);
+      at->second.url = url;
+    }
+    if (--pending_ != 0) return;
+    if (++round_ == kRounds) return report();
+    std::set<std::string> urls;
+    for (const auto& [id, member] : members_) {
+      if (member.samples.size() == round_) urls.insert(member.url);
+    }
+    session_.scope().after(kSecond / (kRounds - 1), [self = shared_from_this(), urls] { self->fetch(urls); });
   }
 
   void report() {
     std::vector<std::string> findings;
-    uint64_t watches = 0, reads = 0;
+    ClientCounts total;
     for (const auto& [id, member] : members_) {
-      if (member.first && member.second) {
-        watches += std::min(member.first->watch_streams, member.second->watch_streams);
-        reads += member.second->range_calls - std::min(member.first->range_calls, member.second->range_calls);
+      if (member.samples.size() < kRounds) {
+        findings.push_back("cannot tell whether the source's member " + member.name + " has clients (" +
+                           member.url + "/metrics: " + errors_[member.url] +
+                           "); check that yourself, and use --ignore-clients");
         continue;
       }
-      findings.push_back("cannot tell whether the source's member " + member.name + " has clients (" +
-                         member.url + "/metrics: " + errors_[member.url] +
-                         "); check that yourself, and use --ignore-clients");
+      ClientCounts least = member.samples.front();
+      for (const ClientCounts& sample : member.samples) {
+        least.watch_streams = std::min(least.watch_streams, sample.watch_streams);
+        least.keep_alive_streams = std::min(least.keep_alive_streams, sample.keep_alive_streams);
+        least.range_calls = std::min(least.range_calls, sample.range_calls);
+      }
+      total.watch_streams += least.watch_streams;
+      total.keep_alive_streams += std::max<int64_t>(least.keep_alive_streams, 0);
+      total.range_calls += member.samples.back().range_calls - least.range_calls;
     }
-    if (watches > 1)
-      findings.push_back("other clients have " + std::to_string(watches - 1) +
-                         " watch stream(s) on the source" + kCure);
-    if (reads > 0)
-      findings.push_back("other clients made " + std::to_string(reads) +
-                         " read(s) on the source within a second" + kCure);
+    const auto add = [&findings](uint64_t count, const char* what) {
+      if (count != 0) findings.push_back("other clients have " + std::to_string(count) + what + kCure);
+    };
+    add(std::max<uint64_t>(total.watch_streams, 1) - 1, " watch stream(s) on the source");
+    add(total.keep_alive_streams, " keep-alive stream(s) on the source, and may hold locks");
+    add(total.range_calls, " read(s) on the source within a second");
     done_(std::move(findings));
   }
 
@@ -91,7 +99,7 @@ class Census : public std::enable_shared_from_this<Census> {
   UniqueFunction<void(std::vector<std::string>)> done_;
   std::map<uint64_t, Member> members_;
   std::map<std::string, std::string> errors_;  // by URL
-  size_t pending_ = 0;
+  size_t pending_ = 0, round_ = 0;
 };
 
 }  // namespace
@@ -99,6 +107,7 @@ class Census : public std::enable_shared_from_this<Census> {
 ClientCounts parse_client_counts(std::string_view page) {
   constexpr std::string_view kId = "etcd_server_id{server_id=\"";
   ClientCounts counts;
+  uint64_t started = 0, handled = 0;
   while (!page.empty()) {
     const std::string_view line = page.substr(0, page.find('\n'));
     page.remove_prefix(std::min(page.size(), line.size() + 1));
@@ -110,7 +119,11 @@ ClientCounts parse_client_counts(std::string_view page) {
     if (line.starts_with("etcd_debugging_mvcc_watch_stream_total ")) counts.watch_streams = value;
     if (line.starts_with("grpc_server_started_total{") && line.find("grpc_method=\"Range") != line.npos)
       counts.range_calls += value;
+    if (line.find("grpc_method=\"LeaseKeepAlive\"") == line.npos) continue;
+    if (line.starts_with("grpc_server_started_total{")) started += value;
+    if (line.starts_with("grpc_server_handled_total{")) handled += value;
   }
+  counts.keep_alive_streams = static_cast<int64_t>(started - handled);
   return counts;
 }
 

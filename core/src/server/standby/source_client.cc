@@ -21,6 +21,12 @@ bool needs_login(const api::RpcError& error) {
          error == api::rpc_error(Error::kAuthOldRevision);
 }
 
+bool is_refusal(api::GrpcCode code) {
+  using enum api::GrpcCode;
+  return code == kInvalidArgument || code == kPermissionDenied || code == kUnauthenticated ||
+         code == kResourceExhausted;
+}
+
 // Earlier releases have known faults in their watches.
 bool is_supported(const std::string& version) {
   std::array<unsigned, 3> numbers{};
@@ -98,7 +104,7 @@ class SourceClient::Connection final : public plugin::DialEvents {
   bool is_ready_ = false;
 };
 
-SourceClient::SourceClient(Executor* executor, Dialer* dialer, const StandbyOptions& options,
+SourceClient::SourceClient(Executor* executor, SourceDialer* dialer, const StandbyOptions& options,
                            uint64_t cluster)
     : executor_(executor), dialer_(dialer), options_(options), cluster_(cluster) {}
 
@@ -175,8 +181,12 @@ void SourceClient::log_in() {
   token_.clear();
   if (options_.user.empty()) return check_server();
   call_in_handshake<api::AuthenticateResponse>(
-      MethodId::kAuthenticate, api::AuthenticateRequest{.name = options_.user, .password = options_.password},
+      MethodId::kAuthenticate, api::AuthenticateRequest{.name = options_.user, .password = password_},
       [this](const api::RpcError& error, const api::AuthenticateResponse& response) {
+        if (error == api::rpc_error(Error::kAuthFailed)) {
+          const std::string current = dialer_->reread_password();
+          if (!current.empty() && std::exchange(password_, current) != current) return log_in();
+        }
         if (!error.ok() && error != api::rpc_error(Error::kAuthNotEnabled))
           return disconnect("cannot log in as " + options_.user + ": " + error.text);
         token_ = response.token;
@@ -211,6 +221,10 @@ void SourceClient::disconnect(const std::string& why) {
   is_ready_ = false;
   if (!connection_) return;
   last_failure_ = options_.urls[url_] + ": " + why;
+  if (why.find("certificate") != why.npos) {
+    refused_ns_ = now_ns();
+    refusal_ = why;
+  }
   std::exchange(connection_, nullptr)->abandon();
   url_ = (url_ + 1) % options_.urls.size();
   const bool had_served = std::exchange(was_ready_, false);
@@ -282,6 +296,10 @@ void SourceClient::on_ended(SourceCall& call, const plugin::End& end) {
   if (!is_answer || code > api::GrpcCode::kUnauthenticated)
     error = {api::GrpcCode::kUnavailable,
              "etcdserver: the call to the standby's source failed: " + error.text};
+  if (is_refusal(error.grpc_code)) {
+    refused_ns_ = now_ns();
+    refusal_ = error.text;
+  }
   if (call.is_handshake_) return call.finish(error, true);
 
   const bool is_current = connection_ && call.connection_ == connection_number_;

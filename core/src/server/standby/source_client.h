@@ -69,7 +69,7 @@ class SourceClient {
 
   // All are borrowed. `cluster`: the id that the source must have; 0: that of the first server.
   // REQUIRES: options.urls is not empty.
-  SourceClient(Executor* executor, Dialer* dialer, const StandbyOptions& options, uint64_t cluster);
+  SourceClient(Executor* executor, SourceDialer* dialer, const StandbyOptions& options, uint64_t cluster);
   ~SourceClient();
 
   // Runs when a connection that has served calls is given up. Its open calls go on.
@@ -93,6 +93,9 @@ class SourceClient {
   uint64_t cluster() const { return cluster_; }
   // Not 0: no URL leads to the source, and one leads to this other cluster.
   uint64_t other_cluster() const { return failures_ >= options_.urls.size() ? other_cluster_ : 0; }
+  // When a server last refused the standby's login, permission or certificate, and so showed that it runs.
+  uint64_t refused_ns() const { return refused_ns_; }
+  const std::string& refusal() const { return refusal_; }
 
  private:
   friend class SourceCall;
@@ -126,7 +129,7 @@ class SourceClient {
   api::RpcError unreachable() const;
 
   Executor* const executor_;
-  Dialer* const dialer_;
+  SourceDialer* const dialer_;
   const StandbyOptions& options_;
   uint64_t cluster_, other_cluster_ = 0;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
@@ -136,6 +139,8 @@ class SourceClient {
   uint64_t connection_number_ = 0;
   size_t url_ = 0, failures_ = 0;  // in a row
   bool is_ready_ = false, was_ready_ = false, is_pausing_ = false, is_closed_ = false;
+  uint64_t refused_ns_ = 0;
+  std::string password_ = options_.password, refusal_;
   std::string token_, last_failure_ = "no response yet";
   std::deque<plugin::Ref<SourceCall>> waiting_;
 };
