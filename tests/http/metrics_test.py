@@ -271,8 +271,9 @@ class Kubeadm(unittest.TestCase):
         self.assertIn("SUCCESS", run(["promtool", "check", "rules", RULES]))
         with open(RULES) as rules:
             for name in re.findall(r"\b(?:etcd|quorate|grpc_server)_\w+", rules.read()):
-                # There is no alarm, and the backup agent has a port of its own.
-                if name != "etcd_debugging_server_alarms" and not name.startswith("quorate_backup_"):
+                # There is no alarm, the backup agent has a port of its own, and this is no standby.
+                elsewhere = ("etcd_debugging_server_alarms", "quorate_backup_", "quorate_standby_")
+                if not name.startswith(elsewhere):
                     self.assertTrue(scrape.select(name), name)
         # Exit code 3: advice on style. etcd's own names get it, and must stay as they are.
         checked = subprocess.run(["promtool", "check", "metrics"], input=scrape.text, capture_output=True, text=True)

@@ -249,6 +249,27 @@ TEST(LeaseCheckpointData, KeepsTheRemainingTime) {
   EXPECT_EQ(inspect_directory(folder / "data", "leveldb").last_segment_version, 3u);
 }
 
+// WAL version 4. A standby was killed after it had followed the put of "after", with lease 7.
+TEST(StandbyData, KeepsItsRoleAndCanBePromoted) {
+  const TempDir folder;
+  ASSERT_NO_FATAL_FAILURE(unpack(QUORATE_SOURCE_DIR "/tests/release/testdata/standby.tar.gz", folder));
+  const std::string lost_source = "--standby-of=unix://" + folder / "nobody";
+  Server server(quorate(),
+                {.flags = {"--data-dir", folder / "data", lost_source}, .engine = "storage-leveldb"});
+  ASSERT_TRUE(server.start()) << server.log();
+  const Ended promotion = run({{QUORATE_BINARY_DIR "/bin/quoratectl", "--endpoints", server.endpoint(),
+                                "standby", "promote", "--force", "--bump-revision=0"}});
+  EXPECT_NE(promotion.out.find("history up to revision 3"), std::string::npos) << promotion.err;
+  api::LeaseTimeToLiveRequest request;
+  request.set_id(7);
+  request.set_keys(true);
+  const auto lease = call<api::LeaseTimeToLiveResponse>(server, "LeaseTimeToLive", request);
+  EXPECT_EQ(lease.grantedttl(), 10'000);
+  EXPECT_EQ(lease.keys_size(), 1);
+  ASSERT_EQ(server.stop(), 0);
+  EXPECT_EQ(inspect_directory(folder / "data", "leveldb").last_segment_version, 4u);
+}
+
 // The stopped ones come first: they record the answers.
 std::vector<Variant> variants(const std::string& release, const std::vector<std::string>& single_members,
                               const std::vector<std::string>& clusters) {

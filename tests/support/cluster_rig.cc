@@ -3,6 +3,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "quorate/backup.h"
 #include "server/server.h"
 #include "support/zero_digest.h"
 
@@ -36,6 +37,34 @@ class MemberLog final : public plugin::Counted<plugin::Log> {
  private:
   Timeline* const timeline_;
   const std::string name_;
+};
+
+// The rig has no HTTP, so metrics are read from the other node directly, unless the network is cut.
+class RigSourceDialer final : public SourceDialer {
+ public:
+  RigSourceDialer(ClusterRig* rig, ClusterRig::Member* self) : rig_(*rig), self_(*self) {}
+
+  void dial(const std::string& url, plugin::Lane lane, plugin::DialEvents* events, Connected connected,
+            Closed closed) override {
+    self_.dialer->dial(url, lane, events, std::move(connected), std::move(closed));
+  }
+  void fetch_metrics(const std::string& url, Fetched done) override {
+    self_.machine->post([this, url, done = std::move(done)]() mutable {
+      for (size_t i = 0; i < rig_.size(); ++i) {
+        ClusterRig::Member& other = rig_.member(i);
+        if (other.client_url != url || !other.running() || rig_.net.direction(self_.name, other.name).blocked)
+          continue;
+        telemetry::MetricsWriter page;
+        other.node->monitor().write_metrics(&page);
+        return done({}, page.text());
+      }
+      done(Status(plugin::Code::kRetryable, "timed out"), {});
+    });
+  }
+
+ private:
+  ClusterRig& rig_;
+  ClusterRig::Member& self_;
 };
 
 }  // namespace
@@ -151,6 +180,23 @@ uint64_t ClusterRig::make_engine(Member& m) {
 
 ClusterRig::Member& ClusterRig::add_machine() { return new_machine(); }
 
+Status ClusterRig::restore(size_t i, const std::string& snapshot) {
+  Member& m = member(i);
+  m.host = plugin::make<PluginHost>(m.files.get(), m.log.get(), &m.machine->clock(), m.random.get());
+  const uint64_t capabilities = make_engine(m);
+  const RestoreOptions options{.path = "/snapshot.db"};
+  m.files->put(options.path, {snapshot.data(), snapshot.size()});
+  const RestoreEnvironment environment{
+      .runtime = {m.machine.get(), m.files.get(), m.random.get(), m.log.get()},
+      .turn = [this] { time.step(time.now() + kSecond); },
+      .engine = {m.engine_object, capabilities, {}},
+      .new_sha256 = new_zero_digest};
+  Restored restored;
+  const Status status = quorate::restore(environment, m.options, options, &restored);
+  end_process(m);
+  return status;
+}
+
 Status ClusterRig::start(size_t i) {
   Member& m = member(i);
   if (m.running()) return Status(plugin::Code::kBusy, m.name + " runs already");
@@ -163,7 +209,9 @@ Status ClusterRig::start(size_t i) {
   m.transport = create<plugin::Transport>("transport-" + options_.transport, m.host.get());
   m.dialer = std::make_unique<VirtualDialer>(
       &net, VirtualNet::Caller{m.name, m.machine.get(), m.transport.get(), peer_limits()});
+  m.source = std::make_unique<RigSourceDialer>(this, &m);
   NodeEnvironment environment;
+  environment.source = m.source.get();
   environment.runtime = {m.machine.get(), m.files.get(), m.random.get(), m.log.get()};
   environment.engine = m.engine_object.get();
   environment.engine_capabilities = capabilities;
@@ -204,6 +252,7 @@ void ClusterRig::end_process(Member& m) {
   m.files->begin_kill();
   m.machine->kill();
   m.node.reset();
+  m.source.reset();
   m.dialer.reset();
   m.transport.reset();
   m.engine_object.reset();
@@ -258,11 +307,11 @@ bool ClusterRig::run_until_ready(uint64_t patience_ns) {
       patience_ns);
 }
 
-size_t ClusterRig::leader() {
+size_t ClusterRig::leader(size_t first, size_t end) {
   size_t best = size();
   uint64_t term = 0;
   for (auto& m : members_) {
-    if (!m->joined()) continue;
+    if (!m->joined() || m->number < first || m->number >= end) continue;
     raft::RaftCore& raft = *static_cast<server::Server&>(*m->node).replica().raft;
     if (!raft.is_leader() || raft.term().value < term) continue;
     term = raft.term().value;

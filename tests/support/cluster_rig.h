@@ -80,6 +80,7 @@ class ClusterRig {
     bool joined() const { return running() && node->member_id() != 0; }  // else it asks who it is
 
     std::unique_ptr<VirtualDialer> dialer;
+    std::unique_ptr<SourceDialer> source;
     plugin::Ref<PluginHost> host;
     plugin::Ref<plugin::Engine> engine_object;
     plugin::Ref<plugin::Transport> transport;
@@ -100,6 +101,8 @@ class ClusterRig {
 
   // Another disk for the machine. REQUIRES: nothing runs there.
   void set_disk(size_t i, plugin::Ref<FaultFiles> files);
+  // Makes its data directory from a snapshot, as --restore-from does. REQUIRES: nothing runs there.
+  plugin::Status restore(size_t i, const std::string& snapshot);
   plugin::Status start(size_t i);
   void start_all();     // throws where one does not start
   void kill(size_t i);  // SIGKILL: the disk keeps everything that was written
@@ -111,8 +114,9 @@ class ClusterRig {
 
   // Runs until every running member is ready.
   bool run_until_ready(uint64_t patience_ns = 10'000'000'000);
-  // Whose Raft says that it leads, with the highest term; size(): nobody.
-  size_t leader();
+  // Whose Raft says that it leads, with the highest term, of the members `first` to `end` - 1; size():
+  // nobody.
+  size_t leader(size_t first = 0, size_t end = SIZE_MAX);
   std::string logs() const { return timeline.text(); }  // for messages
 
   // ---- A client on a machine of its own
