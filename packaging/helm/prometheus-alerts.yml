@@ -120,6 +120,20 @@ groups:
         annotations:
           summary: "A watcher on {{ $labels.instance }} is {{ $value }} revisions behind."
           description: Its client reads too slowly. A compaction past its position cancels the watch.
+      - alert: QuorateStandbyBroken
+        expr: max by (job) (quorate_standby_role{job=~".*quorate.*", role="broken"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The standby {{ $labels.job }} is broken and serves no keys."
+          description: quoratectl standby status names the cause. Restore it from a new snapshot of its source.
+      - alert: QuorateStandbyBehind
+        expr: quorate_standby_lag_seconds{job=~".*quorate.*"} > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has been behind its source for {{ $value | humanizeDuration }}."
+          description: Check the source and the link, before the source compacts what the standby lacks.
 
   # For `quoratectl backup run`. Its job has "backup" in its name, and not "quorate", because it is no member.
   - name: quorate-backup
