@@ -32,8 +32,8 @@ void Fence::on_role(Poller* poller) {
   const StandbyState& state = session_.state();
   deadline_ns_ = session_.replica.now_ns() + kAttemptNs;
   if (state.role == StandbyRole::kFencing) return raise();
-  if (state.role == StandbyRole::kPrimary) return raise_late();
-  if (state.attempts != 0) lift();
+  if (state.role != StandbyRole::kPrimary && state.attempts != 0) return lift();
+  if (state.forced && !state.source_fenced && state.source_cluster != 0) raise_late();
 }
 
 void Fence::raise() {

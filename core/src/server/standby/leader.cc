@@ -190,10 +190,9 @@ void Leader::force(const Shared& request) {
 
 void Leader::finish(const Shared& request, const std::string& blocker) {
   if (!request->done) return;
-  const Shared kept = request;
-  requests_.remove(kept);
-  if (!blocker.empty()) kept->blockers.push_back(blocker);
-  std::exchange(kept->done, nullptr)(std::move(kept->blockers));
+  requests_.remove(request);
+  if (!blocker.empty()) request->blockers.push_back(blocker);
+  std::exchange(request->done, nullptr)(std::move(request->blockers));
 }
 
 }  // namespace quorate::server::standby
