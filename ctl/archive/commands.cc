@@ -147,6 +147,7 @@ int restore_command(const Arguments& arguments) {
 
 std::string json_of(const Period& period) {
   std::vector<std::string> bursts;
+  bursts.reserve(period.bursts.size());
   for (const Burst& burst : period.bursts)
     bursts.push_back(
         "{\"revision\":" + to_string(burst.revision) + ",\"time\":" + json_quote(format_time(burst.time_ns)) +
@@ -193,6 +194,7 @@ int list(const Arguments& arguments) {
   forms.simple = forms.table = [&] { return tables_of(found); };
   forms.json = [&] {
     std::vector<std::string> periods;
+    periods.reserve(found.periods.size());
     for (const Period& period : found.periods) periods.push_back(json_of(period));
     return "{\"periods\":[" + join(periods, ",") + "]}";
   };

@@ -281,7 +281,7 @@ int exec_watch(const Arguments& arguments) {
   if (command.size() < 2) fail(kBadArguments, "key and command to exec required");
   // etcdctl also takes "-- COMMAND... KEY".
   const auto key_word = arguments.operands_before_dashes == 0 ? command.end() - 1 : command.begin();
-  const std::string key = *key_word;
+  const std::string key = std::move(*key_word);
   command.erase(key_word);
   return watch_events(arguments, key, [&command](const KeyResponse& event) {
     const Node& node = event.node;

@@ -20,6 +20,9 @@
 #include "host/net/net_log.h"
 #include "host/net/resolver.h"
 
+// Asio returns the error that it has also stored in the argument.
+// NOLINTBEGIN(bugprone-unused-return-value)
+
 namespace quorate::host {
 namespace {
 
@@ -396,3 +399,5 @@ TcpProxy::~TcpProxy() = default;
 Status TcpProxy::start() { return impl_->start(); }
 
 }  // namespace quorate::host
+
+// NOLINTEND(bugprone-unused-return-value)

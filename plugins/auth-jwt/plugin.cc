@@ -194,6 +194,7 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
     info.auth_revision = *revision;
     std::vector<ByteView> groups;
     const json_t* listed = info.external != 0 ? json_object_get(claims.get(), "groups") : nullptr;
+    groups.reserve(json_array_size(listed));
     for (size_t i = 0; i < json_array_size(listed); ++i) groups.push_back(view_of(json_array_get(listed, i)));
     info.groups = {groups.data(), groups.size()};
     if (plugin::PasswordBinding* binding = binding_of(completion))

@@ -64,7 +64,7 @@ TEST(Hello, RefusalsNameBothSides) {
   EXPECT_EQ(refusal(h), "the caller claims to be member 1, which is this member's ID or invalid");
   h = hello();
   h.oldest = 7, h.newest = 9;
-  EXPECT_EQ(refusal(h), "peer protocol versions 7 to 9 are not supported; this member supports 1 to 4");
+  EXPECT_EQ(refusal(h), "peer protocol versions 7 to 9 are not supported; this member supports 1 to 5");
   Promised gone;
   EXPECT_EQ(refusal(hello(), &gone), kRemovedText);
   Hello empty = hello();

@@ -257,8 +257,9 @@ TEST(StandbyData, KeepsItsRoleAndCanBePromoted) {
   Server server(quorate(),
                 {.flags = {"--data-dir", folder / "data", lost_source}, .engine = "storage-leveldb"});
   ASSERT_TRUE(server.start()) << server.log();
-  const Ended promotion = run({{QUORATE_BINARY_DIR "/bin/quoratectl", "--endpoints", server.endpoint(),
-                                "standby", "promote", "--force", "--bump-revision=0"}});
+  const std::string ctl = QUORATE_BINARY_DIR "/bin/quoratectl";
+  const Ended promotion =
+      run({{ctl, "--endpoints", server.endpoint(), "standby", "promote", "--force", "--bump-revision=0"}});
   EXPECT_NE(promotion.out.find("history up to revision 3"), std::string::npos) << promotion.err;
   api::LeaseTimeToLiveRequest request;
   request.set_id(7);

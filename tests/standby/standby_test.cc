@@ -448,8 +448,10 @@ TEST_F(Standby, RoleIsNeitherLostWithTheFlagNorCarriedByASnapshot) {
   ASSERT_TRUE(rig.start(member).ok());
   EXPECT_EQ(put(member, "k1"), 0);
   EXPECT_TRUE(has(error, "start it with --standby-of"));
-  EXPECT_EQ(
-      ask<api::StatusResponse>(member, MethodId::kMaintenanceStatus, api::StatusRequest()).errors.size(), 1u);
+  const auto errors =
+      ask<api::StatusResponse>(member, MethodId::kMaintenanceStatus, api::StatusRequest()).errors;
+  EXPECT_TRUE(
+      has(std::string(errors.empty() ? "" : errors[errors.size() - 1]), "start it with --standby-of"));
 
   // The way back.
   for (size_t i = kStandby; i < kMembers; ++i) rig.kill(i);

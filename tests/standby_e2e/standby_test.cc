@@ -313,6 +313,7 @@ TEST(OldSource, IsRefused) {
 TEST_F(Migration, Benchmark) {
   const client::Client filler = connect(urls(*source_), "root");
   std::vector<std::future<void>> fillers;
+  fillers.reserve(10);
   for (uint64_t part = 0; part < 10; ++part) {
     fillers.push_back(std::async(std::launch::async, [&filler, part] {
       Dice dice(part);

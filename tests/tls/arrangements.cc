@@ -331,7 +331,9 @@ class Builder {
     add("root-signed-with-SHA1", {old.issue(), old}, {old});
     const Credential weak = authority("weak", {.digest = "SHA1"}, &ca_);
     add("trusted-intermediate-signed-with-SHA1", {weak.issue()}, {weak});
-    add("unneeded-certificate-signed-with-SHA1", {ca_.issue(), weak}, {ca_}).differences = kInLibrary;
+    Arrangement& unneeded = add("unneeded-certificate-signed-with-SHA1", {ca_.issue(), weak}, {ca_});
+    // With Debian 13's libraries, the client accepts it as etcdctl does.
+    if (OPENSSL_VERSION_MINOR < 5) unneeded.differences = kInLibrary;
   }
 
   void certificate_files() {
