@@ -85,7 +85,10 @@ void OwnCall::deliver(plugin::Buffer message) {
 }
 
 void OwnCall::finish(uint32_t code, plugin::ByteView text, plugin::View<plugin::Header>) noexcept {
-  executor_->post([self = plugin::Ref<OwnCall>::share(this),
+  // The call and this writer refer to each other, also if the loop ends before the task runs.
+  const auto unlink = [](OwnCall* call) { plugin::Ref<OwnCall>::adopt(call)->asked_ = {}; };
+  retain();
+  executor_->post([self = std::unique_ptr<OwnCall, decltype(unlink)>(this, unlink),
                    error = api::RpcError{static_cast<api::GrpcCode>(code), {text.chars(), text.size}}] {
     const auto reader = std::exchange(self->reader_, nullptr);
     self->let_go(plugin::EndCause::kFinished);

@@ -104,6 +104,9 @@ void Standby::close() {
   is_closed_ = true;
   context_.requests().set_upstream(nullptr);
   parts_.reset();
+  // A proxied call has neither a connection nor a deadline to end it.
+  context_.calls().finish_if([](const Call& call) { return api::is_standby(call.method().id); },
+                             api::rpc_error(api::Error::kStopped));
 }
 
 void Standby::describe(wire::Arena& arena, api::StandbyResponse* out) const {
