@@ -32,7 +32,7 @@ class Standby {
   }
   // To be called periodically.
   void tick();
-  // Drops everything without a callback.
+  // Drops everything without a callback, and ends the calls of the service.
   void close();
 
   // ---- For the Standby service and the metrics
