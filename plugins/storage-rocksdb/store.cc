@@ -179,6 +179,15 @@ Status check_blob_files(const Database& database, rocksdb::FileSystem* files) {
   return Status();
 }
 
+// Not counting those that still take writes.
+bool has_unflushed_memtables(const Database& database) {
+  return std::any_of(database.families.begin(), database.families.end(), [&](auto* family) {
+    uint64_t count = 0;
+    return database.db->GetIntProperty(family, rocksdb::DB::Properties::kNumImmutableMemTable, &count) &&
+           count != 0;
+  });
+}
+
 }  // namespace
 
 Status Settings::apply(plugin::View<plugin::Option> options) {
@@ -329,9 +338,14 @@ Status RocksStore::flush() {
   rocksdb::FlushOptions options;
   options.wait = true;
   options.allow_write_stall = true;
-  rocksdb::Status s = database_->db->Flush(options, database_->families);
-  if (!s.ok()) return poison_.set(to_plugin(s, "flush"));
-  if (Status poisoned = usable(); !poisoned.ok()) return poisoned;
+  // An atomic flush of RocksDB 9 can return before the last memtable of a family is written, if another
+  // family had only an older one to write. So the flush counts once the listener has confirmed it, or none is
+  // left.
+  do {
+    rocksdb::Status s = database_->db->Flush(options, database_->families);
+    if (!s.ok()) return poison_.set(to_plugin(s, "flush"));
+    if (Status poisoned = usable(); !poisoned.ok()) return poisoned;
+  } while (marks_.durable() < mark && has_unflushed_memtables(*database_));
   if (marks_.raise(mark) && events_ != nullptr) events_->on_durable(mark);
   return Status();
 }
