@@ -1,6 +1,7 @@
 #include "wal/segment_reader.h"
 
 #include <algorithm>
+#include <cstring>
 
 namespace quorate::wal {
 
@@ -14,10 +15,16 @@ Status Reader::open(FileSystem* files, const std::string& path) {
 Status Reader::at(uint64_t offset, uint64_t n, ByteView* out) {
   n = std::min(n, size_ - std::min(offset, size_));
   if (offset < begin_ || offset + n > begin_ + got_) {
+    // Large batches mostly begin in what was read ahead, which is not read again.
+    const uint64_t kept = offset >= begin_ && offset < begin_ + got_ ? begin_ + got_ - offset : 0;
+    if (kept != 0) std::memmove(buffer_.data(), buffer_.data() + (offset - begin_), kept);
     buffer_.resize(std::max(n, std::min(read_ahead_, size_ - offset)));
     begin_ = offset;
     got_ = 0;
-    if (Status s = file_->read_at(offset, buffer_.data(), buffer_.size(), &got_); !s) return s;
+    uint64_t more = 0;
+    if (Status s = file_->read_at(offset + kept, buffer_.data() + kept, buffer_.size() - kept, &more); !s)
+      return s;
+    got_ = kept + more;
   }
   *out = {buffer_.data() + (offset - begin_), std::min(n, begin_ + got_ - offset)};
   return {};
