@@ -91,7 +91,10 @@ rocksdb::ColumnFamilyOptions family_options(const Settings& settings, uint32_t k
   o.level_compaction_dynamic_level_bytes = true;
   o.max_bytes_for_level_base = settings.compaction_bytes();
   o.max_compaction_bytes = settings.compaction_bytes();
-  o.target_file_size_base = settings.file_size;
+  // Every flush of the meta keyspace overlaps its last table, which holds the state record and the newest
+  // index records. So that table is rewritten by each compaction, and must be small.
+  constexpr uint64_t kMetaFileSize = 1 << 20;
+  o.target_file_size_base = keyspace == 0 ? settings.file_size : kMetaFileSize;
   o.target_file_size_multiplier = 2;
   o.level0_file_num_compaction_trigger = 4;
   o.disable_auto_compactions = true;  // until the first write

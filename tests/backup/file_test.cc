@@ -92,23 +92,42 @@ TEST(Bolt, TreesOfEveryShapeAreReadBackAndHaveNoBranchOfOneChild) {
     for (size_t page = 0; page < file.size(); page += kPage) {
       EXPECT_FALSE(file.substr(page + 8, 4) == std::string("\1\0\1\0", 4)) << count;
     }
-    entries[std::to_string(100 + count).append(1500, 'k')] = std::string(17000, 'v');
+    entries[std::to_string(100 + count).append(1500, 'k')] = std::string(18900, 'v');
+  }
+}
+
+TEST(Bolt, NoBucketExceedsItsBound) {
+  std::mt19937_64 random(1);
+  for (int round = 0; round < 300; ++round) {
+    const uint64_t most = uint64_t{1} << (random() % 18), count = random() % (1 + 3'000'000 / (most + 40));
+    const std::string key(18, 'k'), value(most, 'v');
+    BoltWriter writer(nullptr);
+    const uint64_t before = writer.pages();
+    uint64_t bytes = 0;
+    for (uint64_t i = 0; i < count; ++i) {
+      // Equal sizes can waste the same in every leaf.
+      const size_t size = round % 2 == 0 ? most - most / 3 * round / 300 : random() % most;
+      writer.put(key, std::string_view(value).substr(0, size));
+      bytes += key.size() + size;
+    }
+    writer.end_bucket("key");
+    ASSERT_LE(writer.pages() - before, BoltWriter::max_pages(count, bytes)) << "round " << round;
   }
 }
 
 TEST(Bolt, DamageIsNamed) {
-  // Pages: 3 to 7 and 8 to 12 are leaves, 13 is their branch.
+  // Pages: 2 to 7 and 8 to 12 are leaves, 13 is their branch.
   const std::string good =
-      bolt_file({{"b", {{"a", std::string(17000, 'v')}, {"b", std::string(17000, 'v')}}}});
-  constexpr size_t kLeaf = 3 * kPage, kBranch = 13 * kPage;
+      bolt_file({{"b", {{"a", std::string(24500, 'v')}, {"b", std::string(17000, 'v')}}}});
+  constexpr size_t kLeaf = 2 * kPage, kBranch = 13 * kPage;
   const std::pair<std::string, const char*> cases[] = {
       {std::string(3 * kPage, 'x'), "not an etcd snapshot"},
       {good.substr(0, good.size() - kPage), "truncated: it has 14 of 15 pages"},
       {patched(patched(good, 40, 'x'), kPage + 40, 'x'), "neither of its two headers"},
       {patched(good, kBranch + 24, uint64_t{13}), "page 13 is used twice"},
-      {patched(good, kBranch + 40, uint64_t{3}), "page 3 is used twice"},
+      {patched(good, kBranch + 40, uint64_t{2}), "page 2 is used twice"},
       {patched(good, kBranch + 24, uint64_t{99}), "page 99 is referred to and does not exist"},
-      {patched(patched(good, kBranch + 24, uint64_t{8}), kBranch + 40, uint64_t{3}), "keys out of order"},
+      {patched(patched(good, kBranch + 24, uint64_t{8}), kBranch + 40, uint64_t{2}), "keys out of order"},
       {patched(good, kLeaf, uint64_t{4}), "wrong header"},
       {patched(good, kLeaf + 8, uint16_t{16}), "neither a branch nor a leaf"},
       {patched(good, kLeaf + 10, uint16_t{0}), "is empty"},
@@ -220,7 +239,7 @@ struct Machine {
     std::optional<backup::Saver> saver;
     rig.store->freeze(
         [&](const Status&, mvcc::Store::Frozen frozen) {
-          saver.emplace(std::move(frozen.view), frozen.state,
+          saver.emplace(std::move(frozen),
                         std::vector<backup::Member>{{7, "a \"name\"\n", {"http://p:1"}, {}, true}},
                         new_sha256());
         },
@@ -310,7 +329,22 @@ TEST(Snapshot, IsNotMadeFromAnEngineThatLostARecord) {
   ASSERT_TRUE(is_ok(engine->write({&removal, 1}, 1)));
   std::string file;
   EXPECT_TRUE(fails(machine.save(&file), "no record of revision 2"));
-  EXPECT_EQ(file, "");
+  Entries read;
+  EXPECT_TRUE(fails(read_bucket(file, "key", &read), "truncated"));
+}
+
+TEST(Snapshot, BeginsBeforeTheKeysAreReadAndIsPaddedLittle) {
+  Machine machine;
+  machine.rig.create();
+  machine.rig.store->apply(Index(1), Term(1), [](mvcc::Apply& apply) {
+    for (int i = 0; i < 2000; ++i) apply.put("key" + std::to_string(i), std::string(4100, 'v'), 0);
+  });
+  std::string file;
+  std::vector<size_t> sizes;  // before each step's bytes are added
+  ASSERT_TRUE(is_ok(machine.save(&file, [&] { sizes.push_back(file.size()); })));
+  ASSERT_GT(sizes.size(), 8u);
+  EXPECT_EQ(sizes[1], 2 * kPage);
+  EXPECT_LT(file.size(), machine.rig.store->logical_size() * 104 / 100);
 }
 
 TEST(Etcd37, StatusAndHashAreEtcds) {

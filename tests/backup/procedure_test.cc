@@ -469,7 +469,7 @@ TEST_F(Backup, AFileThatClaimsMoreThanTheMemoryLimitIsRefusedInWords) {
     writer.end_bucket("meta");
     writer.end_bucket("key");
     const uint64_t root = writer.finish().root;
-    const uint32_t overflow = kPages - 4;
+    const uint32_t overflow = kPages - 3;
     std::memcpy(body.data() + 12, &overflow, sizeof overflow);
     std::memcpy(body.data() + 28, &value_bytes, sizeof value_bytes);
     write_text(file_, backup::BoltWriter::header({root, kPages}) + body);

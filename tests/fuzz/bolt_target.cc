@@ -59,7 +59,7 @@ std::string seed(bool small_buckets, size_t value_bytes) {
 }
 
 // Large values make a branch and nodes of several pages.
-std::vector<std::string> seeds() { return {seed(true, 3), seed(false, 0), seed(false, 17000)}; }
+std::vector<std::string> seeds() { return {seed(true, 3), seed(false, 0), seed(false, 20300)}; }
 
 void run(std::string_view input) {
   const auto files = plugin::make<test::FaultFiles>();

@@ -33,6 +33,7 @@ class Scenario {
     rig_.options.scrub_interval_ns = 2'000'000;
     rig_.options.order_bytes = seed % 3 == 0 ? 1u << 20 : 100 + seed * 37 % 400;
     rig_.options.load_run = 1 + seed * 7 % 100;
+    if (seed / 1000 % 2 == 0) rig_.options.index_records = true;
   }
 
   void run(int steps) {
@@ -395,6 +396,7 @@ class Scenario {
     reading_.clear();
     asked_ = answered_;  // those that waited are gone
     rig_.disk->repair();
+    if (rig_.options.index_records && lives_ % 3 != 0) rig_.options.index_records = lives_ % 3 == 1;
     rig_.restart();
   }
 
@@ -427,6 +429,10 @@ class Scenario {
     EXPECT_EQ(rig_.disk->live[mvcc::kRecordsKeyspace].size(), expected.size());
     EXPECT_TRUE(rig_.disk->live[mvcc::kRecordsKeyspace] == expected) << "the engine's records";
     EXPECT_EQ(rig_.store->logical_size(), logical);
+    const auto& stored_meta = rig_.disk->live[mvcc::kMetaKeyspace];
+    EXPECT_EQ(std::distance(stored_meta.begin(), stored_meta.lower_bound(std::string(mvcc::kStateKey))),
+              rig_.options.index_records.value_or(false) ? std::ssize(expected) : 0)
+        << "index records";
     EXPECT_EQ(rig_.store->synced_index().value, rig_.log.size());
     ASSERT_TRUE(rig_.store->close().ok());
     rig_.drop();

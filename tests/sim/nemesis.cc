@@ -62,6 +62,7 @@ void Nemesis::start(size_t i) {
   ClusterRig::Member& m = rig_->member(i);
   if (m.running() || operator_.works_on(i)) return;
   ++restarts;
+  if (std::optional<bool>& kept = m.options.index_records; kept && restarts % 3 == 0) kept = !*kept;
   rig_->timeline.add("nemesis", "start " + m.name);
   plugin::Status status = rig_->start(i);
   const Undo mend = std::exchange(mend_, nullptr);

@@ -87,6 +87,10 @@ class Simulation {
       rig_.member(i).options.lease_checkpoint_interval_ns =
           dice.chance(200'000) ? 0 : dice.between(1, 6) * kSecond;
     }
+    // Half of the runs choose index records for each member, and the nemesis changes that at some restarts.
+    const bool chooses = dice.chance(500'000);
+    for (size_t i = 0; chooses && i < rig_.size(); ++i)
+      rig_.member(i).options.index_records = dice.chance(700'000);
   }
 
   // Runs to that time; a violation that shows at once ends it.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,6 +15,8 @@ inline constexpr char kEtcdMinorVersion[] = "3.7.0";  // as a cluster version
 
 // What a quota of 0 stands for.
 inline constexpr int64_t kDefaultQuotaBytes = int64_t{2} << 30;
+// With a larger quota, or none, a member keeps index records by default.
+inline constexpr int64_t kIndexRecordsQuotaBytes = int64_t{8} << 30;
 
 enum class CompactionMode : uint32_t { kPeriodic = 0, kRevision = 1 };
 
@@ -54,6 +57,12 @@ struct NodeOptions {
   uint32_t max_txn_ops = 128;
   int64_t quota_bytes = 0;            // 0: kDefaultQuotaBytes; negative: none
   uint64_t cache_bytes = 224u << 20;  // of records in memory
+  // Whether the engine holds index records, from which a start is made without the values. Empty: by the
+  // quota.
+  std::optional<bool> index_records;
+  bool keeps_index_records() const {
+    return index_records.value_or(quota_bytes < 0 || quota_bytes > kIndexRecordsQuotaBytes);
+  }
 
   // Time, in milliseconds unless said otherwise.
   uint64_t heartbeat_ms = 100;

@@ -36,13 +36,16 @@ struct Meta {
 };
 
 constexpr uint32_t kMagic = 0xED0CDAED, kVersion = 2;
-constexpr uint16_t kBranchPage = 1, kLeafPage = 2, kMetaPage = 4, kFreelistPage = 16;
+constexpr uint16_t kBranchPage = 1, kLeafPage = 2, kMetaPage = 4;
+constexpr uint64_t kNoFreelist = UINT64_MAX;  // as in etcd's own files
 constexpr uint32_t kBucketElement = 1;
 constexpr size_t kElementBytes = 16;
 static_assert(sizeof(LeafElement) == kElementBytes && sizeof(BranchElement) == kElementBytes);
 
 // Leaves of several pages waste little on padding, whatever the size of the values.
 constexpr size_t kLeafBytes = 32u << 10;
+// A leaf grows beyond that, to 256 KiB at most, until its padding is this share of it or less.
+constexpr size_t kPaddingDivisor = 64;
 constexpr uint64_t kMinPageBytes = 512, kMaxPageBytes = 64u << 10;
 constexpr int kMaxDepth = 64;
 // How much of a node is read at once; its elements always fit. Records beyond that are read one by one.
@@ -81,21 +84,36 @@ Status damaged(uint64_t page, const char* what) {
 std::string BoltWriter::header(const BoltLayout& layout) {
   std::string out;
   for (uint64_t page = 0; page < 2; ++page) {
-    Meta meta{kMagic, kVersion, kPageBytes, 0, {layout.root, 0}, 2, layout.pages, page, 0};
+    Meta meta{kMagic, kVersion, kPageBytes, 0, {layout.root, 0}, kNoFreelist, layout.pages, page, 0};
     meta.checksum = checksum_of(meta);
     append(&out, PageHeader{page, kMetaPage, 0, 0});
     append(&out, meta);
     out.resize((page + 1) * kPageBytes);
   }
-  append(&out, PageHeader{2, kFreelistPage, 0, 0});
-  out.resize(3 * kPageBytes);
   return out;
+}
+
+uint64_t BoltWriter::max_pages(uint64_t count, uint64_t bytes) {
+  const uint64_t data = bytes + count * kElementBytes;
+  const uint64_t leaves = 2 * data / (kLeafBytes - sizeof(PageHeader)) + 1;  // two in a row exceed one's size
+  const uint64_t used = data + leaves * sizeof(PageHeader);
+  // A full branch has over 100 children, and each level ends with one that is not full.
+  constexpr uint64_t kMaxLevels = 6;
+  const uint64_t branches = leaves == 1 ? 0 : leaves / 100 + kMaxLevels;
+  return (used + used / kPaddingDivisor) / kPageBytes + 1 + branches;
+}
+
+void BoltWriter::pad(uint64_t pages) {
+  next_page_ += pages;
+  if (out_ != nullptr) out_->append(pages * kPageBytes, '\0');
 }
 
 void BoltWriter::put(std::string_view key, std::string_view value) {
   const size_t count = levels_[0].elements.size();
   const size_t used = sizeof(PageHeader) + count * kElementBytes + levels_[0].data.size();
-  if (count != 0 && used + kElementBytes + key.size() + value.size() > kLeafBytes) flush(0, count);
+  const size_t padding = (kPageBytes - used % kPageBytes) % kPageBytes;
+  if (used + kElementBytes + key.size() + value.size() > kLeafBytes && padding <= used / kPaddingDivisor)
+    flush(0, count);
   levels_[0].elements.push_back({static_cast<uint32_t>(key.size()), static_cast<uint32_t>(value.size()), 0});
   levels_[0].data.append(key).append(value);
 }

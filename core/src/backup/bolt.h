@@ -22,9 +22,9 @@ struct BoltLayout {
   friend bool operator==(const BoltLayout&, const BoltLayout&) = default;
 };
 
-// Writes a file front to back, keeping one node of each tree level in memory. The header depends on all that
-// follows, so a caller that streams makes the same calls twice: first without output, to learn the layout,
-// then after header(). [serial]
+// Writes a file front to back, keeping one node of each tree level in memory. The header names the file's
+// size and its last page, the root. A caller that streams therefore fixes the size first, with max_pages(),
+// and pads the file to it. The file has no free list, so bbolt takes the padding for free pages. [serial]
 class BoltWriter {
  public:
   static constexpr uint64_t kPageBytes = 4096;
@@ -38,7 +38,15 @@ class BoltWriter {
   void put(std::string_view key, std::string_view value);
   // Makes what was put since the last call a bucket. Buckets may come in any order.
   void end_bucket(std::string_view name);
+  // Between buckets: appends empty pages.
+  void pad(uint64_t pages);
+  uint64_t pages() const { return next_page_; }  // so far, with the header
+  // Writes the root, which takes one page.
   BoltLayout finish();
+
+  // The most pages that a bucket takes: about 1.6 % more than `bytes` of keys and values, and 16 bytes for
+  // each of `count` entries. REQUIRES: no key is longer than a revision's.
+  static uint64_t max_pages(uint64_t count, uint64_t bytes);
 
  private:
   struct Element {
@@ -53,7 +61,7 @@ class BoltWriter {
   void flush(size_t level, size_t count);
 
   std::string* const out_;
-  uint64_t next_page_ = 3;
+  uint64_t next_page_ = 2;
   std::vector<Node> levels_{1};  // the leaf first
   std::map<std::string, uint64_t> buckets_;
 };

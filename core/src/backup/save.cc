@@ -1,5 +1,7 @@
 #include "backup/save.h"
 
+#include <algorithm>
+
 #include "base/mutant.h"
 
 namespace quorate::backup {
@@ -12,16 +14,29 @@ constexpr uint64_t kStepBytes = 1u << 20;
 
 }  // namespace
 
-Saver::Saver(plugin::Ref<plugin::ReadView> view, const mvcc::State& state, std::vector<Member> members,
-             std::unique_ptr<Sha256> sha256)
-    : view_(std::move(view)),
-      state_(state),
+Saver::Saver(mvcc::Store::Frozen frozen, std::vector<Member> members, std::unique_ptr<Sha256> sha256)
+    : view_(std::move(frozen.view)),
+      state_(frozen.state),
+      records_(frozen.max_records),
+      record_bytes_(frozen.max_logical_size),
       members_(std::move(members)),
       sha256_(std::move(sha256)),
       pass_(std::in_place, nullptr) {}
 
 Status Saver::step(std::string_view* bytes) {
   out_.clear();
+  if (is_padding_) {
+    pad();
+  } else if (Status s = read(); !s.ok()) {
+    return s;
+  }
+  sha256_->add(out_);
+  if (is_padding_ && pass_->writer.pages() == layout_->pages) digest_ = sha256_->finish();
+  *bytes = out_;
+  return {};
+}
+
+Status Saver::read() {
   step_bytes_ = 0;
   paused_ = false;
   const std::string begin = std::move(pass_->resume);
@@ -34,33 +49,39 @@ Status Saver::step(std::string_view* bytes) {
   if (!status_.ok()) return status_;
   if (!status.ok()) return status;
 
-  bool complete = false;
-  if (!paused_ && pass_->keyspace == mvcc::kMetaKeyspace) {
+  if (!paused_ && pass_->keyspace == mvcc::kRecordsKeyspace) {
+    if (status = end_records(); !status.ok()) return status;
+  } else if (!paused_) {
     pass_->state.finish({state_.revision, state_.compacted, state_.applied.value, {}}, members_);
     pass_->keyspace = mvcc::kRecordsKeyspace;
-  } else if (!paused_) {
-    complete = layout_.has_value();
-    if (status = end_pass(); !status.ok()) return status;
+    if (!layout_) begin_output();
   }
-  sha256_->add(out_);
-  if (complete) digest_ = sha256_->finish();
-  *bytes = out_;
+  if (layout_ && pass_->writer.pages() > layout_->root)
+    return {Code::kCorruption, "the engine holds more data than was written to it"};
   return {};
 }
 
-Status Saver::end_pass() {
+void Saver::begin_output() {
+  const uint64_t root = pass_->writer.pages() + BoltWriter::max_pages(records_, record_bytes_);
+  layout_ = {root, root + 1};
+  out_ = BoltWriter::header(*layout_);
+  pass_.emplace(&out_);
+}
+
+Status Saver::end_records() {
   // An engine that has lost a record must not yield a backup that looks whole.
   const std::string difference =
       state_.contents ? mvcc::describe_difference(*state_.contents, pass_->found) : "";
   if (!difference.empty() && !QUORATE_MUTANT(76)) return {Code::kCorruption, difference};
   pass_->writer.end_bucket(kKeyBucket);
-  const BoltLayout layout = pass_->writer.finish();
-  if (layout_)
-    return layout == *layout_ ? Status() : Status(Code::kCorruption, "the engine's read view changed");
-  layout_ = layout;
-  out_ = BoltWriter::header(layout);
-  pass_.emplace(&out_);
+  is_padding_ = true;
   return {};
+}
+
+void Saver::pad() {
+  BoltWriter& writer = pass_->writer;
+  writer.pad(std::min(layout_->root - writer.pages(), kStepBytes / BoltWriter::kPageBytes));
+  if (writer.pages() == layout_->root) writer.finish();
 }
 
 uint32_t Saver::entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept {

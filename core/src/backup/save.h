@@ -7,20 +7,18 @@
 #include <vector>
 
 #include "backup/buckets.h"
-#include "mvcc/records.h"
-#include "quorate/plugin/storage.h"
+#include "mvcc/store.h"
 #include "quorate/sha256.h"
 
 namespace quorate::backup {
 
-// Reads the state twice: once to check it and to learn the file's layout, which the first pages hold, and
-// once to write it. Memory: a step, the largest record, 16 bytes for each lease, and the users and roles.
-// [serial], any thread; step() blocks.
+// The file's first pages hold its size. That follows from a first pass over the state records, and from the
+// number and size of the keys' records, which are read only once. Damage to those may therefore show after
+// bytes were produced, but always before the digest. Memory: a step, the largest record, 16 bytes for each
+// lease, and the users and roles. [serial], any thread; step() blocks.
 class Saver final : private plugin::ReadSink {
  public:
-  // `view` holds exactly `state`.
-  Saver(plugin::Ref<plugin::ReadView> view, const mvcc::State& state, std::vector<Member> members,
-        std::unique_ptr<Sha256> sha256);
+  Saver(mvcc::Store::Frozen frozen, std::vector<Member> members, std::unique_ptr<Sha256> sha256);
 
   // Does about a megabyte of work. *bytes: the next ones of the database, often none; they live until the
   // next call. Errors: corruption (of the engine), view_expired, io. REQUIRES: !done(), no error so far.
@@ -37,16 +35,20 @@ class Saver final : private plugin::ReadSink {
     BoltWriter writer;
     StateWriter state;
     uint32_t keyspace = mvcc::kMetaKeyspace;
-    std::string resume;  // the next key
+    std::string resume{mvcc::kNodeMetaPrefix};  // the next key
     mvcc::Contents found;
   };
   uint32_t entry(uint64_t position, uint32_t found, plugin::ByteView key,
                  plugin::ByteView value) noexcept override;
   plugin::Status take(plugin::ByteView key, plugin::ByteView stored);
-  plugin::Status end_pass();
+  plugin::Status read();
+  void begin_output();
+  plugin::Status end_records();
+  void pad();
 
   const plugin::Ref<plugin::ReadView> view_;
   const mvcc::State state_;
+  const uint64_t records_, record_bytes_;  // at most
   const std::vector<Member> members_;
   const std::unique_ptr<Sha256> sha256_;
   std::optional<Pass> pass_;
@@ -54,6 +56,7 @@ class Saver final : private plugin::ReadSink {
   std::string out_, digest_;
   uint64_t step_bytes_ = 0;
   bool paused_ = false;
+  bool is_padding_ = false;
   plugin::Status status_;
 };
 

@@ -11,7 +11,11 @@ namespace quorate::mvcc {
 
 void StoreImpl::compact(Apply& apply, int64_t revision) {
   static_cast<ApplyImpl&>(apply).compact(revision);
-  if (!compaction_began_ns_) compaction_began_ns_ = writer_.stopwatch().monotonic_ns();
+  if (!compaction_began_ns_) {
+    compaction_began_ns_ = writer_.stopwatch().monotonic_ns();
+    compaction_progress_.emplace(runtime_, "removing compacted records", "records");
+    compaction_removed_ = 0;
+  }
   schedule_compaction(0);
 }
 
@@ -38,6 +42,7 @@ void StoreImpl::schedule_compaction(uint64_t delay_ns) {
 void StoreImpl::compaction_slice() {
   const uint64_t began_ns = writer_.stopwatch().monotonic_ns();
   const uint32_t most = buggify("mvcc: a compaction of one record") ? 1 : options_.compaction_batch;
+  const uint64_t size_before = logical_size_;
   uint32_t dropped = 0;
   while (!doomed_.empty() && dropped < most) {
     writer_.batch().remove_record(doomed_.front().key);
@@ -51,7 +56,17 @@ void StoreImpl::compaction_slice() {
   bool more = !doomed_.empty();
   while (!more && dropped < most && compact_one(limit, &dropped)) {
   }
+  removed_size_ += size_before - logical_size_;
   if (dropped != 0) writer_.end_changes();
+  if (dropped != 0 && compaction_progress_) {
+    const auto count_due = [due](const std::deque<Superseded>& queue) {
+      const auto is_due = [due](const Superseded& item) { return item.due <= due; };
+      return static_cast<uint64_t>(std::partition_point(queue.begin(), queue.end(), is_due) - queue.begin());
+    };
+    compaction_removed_ += dropped;
+    compaction_progress_->report(compaction_removed_, compaction_removed_ + doomed_.size() +
+                                                          count_due(superseded_) + count_due(buried_));
+  }
   writer_.metrics().compacted_records += dropped;
   writer_.metrics().compaction_pause.observe(writer_.stopwatch().monotonic_ns() - began_ns);
   more = more || (!superseded_.empty() && superseded_.front().due <= state_.compacted) ||
@@ -85,6 +100,7 @@ bool StoreImpl::compact_one(int64_t limit, uint32_t* dropped) {
 
 void StoreImpl::compaction_done() {
   if (const std::optional<uint64_t> began_ns = std::exchange(compaction_began_ns_, std::nullopt)) {
+    compaction_progress_.reset();
     writer_.metrics().compaction_duration.observe(writer_.stopwatch().monotonic_ns() - *began_ns);
     writer_.metrics().last_compaction_unix_ns = writer_.stopwatch().unix_ns();
     // A busy store fills the freed slabs again before that.

@@ -6,6 +6,8 @@
 #include "base/assert.h"
 #include "base/buggify.h"
 #include "base/mutant.h"
+#include "mvcc/index/index_records.h"
+#include "telemetry/log.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -30,6 +32,12 @@ Store::EngineStatistics read_statistics(plugin::Store* store) {
   } sink;
   store->statistics(&sink);
   return std::move(sink.found);
+}
+
+// Blocking.
+plugin::Status write_batch(plugin::Store* store, const WriteBatch& batch) {
+  return batch.has_index_records ? write_with_index_records(store, batch.operations(), batch.number())
+                                 : store->write(batch.operations(), batch.number());
 }
 }  // namespace
 
@@ -178,11 +186,42 @@ plugin::Status EngineWriter::read_state(plugin::ReadView* view, State* state, bo
   return {};
 }
 
-plugin::Status EngineWriter::open(State* state, bool* fresh) {
+// An engine that cannot be written, on a full disk for example, must still open for reads.
+plugin::Status EngineWriter::convert(State* state, bool fresh, bool rebuild) {
+  const bool wanted =
+      !limits_.is_volatile && limits_.index_records.value_or(state->index_records != IndexRecords::kNone);
+  const IndexRecords goal = wanted ? IndexRecords::kComplete : IndexRecords::kNone;
+  if (fresh) state->index_records = goal;
+  if (!rebuild && (state->index_records == goal || !limits_.index_records)) return {};
+  log_info(runtime_.log, wanted ? "writing index records, so that later starts need not read the values"
+                                : "removing the index records, which this member is not configured to keep");
+  plugin::Status status = convert_index_records(runtime_, store_.get(), wanted, state);
+  if (status.ok() || status.code() == plugin::Code::kCorruption) return status;
+  log_warn(runtime_.log,
+           "cannot convert the index records; this start reads all values, and the next one retries",
+           {{"error", status.text()}});
+  (void)std::exchange(store_, nullptr)->close();
+  status = open_engine(&store_);
+  if (status.ok()) status = read_state(store_.get(), state, &fresh);
+  if (rebuild) state->index_records = IndexRecords::kUnusable;
+  return status;
+}
+
+void EngineWriter::abandon_index_records(const std::string& why) {
+  if (index_records_ != IndexRecords::kComplete) return;
+  log_error(runtime_.log, "the index records do not match the records; the next start rebuilds them",
+            {{"detail", why}});
+  index_records_ = IndexRecords::kUnusable;
+  changed();
+}
+
+plugin::Status EngineWriter::open(State* state, bool* fresh, bool rebuild_index_records) {
   plugin::Status status = open_engine(&store_);
   if (!status.ok()) return status;
   status = read_state(store_.get(), state, fresh);
+  if (status.ok()) status = convert(state, *fresh, rebuild_index_records);
   if (!status.ok()) return status;
+  index_records_ = state->index_records;
   entry_state_ = *state;
   sealed_index_ = written_index_ = syncing_index_ = state->applied;
   written_number_ = synced_number_ = state->batch;
@@ -234,6 +273,8 @@ void EngineWriter::seal() {
   if (QUORATE_MUTANT(27)) state.applied = state.applied - 1;
   ledger_.add(*filling_);
   state.contents = ledger_.contents();
+  state.index_records = index_records_;
+  filling_->has_index_records = index_records_ == IndexRecords::kComplete;
   filling_->put_meta(kStateKey, state.encode());
   filling_->last_index = sealed_index_ = entry_state_.applied;
   kept_bytes_ += filling_->bytes();
@@ -275,7 +316,7 @@ void EngineWriter::start_write() {
           const plugin::View<plugin::WriteOp> all = batch->operations();  // the state record is the last
           if (QUORATE_MUTANT(26)) (void)job->store->write({&all.data[all.size - 1], 1}, batch->number());
           job->status = buggify("mvcc: the engine is busy") ? plugin::Status(plugin::Code::kRetryable, "busy")
-                                                            : job->store->write(all, batch->number());
+                                                            : write_batch(job->store.get(), *batch);
           if (!job->status.ok()) return;
           ++job->written;
         }
@@ -644,8 +685,7 @@ plugin::Status EngineWriter::close() {
   plugin::Status status = read_state(store_.get(), &state, &fresh);
   for (const Slot& slot : kept_) {
     if (!status.ok() || poisoned_) break;
-    if (slot.batch->number() > state.batch)
-      status = store_->write(slot.batch->operations(), slot.batch->number());
+    if (slot.batch->number() > state.batch) status = write_batch(store_.get(), *slot.batch);
   }
   const uint64_t last = filling_->number() - 1;
   if (status.ok() && !poisoned_ && !limits_.is_volatile && last > synced_number_) status = store_->sync(last);

@@ -37,7 +37,10 @@ class EngineWriter {
   EngineWriter& operator=(const EngineWriter&) = delete;
 
   // Blocking; before the loop runs. *state is what the engine holds; *fresh: it holds nothing at all.
-  plugin::Status open(State* state, bool* fresh);
+  // Adds or removes index records as the options say; `rebuild_index_records` replaces those that exist.
+  plugin::Status open(State* state, bool* fresh, bool rebuild_index_records);
+  // After a failed start: gives the events back, for another attempt.
+  Store::Events take_events() { return std::move(events_); }
   // Blocking; after open().
   plugin::Status open_view(plugin::Ref<plugin::ReadView>* out) { return open_view(store_.get(), out); }
   // After open(), when nothing else of the caller touches the writer any more: events of the engine's own
@@ -54,6 +57,8 @@ class EngineWriter {
   void report_proof(const Proof& proof) {
     if (events_.on_proof) events_.on_proof(proof);
   }
+  // Stops maintaining the index records, and makes the next start rebuild them.
+  void abandon_index_records(const std::string& why);
   // What the engine must hold once it has all batches that were sealed. The start fills it.
   Ledger& ledger() { return ledger_; }
   const Ledger& ledger() const { return ledger_; }
@@ -164,6 +169,7 @@ class EngineWriter {
   }
 
   plugin::Status open_engine(plugin::Ref<plugin::Store>* store);  // any thread, one at a time
+  plugin::Status convert(State* state, bool fresh, bool rebuild);
   // Wraps a continuation so that it does nothing once the writer is gone.
   template <typename F>
   auto guarded(F f) {
@@ -207,6 +213,7 @@ class EngineWriter {
 
   std::unique_ptr<WriteBatch> filling_;
   Ledger ledger_;
+  IndexRecords index_records_ = IndexRecords::kNone;
   State entry_state_;      // as of the last entry
   bool dirty_ = false;     // the filling batch is worth sealing
   bool held_ = false;      // and has a part of an entry

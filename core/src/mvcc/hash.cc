@@ -3,6 +3,7 @@
 
 #include "base/crc32c.h"
 #include "base/mutant.h"
+#include "mvcc/read/revision_set.h"
 #include "mvcc/store_impl.h"
 #include "runtime/turns.h"
 
@@ -52,6 +53,8 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   void freeze(UniqueFunction<void(const plugin::Status&, Store::Frozen)> frozen) {
     pin_ = store_.pin_reads(std::max<int64_t>(store_.state_.compacted, 0));
     frozen_done_ = std::move(frozen);
+    removed_before_ = store_.removed_size_;
+    records_before_ = store_.writer_.ledger().contents().records.count;
     store_.writer_.flush();
     store_.writer_.when_written([self = shared_from_this(), this] { take_views(); });
   }
@@ -62,6 +65,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       return 0;
     }
     step_bytes_ += key.size + value.size;
+    ++entries_read_;
     last_key_.assign(key.chars(), key.size);
     if (everything_) {
       add(key);
@@ -90,8 +94,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   bool counts(Revision revision, bool tombstone) {
     if (revision.main > result_.compacted) return true;
     if (tombstone) return QUORATE_MUTANT(38);
-    while (keep_at_ < keep_.size() && keep_[keep_at_] < revision) ++keep_at_;
-    return keep_at_ < keep_.size() && keep_[keep_at_] == revision;
+    return keep_.contains(revision);
   }
 
   static bool is_made_anew(const KeyEntry& entry, const KeyVersion& v, int64_t revision) {
@@ -103,6 +106,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     size_t seen = 0;
     bool paused = false;
     std::string resume;
+    std::vector<Revision> kept;
     store_.index_.scan(resume_.empty() ? api::Interval::all() : api::Interval::from(resume_),
                        [&](KeyEntry& entry) {
                          if (seen++ == kWalkSlice) {
@@ -113,9 +117,10 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
                          KeyVersion v;
                          if (!entry.at(revision, &v)) return true;
                          any_live_ = any_live_ || !is_made_anew(entry, v, revision);
-                         if (v.mod.main <= result_.compacted) keep_.push_back(v.mod);
+                         if (v.mod.main <= result_.compacted) kept.push_back(v.mod);
                          return true;
                        });
+    keep_.add(std::move(kept));
     resume_ = std::move(resume);
     if (paused) return store_.post_slice([self = shared_from_this(), this, revision] { walk(revision); });
     if (!any_live_ && revision != result_.compacted && result_.compacted > 0) {
@@ -146,6 +151,11 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
           },
           store_.guarded([self, this] {
             handle_ = EngineWriter::Handle();
+            // The view may still hold what was removed since the call, but nothing that was removed before.
+            frozen_.max_logical_size = store_.logical_size_ + (store_.removed_size_ - removed_before_);
+            // A restored engine has no tally until its first write, and is unchanged until then.
+            frozen_.max_records =
+                frozen_.state.contents ? frozen_.state.contents->records.count : records_before_;
             result_.revision = frozen_.state.revision;
             result_.compacted = frozen_.state.compacted;
             const bool ok = status_.ok();
@@ -175,6 +185,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
         },
         store_.guarded([self = shared_from_this(), this] {
           const bool wanted = !wanted_ || wanted_();
+          if (paused_) progress_.report(entries_read_, store_.writer_.ledger().contents().records.count);
           if (paused_ && wanted) return read_step();
           const bool again = handle_.get() != nullptr && status_.code() == plugin::Code::kViewExpired;
           view_.reset();
@@ -212,7 +223,6 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     plugin::Status status = another ? EngineWriter::open_view(handle_.get(), &view_) : plugin::Status();
     if (!status.ok()) return status;
     if (!std::exchange(started_, true)) {
-      std::sort(keep_.begin(), keep_.end());
       result_.hash = everything_ ? 0 : crc32c(kRecordsBucket.data(), kRecordsBucket.size());
       status = expect_all(view_.get());
     } else if (another) {
@@ -224,6 +234,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       plugin::ScanOptions options;
       options.keyspace = keyspace_;
       std::string begin = last_key_.empty() ? std::string() : last_key_ + '\0';
+      if (begin.empty() && keyspace_ == kMetaKeyspace) begin = kStateKey;  // after the index records
       options.begin = bytes_of(begin);
       RecordKey end({result_.revision + 1, 0}, false);
       if (!everything_) options.end = end.view();
@@ -274,8 +285,9 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   bool has_turn_ = false;
   Store::Hash result_;
   ReadPins::Pin pin_;
-  std::vector<Revision> keep_;
-  size_t keep_at_ = 0;
+  RevisionSet keep_;
+  telemetry::Progress progress_{store_.runtime_, "hashing the keys", "records"};
+  uint64_t entries_read_ = 0;
   bool any_live_ = false;
   std::string resume_;
   std::string last_key_;
@@ -290,6 +302,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   // Of a frozen state.
   UniqueFunction<void(const plugin::Status&, Store::Frozen)> frozen_done_;
   Store::Frozen frozen_;
+  uint64_t removed_before_ = 0, records_before_ = 0;
   plugin::Ref<plugin::ReadView> view_;
   uint64_t step_bytes_ = 0;
   bool paused_ = false;

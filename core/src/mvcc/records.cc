@@ -13,12 +13,16 @@ constexpr char kSeparator = '_';
 constexpr char kTombstoneMark = 't';
 constexpr uint32_t kStateFormat = 0x32545351;     // "QST2"
 constexpr uint32_t kOldStateFormat = 0x31545351;  // "QST1": without contents
+// "QST3". Releases that would leave index records stale do not know it, and refuse the engine.
+constexpr uint32_t kIndexedStateFormat = 0x33545351;
 
 // Field numbers of mvccpb.KeyValue (kv.proto).
 enum Field : uint32_t { kKey = 1, kCreate = 2, kMod = 3, kVersion = 4, kValue = 5, kLease = 6 };
 
 constexpr size_t kOldStateSize = 4 + 6 * 8 + kChecksumSize;
 constexpr size_t kStateSize = kOldStateSize + 5 * 8;
+constexpr size_t kIndexedStateSize = kStateSize + 8;
+constexpr uint64_t kHasContents = 1, kIndexIsComplete = 2;  // the flags of QST3
 
 void store_be64(uint64_t v, uint8_t* into) {
   v = __builtin_bswap64(v);
@@ -210,18 +214,22 @@ bool open_record(plugin::ByteView key, plugin::ByteView stored, plugin::ByteView
 }
 
 std::string State::encode() const {
-  std::string out(contents ? kStateSize : kOldStateSize, '\0');
+  const bool indexed = index_records != IndexRecords::kNone;
+  std::string out(indexed ? kIndexedStateSize : contents ? kStateSize : kOldStateSize, '\0');
   auto* begin = reinterpret_cast<uint8_t*>(out.data());
-  std::memcpy(begin, contents ? &kStateFormat : &kOldStateFormat, 4);
+  std::memcpy(begin, indexed ? &kIndexedStateFormat : contents ? &kStateFormat : &kOldStateFormat, 4);
   uint8_t* p = begin + 4;
   for (uint64_t v : {batch, applied.value, applied_term.value, static_cast<uint64_t>(revision),
                      static_cast<uint64_t>(compacted), state_hash})
     p = store_le64(v, p);
-  if (contents) {
-    const Contents& c = *contents;
+  if (contents || indexed) {
+    const Contents c = contents.value_or(Contents());
     for (uint64_t v : {c.records.count, c.records.mains, c.records.digest, c.meta.count, c.meta.digest})
       p = store_le64(v, p);
   }
+  if (indexed)
+    p = store_le64(
+        (contents ? kHasContents : 0) | (index_records == IndexRecords::kComplete ? kIndexIsComplete : 0), p);
   store_checksum(crc32c(begin, out.size() - kChecksumSize), p);
   return out;
 }
@@ -229,6 +237,7 @@ std::string State::encode() const {
 size_t State::encoded_size(plugin::ByteView begin) {
   uint32_t format = 0;
   if (begin.size >= 4) std::memcpy(&format, begin.data, 4);
+  if (format == kIndexedStateFormat) return kIndexedStateSize;
   return format == kStateFormat ? kStateSize : format == kOldStateFormat ? kOldStateSize : 0;
 }
 
@@ -249,10 +258,17 @@ plugin::Status State::decode(plugin::ByteView bytes, State* out) {
   p = load_le64(p, &compacted);
   p = load_le64(p, &out->state_hash);
   out->contents.reset();
-  if (size == kStateSize) {
+  if (size >= kStateSize) {
     Contents& c = out->contents.emplace();
     for (uint64_t* v : {&c.records.count, &c.records.mains, &c.records.digest, &c.meta.count, &c.meta.digest})
       p = load_le64(p, v);
+  }
+  out->index_records = IndexRecords::kNone;
+  if (size == kIndexedStateSize) {
+    uint64_t flags = 0;
+    load_le64(p, &flags);
+    if ((flags & kHasContents) == 0) out->contents.reset();
+    out->index_records = (flags & kIndexIsComplete) != 0 ? IndexRecords::kComplete : IndexRecords::kUnusable;
   }
   out->revision = static_cast<int64_t>(revision);
   out->compacted = static_cast<int64_t>(compacted);

@@ -6,7 +6,7 @@
 // depends on it.
 //
 // Keyspace 1, meta: "\0state" → State; "\1" and a name → a record of the node's, with a crc32c of both behind
-// it.
+// it. A large store also keeps its index records there (index_records.h).
 //
 // Everything here is [thread-safe] and total: any bytes may come.
 #pragma once
@@ -80,6 +80,12 @@ void store_checksum(uint32_t checksum, uint8_t* into);
 // What was stored, without its checksum; false: the checksum does not fit.
 bool open_record(plugin::ByteView key, plugin::ByteView stored, plugin::ByteView* record);
 
+enum class IndexRecords : uint32_t {
+  kNone = 0,
+  kUnusable = 1,  // some may exist, and they are not kept up to date
+  kComplete = 2,  // one for each record
+};
+
 // What each batch carries beside its records: where the engine stands.
 struct State {
   uint64_t batch = 0;  // the number (Mark) of the batch that wrote this; every batch has one more
@@ -89,6 +95,7 @@ struct State {
   int64_t compacted = -1;  // -1: never
   uint64_t state_hash = 0;
   std::optional<Contents> contents;  // of the engine; none: written by a version that kept no such tally
+  IndexRecords index_records = IndexRecords::kNone;  // of this engine alone: never in a snapshot
 
   static constexpr int64_t kMaxRevision = INT64_MAX / 2;  // of a state that is read: more than any life needs
   std::string encode() const;

@@ -1,11 +1,12 @@
 // Rebuilding memory from the engine: the records are read in revision order and go into the index as if they
 // had just been written, but in runs that are sorted by key. A few runs are read beside each other while
 // those before them are loaded; so a start needs little memory beside what stays. What comes out does not
-// depend on the size of the runs.
+// depend on the size of the runs. An engine with index records is read through those instead.
 #include <algorithm>
 #include <cstring>
 
 #include "base/mutant.h"
+#include "mvcc/index/index_records.h"
 #include "mvcc/store_impl.h"
 
 namespace quorate::mvcc {
@@ -89,6 +90,7 @@ class RecoveryRun final : public plugin::ReadSink {
 
  private:
   plugin::Status take(plugin::ByteView key, plugin::ByteView value);
+  bool reads_index_records() const { return state_.index_records == IndexRecords::kComplete; }
   const char* copy(std::string_view key);
   void sort();
 
@@ -105,7 +107,7 @@ class RecoveryRun final : public plugin::ReadSink {
 class Recovery {
  public:
   explicit Recovery(StoreImpl* store) : store_(*store) {}
-  plugin::Status run(Recovered* out);
+  plugin::Status run(bool rebuild_index_records, Recovered* out, bool* bad_index_records);
 
  private:
   using Runs = std::vector<std::unique_ptr<RecoveryRun>>;
@@ -133,17 +135,22 @@ class Recovery {
   plugin::Status status_;  // of the load
 };
 
-plugin::Status Recovery::run(Recovered* out) {
+plugin::Status Recovery::run(bool rebuild_index_records, Recovered* out, bool* bad_index_records) {
   bool fresh = false;
-  plugin::Status status = store_.writer_.open(&store_.state_, &fresh);
+  plugin::Status status = store_.writer_.open(&store_.state_, &fresh, rebuild_index_records);
   if (!status.ok()) return status;
   plugin::Ref<plugin::ReadView> view;
   status = store_.writer_.open_view(&view);
   if (status.ok()) status = load_records();
+  const State& state = store_.state_;
+  const bool is_damaged =
+      status.ok() ? !status_.ok() || (state.contents &&
+                                      state.contents->records != store_.writer_.ledger().contents().records)
+                  : status.code() == plugin::Code::kCorruption;
+  *bad_index_records = is_damaged && state.index_records == IndexRecords::kComplete;
   if (status.ok()) status = scan_meta(view.get(), out);
   if (status.ok()) status = status_.ok() ? check_contents() : status_;
   if (!status.ok()) return status;
-  const State& state = store_.state_;
   out->applied = state.applied;
   out->applied_term = state.applied_term;
   out->revision = state.revision;
@@ -151,9 +158,11 @@ plugin::Status Recovery::run(Recovered* out) {
   out->keys = store_.index_.live();
   store_.writer_.listen();
   // In a turn of the loop, which may be going on already.
-  store_.post([store = &store_] {
+  // Such a start has checked no value, so a scrub that always began at the oldest might never reach the rest.
+  const uint64_t scrub_offset = state.index_records == IndexRecords::kComplete ? state.state_hash : 0;
+  store_.post([store = &store_, scrub_offset] {
     store->schedule_compaction(store->options_.compaction_pause_ns);
-    store->scrub_.start();
+    store->scrub_.start(scrub_offset);
     store->reclaim_timer_.start();
   });
   return {};
@@ -170,7 +179,9 @@ plugin::Status Recovery::load_records() {
   last_ = std::max<int64_t>(state.compacted, 1);
   plugin::Status status;
   Runs read;
+  telemetry::Progress progress(store_.runtime_, "loading the index of keys", "records");
   do {
+    progress.report(store_.writer_.ledger().contents().records.count, state.contents ? records : 0);
     Runs next = next_runs();
     std::vector<Task> tasks;
     if (!read.empty())
@@ -261,13 +272,19 @@ plugin::Status Recovery::check_contents() const {
 void RecoveryRun::read(plugin::ReadView* view) {
   items.reserve(most_);  // what a vector leaves behind while it grows would be as much again
   versions.reserve(most_);
-  RecordKey end({to_, 0}, false);
+  std::string begin = begin_.key;
+  std::string end(to_ == 0 ? std::string_view() : chars_of(RecordKey({to_, 0}, false).view()));
+  if (reads_index_records()) {
+    begin.insert(0, kIndexPrefix);
+    end.insert(0, to_ == 0 ? kIndexEnd : kIndexPrefix);
+  }
   plugin::ScanOptions options;
-  options.keyspace = kRecordsKeyspace;
-  options.read_ahead = kReadAhead;
+  options.keyspace = reads_index_records() ? kMetaKeyspace : kRecordsKeyspace;
+  // A run of index records is smaller than what would be read ahead.
+  options.read_ahead = reads_index_records() ? 0 : kReadAhead;
   options.fill_cache = 0;
-  options.begin = bytes_of(begin_.key);
-  if (to_ != 0) options.end = end.view();
+  options.begin = bytes_of(begin);
+  options.end = bytes_of(end);
   plugin::Status scanned = view->scan(options, this);
   if (status.ok()) status = scanned;
   if (status.ok()) sort();
@@ -281,7 +298,7 @@ RecoveryRun::Begin RecoveryRun::next() const {
 }
 
 uint32_t RecoveryRun::entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept {
-  status = take(key, value);
+  status = take(reads_index_records() ? bytes_of(chars_of(key).substr(kIndexPrefix.size())) : key, value);
   return status.ok() && !is_full() ? 1 : 0;
 }
 
@@ -293,20 +310,25 @@ plugin::Status RecoveryRun::take(plugin::ByteView key, plugin::ByteView value) {
   if (v.mod <= (versions.empty() ? begin_.behind : versions.back().mod))
     return corrupt("a second record of " + describe(v.mod) + ", or one out of order");
   plugin::ByteView record;
-  if (!open_record(key, value, &record))
-    return corrupt("the record of " + describe(v.mod) + " fails its checksum");
   KeyValueView kv;
-  if (!decode(record, &kv) || kv.key.empty() || (!v.tombstone && kv.mod != v.mod.main) ||
-      record.size > UINT32_MAX)
-    return corrupt("the record of " + describe(v.mod) + " is not a key-value of that revision");
+  if (reads_index_records()) {
+    if (!open_index_record(key, value, &kv, &v.record_size))
+      return corrupt("the index record of " + describe(v.mod) + " fails its checksum");
+  } else {
+    if (!open_record(key, value, &record))
+      return corrupt("the record of " + describe(v.mod) + " fails its checksum");
+    if (!decode(record, &kv) || kv.key.empty() || (!v.tombstone && kv.mod != v.mod.main) ||
+        record.size > UINT32_MAX)
+      return corrupt("the record of " + describe(v.mod) + " is not a key-value of that revision");
+    v.record_size = static_cast<uint32_t>(record.size);
+  }
   if (v.mod.main > state_.revision)
     return corrupt("the record of " + describe(v.mod) + " is above the current revision " +
                    std::to_string(state_.revision));
   v.create_main = kv.create;
   v.version = kv.version;
   v.lease = kv.lease;
-  v.record_size = static_cast<uint32_t>(record.size);
-  if (!v.tombstone) v.ref = cache.add(record);
+  if (!v.tombstone && !reads_index_records()) v.ref = cache.add(record);
   logical_size += logical_record_size(v);
 
   std::string_view name{copy(kv.key), kv.key.size()};
@@ -428,9 +450,9 @@ plugin::Status Recovery::scan_meta(plugin::ReadView* view, Recovered* out) {
   return sink.status.ok() ? status : sink.status;
 }
 
-plugin::Status StoreImpl::recover(Recovered* out) {
+plugin::Status StoreImpl::recover(bool rebuild_index_records, Recovered* out, bool* bad_index_records) {
   Recovery recovery(this);
-  return recovery.run(out);
+  return recovery.run(rebuild_index_records, out, bad_index_records);
 }
 
 }  // namespace quorate::mvcc

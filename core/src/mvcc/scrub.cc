@@ -1,4 +1,5 @@
 #include "mvcc/scrub.h"
+#include "mvcc/index/index_records.h"
 #include "telemetry/log.h"
 
 #include <algorithm>
@@ -12,6 +13,22 @@ namespace {
 // Of ranges in one part: most of an old history has been compacted away.
 constexpr size_t kMostRanges = 1024;
 constexpr char kMetaEnd = kNodeMetaPrefix + 1;
+
+// Sums up the index records of a scan, as Part does with those that it expects.
+class IndexSum final : public plugin::ReadSink {
+ public:
+  uint32_t entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept override {
+    add(bytes_of(chars_of(key).substr(kIndexPrefix.size())), value);
+    return 1;
+  }
+  void add(plugin::ByteView record_key, plugin::ByteView stored) {
+    KeyValueView kv;
+    uint32_t size = 0;
+    ++sum.count;
+    if (open_index_record(record_key, stored, &kv, &size)) sum.digest += digest_of({}, stored);
+  }
+  Tally sum;
+};
 
 }  // namespace
 
@@ -46,7 +63,10 @@ class Scrub::Part final : public plugin::ReadSink {
     options.end = bytes_of(end);
     options.read_ahead = kStepCost;
     options.fill_cache = 0;
+    expected_index_ = {};
     status = view_->scan(options, this);
+    if (compares_index_ && status.ok() && damage.empty())
+      compare_index_records(begin, more ? next_key_ : end);
     if (!is_meta_) pace(main_of(begin), end);
     if (!damage.empty()) more = false;
     if (!more || !is_meta_ || !status.ok()) release();
@@ -76,7 +96,8 @@ class Scrub::Part final : public plugin::ReadSink {
   uint64_t steps = 0;
   plugin::Status status;
   std::string damage;  // of an entry that is there
-  bool more = false;   // to be read
+  std::string index_damage;
+  bool more = false;  // to be read
 
  private:
   // Later views agree with the first one on the ranges that have not changed since, and only those are
@@ -88,8 +109,21 @@ class Scrub::Part final : public plugin::ReadSink {
     if (s.ok()) s = EngineWriter::read_state(view_.get(), &current, &fresh);
     if (!s.ok()) return s;
     if (steps == 0) state = current;
+    compares_index_ = !is_meta_ && current.index_records == IndexRecords::kComplete;
     if (current.batch >= state.batch) return s;
     return plugin::Status(plugin::Code::kViewExpired, "the engine was reopened at an earlier batch");
+  }
+  void compare_index_records(const std::string& from, const std::string& to) {
+    const std::string begin = std::string(kIndexPrefix) + from, end = std::string(kIndexPrefix) + to;
+    plugin::ScanOptions options;
+    options.keyspace = kMetaKeyspace;
+    options.begin = bytes_of(begin);
+    options.end = bytes_of(end);
+    options.fill_cache = 0;
+    IndexSum found_index;
+    status = view_->scan(options, &found_index);
+    if (status.ok() && found_index.sum != expected_index_.sum)
+      index_damage = "revisions " + std::to_string(main_of(from)) + " to " + std::to_string(main_of(to));
   }
   static std::string key_of(int64_t main) {
     return std::string(chars_of(RecordKey({main, 0}, false).view()));
@@ -126,6 +160,9 @@ class Scrub::Part final : public plugin::ReadSink {
       const auto range = static_cast<size_t>((revision.main - first) / width);
       found[range] += tally;
       digests[range] += digest_of(tally, value);
+      index_record_.clear();
+      if (compares_index_ && append_index_record(key, record, &index_record_))
+        expected_index_.add(key, bytes_of(index_record_));
     }
     return damage.empty() ? 1 : 0;
   }
@@ -142,6 +179,9 @@ class Scrub::Part final : public plugin::ReadSink {
   std::string next_key_, end_key_;
   plugin::Ref<plugin::ReadView> view_;
   uint64_t cost_ = 0;
+  bool compares_index_ = false;
+  IndexSum expected_index_;  // of this step
+  std::string index_record_;
 };
 
 Scrub::~Scrub() {
@@ -153,8 +193,19 @@ void Scrub::end_callbacks() {
   alive_.reset();
 }
 
-void Scrub::start() {
+// Steps are half full at worst, and each range may end with one that is almost empty.
+uint64_t Scrub::step_interval_ns() const {
+  const Ledger& ledger = writer_.ledger();
+  const uint64_t cost = *logical_size_ + ledger.contents().records.count * (kEntryCost + kChecksumSize);
+  const uint64_t steps = 2 * cost / kStepCost + ledger.ranges().size() + 1;
+  return std::min(interval_ns_, pass_ns_ / steps);
+}
+
+void Scrub::start(uint64_t offset) {
   if (interval_ns_ == 0) return;
+  const Ledger& ledger = writer_.ledger();
+  if (!ledger.ranges().empty())
+    next_ = static_cast<int64_t>(offset % ledger.ranges().size()) * ledger.width();
   pass_began_ns_ = runtime_.executor->clock().monotonic_ns();
   rest(interval_ns_);
 }
@@ -205,12 +256,13 @@ std::shared_ptr<Scrub::Part> Scrub::next_part() const {
 void Scrub::on_read(const std::shared_ptr<Part>& part) {
   if (part != part_) return rest(interval_ns_);  // it was given up meanwhile
   stride_ = part->stride;
-  if (part->more && part->status.ok()) return rest(part->is_meta() ? 0 : interval_ns_);
+  if (part->more && part->status.ok()) return rest(part->is_meta() ? 0 : step_interval_ns());
   part_.reset();
   if (part->status.ok()) {
     const std::string wrong = part->damage.empty() ? compare(*part) : part->damage;
     if (!wrong.empty() && !part->is_meta()) return mend(part, wrong);
     if (!wrong.empty()) writer_.report_damage(wrong);
+    if (!part->index_damage.empty()) writer_.abandon_index_records(part->index_damage);
   } else if (part->status.code() == plugin::Code::kCorruption) {
     writer_.report_damage(std::string(part->status.text()));
   } else {
@@ -261,7 +313,7 @@ void Scrub::mend(const std::shared_ptr<Part>& part, const std::string& wrong) {
 void Scrub::advance(const Part& part) {
   if (!part.is_meta()) {
     next_ = part.end();
-    return rest(interval_ns_);
+    return rest(step_interval_ns());
   }
   next_ = 0;
   const uint64_t now = runtime_.executor->clock().monotonic_ns();

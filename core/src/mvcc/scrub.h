@@ -7,7 +7,7 @@
 // follow the last one. Whether a record is what was written its checksum shows, and whether one is missing or
 // left over the range's tally; a range that has changed since its first step waits for the next pass. So the
 // members of a cluster, whose state hashes are equal, hold equal contents, whatever their engines are, and
-// one that is alone finds out as well.
+// one that is alone finds out as well. Index records are compared with their records in the same step.
 //
 // [loop] What it finds is told by report_damage() of the writer.
 #pragma once
@@ -33,15 +33,22 @@ class Scrub {
   // Looks for what the engine lacks of the main revisions [from, to), and writes it again (mend.h).
   using Mender = std::function<void(int64_t from, int64_t to, Mended done)>;
 
-  // interval_ns 0: it does nothing. The writer is borrowed.
-  Scrub(const Runtime& runtime, EngineWriter* writer, uint64_t interval_ns, Mender mender)
-      : runtime_(runtime), writer_(*writer), interval_ns_(interval_ns), mender_(std::move(mender)) {}
+  // With a scrub_interval_ns of 0 it does nothing. The writer and the size are borrowed.
+  Scrub(const Runtime& runtime, EngineWriter* writer, const StoreOptions& options,
+        const uint64_t* logical_size, Mender mender)
+      : runtime_(runtime),
+        writer_(*writer),
+        interval_ns_(options.scrub_interval_ns),
+        pass_ns_(options.scrub_pass_ns),
+        logical_size_(logical_size),
+        mender_(std::move(mender)) {}
   ~Scrub();
   Scrub(const Scrub&) = delete;
   Scrub& operator=(const Scrub&) = delete;
 
-  // Once the ledger is what the engine was found with.
-  void start();
+  // Once the ledger is what the engine was found with. The first pass skips `offset` ranges, modulo their
+  // number.
+  void start(uint64_t offset);
   // Gives back the view of the meta records, if it is open; they are read anew after a rest. What Lane::kBulk
   // is given next finds it gone.
   void release_view();
@@ -51,6 +58,7 @@ class Scrub {
  private:
   class Part;
 
+  uint64_t step_interval_ns() const;
   void rest(uint64_t for_ns);
   void step();
   std::shared_ptr<Part> next_part() const;
@@ -61,7 +69,8 @@ class Scrub {
 
   const Runtime runtime_;
   EngineWriter& writer_;
-  const uint64_t interval_ns_;
+  const uint64_t interval_ns_, pass_ns_;
+  const uint64_t* const logical_size_;
   const Mender mender_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   TimerId timer_ = 0;

@@ -5,6 +5,7 @@
 #include "mvcc/mend.h"
 #include "mvcc/store_impl.h"
 #include "runtime/turns.h"
+#include "telemetry/log.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -19,7 +20,7 @@ StoreImpl::StoreImpl(Runtime runtime, plugin::Engine* engine, std::string direct
     : runtime_(runtime),
       options_(store_options),
       writer_(runtime, engine, std::move(directory), std::move(options), store_options, std::move(events)),
-      scrub_(runtime, &writer_, store_options.scrub_interval_ns,
+      scrub_(runtime, &writer_, store_options, &logical_size_,
              [this](int64_t from, int64_t to, Scrub::Mended done) {
                std::make_shared<Mend>(this, from, to, std::move(done))->start();
              }),
@@ -55,9 +56,20 @@ plugin::Status Store::open(Runtime runtime, plugin::Engine* engine, std::string 
                            std::vector<std::pair<std::string, std::string>> options,
                            const StoreOptions& store_options, Events events, std::unique_ptr<Store>* out,
                            Recovered* recovered) {
-  auto store = std::make_unique<StoreImpl>(runtime, engine, std::move(directory), std::move(options),
-                                           store_options, std::move(events));
-  plugin::Status status = store->recover(recovered);
+  auto store =
+      std::make_unique<StoreImpl>(runtime, engine, directory, options, store_options, std::move(events));
+  bool bad_index_records = false;
+  plugin::Status status = store->recover(false, recovered, &bad_index_records);
+  if (bad_index_records) {
+    log_warn(runtime.log, "the index records are damaged; rebuilding them from the records",
+             {{"detail", status.text()}});
+    events = store->take_events();
+    store.reset();
+    store = std::make_unique<StoreImpl>(runtime, engine, std::move(directory), std::move(options),
+                                        store_options, std::move(events));
+    *recovered = {};
+    status = store->recover(true, recovered, &bad_index_records);
+  }
   if (status.ok()) *out = std::move(store);
   return status;
 }

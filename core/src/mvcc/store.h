@@ -216,8 +216,12 @@ struct StoreOptions {
   uint64_t engine_range = 256u << 20;         // bytes, on average, that the engine compacts at once
   uint64_t order_bytes = 4u << 20;            // to sort a range in
   uint64_t scrub_interval_ns = 0;  // the engine is compared with what it was given, bit by bit; 0: never
-  bool is_volatile = false;        // the engine has kCapVolatile: batches are released once written
-  bool beside_loop = false;        // open() runs on a helper thread while the loop goes on
+  uint64_t scrub_pass_ns =
+      86'400'000'000'000;  // a large store shortens that interval to be done in this time
+  // Whether the engine is to hold index records; open() converts it. Empty: as it is found.
+  std::optional<bool> index_records;
+  bool is_volatile = false;  // the engine has kCapVolatile: batches are released once written
+  bool beside_loop = false;  // open() runs on a helper thread while the loop goes on
   // Given each newly opened engine before anything is read from it: for a volatile one, what core has kept.
   std::function<plugin::Status(plugin::Store*)> load;
   std::shared_ptr<telemetry::StoreMetrics> metrics;  // counted on the loop; may be null
@@ -248,7 +252,8 @@ class Store {
 
   // Blocking; before the loop runs, or with beside_loop on any thread: then nobody else may use the
   // directory, and the store belongs to the loop from its return on. Opens the engine in `directory`,
-  // rebuilds index (and a part of the cache) from it.
+  // rebuilds index (and a part of the cache) from it. With index records it reads no value, so it neither
+  // fills the cache nor finds a damaged record.
   static plugin::Status open(Runtime, plugin::Engine*, std::string directory,
                              std::vector<std::pair<std::string, std::string>> options, const StoreOptions&,
                              Events, std::unique_ptr<Store>* out, Recovered*);
@@ -346,6 +351,8 @@ class Store {
   struct Frozen {
     plugin::Ref<plugin::ReadView> view;  // any thread; view_expired once the engine was closed or reopened
     State state;                         // of that moment; the view holds it, too
+    // The number of the view's records, and their logical_size(), are these or a little less.
+    uint64_t max_records = 0, max_logical_size = 0;
   };
   // `frozen` comes first; `hashed`, unless that failed, when HashKV of the frozen state is known (after a
   // scan of everything, which an empty `hashed` saves). The view does not see later compactions.

@@ -17,6 +17,7 @@
 #include "mvcc/scrub.h"
 #include "mvcc/slices.h"
 #include "mvcc/store.h"
+#include "telemetry/progress.h"
 
 namespace quorate {
 class Turns;
@@ -61,7 +62,9 @@ class StoreImpl final : public Store {
             Events events);
   ~StoreImpl() override;
 
-  plugin::Status recover(Recovered* out);  // recovery.cc
+  // In recovery.cc. *bad_index_records: the error is theirs, so another store that rebuilds them may succeed.
+  plugin::Status recover(bool rebuild_index_records, Recovered* out, bool* bad_index_records);
+  Events take_events() { return writer_.take_events(); }
 
   std::span<const Event> apply(Index index, Term term, const std::function<void(Apply&)>& body) override;
   std::span<const Event> apply_part(const std::function<void(Apply&)>& body) override;
@@ -199,6 +202,7 @@ class StoreImpl final : public Store {
   std::vector<Event> events_;
   bool collect_events_ = true;
   uint64_t logical_size_ = 0;
+  uint64_t removed_size_ = 0;  // what compaction has taken from it since the start
   ReclaimTimer reclaim_timer_{runtime_, &writer_, &logical_size_};
 
   std::deque<Superseded> superseded_;  // due ascending
@@ -214,6 +218,8 @@ class StoreImpl final : public Store {
   TimerId compaction_timer_ = 0;
   uint64_t compactions_done_ = 0;
   std::optional<uint64_t> compaction_began_ns_;  // of the one that is under way
+  std::optional<telemetry::Progress> compaction_progress_;
+  uint64_t compaction_removed_ = 0;  // records
   std::vector<std::pair<int64_t, Task>> when_scrubbed_;
   std::deque<EngineCompaction> engine_compactions_;  // the first is under way
 };

@@ -52,7 +52,8 @@ class WriteBatch {
   bool empty() const { return operations_.empty(); }
   plugin::View<plugin::WriteOp> operations() const { return {operations_.data(), operations_.size()}; }
 
-  Index last_index;  // of the entries it completes
+  Index last_index;                // of the entries it completes
+  bool has_index_records = false;  // they are added when it is written
 
  private:
   uint8_t* allocate(size_t size);

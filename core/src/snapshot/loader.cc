@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "mvcc/index/index_records.h"
+
 namespace quorate::snapshot {
 namespace {
 
@@ -95,6 +97,7 @@ Status Loader::finish(ByteView body) {
   // Last of all, and atomic: from here on the engine is a store's.
   mvcc::State state = head_.state;
   state.batch = mark_ + 1;
+  state.index_records = index_records_ ? mvcc::IndexRecords::kComplete : mvcc::IndexRecords::kNone;
   const std::string bytes = state.encode();
   Status status = write({{plugin::WriteKind::kPut, mvcc::kMetaKeyspace, mvcc::bytes_of(mvcc::kStateKey),
                           mvcc::bytes_of(bytes)}});
@@ -106,7 +109,9 @@ Status Loader::finish(ByteView body) {
 Status Loader::write(const std::vector<plugin::WriteOp>& operations) {
   if (operations.empty()) return {};
   ++mark_;
-  return store_ == nullptr ? Status() : store_->write({operations.data(), operations.size()}, mark_);
+  if (store_ == nullptr) return {};
+  const plugin::View<plugin::WriteOp> batch(operations.data(), operations.size());
+  return index_records_ ? mvcc::write_with_index_records(store_, batch, mark_) : store_->write(batch, mark_);
 }
 
 }  // namespace quorate::snapshot

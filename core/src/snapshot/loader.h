@@ -16,13 +16,15 @@ class Loader {
  public:
   // `store` is borrowed, empty, and opened with mvcc::kKeyspaces. Null: everything is checked and nothing is
   // kept.
-  explicit Loader(plugin::Store* store) : store_(store) {}
+  explicit Loader(plugin::Store* store, bool index_records = false)
+      : store_(store), index_records_(index_records) {}
 
   // The next chunk. With the end everything is synced. Errors: corruption (damaged, foreign, out of order,
   // not what a store holds), incompatible, or the engine's own. After one the engine is of no use.
   plugin::Status add(plugin::ByteView bytes);
 
   uint64_t next() const { return next_; }  // the number of the chunk that add() wants
+  uint64_t records() const { return entries_[mvcc::kRecordsKeyspace]; }  // so far
   bool complete() const { return totals_.has_value(); }
   // REQUIRES: next() > 0; complete().
   const Head& head() const { return head_; }
@@ -40,6 +42,7 @@ class Loader {
   plugin::Status write(const std::vector<plugin::WriteOp>& operations);
 
   plugin::Store* const store_;
+  const bool index_records_;
   uint64_t next_ = 0;
   uint64_t stream_ = 0;
   plugin::Mark mark_ = 0;

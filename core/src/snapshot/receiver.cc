@@ -65,7 +65,8 @@ Status Receiver::open(const Target& target, std::unique_ptr<Receiver>* out) {
   receiver->directory_ = target.directory;
   Status status = target.is_volatile ? receiver->open_file(target) : receiver->open_engine(target);
   if (!status.ok()) return status;
-  receiver->loader_ = std::make_unique<Loader>(receiver->store_.get());
+  receiver->loader_ =
+      std::make_unique<Loader>(receiver->store_.get(), target.index_records && !target.is_volatile);
   *out = std::move(receiver);
   return {};
 }

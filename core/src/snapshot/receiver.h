@@ -21,7 +21,8 @@ struct Target {
   plugin::Engine* engine = nullptr;
   std::vector<std::pair<std::string, std::string>> engine_options;
   bool is_volatile = false;
-  std::string directory;  // fresh, and made durable by the caller
+  std::string directory;       // fresh, and made durable by the caller
+  bool index_records = false;  // ignored for a volatile engine
 };
 
 // [serial], any thread; blocks. All of Target's parts are borrowed. A directory whose receiver was not closed

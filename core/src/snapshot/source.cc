@@ -13,6 +13,12 @@ using plugin::Status;
 // A follower asks for a few chunks at a time; one that asks for more than that ahead is not one.
 constexpr uint64_t kMostAhead = 16;
 
+// Index records belong to one engine. The receiver makes its own, if it wants them.
+mvcc::State without_index_records(mvcc::State state) {
+  state.index_records = mvcc::IndexRecords::kNone;
+  return state;
+}
+
 }  // namespace
 
 // Fills one chunk from a scan, and notes where the next one begins.
@@ -74,7 +80,7 @@ class Source::Sink final : public plugin::ReadSink {
 Source::Source(uint64_t stream, mvcc::Store::Frozen frozen, std::string members, uint64_t chunk_bytes)
     : stream_(stream),
       view_(std::move(frozen.view)),
-      head_{frozen.state, std::move(members)},
+      head_{without_index_records(frozen.state), std::move(members)},
       chunk_bytes_(std::clamp(chunk_bytes, kMinChunkBytes, kMaxChunkBytes)),
       places_(1) {}
 
@@ -126,7 +132,7 @@ Status Source::cut(uint64_t number, Place place, plugin::Buffer* out, Place* nex
     if (!status.ok()) return status;
     if (sink.full) break;
     ++place.keyspace;
-    place.key.clear();
+    place.key = mvcc::kStateKey;  // after the index records
     place.offset = 0;
   }
   *out = chunk.finish();

@@ -11,6 +11,7 @@
 #include "server/state/members_record.h"
 #include "snapshot/receiver.h"
 #include "snapshot/source.h"
+#include "telemetry/progress.h"
 #include "wal/wal.h"
 
 namespace quorate {
@@ -178,15 +179,20 @@ Status Migration::copy() {
 
   uint64_t stream = 0;
   runtime_.random->fill(&stream, sizeof stream);
+  const bool index_records = frozen.state.index_records != mvcc::IndexRecords::kNone;
+  const uint64_t records = frozen.state.contents ? frozen.state.contents->records.count : 0;
   snapshot::Source source(stream, std::move(frozen), base_.members);
   std::unique_ptr<snapshot::Receiver> receiver;
   status = snapshot::Receiver::open({.files = runtime_.files,
                                      .engine = new_.engine.get(),
                                      .engine_options = new_.options,
                                      .is_volatile = (new_.capabilities & plugin::kCapVolatile) != 0,
-                                     .directory = directory_.path(base_.directory)},
+                                     .directory = directory_.path(base_.directory),
+                                     .index_records = index_records},
                                     &receiver);
+  telemetry::Progress progress(runtime_, "copying the records", "records");
   for (uint64_t i = 0; status.ok() && !receiver->loader().complete(); ++i) {
+    progress.report(receiver->loader().records(), records);
     plugin::Buffer chunk;
     status = source.read(i, hash.hash, &chunk);
     if (status.ok()) status = receiver->add(chunk.view());

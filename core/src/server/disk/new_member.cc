@@ -162,8 +162,11 @@ Status NewMember::load(const backup::Database& database, const backup::StateReco
   const std::string path = staging_ + "/" + engine_;
   if (Status s = files_.make_dir(path.c_str()); !s.ok()) return s;
   std::unique_ptr<snapshot::Receiver> receiver;
-  Status status =
-      snapshot::Receiver::open({&files_, engine.engine.get(), engine.options, is_volatile, path}, &receiver);
+  // An offline restore does not know the quota, but such data needs one above the threshold.
+  const bool index_records =
+      node_.index_records.value_or(node_.keeps_index_records() || database.size() > kIndexRecordsQuotaBytes);
+  Status status = snapshot::Receiver::open(
+      {&files_, engine.engine.get(), engine.options, is_volatile, path, index_records}, &receiver);
   if (!status.ok()) return status;
   status = database.load({state, &records, allow_gaps, progress_of(environment_, "loading", database.size())},
                          [&](plugin::ByteView chunk) { return receiver->add(chunk); });

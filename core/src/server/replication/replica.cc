@@ -63,6 +63,7 @@ mvcc::StoreOptions Replica::store_options() const {
     out.sync_entries = 1;
     out.sync_pause_ns = 0;
   }
+  out.index_records = options.keeps_index_records();
   out.is_volatile = engine_is_volatile();
   out.metrics = {metrics, &metrics->store};
   out.stopwatch = stopwatch();

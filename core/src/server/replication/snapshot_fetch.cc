@@ -81,7 +81,8 @@ Status SnapshotFetch::prepare() {
                                    .engine = parts_.options.engine,
                                    .engine_options = parts_.options.engine_options,
                                    .is_volatile = parts_.options.store.is_volatile,
-                                   .directory = parts_.directory.path(directory_)},
+                                   .directory = parts_.directory.path(directory_),
+                                   .index_records = parts_.options.store.index_records.value_or(false)},
                                   &receiver_);
 }
 
@@ -191,6 +192,8 @@ void SnapshotFetch::write_next() {
       },
       [this] {
         ++next_write_;
+        const std::optional<mvcc::Contents>& contents = receiver_->loader().head().state.contents;
+        progress_.report(receiver_->loader().records(), contents ? contents->records.count : 0);
         if (!receiver_->loader().complete()) {
           write_next();
           return ask_more();

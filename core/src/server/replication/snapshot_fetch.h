@@ -15,6 +15,7 @@
 #include "server/replication/snapshots.h"
 #include "snapshot/chunk.h"
 #include "snapshot/receiver.h"
+#include "telemetry/progress.h"
 
 namespace quorate::server {
 
@@ -73,6 +74,7 @@ class SnapshotFetch : public std::enable_shared_from_this<SnapshotFetch> {
   std::unique_ptr<mvcc::Store> store_;
   mvcc::Recovered recovered_;
   snapshot::Totals totals_;
+  telemetry::Progress progress_{parts_.runtime, "receiving a snapshot", "records"};
 
   uint64_t stream_ = 0;  // 0: the head has not come
   uint64_t next_ask_ = 0;

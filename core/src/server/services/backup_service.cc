@@ -5,6 +5,7 @@
 #include "backup/save.h"
 #include "server/services/services.h"
 #include "telemetry/log.h"
+#include "telemetry/progress.h"
 
 namespace quorate::server::maintenance {
 namespace {
@@ -23,7 +24,7 @@ plugin::Buffer encode_blob(std::string_view blob, uint64_t remaining) {
 // The part of a snapshot that runs on a worker thread.
 struct SnapshotJob {
   SnapshotJob(mvcc::Store::Frozen frozen, std::vector<backup::Member> members, NewSha256 new_sha256)
-      : saver(std::move(frozen.view), frozen.state, std::move(members), new_sha256()) {}
+      : saver(std::move(frozen), std::move(members), new_sha256()) {}
 
   void step() {
     std::string_view bytes;
@@ -107,6 +108,7 @@ class SnapshotCall final : public ServerStreamCall {
       members.push_back({id, m.name, m.peer_urls, m.client_urls, m.is_learner});
     revision_ = frozen.state.revision;
     job_ = std::make_shared<SnapshotJob>(std::move(frozen), std::move(members), context().new_sha256());
+    progress_.emplace(context().runtime(), "sending a snapshot to a client", "bytes");
     restart_stall_timer();
     pump();
   }
@@ -151,6 +153,7 @@ class SnapshotCall final : public ServerStreamCall {
     working_ = false;
     if (ended()) return;
     if (!job_->status.ok()) return fail(plugin::Status(job_->status));
+    if (job_->produced != 0) progress_->report(job_->produced, job_->saver.size());
     for (plugin::Buffer& message : std::exchange(job_->messages, {})) queue_.push_back(std::move(message));
     pump();
   }
@@ -171,6 +174,7 @@ class SnapshotCall final : public ServerStreamCall {
 
   std::shared_ptr<SnapshotJob> job_;
   std::deque<plugin::Buffer> queue_;
+  std::optional<telemetry::Progress> progress_;
   int64_t revision_ = 0;
   TimerId stall_timer_ = 0;
   bool working_ = false, pumping_ = false;
