@@ -9,6 +9,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "host/net/net.h"
 #include "quorate/plugin/auth_channel.h"
 
 namespace quorate::host {
@@ -57,11 +58,15 @@ class CertificateWriter final : public plugin::CertificateSink {
 
 }  // namespace
 
-HostMetrics::HostMetrics(const Plugins* plugins, plugin::Channel* channel)
-    : plugins_(plugins), channel_(channel), start_unix_s_(start_time()) {}
+HostMetrics::HostMetrics(const Plugins* plugins, plugin::Channel* channel, const Net* net)
+    : plugins_(plugins), channel_(channel), net_(net), start_unix_s_(start_time()) {}
 
 void HostMetrics::write(MetricsWriter* out) {
   write_process(out);
+  out->counter("quorate_event_loop_cpu_seconds_total", "CPU time of the event loop's thread.",
+               seconds_of(CLOCK_THREAD_CPUTIME_ID));
+  out->gauge("quorate_io_thread_connections", "Client connections that I/O threads serve.",
+             net_->connections_on_threads());
   out->gauge("quorate_build_info", "Quorate's version.", 1, {{"version", QUORATE_VERSION}});
   for (const LoadedPlugin* loaded : plugins_->loaded()) {
     const DescriptorInfo& info = loaded->info;

@@ -9,10 +9,12 @@
 
 namespace quorate::host {
 
+class Net;
+
 class HostMetrics {
  public:
-  // Both are borrowed; `channel` may be null.
-  HostMetrics(const Plugins* plugins, plugin::Channel* channel);
+  // All are borrowed; `channel` may be null.
+  HostMetrics(const Plugins* plugins, plugin::Channel* channel, const Net* net);
   void write(telemetry::MetricsWriter* out);
 
  private:
@@ -21,6 +23,7 @@ class HostMetrics {
 
   const Plugins* plugins_;
   plugin::Channel* channel_;
+  const Net* net_;
   double start_unix_s_;
   uint64_t open_files_ = 0;
   uint64_t next_count_ns_ = 0;

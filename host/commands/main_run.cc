@@ -132,6 +132,8 @@ class Run {
     net.offload = plugins_.auth_offload();
     net.log = host_log_;
     net.max_connections = max_connections();
+    net.io_threads = config_.io_threads;
+    net.eager_io_threads = config_.values.boolean("io-threads-eager");
     net_ = std::make_unique<Net>(executor_.get(), nullptr, net);
     source_.use(executor_.get(), net_.get());
     // Who comes while the node starts waits in the system's queue until it can answer: client libraries use
@@ -147,7 +149,8 @@ class Run {
     // Another process on the same data has the address, too: the data is what is to be named then.
     if (Status s = start_node(); !s.ok()) return s;
     net_->serve(node_.get());
-    add_http_routes(&router_, config_, node_.get(), executor_.get(), HostMetrics(&plugins_, channel_.get()));
+    add_http_routes(&router_, config_, node_.get(), executor_.get(),
+                    HostMetrics(&plugins_, channel_.get(), net_.get()));
     dialer_->use(net_.get());
     if (is_old && addresses.ok()) addresses = listen(config_.listen_peer, ListenerRole::kPeer);
     if (!addresses.ok()) return addresses;

@@ -331,6 +331,27 @@ void read_cache(Config* config) {
   }
 }
 
+// The threads and the loop share the CPUs with the log, the engine and the kernel. Four keep the loop busy.
+Status read_io_threads(Config* config) {
+  constexpr uint64_t kMost = 32;
+  if (config->cpus == 0) config->cpus = available_cpus();
+  const std::string& text = config->values.text("io-threads");
+  const std::optional<uint64_t> count =
+      text == "auto" ? (config->cpus < 4 ? 0 : std::min(config->cpus / 3, 4u)) : parse_unsigned(text);
+  if (!count || *count > kMost)
+    return invalid(config->values.where("io-threads") + ": " + in_quotes(text) +
+                   " is neither auto nor a number from 0 to " + std::to_string(kMost));
+  config->io_threads = static_cast<uint32_t>(*count);
+  return {};
+}
+
+Status read_index_records(Config* config) {
+  if (Status s = one_of(config->values, "index-records", {"auto", "on", "off"}); !s.ok()) return s;
+  if (const std::string& text = config->values.text("index-records"); text != "auto")
+    config->node.index_records = text == "on";
+  return {};
+}
+
 Status read_retention(Config* config) {
   constexpr char kFlag[] = "auto-compaction-retention";
   NodeOptions& node = config->node;
@@ -354,6 +375,8 @@ Status read_limits(Config* config) {
       static_cast<uint32_t>(at_most(config, "max-txn-ops", values.number("max-txn-ops"), UINT32_MAX));
   node.quota_bytes = values.signed_number("quota-backend-bytes");
   read_cache(config);
+  if (Status s = read_io_threads(config); !s.ok()) return s;
+  if (Status s = read_index_records(config); !s.ok()) return s;
   constexpr uint64_t kUsualEntries = 10000;  // what etcd takes 0 for
   node.snapshot_entries = values.number("snapshot-count");
   if (node.snapshot_entries == 0) node.snapshot_entries = kUsualEntries;

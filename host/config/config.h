@@ -23,6 +23,7 @@ struct Config {
   plugin::TransportLimits limits;  // of clients
   uint64_t peer_silence_ns = 0;    // --raft-read-timeout
   bool reuse_port = false;
+  uint32_t io_threads = 0;
   Members initial_cluster;
   std::vector<Url> advertise_peer;
   SocketAddress
@@ -34,6 +35,7 @@ struct Config {
   std::vector<Notice> notices;
   // Of the machine. read_config() asks the system for those that are not set.
   uint64_t memory_bytes = 0;  // physical memory, or the cgroup's limit
+  uint32_t cpus = 0;          // that the process may use
   std::string default_host;   // the IPv4 address of the default route's interface
 };
 

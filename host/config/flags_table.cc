@@ -318,6 +318,17 @@ const std::vector<FlagRow> kFlags = {
     {kQuorate, "cache-bytes", kUnsigned, "234881024", kHonoured,
      "Size of the record cache in bytes. The default is at most a quarter of the memory, or of the cgroup's "
      "memory limit."},
+    {kQuorate, "index-records", kText, "auto", kHonoured,
+     "Keep a copy of each record without its value, so that a start need not read the values: on, off or "
+     "auto, "
+     "which is on if the quota is above 8 GiB or disabled. Release 0.2.0 refuses such data until one start "
+     "with off."},
+    {kQuorate, "io-threads", kText, "auto", kHonoured,
+     "Threads for the sockets and TLS of busy client connections, up to 32. auto: none below 4 CPUs, "
+     "otherwise "
+     "one for every 3 CPUs, and 4 at most."},
+    {kQuorate, "io-threads-eager", kBool, "false", kHonoured,
+     "Give quiet connections to the I/O threads, too. It adds latency, and is meant for testing plugins."},
     {kQuorate, "snapshot-bytes-per-second", kUnsigned, "134217728", kHonoured,
      "The rate at which this member fetches a snapshot from the leader; at least 65536. 0: no limit."},
     {kQuorate, "storage-call-timeout", kDuration, "2m0s", kHonoured,

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
+#include <sched.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -18,38 +19,31 @@ std::vector<std::string> lines_of(const std::string& path) {
   return read_text_file(path, &text).ok() ? split_list(text, '\n') : std::vector<std::string>();
 }
 
-bool lists_memory(const std::string& list) {
-  return ("," + list + ",").find(",memory,") != std::string::npos;
+bool lists(const std::string& list, const std::string& controller) {
+  return ("," + list + ",").find("," + controller + ",") != std::string::npos;
 }
 
-// The process's cgroup in the v2 hierarchy, or in the v1 hierarchy of the memory controller. Empty: none.
-std::string own_cgroup(const std::string& root, bool is_v2) {
+// The process's cgroup in the v2 hierarchy, or in the v1 hierarchy of that controller. Empty: none.
+std::string own_cgroup(const std::string& root, bool is_v2, const std::string& controller) {
   for (const std::string& line : lines_of(root + "/proc/self/cgroup")) {  // ID:CONTROLLERS:PATH
     const size_t first = line.find(':'), second = line.find(':', first + 1);
     if (second == std::string::npos) continue;
     const std::string controllers = line.substr(first + 1, second - first - 1);
-    if (is_v2 ? controllers.empty() : lists_memory(controllers)) return line.substr(second + 1);
+    if (is_v2 ? controllers.empty() : lists(controllers, controller)) return line.substr(second + 1);
   }
   return {};
 }
 
-// The lowest number in `file` of the directory `mount` + `below` and of its parents up to `mount`.
-uint64_t lowest_limit(const std::string& mount, std::string below, const char* file) {
-  uint64_t limit = UINT64_MAX;
-  while (true) {
-    std::string path = mount;
-    const std::vector<std::string> lines = lines_of(path.append(below).append("/").append(file));
-    const uint64_t value = lines.empty() ? 0 : parse_unsigned(lines[0]).value_or(0);  // or "max"
-    if (value != 0) limit = std::min(limit, value);
-    const size_t slash = below.rfind('/');
-    if (slash == std::string::npos) return limit;
-    below.erase(slash);
-  }
+// A word of the file's first line. 0: it is missing, or says that there is no limit ("max", "-1").
+uint64_t number_in(const std::string& path, size_t word = 0) {
+  const std::vector<std::string> lines = lines_of(path);
+  const std::vector<std::string> words = split_list(lines.empty() ? "" : lines[0], ' ');
+  return word < words.size() ? parse_unsigned(words[word]).value_or(0) : 0;
 }
 
-}  // namespace
-
-uint64_t cgroup_memory_limit(const std::string& root) {
+// The lowest that `read` finds in the directory of the process's cgroup and in its parents; 0 is no limit.
+uint64_t lowest_limit(const std::string& root, const std::string& controller,
+                      uint64_t (*read)(const std::string& directory, bool is_v2)) {
   uint64_t limit = UINT64_MAX;
   for (const std::string& line : lines_of(root + "/proc/self/mountinfo")) {
     // ID PARENT DEVICE ROOT MOUNT_POINT OPTIONS [TAGS...] - TYPE SOURCE SUPER_OPTIONS
@@ -57,15 +51,43 @@ uint64_t cgroup_memory_limit(const std::string& root) {
     if (fields.size() < 10) continue;
     const std::string& type = fields[fields.size() - 3];
     const bool is_v2 = type == "cgroup2";
-    if (!is_v2 && !(type == "cgroup" && lists_memory(fields.back()))) continue;
+    if (!is_v2 && !(type == "cgroup" && lists(fields.back(), controller))) continue;
     // A container without a cgroup namespace sees its own cgroup as the root of the mount.
     const std::string top = fields[3] == "/" ? "" : fields[3];
-    const std::string own = own_cgroup(root, is_v2);
-    const std::string below = own.starts_with(top) ? own.substr(top.size()) : "";
-    limit = std::min(limit,
-                     lowest_limit(root + fields[4], below, is_v2 ? "memory.max" : "memory.limit_in_bytes"));
+    const std::string own = own_cgroup(root, is_v2, controller), mount = root + fields[4];
+    for (std::string below = own.starts_with(top) ? own.substr(top.size()) : "";;) {
+      if (const uint64_t value = read(mount + below, is_v2); value != 0) limit = std::min(limit, value);
+      const size_t slash = below.rfind('/');
+      if (slash == std::string::npos) break;
+      below.erase(slash);
+    }
   }
   return limit;
+}
+
+}  // namespace
+
+uint64_t cgroup_memory_limit(const std::string& root) {
+  return lowest_limit(root, "memory", [](const std::string& directory, bool is_v2) {
+    return number_in(directory + (is_v2 ? "/memory.max" : "/memory.limit_in_bytes"));
+  });
+}
+
+uint64_t cgroup_cpu_limit(const std::string& root) {
+  return lowest_limit(root, "cpu", [](const std::string& directory, bool is_v2) -> uint64_t {
+    const uint64_t quota = number_in(directory + (is_v2 ? "/cpu.max" : "/cpu.cfs_quota_us"));
+    const uint64_t period =
+        is_v2 ? number_in(directory + "/cpu.max", 1) : number_in(directory + "/cpu.cfs_period_us");
+    return quota == 0 || period == 0 ? 0 : (quota - 1) / period + 1;
+  });
+}
+
+uint32_t available_cpus() {
+  cpu_set_t set;
+  CPU_ZERO(&set);
+  const long cpus =
+      sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : sysconf(_SC_NPROCESSORS_ONLN);
+  return static_cast<uint32_t>(std::min(static_cast<uint64_t>(std::max(cpus, 1L)), cgroup_cpu_limit()));
 }
 
 uint64_t available_memory() {

@@ -13,6 +13,12 @@ uint64_t cgroup_memory_limit(const std::string& root = "");
 // Physical memory in bytes, or the cgroup's limit if that is lower.
 uint64_t available_memory();
 
+// The same for the CPU quota, in CPUs and rounded up.
+uint64_t cgroup_cpu_limit(const std::string& root = "");
+
+// The CPUs that the process may run on, or the cgroup's quota if that is lower.
+uint32_t available_cpus();
+
 // The IPv4 address of the interface that has the default route. Empty if there is none.
 std::string default_route_address();
 

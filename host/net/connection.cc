@@ -12,6 +12,7 @@
 #include <cstring>
 
 #include "base/assert.h"
+#include "host/net/io/thread_link.h"
 #include "host/net/secure_layer.h"
 #include "quorate/plugin/prefetch.h"
 
@@ -27,8 +28,7 @@ constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kMostFirstBytes = 4096;        // that transports may ask for before they decide
 constexpr uint64_t kCloseTimeout = 10 * kSecond;  // for a graceful close to get its bytes out
 constexpr uint64_t kLingerTimeout = kSecond;
-constexpr uint8_t kTlsHandshake = 0x16;  // the first byte that a TLS client sends
-constexpr size_t kBuffersPerSend = 64;
+constexpr uint8_t kTlsHandshake = 0x16;       // the first byte that a TLS client sends
 constexpr uint64_t kUsualMessage = 2u << 20;  // what a client may send at most, where no limit is set
 constexpr uint64_t kMostCalls = 10'000;  // at a time on a connection, where no limit is set: transport-grpc's
 constexpr uint64_t kCallsGrow = 2u << 20;  // by trailers and the like, all of a connection
@@ -52,13 +52,7 @@ constexpr size_t kOfferSize = kOffer.size() + 8;
 constexpr uint64_t kOfferTime = 60 * kSecond;
 constexpr size_t kSessionFront = 512;  // bytes
 constexpr size_t kMostOffers = 64;
-constexpr size_t kPiecesToKeep = 8;  // the same of what the helper sends
-constexpr size_t kQueueToKeep = 64;  // capacity of an empty queue that is worth keeping
-
-Status socket_error(const char* what, int error) {
-  return Status(error == ENOSPC ? Code::kNoSpace : Code::kIo,
-                std::string(what) + ": " + std::strerror(error));
-}
+constexpr size_t kPiecesToKeep = 8;  // capacity of the helper's empty job that is worth keeping
 
 // The transport that a connection which begins like this needs, if it is one of ours.
 const char* transport_of(ByteView first) {
@@ -87,6 +81,11 @@ plugin::Match match_offer(ByteView first) {
 }
 
 }  // namespace
+
+Status socket_error(const char* what, int error) {
+  return Status(error == ENOSPC ? Code::kNoSpace : Code::kIo,
+                std::string(what) + ": " + std::strerror(error));
+}
 
 SocketConnection::SocketConnection(Hub* hub, int fd, std::shared_ptr<const ListenOptions> options,
                                    const SocketAddress& local, const SocketAddress& remote)
@@ -240,7 +239,7 @@ void SocketConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
   for (const plugin::Buffer& b : bytes) {
     if (b.empty()) continue;
     add_queued(b.size());
-    secure_ ? send_secured(b) : out_.push_back(b);
+    secure_ ? send_secured(b) : out_.push(b);
   }
   if (queued_ >= most_queued_) over_mark_ = true;
   if (!blocked_) hub_->mark_dirty(this);
@@ -254,7 +253,7 @@ void SocketConnection::request_flush() noexcept {
 
 void SocketConnection::resume_read() noexcept {
   paused_ = false;
-  if (readable_ && reads()) hub_->read_again(this);
+  if ((readable_ || link_) && reads()) hub_->read_again(this);
 }
 
 void SocketConnection::arm(uint64_t at_ns) noexcept {
@@ -344,7 +343,7 @@ uint64_t SocketConnection::queued_bytes() noexcept {
   const uint64_t room = kQueuedForAll - std::min(kQueuedForAll, hub_->queued);
   most_queued_ = std::min(mark, std::max(room, kLeastQueued));
   // The share may have shrunk since the last send(). A session that is told to wait must be woken.
-  if (queued_ >= most_queued_) over_mark_ = true;
+  if (queued_ >= most_queued_ && !std::exchange(over_mark_, true) && link_) hub_->mark_dirty(this);
   return std::max(queued_, mark - (most_queued_ - std::min(most_queued_, queued_)));
 }
 
@@ -390,7 +389,7 @@ void SocketConnection::on_ready(uint32_t events) noexcept {
 
 void SocketConnection::read_ahead(uint32_t events, std::span<uint8_t> room) noexcept {
   if ((events & ~uint32_t{EPOLLOUT}) != EPOLLIN || state_ != State::kOpen) return;
-  if (!is_client_ || paused_ || eof_ || reads_again) return;
+  if (!is_client_ || paused_ || eof_ || reads_again || link_) return;
   plugin::prefetch(session_.get(), kSessionFront);
   ahead_ = receive(room.first(std::min(room.size(), ReadPace::kLeastShare)));
 }
@@ -398,13 +397,22 @@ void SocketConnection::read_ahead(uint32_t events, std::span<uint8_t> room) noex
 void SocketConnection::read() {
   plugin::prefetch(session_.get(), kSessionFront);  // arrives while the kernel reads
   uint64_t share = hub_->read_share(this);
+  if (link_ && !read_from_thread(&share)) return;
   if (const Received ahead = std::exchange(ahead_, {}); ahead.bytes != nullptr && reads())
     share -= take(ahead);
   while (readable_ && !paused_ && !eof_ && reads()) {
     if (share == 0) return hub_->read_again(this);
-    const uint64_t most = std::min(share, is_client_ && taken_ < kYoung ? kYoungRead : Hub::kReadBuffer);
-    share -= take(receive({hub_->read_buffer.get(), most}));
+    share -= take(receive({hub_->read_buffer.get(), std::min(share, read_size())}));
   }
+}
+
+uint64_t SocketConnection::read_size() const {
+  return is_client_ && taken_ < kYoung ? kYoungRead : Hub::kReadBuffer;
+}
+
+void SocketConnection::count_read(uint32_t bytes) {
+  if (taken_ < kYoung) taken_ += bytes;
+  if (!to_peer()) hub_->pace.took(bytes);
 }
 
 SocketConnection::Received SocketConnection::receive(std::span<uint8_t> room) const {
@@ -418,8 +426,7 @@ uint64_t SocketConnection::take(const Received& received) {
     const auto size = static_cast<uint32_t>(received.size);
     // A short read has emptied the socket; whatever comes later raises a new event.
     if (received.is_short && !end_expected_) readable_ = false;
-    if (taken_ < kYoung) taken_ += size;
-    if (!to_peer()) hub_->pace.took(size);
+    count_read(size);
     secure_ ? run_filter({received.bytes, size}) : deliver_plaintext({received.bytes, size});
     return size;
   }
@@ -549,6 +556,7 @@ void SocketConnection::accept_status(const Status& status) {
 void SocketConnection::end_of_turn() {
   if (is_lent_) return;  // collect() comes back to it
   flush_session();
+  if (link_ && state_ != State::kOpen) return_to_loop();
   if (is_live() || state_ == State::kClosing) write_out();
   if (state_ == State::kClosing && queued_ == 0 && secure_) {
     close_filter();
@@ -559,7 +567,7 @@ void SocketConnection::end_of_turn() {
 }
 
 void SocketConnection::prefetch_parts() const {
-  plugin::prefetch(out_.data(), 1);
+  plugin::prefetch(out_.storage(), 1);
   plugin::prefetch(job_.pieces.data(), 1);
   if (wants_flush_) plugin::prefetch(session_.get(), kSessionFront);
 }
@@ -575,8 +583,8 @@ bool SocketConnection::end_of_turn_with(SendHelper* helper) {
   flush_session();
   if (state_ == State::kOpen && queued_ != 0 && !blocked_ && (!secure_ || encrypt_more())) {
     job_.fd = fd_;
-    job_.pieces.resize(std::min(out_.size() - out_begin_, kBuffersPerSend));
-    gather(job_.pieces.data());
+    job_.pieces.resize(std::min(out_.pieces(), BufferQueue::kPiecesPerSend));
+    out_.gather(job_.pieces);
     is_lent_ = helper->give(&job_);
   }
   if (!is_lent_) end_of_turn();
@@ -607,20 +615,12 @@ void SocketConnection::await_helper() {
   is_lent_ = false;
 }
 
-// What one send takes of the queue, at most kBuffersPerSend pieces. Returns how many.
-size_t SocketConnection::gather(iovec* pieces) const {
-  const size_t count = std::min(out_.size() - out_begin_, kBuffersPerSend);
-  for (size_t i = 0; i < count; ++i) {
-    const plugin::Buffer& b = out_[out_begin_ + i];
-    pieces[i] = {const_cast<uint8_t*>(b.data()), b.size()};
-  }
-  return count;
-}
-
 void SocketConnection::write_out() {
-  while (queued_ != 0 && !blocked_ && (!secure_ || encrypt_more())) {
-    iovec pieces[kBuffersPerSend];
-    const int64_t n = send_now(fd_, {pieces, gather(pieces)});
+  if (is_on_thread()) write_to_thread();
+  while (!is_on_thread() && state_ != State::kAborting && queued_ != 0 && !blocked_ &&
+         (!secure_ || encrypt_more())) {
+    iovec pieces[BufferQueue::kPiecesPerSend];
+    const int64_t n = send_now(fd_, out_.gather(pieces));
     if (n >= 0) {
       drop_sent(static_cast<uint64_t>(n));
     } else if (n == -EAGAIN) {
@@ -635,24 +635,8 @@ void SocketConnection::write_out() {
 
 void SocketConnection::drop_sent(uint64_t bytes) {
   add_queued(-bytes);
-  while (bytes != 0) {
-    plugin::Buffer& b = out_[out_begin_];
-    if (bytes < b.size()) {
-      b = b.slice(bytes, b.size() - bytes);
-      break;
-    }
-    bytes -= b.size();
-    b = plugin::Buffer();
-    ++out_begin_;
-  }
-  if (out_begin_ == out_.size()) {
-    out_.clear();
-    out_begin_ = 0;
-    if (out_.capacity() > kQueueToKeep) out_ = std::vector<plugin::Buffer>();  // frees, which {} would not
-  } else if (out_begin_ > 1024 && out_begin_ > out_.size() / 2) {
-    out_.erase(out_.begin(), out_.begin() + static_cast<ptrdiff_t>(out_begin_));
-    out_begin_ = 0;
-  }
+  out_.drop(bytes);
+  if (is_client_) hub_->sent += bytes;
 }
 
 void SocketConnection::maybe_writable() {
@@ -686,10 +670,11 @@ void SocketConnection::end_session(const Status& reason) {
                    (secure_ ? ", or rejected this member's certificate (see its log)" : ""));
   }
   await_helper();
+  return_to_loop();
+  drop_link();
   state_ = State::kLingering;  // whatever the session does now, nothing of it counts
-  out_ = std::vector<plugin::Buffer>();
+  out_ = {};
   add_queued(-queued_);
-  out_begin_ = 0;
   charged_by_all() -= std::exchange(charged_, 0);
   count_unread();
   if (secure_) end_secure_layer(why);

@@ -18,6 +18,8 @@
 #include <optional>
 
 #include "host/net/address.h"
+#include "host/net/buffer_queue.h"
+#include "host/net/io/io_threads.h"
 #include "host/net/net.h"
 #include "host/net/net_log.h"
 #include "host/net/read_pace.h"
@@ -29,6 +31,8 @@ namespace quorate::host {
 class SocketConnection;
 
 inline constexpr char kNoFilter[] = "the URL needs TLS, but the auth plugin is configured for plaintext";
+
+plugin::Status socket_error(const char* what, int error);
 
 // The transports' ALPN names, comma-separated. Their order is the server's preference.
 std::string alpn_of(const std::vector<plugin::Transport*>& transports);
@@ -49,7 +53,11 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   void remove(SocketConnection* c);                // the reference goes at the end of the turn
   void close_all();
   uint64_t now_ns() const { return executor->clock().monotonic_ns(); }
-  SendHelper* helper() { return helper_.get(); }  // null until it is of use
+  SendHelper* helper() { return helper_.get(); }         // null until it is of use
+  IoThreads* io_threads() { return io_threads_.get(); }  // null: there are none
+
+  // How often connections on I/O threads are checked for being quiet, and how long one that came back stays.
+  static constexpr uint64_t kReviewNs = 1'000'000'000;
 
   AsioExecutor* const executor;
   plugin::CallHandler* handler;
@@ -61,6 +69,8 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   uint64_t unread = 0;      // by clients, of what they have been answered: beyond a little of each
   uint64_t remembered = 0;  // by core, of answers to them
   uint64_t queued = 0;      // for their sockets
+  uint64_t sent = 0;        // to them by the loop itself, ever
+  uint64_t held_input = 0;  // of `charged`: received by I/O threads, and not yet delivered
   uint64_t clients = 0;     // connections of client listeners
   uint64_t peers = 0;       // accepted by peer listeners, or offered to other members
   uint64_t metrics = 0;     // accepted by metrics listeners
@@ -79,6 +89,9 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   static constexpr size_t kLeastAgain = 16;    // of those that have more go on in every turn
   static constexpr size_t kWorthSharing = 16;  // connections: for fewer it is not woken
   void end_turn_of_working();
+  void move_working_to_threads(uint64_t sent_bytes);
+  void on_thread_reports();
+  void review_threads();
   bool has_helper();
   void collect_sent();
   void run_again(bool all_of_them);
@@ -93,6 +106,9 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   std::unique_ptr<SendHelper> helper_;
   bool is_alone_ = false;                   // there was no thread for a helper
   std::vector<SocketConnection*> sending_;  // with the helper
+  std::unique_ptr<IoThreads> io_threads_;   // with them there is no helper
+  IoThreads::Sockets reports_;              // kept for its capacity
+  TimerId review_timer_ = 0;
 };
 
 class SocketConnection final : public plugin::Counted<plugin::Connection>,
@@ -150,6 +166,13 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void abort(const plugin::Status& why);
   void finish_now(const plugin::Status& why);  // abort, and tell the session before this returns
 
+  // For the hub's I/O threads; in thread_link.cc. A move that is not possible now does nothing.
+  bool is_on_thread() const;
+  void move_to_thread();
+  void return_to_loop();
+  void on_thread_report();
+  uint64_t take_traffic();  // about the system calls since the last call. REQUIRES: is_on_thread().
+
   // For AuthOffload.
   void on_filter_job_begun();
   void on_filter_job_done();
@@ -184,6 +207,8 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   };
   Received receive(std::span<uint8_t> room) const;
   uint64_t take(const Received& received);
+  uint64_t read_size() const;
+  void count_read(uint32_t bytes);
   void deliver_plaintext(plugin::ByteView bytes);
   plugin::Status register_socket();
   void count_as_accepted();
@@ -197,7 +222,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void got_eof();
   void accept_status(const plugin::Status& status);
   void flush_session();
-  size_t gather(iovec* pieces) const;
   void write_out();
   void await_helper();
   void drop_sent(uint64_t bytes);
@@ -208,6 +232,14 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void set_deadline(uint64_t at_ns);
   void on_timer();
 
+  // In thread_link.cc.
+  struct ThreadLink;
+  bool read_from_thread(uint64_t* share);
+  void write_to_thread();
+  void take_news(const IoSocket::News& news);
+  void hold_input();
+  void drop_link();
+
   // In secure_layer.cc.
   struct SecureLayer;
   using Secured = UniqueFunction<void(const plugin::Status&)>;
@@ -217,6 +249,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   bool count_handshake();
   void uncount_handshake();
   void run_filter(plugin::ByteView bytes);
+  void check_filter_end();
   void end_handshake();
   void fail_handshake(const plugin::Status& why);
   void eof_in_handshake();
@@ -243,9 +276,9 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   Received ahead_;  // until on_ready
   plugin::Ref<plugin::Session> session_;
   std::unique_ptr<SecureLayer> secure_;  // null: plaintext
-  std::vector<plugin::Buffer> out_;
-  size_t out_begin_ = 0;  // buffers before it have been sent
-  uint64_t queued_ = 0;   // bytes not sent: of out_, and those that secure_ has yet to encrypt
+  std::unique_ptr<ThreadLink> link_;     // null: the loop does all I/O
+  BufferQueue out_;
+  uint64_t queued_ = 0;   // bytes not sent: of out_, those that secure_ has yet to encrypt, and a thread's
   uint64_t most_queued_;  // as the session was told last: when there are fewer it hears of it
   SendHelper::Job job_;
   bool is_lent_ = false;  // what job_ names is the helper's
@@ -259,7 +292,8 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   uint64_t timer_at_ = 0;
   TimerId timer_ = 0;
   uint64_t closed_at_ = 0;
-  plugin::Status why_;  // of an abort
+  uint64_t stays_until_ns_ = 0;  // on the loop
+  plugin::Status why_;           // of an abort
   std::vector<uint8_t> first_bytes_;
 
   plugin::ConnectionInfo info_;

@@ -21,12 +21,23 @@ void prefetch_next(const std::vector<SocketConnection*>& list, size_t i, int ste
 Hub::Hub(AsioExecutor* e, plugin::CallHandler* h, const NetOptions& o)
     : executor(e), handler(h), options(o), log(o.log), read_buffer(new uint8_t[kReadBuffer]) {}
 
-void Hub::start() { executor->add_turn_end(this); }
+void Hub::start() {
+  if (options.io_threads != 0) {
+    io_threads_ = std::make_unique<IoThreads>(options.io_threads, [this] {
+      executor->post([weak = weak_from_this()] {
+        if (const auto hub = weak.lock(); hub && hub->io_threads_) hub->on_thread_reports();
+      });
+    });
+  }
+  executor->add_turn_end(this);
+}
 
 void Hub::stop() {
   on_turn_end();
   executor->remove_turn_end(this);
+  executor->cancel(std::exchange(review_timer_, 0));
   helper_.reset();
+  io_threads_.reset();
 }
 
 void Hub::mark_dirty(SocketConnection* c) {
@@ -47,6 +58,7 @@ void Hub::on_turn_end() noexcept {
     std::partition(working_.begin(), working_.end(), [](SocketConnection* c) { return c->to_peer(); });
     end_turn_of_working();
   }
+  if (io_threads_) io_threads_->flush();
   // What the helper was given just now it may send while the next turn reads.
   if (!dirty_.empty() || sending_.size() > awaited) executor->again();
   if (removed_.empty()) return;
@@ -65,7 +77,9 @@ void Hub::on_turn_end() noexcept {
 }
 
 void Hub::end_turn_of_working() {
-  const bool is_shared = working_.size() >= kWorthSharing && executor->is_busy() && has_helper();
+  const bool is_shared =
+      !io_threads_ && working_.size() >= kWorthSharing && executor->is_busy() && has_helper();
+  const uint64_t sent_before = sent;
   for (size_t i = 0; i < working_.size(); ++i) {
     SocketConnection* c = working_[i];
     prefetch_next(working_, i, 1);
@@ -76,7 +90,50 @@ void Hub::end_turn_of_working() {
       sending_.push_back(c);
     }
   }
+  if (io_threads_) move_working_to_threads(sent - sent_before);
   working_.clear();
+}
+
+// A thread adds two wake-ups to a request. That pays only if the loop is busy, and its turns carry much for
+// several clients.
+void Hub::move_working_to_threads(uint64_t sent_bytes) {
+  constexpr uint64_t kWorthBytes = 16u << 10, kMostHeld = 8u << 20;
+  const auto clients = static_cast<size_t>(
+      std::count_if(working_.begin(), working_.end(), [](SocketConnection* c) { return c->is_client(); }));
+  const bool is_worth = clients >= kWorthSharing || (clients >= 2 && sent_bytes >= kWorthBytes);
+  if (held_input > kMostHeld || !(options.eager_io_threads || (is_worth && executor->is_busy()))) return;
+  for (SocketConnection* c : working_) c->move_to_thread();
+  if (review_timer_ == 0 && !options.eager_io_threads)
+    review_timer_ = executor->at(now_ns() + kReviewNs, [this] { review_threads(); });
+}
+
+// Takes back the connections that were quiet, and all of them once the load is light.
+void Hub::review_threads() {
+  constexpr uint64_t kLeastTraffic = 5000;
+  review_timer_ = 0;
+  std::vector<SocketConnection*> active;
+  uint64_t traffic = 0;
+  for (SocketConnection* c : all) {
+    if (!c->is_on_thread()) continue;
+    const uint64_t own = c->take_traffic();
+    traffic += own;
+    own != 0 ? active.push_back(c) : c->return_to_loop();
+  }
+  if (active.size() >= 2 && traffic >= kLeastTraffic) {
+    review_timer_ = executor->at(now_ns() + kReviewNs, [this] { review_threads(); });
+    return;
+  }
+  for (SocketConnection* c : active) c->return_to_loop();
+}
+
+void Hub::on_thread_reports() {
+  io_threads_->take_reports(&reports_);
+  for (size_t i = 0; i < reports_.size(); ++i) {
+    if (i + 2 < reports_.size()) plugin::prefetch(reports_[i + 2].get(), sizeof(IoSocket));
+    if (i + 1 < reports_.size()) plugin::prefetch(reports_[i + 1]->owner, sizeof(SocketConnection));
+    if (SocketConnection* c = reports_[i]->owner) c->on_thread_report();
+  }
+  reports_.clear();
 }
 
 bool Hub::has_helper() {

@@ -363,6 +363,10 @@ void Net::close_all() {
 }
 
 uint64_t Net::connections() const { return impl_->hub->all.size(); }
+uint64_t Net::connections_on_threads() const {
+  const IoThreads* threads = impl_->hub->io_threads();
+  return threads == nullptr ? 0 : threads->sockets();
+}
 uint64_t Net::charged_bytes() const { return impl_->hub->charged + impl_->hub->charged_by_peers; }
 
 }  // namespace quorate::host

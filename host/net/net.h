@@ -49,6 +49,10 @@ struct NetOptions {
   // than 8 is let in beyond the total.
   uint64_t max_handshakes = 4096;
   uint64_t max_handshakes_per_address = 2048;
+  // Threads for the sockets and filters of busy client connections. Net's constructor throws
+  // std::system_error if it cannot start them.
+  uint32_t io_threads = 0;
+  bool eager_io_threads = false;  // also for quiet connections
 };
 
 struct ListenOptions {
@@ -128,7 +132,8 @@ class Net {
   // Aborts every connection; their sessions get on_closed before this returns.
   void close_all();
 
-  uint64_t connections() const;    // open ones, dialled ones too
+  uint64_t connections() const;  // open ones, dialled ones too
+  uint64_t connections_on_threads() const;
   uint64_t charged_bytes() const;  // what charge() counts, of all
 
  private:

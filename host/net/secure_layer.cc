@@ -11,9 +11,6 @@ using plugin::Status;
 
 namespace {
 
-constexpr uint64_t kEncryptAtOnce = 64u << 10;  // bytes
-constexpr size_t kPiecesAtOnce = 256;
-constexpr size_t kPiecesToKeep = 64;
 constexpr uint64_t kFewHandshakes = 8;  // that any address may have, however many others there are
 
 ByteView view_of(const std::string& text) { return {text.data(), text.size()}; }
@@ -55,7 +52,7 @@ void SocketConnection::SecureLayer::to_wire(plugin::View<Buffer> bytes) noexcept
   for (const Buffer& piece : bytes) {
     if (piece.empty()) continue;
     connection->add_queued(piece.size());
-    connection->out_.push_back(piece);
+    connection->out_.push(piece);
   }
 }
 
@@ -82,6 +79,7 @@ void SocketConnection::begin_handshake(plugin::Channel* channel, const std::stri
   if (status.ok() && !secure_->filter) status = Status(Code::kInvalid, kNoFilter);
   if (!status.ok()) return fail_handshake(status);
   secure_->end = static_cast<plugin::FilterEnd*>(secure_->filter->query(plugin::FilterEnd::kId));
+  secure_->movable = static_cast<plugin::MovableFilter*>(secure_->filter->query(plugin::MovableFilter::kId));
   if (side == plugin::Side::kClient) run_filter({});
 }
 
@@ -112,6 +110,7 @@ void SocketConnection::on_filter_job_begun() {
 
 void SocketConnection::on_filter_job_done() {
   if (!is_live()) return;
+  return_to_loop();
   if (state_ == State::kSecuring) resume_read();
   run_filter({});
 }
@@ -122,14 +121,14 @@ void SocketConnection::run_filter(ByteView bytes) {
   SecureLayer& layer = *secure_;
   if (!bytes.empty()) layer.has_received = true;
   if (layer.received.empty()) layer.received.swap(hub_->plaintext);  // an idle connection owns no buffer
-  const size_t queued_pieces = out_.size();
+  const size_t queued_pieces = out_.pieces();
   Status status;
   {
     const FilterCall call(hub_->options.offload, this);
     status = bytes.empty() ? layer.filter->resume(&layer) : layer.filter->from_wire(bytes, &layer);
   }
   std::vector<uint8_t> received = std::exchange(layer.received, {});
-  if (out_.size() != queued_pieces && !blocked_) hub_->mark_dirty(this);
+  if (out_.pieces() != queued_pieces && !blocked_) hub_->mark_dirty(this);
   if (status.ok() && !layer.is_secured && !received.empty())
     status = Status(Code::kInternal, "the auth plugin delivered data before the end of its handshake");
   if (status.ok() && state_ == State::kSecuring && layer.is_secured) end_handshake();
@@ -141,7 +140,11 @@ void SocketConnection::run_filter(ByteView bytes) {
   }
   received.clear();
   hub_->plaintext.swap(received);
-  if (is_live() && !eof_ && layer.end != nullptr && layer.end->has_ended()) {
+  check_filter_end();
+}
+
+void SocketConnection::check_filter_end() {
+  if (is_live() && !eof_ && secure_->end != nullptr && secure_->end->has_ended()) {
     end_expected_ = true;
     got_eof();
   }
@@ -183,38 +186,16 @@ void SocketConnection::eof_in_handshake() {
   fail_handshake(Status(Code::kIo, "the other side closed the connection during the TLS handshake"));
 }
 
-void SocketConnection::send_secured(const Buffer& piece) { secure_->unsent.push_back(piece); }
+void SocketConnection::send_secured(const Buffer& piece) { secure_->unsent.push(piece); }
 
-// Large messages are encrypted piece by piece, so that buffers shared by many watchers are not copied for
-// those who do not read. False: there is nothing for the socket.
+// False: there is nothing for the socket.
 bool SocketConnection::encrypt_more() {
   SecureLayer& layer = *secure_;
-  std::vector<Buffer>& unsent = layer.unsent;
-  while (out_.empty() && !unsent.empty()) {
-    Buffer* const first = unsent.data() + layer.unsent_begin;
-    const size_t available = std::min(unsent.size() - layer.unsent_begin, kPiecesAtOnce);
-    size_t count = 0;
-    uint64_t bytes = 0;
-    while (count < available && bytes < kEncryptAtOnce) bytes += first[count++].size();
-    Buffer rest;
-    if (bytes > kEncryptAtOnce) {
-      Buffer& last = first[count - 1];
-      const uint64_t over = bytes - kEncryptAtOnce;
-      rest = last.slice(last.size() - over, over);
-      last = last.slice(0, last.size() - over);
-      bytes = kEncryptAtOnce;
-    }
-    add_queued(-bytes);
+  while (out_.empty() && !layer.unsent.empty()) {
+    const uint64_t before = layer.unsent.bytes();
     const FilterCall call(hub_->options.offload, this);
-    const Status status = layer.filter->to_wire({first, count}, &layer);
-    std::fill(first, first + count, Buffer());
-    if (!rest.empty()) first[--count] = std::move(rest);
-    layer.unsent_begin += count;
-    if (layer.unsent_begin > unsent.size() / 2) {
-      unsent.erase(unsent.begin(),
-                   unsent.begin() + static_cast<ptrdiff_t>(std::exchange(layer.unsent_begin, 0)));
-      if (unsent.empty() && unsent.capacity() > kPiecesToKeep) unsent = std::vector<Buffer>();
-    }
+    const Status status = layer.unsent.encrypt_some(layer.filter.get(), &layer);
+    add_queued(layer.unsent.bytes() - before);
     if (!status.ok()) {
       accept_status(status);
       return false;
@@ -227,13 +208,14 @@ bool SocketConnection::encrypt_more() {
 void SocketConnection::close_filter() {
   SecureLayer& layer = *secure_;
   layer.end = nullptr;
+  layer.movable = nullptr;
   if (const auto filter = std::exchange(layer.filter, nullptr)) (void)filter->close(&layer);
 }
 
 void SocketConnection::end_secure_layer(const Status& why) {
   uncount_handshake();
   close_filter();
-  secure_->unsent = std::vector<Buffer>();
+  secure_->unsent = {};
   if (secure_->on_secured)
     std::exchange(secure_->on_secured,
                   nullptr)(why.ok() ? Status(Code::kIo, "the server is shutting down") : why);

@@ -20,8 +20,8 @@ struct SocketConnection::SecureLayer final : plugin::FilterSink {
   SocketConnection* const connection;
   plugin::Ref<plugin::Filter> filter;  // null once it is closed
   plugin::FilterEnd* end = nullptr;
-  std::vector<plugin::Buffer> unsent;  // plaintext, encrypted only when the socket takes more
-  size_t unsent_begin = 0;
+  plugin::MovableFilter* movable = nullptr;
+  BufferQueue unsent;  // plaintext, encrypted only when the socket takes more
   std::vector<uint8_t> received;
   bool is_secured = false;
   bool has_received = false;  // any byte

@@ -104,7 +104,9 @@ std::string explain_failure() {
 }
 
 // While a job runs, it owns ssl_, wire_, handshake_, input_ and result_; the loop only appends to waiting_.
-class TlsFilter final : public plugin::Counted<plugin::Filter>, public plugin::FilterEnd {
+class TlsFilter final : public plugin::Counted<plugin::Filter>,
+                        public plugin::FilterEnd,
+                        public plugin::MovableFilter {
  public:
   explicit TlsFilter(FilterSetup setup)
       : setup_(std::move(setup)), version_(setup_.policy->version()), policy_(setup_.policy->get()) {
@@ -114,9 +116,11 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>, public plugin::F
   }
 
   void* query(const char* id) noexcept override {
+    if (std::strcmp(id, MovableFilter::kId) == 0) return static_cast<MovableFilter*>(this);
     return std::strcmp(id, FilterEnd::kId) == 0 ? static_cast<FilterEnd*>(this) : nullptr;
   }
   bool has_ended() noexcept override { return has_ended_; }
+  bool can_move() noexcept override { return state_ == State::kOpen; }
 
   Status from_wire(ByteView bytes, FilterSink* sink) noexcept override {
     return run([&] {

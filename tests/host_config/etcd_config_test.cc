@@ -326,6 +326,49 @@ TEST(Cgroup, Version1IsReadWhereTheContainerSeesOnlyItsOwnGroup) {
   EXPECT_EQ(cgroup_memory_limit(root.path()), 134217728u);
 }
 
+TEST(Cgroup, TheCpuQuotaIsRoundedUp) {
+  const TempFolder root;
+  root.write(
+      "proc/self/mountinfo",
+      "30 24 0:26 / /v2 rw - cgroup2 cgroup2 rw\n31 24 0:27 / /v1 rw - cgroup cgroup rw,cpu,cpuacct\n");
+  root.write("proc/self/cgroup", "5:cpu,cpuacct:/pod\n0::/pod\n");
+  root.write("v2/pod/cpu.max", "max 100000\n");
+  root.write("v1/pod/cpu.cfs_quota_us", "-1\n");
+  root.write("v1/pod/cpu.cfs_period_us", "100000\n");
+  EXPECT_EQ(cgroup_cpu_limit(root.path()), UINT64_MAX);
+  root.write("v2/pod/cpu.max", "450000 100000\n");
+  EXPECT_EQ(cgroup_cpu_limit(root.path()), 5u);
+  root.write("v1/pod/cpu.cfs_quota_us", "200000\n");
+  EXPECT_EQ(cgroup_cpu_limit(root.path()), 2u);
+}
+
+TEST(IoThreads, TheDefaultGrowsWithTheCpus) {
+  for (const auto& [cpus, threads] :
+       {std::pair(1u, 0u), {3u, 0u}, {4u, 1u}, {8u, 2u}, {12u, 4u}, {128u, 4u}}) {
+    Config config;
+    config.cpus = cpus;
+    Action action = Action::kRun;
+    ASSERT_EQ(read_config({}, {}, &config, &action).message, "");
+    EXPECT_EQ(config.io_threads, threads) << cpus;
+  }
+  EXPECT_EQ(from_flags({"--io-threads=7"}).config.io_threads, 7u);
+  for (const char* wrong : {"--io-threads=33", "--io-threads=-1", "--io-threads=many"})
+    EXPECT_TRUE(has(from_flags({wrong}).error, "neither auto nor a number from 0 to 32")) << wrong;
+}
+
+TEST(IndexRecords, FollowTheQuotaUnlessTheFlagIsGiven) {
+  const auto keeps = [](const std::vector<std::string>& flags) {
+    return from_flags(flags).config.node.keeps_index_records();
+  };
+  EXPECT_FALSE(keeps({}));
+  EXPECT_FALSE(keeps({"--quota-backend-bytes=8589934592"}));
+  EXPECT_TRUE(keeps({"--quota-backend-bytes=8589934593"}));
+  EXPECT_TRUE(keeps({"--quota-backend-bytes=-1"}));
+  EXPECT_FALSE(keeps({"--quota-backend-bytes=-1", "--index-records=off"}));
+  EXPECT_TRUE(keeps({"--index-records=on"}));
+  EXPECT_TRUE(has(from_flags({"--index-records=yes"}).error, "index-records"));
+}
+
 TEST(Cgroup, TheDefaultCacheFitsAndALargerExplicitOneIsWarnedOf) {
   constexpr uint64_t kLimit = 128u << 20;
   EXPECT_EQ(from_flags({}).config.node.cache_bytes, 224u << 20);

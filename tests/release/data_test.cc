@@ -216,6 +216,23 @@ TEST_P(ReleasedData, OpensWhole) {
   check_writes_and_restart();
 }
 
+class ConvertedData : public ReleasedData {};
+
+// Starts with a large quota convert the data and then use the index records, and a small quota converts it
+// back.
+TEST_P(ConvertedData, OpensWhole) {
+  ASSERT_NO_FATAL_FAILURE(unpack(GetParam().archive(), folder_));
+  for (const char* logged : {"writing index records", "", "removing the index records"}) {
+    const bool is_large = *logged != 'r';
+    ASSERT_NO_FATAL_FAILURE(
+        start(folder_, {is_large ? "--quota-backend-bytes=8589934593" : "--quota-backend-bytes=8589934592"}));
+    const std::string log = servers_[0]->log();
+    EXPECT_EQ(log.find(*logged == 0 ? "index records" : logged) != std::string::npos, *logged != 0) << log;
+    EXPECT_EQ(describe(*servers_[0]), read_text(GetParam().answers()));
+    stop();
+  }
+}
+
 class ReleasedSnapshot : public ReleasedData {};
 
 TEST_P(ReleasedSnapshot, RestoresWhole) {
@@ -271,6 +288,26 @@ TEST(StandbyData, KeepsItsRoleAndCanBePromoted) {
   EXPECT_EQ(inspect_directory(folder / "data", "leveldb").last_segment_version, 4u);
 }
 
+// State record QST3. The member put "a" and "b" (with lease 7), overwrote "a", deleted "c", and was stopped.
+TEST(IndexRecordsData, OpensWithoutAConversion) {
+  const TempDir folder;
+  ASSERT_NO_FATAL_FAILURE(unpack(QUORATE_SOURCE_DIR "/tests/release/testdata/index-records.tar.gz", folder));
+  Server server(quorate(), {.flags = {"--data-dir", folder / "data", "--index-records=on"},
+                            .engine = "storage-leveldb"});
+  ASSERT_TRUE(server.start()) << server.log();
+  EXPECT_EQ(server.log().find("index records"), std::string::npos) << server.log();
+  api::RangeRequest request;
+  request.set_key("a");
+  request.set_range_end("z");
+  const auto range = call<api::RangeResponse>(server, "Range", request);
+  ASSERT_EQ(range.kvs_size(), 2);
+  EXPECT_EQ(range.kvs(0).value(), "second");
+  api::LeaseTimeToLiveRequest lease;
+  lease.set_id(7);
+  lease.set_keys(true);
+  EXPECT_EQ(call<api::LeaseTimeToLiveResponse>(server, "LeaseTimeToLive", lease).keys_size(), 1);
+}
+
 // The stopped ones come first: they record the answers.
 std::vector<Variant> variants(const std::string& release, const std::vector<std::string>& single_members,
                               const std::vector<std::string>& clusters) {
@@ -287,6 +324,10 @@ INSTANTIATE_TEST_SUITE_P(Release_0_1_0, ReleasedData,
                          [](const auto& test) { return test.param.name(); });
 INSTANTIATE_TEST_SUITE_P(Release_0_2_0, ReleasedData,
                          testing::ValuesIn(variants("0.2.0", {"rocksdb", "leveldb", "lmdb"}, {"mixed"})),
+                         [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Releases, ConvertedData,
+                         testing::Values(Variant{"0.1.0", "rocksdb", true}, Variant{"0.1.0", "leveldb"},
+                                         Variant{"0.2.0", "lmdb", true}),
                          [](const auto& test) { return test.param.name(); });
 INSTANTIATE_TEST_SUITE_P(Release_0_2_0, ReleasedSnapshot,
                          testing::Values(Variant{"0.2.0", "rocksdb"}, Variant{"0.2.0", "leveldb"},

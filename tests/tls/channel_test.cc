@@ -215,8 +215,41 @@ TEST_F(ChannelTest, LargeDataArrivesWholeThroughASlowReaderAndEndsWithCloseNotif
   }
 }
 
+// The socket fills up, so the connection goes back to the loop with bytes in every queue.
+TEST_F(ChannelTest, AConnectionMovesBetweenTheLoopAndAnIoThread) {
+  net_options.io_threads = 2;
+  net_options.eager_io_threads = true;
+  const auto client = connect(serve(mutual()), presenting(alice));
+  std::string large;
+  for (uint32_t i = 0; large.size() < (12u << 20); ++i) large += std::to_string(i * 2654435761u);
+  for (int round = 0; round < 2; ++round) {
+    ASSERT_TRUE(echoes(*client));
+    ASSERT_TRUE(until([&] { return net->connections_on_threads() == 1; }));
+    EXPECT_TRUE(echoes(*client));
+    EXPECT_TRUE(beside_loop([&] { return client->write(large) && client->read(large.size()) == large; }));
+  }
+  ASSERT_TRUE(echoes(*client));
+  EXPECT_EQ(beside_loop([&] { return SSL_shutdown(client->ssl()) >= 0 ? SSL_shutdown(client->ssl()) : -1; }),
+            1);
+  EXPECT_EQ(echo.eof, 1);
+}
+
+TEST_F(ChannelTest, ADamagedRecordOnAnIoThreadEndsTheConnection) {
+  net_options.io_threads = 1;
+  net_options.eager_io_threads = true;
+  const auto client = connect(serve(mutual()), presenting(alice));
+  ASSERT_TRUE(echoes(*client));
+  ASSERT_EQ(net->connections_on_threads(), 1u);
+  const std::string record = std::string("\x17\x03\x03\x00\x20", 5) + std::string(32, 'x');
+  ASSERT_EQ(::send(SSL_get_fd(client->ssl()), record.data(), record.size(), MSG_NOSIGNAL),
+            std::ssize(record));
+  ASSERT_TRUE(until([&] { return echo.closed == 1; }));
+  EXPECT_CONTAINS(echo.reasons[0], "TLS: ");
+}
+
 // A busy loop with this many connections gives the sending to another thread.
 TEST_F(ChannelTest, ManyConnectionsOfABusyLoopGetTheirBytesInOrder) {
+  takes_io_threads = false;
   const std::string address = serve(mutual());
   std::vector<std::unique_ptr<TlsClient>> clients(24);
   for (auto& client : clients) {

@@ -78,6 +78,20 @@ class FilterEnd {
   ~FilterEnd() = default;
 };
 
+// Offered by a Filter that the host may move to an I/O thread (--io-threads). Other Filters stay on the loop.
+class MovableFilter {
+ public:
+  static constexpr const char* kId = "quorate.auth.movable_filter/1";
+  // [loop] Asked after secured(), before each move. True is a promise that no Job is pending, and that
+  // from_wire(), to_wire() and FilterEnd::has_ended() may be called on another thread: one call at a time for
+  // this Filter, but beside calls of other Filters. They must then submit no Job, and use no service of the
+  // host that belongs to the loop. close() is still called on the loop.
+  virtual bool can_move() noexcept = 0;
+
+ protected:
+  ~MovableFilter() = default;
+};
+
 // A service of the host: DNS, for checking a certificate against the address that presents it.
 class HostNames {
  public:
