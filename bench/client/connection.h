@@ -23,7 +23,10 @@ enum class Method {
   kLeaseKeepAlive,
   kStatus,
   kHashKv,
+  kSnapshot,
   kMemberList,
+  kMemberAdd,
+  kMemberPromote,
   kAuthenticate,
 };
 constexpr size_t kMethodCount = static_cast<size_t>(Method::kAuthenticate) + 1;

@@ -28,7 +28,10 @@ constexpr std::array<std::string_view, kMethodCount> kPaths = {
     "/etcdserverpb.Lease/LeaseKeepAlive",
     "/etcdserverpb.Maintenance/Status",
     "/etcdserverpb.Maintenance/HashKV",
+    "/etcdserverpb.Maintenance/Snapshot",
     "/etcdserverpb.Cluster/MemberList",
+    "/etcdserverpb.Cluster/MemberAdd",
+    "/etcdserverpb.Cluster/MemberPromote",
     "/etcdserverpb.Auth/Authenticate",
 };
 

@@ -69,7 +69,7 @@ struct Route {
   std::string_view path;
   const Schema *request, *response;
 };
-// In the order of Method. The gateway has no RangeStream.
+// In the order of Method. The gateway has no RangeStream, and large-store uses gRPC alone.
 const std::array<Route, kMethodCount> kRoutes = {{
     {"kv/range", &kRange, &kRangeResponse},
     {"", &kEmpty, &kEmpty},
@@ -81,7 +81,10 @@ const std::array<Route, kMethodCount> kRoutes = {{
     {"lease/keepalive", &kLease, &kKeepAliveLine},
     {"maintenance/status", &kEmpty, &kStatusResponse},
     {"maintenance/hashkv", &kRevision, &kHashResponse},
+    {"", &kEmpty, &kEmpty},
     {"cluster/member/list", &kEmpty, &kMembersResponse},
+    {"", &kEmpty, &kEmpty},
+    {"", &kEmpty, &kEmpty},
     {"auth/authenticate", &kLogin, &kLoginResponse},
 }};
 

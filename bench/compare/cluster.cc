@@ -39,6 +39,8 @@ std::vector<int> free_ports(size_t count) {
   return {ports.begin(), ports.end()};
 }
 
+std::string peer_url(int port) { return format("http://127.0.0.1:%d", port); }
+
 std::string tail_of(const std::string& log) {
   std::vector<std::string> lines = split(read_file(log), '\n');
   // What is wrong with a flag stands before the usage text.
@@ -139,40 +141,63 @@ std::string output_of(const std::vector<std::string>& argv, const std::string& s
 }
 
 Cluster::Cluster(const Server& server, size_t members, bool tls, const std::string& parent)
-    : directory_(parent), members_(members) {
+    : binary_(server.binary), directory_(parent) {
   const std::string& root = directory_.path();
   const std::vector<int> ports = free_ports(2 * members);
-  const auto peer_url = [&](size_t i) { return format("http://127.0.0.1:%d", ports[members + i]); };
-  std::string peers;
   for (size_t i = 0; i < members; ++i)
-    peers += format("%sm%zu=%s", i == 0 ? "" : ",", i, peer_url(i).c_str());
-  std::vector<std::string> shared = {"--initial-cluster=" + peers, "--initial-cluster-state=new",
-                                     "--initial-cluster-token=" + fs::path(root).filename().string()};
+    peers_ += format("%sm%zu=%s", i == 0 ? "" : ",", i, peer_url(ports[members + i]).c_str());
+  flags_ = {"--initial-cluster-token=" + fs::path(root).filename().string()};
   if (tls) {
     certificate_ = root + "/cert.pem";
     write_certificate(certificate_, root + "/key.pem");
-    shared.insert(shared.end(), {"--cert-file=" + certificate_, "--key-file=" + root + "/key.pem"});
+    flags_.insert(flags_.end(), {"--cert-file=" + certificate_, "--key-file=" + root + "/key.pem"});
   }
   if (!server.plugins.empty()) {
     write_file(root + "/plugins.toml", server.plugins);
     chmod((root + "/plugins.toml").c_str(), 0600);  // whatever the umask: the loader checks it
-    shared.push_back("--plugins=" + root + "/plugins.toml");
+    flags_.push_back("--plugins=" + root + "/plugins.toml");
   }
-  for (size_t i = 0; i < members; ++i) {
-    Member& member = members_[i];
-    member.url = format("%s://127.0.0.1:%d", tls ? "https" : "http", ports[i]);
-    member.data = format("%s/m%zu", root.c_str(), i);
-    member.log = member.data + ".log";
-    member.argv = {server.binary,
-                   format("--name=m%zu", i),
-                   "--data-dir=" + member.data,
-                   "--listen-client-urls=" + member.url,
-                   "--advertise-client-urls=" + member.url,
-                   "--listen-peer-urls=" + peer_url(i),
-                   "--initial-advertise-peer-urls=" + peer_url(i)};
-    member.argv.insert(member.argv.end(), shared.begin(), shared.end());
-    member.argv.insert(member.argv.end(), server.flags.begin(), server.flags.end());
+  flags_.insert(flags_.end(), server.flags.begin(), server.flags.end());
+  for (size_t i = 0; i < members; ++i) add_member(ports[i], ports[members + i], "new");
+}
+
+void Cluster::add_member(int client_port, int peer_port, const char* cluster_state) {
+  const size_t number = members_.size();
+  Member& member = members_.emplace_back();
+  member.url = format("%s://127.0.0.1:%d", certificate_.empty() ? "http" : "https", client_port);
+  member.data = format("%s/m%zu", directory_.path().c_str(), number);
+  member.log = member.data + ".log";
+  member.argv = {binary_,
+                 format("--name=m%zu", number),
+                 "--data-dir=" + member.data,
+                 "--listen-client-urls=" + member.url,
+                 "--advertise-client-urls=" + member.url,
+                 "--listen-peer-urls=" + peer_url(peer_port),
+                 "--initial-advertise-peer-urls=" + peer_url(peer_port),
+                 "--initial-cluster=" + peers_,
+                 format("--initial-cluster-state=%s", cluster_state)};
+  member.argv.insert(member.argv.end(), flags_.begin(), flags_.end());
+}
+
+uint64_t Cluster::add_learner() {
+  const std::vector<int> ports = free_ports(2);
+  std::string request, response;
+  append_bytes(request, 1, peer_url(ports[1]));
+  append_number(request, 2, 1);  // isLearner
+  // A cluster refuses this until its members have been connected for some seconds.
+  for (const uint64_t deadline = now_ns() + 30 * kSecond; response.empty();) {
+    try {
+      response = Session(target({})).call(Method::kMemberAdd, request);
+    } catch (const Refused&) {
+      if (now_ns() > deadline) throw;
+      sleep_ns(kSecond / 4);
+    }
   }
+  peers_ += format(",m%zu=%s", members_.size(), peer_url(ports[1]).c_str());
+  add_member(ports[0], ports[1], "existing");
+  Member& member = members_.back();
+  member.process = std::make_unique<Process>(member.argv, member.log);
+  return number_of(bytes_of(response, 2), 1);
 }
 
 double Cluster::start(uint64_t timeout_ns) {
@@ -244,6 +269,30 @@ uint64_t Cluster::cpu_ns() const {
 uint64_t Cluster::memory_bytes(const char* field) const {
   uint64_t sum = 0;
   for (const Member& member : members_) sum += proc_number(member.process->pid(), "status", field) << 10;
+  return sum;
+}
+
+uint64_t Cluster::highest_memory_bytes(const char* field) const {
+  uint64_t highest = 0;
+  for (const Member& member : members_)
+    highest = std::max(highest, proc_number(member.process->pid(), "status", field) << 10);
+  return highest;
+}
+
+std::vector<uint64_t> Cluster::loop_cpu_ns() const {
+  std::vector<uint64_t> times;
+  times.reserve(members_.size());
+  for (const Member& member : members_) {
+    const pid_t pid = member.process->pid();
+    times.push_back(
+        std::strtoull(read_file(format("/proc/%d/task/%d/schedstat", pid, pid)).c_str(), nullptr, 10));
+  }
+  return times;
+}
+
+uint64_t Cluster::read_bytes() const {
+  uint64_t sum = 0;
+  for (const Member& member : members_) sum += proc_number(member.process->pid(), "io", "rchar");
   return sum;
 }
 

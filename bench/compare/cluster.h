@@ -61,6 +61,9 @@ class Cluster {
   // Returns the seconds until every member has answered a linearizable read.
   double start(uint64_t timeout_ns);
   void stop(uint64_t timeout_ns);
+  // Adds a learner and starts it, without waiting for it. Returns its id.
+  uint64_t add_learner();
+  size_t size() const { return members_.size(); }
   // Waits for background work such as flushes and compactions, at most this long.
   void settle(uint64_t timeout_ns);
   // Throws Failure with the end of its log if a member has ended.
@@ -68,9 +71,14 @@ class Cluster {
   // `options` with the endpoints filled in, for load on the leader.
   Target target(Target options) const;
 
+  // Of each member's main thread, which is Quorate's event loop.
+  std::vector<uint64_t> loop_cpu_ns() const;
+  uint64_t highest_memory_bytes(const char* field) const;  // of /proc/PID/status
+
   // Sums over all members.
   uint64_t cpu_ns() const;
   uint64_t memory_bytes(const char* field) const;  // of /proc/PID/status
+  uint64_t read_bytes() const;  // by system calls since their start, from the page cache too
   uint64_t written_bytes() const;
   uint64_t disk_bytes() const;
   // What the block device under the data has written for anybody, after a sync. Empty if there is none.
@@ -83,8 +91,13 @@ class Cluster {
     std::unique_ptr<Process> process;
   };
 
+  void add_member(int client_port, int peer_port, const char* cluster_state);
+
+  const std::string binary_;
   ScratchDirectory directory_;  // before members_: they must end before it is removed
   std::string certificate_;
+  std::string peers_;               // as in --initial-cluster
+  std::vector<std::string> flags_;  // of all members
   std::vector<Member> members_;
 };
 

@@ -11,6 +11,7 @@
 #include <filesystem>
 
 #include "client/proto.h"
+#include "compare/large_store.h"
 #include "compare/servers.h"
 #include "json_output.h"
 #include "load.h"
@@ -49,12 +50,16 @@ const std::vector<NamedWorkload>& named_workloads() {
        "put --preload --key-space-size=20000 --val-size=4096 --conns=10 --clients=100 --compact-interval=2s "
        "--warmup=1s --duration=6s"},
       {"get", "Point reads of 100,000 keys from 100 clients", get("100000")},
+      {"get-tls", "Point reads of 100,000 keys from 100 clients over TLS", get("100000") + " --tls"},
       {"get-1m", "Point reads of 1 million keys from 100 clients", get("1000000")},
       {"get-10m", "Point reads of 10 million keys from 100 clients", get("10000000")},
       {"list-4k", "Pages of 500 values of 4 KiB, from 600 MB",
        "list --keys=150000 --val-size=4096 --limit=500 --conns=4 --clients=4"},
       {"watch-latency", "Events for 100 watchers on 10 connections, at 500 puts a second",
        "watch-latency --conns=10 --streams=100 --watchers-per-stream=1 --clients=100 --put-rate=500 "
+       "--val-size=256"},
+      {"watch-conns", "Events for 100 watchers on 100 connections, at 500 puts a second",
+       "watch-latency --conns=100 --streams=100 --watchers-per-stream=1 --clients=100 --put-rate=500 "
        "--val-size=256"},
       {"lease-expiry", "100,000 leases that expire together, beside 1,000 puts a second",
        "lease-expiry --leases=100000 --conns=10 --clients=1000"},
@@ -67,6 +72,9 @@ const std::vector<NamedWorkload>& named_workloads() {
       ycsb('d', "95 % reads of recent keys, 5 % inserts"),
       ycsb('e', "95 % scans, 5 % inserts"),
       ycsb('f', "50 % reads, 50 % read-modify-write"),
+      {kLargeStore,
+       "20 GB in 20 million keys: fill, restart, add a member, hash, compact, back up. Not in `all`",
+       "put --key-space-size=20000000 --val-size=1000 --conns=10 --clients=1000 --rate=1000 --duration=20s"},
   };
   return workloads;
 }
@@ -77,7 +85,8 @@ std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
     for (const std::string& name : split(arguments.text("workloads"), ',')) {
       const size_t before = chosen.size();
       for (const NamedWorkload& workload : named_workloads())
-        if (workload.name == name || name == "all") chosen.push_back(workload);
+        if (workload.name == name || (name == "all" && workload.name != kLargeStore))
+          chosen.push_back(workload);
       if (chosen.size() == before) throw UsageError(format("unknown workload '%s'", name.c_str()));
     }
   }
@@ -94,7 +103,8 @@ std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
 // A workload's own command line, with what the flags of `compare` add to it.
 struct Plan {
   Plan(const NamedWorkload& workload, const Arguments& compare, size_t round)
-      : arguments(parse(workload, round)) {
+      : arguments(parse(workload, round)),
+        is_large_store(workload.name == kLargeStore && arguments.command->name == "put") {
     for (const char* flag : {"keys", "key-space-size", "pods", "nodes", "leases", "total", "put-total",
                              "compact-every", "compact-index-delta"})
       arguments.scale(flag, compare.real("scale"));
@@ -120,6 +130,7 @@ struct Plan {
   }
 
   Arguments arguments;
+  bool is_large_store;
   LoadShape shape;
 };
 
@@ -131,13 +142,17 @@ class Trial {
         members_(compare.number("members")),
         settle_(compare.duration("settle")),
         restarts_(compare.on("restart") && plan.arguments.command->name != "lease-expiry"),
+        has_event_loop_(!server.plugins.empty()),
         workload_(plan.arguments.command->make_workload(plan.arguments)),
         cluster_(server, members_, plan.arguments.on("tls"), scratch) {}
 
   void run(Sample& sample) {
     cluster_.start(kStartTimeout);
     try {
-      measure(sample);
+      if (plan_.is_large_store)
+        figures_ = measure_large_store(cluster_, plan_.arguments, plan_.shape, settle_);
+      else
+        measure(sample);
     } catch (const Failure&) {
       sleep_ns(100 * kMillisecond);  // a crash closes the connections before the process has ended
       cluster_.check_alive();
@@ -161,6 +176,7 @@ class Trial {
     const uint64_t keys = count_keys();
     cluster_.stop(kStartTimeout);
     const double seconds = cluster_.start(kStartTimeout);
+    restart_read_bytes_ = cluster_.read_bytes();
     if (const uint64_t after = count_keys(); after != keys)
       throw Failure(format("%lu keys before the restart, but %lu after it", keys, after));
     return seconds;
@@ -202,6 +218,8 @@ class Trial {
     add("live_mib", "Live data, MiB", live / kMebibyte);
     if (live > 0) add("space_amplification", "Space amplification", disk / members_ / live);
     if (restarts_) add("restart_s", "Restart, s", restarts_first ? restart_seconds : restart());
+    if (restarts_)
+      add("restart_read_mib", "Read by the restart, MiB", restart_read_bytes_ / kMebibyte / members_);
     cluster_.check_alive();
     sample.timeline = result.timeline;
     sample.warnings = result.warnings;
@@ -209,7 +227,10 @@ class Trial {
 
   Result load() {
     LoadShape shape = plan_.shape;
-    shape.server_cpu = [this] { return cluster_.cpu_ns(); };
+    shape.server_cpu = [this] {  // at the start and at the end of the measured time
+      loop_cpu_before_ = std::exchange(loop_cpu_after_, cluster_.loop_cpu_ns());
+      return cluster_.cpu_ns();
+    };
     Session session(cluster_.target(target_options(plan_.arguments)));
     Result result = bench::run(session, *workload_, shape);
     if (!result.errors.empty()) {
@@ -228,16 +249,23 @@ class Trial {
     add("p999_ms", "Latency p99.9, ms", result.latency.quantile(0.999) / 1e6);
     add("longest_stall_ms", "Longest stall, ms", result.longest_stall / 1e6);
     add("server_cpu_us", "Server CPU, us/op", result.per_operation_us(result.server_cpu));
+    uint64_t loop_cpu = 0;  // of the busiest member; 0 if the kernel does not count it
+    for (size_t i = 0; i < loop_cpu_before_.size(); ++i)
+      loop_cpu = std::max(loop_cpu, loop_cpu_after_[i] - loop_cpu_before_[i]);
+    if (has_event_loop_ && loop_cpu != 0)
+      add("loop_cpu_us", "Event loop CPU, us/op", result.per_operation_us(loop_cpu));
     add("client_cpu_us", "Client CPU, us/op", result.per_operation_us(result.client_cpu));
   }
 
   const Plan& plan_;
   const size_t members_;
   const uint64_t settle_;
-  const bool restarts_;
+  const bool restarts_, has_event_loop_;
   const std::unique_ptr<Workload> workload_;
   Cluster cluster_;
   std::vector<Figure> figures_;
+  std::vector<uint64_t> loop_cpu_before_, loop_cpu_after_;
+  uint64_t restart_read_bytes_ = 0;
 };
 
 // Sets the rate of get-10m against that of get-1m on the same server in the same round.
@@ -376,6 +404,7 @@ Command compare_command() {
        {"server-flag", Flag::kRepeated, "",
         "A flag for all servers, as in --server-flag=--snapshot-count=500"},
        {"quorate-flag", Flag::kRepeated, "", "A flag for Quorate only"},
+       {"vary", Flag::kText, "", "A flag of Quorate with values to compare, as in --vary=--io-threads=0,2"},
        {"etcd-flag", Flag::kRepeated, "", "A flag for etcd only"},
        {"workloads", Flag::kText, kDefaultWorkloads, "Names from the list below, or all"},
        {"custom", Flag::kRepeated, "", "NAME=COMMAND: a load command with its flags; --tls turns TLS on"},

@@ -20,8 +20,7 @@ bool is_reserved(std::string_view name) {
          name == "plugins";
 }
 
-std::vector<std::string> extra_flags(const Arguments& arguments, const char* option) {
-  std::vector<std::string> flags = arguments.all(option);
+std::vector<std::string> checked_flags(std::vector<std::string> flags, const char* option) {
   for (std::string& flag : flags) {
     flag.erase(0, flag.find_first_not_of('-'));
     const std::string name = flag.substr(0, flag.find('='));
@@ -122,11 +121,26 @@ Server base_server(const std::string& text, const std::string& fallback_name, co
   server.name = labelled ? text.substr(0, equals) : fallback_name;
   server.flags = {"--log-level=error", "--quota-backend-bytes=68719476736"};
   for (const char* option : {"server-flag", own_flags})
-    for (const std::string& flag : extra_flags(arguments, option)) server.flags.push_back(flag);
+    for (const std::string& flag : checked_flags(arguments.all(option), option)) server.flags.push_back(flag);
   server.binary = find_binary(labelled ? text.substr(equals + 1) : text);
   for (const std::string& line : split(output_of({server.binary, "--version"}, scratch), '\n'))
     server.version.append(server.version.empty() ? "" : "; ").append(line);
   return server;
+}
+
+// One server for each value of --vary, or `server` alone.
+std::vector<Server> variants_of(const Server& server, const Arguments& arguments) {
+  if (!arguments.given("vary")) return {server};
+  const std::string flag = checked_flags({arguments.text("vary")}, "vary")[0];
+  const size_t equals = flag.find('=');
+  std::vector<Server> variants;
+  for (const std::string& value : split(equals == std::string::npos ? "" : flag.substr(equals + 1), ',')) {
+    Server& variant = variants.emplace_back(server);
+    variant.flags.push_back(flag.substr(0, equals + 1).append(value));
+    variant.name.append(" ").append(variant.flags.back().substr(2));
+  }
+  if (variants.empty()) throw UsageError("--vary takes a flag and its values, as in --vary=--io-threads=0,2");
+  return variants;
 }
 
 }  // namespace
@@ -148,10 +162,11 @@ std::vector<Server> servers_of(const Arguments& arguments, const std::string& sc
     for (const std::string& engine_text : engines) {
       for (const std::string& transport_text : transports) {
         const PluginChoice engine("storage-", engine_text), transport("transport-", transport_text);
-        Server& server = servers.emplace_back(base);
+        Server server = base;
         server.plugins = plugins_toml(engine, transport);
         server.name.append(base.name.empty() ? "" : " ").append(engine.label);
         if (arguments.given("transports")) server.name.append(" ").append(transport.label);
+        for (Server& variant : variants_of(server, arguments)) servers.push_back(std::move(variant));
       }
     }
   }

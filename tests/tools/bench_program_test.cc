@@ -404,7 +404,8 @@ TEST_F(Compare, RunsEveryDurableEngineAndEtcdInAlternatingOrder) {
   EXPECT_CONTAINS(all["servers"][0]["version"].dump(), "etcd Version");
   EXPECT_CONTAINS(all["environment"]["kernel"].dump(), "Linux");
   const std::string csv = read_text(out_ + "/results.csv");
-  for (const char* figure : {"ops_per_s", "p99_ms", "server_cpu_us", "memory_mib", "disk_mib", "restart_s"})
+  for (const char* figure :
+       {"ops_per_s", "p99_ms", "server_cpu_us", "loop_cpu_us", "memory_mib", "disk_mib", "restart_s"})
     EXPECT_CONTAINS(csv, format("\"small\",\"lmdb\",2,%s,", figure));
   EXPECT_CONTAINS(read_text(out_ + "/report.html"), "\"name\":\"leveldb\"");
   EXPECT_FALSE(fs::exists(dir_ / "wal"));
@@ -421,6 +422,18 @@ TEST_F(Compare, RunsThreeMembersWithOptionsAndTransports) {
   ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
   EXPECT_CONTAINS(ended.out, "rocksdb:compression=lz4:open_files=100 tcp");
   EXPECT_CONTAINS(ended.out, "Space amplification");
+}
+
+TEST_F(Compare, RunsALargeStoreForEachValueOfAFlag) {
+  const Ended ended = run(command("--engines=rocksdb --vary=--index-records=off,on --workloads=large-store "
+                                  "--scale=0.0002 --duration=200ms --warmup=0"),
+                          kLimit);
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  EXPECT_EQ(manifest()["servers"][1]["flags"].back(), "--index-records=on");
+  const std::string csv = read_text(out_ + "/results.csv");
+  for (const char* figure : {"restart_read_mib", "join_p99_ms", "hashkv_s", "compact_s", "backup_mib"})
+    EXPECT_CONTAINS(csv, format("\"large-store\",\"rocksdb index-records=off\",1,%s,", figure));
+  EXPECT_EQ(servers(), 0u);
 }
 
 TEST_F(Compare, AServerThatCannotStartStopsItBeforeAnythingIsWritten) {
