@@ -3,6 +3,7 @@
 #include <array>
 #include <cstddef>
 
+#include "api/messages_inspect.h"
 #include "api/messages_standby.h"
 
 // A table per message. M is the message within its own table.
@@ -216,5 +217,12 @@ TABLE(StandbyResponse, "quoratepb.StandbyResponse", F(1, header), S(2, role), F(
       F(5, source_cluster_id), F(6, source_revision), F(7, lag_ms), F(8, compared_revision),
       F(9, compared_unix_seconds), F(10, promoted_revision), F(11, forced), F(12, source_fenced),
       F(13, blockers), F(14, has_v2_keys))
+TABLE(UsageRequest, "quoratepb.UsageRequest", F(1, prefix), F(2, delimiter), F(3, depth), F(4, limit),
+      F(5, since_revision))
+TABLE(UsageEntry, "quoratepb.UsageEntry", F(1, name), F(2, is_key), F(3, keys), F(4, current_bytes),
+      F(5, history_bytes), F(6, writes))
+TABLE(UsageResponse, "quoratepb.UsageResponse", F(1, header), F(2, total), F(3, entries))
+TABLE(MemberRequest, "quoratepb.MemberRequest", F(1, ID), S(2, metrics))
+TABLE(MemberResponse, "quoratepb.MemberResponse", F(1, status), F(2, metrics), F(3, error), F(4, is_older))
 
 }  // namespace quorate::api

@@ -1,6 +1,7 @@
 #include "api/methods.h"
 
 #include "api/messages.h"
+#include "api/messages_inspect.h"
 #include "api/messages_standby.h"
 #include "base/assert.h"
 
@@ -123,6 +124,10 @@ constexpr std::array<Method, kOwnMethodCount> kOwnMethods = {{
       StandbyResponse),
     M(kStandbyPromote, "/quoratepb.Standby/Promote", kUnary, kLeader, kNo, StandbyPromoteRequest,
       StandbyResponse),
+    M(kInspectUsage, "/quoratepb.Inspect/Usage", kUnary, kLocal, kYes, UsageRequest, UsageResponse,
+      "/v3/inspect/usage"),
+    M(kInspectMember, "/quoratepb.Inspect/Member", kUnary, kLocal, kYes, MemberRequest, MemberResponse,
+      "/v3/inspect/member"),
 }};
 #undef M
 
@@ -212,6 +217,8 @@ const Method* find_gateway(std::string_view path) {
     const Method& m = kMethods[kByGateway.method[slot]];
     if (m.gateway[kByGateway.path[slot]] == path) return &m;
   }
+  for (const Method& m : kOwnMethods)
+    if (!path.empty() && m.gateway[0] == path) return &m;
   return nullptr;
 }
 

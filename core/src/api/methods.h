@@ -71,11 +71,13 @@ enum class MethodId : uint8_t {
   // The RPCs that etcd does not have: see find_own_method().
   kStandbyStatus,
   kStandbyPromote,
+  kInspectUsage,
+  kInspectMember,
 };
 // Of etcd's RPCs.
 inline constexpr size_t kMethodCount = static_cast<size_t>(MethodId::kHealthWatch) + 1;
 inline constexpr size_t kV2MethodCount = 4;
-inline constexpr size_t kOwnMethodCount = 2;
+inline constexpr size_t kOwnMethodCount = 4;
 inline constexpr bool is_etcd_rpc(MethodId id) { return id < MethodId::kV2Read; }
 inline constexpr bool is_v2(MethodId id) { return id >= MethodId::kV2Read && id <= MethodId::kV2Statistics; }
 inline constexpr bool is_standby(MethodId id) {

@@ -207,6 +207,8 @@ constexpr Policy kPolicies[] = {
     {Id::kV2Statistics, Level::kUser},
     {Id::kStandbyStatus, Level::kRoot},
     {Id::kStandbyPromote, Level::kRoot},
+    {Id::kInspectUsage, Level::kRoot, reads_all_keys},
+    {Id::kInspectMember, Level::kUser},
 };
 
 constexpr bool lists_every_method() {

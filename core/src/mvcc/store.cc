@@ -29,6 +29,7 @@ StoreImpl::StoreImpl(Runtime runtime, plugin::Engine* engine, std::string direct
       slices_(std::make_shared<Slices>(runtime.executor)),
       turns_(std::make_shared<Turns>(runtime.executor, kOrders)),
       hash_turns_(std::make_shared<Turns>(runtime.executor)),
+      usage_turns_(std::make_shared<Turns>(runtime.executor)),
       apply_(std::make_unique<ApplyImpl>(this)) {}
 
 StoreImpl::~StoreImpl() {
@@ -42,6 +43,7 @@ void StoreImpl::end_callbacks() {
   slices_->forget();
   turns_->forget();
   hash_turns_->forget();
+  usage_turns_->forget();
   scrub_.end_callbacks();
   reclaim_timer_.end_callbacks();
   writer_.end_callbacks();

@@ -35,6 +35,9 @@ struct StoreMetrics;
 
 namespace quorate::mvcc {
 
+struct Usage;
+struct UsageQuery;
+
 enum class ReadError : uint32_t {
   kNone = 0,
   kCompacted,  // the revision is below the compacted one
@@ -363,6 +366,10 @@ class Store {
   virtual uint64_t disk_size() const = 0;     // of the engine; refreshed now and then
   virtual uint64_t logical_size() const = 0;  // sum of the records' sizes: what the quota counts
   virtual uint64_t keys() const = 0;          // live, after what has been applied in parts
+  // Sums logical_size() by prefix (usage/tree.h), from the index, in slices, one scan at a time. `done` is
+  // let go of once `wanted` says that nobody waits.
+  virtual void usage(const UsageQuery&, UniqueFunction<void(const Usage&)> done,
+                     UniqueFunction<bool()> wanted) = 0;
   virtual uint64_t cache_bytes() const = 0;
   virtual Index synced_index() const = 0;
   // Of the batches that are kept until they are synced, which the caller limits: without the largest entry

@@ -99,6 +99,8 @@ class StoreImpl final : public Store {
   uint64_t disk_size() const override { return writer_.disk_size(); }
   uint64_t logical_size() const override { return logical_size_; }
   uint64_t keys() const override { return index_.live(); }
+  void usage(const UsageQuery& query, UniqueFunction<void(const Usage&)> done,
+             UniqueFunction<bool()> wanted) override;
   uint64_t cache_bytes() const override { return cache_.bytes(); }
   Index synced_index() const override { return writer_.synced_index(); }
   uint64_t retained_bytes() const override { return writer_.kept_beside_largest(); }
@@ -125,6 +127,7 @@ class StoreImpl final : public Store {
   friend class HistoryOp;
   friend class HashOp;
   friend class Recovery;
+  friend class UsageScan;
 
   // A version that compactions from `due` on drop: all of its key's versions that are due go with it.
   struct Superseded {
@@ -197,6 +200,7 @@ class StoreImpl final : public Store {
   std::shared_ptr<Slices> slices_;
   std::shared_ptr<Turns> turns_;  // of large orders
   std::shared_ptr<Turns> hash_turns_;
+  std::shared_ptr<Turns> usage_turns_;
   std::unique_ptr<ApplyImpl> apply_;
   bool in_parts_ = false;  // the index holds versions above state_.revision
   std::vector<Event> events_;

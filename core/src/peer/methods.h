@@ -26,6 +26,8 @@ inline constexpr std::string_view kAuthorizeMethod = "/quorate.Peer/Authorize";
 inline constexpr std::string_view kStateHashMethod = "/quorate.Peer/StateHash";
 // Unary: what a member's engine holds of a range of revisions (server/integrity/contents_check.h).
 inline constexpr std::string_view kContentsMethod = "/quorate.Peer/Contents";
+// Unary: a client's Inspect.Member call, with its messages (api/messages_inspect.h).
+inline constexpr std::string_view kInspectMethod = "/quorate.Peer/Inspect";
 
 // Unary: one chunk of a snapshot (snapshot/chunk.h), on the bulk lane.
 inline constexpr std::string_view kSnapshotMethod = "/quorate.Peer/Snapshot";

@@ -255,6 +255,13 @@ void write_integrity(const Replica& replica, const SelfCheck& check, MetricsWrit
 
 void NodeMonitor::enable_extensive_metrics() { replica_.metrics->rpc.extensive = true; }
 
+void NodeMonitor::share_metrics(std::function<void(MetricsWriter*)> host_metrics) {
+  context_.set_metrics_source([this, host_metrics = std::move(host_metrics)](MetricsWriter* out) {
+    write_metrics(out);
+    host_metrics(out);
+  });
+}
+
 void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_identity(replica_, out);
   replica_.metrics->rpc.write(out);

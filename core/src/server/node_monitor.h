@@ -20,6 +20,7 @@ class NodeMonitor final : public telemetry::Monitor {
   telemetry::NodeStatus status() const override;
   void probe(telemetry::Probe probe, ProbeDone done) override;
   void write_metrics(telemetry::MetricsWriter* out) override;  // node_metrics.cc
+  void share_metrics(std::function<void(telemetry::MetricsWriter*)> host_metrics) override;
   void enable_extensive_metrics() override;
   // Drops the probes that wait.
   void close();

@@ -18,6 +18,8 @@ Cluster::Hooks PeerService::cluster_hooks() {
       carry_out(context_, request, std::move(answer));
     } else if (request.method == peer::kAuthorizeMethod) {
       give_decision(context_, request, std::move(answer));
+    } else if (request.method == peer::kInspectMethod) {
+      inspect::describe_to_peer(context_, request.message, std::move(answer));
     } else {
       return repair_.on_request(request, answer);
     }

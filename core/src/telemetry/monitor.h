@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -49,6 +50,8 @@ class Monitor {
   // Calls `done` once, perhaps before it returns, and within the request timeout; not after Node::close().
   virtual void probe(Probe probe, ProbeDone done) = 0;
   virtual void write_metrics(MetricsWriter* out) = 0;
+  // Makes those metrics, followed by the host's, available to the RPC Inspect.Member.
+  virtual void share_metrics(std::function<void(MetricsWriter*)> host_metrics) = 0;
   // Also times every call for grpc_server_handling_seconds. Call it before the first one.
   virtual void enable_extensive_metrics() = 0;
 

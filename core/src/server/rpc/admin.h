@@ -33,6 +33,9 @@ class Admin {
   std::vector<std::string> disk_errors() const;
   // Null unless it is another member.
   const telemetry::PeerMetrics* peer_metrics(MemberId member) const;
+  // Calls a method of peer/methods.h on another member. `done` runs once.
+  void call_member(MemberId member, std::string_view method, plugin::Buffer request, uint64_t timeout_ns,
+                   UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done);
   bool stopping() const;
   // False: the member's state is invalid, or may be, and clients are refused.
   bool state_is_good() const;

@@ -51,7 +51,8 @@ api::RpcError member_is_repairing() {
 bool served_with_invalid_state(api::MethodId id) {
   return id == api::MethodId::kMaintenanceStatus || id == api::MethodId::kMaintenanceAlarm ||
          id == api::MethodId::kClusterMemberList || id == api::MethodId::kHealthCheck ||
-         id == api::MethodId::kHealthList || id == api::MethodId::kHealthWatch;
+         id == api::MethodId::kHealthList || id == api::MethodId::kHealthWatch ||
+         id == api::MethodId::kInspectMember;
 }
 
 bool served_by_broken_standby(api::MethodId id) {

@@ -102,6 +102,13 @@ const telemetry::PeerMetrics* Admin::peer_metrics(MemberId member) const {
   return peers == nullptr ? nullptr : peers->metrics(member);
 }
 
+void Admin::call_member(MemberId member, std::string_view method, plugin::Buffer request, uint64_t timeout_ns,
+                        UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done) {
+  peer::Peers* peers = replica_.cluster->peers();
+  if (peers == nullptr) return done(api::rpc_error(api::Error::kMemberNotFound), {});
+  peers->call(member, method, std::move(request), replica_.now_ns() + timeout_ns, std::move(done));
+}
+
 bool Admin::stopping() const { return replica_.stopping; }
 bool Admin::state_is_good() const { return replica_.state_is_good(); }
 std::optional<api::RpcError> Admin::standby_error() const {

@@ -4,6 +4,7 @@
 // [loop] Owned by the Server. A callback that may run after the node is gone holds weak().
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -49,6 +50,10 @@ class ServiceContext {
   AuthBackend* auth_backend() const;  // may be null
   SlowLog& slow_log();
   telemetry::NodeMetrics& metrics();
+  // Writes the node's and the host's metrics. Empty until it is set.
+  using MetricsSource = std::function<void(telemetry::MetricsWriter*)>;
+  const MetricsSource& metrics_source() const { return metrics_source_; }
+  void set_metrics_source(MetricsSource source) { metrics_source_ = std::move(source); }
   api::IdGenerator& ids();
   NewSha256 new_sha256() const;  // may be null
 
@@ -75,6 +80,7 @@ class ServiceContext {
   const std::shared_ptr<ServiceContext> self_{this, [](ServiceContext*) {}};
   Replica& replica_;
   Standby& standby_;
+  MetricsSource metrics_source_;
   HeaderWriter header_;
   CallRegistry calls_;
   Limits limits_;

@@ -67,7 +67,9 @@ void alarm(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   });
 }
 
-void status(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+void status(ServiceContext& context, plugin::Ref<UnaryCall> call) { call->reply(encoded_status(context)); }
+
+plugin::Buffer encoded_status(ServiceContext& context) {
   wire::Arena arena;
   const api::ResponseHeader header = context.make_header(context.store().revision());
   const api::DowngradeInfo downgrade;
@@ -94,7 +96,7 @@ void status(ServiceContext& context, plugin::Ref<UnaryCall> call) {
     response.errors.push_back(arena, arena.copy(error));
   if (const auto error = context.admin().standby_error())
     response.errors.push_back(arena, arena.copy(error->text));
-  call->reply(wire::encode_to_buffer(response));
+  return wire::encode_to_buffer(response);
 }
 
 void defragment(ServiceContext& context, plugin::Ref<UnaryCall> call) {

@@ -73,6 +73,10 @@ Handler handler_of(api::MethodId id) {
       return standby_api::status;
     case Id::kStandbyPromote:
       return standby_api::promote;
+    case Id::kInspectUsage:
+      return inspect::usage;
+    case Id::kInspectMember:
+      return inspect::member;
     default:
       return api::method(id).service() == "etcdserverpb.Auth" ? users::serve : nullptr;
   }

@@ -30,6 +30,7 @@ void answer_for_leader(ServiceContext&, const AskCall&, UniqueFunction<void(cons
 namespace maintenance {
 void alarm(ServiceContext&, plugin::Ref<UnaryCall>);
 void status(ServiceContext&, plugin::Ref<UnaryCall>);
+plugin::Buffer encoded_status(ServiceContext&);  // its response
 void defragment(ServiceContext&, plugin::Ref<UnaryCall>);
 void hash(ServiceContext&, plugin::Ref<UnaryCall>);
 void hash_kv(ServiceContext&, plugin::Ref<UnaryCall>);
@@ -73,6 +74,13 @@ namespace standby_api {
 void status(ServiceContext&, plugin::Ref<UnaryCall>);
 void promote(ServiceContext&, plugin::Ref<UnaryCall>);
 }  // namespace standby_api
+namespace inspect {
+void usage(ServiceContext&, plugin::Ref<UnaryCall>);
+void member(ServiceContext&, plugin::Ref<UnaryCall>);
+// The same for the member that a client has called.
+void describe_to_peer(ServiceContext&, const plugin::Buffer& message,
+                      UniqueFunction<void(const api::RpcError&, plugin::Buffer)> respond);
+}  // namespace inspect
 namespace watches {
 plugin::StreamReader* open(const NewCall&);
 }

@@ -1,0 +1,18 @@
+#include "telemetry/select_samples.h"
+
+#include <algorithm>
+
+namespace quorate::telemetry {
+
+std::string select_samples(std::string_view page, std::span<const std::string_view> prefixes) {
+  std::string selected;
+  while (!page.empty()) {
+    const std::string_view line = page.substr(0, std::min(page.find('\n'), page.size() - 1) + 1);
+    if (std::ranges::any_of(prefixes, [&](std::string_view prefix) { return line.starts_with(prefix); }))
+      selected += line;
+    page.remove_prefix(line.size());
+  }
+  return selected;
+}
+
+}  // namespace quorate::telemetry
