@@ -29,7 +29,7 @@ target_compile_definitions(quorate_host PRIVATE BOOST_DLL_USE_STD_FS
   SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY  # Debian has these two as shared libraries only
   QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
 set_property(SOURCE commands/host_metrics.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(quorate_host PUBLIC quorate_core quorate_command_line PRIVATE
+target_link_libraries(quorate_host PUBLIC quorate_core quorate_command_line PRIVATE quorate_console
   Boost::headers Boost::program_options ${QUORATE_CRYPTO} ${compressors} ${QUORATE_CRYPT} ${QUORATE_YAML_CPP}
   Threads::Threads resolv ${CMAKE_DL_LIBS})
 

@@ -1,5 +1,6 @@
 #include "host/commands/http_routes.h"
 
+#include "console/embed/route.h"
 #include "gateway/json_api.h"
 #include "gateway/monitoring.h"
 #include "gateway/v2_api.h"
@@ -16,15 +17,18 @@ void add_http_routes(gateway::Router* router, const Config& config, Node* node, 
                      HostMetrics host_metrics) {
   if (config.values.boolean("enable-grpc-gateway"))
     gateway::add_json_api(router, node, [node] { return node->monitor().status().auth_enabled; });
+  if (config.values.boolean("enable-console")) console::add_routes(router);
   if (config.values.boolean("enable-v2")) {
     gateway::add_v2_api(router, node, executor, new_sha256);
   } else {
     gateway::add_disabled_v2_api(router);
   }
   if (config.values.text("metrics") == "extensive") node->monitor().enable_extensive_metrics();
-  gateway::add_monitoring_routes(
-      router, &node->monitor(),
-      [host_metrics](telemetry::MetricsWriter* out) mutable { host_metrics.write(out); });
+  const auto write_host_metrics = [host_metrics](telemetry::MetricsWriter* out) mutable {
+    host_metrics.write(out);
+  };
+  gateway::add_monitoring_routes(router, &node->monitor(), write_host_metrics);
+  node->monitor().share_metrics(write_host_metrics);
 }
 
 }  // namespace quorate::host

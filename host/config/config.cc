@@ -489,6 +489,8 @@ Status read_words(Config* config) {
                       {"write-only", "write-only-skip-check", "write-only-drop-data", "gone"});
     if (!s.ok()) return s;
   }
+  if (values.boolean("enable-console") && !values.boolean("enable-grpc-gateway"))
+    return invalid("--enable-console needs the JSON gateway; set --enable-grpc-gateway=true");
   if (const std::string& level = values.text("metrics"); level != "basic" && level != "extensive")
     config->notices.push_back({Notice::Level::kWarn,
                                "the value is neither basic nor extensive; using basic",

@@ -284,6 +284,8 @@ const std::vector<FlagRow> kFlags = {
      "client-transport-security.skip-client-san-verification"},
     {kQuorate, "check-config", kBool, "false", kHonoured,
      "Check the configuration and the plugins, print the effective values and exit.", "", ""},
+    {kQuorate, "enable-console", kBool, "false", kHonoured,
+     "Serve the web console at /console/ on the client URLs."},
     {kQuorate, "restore-from", kText, "", kHonoured,
      "Make a new data directory from this snapshot, etcd database or directory that holds one, then serve.",
      "", ""},

@@ -1,0 +1,64 @@
+// Requests to the JSON gateway. URLs are relative, because `quoratectl console` serves it below its secret.
+import { ApiError, Code } from "./error";
+
+export interface WireError {
+  code?: number;
+  message?: string;
+}
+
+export const lostMember = (): ApiError => new ApiError(Code.unavailable, "the member does not respond");
+
+async function errorOf(response: Response): Promise<ApiError> {
+  const text = await response.text().catch(() => "");
+  try {
+    const body = JSON.parse(text) as WireError & { error?: WireError };
+    const { code = Code.unknown, message = "" } = typeof body.error === "object" ? body.error : body;
+    return new ApiError(code, message);
+  } catch {
+    const code = response.status >= 500 ? Code.unavailable : Code.unknown;
+    return new ApiError(code, text.trim().slice(0, 300) || `HTTP status ${response.status}`);
+  }
+}
+
+/** Returns a successful response, or throws an ApiError. */
+export async function post(path: string, body: object, init: RequestInit): Promise<Response> {
+  let response: Response;
+  try {
+    response = await fetch(`../v3/${path}`, { ...init, method: "POST", body: JSON.stringify(body) });
+  } catch {
+    throw lostMember();
+  }
+  if (!response.ok) throw await errorOf(response);
+  return response;
+}
+
+/** A unary call. A `timeoutMs` of 0 is no limit. */
+export async function postJson<T>(path: string, body: object, init: RequestInit, timeoutMs: number): Promise<T> {
+  const signals = [...(init.signal ? [init.signal] : []), ...(timeoutMs > 0 ? [AbortSignal.timeout(timeoutMs)] : [])];
+  const response = await post(path, body, { ...init, signal: AbortSignal.any(signals) });
+  try {
+    return (await response.json()) as T;
+  } catch {
+    throw lostMember();
+  }
+}
+
+/** The complete lines of a streamed response. Ends quietly if the connection breaks. */
+export async function* lines(response: Response): AsyncGenerator<string> {
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let partial = "";
+  try {
+    for (;;) {
+      const chunk = await reader?.read().catch(() => undefined);
+      if (chunk?.value === undefined) return;
+      const [first = "", ...rest] = chunk.value.split("\n");
+      partial += first;
+      for (const next of rest) {
+        yield partial;
+        partial = next;
+      }
+    }
+  } finally {
+    reader?.cancel().catch(() => undefined);
+  }
+}

@@ -1,0 +1,159 @@
+// One poll of the cluster. IDs are in decimal.
+import type { WireHeader } from "../api/kv";
+import { call } from "../api/session";
+import { decodeUtf8, escapeText, fromBase64 } from "../lib/bytes";
+import { formatId } from "../lib/format";
+import { named, parseMetrics, type Sample, total } from "./metrics";
+
+const TIMEOUT_MS = 8000;
+const METRICS = [
+  "etcd_debugging_mvcc_keys_total",
+  "etcd_debugging_mvcc_watcher_total",
+  "etcd_disk_wal_fsync_duration_seconds_bucket",
+  "etcd_mvcc_delete_total",
+  "etcd_mvcc_put_total",
+  "etcd_mvcc_range_total",
+  "etcd_server_go_version",
+  "etcd_server_quota_backend_bytes",
+  "etcd_server_request_duration_seconds",
+  "quorate_build_info",
+  "quorate_certificate_expiry_timestamp_seconds",
+  "quorate_plugin_info",
+  "quorate_quota_used_bytes",
+];
+
+export interface Report {
+  leader?: string;
+  term: number;
+  committed: number;
+  applied: number;
+  revision: bigint;
+  version: string;
+  engine: string;
+  isEtcd: boolean;
+  /** What counts against the quota. A quota of 0 is unknown or off. */
+  used: number;
+  quota: number;
+  onDisk: number;
+  /** Of all members. */
+  alarms: { member: string; type: string }[];
+  errors: string[];
+  certificateExpiryMs?: number;
+  metrics: Sample[];
+  /** performance.now() at its arrival. */
+  receivedMs: number;
+}
+
+export interface Member {
+  id: string;
+  name: string;
+  isLearner: boolean;
+  clientUrls: string[];
+  state: "up" | "unreachable" | "not started" | "older release";
+  report?: Report;
+  /** Why an unreachable member has no report. */
+  error?: string;
+}
+
+export interface Cluster {
+  id: string;
+  /** The member that served the poll. */
+  self: string;
+  members: Member[];
+  leader?: string;
+  time: number;
+}
+
+interface WireMember {
+  ID: string;
+  name?: string;
+  clientURLs?: string[];
+  isLearner?: boolean;
+}
+
+type WireNumbers = "leader" | "raftTerm" | "raftIndex" | "raftAppliedIndex" | "dbSize" | "dbSizeInUse" | "dbSizeQuota";
+type WireStatus = Partial<Record<WireNumbers, string>> & { header: WireHeader; version?: string; errors?: string[] };
+
+const textOf = (base64?: string) => decodeUtf8(fromBase64(base64)) ?? fromBase64(base64);
+
+function toReport(status: WireStatus, metrics: Sample[]): Report {
+  const isEtcd = named(metrics, "etcd_server_go_version").length > 0;
+  const plugins = named(metrics, "quorate_plugin_info").map(({ labels }) => labels.plugin ?? "");
+  const expiries = named(metrics, "quorate_certificate_expiry_timestamp_seconds").map(({ value }) => value * 1000);
+  // An alarm is among the errors, in protobuf's text form.
+  const errors = (status.errors ?? []).map((text) => ({ text, alarm: /^(?:memberID:(\d+) +)?alarm:(\w+)/.exec(text) }));
+  return {
+    leader: status.leader,
+    term: Number(status.raftTerm ?? 0),
+    committed: Number(status.raftIndex ?? 0),
+    applied: Number(status.raftAppliedIndex ?? 0),
+    revision: BigInt(status.header.revision ?? 0),
+    version:
+      named(metrics, "quorate_build_info")[0]?.labels.version ?? `${isEtcd ? "etcd" : "API"} ${status.version ?? ""}`,
+    engine: isEtcd ? "bbolt" : (plugins.find((name) => name.startsWith("storage-"))?.slice("storage-".length) ?? ""),
+    isEtcd,
+    // etcd's quota limits its file, and Quorate's the data.
+    used: total(metrics, "quorate_quota_used_bytes") || Number((isEtcd ? status.dbSize : status.dbSizeInUse) ?? 0),
+    quota: Math.max(total(metrics, "etcd_server_quota_backend_bytes") || Number(status.dbSizeQuota ?? 0), 0),
+    onDisk: Number(status.dbSize ?? 0),
+    alarms: errors.flatMap(({ alarm }) => (alarm ? [{ member: alarm[1] ?? "0", type: alarm[2] ?? "" }] : [])),
+    errors: errors.flatMap(({ text, alarm }) => (alarm || text === "etcdserver: no leader" ? [] : [text])),
+    certificateExpiryMs: expiries.length > 0 ? Math.min(...expiries) : undefined,
+    metrics,
+    receivedMs: performance.now(),
+  };
+}
+
+async function inspect(listed: WireMember, signal: AbortSignal): Promise<Member> {
+  const { ID: id, name = "", clientURLs: clientUrls = [], isLearner = false } = listed;
+  const member = { id, name, clientUrls, isLearner };
+  type Response = { status?: WireStatus; metrics?: string; error?: string; is_older?: boolean };
+  const response = await call<Response>("inspect/member", { ID: id, metrics: METRICS }, signal, TIMEOUT_MS);
+  if (response.status) {
+    return { ...member, state: "up", report: toReport(response.status, parseMetrics(textOf(response.metrics))) };
+  }
+  const state = response.is_older ? "older release" : name || clientUrls.length > 0 ? "unreachable" : "not started";
+  return { ...member, state, error: textOf(response.error) };
+}
+
+/** The leader of the latest term that has one. */
+function leaderOf(members: Member[]): string | undefined {
+  const reports = members.flatMap(({ report }) => (report?.leader ? [report] : []));
+  return reports.sort((a, b) => b.term - a.term)[0]?.leader;
+}
+
+/** Asks `lastLeader` first. Compared with that earlier commit index, the others show only real lag. */
+export async function pollCluster(lastLeader: string | undefined, signal: AbortSignal): Promise<Cluster> {
+  type List = { header: WireHeader; members?: WireMember[] };
+  const { header, members: listed = [] } = await call<List>("cluster/member/list", {}, signal, TIMEOUT_MS);
+  const ask = (isLeader: boolean) =>
+    Promise.all(listed.filter(({ ID }) => (ID === lastLeader) === isLeader).map((one) => inspect(one, signal)));
+  const members = [...(await ask(true)), ...(await ask(false))];
+  members.sort((a, b) => labelOf(a).localeCompare(labelOf(b), "en", { numeric: true }));
+  return {
+    id: header.cluster_id ?? "0",
+    self: header.member_id ?? "0",
+    members,
+    leader: leaderOf(members),
+    time: Date.now(),
+  };
+}
+
+export const labelOf = (member: Member): string => (member.name ? escapeText(member.name) : formatId(member.id));
+
+export const reportsOf = (cluster: Cluster): Report[] => cluster.members.flatMap(({ report }) => report ?? []);
+
+/** The leader's report, or else that of the member which has committed most. */
+export function bestReport(cluster: Cluster): Report | undefined {
+  const leader = cluster.members.find(({ id }) => id === cluster.leader);
+  return leader?.report ?? reportsOf(cluster).sort((a, b) => b.committed - a.committed)[0];
+}
+
+/** The committed entries that a member has not applied. */
+export const lagOf = (cluster: Cluster, report: Report): number =>
+  Math.max((bestReport(cluster)?.committed ?? 0) - report.applied, 0);
+
+export function roleOf(cluster: Cluster, member: Member): string {
+  if (member.state === "unreachable" || member.state === "not started") return member.state;
+  return member.isLearner ? "learner" : member.id === cluster.leader ? "leader" : "follower";
+}

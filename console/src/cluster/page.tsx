@@ -1,0 +1,153 @@
+import "./cluster.css";
+
+import { formatBytes, formatCount, formatId, formatLatency, formatPercent, formatRate } from "../lib/format";
+import { href } from "../lib/route";
+import { useStore } from "../lib/store";
+import { Card, Meter, PageHeader, Stat } from "../ui/layout";
+import { Await, Notice } from "../ui/states";
+import { LiveChart, type Series } from "./chart";
+import { Diagram } from "./diagram";
+import { findProblems, MAX_LAG, QUOTA_WARNING } from "./findings";
+import { total } from "./metrics";
+import { bestReport, type Cluster, labelOf, lagOf, type Member, reportsOf, roleOf } from "./model";
+import { monitor } from "./monitor";
+
+const RATE: Series[] = [
+  { label: "Writes", field: "writes" },
+  { label: "Reads", field: "reads" },
+];
+const LATENCY: Series[] = [
+  { label: "Mean", field: "meanLatency" },
+  { label: "p99", field: "p99Latency" },
+  { label: "Sync p99", field: "p99Sync" },
+];
+const SIZE: Series[] = [
+  { label: "In use", field: "used" },
+  { label: "On disk", field: "onDisk" },
+];
+const ROLE_TONES: Partial<Record<string, string>> = {
+  leader: "accent",
+  unreachable: "error",
+  "not started": "warning",
+};
+
+function Findings({ cluster }: { cluster: Cluster }) {
+  const findings = findProblems(cluster, Date.now());
+  if (findings.length === 0) return <Notice tone="good">Nothing needs attention.</Notice>;
+  return (
+    <div className="findings">
+      {findings.map(({ isError, problem, advice, concernsSpace }, i) => (
+        <Notice key={i} tone={isError ? "error" : "warning"}>
+          <strong>{problem}</strong> {advice} {concernsSpace && <a href={href("space")}>See what holds the space</a>}
+        </Notice>
+      ))}
+    </div>
+  );
+}
+
+function Summary({ cluster }: { cluster: Cluster }) {
+  const report = bestReport(cluster);
+  if (!report) return null;
+  const { revision, term, used, quota, metrics } = report;
+  const watches = reportsOf(cluster).reduce(
+    (sum, one) => sum + total(one.metrics, "etcd_debugging_mvcc_watcher_total"),
+    0,
+  );
+  const known = (value: number) => (metrics.length > 0 ? formatCount(value) : "–");
+  return (
+    <div className="stats">
+      <Stat label="Keys" value={known(total(metrics, "etcd_debugging_mvcc_keys_total"))} />
+      <Stat label="Revision" value={formatCount(revision)} note={`term ${term}`} />
+      <Stat
+        label="Size"
+        value={formatBytes(used)}
+        note={quota > 0 ? `${formatPercent(used, quota)} of the quota` : ""}
+      />
+      <Stat label="Watches" value={known(watches)} />
+    </div>
+  );
+}
+
+function MemberRow({ cluster, member }: { cluster: Cluster; member: Member }) {
+  const { report } = member;
+  const role = roleOf(cluster, member);
+  const lag = report && lagOf(cluster, report);
+  const share = report && report.quota > 0 ? report.used / report.quota : 0;
+  return (
+    <tr>
+      <th scope="row" title={member.clientUrls.join(", ")}>
+        {labelOf(member)}
+        <small className="muted mono">{formatId(member.id)}</small>
+      </th>
+      <td>
+        <span className={`badge ${ROLE_TONES[role] ?? ""}`}>{role}</span>
+      </td>
+      <td className={`number ${lag && lag > MAX_LAG ? "text-warning" : ""}`}>
+        {lag === undefined ? "–" : formatCount(lag)}
+      </td>
+      <td>{report?.engine || "–"}</td>
+      <td>{report?.version ?? "–"}</td>
+      <td className="usage">
+        {report ? formatBytes(report.used) : "–"}
+        {report && report.quota > 0 && (
+          <>
+            <span className="muted"> / {formatBytes(report.quota)}</span>
+            <Meter fraction={share} tone={share >= QUOTA_WARNING ? "warning" : ""} />
+          </>
+        )}
+      </td>
+    </tr>
+  );
+}
+
+function Members({ cluster }: { cluster: Cluster }) {
+  return (
+    <Card title="Members">
+      <div className="members">
+        <Diagram cluster={cluster} />
+        <table>
+          <thead>
+            <tr>
+              <th>Name</th>
+              <th>Role</th>
+              <th className="number" title="Committed log entries that the member has not applied">
+                Lag
+              </th>
+              <th>Engine</th>
+              <th>Version</th>
+              <th>Quota</th>
+            </tr>
+          </thead>
+          <tbody>
+            {cluster.members.map((member) => (
+              <MemberRow key={member.id} cluster={cluster} member={member} />
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </Card>
+  );
+}
+
+export function ClusterPage() {
+  const { cluster, error, history } = useStore(monitor);
+  return (
+    <>
+      <PageHeader title="Cluster">{cluster && <span className="muted mono">{formatId(cluster.id)}</span>}</PageHeader>
+      <Await loaded={{ data: cluster, error }}>
+        {(known) => (
+          <div className={`stack ${error ? "stale" : ""}`}>
+            {!error && <Findings cluster={known} />}
+            <Summary cluster={known} />
+            <Members cluster={known} />
+            <div className="charts">
+              <LiveChart title="Rate" series={RATE} format={formatRate} history={history} />
+              <LiveChart title="Latency" series={LATENCY} format={formatLatency} history={history} />
+              <LiveChart title="Size" series={SIZE} format={formatBytes} history={history} />
+            </div>
+          </div>
+        )}
+      </Await>
+    </>
+  );
+}

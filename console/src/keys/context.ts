@@ -1,0 +1,28 @@
+import { createContext, useContext } from "react";
+
+import type { Bytes } from "../lib/bytes";
+import type { KeyRange } from "../lib/ranges";
+import { href } from "../lib/route";
+
+/** What the parts of the Keys page share. */
+export interface KeysScope {
+  readable: KeyRange[];
+  /** The prefix at which the tree begins. */
+  search: Bytes;
+  /** Changes with each refresh. */
+  version: number;
+  refresh: () => void;
+}
+
+export const KeysContext = createContext<KeysScope>({ readable: [], search: "", version: 0, refresh: () => undefined });
+
+export type Target = { key?: Bytes; prefix?: Bytes; view?: "history" | "live" | "edit" | "new" };
+
+/** `link` makes URLs that keep the search. */
+export function useKeys(): KeysScope & { link: (target: Target) => string } {
+  const scope = useContext(KeysContext);
+  return { ...scope, link: (target) => href("keys", { search: scope.search, ...target }) };
+}
+
+/** The prefix that holds a key or another prefix. */
+export const parentOf = (path: Bytes): Bytes => path.slice(0, path.slice(0, -1).lastIndexOf("/") + 1);

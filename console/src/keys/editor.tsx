@@ -1,0 +1,142 @@
+import { type FormEvent, useState } from "react";
+
+import { type Conflict, type KeyValue, put } from "../api/kv";
+import { type Bytes, encodeUtf8, escapeBytes, fromHex, toHex, unescapeBytes } from "../lib/bytes";
+import { formatCount } from "../lib/format";
+import { useAction } from "../lib/load";
+import { navigate } from "../lib/route";
+import { Notice, WriteFailure } from "../ui/states";
+import { plainText } from "../values/decode";
+import { ValueDiff } from "../values/diff";
+import { parseJson } from "../values/json";
+import { useKeys } from "./context";
+
+interface Draft {
+  text: string;
+  isHex: boolean;
+}
+
+const asHex = (value: Bytes): Draft => ({ text: toHex(value).replace(/(.{47}) /g, "$1\n"), isHex: true });
+
+/** Undefined also for text with a carriage return, which a text area would change. */
+function asText(value: Bytes): Draft | undefined {
+  const text = value.includes("\r") ? undefined : plainText(value);
+  return text === undefined ? undefined : { text, isHex: false };
+}
+
+function ConflictView({ name, conflict: { current }, wasRead, value }: ConflictProps) {
+  return (
+    <>
+      <Notice tone="error">
+        <strong>Not saved.</strong>{" "}
+        {!current
+          ? "The key has been deleted since you opened it."
+          : wasRead
+            ? `The key was changed at revision ${formatCount(current.modRevision)}, after you opened it.`
+            : "The key already exists."}{" "}
+        {current && "These are the differences from the stored value (−) to yours (+)."}
+      </Notice>
+      {current && <ValueDiff name={name} before={current.value} after={value} />}
+    </>
+  );
+}
+
+interface ConflictProps {
+  name: Bytes;
+  conflict: Conflict;
+  wasRead: boolean;
+  value?: Bytes;
+}
+
+/** Edits `read`. Without it, creates a key, whose name begins as `name`. */
+export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
+  const { link, refresh } = useKeys();
+  // The guard must be the version that the draft began with, even if the page has read a newer one since.
+  const [base] = useState(read);
+  const [keyText, setKeyText] = useState(escapeBytes(name));
+  const [draft, setDraft] = useState(() => asText(read?.value ?? "") ?? asHex(read?.value ?? ""));
+  const [conflict, setConflict] = useState<Conflict>();
+  const { run, busy, error } = useAction();
+
+  const key = unescapeBytes(keyText);
+  const value = draft.isHex ? fromHex(draft.text) : encodeUtf8(draft.text);
+  const otherForm = () => (value === undefined ? undefined : draft.isHex ? asText(value) : asHex(value));
+  const breaksJson = !draft.isHex && base && parseJson(plainText(base.value) ?? "") && !parseJson(draft.text);
+  const save = (guard: KeyValue | undefined) =>
+    run(async () => {
+      if (value === undefined) return;
+      const refused = await put(key, value, guard);
+      setConflict(refused);
+      if (refused) return;
+      refresh();
+      navigate(link({ key }));
+    });
+  const submit = (event: FormEvent) => {
+    event.preventDefault();
+    save(base);
+  };
+
+  return (
+    <form className="stack" onSubmit={submit}>
+      {!base && (
+        <label>
+          Key
+          <input
+            className="mono"
+            value={keyText}
+            onChange={(event) => {
+              setKeyText(event.target.value);
+              setConflict(undefined);
+            }}
+            spellCheck={false}
+            required
+            autoFocus
+          />
+        </label>
+      )}
+      <textarea
+        className="mono"
+        aria-label="Value"
+        placeholder="Value"
+        rows={conflict ? 7 : 14}
+        value={draft.text}
+        onChange={(event) => setDraft({ ...draft, text: event.target.value })}
+        spellCheck={false}
+        autoFocus={base !== undefined}
+      />
+      {value === undefined && <Notice tone="warning">Write each byte as two hexadecimal digits.</Notice>}
+      {breaksJson && <Notice tone="warning">The stored value is JSON, and this is not.</Notice>}
+      {conflict && <ConflictView name={key} conflict={conflict} wasRead={base !== undefined} value={value} />}
+      <WriteFailure error={error} />
+      <div className="actions">
+        <label className="inline grow">
+          <input
+            type="checkbox"
+            checked={draft.isHex}
+            disabled={draft.isHex && !otherForm()}
+            onChange={() => setDraft(otherForm() ?? draft)}
+          />
+          Hexadecimal
+        </label>
+        <a className="button" href={link(base ? { key: name } : { prefix: name })}>
+          Cancel
+        </a>
+        {conflict ? (
+          <button
+            key="force"
+            type="button"
+            className="button danger"
+            disabled={busy}
+            onClick={() => save(conflict.current)}
+          >
+            {conflict.current ? "Overwrite" : "Create it again"}
+          </button>
+        ) : (
+          <button className="button primary" disabled={busy || value === undefined}>
+            Save
+          </button>
+        )}
+      </div>
+    </form>
+  );
+}

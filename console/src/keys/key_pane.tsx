@@ -1,0 +1,93 @@
+import { useCallback, useMemo, useState } from "react";
+
+import { get, type KeyValue } from "../api/kv";
+import type { Bytes } from "../lib/bytes";
+import { formatBytes, formatCount, formatId } from "../lib/format";
+import { useLoad } from "../lib/load";
+import { keyRange } from "../lib/ranges";
+import { href } from "../lib/route";
+import { Breadcrumbs, Tabs } from "../ui/layout";
+import { Await, Placeholder } from "../ui/states";
+import { type Decoded, decodeValue } from "../values/decode";
+import { Masked, ValueView } from "../values/view";
+import { useKeys } from "./context";
+import { DeleteKeyDialog } from "./delete";
+import { Editor } from "./editor";
+import { History } from "./history";
+import { LiveView } from "./live";
+
+function Facts({ kv, value }: { kv: KeyValue; value: Decoded }) {
+  return (
+    <>
+      <span className="badge">{value.format}</span>
+      <span>{formatBytes(kv.value.length)}</span>
+      <span>version {formatCount(kv.version)}</span>
+      <span title={`Created at revision ${formatCount(kv.createRevision)}`}>
+        revision {formatCount(kv.modRevision)}
+      </span>
+      {kv.lease && <a href={href("leases", { id: formatId(kv.lease) })}>lease {formatId(kv.lease)}</a>}
+    </>
+  );
+}
+
+export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
+  const { link, version } = useKeys();
+  const [deleting, setDeleting] = useState<KeyValue>();
+  const load = useCallback(async (signal: AbortSignal) => ({ kv: await get(name, signal) }), [name]);
+  // Another tab may have shown a newer version, so each tab reads the key again.
+  const loaded = useLoad(load, { version: `${version} ${view ?? ""}` });
+  const kv = loaded.data?.kv;
+  const value = useMemo(() => kv && decodeValue(kv.key, kv.value), [kv]);
+  // An edit without the schema would damage these.
+  const isEditable = value && value.format !== "protobuf" && value.format !== "encrypted";
+
+  const body = () => {
+    if (!kv || !value) return <Placeholder icon="key" title="This key does not exist" />;
+    if (view === "history") return <History key={kv.modRevision} latest={kv} />;
+    if (view !== "edit" || !isEditable) return <ValueView value={value} />;
+    return (
+      <Masked isSecret={value.isSecret}>
+        <Editor name={name} read={kv} />
+      </Masked>
+    );
+  };
+  return (
+    <>
+      <header>
+        <div>
+          <h2>
+            <Breadcrumbs path={name} link={(prefix) => link({ prefix })} />
+          </h2>
+          <p className="muted facts">{kv && value && <Facts kv={kv} value={value} />}</p>
+        </div>
+        {isEditable && view !== "edit" && (
+          <a className="button" href={link({ key: name, view: "edit" })}>
+            Edit
+          </a>
+        )}
+        {kv && (
+          <button className="button danger" onClick={() => setDeleting(kv)}>
+            Delete
+          </button>
+        )}
+      </header>
+      <Tabs
+        tabs={[
+          { label: "Value", href: link({ key: name }), isCurrent: view !== "history" && view !== "live" },
+          { label: "History", href: link({ key: name, view: "history" }), isCurrent: view === "history" },
+          { label: "Live", href: link({ key: name, view: "live" }), isCurrent: view === "live" },
+        ]}
+      />
+      <div className="pane-body">
+        {view === "live" ? (
+          <LiveView range={keyRange(name)} />
+        ) : (
+          <Await loaded={loaded} denied="Your roles do not let you read this key.">
+            {body}
+          </Await>
+        )}
+      </div>
+      {deleting && <DeleteKeyDialog read={deleting} onClose={() => setDeleting(undefined)} />}
+    </>
+  );
+}

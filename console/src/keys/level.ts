@@ -1,0 +1,59 @@
+// One level of the tree, from ordinary Range calls: after a prefix's first keys, the next call skips the rest.
+import { list } from "../api/kv";
+import type { Bytes } from "../lib/bytes";
+import { clip, isEmpty, type KeyRange, prefixRange } from "../lib/ranges";
+
+const PAGE_ENTRIES = 50;
+const MIN_BATCH = 8;
+
+export interface Entry {
+  /** A key, or a prefix that ends with a slash. */
+  path: Bytes;
+  isPrefix: boolean;
+  /** The keys in it that the user may read. */
+  count: number;
+}
+
+export interface LevelPage {
+  entries: Entry[];
+  /** The key at which the next page begins, if there is one. */
+  next?: Bytes;
+}
+
+/** The entries directly below `prefix`, beginning at the key `from`, all at one revision. */
+export async function listLevel(
+  prefix: Bytes,
+  from: Bytes,
+  readable: KeyRange[],
+  signal: AbortSignal,
+): Promise<LevelPage> {
+  const entries: Entry[] = [];
+  let revision = 0n;
+  let limit = PAGE_ENTRIES + 1;
+  for (const range of clip(clip(readable, prefixRange(prefix)), { begin: from })) {
+    // The keys that the last response left out. Those that the next one does not count were skipped.
+    let remaining = 0;
+    for (let rest = range; ;) {
+      const batch = isEmpty(rest) ? { keys: [], count: 0, revision } : await list(rest, limit, signal, revision);
+      revision = batch.revision;
+      let last = entries.at(-1);
+      if (last && remaining > 0) last.count += remaining - batch.count;
+      const known = entries.length;
+      for (const { key } of batch.keys) {
+        const slash = key.indexOf("/", prefix.length);
+        const path = slash < 0 ? key : key.slice(0, slash + 1);
+        if (last?.path !== path) {
+          if (entries.length === PAGE_ENTRIES) return { entries, next: key };
+          entries.push((last = { path, isPrefix: slash >= 0, count: 0 }));
+        }
+        last.count++;
+      }
+      remaining = batch.count - batch.keys.length;
+      if (!last || remaining === 0) break;
+      rest = { ...range, begin: (last.isPrefix ? prefixRange(last.path).end : undefined) ?? last.path + "\0" };
+      // Large batches pay only where the prefixes are small.
+      limit = entries.length - known > 1 ? Math.min(2 * limit, 256) : Math.max(limit >> 1, MIN_BATCH);
+    }
+  }
+  return { entries };
+}

@@ -1,0 +1,173 @@
+import { type KeyboardEvent, useCallback, useEffect, useRef, useState } from "react";
+
+import { type Bytes, escapeBytes } from "../lib/bytes";
+import { formatCount } from "../lib/format";
+import { useLoad } from "../lib/load";
+import { navigate } from "../lib/route";
+import { Icon } from "../ui/icon";
+import { Failure, Loading, Placeholder } from "../ui/states";
+import { useKeys } from "./context";
+import { type Entry, listLevel } from "./level";
+
+const MAX_INDENT = 12;
+
+export type Selection = Pick<Entry, "path" | "isPrefix">;
+
+interface LevelProps {
+  prefix: Bytes;
+  depth: number;
+  selection: Selection;
+}
+
+const indent = (depth: number) => ({ paddingLeft: 6 + 14 * Math.min(depth, MAX_INDENT) });
+
+function Item({ entry, isOnly, prefix, depth, selection }: LevelProps & { entry: Entry; isOnly: boolean }) {
+  const { link } = useKeys();
+  const { path, isPrefix, count } = entry;
+  const isSelected = selection.path === path && selection.isPrefix === isPrefix;
+  const leadsToSelection = isPrefix && selection.path.startsWith(path);
+  const [isOpen, setOpen] = useState(leadsToSelection || (isPrefix && isOnly && depth < MAX_INDENT));
+  const row = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (leadsToSelection) setOpen(true);
+    if (isSelected) row.current?.scrollIntoView({ block: "nearest" });
+  }, [leadsToSelection, isSelected]);
+
+  const name = escapeBytes(path.slice(prefix.lastIndexOf("/") + 1)) || "(the prefix itself)";
+  const activate = () => {
+    if (isPrefix) setOpen(!isOpen || !isSelected);
+    navigate(link(isPrefix ? { prefix: path } : { key: path }));
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    if (event.key === "Enter" || event.key === " ") activate();
+    else if (isPrefix && event.key === (isOpen ? "ArrowLeft" : "ArrowRight")) setOpen(!isOpen);
+    else return;
+    event.preventDefault();
+    event.stopPropagation();
+  };
+  return (
+    <>
+      <div
+        ref={row}
+        role="treeitem"
+        tabIndex={-1}
+        title={escapeBytes(path)}
+        aria-level={depth + 1}
+        aria-expanded={isPrefix ? isOpen : undefined}
+        aria-selected={isSelected}
+        style={indent(depth)}
+        onClick={activate}
+        onKeyDown={onKeyDown}
+      >
+        <span
+          className="twisty"
+          onClick={(event) => {
+            if (!isPrefix) return;
+            event.stopPropagation();
+            setOpen(!isOpen);
+          }}
+        >
+          {isPrefix && <Icon name="chevron" />}
+        </span>
+        <Icon name={isPrefix ? "folder" : "file"} />
+        <span className="ellipsis">{name}</span>
+        {isPrefix && <span className="count">{formatCount(count)}</span>}
+      </div>
+      {isPrefix && isOpen && <Level prefix={path} from="" depth={depth + 1} selection={selection} />}
+    </>
+  );
+}
+
+/** One page of a level, followed by the next page once the user asks for it. */
+function Level({ from, ...level }: LevelProps & { from: Bytes }) {
+  const { prefix, depth } = level;
+  const { readable, version } = useKeys();
+  const [showsNext, setShowsNext] = useState(false);
+  const load = useCallback(
+    (signal: AbortSignal) => listLevel(prefix, from, readable, signal),
+    [prefix, from, readable],
+  );
+  const { data, error } = useLoad(load, { version });
+  const isRoot = depth === 0 && from === "";
+
+  if (!data && isRoot)
+    return error ? <Failure error={error} denied="Search for a prefix that you may read." /> : <Loading />;
+  if (!data) {
+    return (
+      <div className="tree-note" style={indent(depth + 1)} role="status">
+        {error ? error.message : "Loading…"}
+      </div>
+    );
+  }
+  if (data.entries.length === 0 && isRoot) {
+    return <Placeholder icon="search" title={prefix ? "No keys with this prefix" : "No keys"} />;
+  }
+  const showMore = (item: Element) => {
+    // This item is about to disappear, and the focus would leave the tree.
+    if (item.previousElementSibling instanceof HTMLElement) item.previousElementSibling.focus();
+    setShowsNext(true);
+  };
+  return (
+    <>
+      {data.entries.map((entry) => (
+        <Item key={entry.path} entry={entry} isOnly={data.entries.length === 1 && from === ""} {...level} />
+      ))}
+      {data.next !== undefined &&
+        (showsNext ? (
+          <Level from={data.next} {...level} />
+        ) : (
+          <div
+            role="treeitem"
+            className="more"
+            tabIndex={-1}
+            aria-level={depth + 1}
+            style={indent(depth + 1)}
+            onClick={(event) => showMore(event.currentTarget)}
+            onKeyDown={(event) => event.key === "Enter" && showMore(event.currentTarget)}
+          >
+            Show more
+          </div>
+        ))}
+    </>
+  );
+}
+
+function moveFocus(event: KeyboardEvent<HTMLElement>) {
+  const items = [...event.currentTarget.querySelectorAll<HTMLElement>("[role=treeitem]")];
+  const at = items.findIndex((item) => item === document.activeElement);
+  const level = (item?: HTMLElement) => Number(item?.getAttribute("aria-level"));
+  const targets: Partial<Record<string, HTMLElement>> = {
+    ArrowDown: items[at + 1],
+    ArrowUp: items[at - 1],
+    ArrowRight: level(items[at + 1]) > level(items[at]) ? items[at + 1] : undefined,
+    ArrowLeft: items.slice(0, Math.max(at, 0)).findLast((item) => level(item) < level(items[at])),
+    Home: items[0],
+    End: items.at(-1),
+  };
+  if (!(event.key in targets)) return;
+  event.preventDefault();
+  targets[event.key]?.focus();
+}
+
+export function Tree({ selection }: { selection: Selection }) {
+  const { search } = useKeys();
+  // The tree is one tab stop. It passes the focus on to an item, and must not catch Shift-Tab from there.
+  const [hasFocus, setHasFocus] = useState(false);
+  return (
+    <div
+      className="tree"
+      role="tree"
+      aria-label="Keys"
+      tabIndex={hasFocus ? -1 : 0}
+      onKeyDown={moveFocus}
+      onBlur={() => setHasFocus(false)}
+      onFocus={({ target, currentTarget: tree }) => {
+        setHasFocus(true);
+        if (target !== tree || !tree.matches(":focus-visible")) return;
+        (tree.querySelector<HTMLElement>("[aria-selected=true]") ?? tree.querySelector("[role=treeitem]"))?.focus();
+      }}
+    >
+      <Level key={search} prefix={search} from="" depth={0} selection={selection} />
+    </div>
+  );
+}

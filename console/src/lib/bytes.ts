@@ -1,0 +1,54 @@
+/** Keys and values. Each character is one byte, so that strings compare as the server's keys do. */
+export type Bytes = string;
+
+export const fromBase64 = (encoded = ""): Bytes => atob(encoded);
+export const toBase64 = (bytes: Bytes): string => btoa(bytes);
+
+export function encodeUtf8(text: string): Bytes {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
+}
+
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** Undefined if the bytes are not UTF-8. */
+export function decodeUtf8(bytes: Bytes): string | undefined {
+  if (!/[\x80-\xff]/.test(bytes)) return bytes;
+  try {
+    return strictUtf8.decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+  } catch {
+    return undefined;
+  }
+}
+
+export function toHex(bytes: Bytes, separator = " "): string {
+  return Array.from(bytes, (byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join(separator);
+}
+
+/** Ignores white space. Undefined unless the rest is pairs of hexadecimal digits. */
+export function fromHex(text: string): Bytes | undefined {
+  const digits = text.replace(/\s/g, "");
+  if (digits.length % 2 !== 0 || /[^0-9a-f]/i.test(digits)) return undefined;
+  return digits.replace(/../g, (pair) => String.fromCharCode(parseInt(pair, 16)));
+}
+
+const SPECIAL = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -[\]-~]/g;
+const INVISIBLE = /[\p{C}\p{Zl}\p{Zp}]/u;
+
+/** One line of text, with `\xNN` for what is invisible or not UTF-8, and `\\` for a backslash. */
+export function escapeBytes(bytes: Bytes): string {
+  return bytes.replace(SPECIAL, (sequence) => {
+    if (sequence === "\\") return "\\\\";
+    const character = decodeUtf8(sequence);
+    return character === undefined || INVISIBLE.test(character) ? "\\x" + toHex(sequence, "\\x") : character;
+  });
+}
+
+/** The inverse of escapeBytes. A backslash that begins no escape stands for itself. */
+export function unescapeBytes(text: string): Bytes {
+  return encodeUtf8(text).replace(/\\(?:\\|x([0-9a-f]{2}))/gi, (_, digits?: string) =>
+    digits === undefined ? "\\" : String.fromCharCode(parseInt(digits, 16)),
+  );
+}
+
+/** For names, which could otherwise hide characters or reverse the text around them. */
+export const escapeText = (text: string): string => escapeBytes(encodeUtf8(text));

@@ -1,0 +1,99 @@
+import type { ReactNode } from "react";
+
+import { type Bytes, escapeBytes } from "../lib/bytes";
+
+export function PageHeader({ title, children }: { title: string; children?: ReactNode }) {
+  return (
+    <header className="page-header">
+      <h1>{title}</h1>
+      {children}
+    </header>
+  );
+}
+
+export function Card({ title, aside, children }: { title: string; aside?: ReactNode; children: ReactNode }) {
+  return (
+    <section className="card" aria-label={title}>
+      <header>
+        <h2>{title}</h2>
+        {aside}
+      </header>
+      {children}
+    </section>
+  );
+}
+
+export function Stat({ label, value, note }: { label: string; value: string; note?: string }) {
+  return (
+    <div className="card stat">
+      <span className="muted">{label}</span>
+      <strong>{value}</strong>
+      <small className="muted">{note}</small>
+    </div>
+  );
+}
+
+/** A bar that is filled to `fraction`. The text beside it gives the number. */
+export function Meter({ fraction, tone = "" }: { fraction: number; tone?: string }) {
+  return (
+    <span className={`meter ${tone}`} aria-hidden="true">
+      <span style={{ width: `${100 * Math.min(Math.max(fraction, 0), 1)}%` }} />
+    </span>
+  );
+}
+
+/** `path`, with a link for each of its prefixes. */
+export function Breadcrumbs({ path, link }: { path: Bytes; link: (prefix: Bytes) => string }) {
+  const maxLinks = 32;
+  const ends = [...path.slice(0, -1).matchAll(/\//g)].slice(0, maxLinks).map((slash) => slash.index + 1);
+  return (
+    <span className="breadcrumbs mono">
+      {ends.map((end, i) => (
+        <a key={end} href={link(path.slice(0, end))}>
+          {escapeBytes(path.slice(ends[i - 1] ?? 0, end))}
+        </a>
+      ))}
+      {escapeBytes(path.slice(ends.at(-1) ?? 0))}
+    </span>
+  );
+}
+
+export function Tabs({ tabs }: { tabs: { label: string; href: string; isCurrent: boolean }[] }) {
+  return (
+    <nav className="tabs" aria-label="Views">
+      {tabs.map(({ label, href, isCurrent }) => (
+        <a key={label} href={href} aria-current={isCurrent ? "page" : undefined}>
+          {label}
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+/** Links to the pages before and after `page`, which counts from 0. */
+export function Pager(props: { page: number; size: number; total: number; link: (page: number) => string }) {
+  const { page, size, total, link } = props;
+  if (total <= size) return null;
+  return (
+    <nav className="pager" aria-label="Pages">
+      <span className="muted">
+        {page * size + 1}–{Math.min((page + 1) * size, total)} of {total}
+      </span>
+      {page > 0 && (
+        <a className="button" href={link(page - 1)}>
+          Previous
+        </a>
+      )}
+      {(page + 1) * size < total && (
+        <a className="button" href={link(page + 1)}>
+          Next
+        </a>
+      )}
+    </nav>
+  );
+}
+
+/** The page that a URL's parameter names, or the nearest that exists. */
+export function pageOf(parameter: string | undefined, size: number, total: number): number {
+  return Math.max(Math.min(Math.floor(Number(parameter)) || 0, Math.ceil(total / size) - 1), 0);
+}
