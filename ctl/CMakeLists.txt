@@ -1,5 +1,6 @@
 find_package(CURL REQUIRED)
 find_library(QUORATE_ZSTD zstd REQUIRED)
+find_library(QUORATE_MICROHTTPD microhttpd REQUIRED)
 
 # The library holds everything but main(), so that tests link what the program runs.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
@@ -9,7 +10,8 @@ target_include_directories(quorate_ctl PUBLIC ${PROJECT_SOURCE_DIR})
 set_property(SOURCE commands.cc main.cc
   PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 # The host brings the offline snapshot commands, and the parsers of flag values.
-target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_host CURL::libcurl ${QUORATE_ZSTD})
+target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_host quorate_console CURL::libcurl ${QUORATE_ZSTD}
+  ${QUORATE_MICROHTTPD})
 # The host's static OpenSSL must not replace parts of the shared one that gRPC and curl use.
 target_link_options(quorate_ctl INTERFACE -Wl,--exclude-libs,libcrypto.a)
 

@@ -5,6 +5,8 @@
 #include <cerrno>
 
 #include "ctl/archive/commands.h"
+#include "ctl/console/command.h"
+#include "ctl/du_command.h"
 #include "ctl/help.h"
 #include "ctl/local_cluster/command.h"
 #include "ctl/standby_commands.h"
@@ -181,6 +183,8 @@ std::vector<Command> cluster_commands() {
      "is unreachable or an active alarm. Warnings alone exit with 0.",
      "quoratectl status\n"
      "quoratectl --endpoints=10.0.0.1:2379 status -w json", {}, status::run}),
+    added(du_command()),
+    added(console::command()),
 
     {"member", "", 0, 0, "List and change the members of the cluster"},
     lenient({"member list", "", 0, 0, "Print the members", "", "quoratectl member list -w table", {kConsistency},

@@ -130,6 +130,23 @@ Page get(const std::string& endpoint, const client::Address& address, const clie
   return page;
 }
 
+Page fetch_page(const std::string& endpoint, const client::Options& options) {
+  [[maybe_unused]] static const CURLcode initialized = curl_global_init(CURL_GLOBAL_DEFAULT);
+  const client::Result<client::Address> address = client::parse_endpoint(endpoint, options.tls);
+  Page page;
+  if (!address.ok()) {
+    page.error = address.status().message;
+  } else {
+    page = get(endpoint, *address, options, CURL_HTTP_VERSION_2TLS);
+    // A member without transport-http speaks only HTTP/2, which a plain connection cannot negotiate.
+    if (!page.error.empty() && !page.timed_out && !address->tls) {
+      Page second = get(endpoint, *address, options, CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
+      if (second.error.empty()) page = std::move(second);
+    }
+  }
+  return page;
+}
+
 }  // namespace
 
 Report parse_metrics(std::string_view text) {
@@ -166,23 +183,16 @@ Report parse_metrics(std::string_view text) {
 }
 
 Report fetch_metrics(const std::string& endpoint, const client::Options& options) {
-  [[maybe_unused]] static const CURLcode initialized = curl_global_init(CURL_GLOBAL_DEFAULT);
-  const client::Result<client::Address> address = client::parse_endpoint(endpoint, options.tls);
-  Page page;
-  if (!address.ok()) {
-    page.error = address.status().message;
-  } else {
-    page = get(endpoint, *address, options, CURL_HTTP_VERSION_2TLS);
-    // A member without transport-http speaks only HTTP/2, which a plain connection cannot negotiate.
-    if (!page.error.empty() && !page.timed_out && !address->tls) {
-      Page second = get(endpoint, *address, options, CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
-      if (second.error.empty()) page = std::move(second);
-    }
-  }
+  const Page page = fetch_page(endpoint, options);
   Report report = parse_metrics(page.error.empty() ? page.body : "");
   if (report.id == 0) report.metrics_error = page.error.empty() ? "the page names no member" : page.error;
   if (page.expiry) keep_earliest(*page.expiry, &report.expiry);
   return report;
+}
+
+std::string fetch_metrics_text(const std::string& endpoint, const client::Options& options) {
+  Page page = fetch_page(endpoint, options);
+  return page.error.empty() ? std::move(page.body) : "";
 }
 
 }  // namespace quorate::ctl::status

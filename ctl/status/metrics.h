@@ -15,5 +15,7 @@ Report parse_metrics(std::string_view text);
 // [thread-safe] Fetches and reads them, with the TLS settings and the request timeout of `options`. After a
 // failure, the report has `metrics_error`, and may have the expiry of the server's certificate.
 Report fetch_metrics(const std::string& endpoint, const client::Options& options);
+// [thread-safe] The same page as it is. Empty after a failure.
+std::string fetch_metrics_text(const std::string& endpoint, const client::Options& options);
 
 }  // namespace quorate::ctl::status
