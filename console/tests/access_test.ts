@@ -1,0 +1,93 @@
+// Logins, and what a user with few permissions sees.
+import assert from "node:assert/strict";
+import { after, before, it } from "node:test";
+
+import { click, go, hasTexts, logIn, shows, treeItems, withPage } from "./support/browser";
+import { Cluster, PASSWORD } from "./support/cluster";
+
+export function accessTests() {
+  const cluster = new Cluster();
+  before(async () => {
+    await cluster.start();
+    await cluster.first.putAll(["/app/a", "/app/b/1", "/shared/flag", "/shared/x/1", "/shared/x/2"], "permitted");
+    await cluster.first.putAll(["/app-hidden", "/hidden/1", "/shared/hidden", "hidden"], "hidden");
+    await cluster.first.addUser("alice", [
+      ["/app/", "/app0"],
+      ["/shared/flag", ""],
+      ["/shared/x", "/shared/y"],
+    ]);
+    await cluster.first.enableAuth();
+  });
+  after(() => cluster.stop());
+
+  it("lets a limited user browse the permitted keys and nothing else", () =>
+    withPage(`${cluster.first.url}/console/#/keys`, async (page) => {
+      await logIn(page, "alice");
+      await hasTexts(treeItems(page), ["/ 5", "app/ 2", "shared/ 3"]);
+      await page.getByRole("treeitem", { name: "shared/" }).click();
+      await page.getByRole("treeitem", { name: "app/" }).click();
+      await hasTexts(treeItems(page), ["/ 5", "app/ 2", "a", "b/ 1", "shared/ 3", "flag", "x/ 2"]);
+      await page.getByRole("treeitem", { name: "flag" }).click();
+      await hasTexts(page.getByLabel("Value"), ["permitted"]);
+      assert.doesNotMatch(await page.content(), /[/>-]hidden[/<]/);
+
+      const denials = {
+        "keys?key=/hidden/1": "do not let you read this key",
+        "keys?search=/hidden/": "do not let you read these keys",
+        "keys?key=hidden&view=live": "do not let you watch these keys",
+        space: "needs the role root",
+      };
+      for (const [view, text] of Object.entries(denials)) {
+        await go(page, `#/${view}`);
+        await shows(page, text);
+      }
+      await go(page, "#/keys?prefix=/hidden/2&view=new");
+      await click(page, "Save");
+      await hasTexts(page.getByRole("alert"), ["Permission denied."]);
+      await click(page, "Access");
+      await hasTexts(page.getByLabel("Users").locator("tbody tr"), ["alice alice"]);
+      await click(page, "Cluster");
+      await shows(page, "Nothing needs attention");
+    }));
+
+  it("shows root the users, roles and permissions", () =>
+    withPage(`${cluster.first.url}/console/#/access`, async (page) => {
+      await page.getByLabel("User name").fill("root");
+      await page.getByLabel("Password").fill("wrong");
+      await page.keyboard.press("Enter");
+      await shows(page, /invalid user ID or password/);
+      await logIn(page);
+      await hasTexts(page.getByLabel("Users").locator("tbody tr"), ["alice alice", "root root"]);
+      await hasTexts(page.locator(".permission"), [
+        "read, write /app/ prefix",
+        "read, write /shared/flag",
+        "read, write /shared/x prefix",
+        "read, write All keys and all administration",
+      ]);
+    }));
+
+  it("keeps the token only in memory, and a draft across a new login", () =>
+    withPage(`${cluster.first.url}/console/#/keys?key=/app/a&view=edit`, async (page) => {
+      await logIn(page, "alice");
+      await page.getByLabel("Value").fill("draft");
+      await cluster.first.call("auth/user/changepw", { name: "alice", password: PASSWORD });
+      await shows(page, "Log in again");
+      await logIn(page);
+      await click(page, "Save");
+      await shows(page, "version 2");
+      assert.equal((await cluster.first.get("/app/a"))?.value, "draft");
+
+      assert.deepEqual(await page.context().storageState({ indexedDB: true }), { cookies: [], origins: [] });
+      assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+      await click(page, "Log out");
+      await shows(page, "requires a user name and a password");
+    }));
+
+  it("gives sizes only to root, and a member's status only to a user", async () => {
+    const statusOf = async (path: string, token: string) => (await cluster.first.tryCall(path, {}, token)).status;
+    const tokens = ["", await cluster.first.logIn("alice"), cluster.first.token];
+    assert.deepEqual(await Promise.all(tokens.map((token) => statusOf("inspect/usage", token))), [400, 403, 200]);
+    assert.deepEqual(await Promise.all(tokens.map((token) => statusOf("inspect/member", token))), [400, 200, 200]);
+    assert.match((await cluster.first.ctl(`--user=alice:${PASSWORD}`, "du")).stderr, /permission denied/);
+  });
+}

@@ -1,0 +1,191 @@
+// The Keys and Leases pages, without authentication.
+import assert from "node:assert/strict";
+import { after, before, it } from "node:test";
+import type { Page } from "playwright-core";
+
+import { click, go, hasTexts, shows, treeItems, withPage } from "./support/browser";
+import { Cluster } from "./support/cluster";
+import { field, kubernetesValue } from "./support/kubernetes";
+import { eventually } from "./support/process";
+import { SEEDED, seededRandom } from "./support/random";
+
+export function keysTests() {
+  const cluster = new Cluster();
+  before(() => cluster.start());
+  after(() => cluster.stop());
+  const open = (view: string, use: (page: Page) => Promise<void>) =>
+    withPage(`${cluster.first.url}/console/#/${view}`, use);
+  const valueOf = async (key: string) => (await cluster.first.get(key))?.value;
+
+  it("says when there is nothing to show, and keeps the chosen theme", () =>
+    open("keys", async (page) => {
+      await shows(page, "There are no keys here");
+      for (const [name, text] of Object.entries({
+        Space: "Nothing is stored",
+        Leases: "no leases",
+        Access: "no users",
+      })) {
+        await click(page, name);
+        await shows(page, text);
+      }
+      await click(page, "Dark theme");
+      await page.reload();
+      await page.locator("html[data-theme=dark]").waitFor();
+    }));
+
+  it(`lists a level in pages, with the count of each prefix ${SEEDED}`, async () => {
+    const random = seededRandom();
+    const children = Array.from({ length: 120 }, (_, i) => ({
+      name: `n${String(i).padStart(3, "0")}`,
+      count: [0, 0, 1, 2, 9, 70][random(6)] ?? 0,
+    }));
+    const keysOf = ({ name, count }: (typeof children)[number]) =>
+      count === 0 ? [`/level/${name}`] : Array.from({ length: count }, (_, i) => `/level/${name}/${i}/x`);
+    await cluster.first.putAll(["/level/", ...children.flatMap(keysOf)]);
+    const rows = ["(the prefix itself)", ...children.map(({ name, count }) => (count ? `${name}/ ${count}` : name))];
+    await open("keys?search=/level/", async (page) => {
+      for (const shown of [50, 100]) {
+        await hasTexts(treeItems(page), [...rows.slice(0, shown), "Show more"]);
+        await treeItems(page).last().click();
+      }
+      await hasTexts(treeItems(page), rows);
+      await page.getByLabel("Search by prefix").fill("/level/n11");
+      await page.keyboard.press("Enter");
+      await hasTexts(treeItems(page), rows.slice(111));
+    });
+  });
+
+  it("opens a key with the keyboard alone, at a URL that survives a reload", async () => {
+    await cluster.first.putAll(["/kb/a", "/kb/b/1"]);
+    await cluster.first.put("/kb/b/\xff &+#%", "found");
+    await open("keys?search=/kb/", async (page) => {
+      await hasTexts(treeItems(page), ["a", "b/ 2"]);
+      await page.getByLabel("Search by prefix").focus();
+      for (const key of ["Tab", "Tab", "ArrowDown", "ArrowRight"]) await page.keyboard.press(key);
+      await hasTexts(treeItems(page), ["a", "b/ 2", "1", "\\xff &+#%"]);
+      for (const key of ["End", "Enter"]) await page.keyboard.press(key);
+      await hasTexts(page.getByLabel("Value"), ["found"]);
+      await page.reload();
+      await hasTexts(page.getByLabel("Value"), ["found"]);
+      await hasTexts(page.locator("[aria-selected=true]"), ["\\xff &+#%"]);
+    });
+  });
+
+  it("shows JSON, binary and Kubernetes values, and masks a Secret in every view", async () => {
+    const secret = (password: string) =>
+      kubernetesValue("Secret", "db", {}, field(2, field(1, "pw") + field(2, password)));
+    await cluster.first.put("/v/json", '{"a":[1]}');
+    await cluster.first.put("/v/binary", "\0\xffA");
+    await cluster.first.put("/v/pod", kubernetesValue("Pod", "web-1", { app: "web" }));
+    await cluster.first.put("/v/secret", secret("hunter1"));
+    await open("keys?key=/v/json", async (page) => {
+      assert.equal(await page.getByLabel("Value").innerText(), '{\n  "a": [\n    1\n  ]\n}');
+      await go(page, "#/keys?key=/v/binary");
+      await hasTexts(page.getByLabel("Value"), ["000000 00 ff 41 ..A"]);
+      await go(page, "#/keys?key=/v/pod");
+      await hasTexts(page.getByLabel("Kubernetes object"), ["Pod web-1 in shop · v1 app=web"]);
+      assert.equal(await page.getByRole("link", { name: "Edit" }).count(), 0);
+
+      await go(page, "#/keys?key=/v/secret&view=live");
+      await hasTexts(page.locator(".toolbar [role=status]"), ["Live"]);
+      await cluster.first.put("/v/secret", secret("hunter2"));
+      await page.locator(".change summary").click();
+      for (const [view, masks] of [
+        ["Live", 1],
+        ["History", 2],
+        ["Value", 1],
+      ] as const) {
+        await click(page, view);
+        await hasTexts(page.locator(".masked h3"), Array<string>(masks).fill("This Secret is masked"));
+        assert.doesNotMatch(await page.content(), /hunter/);
+      }
+      await click(page, "Reveal");
+      await shows(page, "hunter2");
+    });
+  });
+
+  it("shows the history with differences, back to a compaction", async () => {
+    await cluster.first.put("/history", "gone");
+    await cluster.first.call("kv/compaction", { revision: await cluster.first.put("/history", '{"a":1,"b":0}') });
+    for (let b = 1; b <= 11; b++) await cluster.first.put("/history", `{"a":1,"b":${b}}`);
+    await open("keys?key=/history&view=history", async (page) => {
+      await hasTexts(page.getByLabel("Version 13").locator("del, ins"), ['"b": 10', '"b": 11']);
+      await click(page, "Show older versions");
+      await shows(page, "earlier versions have been compacted");
+      assert.equal(await page.locator(".version").count(), 12);
+    });
+  });
+
+  it("creates a key, but not over one that exists", () =>
+    open("keys?prefix=/new/&view=new", async (page) => {
+      await page.getByLabel("Key", { exact: true }).fill("/new/k");
+      await page.getByLabel("Value").fill("grüß");
+      await click(page, "Save");
+      await shows(page, "version 1");
+      assert.equal(await valueOf("/new/k"), "gr\xc3\xbc\xc3\x9f");
+      await go(page, "#/keys?prefix=/new/k&view=new");
+      await page.getByLabel("Hexadecimal").check();
+      await page.getByLabel("Value").fill("00 ff");
+      await click(page, "Save");
+      await shows(page, "The key already exists");
+      await click(page, "Overwrite");
+      await shows(page, "version 2");
+      assert.equal(await valueOf("/new/k"), "\0\xff");
+    }));
+
+  it("refuses an edit and a delete after a concurrent change, and shows the difference", async () => {
+    await cluster.first.call("lease/grant", { ID: "9007199254740993", TTL: 3600 });
+    await cluster.first.put("/edit", "same\nold", "9007199254740993");
+    await open("keys?key=/edit&view=edit", async (page) => {
+      await page.getByLabel("Value").fill("same\nmine");
+      await cluster.first.put("/edit", "same\ntheirs", "9007199254740993");
+      await click(page, "Refresh");
+      await shows(page, "version 2");
+      await click(page, "Save");
+      await shows(page, "Not saved.");
+      await hasTexts(page.locator(".diff del, .diff ins"), ["theirs", "mine"]);
+      assert.equal(await valueOf("/edit"), "same\ntheirs");
+      await click(page, "Overwrite");
+      await shows(page, "version 3");
+      assert.deepEqual(await cluster.first.get("/edit"), { value: "same\nmine", lease: "9007199254740993" });
+
+      await click(page, "Delete");
+      await cluster.first.put("/edit", "same\nlater");
+      await click(page, "Delete");
+      await hasTexts(page.locator(".diff del, .diff ins"), ["mine", "later"]);
+      assert.equal(await valueOf("/edit"), "same\nlater");
+      await click(page, "Delete anyway");
+      await eventually(async () => assert.equal(await valueOf("/edit"), undefined));
+    });
+  });
+
+  it("asks before it deletes a prefix, and deletes no more keys than it has counted", async () => {
+    await cluster.first.putAll(["/del/1", "/del/2/x", "/del0"]);
+    await open("keys?prefix=/del/", async (page) => {
+      await click(page, "Delete prefix");
+      await shows(page, "This deletes 2 keys");
+      await page.keyboard.press("Escape");
+      await click(page, "Delete prefix");
+      await shows(page, "This deletes 2 keys");
+      await cluster.first.put("/del/3", "v");
+      await click(page, "Delete 2 keys");
+      await shows(page, "Nothing was deleted.");
+      assert.equal(await valueOf("/del/1"), "v");
+      await click(page, "Delete 3 keys");
+      await page.getByRole("dialog").waitFor({ state: "detached" });
+      assert.deepEqual(await Promise.all(["/del/1", "/del/3", "/del0"].map(valueOf)), [undefined, undefined, "v"]);
+    });
+  });
+
+  it("shows a lease's time and keys, and its end", async () => {
+    await cluster.first.call("lease/grant", { ID: 255, TTL: 7200 });
+    for (const key of ["/leased/a", "/leased/b"]) await cluster.first.put(key, "v", "255");
+    await open("leases", async (page) => {
+      await page.getByRole("row", { name: /^ff (2 h|1 h \d+ min) of 2 h 2 \/leased\/a$/ }).waitFor();
+      await click(page, "ff");
+      await hasTexts(page.locator(".lease-keys a"), ["/leased/a", "/leased/b"]);
+      await cluster.first.call("lease/revoke", { ID: 255 });
+      await shows(page, "expired or revoked");
+    });
+  });
+}

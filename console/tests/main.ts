@@ -1,0 +1,28 @@
+// All tests run in one process, so that they share one browser. QUORATE_SUITES=keys,usage selects some.
+import { after, describe } from "node:test";
+
+import { accessTests } from "./access_test";
+import { failoverTests } from "./failover_test";
+import { keysTests } from "./keys_test";
+import { markupTests } from "./markup_test";
+import { servingTests } from "./serving_test";
+import { closeBrowser } from "./support/browser";
+import { usageTests } from "./usage_test";
+import { valuesTests } from "./values_test";
+
+const SUITES = {
+  values: valuesTests,
+  usage: usageTests,
+  serving: servingTests,
+  keys: keysTests,
+  markup: markupTests,
+  access: accessTests,
+  failover: failoverTests,
+};
+
+describe("console", () => {
+  after(closeBrowser);
+  for (const [name, suite] of Object.entries(SUITES)) {
+    if (process.env.QUORATE_SUITES?.split(",").includes(name) ?? true) describe(name, suite);
+  }
+});

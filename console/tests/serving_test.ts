@@ -1,0 +1,126 @@
+// Who serves the page, and to whom.
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { it } from "node:test";
+
+import { click, go, hasTexts, shows, treeItems, withPage } from "./support/browser";
+import { http, PASSWORD, temporaryFolder, withCluster, withProxy } from "./support/cluster";
+import { eventually, QUORATE, run } from "./support/process";
+
+/** Writes FOLDER/NAME.crt and .key. Each but "ca" is signed by that. */
+async function makeCertificate(folder: string, name: string) {
+  const signed = `-CA ${folder}/ca.crt -CAkey ${folder}/ca.key -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE`;
+  const command =
+    `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=${name} ` +
+    `-out ${folder}/${name}.crt -keyout ${folder}/${name}.key ${name === "ca" ? "-addext keyUsage=keyCertSign" : signed}`;
+  const { code, stderr } = await run(...command.split(" "));
+  assert.equal(code, 0, stderr);
+}
+
+export function servingTests() {
+  it("serves the page only with the flag, under a strict policy", async () => {
+    await withCluster({}, async ({ first }) => {
+      const { status, headers } = await http(`${first.url}/console/`);
+      assert.equal(status, 200);
+      assert.match(
+        String(headers["content-security-policy"]),
+        /default-src 'none'; script-src 'self';.*frame-ancestors 'none'/,
+      );
+      assert.equal((await http(`${first.url}/console`)).headers.location, "console/");
+      assert.equal((await http(`${first.url}/console/..%2fmetrics`)).status, 404);
+      assert.equal((await http(`${first.url}/console/`, {}, {})).status, 405);
+    });
+    const refused = await run(QUORATE, "--enable-console", "--enable-grpc-gateway=false", "--check-config");
+    assert.match(refused.stderr, /--enable-console needs the JSON gateway/);
+  });
+
+  it("has no route without the flag, and quoratectl refuses a request without its secret or from elsewhere", () =>
+    withCluster({ flags: [] }, async ({ first }) => {
+      for (const path of ["/console", "/console/", "/console/main.js"])
+        assert.equal((await http(first.url + path)).status, 404);
+      const put = { key: btoa("refused") };
+      await withProxy([first], [], async (url) => {
+        const { origin, pathname, port } = new URL(url);
+        const [, secret = ""] = pathname.split("/");
+        assert.match(secret, /^[0-9a-f]{32}$/);
+        const wrong = secret.slice(0, -1) + (secret.endsWith("0") ? "1" : "0");
+        for (const root of [origin, `${origin}/${wrong}`, `${origin}/${secret.slice(0, -1)}`]) {
+          assert.equal((await http(`${root}/console/`)).status, 403);
+          assert.equal((await http(`${root}/v3/kv/put`, {}, put)).status, 403);
+        }
+        const foreign: Record<string, string>[] = [
+          { host: `example.test:${port}` },
+          { host: "localhost.example.test" },
+          { origin: "http://example.test" },
+        ];
+        for (const headers of foreign) {
+          assert.equal((await http(url, headers)).status, 403);
+          assert.equal((await http(`${origin}/${secret}/v3/kv/put`, headers, put)).status, 403);
+        }
+        assert.equal(await first.get("refused"), undefined);
+        assert.equal((await http(url, { host: `localhost:${port}` })).status, 200);
+        assert.equal((await http(`${origin}/${secret}/v3/kv/put`, {}, { key: 5 })).status, 400);
+        assert.match((await first.ctl("console", `--port=${port}`)).stderr, /cannot listen at port.*--port/);
+
+        // A watch must end with the view that opened it.
+        const watchers = async () =>
+          /^etcd_debugging_mvcc_watcher_total (.*)/m.exec((await http(`${first.url}/metrics`)).body)?.[1];
+        await withPage(`${url}#/keys?view=live`, async (page) => {
+          await eventually(async () => assert.equal(await watchers(), "1"));
+          await click(page, "Contents");
+          await eventually(async () => assert.equal(await watchers(), "0"));
+        });
+      });
+      await first.enableAuth();
+      assert.match((await first.ctl("console")).stderr, /log in with --user/);
+    }));
+
+  it("acts as the user of a client certificate through quoratectl", async (test) => {
+    const folder = temporaryFolder();
+    test.after(() => rmSync(folder, { recursive: true }));
+    for (const name of ["ca", "member", "alice"]) await makeCertificate(folder, name);
+    const server = [
+      `--cert-file=${folder}/member.crt`,
+      `--key-file=${folder}/member.key`,
+      `--trusted-ca-file=${folder}/ca.crt`,
+    ];
+    const client = [`--cacert=${folder}/ca.crt`, `--cert=${folder}/alice.crt`, `--key=${folder}/alice.key`];
+    await withCluster({ scheme: "https", flags: [...server, "--client-cert-auth"] }, async ({ first }) => {
+      const setup = [
+        "put /app/mine 1",
+        "put /theirs 2",
+        "user add root:x",
+        "user add alice --no-password",
+        "role add app",
+      ];
+      setup.push("role grant-permission app read /app/ --prefix", "user grant-role alice app", "auth enable");
+      for (const line of setup) assert.equal((await first.ctl(...client, ...line.split(" "))).code, 0, line);
+      await withProxy([first], client, (url) =>
+        withPage(`${url}#/keys`, async (page) => {
+          await hasTexts(treeItems(page), ["/ 1", "app/ 1", "mine"]);
+          await click(page, "Cluster");
+          await shows(page, /A certificate of member-1 expires on/);
+        }),
+      );
+    });
+  });
+
+  it("shows a real etcd through quoratectl, and says that it cannot sum sizes", () =>
+    withCluster({ program: process.env.QUORATE_ETCD ?? "etcd", flags: [] }, async ({ first }) => {
+      await first.putAll(["/a/1", "/a/2", "/b"]);
+      assert.match((await first.ctl("du")).stderr, /cannot sum sizes by prefix/);
+      await first.enableAuth();
+      await withProxy([first], [`--user=root:${PASSWORD}`], (url) =>
+        withPage(url, async (page) => {
+          await page.getByRole("row", { name: /member-1.*leader.*bbolt.*etcd 3\./ }).waitFor();
+          await go(page, "#/keys?view=live");
+          await hasTexts(treeItems(page), ["/ 3", "a/ 2", "b"]);
+          await hasTexts(page.locator(".toolbar [role=status]"), ["Live"]);
+          await first.put("/c", "new");
+          await hasTexts(page.locator(".change-key"), ["/c"]);
+          await click(page, "Space");
+          await shows(page, "This server cannot sum sizes by prefix");
+        }),
+      );
+    }));
+}

@@ -1,0 +1,87 @@
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
+
+import { PASSWORD } from "./cluster";
+import { eventually, WAIT_MS } from "./process";
+
+let browser: Promise<Browser> | undefined;
+
+function launch(): Promise<Browser> {
+  const candidates = (process.env.PATH ?? "").split(":").map((folder) => `${folder}/chromium`);
+  const executablePath = process.env.QUORATE_CHROMIUM ?? candidates.find((path) => existsSync(path));
+  assert(executablePath, "there is no chromium on the PATH; run ./dev deps, or set QUORATE_CHROMIUM");
+  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
+}
+
+export async function closeBrowser(): Promise<void> {
+  await (await browser)?.close();
+}
+
+/**
+ * Opens `url` with a new profile, in a window of the smallest supported width. Fails if the page requests anything
+ * from another origin, violates its policy, opens an alert, throws, or is wider than the window.
+ */
+export async function withPage(url: string, use: (page: Page) => Promise<void>, options: BrowserContextOptions = {}) {
+  const context = await (
+    await (browser ??= launch())
+  ).newContext({ viewport: { width: 1024, height: 768 }, ...options });
+  const problems: string[] = [];
+  context.setDefaultTimeout(WAIT_MS);
+  context.on("request", (request) => {
+    if (new URL(request.url()).origin !== new URL(url).origin) problems.push(`a request for ${request.url()}`);
+  });
+  context.on("weberror", (error) => problems.push(`an exception: ${error.error().message}`));
+  context.on("console", (message) => {
+    if (/Content Security Policy|Trusted/.test(message.text())) problems.push(message.text());
+  });
+  context.on("dialog", (dialog) => {
+    problems.push(`an alert: ${dialog.message()}`);
+    void dialog.dismiss();
+  });
+  const page = await context.newPage();
+  try {
+    await page.goto(url);
+    await use(page);
+    assert.deepEqual(problems, []);
+    assert.equal(await page.locator("main").evaluate((main) => main.scrollWidth - main.clientWidth), 0);
+  } catch (error) {
+    console.error(`The page shows:\n${await page.locator("body").innerText()}\n`, problems);
+    throw error;
+  } finally {
+    await context.close();
+  }
+}
+
+/** Goes to another view without loading the page again, which would drop the token. */
+export async function go(page: Page, fragment: string): Promise<void> {
+  await page.evaluate((hash) => (location.hash = hash), fragment);
+}
+
+export async function logIn(page: Page, name?: string): Promise<void> {
+  if (name !== undefined) await page.getByLabel("User name").fill(name);
+  await page.getByLabel("Password").fill(PASSWORD);
+  await page.keyboard.press("Enter");
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+}
+
+export const shows = (page: Page, text: string | RegExp): Promise<void> => page.getByText(text).first().waitFor();
+export const click = (page: Page, name: string): Promise<void> =>
+  page
+    .getByRole("button", { name, exact: true })
+    .or(page.getByRole("link", { name, exact: true }))
+    .last()
+    .click();
+
+/** Waits until the elements have these texts, in which any white space counts as one blank. */
+export function hasTexts(elements: Locator, expected: string[]): Promise<void> {
+  return eventually(async () => {
+    const texts = await elements.allInnerTexts();
+    assert.deepEqual(
+      texts.map((text) => text.replace(/\s+/g, " ").trim()),
+      expected,
+    );
+  });
+}
+
+export const treeItems = (page: Page): Locator => page.locator("[role=treeitem]");
