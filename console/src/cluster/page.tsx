@@ -58,11 +58,7 @@ function Summary({ cluster }: { cluster: Cluster }) {
     <div className="stats">
       <Stat label="Keys" value={known(total(metrics, "etcd_debugging_mvcc_keys_total"))} />
       <Stat label="Revision" value={formatCount(revision)} note={`term ${term}`} />
-      <Stat
-        label="Size"
-        value={formatBytes(used)}
-        note={quota > 0 ? `${formatPercent(used, quota)} of the quota` : ""}
-      />
+      <Stat label="Size" value={formatBytes(used)} note={quota > 0 ? `${formatPercent(used, quota)} of quota` : ""} />
       <Stat label="Watches" value={known(watches)} />
     </div>
   );

@@ -8,7 +8,7 @@ import { navigate } from "../lib/route";
 import { Notice, WriteFailure } from "../ui/states";
 import { plainText } from "../values/decode";
 import { ValueDiff } from "../values/diff";
-import { parseJson } from "../values/json";
+import { indentJson, parseJson } from "../values/json";
 import { useKeys } from "./context";
 
 interface Draft {
@@ -22,6 +22,13 @@ const asHex = (value: Bytes): Draft => ({ text: toHex(value).replace(/(.{47}) /g
 function asText(value: Bytes): Draft | undefined {
   const text = value.includes("\r") ? undefined : plainText(value);
   return text === undefined ? undefined : { text, isHex: false };
+}
+
+interface ConflictProps {
+  name: Bytes;
+  conflict: Conflict;
+  wasRead: boolean;
+  value?: Bytes;
 }
 
 function ConflictView({ name, conflict: { current }, wasRead, value }: ConflictProps) {
@@ -41,13 +48,6 @@ function ConflictView({ name, conflict: { current }, wasRead, value }: ConflictP
   );
 }
 
-interface ConflictProps {
-  name: Bytes;
-  conflict: Conflict;
-  wasRead: boolean;
-  value?: Bytes;
-}
-
 /** Edits `read`. Without it, creates a key, whose name begins as `name`. */
 export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
   const { link, refresh } = useKeys();
@@ -61,7 +61,8 @@ export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
   const key = unescapeBytes(keyText);
   const value = draft.isHex ? fromHex(draft.text) : encodeUtf8(draft.text);
   const otherForm = () => (value === undefined ? undefined : draft.isHex ? asText(value) : asHex(value));
-  const breaksJson = !draft.isHex && base && parseJson(plainText(base.value) ?? "") && !parseJson(draft.text);
+  const indented = !draft.isHex && parseJson(draft.text) ? indentJson(draft.text) : undefined;
+  const breaksJson = !draft.isHex && base && indented === undefined && parseJson(plainText(base.value) ?? "");
   const save = (guard: KeyValue | undefined) =>
     run(async () => {
       if (value === undefined) return;
@@ -118,6 +119,11 @@ export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
           />
           Hexadecimal
         </label>
+        {indented !== undefined && indented !== draft.text && (
+          <button type="button" className="button" onClick={() => setDraft({ ...draft, text: indented })}>
+            Indent
+          </button>
+        )}
         <a className="button" href={link(base ? { key: name } : { prefix: name })}>
           Cancel
         </a>

@@ -2,9 +2,9 @@ import { memo, useEffect, useState } from "react";
 
 import { type ApiError, toApiError } from "../api/error";
 import { type Change, watch } from "../api/watch";
-import { escapeBytes } from "../lib/bytes";
 import { formatClock, formatCount, plural } from "../lib/format";
 import type { KeyRange } from "../lib/ranges";
+import { KeyText } from "../ui/layout";
 import { Failure, Notice, Placeholder } from "../ui/states";
 import { decodeValue, summarize } from "../values/decode";
 import { ValueDiff } from "../values/diff";
@@ -70,7 +70,7 @@ const ChangeRow = memo(function ChangeRow({ row: { isDelete, kv, previous, time 
     <details className="change" onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>
         <span className={`badge ${tone}`}>{verb}</span>
-        <span className="mono ellipsis change-key">{escapeBytes(kv.key)}</span>
+        <KeyText name={kv.key} />
         <span className="muted ellipsis">{!isDelete && summarize(decodeValue(kv.key, kv.value))}</span>
         <span className="muted number change-revision" title={`Received at ${formatClock(time)}`}>
           {formatCount(kv.modRevision)}

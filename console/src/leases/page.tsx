@@ -80,7 +80,7 @@ function LeaseRow({ id }: { id: string }) {
       <td className="mono">
         <a href={href("leases", { id: formatId(id) })}>{formatId(id)}</a>
       </td>
-      <td>{term.data ? <TimeLeft term={term.data} /> : <span className="muted">{term.error?.message ?? "…"}</span>}</td>
+      <td>{term.data ? <TimeLeft term={term.data} /> : (term.error?.message ?? "…")}</td>
       <td className="number">{keys.data && formatCount(keys.data.length)}</td>
       <td className="ellipsis">{first === undefined ? keys.error?.message : <KeyLink name={first} />}</td>
     </tr>

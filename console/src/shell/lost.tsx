@@ -17,9 +17,9 @@ export function LostMember() {
   });
   return (
     <Notice tone="error">
-      <strong>Connection lost.</strong> {sentence(error.message)} What you see is from {formatClock(cluster.time)}.
-      Trying again…
-      {others.length > 0 && " Or open the console on:"}
+      <strong>Connection lost.</strong> {sentence(error.message)} This page is from {formatClock(cluster.time)}, and
+      will reconnect by itself.
+      {others.length > 0 && " The same view on the other members:"}
       {others.map(({ member, url }) => (
         <a key={member.id} className="spaced" href={url}>
           {labelOf(member)}

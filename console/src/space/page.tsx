@@ -8,7 +8,7 @@ import { formatBytes, formatCount, formatPercent, formatRate } from "../lib/form
 import { useLoad } from "../lib/load";
 import { href, type Route } from "../lib/route";
 import { pause } from "../lib/time";
-import { Breadcrumbs, Card, Meter, PageHeader, Stat } from "../ui/layout";
+import { Breadcrumbs, Card, KeyText, Meter, PageHeader, Stat } from "../ui/layout";
 import { Await, Placeholder } from "../ui/states";
 import { colourOf, linkOf, nameOf, Treemap } from "./treemap";
 import { bytesOf, mostWritten, partsOf, readUsage, type Usage, type UsageNode } from "./usage";
@@ -79,9 +79,7 @@ function Written({ scan: { root, seconds }, kind }: { scan: Scan; kind: "prefix"
         )}
         {nodes.map(({ path, writes }) => (
           <div key={path}>
-            <a className="mono ellipsis" title={escapeBytes(path)} href={href("keys", { [kind]: path, view: "live" })}>
-              {escapeBytes(path) || "(no prefix)"}
-            </a>
+            <a href={href("keys", { [kind]: path, view: "live" })}>{path ? <KeyText name={path} /> : "(no prefix)"}</a>
             <span className="number">{formatRate(writes / (seconds ?? 1))}</span>
             <Meter fraction={writes / root.writes} />
           </div>
@@ -103,7 +101,7 @@ function Report({ scan }: { scan: Scan }) {
     <div className="stack">
       <div className="stats">
         <Stat label="Current" value={formatBytes(root.current)} note={formatPercent(root.current, bytesOf(root))} />
-        <Stat label="History" value={formatBytes(root.history)} note="freed by compaction" />
+        <Stat label="History" value={formatBytes(root.history)} note={formatPercent(root.history, bytesOf(root))} />
         <Stat label="Keys" value={formatCount(root.keys)} />
         <Stat label="Writes" value={seconds ? formatRate(root.writes / seconds) : "–"} />
       </div>

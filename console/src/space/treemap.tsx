@@ -25,6 +25,7 @@ export function nameOf({ kind, path }: UsageNode, parent: Bytes): string {
   return kind === "rest" ? "smaller entries" : escapeBytes(path.slice(parent.lastIndexOf("/") + 1) || path);
 }
 
+const labelWidth = (text: string) => 12 + 7 * text.length; // roughly, in pixels
 const hasRoomForChildren = (tile: Tile) => tile.x1 - tile.x0 > 70 && tile.y1 - tile.y0 > 2.5 * HEADING;
 
 function layOut(root: UsageNode, width: number): Tile[] {
@@ -38,7 +39,7 @@ function layOut(root: UsageNode, width: number): Tile[] {
   const layout = treemap<UsageNode>()
     .size([width, HEIGHT])
     .round(true)
-    .paddingInner((tile) => (tile.depth === 0 ? 3 : 1))
+    .paddingInner((tile) => (tile.depth === 0 ? 4 : 2))
     .paddingOuter((tile) => (tile.depth === 0 ? 0 : 3))
     .paddingTop((tile) => (tile.depth === 0 ? 0 : HEADING));
   return layout(tree).children ?? [];
@@ -50,6 +51,8 @@ function Rectangle({ tile, parent, style }: { tile: Tile; parent: Bytes; style: 
   const [width, height] = [x1 - x0, y1 - y0];
   if (width < 2 || height < 2) return null;
   const isGroup = tile.children !== undefined && hasRoomForChildren(tile);
+  const name = nameOf(data, parent);
+  const label = labelWidth(name) < width ? name : name.slice(name.slice(0, -1).lastIndexOf("/") + 1);
   const title =
     `${data.kind === "rest" ? "Smaller entries in " : ""}${escapeBytes(data.path)}\n${plural(data.keys, "key")}, ` +
     `${formatBytes(data.current)} current, ${formatBytes(data.history)} history`;
@@ -64,8 +67,8 @@ function Rectangle({ tile, parent, style }: { tile: Tile; parent: Bytes; style: 
         tabIndex={-1}
       >
         {!isGroup && <span className="hatch" style={{ height: `${(100 * data.history) / bytesOf(data)}%` }} />}
-        {width > 48 && height > 20 && <span className="ellipsis">{nameOf(data, parent)}</span>}
-        {width > 56 && height > 38 && <small>{formatBytes(bytesOf(data))}</small>}
+        {width > 48 && height > 20 && <span className="ellipsis">{label}</span>}
+        {width > (isGroup ? labelWidth(label) + 60 : 56) && height > 38 && <small>{formatBytes(bytesOf(data))}</small>}
       </a>
       {isGroup && tile.children?.map((child, i) => <Rectangle key={i} tile={child} parent={data.path} style={style} />)}
     </>

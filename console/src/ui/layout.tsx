@@ -27,8 +27,8 @@ export function Stat({ label, value, note }: { label: string; value: string; not
   return (
     <div className="card stat">
       <span className="muted">{label}</span>
-      <strong>{value}</strong>
       <small className="muted">{note}</small>
+      <strong>{value}</strong>
     </div>
   );
 }
@@ -38,6 +38,15 @@ export function Meter({ fraction, tone = "" }: { fraction: number; tone?: string
   return (
     <span className={`meter ${tone}`} aria-hidden="true">
       <span style={{ width: `${100 * Math.min(Math.max(fraction, 0), 1)}%` }} />
+    </span>
+  );
+}
+
+/** A key on one line. If it is too long, its beginning is cut, because keys differ at their ends. */
+export function KeyText({ name }: { name: Bytes }) {
+  return (
+    <span className="key-text mono ellipsis" title={escapeBytes(name)}>
+      <bdi dir="ltr">{escapeBytes(name)}</bdi>
     </span>
   );
 }

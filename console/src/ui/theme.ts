@@ -5,9 +5,9 @@ const STORAGE_KEY = "quorate-theme";
 const system = matchMedia("(prefers-color-scheme: dark)");
 
 // A browser may forbid storage. The choice then lasts until the page is closed.
-function storage<T>(use: (storage: Storage) => T): T | undefined {
+function storage<T>(access: (storage: Storage) => T): T | undefined {
   try {
-    return use(localStorage);
+    return access(localStorage);
   } catch {
     return undefined;
   }

@@ -15,7 +15,11 @@ function hexDump(bytes: Bytes): string {
   const lines = [];
   for (let at = 0; at < bytes.length; at += 16) {
     const row = bytes.slice(at, at + 16);
-    lines.push(`${at.toString(16).padStart(6, "0")}  ${toHex(row).padEnd(47)}  ${row.replace(/[^ -~]/g, ".")}`);
+    lines.push(
+      `${at.toString(16).padStart(6, "0")}  ${toHex(row, "")
+        .replace(/.{4}(?!$)/g, "$& ")
+        .padEnd(39)}  ${row.replace(/[^ -~]/g, ".")}`,
+    );
   }
   return lines.join("\n");
 }

@@ -2,6 +2,7 @@
 import { type Bytes, decodeUtf8, toHex } from "../lib/bytes";
 
 const MAX_DEPTH = 24;
+const MAX_INLINE = 72;
 
 export interface Field {
   number: number;
@@ -56,6 +57,8 @@ export function formatMessage(fields: Field[], names: FieldNames = {}, depth = 0
     const nested = isPlain || depth >= MAX_DEPTH ? undefined : parseMessage(value);
     if (!nested) return [`${indent}${name}: ${text === undefined ? toHex(value) : JSON.stringify(text)}`];
     const lines = formatMessage(nested, inner, depth + 1);
-    return lines.length === 0 ? [] : [`${indent}${name} {`, ...lines, `${indent}}`];
+    if (lines.length === 0) return [];
+    const inline = `${indent}${name} { ${lines.map((line) => line.trim()).join(", ")} }`;
+    return lines.length <= 2 && inline.length <= MAX_INLINE ? [inline] : [`${indent}${name} {`, ...lines, `${indent}}`];
   });
 }
