@@ -5,6 +5,7 @@
 #include "api/errors.h"
 #include "api/methods.h"
 #include "client/src/reason.h"
+#include "client/src/retry.h"
 
 namespace quorate::ctl::console {
 namespace {
@@ -27,14 +28,20 @@ std::string to_json(const Message& message) {
   return protobuf::util::MessageToJsonString(message, &json, options).ok() ? json : "{}";
 }
 
+// The page tries again after kUnavailable. gRPC has other codes too for a member that has failed.
+Code code_of(const client::Status& status) {
+  return client::is_member_failure(status) ? Code::kUnavailable : status.code;
+}
+
 std::string to_json(const client::Status& status) {
-  return join({"{\"code\":", std::to_string(static_cast<int>(status.code)),
+  return join({"{\"code\":", std::to_string(static_cast<int>(code_of(status))),
                ",\"message\":", json_quote(describe(status)), "}"},
               "");
 }
 
 JsonResponse failure(const client::Status& status) {
-  return {static_cast<unsigned>(api::http_status(static_cast<api::GrpcCode>(status.code))), to_json(status)};
+  return {static_cast<unsigned>(api::http_status(static_cast<api::GrpcCode>(code_of(status)))),
+          to_json(status)};
 }
 
 // Null if this program lacks the method's messages.
