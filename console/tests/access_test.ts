@@ -83,6 +83,18 @@ export function accessTests() {
       await shows(page, "requires a user name and a password");
     }));
 
+  it("resumes the live view without a gap after a restart has dropped the token", () =>
+    withPage(`${cluster.first.url}/console/#/keys?prefix=/app/&view=live`, async (page) => {
+      await logIn(page, "alice");
+      await hasTexts(page.locator(".toolbar [role=status]"), ["Live"]);
+      await cluster.first.kill();
+      await cluster.first.start();
+      cluster.first.token = await cluster.first.logIn("root");
+      await cluster.first.putAll(["/app/missed", "/hidden/missed"]);
+      await logIn(page);
+      await hasTexts(page.locator(".change .key-text"), ["/app/missed"]);
+    }));
+
   it("gives sizes only to root, and a member's status only to a user", async () => {
     const statusOf = async (path: string, token: string) => (await cluster.first.tryCall(path, {}, token)).status;
     const tokens = ["", await cluster.first.logIn("alice"), cluster.first.token];

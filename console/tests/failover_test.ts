@@ -95,7 +95,7 @@ export function failoverTests() {
       await leader.start();
       await page.context().setOffline(false);
       await shows(page, `Changes up to revision ${revision} may be missing`);
-      await hasTexts(page.locator(".change-key").first(), ["/live/kept"]);
+      await hasTexts(page.locator(".change .key-text").first(), ["/live/kept"]);
     });
   });
 

@@ -13,8 +13,8 @@ export function keysTests() {
   const cluster = new Cluster();
   before(() => cluster.start());
   after(() => cluster.stop());
-  const open = (view: string, use: (page: Page) => Promise<void>) =>
-    withPage(`${cluster.first.url}/console/#/${view}`, use);
+  const open = (view: string, body: (page: Page) => Promise<void>) =>
+    withPage(`${cluster.first.url}/console/#/${view}`, body);
   const valueOf = async (key: string) => (await cluster.first.get(key))?.value;
 
   it("says when there is nothing to show, and keeps the chosen theme", () =>
@@ -81,7 +81,7 @@ export function keysTests() {
     await open("keys?key=/v/json", async (page) => {
       assert.equal(await page.getByLabel("Value").innerText(), '{\n  "a": [\n    1\n  ]\n}');
       await go(page, "#/keys?key=/v/binary");
-      await hasTexts(page.getByLabel("Value"), ["000000 00 ff 41 ..A"]);
+      await hasTexts(page.getByLabel("Value"), ["000000 00ff 41 ..A"]);
       await go(page, "#/keys?key=/v/pod");
       await hasTexts(page.getByLabel("Kubernetes object"), ["Pod web-1 in shop · v1 app=web"]);
       assert.equal(await page.getByRole("link", { name: "Edit" }).count(), 0);

@@ -9,10 +9,12 @@ import { eventually, QUORATE, run } from "./support/process";
 
 /** Writes FOLDER/NAME.crt and .key. Each but "ca" is signed by that. */
 async function makeCertificate(folder: string, name: string) {
-  const signed = `-CA ${folder}/ca.crt -CAkey ${folder}/ca.key -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE`;
+  const signer = `-CA ${folder}/ca.crt -CAkey ${folder}/ca.key`;
+  const extensions = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
   const command =
     `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=${name} ` +
-    `-out ${folder}/${name}.crt -keyout ${folder}/${name}.key ${name === "ca" ? "-addext keyUsage=keyCertSign" : signed}`;
+    `-out ${folder}/${name}.crt -keyout ${folder}/${name}.key ` +
+    (name === "ca" ? "-addext keyUsage=keyCertSign" : `${signer} ${extensions}`);
   const { code, stderr } = await run(...command.split(" "));
   assert.equal(code, 0, stderr);
 }
@@ -117,7 +119,7 @@ export function servingTests() {
           await hasTexts(treeItems(page), ["/ 3", "a/ 2", "b"]);
           await hasTexts(page.locator(".toolbar [role=status]"), ["Live"]);
           await first.put("/c", "new");
-          await hasTexts(page.locator(".change-key"), ["/c"]);
+          await hasTexts(page.locator(".change .key-text"), ["/c"]);
           await click(page, "Space");
           await shows(page, "This server cannot sum sizes by prefix");
         }),

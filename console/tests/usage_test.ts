@@ -123,13 +123,13 @@ export function usageTests() {
     assert.equal((await cluster.first.tryCall("inspect/member", { metrics: Array(65).fill("a") })).status, 400);
   });
 
-  /** Keeps writing one key while `use` runs. */
-  async function whileWriting(use: () => Promise<void>) {
+  /** Keeps writing one key while `body` runs. */
+  async function whileWriting(body: () => Promise<void>) {
     let isDone = false;
     const write = async () => {
       while (!isDone) await cluster.first.put("/du/hot/key", "");
     };
-    await Promise.all([write(), use().finally(() => (isDone = true))]);
+    await Promise.all([write(), body().finally(() => (isDone = true))]);
   }
 
   it("prints the largest and the most written with du", async () => {

@@ -70,7 +70,7 @@ namespace {
 bool is_skipped(const fs::path& name, bool top) {
   std::string text = name.string();
   if (top && text == ".ci") return false;
-  return text.front() == '.' || text == "__pycache__" || (top && text == "build");
+  return text.front() == '.' || text == "__pycache__" || text == "node_modules" || (top && text == "build");
 }
 
 std::string read_text(const fs::path& path) {

@@ -19,6 +19,8 @@ bool is_build_file(std::string_view path) {
 
 // What people write and read as source. Test data, transcripts and licences are none of it.
 bool is_source(const File& file) {
+  for (std::string_view suffix : {".ts", ".tsx", ".css"})
+    if (ends_with(file.path, suffix)) return true;
   return is_cpp(file.path) || is_script(file) || is_build_file(file.path) || ends_with(file.path, ".proto");
 }
 

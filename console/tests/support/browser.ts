@@ -8,7 +8,10 @@ import { eventually, WAIT_MS } from "./process";
 let browser: Promise<Browser> | undefined;
 
 function launch(): Promise<Browser> {
-  const candidates = (process.env.PATH ?? "").split(":").map((folder) => `${folder}/chromium`);
+  const folders = (process.env.PATH ?? "").split(":");
+  const candidates = ["chromium-headless-shell", "chromium"].flatMap((name) =>
+    folders.map((folder) => `${folder}/${name}`),
+  );
   const executablePath = process.env.QUORATE_CHROMIUM ?? candidates.find((path) => existsSync(path));
   assert(executablePath, "there is no chromium on the PATH; run ./dev deps, or set QUORATE_CHROMIUM");
   return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
@@ -22,7 +25,7 @@ export async function closeBrowser(): Promise<void> {
  * Opens `url` with a new profile, in a window of the smallest supported width. Fails if the page requests anything
  * from another origin, violates its policy, opens an alert, throws, or is wider than the window.
  */
-export async function withPage(url: string, use: (page: Page) => Promise<void>, options: BrowserContextOptions = {}) {
+export async function withPage(url: string, body: (page: Page) => Promise<void>, options: BrowserContextOptions = {}) {
   const context = await (
     await (browser ??= launch())
   ).newContext({ viewport: { width: 1024, height: 768 }, ...options });
@@ -42,7 +45,7 @@ export async function withPage(url: string, use: (page: Page) => Promise<void>, 
   const page = await context.newPage();
   try {
     await page.goto(url);
-    await use(page);
+    await body(page);
     assert.deepEqual(problems, []);
     assert.equal(await page.locator("main").evaluate((main) => main.scrollWidth - main.clientWidth), 0);
   } catch (error) {

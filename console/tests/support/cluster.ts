@@ -155,18 +155,18 @@ export class Cluster {
   }
 }
 
-export async function withCluster(options: ClusterOptions, use: (cluster: Cluster) => Promise<void>): Promise<void> {
+export async function withCluster(options: ClusterOptions, body: (cluster: Cluster) => Promise<void>): Promise<void> {
   const cluster = new Cluster();
   try {
     await cluster.start(options);
-    await use(cluster);
+    await body(cluster);
   } finally {
     await cluster.stop();
   }
 }
 
 /** Runs `quoratectl console`, which must stop cleanly afterwards. */
-export async function withProxy(members: Member[], flags: string[], use: (url: string) => Promise<void>) {
+export async function withProxy(members: Member[], flags: string[], body: (url: string) => Promise<void>) {
   const proxy = new Process([
     QUORATECTL,
     `--endpoints=${members.map(({ url }) => url).join(",")}`,
@@ -174,7 +174,7 @@ export async function withProxy(members: Member[], flags: string[], use: (url: s
     "console",
   ]);
   try {
-    await use(await proxy.waitFor(/http:\S+\/console\//));
+    await body(await proxy.waitFor(/http:\S+\/console\//));
     assert.equal(await proxy.stop("SIGINT"), 0, proxy.stderr);
   } finally {
     await proxy.stop();
