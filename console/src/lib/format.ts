@@ -28,7 +28,7 @@ export function formatDuration(seconds: number): string {
 
 export function formatPercent(part: number, whole: number): string {
   const percent = whole > 0 ? (100 * part) / whole : 0;
-  return percent > 0 && percent < 1 ? "<1%" : `${Math.floor(percent)}%`;
+  return percent > 0 && percent < 1 ? "<1%" : `${Math.round(percent)}%`;
 }
 
 /** A member's or a lease's ID, which the API gives in decimal and the tools print in hexadecimal. */
