@@ -43,8 +43,8 @@ function measure(page: Page, clicked: string, awaited: string) {
       performance.clearResourceTimings();
       const start = performance.now();
       document.querySelector<HTMLElement>(clicked)?.click();
-      while (!document.querySelector(awaited) && performance.now() - start < 60_000)
-        await new Promise(requestAnimationFrame);
+      const isComplete = () => document.querySelector(awaited) && !document.querySelector(".tree-note");
+      while (!isComplete() && performance.now() - start < 60_000) await new Promise((resume) => setTimeout(resume, 10));
       const ms = performance.now() - start;
       const requests = performance.getEntriesByType("resource") as PerformanceResourceTiming[];
       return { ms, requests: requests.length, bytes: requests.reduce((sum, one) => sum + one.transferSize, 0) };

@@ -5,6 +5,7 @@ import { clip, isEmpty, type KeyRange, prefixRange } from "../lib/ranges";
 
 const PAGE_ENTRIES = 50;
 const MIN_BATCH = 8;
+const PROGRESS_MS = 250;
 
 export interface Entry {
   /** A key, or a prefix that ends with a slash. */
@@ -20,14 +21,19 @@ export interface LevelPage {
   next?: Bytes;
 }
 
-/** The entries directly below `prefix`, beginning at the key `from`, all at one revision. */
+/**
+ * The entries directly below `prefix`, beginning at the key `from`, all at one revision. That takes a round trip for
+ * each large prefix, so on a slow connection `onProgress` is given the entries that are complete so far.
+ */
 export async function listLevel(
   prefix: Bytes,
   from: Bytes,
   readable: KeyRange[],
+  onProgress: (entries: Entry[]) => void,
   signal: AbortSignal,
 ): Promise<LevelPage> {
   const entries: Entry[] = [];
+  let reportedMs = performance.now();
   let revision = 0n;
   let limit = PAGE_ENTRIES + 1;
   for (const range of clip(clip(readable, prefixRange(prefix)), { begin: from })) {
@@ -51,6 +57,10 @@ export async function listLevel(
       remaining = batch.count - batch.keys.length;
       if (!last || remaining === 0) break;
       rest = { ...range, begin: (last.isPrefix ? prefixRange(last.path).end : undefined) ?? last.path + "\0" };
+      if (performance.now() - reportedMs > PROGRESS_MS) {
+        onProgress(entries.slice(0, -1));
+        reportedMs = performance.now();
+      }
       // Large batches pay only where the prefixes are small.
       limit = entries.length - known > 1 ? Math.min(2 * limit, 256) : Math.max(limit >> 1, MIN_BATCH);
     }

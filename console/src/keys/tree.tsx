@@ -83,24 +83,18 @@ function Level({ from, ...level }: LevelProps & { from: Bytes }) {
   const { prefix, depth } = level;
   const { readable, version } = useKeys();
   const [showsNext, setShowsNext] = useState(false);
+  const [early, setEarly] = useState<Entry[]>([]);
   const load = useCallback(
-    (signal: AbortSignal) => listLevel(prefix, from, readable, signal),
+    (signal: AbortSignal) => listLevel(prefix, from, readable, setEarly, signal),
     [prefix, from, readable],
   );
   const { data, error } = useLoad(load, { version });
   const isRoot = depth === 0 && from === "";
+  const entries = data?.entries ?? early;
 
-  if (!data && isRoot)
+  if (isRoot && entries.length === 0) {
+    if (data) return <Placeholder icon="search" title={prefix ? "No keys with this prefix" : "No keys"} />;
     return error ? <Failure error={error} denied="Search for a prefix that you may read." /> : <Loading />;
-  if (!data) {
-    return (
-      <div className="tree-note" style={indent(depth + 1)} role="status">
-        {error ? error.message : "Loading…"}
-      </div>
-    );
-  }
-  if (data.entries.length === 0 && isRoot) {
-    return <Placeholder icon="search" title={prefix ? "No keys with this prefix" : "No keys"} />;
   }
   const showMore = (item: Element) => {
     // This item is about to disappear, and the focus would leave the tree.
@@ -109,10 +103,15 @@ function Level({ from, ...level }: LevelProps & { from: Bytes }) {
   };
   return (
     <>
-      {data.entries.map((entry) => (
-        <Item key={entry.path} entry={entry} isOnly={data.entries.length === 1 && from === ""} {...level} />
+      {entries.map((entry) => (
+        <Item key={entry.path} entry={entry} isOnly={data?.entries.length === 1 && from === ""} {...level} />
       ))}
-      {data.next !== undefined &&
+      {!data && (
+        <div className="tree-note" style={indent(depth + 1)} role="status">
+          {error ? error.message : "Loading…"}
+        </div>
+      )}
+      {data?.next !== undefined &&
         (showsNext ? (
           <Level from={data.next} {...level} />
         ) : (
