@@ -388,7 +388,7 @@ TEST(Secrets, ReachNoLogAuditLogOrDataFile) {
         member.call("UserChangePassword", std::string("name: 'ann' password: '") + kPassword + "2'", root),
         "ok");
     EXPECT_NE(member.put("/team/k", ann), "ok");
-    ASSERT_EQ(member.server.stop(), 0);
+    ASSERT_EQ(member.server.stop(), 0) << member.server.log();
     std::vector<std::string> secrets = {kPassword, "directory-secret"};
     // The random part of a simple token, or the signature.
     for (const std::string& token : {ann, root, external})
