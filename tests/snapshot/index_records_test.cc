@@ -9,8 +9,10 @@
 namespace quorate::snapshot {
 namespace {
 
-using namespace test;
 using mvcc::IndexRecords;
+using test::ManualExecutor;
+using test::MemberRig;
+using test::PowerCut;
 
 void close(ManualExecutor& executor, MemberRig& member) {
   executor.run_until_idle();
@@ -81,7 +83,7 @@ TEST_P(IndexRecordsOf, ASnapshotIsTheSameWithThemAndTheReceiverMakesItsOwn) {
     executor.advance(10'000'000'000);
     mvcc::Store::Frozen frozen = freeze(executor, *member->store);
     frozen.state.batch = 0;
-    sources.push_back(std::make_unique<Source>(7, std::move(frozen), three_members(), 4096));
+    sources.push_back(std::make_unique<Source>(7, std::move(frozen), test::three_members(), 4096));
   }
   ASSERT_TRUE(follower.directory.new_engine_directory(GetParam(), &follower.current).ok());
   std::unique_ptr<Receiver> receiver;
