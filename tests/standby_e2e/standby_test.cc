@@ -180,6 +180,8 @@ TEST_F(Migration, ClientsMoveOverAndThePromotionFailsNoCall) {
     EXPECT_EQ(ctl(*standby_, line), ctl(*source_, line));
   EXPECT_HAS(connect(urls(*standby_), "late").get("k0").status().message, "permission denied");
 
+  if (HasFailure()) return;  // a restart would replace the logs that explain it
+
   // The flags are ignored from now on, and need not stay.
   for (size_t i = 0; i < 3; ++i) {
     EXPECT_EQ((*standby_)[i].stop(), 0);
