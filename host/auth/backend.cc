@@ -12,6 +12,7 @@
 #include "host/auth/exception_barrier.h"
 #include "host/auth/loop_watchdog.h"
 #include "host/auth/token_cache.h"
+#include "quorate/plugin/auth_policy.h"
 
 namespace quorate::host {
 namespace {
@@ -104,8 +105,14 @@ class IssuerCompletion final : public CompletionBase<plugin::TokenCompletion> {
 // Set once an exception has escaped from a plugin. Shared by all of its interfaces, and by their threads.
 using HasThrown = std::shared_ptr<std::atomic<bool>>;
 
-// An interface of one plugin that is called on the loop.
-template <typename Interface>
+// Of a plugin that offers both, only the first is asked.
+struct Authorizers {
+  plugin::CallerAuthorizer* with_caller;
+  plugin::Authorizer* plain;
+};
+
+// The methods of one plugin that are called on the loop.
+template <typename Methods>
 struct LoopPlugin {
   // An exception may have left one of the plugin's locks locked. A worker thread that waits for it only makes
   // a request time out, but the loop must not risk it.
@@ -123,7 +130,7 @@ struct LoopPlugin {
   }
 
   std::string name;
-  Interface* methods;
+  Methods methods;
   HasThrown has_thrown;
 };
 
@@ -171,8 +178,9 @@ class Backend final : public HostAuthBackend {
       const auto has_thrown = std::make_shared<std::atomic<bool>>(false);
       if (auto* identity = entry.query<plugin::Identity>())
         identities_.push_back({entry.name, identity, has_thrown});
-      if (auto* authorizer = entry.query<plugin::Authorizer>())
-        authorizers_.push_back({entry.name, authorizer, has_thrown});
+      const Authorizers offered{entry.query<plugin::CallerAuthorizer>(), entry.query<plugin::Authorizer>()};
+      if (offered.with_caller != nullptr || offered.plain != nullptr)
+        authorizers_.push_back({entry.name, offered, has_thrown});
       if (entry.query<plugin::PasswordVerifier>() != nullptr)
         password_verifiers_.emplace_back(entry, has_thrown);
       if (entry.query<plugin::TokenVerifier>() != nullptr) token_verifiers_.emplace_back(entry, has_thrown);
@@ -287,7 +295,7 @@ class Backend final : public HostAuthBackend {
 
   bool authorizes() const override { return !authorizers_.empty(); }
 
-  Status authorize(const Principal& principal, std::string_view method_path,
+  Status authorize(const Principal& principal, const CallerDetails& details, std::string_view method_path,
                    std::span<const KeyAccess> keys) override {
     if (authorizers_.empty()) return {};
     const PrincipalView who(principal);
@@ -295,9 +303,16 @@ class Backend final : public HostAuthBackend {
     uses.reserve(keys.size());
     for (const KeyAccess& key : keys)
       uses.push_back({view(key.key), view(key.range_end), key.write ? 1u : 0u});
+    std::vector<ByteView> roles;
+    roles.reserve(details.roles.size());
+    for (const std::string& role : details.roles) roles.push_back(view(role));
+    const plugin::CallerInfo caller{
+        .principal = &who.info(), .roles = {roles.data(), roles.size()}, .address = view(details.address)};
+    const plugin::View<plugin::KeyUse> used(uses.data(), uses.size());
     for (const auto& authorizer : authorizers_) {
-      const Status status = authorizer.ask(watchdog_.get(), [&](plugin::Authorizer* asked) {
-        return asked->authorize(who.info(), view(method_path), {uses.data(), uses.size()});
+      const Status status = authorizer.ask(watchdog_.get(), [&](const Authorizers& asked) {
+        return asked.with_caller != nullptr ? asked.with_caller->authorize(caller, view(method_path), used)
+                                            : asked.plain->authorize(who.info(), view(method_path), used);
       });
       if (!status.ok()) return named(authorizer.name, status);
     }
@@ -379,8 +394,8 @@ class Backend final : public HostAuthBackend {
 
   Executor* const executor_;
   const AuthBackendOptions options_;
-  std::vector<LoopPlugin<plugin::Identity>> identities_;
-  std::vector<LoopPlugin<plugin::Authorizer>> authorizers_;
+  std::vector<LoopPlugin<plugin::Identity*>> identities_;
+  std::vector<LoopPlugin<Authorizers>> authorizers_;
   std::unique_ptr<LoopWatchdog> watchdog_;  // refers to the names in those two
   Chain password_verifiers_, token_verifiers_, token_issuers_;
   DetachedPool bcrypt_;

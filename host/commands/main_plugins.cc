@@ -55,11 +55,12 @@ Machine& machine() {
 Plugins::Plugins(LogSink* log, uint64_t storage_timeout_ns)
     : log_(log), storage_timeout_ns_(storage_timeout_ns), loader_(services("host/plugins")) {}
 
-plugin::HostServices* Plugins::services(const std::string& name, bool is_auth) const {
+plugin::HostServices* Plugins::services(const std::string& name, const PluginRequest* request) const {
   static auto* const names = new SystemHostNames;
   Machine& m = machine();
   const auto made = plugin::make<Services>(&m.files, &m.clock, &m.random, log_->named(name));
-  if (is_auth) made->offer_to_auth(auth_offload_, names);
+  if (request != nullptr) made->set_config_folder(request->config_folder);
+  if (request != nullptr && request->kind == plugin::Kind::kAuth) made->offer_to_auth(auth_offload_, names);
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): lasting() keeps a reference
   return lasting(made);
 }
@@ -112,7 +113,7 @@ Status Plugins::create(const PluginsConfig& config, Ref<plugin::Engine>* engine,
 Status Plugins::create_auth(const PluginChoice& choice, const LoadedPlugin& loaded) {
   PluginRequest request = choice.request;
   const std::string name = full_plugin_name(request.kind, request.name);
-  request.host = services(name, true);
+  request.host = services(name, &request);
   void* made = nullptr;
   plugin::Object* root = nullptr;
   if (Status s = loader_.create(loaded, request, nullptr, &made, &root); !s.ok())
@@ -132,7 +133,8 @@ Status Plugins::create_again(const PluginsConfig& config, std::string_view name,
     PluginRequest request = config.auth[i].request;
     if (request.name != name || loaded_auth_[i] == nullptr) continue;
     request.options = options;
-    request.host = services(full_plugin_name(request.kind, request.name), true);
+    request.config_folder.clear();
+    request.host = services(full_plugin_name(request.kind, request.name), &request);
     void* made = nullptr;
     return loader_.create(*loaded_auth_[i], request, nullptr, &made, out->out());
   }
@@ -175,7 +177,7 @@ Status Plugins::load_one(const PluginChoice& choice, const LoadedPlugin** out) {
 template <typename T>
 Status Plugins::create_one(const PluginChoice& choice, const LoadedPlugin& loaded, Ref<T>* out) {
   PluginRequest request = choice.request;
-  request.host = services(full_plugin_name(request.kind, request.name));
+  request.host = services(full_plugin_name(request.kind, request.name), &request);
   void* made = nullptr;
   plugin::Object* object = nullptr;
   Status status = loader_.create(loaded, request, T::kId, &made, &object);

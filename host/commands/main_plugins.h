@@ -63,7 +63,7 @@ class Plugins {
 
  private:
   // What a plugin is given; its lines in the log bear its name.
-  plugin::HostServices* services(const std::string& name, bool is_auth = false) const;
+  plugin::HostServices* services(const std::string& name, const PluginRequest* request = nullptr) const;
   plugin::Status create_auth(const PluginChoice& choice, const LoadedPlugin& loaded);
   plugin::Status load_one(const PluginChoice& choice, const LoadedPlugin** out);
   template <typename T>

@@ -7,6 +7,7 @@
 
 #include "host/config/config_file.h"
 #include "host/config/flags_values.h"
+#include "quorate/plugin/options.h"
 
 namespace quorate::host {
 namespace {
@@ -165,9 +166,9 @@ class Reader {
                    in_quotes(full) + " is not of the form " + plugin::kind_name(kind) + "-NAME");
     if (Status s = read_text(table, section, "path", &request.path); !s.ok()) return s;
     // A file beside this one, wherever the process was started.
-    if (!request.path.empty())
-      request.path =
-          (std::filesystem::absolute(file_).parent_path() / request.path).lexically_normal().string();
+    const std::filesystem::path folder = std::filesystem::absolute(file_).parent_path();
+    request.config_folder = folder;
+    if (!request.path.empty()) request.path = (folder / request.path).lexically_normal().string();
     if (Status s = read_text(table, section, "sha256", &request.sha256); !s.ok()) return s;
     bool is_hash = request.sha256.empty() ||
                    (request.sha256.size() == 64 &&
@@ -187,19 +188,38 @@ class Reader {
         if (Status s = read_options(*node.as_table(), section, name + ".", choice); !s.ok()) return s;
         continue;
       }
-      if (node.is_array()) {
-        std::string full = section;
-        return wrong(node, full.append(".").append(name), "is a list; options are single values");
+      std::string text;
+      if (const toml::array* list = node.as_array()) {
+        if (Status s = read_list(*list, std::string(section).append(".").append(name), &text); !s.ok())
+          return s;
+        name += "[]";
+      } else {
+        text = text_of(node);
       }
-      std::ostringstream text;
-      if (const auto* string = node.as_string())
-        text << string->get();
-      else if (const auto* number = node.as_integer())
-        text << number->get();  // in decimal, also where it was written as 0x10
-      else
-        node.visit([&](const auto& value) { text << value; });
-      choice->request.options.emplace_back(std::move(name), text.str());
+      choice->request.options.emplace_back(std::move(name), std::move(text));
       choice->option_where.push_back(place(key.source()));
+    }
+    return {};
+  }
+
+  static std::string text_of(const toml::node& scalar) {
+    std::ostringstream text;
+    if (const auto* string = scalar.as_string())
+      text << string->get();
+    else if (const auto* number = scalar.as_integer())
+      text << number->get();  // in decimal, also where it was written as 0x10
+    else
+      scalar.visit([&](const auto& value) { text << value; });
+    return text.str();
+  }
+
+  // In the form that quorate/plugin/options.h describes.
+  Status read_list(const toml::array& list, const std::string& key, std::string* out) const {
+    for (const toml::node& item : list) {
+      if (!item.is_value()) return wrong(item, key, "has a list or a table in it; items are single values");
+      const std::string text = text_of(item);
+      if (text.find('\0') != std::string::npos) return wrong(item, key, "has an item with a NUL byte");
+      out->append(text).push_back('\0');
     }
     return {};
   }
@@ -398,6 +418,15 @@ Status find_plugins(const std::string& chosen, const std::string& data_directory
 
 namespace {
 
+std::string describe_option(const std::string& key, const std::string& value) {
+  const plugin::Option option{{key.data(), key.size()}, {value.data(), value.size()}};
+  if (!plugin::is_list(option)) return key + " = " + in_quotes(value);
+  std::string items;
+  for (const std::string& item : plugin::items_of(option))
+    items.append(items.empty() ? "" : ", ").append(in_quotes(item));
+  return std::string(plugin::name_of(option)) + " = [" + items + "]";
+}
+
 std::string describe(const PluginChoice& choice, const std::string& section) {
   const PluginRequest& request = choice.request;
   std::string text =
@@ -412,7 +441,7 @@ std::string describe(const PluginChoice& choice, const std::string& section) {
     text += "]\n";
   }
   if (!request.options.empty()) text += "[" + section + ".options]\n";
-  for (const auto& [key, value] : request.options) text += key + " = " + in_quotes(value) + "\n";
+  for (const auto& [key, value] : request.options) text += describe_option(key, value) + "\n";
   return text;
 }
 

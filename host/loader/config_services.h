@@ -7,10 +7,11 @@
 
 #include "host/log/log.h"
 #include "quorate/plugin/auth_channel.h"
+#include "quorate/plugin/options.h"
 
 namespace quorate::host {
 
-class Services final : public plugin::Counted<plugin::HostServices> {
+class Services final : public plugin::Counted<plugin::HostServices>, public plugin::ConfigFolder {
  public:
   // All borrowed; they outlive the process' plugins.
   Services(plugin::Files* files, plugin::Clock* clock, plugin::Random* random, plugin::Ref<plugin::Log> log)
@@ -22,6 +23,10 @@ class Services final : public plugin::Counted<plugin::HostServices> {
     names_ = names;
   }
 
+  // Empty: the plugin's options come from no file.
+  void set_config_folder(std::string folder) { config_folder_ = std::move(folder); }
+  plugin::ByteView folder() noexcept override { return {config_folder_.data(), config_folder_.size()}; }
+
   void* query(const char* id) noexcept override {
     std::string_view wanted = id;
     if (wanted == plugin::HostServices::kId) return static_cast<plugin::HostServices*>(this);
@@ -31,6 +36,7 @@ class Services final : public plugin::Counted<plugin::HostServices> {
     if (wanted == plugin::Log::kId) return log_.get();
     if (wanted == plugin::Offload::kId) return offload_;
     if (wanted == plugin::HostNames::kId) return names_;
+    if (wanted == ConfigFolder::kId && !config_folder_.empty()) return static_cast<ConfigFolder*>(this);
     return nullptr;
   }
 
@@ -41,6 +47,7 @@ class Services final : public plugin::Counted<plugin::HostServices> {
   plugin::Ref<plugin::Log> log_;
   plugin::Offload* offload_ = nullptr;
   plugin::HostNames* names_ = nullptr;
+  std::string config_folder_;
 };
 
 }  // namespace quorate::host

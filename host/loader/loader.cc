@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/dll/shared_library.hpp>
 #include <cstring>
 #include <filesystem>
@@ -12,6 +13,7 @@
 
 #include "host/loader/loader_file.h"
 #include "host/loader/loader_trial.h"
+#include "quorate/plugin/options.h"
 
 namespace quorate::host {
 namespace {
@@ -116,6 +118,17 @@ std::vector<plugin::Option> view_of(const PluginRequest& request) {
   for (const auto& [key, value] : request.options)
     options.push_back({{key.data(), key.size()}, {value.data(), value.size()}});
   return options;
+}
+
+// A plugin for ABI 1.0 would misread a list.
+Status check_lists(const std::string& path, const DescriptorInfo& info,
+                   const std::vector<plugin::Option>& options, size_t* wrong_option) {
+  const auto list = std::find_if(options.begin(), options.end(), plugin::is_list);
+  if (list == options.end() || info.abi_minor >= plugin::kNeedsAbi11) return {};
+  if (wrong_option != nullptr) *wrong_option = static_cast<size_t>(list - options.begin());
+  const std::string name(plugin::name_of(*list));
+  return refuse(Refusal::kOptions, path,
+                {"option " + name + ": is a list; this plugin takes only single values"});
 }
 
 // What the plugin says against the first `count` of its options.
@@ -235,6 +248,7 @@ Status Loader::load(const PluginRequest& request, const LoadedPlugin** out, size
     return refuse(Refusal::kDuplicate, path, {name, before->second});
   status = check_build(path, loaded.info);
   const std::vector<plugin::Option> options = view_of(request);
+  if (status.ok()) status = check_lists(path, loaded.info, options, wrong_option);
   if (status.ok() && request.sha256.empty())
     status = check_whole(path, next->file, request.host != nullptr ? request.host : host_,
                          {options.data(), options.size()});

@@ -30,6 +30,7 @@ struct PluginRequest {
   std::string path;    // a file elsewhere; empty: lib<kind>-<name>.so in the loader's folders
   std::string sha256;  // 64 hexadecimal digits; empty: not pinned
   std::vector<std::pair<std::string, std::string>> options;  // dotted key, TOML scalar as text
+  std::string config_folder;  // of the file that has the options; empty: they come from none
   // What this plugin is given instead of the loader's host services: a log of its own name, say.
   plugin::HostServices* host = nullptr;
 };

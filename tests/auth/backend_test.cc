@@ -267,8 +267,8 @@ TEST_F(Backend, AsksIdentityPlugins) {
 TEST_F(Backend, AnyErrorOfAnAuthorizerDenies) {
   add_directory("a");
   const KeyAccess keys[] = {{"frozen", "", false}, {"frozen", "", true}};
-  EXPECT_EQ(text_of(backend_->authorize({.name = "ann"}, "/m", {keys, 1})), "ok");
-  EXPECT_EQ(text_of(backend_->authorize({.name = "ann"}, "/m", keys)),
+  EXPECT_EQ(text_of(backend_->authorize({.name = "ann"}, {}, "/m", {keys, 1})), "ok");
+  EXPECT_EQ(text_of(backend_->authorize({.name = "ann"}, {}, "/m", keys)),
             "not_found: plugin a: the key is frozen");
 }
 

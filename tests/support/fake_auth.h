@@ -20,6 +20,7 @@ class FakeAuth final : public AuthBackend {
   std::map<std::string, Principal> passwords;  // external users, by "name:password"
   std::map<std::string, Principal> tokens;
   std::function<bool(std::string_view method, std::span<const KeyAccess>)> denies;
+  std::function<void(const CallerDetails&, std::string_view method)> sees_caller;  // if `denies` is set
   bool keeps_records = false;
   std::vector<std::string> records;
   uint64_t checks = 0;  // of passwords against hashes
@@ -50,8 +51,9 @@ class FakeAuth final : public AuthBackend {
     look_up(tokens, std::string(token), std::move(done));
   }
   bool authorizes() const override { return static_cast<bool>(denies); }
-  plugin::Status authorize(const Principal&, std::string_view method,
+  plugin::Status authorize(const Principal&, const CallerDetails& caller, std::string_view method,
                            std::span<const KeyAccess> keys) override {
+    if (sees_caller) sees_caller(caller, method);
     return plugin::Status(denies && denies(method, keys) ? plugin::Code::kInvalid : plugin::Code::kOk);
   }
   bool audits() const override { return keeps_records; }

@@ -38,6 +38,12 @@ struct KeyAccess {
   bool deletes = false;  // for the audit log
 };
 
+// What an authorizer may learn of a caller beside its principal. Borrowed for the call.
+struct CallerDetails {
+  std::span<const std::string> roles;
+  std::string_view address;  // of the client, also if another member has proxied its call
+};
+
 // The defaults are those of a host without auth plugins and without an audit log.
 class AuthBackend {
  public:
@@ -74,8 +80,8 @@ class AuthBackend {
   virtual void issue_token(const Principal& /*principal*/, TextDone /*done*/) {}
   // Asked about each request that core would allow, while authentication is enabled. Any error denies it.
   virtual bool authorizes() const { return false; }
-  virtual plugin::Status authorize(const Principal& /*principal*/, std::string_view /*method_path*/,
-                                   std::span<const KeyAccess> /*keys*/) {
+  virtual plugin::Status authorize(const Principal& /*principal*/, const CallerDetails& /*caller*/,
+                                   std::string_view /*method_path*/, std::span<const KeyAccess> /*keys*/) {
     return {};
   }
 

@@ -253,22 +253,26 @@ void add_lease_keys(const lease::Lessor& lessor, Access* access) {
   }
 }
 
+const std::vector<std::string>& roles_of(const AuthStore& store, const Principal& principal) {
+  if (principal.external) return principal.groups;
+  // As in etcd, a certificate that names no user is an identity without roles.
+  static const std::vector<std::string> kNoRoles;
+  const User* user = store.find_user(principal.name);
+  return user != nullptr ? user->roles : kNoRoles;
+}
+
 std::optional<Error> check(const AuthStore& store, const lease::Lessor& lessor, const Identity* identity,
                            const Access& access) {
   if (access.level == Level::kPublic) return std::nullopt;
   if (identity == nullptr) return Error::kUserEmpty;
   if (identity->system) return std::nullopt;
   const Principal& principal = identity->principal;
-  const User* user = principal.external ? nullptr : store.find_user(principal.name);
-  // As in etcd, a certificate that names no user is an identity without roles.
-  static const std::vector<std::string> kNoRoles;
-  const std::vector<std::string>& roles = principal.external ? principal.groups
-                                          : user != nullptr  ? user->roles
-                                                             : kNoRoles;
+  const std::vector<std::string>& roles = roles_of(store, principal);
   const Grants grants = store.grants_of(roles);
   if (grants.root) return std::nullopt;
 
   if (access.level == Level::kRoot) {
+    const User* user = principal.external ? nullptr : store.find_user(principal.name);
     if (!principal.external && user == nullptr) return Error::kUserNotFound;
     const bool is_subject = (user != nullptr && access.user == principal.name) ||
                             std::find(roles.begin(), roles.end(), access.role) != roles.end();

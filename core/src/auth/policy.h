@@ -56,6 +56,9 @@ std::string system_identity(const AuthStore& store);
 // False: the principal's token belongs to a password that was changed since, or to a user that was deleted.
 bool has_current_password(const AuthStore& store, const Principal& principal);
 
+// A cluster user's roles, or an external user's groups. Valid until the next entry is applied.
+const std::vector<std::string>& roles_of(const AuthStore& store, const Principal& principal);
+
 // Why the access is denied, if it is. `identity` is null for an anonymous caller. REQUIRES: store.enabled().
 std::optional<api::Error> check(const AuthStore& store, const lease::Lessor& lessor, const Identity* identity,
                                 const Access& access);

@@ -13,7 +13,10 @@
 namespace quorate::plugin {
 
 inline constexpr uint32_t kAbiMajor = 1;
-inline constexpr uint32_t kAbiMinor = 0;  // the SDK's; a plugin states the least it needs
+inline constexpr uint32_t kAbiMinor = 1;  // the SDK's; a plugin states the least it needs
+// An optional last argument of QUORATE_PLUGIN. The plugin takes options that are lists (options.h), and may
+// rely on ConfigFolder and CallerAuthorizer. Hosts before 0.3.0, which lack these, refuse to load it.
+inline constexpr uint32_t kNeedsAbi11 = 1;
 inline constexpr char kSymbol[] = "quorate_plugin_v1";
 inline constexpr char kSection[] = ".quorate.plugin";
 inline constexpr char kMagic[16] = {'Q', 'U', 'O', 'R', 'A', 'T', 'E',  ' ',
@@ -131,9 +134,10 @@ constexpr Descriptor describe(Kind kind, const char* name, const char* version, 
 
 }  // namespace quorate::plugin
 
-#define QUORATE_PLUGIN(KIND, NAME, VERSION, CAPABILITIES, CREATE, CHECK_OPTIONS)                      \
+// The remaining arguments are CHECK_OPTIONS and, optionally, the minor version that the plugin needs.
+#define QUORATE_PLUGIN(KIND, NAME, VERSION, CAPABILITIES, CREATE, ...)                                \
   extern "C" __attribute__((                                                                          \
       visibility("default"), used,                                                                    \
       section(".quorate.plugin"))) constinit const ::quorate::plugin::Descriptor quorate_plugin_v1 =  \
       ::quorate::plugin::describe(::quorate::plugin::Kind::KIND, NAME, VERSION, CAPABILITIES, CREATE, \
-                                  CHECK_OPTIONS)
+                                  __VA_ARGS__)

@@ -7,10 +7,14 @@
 // The value is a TOML scalar as text: true, 42, lz4 or "lz4"; a size may end in KiB, MiB or GiB. The first
 // wrong option answers `invalid` with its name, what was wrong, and for an unknown name the nearest known
 // one, or all of them when none is near.
+//
+// Only a plugin that declares kNeedsAbi11 is given lists. One arrives as a single Option whose key ends in
+// "[]" and whose value holds the items, each followed by a NUL byte.
 #pragma once
 
 #include <algorithm>
 #include <initializer_list>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +22,46 @@
 #include "quorate/plugin/abi.h"
 
 namespace quorate::plugin {
+
+// A host service: where plugins.toml lies. It is not an object of its own, and lives as long as the host.
+class ConfigFolder {
+ public:
+  static constexpr const char* kId = "quorate.host.config_folder/1";
+  // [thread-safe, no-block] An absolute path, valid as long as the host.
+  virtual ByteView folder() noexcept = 0;
+
+ protected:
+  ~ConfigFolder() = default;
+};
+
+// A relative `path` as seen from the folder of plugins.toml. It stays as it is if `host` is null, or if the
+// options come from no file.
+inline std::string resolve_path(HostServices* host, std::string_view path) {
+  auto* config = service<ConfigFolder>(host);
+  if (config == nullptr || path.empty() || path.front() == '/') return std::string(path);
+  const ByteView folder = config->folder();
+  return std::string(folder.chars(), folder.size).append("/").append(path);
+}
+
+inline bool is_list(const Option& option) {
+  return std::string_view(option.key.chars(), option.key.size).ends_with("[]") &&
+         (option.value.empty() || option.value.data[option.value.size - 1] == 0);
+}
+
+// The key, without a list's "[]".
+inline std::string_view name_of(const Option& option) {
+  return {option.key.chars(), static_cast<size_t>(option.key.size - (is_list(option) ? 2 : 0))};
+}
+
+// A list's items. A single value counts as a list of one.
+inline std::vector<std::string> items_of(const Option& option) {
+  std::string_view rest(option.value.chars(), option.value.size);
+  if (!is_list(option)) return {std::string(rest)};
+  std::vector<std::string> items;
+  for (; !rest.empty(); rest.remove_prefix(items.back().size() + 1))
+    items.emplace_back(rest.substr(0, rest.find('\0')));
+  return items;
+}
 
 class OptionTable {
  public:
@@ -34,13 +78,33 @@ class OptionTable {
     return add({name, kChoice, into, 0, 0, words});
   }
 
-  Status apply(View<Option> options) const {
+  // Any text without a NUL byte, exactly as given.
+  OptionTable& text(const char* name, std::string* into) { return add({name, kText, into, 0, 0, {}}); }
+  // Text that is not empty, passed through resolve_path().
+  OptionTable& path(const char* name, std::string* into) { return add({name, kPath, into, 0, 0, {}}); }
+  // A list of texts, or a single one.
+  OptionTable& list(const char* name, std::vector<std::string>* into) {
+    return add({name, kList, into, 0, 0, {}});
+  }
+  // A table of lists with keys that the user chooses: the option NAME.KEY sets (*into)[KEY].
+  OptionTable& lists(const char* name, std::map<std::string, std::vector<std::string>>* into) {
+    return add({name, kLists, into, 0, 0, {}});
+  }
+
+  // `host`: what create() was given, for paths. check_options() has none.
+  Status apply(View<Option> options, HostServices* host = nullptr) const {
     for (const Option& option : options) {
-      std::string_view key = text(option.key);
-      auto same = [&](const Entry& e) { return key == e.name; };
+      std::string_view key = name_of(option);
+      auto same = [&](const Entry& e) {
+        return key == e.name || (e.type == kLists && key.starts_with(std::string(e.name) + "."));
+      };
       auto entry = std::find_if(entries_.begin(), entries_.end(), same);
       if (entry == entries_.end()) return unknown(key);
-      if (Status s = set(*entry, unquoted(text(option.value))); !s.ok()) return s;
+      if (is_list(option) && entry->type != kList && entry->type != kLists)
+        return Status(Code::kInvalid, "option " + std::string(key) + ": is a list; give a single value");
+      const std::string_view value(option.value.chars(), option.value.size);
+      Status s = entry->type < kText ? set(*entry, unquoted(value)) : set_texts(*entry, option, host);
+      if (!s.ok()) return s;
     }
     return Status();
   }
@@ -63,7 +127,7 @@ class OptionTable {
   }
 
  private:
-  enum Type { kBoolean, kInteger, kSize, kChoice };
+  enum Type { kBoolean, kInteger, kSize, kChoice, kText, kPath, kList, kLists };
   struct Entry {
     const char* name;
     Type type;
@@ -77,7 +141,6 @@ class OptionTable {
     entries_.push_back(std::move(entry));
     return *this;
   }
-  static std::string_view text(ByteView v) { return {v.chars(), static_cast<size_t>(v.size)}; }
   static std::string_view unquoted(std::string_view v) {
     bool quoted = v.size() >= 2 && v.front() == v.back() && (v.front() == '"' || v.front() == '\'');
     return quoted ? v.substr(1, v.size() - 2) : v;
@@ -95,8 +158,7 @@ class OptionTable {
         *static_cast<uint64_t*>(e.into) = static_cast<uint64_t>(word - e.words.begin());
         return Status();
       }
-      case kInteger:
-      case kSize:
+      default:
         break;
     }
     uint64_t number = 0;
@@ -107,6 +169,26 @@ class OptionTable {
       return wrong(e, value, "is not between " + std::to_string(e.least) + " and " + std::to_string(e.most));
     }
     *static_cast<uint64_t*>(e.into) = number;
+    return Status();
+  }
+
+  static Status set_texts(const Entry& e, const Option& option, HostServices* host) {
+    const std::string name(name_of(option));
+    const auto invalid = [&name](const std::string& what) {
+      return Status(Code::kInvalid, "option " + name + ": " + what);
+    };
+    std::vector<std::string> items = items_of(option);
+    if (!is_list(option) && items[0].find('\0') != std::string::npos) return invalid("has a NUL byte");
+    if (e.type == kPath && items[0].empty()) return invalid("is empty; name a file");
+    if (e.type == kLists) {
+      const size_t skipped = std::string_view(e.name).size() + 1;
+      if (name.size() <= skipped) return invalid("is a table; write " + std::string(e.name) + ".NAME = ...");
+      (*static_cast<std::map<std::string, std::vector<std::string>>*>(e.into))[name.substr(skipped)] = items;
+    } else if (e.type == kList) {
+      *static_cast<std::vector<std::string>*>(e.into) = std::move(items);
+    } else {
+      *static_cast<std::string*>(e.into) = resolve_path(e.type == kPath ? host : nullptr, items[0]);
+    }
     return Status();
   }
 

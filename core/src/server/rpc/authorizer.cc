@@ -295,8 +295,9 @@ Authorizer::Denial Authorizer::ask_plugins(const Call& call, const auth::Access&
   const Principal& principal = identity->principal;
   auth::Access all = access;
   auth::add_lease_keys(replica_.lessor, &all);
+  const CallerDetails caller{auth::roles_of(replica_.auth, principal), call.remote()};
   const plugin::Status status =
-      backend->authorize(principal, call.method().path, {all.keys.data(), all.keys.size()});
+      backend->authorize(principal, caller, call.method().path, {all.keys.data(), all.keys.size()});
   if (status.ok()) return std::nullopt;
   warn(call, "an auth plugin denied a request", status.text(), principal.name);
   api::RpcError denial = api::rpc_error(Error::kPermissionDenied);
