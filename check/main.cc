@@ -35,7 +35,7 @@ constexpr KindOfSuite kSuites[] = {
 constexpr char kUsage[] = R"(usage: quorate-plugin-check KIND FILE.so [KEY=VALUE...] [FLAG...]
 
 Checks that a plugin keeps the contracts of its KIND: storage, transport or auth.
-Each KEY=VALUE is an option of the plugin, as in plugins.toml.
+Each KEY=VALUE is an option of the plugin, as in plugins.toml. For a list, repeat KEY[]=ITEM.
 
   --only NAME[,NAME...]  run only these checks
   --timeout SECONDS      how long one step of a check may take (default 30)
@@ -133,6 +133,16 @@ std::vector<Token> scan(const std::vector<std::string>& arguments) {
   return tokens;
 }
 
+// The items of one KEY[] become one option, in the form of quorate/plugin/options.h.
+void add_option(const std::string& key, std::string value, Target* target) {
+  if (key.ends_with("[]")) {
+    value.push_back('\0');
+    for (auto& [name, items] : target->options)
+      if (name == key) return void(items += value);
+  }
+  target->options.emplace_back(key, std::move(value));
+}
+
 Invocation parse(const std::vector<std::string>& arguments) {
   const std::vector<Token> tokens = scan(arguments);
   const auto kind = std::ranges::find(tokens, Token::kOperand, &Token::kind);
@@ -153,7 +163,7 @@ Invocation parse(const std::vector<std::string>& arguments) {
     else if (equals == std::string::npos || equals == 0)
       usage_error(quote(token.word) + " is not an option of the form KEY=VALUE");
     else
-      in.target.options.emplace_back(token.word.substr(0, equals), token.word.substr(equals + 1));
+      add_option(token.word.substr(0, equals), token.word.substr(equals + 1), &in.target);
   }
   if (in.request.path.empty()) usage_error("FILE.so is needed");
   in.request.options = in.target.options;

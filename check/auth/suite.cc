@@ -7,6 +7,7 @@
 #include "host/auth/answer.h"
 #include "host/net/host_names.h"
 #include "quorate/plugin/auth_channel.h"
+#include "quorate/plugin/auth_policy.h"
 
 namespace quorate::check {
 namespace auth {
@@ -45,8 +46,13 @@ void check_interfaces(const Target& target) {
               instance.find<plugin::PasswordVerifier>() != nullptr ||
               instance.find<plugin::TokenVerifier>() != nullptr ||
               instance.find<plugin::TokenIssuer>() != nullptr ||
-              instance.find<plugin::Authorizer>() != nullptr,
+              instance.find<plugin::Authorizer>() != nullptr ||
+              instance.find<plugin::CallerAuthorizer>() != nullptr,
           "query() returned none of the interfaces of auth.h, so the host would never call the plugin");
+  require(instance.find<plugin::CallerAuthorizer>() == nullptr ||
+              target.descriptor->abi_minor >= plugin::kNeedsAbi11,
+          "an older host would load the plugin and never ask its CallerAuthorizer; add kNeedsAbi11 to "
+          "QUORATE_PLUGIN");
   step("releasing the root object");
 }
 
@@ -115,23 +121,29 @@ void check_valid_identity(const Target& target) {
 
 // ---- Authorizer
 
-Status authorize(plugin::Authorizer* authorizer, const std::string& user, const std::string& group,
+// Skips the check if the plugin has no authorizer.
+Status authorize(const Instance& instance, const std::string& user, const std::string& group,
                  const char* method, const std::vector<plugin::KeyUse>& keys) {
   const plugin::ByteView groups = bytes_of(group);
   plugin::PrincipalInfo principal;
   principal.name = bytes_of(user);
   principal.external = group.empty() ? 0 : 1;
   principal.groups = {&groups, principal.external};
+  const plugin::CallerInfo caller{
+      .principal = &principal, .roles = principal.groups, .address = bytes_of("127.0.0.1:40000")};
+  auto* with_caller = instance.find<plugin::CallerAuthorizer>();
+  auto* plain = with_caller == nullptr ? instance.need<plugin::Authorizer>() : nullptr;
+  const plugin::View<plugin::KeyUse> uses(keys.data(), keys.size());
   return call_on_loop("authorize() of " + std::string(method) + " with " + std::to_string(keys.size()) +
                           " keys for " + quote(user),
                       [&] {
-                        return authorizer->authorize(principal, bytes_of(method), {keys.data(), keys.size()});
+                        return with_caller != nullptr ? with_caller->authorize(caller, bytes_of(method), uses)
+                                                      : plain->authorize(principal, bytes_of(method), uses);
                       });
 }
 
 void check_authorizer(const Target& target) {
   const Instance instance(target);
-  auto* authorizer = instance.need<plugin::Authorizer>();
   const std::string binary("\0\xff\n", 3), nul(1, '\0'), large(64u << 10, 'k');
   const std::vector<plugin::KeyUse> requests[] = {{},
                                                   {{}},
@@ -140,22 +152,22 @@ void check_authorizer(const Target& target) {
                                                   {{bytes_of(large), bytes_of("a"), 1}},
                                                   std::vector<plugin::KeyUse>(128, {bytes_of("k"), {}, 1})};
   for (const std::vector<plugin::KeyUse>& keys : requests) {
-    (void)authorize(authorizer, "root", "", "/etcdserverpb.KV/Txn", keys);
-    (void)authorize(authorizer, binary, binary, "/unknown.Service/Method", keys);
+    (void)authorize(instance, "root", "", "/etcdserverpb.KV/Txn", keys);
+    (void)authorize(instance, binary, binary, "/unknown.Service/Method", keys);
   }
 }
 
 void check_decisions(const Target& target) {
   const Instance instance(target);
-  auto* authorizer = instance.need<plugin::Authorizer>();
+  if (instance.find<plugin::CallerAuthorizer>() == nullptr) (void)instance.need<plugin::Authorizer>();
   const std::string allowed = setting(target, "allowed-key"), denied = setting(target, "denied-key");
   const std::string user = setting(target, "user"), group = setting(target, "group");
   if (allowed.empty() || denied.empty() || user.empty()) skip("give --user, --allowed-key and --denied-key");
   const plugin::KeyUse good{bytes_of(allowed), {}, 1}, bad{bytes_of(denied), {}, 1};
-  require_ok(authorize(authorizer, user, group, "/etcdserverpb.KV/Put", {good}), "a put of --allowed-key");
-  require(!authorize(authorizer, user, group, "/etcdserverpb.KV/Put", {bad}).ok(),
+  require_ok(authorize(instance, user, group, "/etcdserverpb.KV/Put", {good}), "a put of --allowed-key");
+  require(!authorize(instance, user, group, "/etcdserverpb.KV/Put", {bad}).ok(),
           "the plugin allowed a put of --denied-key");
-  require(!authorize(authorizer, user, group, "/etcdserverpb.KV/Txn", {good, bad, good}).ok(),
+  require(!authorize(instance, user, group, "/etcdserverpb.KV/Txn", {good, bad, good}).ok(),
           "the plugin allowed a transaction that writes --denied-key among other keys");
 }
 
@@ -178,7 +190,7 @@ Suite auth_suite() {
                          {"uid", "the uid of a unix socket's client that Identity knows"},
                          {"allowed-key", "a key that the Authorizer lets --user write"},
                          {"denied-key", "a key that it does not"},
-                         {"group", "for the Authorizer, makes --user an external user in this group"}});
+                         {"group", "for the Authorizer, makes --user an external user with this role"}});
   auth::add_channel_checks(&suite);
   return suite;
 }

@@ -298,6 +298,28 @@ TEST_F(AuthTest, APluginCanDenyButNotAllow) {
   EXPECT_EQ(put(user, "a"), kDenied);
 }
 
+TEST_F(AuthTest, APluginSeesTheRolesAndTheClientsAddressAtEveryMember) {
+  start_secured();
+  const std::string bob = user_with_role("bob");
+  grant("bob", Type::kReadWrite, "a", "z");
+  lease_with_key(1, "key");
+  const size_t leader = rig.leader(), follower = a_follower();
+  std::map<size_t, std::string> seen;
+  for (const size_t i : {leader, follower}) {
+    rig.member(i).auth->denies = [](std::string_view, std::span<const KeyAccess>) { return false; };
+    rig.member(i).auth->sees_caller = [&seen, i](const CallerDetails& caller, std::string_view) {
+      EXPECT_EQ(std::vector(caller.roles.begin(), caller.roles.end()), std::vector<std::string>{"bob"});
+      EXPECT_NE(caller.address, "");
+      seen[i] = caller.address;
+    };
+  }
+  member = follower;  // which asks the leader about a lease
+  EXPECT_EQ(as(bob, Id::kLeaseRevoke, api::LeaseRevokeRequest{.ID = 1}), "");
+  ASSERT_EQ(seen.size(), 2u);
+  EXPECT_EQ(seen[leader], seen[follower]);
+  for (const size_t i : {leader, follower}) rig.member(i).auth->denies = nullptr;
+}
+
 TEST_F(AuthTest, APluginSeesTheKeysOfALeaseAndOfASnapshot) {
   start_secured();
   const std::string bob = user_with_role("bob");

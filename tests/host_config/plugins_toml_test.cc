@@ -27,6 +27,18 @@ TEST(PluginsToml, MembersSpeakWhatThereIs) {
   EXPECT_EQ(config.peer_transport, "transport-grpc");
 }
 
+TEST(PluginsToml, AListIsOneOptionAndIsDescribedAsAList) {
+  PluginsConfig config, again;
+  const char kText[] = "[storage]\nplugin = 'storage-memory'\noptions = {a = ['x, y', '', 0x10], b.c = []}\n";
+  ASSERT_TRUE(parse_plugins(kText, "/etc/q/plugins.toml", &config).ok());
+  const std::vector<std::pair<std::string, std::string>> expected = {
+      {"a[]", std::string("x, y\0\0", 6) + "16" + '\0'}, {"b.c[]", ""}};
+  EXPECT_EQ(config.storage.request.options, expected);
+  EXPECT_EQ(config.storage.request.config_folder, "/etc/q");
+  ASSERT_TRUE(parse_plugins(describe(config), "f", &again).ok()) << describe(config);
+  EXPECT_EQ(again.storage.request.options, expected);
+}
+
 TEST(PluginsToml, EveryKey) {
   PluginsConfig config;
   plugin::Status status = parse_plugins(std::string(R"(
@@ -165,8 +177,10 @@ TEST(PluginsToml, Errors) {
       {"[storage]\nplugin='storage-memory'\nsha256='12'\n",
        "f:3: storage.sha256: is not 64 hexadecimal digits"},
       {"[storage]\nplugin='storage-memory'\noptions=1\n", "f:3: storage.options: is not a table"},
-      {"[storage]\nplugin='storage-memory'\noptions={a=[1]}\n",
-       "f:3: storage.options.a: is a list; options are single values"},
+      {"[storage]\nplugin='storage-memory'\noptions={a=[[1]]}\n",
+       "f:3: storage.options.a: has a list or a table in it; items are single values"},
+      {"[storage]\nplugin='storage-memory'\noptions={a=[\"\\u0000\"]}\n",
+       "f:3: storage.options.a: has an item with a NUL byte"},
       {"[[transport]]\nplugin='transport-grpc'\nlisteners=['clinet']\n",
        "f:3: transport.listeners: \"clinet\" is neither \"client\" nor \"peer\""},
       {"[[transport]]\nplugin='transport-grpc'\nlisteners=[]\n",

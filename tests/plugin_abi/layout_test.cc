@@ -7,8 +7,9 @@
 #include <set>
 
 #include "abi_fixture.h"
-#include "quorate/plugin/auth.h"
+#include "quorate/plugin/auth_policy.h"
 #include "quorate/plugin/http.h"
+#include "quorate/plugin/options.h"
 #include "sdk_source.h"
 
 namespace quorate::host::test {
@@ -233,6 +234,12 @@ std::vector<Layout> auth_layouts() {
        {SLOT(PasswordBinding, password_id), SLOT(PasswordBinding, set_password_id)}},
       {LAYOUT(KeyUse), {FIELD(KeyUse, key), FIELD(KeyUse, range_end), FIELD(KeyUse, write)}, {}},
       {LAYOUT(Authorizer), {}, {SLOT(Authorizer, authorize)}},
+      {LAYOUT(CallerInfo),
+       {FIELD(CallerInfo, struct_size), FIELD(CallerInfo, principal), FIELD(CallerInfo, roles),
+        FIELD(CallerInfo, address)},
+       {}},
+      {LAYOUT(CallerAuthorizer), {}, {SLOT(CallerAuthorizer, authorize)}},
+      {LAYOUT(ConfigFolder), {}, {SLOT(ConfigFolder, folder)}},
   };
 }
 
@@ -245,7 +252,7 @@ std::vector<Layout> all_layouts() {
 }
 
 // Types whose members are private: only their size can be seen, and base.h asserts it.
-const std::set<std::string> kOpaque = {"Buffer", "Status"};
+const std::set<std::string> kOpaque = {"Buffer", "Status", "KeyRange", "OptionTable"};
 
 std::string dump(const SdkSource& source) {
   std::string out = "Buffer size " + std::to_string(sizeof(Buffer)) + "\nStatus size " +

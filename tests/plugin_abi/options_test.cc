@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "host/loader/config_services.h"
+
 namespace quorate::plugin {
 namespace {
 
@@ -23,6 +25,47 @@ TEST(Options, AnUnknownNameIsAnsweredWithTheNearestOrAll) {
   EXPECT_EQ(answer(OptionTable(), "memory"), "unknown option 'memory'; there are none");
   EXPECT_EQ(answer(table, "write_buffer", "7"), "");
   EXPECT_EQ(size, 7u);
+}
+
+TEST(Options, TextsAndListsArriveAsGiven) {
+  std::string text;
+  uint64_t number = 0;
+  std::vector<std::string> list = {"default"};
+  std::map<std::string, std::vector<std::string>> roles;
+  OptionTable table;
+  table.text("text", &text).list("list", &list).lists("roles", &roles).integer("number", &number, 0, 9);
+  const std::string items("a,b\0\0'c'\0", 9);
+  const std::vector<std::string> expected = {"a,b", "", "'c'"};
+  EXPECT_EQ(answer(table, "text", "'quoted'"), "");
+  EXPECT_EQ(text, "'quoted'");
+  EXPECT_EQ(answer(table, "list[]", items), "");
+  EXPECT_EQ(list, expected);
+  EXPECT_EQ(answer(table, "list", "a,b"), "");
+  EXPECT_EQ(list, std::vector<std::string>{"a,b"});
+  EXPECT_EQ(answer(table, "list[]", ""), "");
+  EXPECT_TRUE(list.empty());
+  EXPECT_EQ(answer(table, "roles.a.b[]", items), "");
+  EXPECT_EQ(roles["a.b"], expected);
+  EXPECT_EQ(answer(table, "roles[]", items), "option roles: is a table; write roles.NAME = ...");
+  EXPECT_EQ(answer(table, "text[]", items), "option text: is a list; give a single value");
+  EXPECT_EQ(answer(table, "number[]", ""), "option number: is a list; give a single value");
+  EXPECT_EQ(answer(table, "text", items), "option text: has a NUL byte");
+  EXPECT_EQ(answer(table, "lst[]", items), "unknown option 'lst'; did you mean 'list'?");
+}
+
+TEST(Options, ARelativePathStartsAtTheConfigFolder) {
+  const auto services = make<host::Services>(nullptr, nullptr, nullptr, nullptr);
+  const auto resolved = [&](const std::string& value) {
+    std::string path;
+    const Option option{{"file", 4}, {value.data(), value.size()}};
+    const Status status = OptionTable().path("file", &path).apply({&option, 1}, services.get());
+    return status.ok() ? path : status.text();
+  };
+  EXPECT_EQ(resolved("a/b"), "a/b");
+  services->set_config_folder("/etc/q");
+  EXPECT_EQ(resolved("a/b"), "/etc/q/a/b");
+  EXPECT_EQ(resolved("/a"), "/a");
+  EXPECT_EQ(resolved(""), "option file: is empty; name a file");
 }
 
 }  // namespace

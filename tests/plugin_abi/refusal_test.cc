@@ -244,7 +244,7 @@ TEST_F(RefusalTest, Descriptors) {
   path = changed([](std::string& bytes, size_t at) { put_u32(bytes, AT(struct_size), 192); });
   expect(load(request(path)), Refusal::kBadDescriptor, path, {"it has 184 bytes and says 192, not 184"});
   path = changed([](std::string& bytes, size_t at) { put_u32(bytes, AT(abi_minor), 7); });
-  expect(load(request(path)), Refusal::kNewerAbiMinor, path, {"1.7", "1.0"});
+  expect(load(request(path)), Refusal::kNewerAbiMinor, path, {"1.7", "1.1"});
   path = changed([](std::string& bytes, size_t at) { put_u32(bytes, AT(kind), 2); });
   expect(load(request(path)), Refusal::kWrongKind, path, {"transport", "storage"});
   path = changed([](std::string& bytes, size_t at) { put_u32(bytes, AT(kind), 9); });
@@ -418,6 +418,9 @@ TEST_F(RefusalTest, OptionsAndCreate) {
   PluginRequest r = request(copy());
   r.options = {{"modus", "x"}};
   expect(load(r), Refusal::kOptions, r.path, {"no option is called modus"});
+  r.options = {{"mode[]", std::string("fail\0", 5)}};  // the fixture is for ABI 1.0
+  expect(load(r), Refusal::kOptions, r.path,
+         {"option mode: is a list; this plugin takes only single values"});
   r.options = {{"mode", "fail"}};
   expect(load(r), Refusal::kCreateFailed, r.path, {"io: the fixture fails"});
   r.options = {{"mode", "throw"}};

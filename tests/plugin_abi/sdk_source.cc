@@ -135,7 +135,8 @@ const SdkType* SdkSource::find(const std::string& name) const {
 
 SdkSource read_sdk_source(const std::string& source_dir) {
   SdkSource out;
-  for (const char* header : {"base.h", "abi.h", "host.h", "storage.h", "transport.h", "http.h", "auth.h"}) {
+  for (const char* header : {"base.h", "abi.h", "host.h", "storage.h", "transport.h", "http.h", "auth.h",
+                             "auth_policy.h", "options.h"}) {
     std::string text = contents_of(source_dir + "/core/include/quorate/plugin/" + header);
     EXPECT_FALSE(text.empty()) << header;
     read_text(stripped(text), &out);
