@@ -3,6 +3,7 @@
 #include <ldap.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <memory>
 
 #include "quorate/plugin/auth.h"
@@ -99,8 +100,7 @@ Status add_role(std::string_view name, const std::string& value, Options* out) {
 }
 
 Status set_text(const TextOption& option, const std::string& value, Options* out) {
-  if (option.type == Type::kPath && !value.starts_with('/'))
-    return wrong(option.name, value, "is not an absolute path");
+  if (option.type == Type::kPath && value.empty()) return wrong(option.name, value, "is not a path");
   // Active Directory also takes user@domain for a bind DN.
   if (option.type == Type::kName && (option.name == "bind-dn" ? value.empty() : !is_dn(expand(value, "x"))))
     return wrong(option.name, value, "is not a DN");
@@ -113,9 +113,14 @@ Status set_text(const TextOption& option, const std::string& value, Options* out
   return {};
 }
 
-Status set_option(const plugin::Option& option, Options* out) {
-  const std::string_view name(option.key.chars(), option.key.size);
-  const std::string value(option.value.chars(), option.value.size);
+Status set_option(const plugin::Option& option, plugin::HostServices* host, Options* out) {
+  const std::string_view name = plugin::name_of(option);
+  std::string value(option.value.chars(), option.value.size);
+  if (plugin::is_list(option)) {
+    if (name != "url" && !name.starts_with(kRolePrefix))
+      return invalid("option " + std::string(name) + ": is a list; give a single value");
+    std::replace(value.begin(), value.end(), '\0', name == "url" ? ',' : ';');
+  }
   if (value.find('\0') != std::string::npos)
     return invalid("option " + std::string(name) + " has a NUL byte");
   if (name == "url") return set_servers(value, out);
@@ -128,6 +133,8 @@ Status set_option(const plugin::Option& option, Options* out) {
   }
   std::string known = "url";
   for (const TextOption& text : kTextOptions) {
+    if (name == text.name && text.type == Type::kPath && !value.empty())
+      value = std::filesystem::absolute(plugin::resolve_path(host, value));
     if (name == text.name) return set_text(text, value, out);
     known.append(", ").append(text.name);
   }
@@ -149,9 +156,9 @@ void append_escaped(std::string_view value, std::string* out) {
 
 }  // namespace
 
-Status parse_options(plugin::View<plugin::Option> given, Options* out) {
+Status parse_options(plugin::View<plugin::Option> given, plugin::HostServices* host, Options* out) {
   for (const plugin::Option& option : given)
-    if (Status s = set_option(option, out); !s.ok()) return s;
+    if (Status s = set_option(option, host, out); !s.ok()) return s;
   return {};
 }
 

@@ -26,8 +26,8 @@ struct Options {
   uint64_t cache_seconds = 10;
 };
 
-// Checks each option by itself. The error names it.
-plugin::Status parse_options(plugin::View<plugin::Option> given, Options* out);
+// Checks each option by itself. The error names it. `host` resolves relative paths, and may be null.
+plugin::Status parse_options(plugin::View<plugin::Option> given, plugin::HostServices* host, Options* out);
 // Checks that the options are complete and fit together.
 plugin::Status check_complete(const Options& options);
 

@@ -136,7 +136,7 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
 Status create(plugin::HostServices* host, plugin::View<plugin::Option> given, plugin::Object** out) noexcept {
   return plugin::guarded([&] {
     Options options;
-    if (Status s = parse_options(given, &options); !s.ok()) return s;
+    if (Status s = parse_options(given, host, &options); !s.ok()) return s;
     if (Status s = check_complete(options); !s.ok()) return s;
     auto* files = plugin::service<plugin::Files>(host);
     auto* clock = plugin::service<plugin::Clock>(host);
@@ -151,7 +151,7 @@ Status create(plugin::HostServices* host, plugin::View<plugin::Option> given, pl
 Status check(plugin::View<plugin::Option> given) noexcept {
   return plugin::guarded([&] {
     Options options;
-    return parse_options(given, &options);
+    return parse_options(given, nullptr, &options);
   });
 }
 
@@ -159,4 +159,4 @@ Status check(plugin::View<plugin::Option> given) noexcept {
 }  // namespace quorate::ldap
 
 QUORATE_PLUGIN(kAuth, "ldap", "1.0.0", quorate::plugin::kCapOwnsThreads, quorate::ldap::create,
-               quorate::ldap::check);
+               quorate::ldap::check, quorate::plugin::kNeedsAbi11);
