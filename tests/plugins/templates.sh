@@ -2,11 +2,11 @@
 # Does with an installed Quorate what the plugin guide tells an author to do: copies each template out of it, builds
 # it, runs its tests (quorate-plugin-check among them), and serves etcdctl with it. Uses nothing of the source tree.
 #
-# usage: templates.sh PREFIX [storage] [auth]
+# usage: templates.sh PREFIX [storage] [auth] [authorizer] [raft]
 set -euo pipefail
 prefix=$(realpath -- "$1")
 shift
-(($# != 0)) || set -- storage auth
+(($# != 0)) || set -- storage auth authorizer raft
 work=$(mktemp -d -p "${TMPDIR:-/var/tmp}")
 server=
 finish() {
@@ -28,10 +28,10 @@ build() { # KIND
   cmake -S . -B build -DCMAKE_PREFIX_PATH="$prefix" >/dev/null
   grep -qF "QuorateSDK_DIR:PATH=$prefix/" build/CMakeCache.txt || die "CMake found another SDK"
   (umask 000 && cmake --build build) # the linker makes a file that everybody can write
-  readelf -SW build/lib"$1"-*.so >sections
+  readelf -SW build/lib*.so >sections
   grep -qF .quorate.checksum sections || [[ -n ${UNSEALED:-} ]] || die "the plugin has no checksum"
   ctest --test-dir build --verbose --no-tests=error | tee results
-  grep -q "$1-.* passes: " results || die "the template's tests did not run quorate-plugin-check"
+  grep -q " passes: " results || die "the template's tests did not run quorate-plugin-check"
 }
 
 start() { # PLUGIN
@@ -86,8 +86,43 @@ serve_auth() {
   stop
 }
 
+serve_authorizer() {
+  start auth-freeze
+  ctl put /app/prod/a 1
+  ctl user add root:secret
+  ctl user grant-role root root
+  ctl role add release
+  ctl auth enable
+  local lease root=(--user root:secret)
+  ctl "${root[@]}" put /app/prod0 1
+  ctl "${root[@]}" get /app/prod/a
+  refused 'permission denied' "${root[@]}" put /billing/a 1
+  grep -q 'a write from unix:.* touches a frozen prefix' log || die "the plugin did not learn the address"
+  refused 'permission denied' "${root[@]}" del --prefix /app/
+  refused 'permission denied' "${root[@]}" del --from-key /a
+  ctl "${root[@]}" user grant-role root release
+  lease=$(ctl "${root[@]}" lease grant 600 | cut -d ' ' -f 2)
+  ctl "${root[@]}" put --lease "$lease" /app/prod/a 2
+  ctl "${root[@]}" user revoke-role root release
+  refused 'permission denied' "${root[@]}" lease revoke "$lease"
+  stop
+}
+
+run_raft_counter() {
+  cp -r -- "$prefix/share/doc/quorate/docs/examples/raft-counter" "$work/"
+  cd "$work/raft-counter"
+  cmake -S . -B build -DCMAKE_PREFIX_PATH="$prefix" >/dev/null
+  grep -qF "QuorateRaft_DIR:PATH=$prefix/" build/CMakeCache.txt || die "CMake found another library"
+  cmake --build build
+  ctest --test-dir build --output-on-failure --no-tests=error
+}
+
 for kind in "$@"; do
-  build "$kind"
-  "serve_$kind"
+  if [[ $kind == raft ]]; then
+    run_raft_counter
+  else
+    build "$kind"
+    "serve_$kind"
+  fi
   echo "the $kind template passed"
 done

@@ -10,13 +10,13 @@ namespace quorate::test {
 namespace {
 
 class Template : public testing::TestWithParam<std::string> {};
-INSTANTIATE_TEST_SUITE_P(, Template, testing::Values("storage", "auth"),
+INSTANTIATE_TEST_SUITE_P(, Template, testing::Values("storage", "auth", "authorizer", "raft"),
                          [](const auto& info) { return info.param; });
 
 TEST_P(Template, BuildsPassesAndServesFromAMovedPrefix) {
   const TempDir folder;
   const std::string first = folder / "first", moved = folder / "moved prefix";
-  for (const char* component : {"node", "sdk"}) {
+  for (const char* component : {"node", "sdk", "raft"}) {
     const Ended installed =
         run({{QUORATE_CMAKE, "--install", QUORATE_BINARY_DIR, "--prefix", first, "--component", component}});
     ASSERT_EQ(installed.code, 0) << installed.err;

@@ -129,6 +129,9 @@ Verdict judge_plugin(std::string_view plugin, const Include& inc) {
   constexpr std::array<std::string_view, 8> kOfLdap = {
       "ldap.h", "openldap.h", "openssl/", "netdb.h", "netinet/tcp.h", "poll.h", "sys/socket.h", "unistd.h"};
   if (plugin == "auth-ldap" && any_prefix(inc.name, kOfLdap)) return {};
+  // It fetches keys on a thread of its own.
+  constexpr std::array<std::string_view, 4> kOfOidc = {"cjose/", "curl/", "jansson.h", "openssl/err.h"};
+  if (plugin == "auth-oidc" && any_prefix(inc.name, kOfOidc)) return {};
   if (plugin == "transport-http" && starts_with(inc.name, "boost/beast/")) return {};
   if (any_prefix(inc.name, kBackends)) return "not this plugin's backend";
   if (any_prefix(inc.name, kHostOnly) || starts_with(inc.name, "boost/"))
@@ -187,6 +190,10 @@ Verdict judge(std::string_view path, const Include& inc) {
                : "only auth-tls, the client's tls.cc and local-cluster use x509/";
   if (starts_with(path, "core/include/quorate/plugin/")) return judge_sdk(inc);
   if (starts_with(path, "core/")) return judge_core(path, inc);
+  if (starts_with(path, "raftlib/include/"))
+    return inc.angled && is_std(inc.name) ? Verdict()
+                                          : "the Raft library's header includes only the standard library";
+  if (starts_with(path, "raftlib/")) return judge_core(path, inc);
   // For the size of a page.
   if (path == "plugins/transport-grpc/session_memory.cc" && inc.name == "unistd.h") return {};
   if (starts_with(path, "plugins/")) {
@@ -230,6 +237,7 @@ bool is_generated(const Tree& tree, std::string_view name) {
 bool include_exists(const Tree& tree, std::string_view path, std::string_view name) {
   if (tree.has(join(folder_of(path), name))) return true;
   if (starts_with(name, "quorate/client/") && tree.has(join("client/include", name))) return true;
+  if (name == "quorate/raftlib.h" && tree.has(join("raftlib/include", name))) return true;
   if (starts_with(name, "x509/") && tree.has(std::string(name))) return true;
   for (const std::string& root : include_roots(path))
     if (tree.has(join(root, name))) return true;
