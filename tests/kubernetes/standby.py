@@ -2,85 +2,15 @@
 
 usage: standby.py BIN_FOLDER WORK_FOLDER [ETCD]   the source is ETCD if that is given, and otherwise Quorate
 """
-import contextlib
 import json
-import os
-import socket
-import ssl
-import subprocess
 import sys
 import threading
 import time
-import urllib.request
 
-BIN, WORK = sys.argv[1:3]
+from local import BIN, WORK, ApiServer, ctl, make_credentials, run_main, start_cluster, wait_until
+
 SOURCE_PROGRAM = sys.argv[3] if len(sys.argv) > 3 else f"{BIN}/quorate"
 MAPS = "/api/v1/namespaces/default/configmaps"
-TLS = ssl.create_default_context()
-TLS.check_hostname = False
-TLS.verify_mode = ssl.CERT_NONE  # the API server makes its own certificate
-OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=TLS))
-processes = []
-
-
-def free_ports(count):
-    with contextlib.ExitStack() as stack:
-        return [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
-
-
-def start(name, *command):
-    with open(f"{WORK}/{name}.log", "ab") as log:
-        processes.append(subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL))
-    return processes[-1]
-
-
-def wait_until(what, condition):
-    deadline = time.monotonic() + 180
-    while time.monotonic() < deadline:
-        with contextlib.suppress(OSError):
-            if condition():
-                return
-        time.sleep(0.2)
-    sys.exit(f"timed out: {what}")
-
-
-def ctl(endpoints, *words):
-    done = subprocess.run([f"{BIN}/quoratectl", "--endpoints", endpoints, *words], capture_output=True, text=True)
-    return done.stdout + done.stderr
-
-
-def start_cluster(name, program, *flags):
-    urls = [f"http://127.0.0.1:{port}" for port in free_ports(6)]
-    members = ",".join(f"{name}{i}={urls[3 + i]}" for i in range(3))
-    for i in range(3):
-        start(f"{name}{i}", program, f"--name={name}{i}", f"--data-dir={WORK}/{name}{i}",
-              f"--listen-client-urls={urls[i]}", f"--advertise-client-urls={urls[i]}",
-              f"--listen-peer-urls={urls[3 + i]}", f"--initial-advertise-peer-urls={urls[3 + i]}",
-              f"--initial-cluster={members}", *flags)
-    endpoints = ",".join(urls[:3])
-    wait_until(name, lambda: ctl(endpoints, "endpoint", "health").count("is healthy") == 3)
-    return endpoints
-
-
-class ApiServer:
-    def __init__(self, name, endpoints):
-        self.port = free_ports(1)[0]
-        self.process = start(
-            name, "kube-apiserver", f"--etcd-servers={endpoints}", f"--secure-port={self.port}",
-            "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
-            f"--cert-dir={WORK}/{name}", f"--token-auth-file={WORK}/tokens", "--service-account-issuer=test",
-            f"--service-account-key-file={WORK}/key", f"--service-account-signing-key-file={WORK}/key",
-            "--service-cluster-ip-range=198.18.0.0/24", "--shutdown-watch-termination-grace-period=1s")
-        wait_until(name, lambda: self.open("GET", "/readyz") and self.open("GET", "/api/v1/namespaces/default"))
-
-    def open(self, method, path, body=None):
-        return OPENER.open(urllib.request.Request(
-            f"https://127.0.0.1:{self.port}{path}", json.dumps(body).encode() if body else None,
-            {"Authorization": "Bearer secret", "Content-Type": "application/json"}, method=method), timeout=120)
-
-    def call(self, method, path, body=None):
-        with self.open(method, path, body) as response:
-            return json.load(response)
 
 
 class Load(threading.Thread):
@@ -108,9 +38,7 @@ class Load(threading.Thread):
 
 
 def main():
-    subprocess.run(["openssl", "genrsa", "-out", f"{WORK}/key", "2048"], check=True, capture_output=True)
-    with open(os.path.join(WORK, "tokens"), "w") as tokens:
-        tokens.write('secret,admin,1,"system:masters"\n')
+    make_credentials()
     source = start_cluster("source", SOURCE_PROGRAM)
     old = ApiServer("old", source)
     load = Load(old)
@@ -143,9 +71,4 @@ def main():
     print(f"{4 * load.rounds} requests without a failure; {len(events)} events on one watch")
 
 
-try:
-    main()
-finally:
-    for process in processes:
-        process.kill()
-        process.wait()
+run_main(main)
