@@ -10,7 +10,7 @@ while ((${#ports[@]} < 5)); do # below the ephemeral range, and unused
 done
 
 start() { "$counter" serve "$1" "${ports[$1]}" "$work/$1" "${@:2}" & pids[$1]=$!; }
-crash() { kill -9 "${pids[$1]}" && wait "${pids[$1]}" 2>/dev/null || true; }
+crash() { kill -9 "${pids[$1]}"; wait "${pids[$1]}" 2>/dev/null || true; }
 call() { "$counter" call "${ports[$1]}" "${@:2}"; }
 expect() { # PATTERN NODE REQUEST...: repeats a request that changes nothing until it is answered so
   local deadline=$((SECONDS + 60)) response
