@@ -72,6 +72,7 @@ export function accessTests() {
       await page.getByLabel("Value").fill("draft");
       await cluster.first.call("auth/user/changepw", { name: "alice", password: PASSWORD });
       await shows(page, "Log in again");
+      assert.doesNotMatch(await page.locator(".sidebar").innerText(), /Healthy/);
       await logIn(page);
       await click(page, "Save");
       await shows(page, "version 2");
@@ -82,6 +83,18 @@ export function accessTests() {
       await click(page, "Log out");
       await shows(page, "requires a user name and a password");
     }));
+
+  it("edits a key whose lease also has a key that the user may not write", async () => {
+    await cluster.first.call("lease/grant", { ID: 5, TTL: 3600 });
+    for (const key of ["/app/leased", "/hidden/leased"]) await cluster.first.put(key, "old", "5");
+    await withPage(`${cluster.first.url}/console/#/keys?key=/app/leased&view=edit`, async (page) => {
+      await logIn(page, "alice");
+      await page.getByLabel("Value").fill("new");
+      await click(page, "Save");
+      await shows(page, "version 2");
+      assert.deepEqual(await cluster.first.get("/app/leased"), { value: "new", lease: "5" });
+    });
+  });
 
   it("resumes the live view without a gap after a restart has dropped the token", () =>
     withPage(`${cluster.first.url}/console/#/keys?prefix=/app/&view=live`, async (page) => {

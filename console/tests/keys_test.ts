@@ -145,6 +145,7 @@ export function keysTests() {
       await shows(page, "Not saved.");
       await hasTexts(page.locator(".diff del, .diff ins"), ["theirs", "mine"]);
       assert.equal(await valueOf("/edit"), "same\ntheirs");
+      await shows(page, "it keeps its lease");
       await click(page, "Overwrite");
       await shows(page, "version 3");
       assert.deepEqual(await cluster.first.get("/edit"), { value: "same\nmine", lease: "9007199254740993" });
@@ -156,6 +157,26 @@ export function keysTests() {
       assert.equal(await valueOf("/edit"), "same\nlater");
       await click(page, "Delete anyway");
       await eventually(async () => assert.equal(await valueOf("/edit"), undefined));
+    });
+  });
+
+  it("keeps an unsaved edit, and warns before it creates a leased key again", async () => {
+    await cluster.first.call("lease/grant", { ID: 77, TTL: 3600 });
+    await cluster.first.put("/draft", "stored", "77");
+    await open("keys?key=/draft&view=edit", async (page) => {
+      const editor = page.getByRole("textbox", { name: "Value" });
+      await editor.fill("cancelled");
+      await click(page, "Cancel");
+      await click(page, "Edit");
+      assert.equal(await editor.inputValue(), "stored");
+      await editor.fill("unsaved");
+      await click(page, "History");
+      await page.getByLabel("Version 1").waitFor();
+      await page.goBack();
+      assert.equal(await editor.inputValue(), "unsaved");
+      await cluster.first.call("lease/revoke", { ID: 77 });
+      await click(page, "Save");
+      await shows(page, "it has no lease and does not expire");
     });
   });
 

@@ -88,7 +88,9 @@ async function guarded(key: Bytes, read: KeyValue | undefined, write: object): P
 
 /** Replaces `read` and keeps its lease. Without `read`, creates the key. */
 export function put(key: Bytes, value: Bytes, read: KeyValue | undefined): Promise<Conflict | undefined> {
-  return guarded(key, read, { request_put: { key: toBase64(key), value: toBase64(value), lease: read?.lease } });
+  // Naming the lease would need permission to write all of its keys.
+  const request = { key: toBase64(key), value: toBase64(value), ignore_lease: read !== undefined };
+  return guarded(key, read, { request_put: request });
 }
 
 export function remove(read: KeyValue): Promise<Conflict | undefined> {

@@ -1,4 +1,4 @@
-import { type FormEvent, useState } from "react";
+import { type FormEvent, useEffect, useState } from "react";
 
 import { type Conflict, type KeyValue, put } from "../api/kv";
 import { type Bytes, encodeUtf8, escapeBytes, fromHex, toHex, unescapeBytes } from "../lib/bytes";
@@ -27,34 +27,51 @@ function asText(value: Bytes): Draft | undefined {
 interface ConflictProps {
   name: Bytes;
   conflict: Conflict;
-  wasRead: boolean;
+  base?: KeyValue;
   value?: Bytes;
 }
 
-function ConflictView({ name, conflict: { current }, wasRead, value }: ConflictProps) {
+function ConflictView({ name, conflict: { current }, base, value }: ConflictProps) {
   return (
     <>
       <Notice tone="error">
         <strong>Not saved.</strong>{" "}
         {!current
           ? "The key has been deleted since you opened it."
-          : wasRead
+          : base
             ? `The key was changed at revision ${formatCount(current.modRevision)}, after you opened it.`
             : "The key already exists."}{" "}
-        {current && "These are the differences from the stored value (−) to yours (+)."}
+        {current && "These are the differences from the stored value (−) to yours (+)."}{" "}
+        {current?.lease && "If you overwrite it, it keeps its lease and expires with that."}
+        {!current && base?.lease && "If you create it again, it has no lease and does not expire."}
       </Notice>
       {current && <ValueDiff name={name} before={current.value} after={value} />}
     </>
   );
 }
 
+/** The input of editors that were left without saving or cancelling. Logging out reloads the page, which clears it. */
+const unsaved = new Map<string, { base?: KeyValue; keyText: string; draft: Draft }>();
+
 /** Edits `read`. Without it, creates a key, whose name begins as `name`. */
 export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
   const { link, refresh } = useKeys();
+  const id = `${read ? "edit" : "new"} ${name}`;
   // The guard must be the version that the draft began with, even if the page has read a newer one since.
-  const [base] = useState(read);
-  const [keyText, setKeyText] = useState(escapeBytes(name));
-  const [draft, setDraft] = useState(() => asText(read?.value ?? "") ?? asHex(read?.value ?? ""));
+  const [initial] = useState(
+    () =>
+      unsaved.get(id) ?? {
+        base: read,
+        keyText: escapeBytes(name),
+        draft: asText(read?.value ?? "") ?? asHex(read?.value ?? ""),
+      },
+  );
+  const { base } = initial;
+  const [keyText, setKeyText] = useState(initial.keyText);
+  const [draft, setDraft] = useState(initial.draft);
+  useEffect(() => {
+    if (draft !== initial.draft) unsaved.set(id, { base, keyText, draft });
+  }, [id, initial, base, keyText, draft]);
   const [conflict, setConflict] = useState<Conflict>();
   const { run, busy, error } = useAction();
 
@@ -69,6 +86,7 @@ export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
       const refused = await put(key, value, guard);
       setConflict(refused);
       if (refused) return;
+      unsaved.delete(id);
       refresh();
       navigate(link({ key }));
     });
@@ -107,7 +125,7 @@ export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
       />
       {value === undefined && <Notice tone="warning">Write each byte as two hexadecimal digits.</Notice>}
       {breaksJson && <Notice tone="warning">The stored value is JSON, and this is not.</Notice>}
-      {conflict && <ConflictView name={key} conflict={conflict} wasRead={base !== undefined} value={value} />}
+      {conflict && <ConflictView name={key} conflict={conflict} base={base} value={value} />}
       <WriteFailure error={error} />
       <div className="actions">
         <label className="inline grow">
@@ -124,7 +142,7 @@ export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
             Indent
           </button>
         )}
-        <a className="button" href={link(base ? { key: name } : { prefix: name })}>
+        <a className="button" href={link(base ? { key: name } : { prefix: name })} onClick={() => unsaved.delete(id)}>
           Cancel
         </a>
         {conflict ? (

@@ -45,7 +45,9 @@ class Boundary extends Component<{ children: ReactNode }, { message?: string }> 
 
 function Health() {
   const { cluster, error } = useStore(monitor);
-  if (!cluster) return null;
+  const { needsLogin } = useStore(session);
+  // Without a valid token, the last state may be out of date.
+  if (!cluster || needsLogin) return null;
   const findings = findProblems(cluster, Date.now());
   const tone = error || findings[0]?.isError ? "error" : findings.length > 0 ? "warning" : "good";
   return (
