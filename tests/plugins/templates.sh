@@ -105,6 +105,7 @@ serve_authorizer() {
   ctl "${root[@]}" put --lease "$lease" /app/prod/a 2
   ctl "${root[@]}" user revoke-role root release
   refused 'permission denied' "${root[@]}" lease revoke "$lease"
+  ctl "${root[@]}" lease keep-alive --once "$lease"
   stop
 }
 

@@ -39,9 +39,11 @@ class FreezePlugin final : public plugin::Counted<plugin::Object>, public plugin
   }
 
   // Runs on the member's loop for every request that the roles allow, so it must not block.
-  Status authorize(const plugin::CallerInfo& caller, ByteView /*method*/,
+  Status authorize(const plugin::CallerInfo& caller, ByteView method,
                    plugin::View<plugin::KeyUse> keys) noexcept override {
     return plugin::guarded([&] {
+      // A renewal counts as a write to its lease's keys. Denying it would let them expire.
+      if (text_of(method) == "/etcdserverpb.Lease/LeaseKeepAlive") return Status();
       const bool writes_frozen = std::ranges::any_of(keys, [this](const plugin::KeyUse& use) {
         return use.write != 0 &&
                std::ranges::any_of(frozen_, [&](const auto& range) { return range.overlaps(use); });
