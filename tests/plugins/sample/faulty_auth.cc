@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "quorate/plugin/auth.h"
+#include "quorate/plugin/auth_policy.h"
 
 namespace quorate::plugin {
 namespace {
@@ -66,7 +67,8 @@ class Mutant final : public Counted<Channel>,
                      public PasswordVerifier,
                      public TokenVerifier,
                      public TokenIssuer,
-                     public Authorizer {
+                     public Authorizer,
+                     public CallerAuthorizer {
  public:
   void* query(const char* id) noexcept override {
     const std::string_view wanted = id;
@@ -78,6 +80,8 @@ class Mutant final : public Counted<Channel>,
     if (wanted == TokenVerifier::kId) return static_cast<TokenVerifier*>(this);
     if (fault == "throws-in-verifiers") return nullptr;
     if (wanted == Identity::kId) return static_cast<Identity*>(this);
+    if (wanted == CallerAuthorizer::kId && fault == "policy-for-any-host")
+      return static_cast<CallerAuthorizer*>(this);
     if (wanted == Authorizer::kId) return static_cast<Authorizer*>(this);
     return nullptr;
   }
@@ -148,6 +152,10 @@ class Mutant final : public Counted<Channel>,
       if (fault == "reads-one-key") break;
     }
     return {};
+  }
+
+  Status authorize(const CallerInfo& /*caller*/, ByteView method, View<KeyUse> keys) noexcept override {
+    return authorize(ann(), method, keys);
   }
 
   std::string fault = FAULT;
