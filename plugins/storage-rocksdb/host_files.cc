@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdarg>
 #include <cstdio>
+#include <cstring>
 #include <vector>
 
 #include "quorate/plugin/leveldb_log.h"
@@ -321,6 +322,9 @@ class HostLogger final : public rocksdb::Logger {
   }
   void Logv(rocksdb::InfoLogLevel level, const char* format, va_list arguments) override {
     if (level < GetInfoLogLevel()) return;
+    // Memtables are small, so every bulk write waits for each flush. That is back-pressure and no fault.
+    if (std::strstr(format, "immutable memtables (waiting for flush)") != nullptr)
+      return write(plugin::LogLevel::kDebug, format, arguments);
     write(level >= rocksdb::InfoLogLevel::ERROR_LEVEL  ? plugin::LogLevel::kError
           : level == rocksdb::InfoLogLevel::WARN_LEVEL ? plugin::LogLevel::kWarn
                                                        : plugin::LogLevel::kInfo,
