@@ -105,6 +105,7 @@ TEST_F(IndexRecordsTest, TheOptionAddsAndRemovesThem) {
     EXPECT_EQ(index_records(), wanted ? records() : 0);
     // Releases know QST1 and QST2, and refuse any other.
     EXPECT_EQ(state_record().substr(0, 4), wanted ? "QST3" : "QST2");
+    EXPECT_TRUE(logged(wanted ? "wrote the index records" : "removed the index records"));
   }
 }
 

@@ -196,6 +196,7 @@ plugin::Status EngineWriter::convert(State* state, bool fresh, bool rebuild) {
   log_info(runtime_.log, wanted ? "writing index records, so that later starts need not read the values"
                                 : "removing the index records, which this member is not configured to keep");
   plugin::Status status = convert_index_records(runtime_, store_.get(), wanted, state);
+  if (status.ok()) log_info(runtime_.log, wanted ? "wrote the index records" : "removed the index records");
   if (status.ok() || status.code() == plugin::Code::kCorruption) return status;
   log_warn(runtime_.log,
            "cannot convert the index records; this start reads all values, and the next one retries",
