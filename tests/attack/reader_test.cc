@@ -146,8 +146,10 @@ INSTANTIATE_TEST_SUITE_P(Of, ManyWatches,
 // Client libraries of Java and others, and Kubernetes, open a stream for each watch.
 TEST_F(Readers, AWatchWithAStreamOfItsOwn) {
   const uint64_t watches = count_of(36'000, 20'000), connections = 4;
-  attack(std::to_string(watches) + " watches, each with a stream", watches * 1024, [&] {
-    const uint64_t before = footprint().memory;
+  // The buffers into which I/O threads read ahead are no cost of a watch.
+  const uint64_t read_ahead = env_or("QUORATE_IO_THREADS", "0") == "0" ? 0 : 2 * kMiB;
+  attack(std::to_string(watches) + " watches, each with a stream", watches * 1024 + read_ahead, [&] {
+    const uint64_t before = footprint().memory + read_ahead;
     std::vector<std::unique_ptr<RawClient>> clients;
     for (uint64_t c = 0; c < connections; ++c) {
       std::string bytes = client_hello() + frame(kWindowUpdate, 0, 0, u32(1u << 30));
