@@ -13,7 +13,8 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr Millis kPatience{kSanitized ? 60000 : 10000};  // until everything is back; sanitizers are slow
-constexpr Millis kSlowest{5000};  // that a bystander's round may take, with the attacker on the same cores
+// That a bystander's round may take, with the attacker on the same cores.
+constexpr Millis kSlowest{kSanitized ? 20000 : 5000};
 // Of the measure itself: what the bystander's writes take, tables that keep the size they once needed, pages
 // that hold something that lives. RepeatedAttacksAddNothing shows that it does not add up.
 constexpr uint64_t kNoise = 6 * kMiB;
