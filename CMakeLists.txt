@@ -30,10 +30,9 @@ add_subdirectory(console)
 add_subdirectory(host)
 add_subdirectory(client)
 add_subdirectory(raftlib)
-add_subdirectory(bench)
-add_subdirectory(check)
-add_subdirectory(ctl)
-quorate_optimise_at_link(quorate quorate_core quorate_host transport-grpc transport-http transport-tcp)
+add_subdirectory(tools)
+quorate_optimise_at_link(quorate quorate_core quorate_host quorate_host_runtime
+  transport-grpc transport-http transport-tcp)
 if(TARGET quorate)
   add_dependencies(quorate_node quorate)
   # Each plugin gets its checksum, by which the host notices that its file was damaged.

@@ -25,7 +25,7 @@ add_library(quorate_console STATIC embed/files.cc embed/route.cc ${embedded})
 target_include_directories(quorate_console PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(quorate_console PUBLIC quorate_core)
 
-# The licences of the code that is compiled in. bench/ installs that of Chart.js.
+# The licences of the code that is compiled in. tools/bench/ installs that of Chart.js.
 foreach(package node-react node-d3-hierarchy node-diff)
   install(FILES /usr/share/doc/${package}/copyright DESTINATION share/doc/quorate/licenses RENAME ${package} OPTIONAL)
 endforeach()

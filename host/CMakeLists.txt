@@ -16,22 +16,42 @@ endforeach()
 find_library(QUORATE_CRYPT libcrypt.a REQUIRED)
 find_library(QUORATE_YAML_CPP libyaml-cpp.a REQUIRED)
 
-# A library of its own, because quorate-bench links nothing else of the host.
-add_library(quorate_command_line STATIC config/command_line.cc)
-target_include_directories(quorate_command_line PUBLIC ${PROJECT_SOURCE_DIR})
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cc)
+list(REMOVE_ITEM sources main.cc)
 
-# The library holds everything but main(), so that tests link what the binary runs.
-file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
-list(FILTER sources EXCLUDE REGEX "/(main|command_line)\\.cc$")
-add_library(quorate_host STATIC ${sources})
-target_include_directories(quorate_host PUBLIC ${PROJECT_SOURCE_DIR})
-target_compile_definitions(quorate_host PRIVATE BOOST_DLL_USE_STD_FS
-  SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY  # Debian has these two as shared libraries only
-  QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
+# host_library(<name> <regex>...): takes the matching files out of `sources`.
+function(host_library name)
+  list(JOIN ARGN "|" pattern)
+  set(taken ${sources})
+  list(FILTER taken INCLUDE REGEX "^(${pattern})\\.cc$")
+  list(REMOVE_ITEM sources ${taken})
+  set(sources ${sources} PARENT_SCOPE)
+  add_library(${name} STATIC ${taken})
+  target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR})
+  target_link_libraries(${name} PRIVATE Boost::headers)
+  target_compile_definitions(${name} PRIVATE BOOST_DLL_USE_STD_FS
+    SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY  # Debian has these two as shared libraries only
+    QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
+endfunction()
+
+# The tools link only the first three. tests/tidy lists the headers that each tool may include.
+host_library(quorate_command_line config/command_line)
+
+# Loads a plugin, and provides its services.
+host_library(quorate_host_runtime "(base|loader|log|loop)/.*" "net/(address|host_names)" auth/answer)
+target_link_libraries(quorate_host_runtime PUBLIC quorate_core
+  PRIVATE ${QUORATE_CRYPTO} ${compressors} Threads::Threads ${CMAKE_DL_LIBS})
+
+# Reads a member's configuration, and works on its data without a server.
+host_library(quorate_host_offline "config/.*" auth/exception_barrier
+  "commands/(data_folders|dry_run|main_plugins|notify|offline|restore|service_user|startup_errors)")
+target_link_libraries(quorate_host_offline PUBLIC quorate_host_runtime quorate_command_line
+  PRIVATE Boost::program_options ${QUORATE_YAML_CPP} resolv)
+
+# The rest of the server but main(), so that tests link what the binary runs.
+host_library(quorate_host ".*")
 set_property(SOURCE commands/host_metrics.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(quorate_host PUBLIC quorate_core quorate_command_line PRIVATE quorate_console
-  Boost::headers Boost::program_options ${QUORATE_CRYPTO} ${compressors} ${QUORATE_CRYPT} ${QUORATE_YAML_CPP}
-  Threads::Threads resolv ${CMAKE_DL_LIBS})
+target_link_libraries(quorate_host PUBLIC quorate_host_offline PRIVATE quorate_console ${QUORATE_CRYPT})
 
 find_package(Git QUIET)
 set(git_sha unknown)

@@ -7,19 +7,12 @@
 #include <string>
 #include <string_view>
 
+#include "client/internal/address.h"
 #include "quorate/client/connection.h"
 #include "retry.h"
 #include "tls.h"
 
 namespace quorate::client {
-
-struct Address {
-  std::string target{};  // in gRPC's syntax
-  std::string host{};    // without brackets; empty for a Unix socket
-  uint16_t port = 0;
-  std::string server_name{};  // may end in a port; empty: `host`
-  bool tls = false;
-};
 
 struct Attempt {
   std::string method;

@@ -11,8 +11,8 @@
 #include <set>
 
 #include "channel.h"
+#include "client/internal/reason.h"
 #include "quorate/client/proto/rpc.pb.h"
-#include "reason.h"
 #include "settings.h"
 
 namespace quorate::client {

@@ -1,4 +1,4 @@
-#include "reason.h"
+#include "client/internal/reason.h"
 
 namespace quorate::client {
 namespace {

@@ -5,7 +5,7 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "reason.h"
+#include "client/internal/reason.h"
 
 namespace quorate::client {
 namespace {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <stop_token>
 
+#include "client/internal/reason.h"
 #include "quorate/client/options.h"
 #include "quorate/client/status.h"
 
@@ -33,8 +34,6 @@ class Backoff {
   Duration pause_{2};
 };
 
-// The fault is the member's or the network's, so another member may succeed.
-bool is_member_failure(const Status& status);
 // A new login may help.
 bool is_token_refusal(const Status& status);
 // The request never left the client, or the server refused it before applying anything.

@@ -10,7 +10,6 @@ namespace quorate::client {
 
 // Errors are kInvalidArgument.
 Status check_options(const Options& options);
-Result<Address> parse_endpoint(const std::string& endpoint, const TlsOptions& tls);
 // gRPC aborts the process on any other header value.
 bool is_printable(std::string_view text);
 

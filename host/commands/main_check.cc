@@ -7,12 +7,12 @@
 #include <cstring>
 #include <filesystem>
 
+#include "host/commands/data_folders.h"
 #include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
 #include "host/commands/main_tls.h"
 #include "host/commands/restore.h"
-#include "host/commands/service_user.h"
-#include "host/commands/standby/source_dialer.h"
+#include "host/commands/source_dialer.h"
 #include "host/commands/startup_errors.h"
 #include "host/config/config_discovery.h"
 #include "host/net/address.h"
@@ -42,18 +42,6 @@ bool is_initialized(const Config& config) {
 }
 
 namespace {
-
-// What is there already must be a folder.
-Status check_folder(const char* flag, const std::string& path) {
-  struct stat info {};
-  bool is_there = stat(path.c_str(), &info) == 0;
-  // To a disk that is not mounted, say.
-  if (!is_there && errno == ENOENT && lstat(path.c_str(), &info) == 0)
-    return Status(plugin::Code::kInvalid, std::string(flag) + ": " + path +
-                                              ": is a dangling symbolic link; mount or create its target");
-  if (is_there ? S_ISDIR(info.st_mode) : errno != ENOTDIR) return {};
-  return folder_error(flag, path, ENOTDIR);
-}
 
 // Where there is none yet, it must be possible to make one: /proc says so only when it is tried.
 Status check_writable(const char* flag, const std::string& path) {
@@ -145,12 +133,6 @@ Status check_log(const Config& config) {
 }
 
 }  // namespace
-
-Status check_folders(const Config& config) {
-  Status status = check_folder("--data-dir", config.node.data_directory);
-  if (status.ok()) status = check_folder("--wal-dir", config.node.wal_directory);
-  return status.ok() ? check_data_access(config.node) : status;
-}
 
 Status prepare_new_member(Config* config, LogSink* log) {
   // A member that has lost its log still knows the others.

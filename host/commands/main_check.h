@@ -8,8 +8,6 @@ namespace quorate::host {
 
 // Whether the data directory holds a member already, which ignores --initial-*.
 bool is_initialized(const Config& config);
-// What is there already under --data-dir and --wal-dir must be a folder whose files this user can read.
-plugin::Status check_folders(const Config& config);
 // Completes *config from DNS if --discovery-srv asks for that. Then check_bootstrap(), where a restore always
 // forms a new cluster.
 plugin::Status prepare_new_member(Config* config, LogSink* log);

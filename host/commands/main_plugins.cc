@@ -47,13 +47,11 @@ std::string installed_instead(const PluginRequest& request) {
 
 }  // namespace
 
-Machine& machine() {
-  static auto* made = new Machine;
-  return *made;
-}
-
-Plugins::Plugins(LogSink* log, uint64_t storage_timeout_ns)
-    : log_(log), storage_timeout_ns_(storage_timeout_ns), loader_(services("host/plugins")) {}
+Plugins::Plugins(LogSink* log, uint64_t storage_timeout_ns, AuthOffload* auth_offload)
+    : log_(log),
+      storage_timeout_ns_(storage_timeout_ns),
+      auth_offload_(auth_offload),
+      loader_(services("host/plugins")) {}
 
 plugin::HostServices* Plugins::services(const std::string& name, const PluginRequest* request) const {
   static auto* const names = new SystemHostNames;

@@ -1,28 +1,19 @@
-// The machine as core and plugins see it, and the plugins that a command loads.
+// The plugins that a command loads.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "host/auth/backend.h"
+#include "host/base/machine.h"
 #include "host/config/plugins_toml.h"
 #include "host/loader/loader.h"
 #include "host/log/log.h"
 #include "host/net/auth_offload.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/transport.h"
-#include "runtime/posix_files.h"
-#include "runtime/system.h"
 
 namespace quorate::host {
-
-// Lives as long as the process, as plugins do.
-struct Machine {
-  SystemClock clock;
-  SystemRandom random;
-  PosixFiles files{&clock};
-};
-Machine& machine();
 
 // Keeps an object for whoever may outlive its maker: a thread of a plugin, say.
 template <typename T>
@@ -36,8 +27,10 @@ T* lasting(plugin::Ref<T> object) {
 // in it.
 class Plugins {
  public:
-  // Engines are given out behind guard_engine(), with this timeout.
-  explicit Plugins(LogSink* log, uint64_t storage_timeout_ns = 0);
+  // Engines are given out behind guard_engine(), with this timeout. A caller of make_engine() alone passes
+  // no `auth_offload`, and then need not link the sockets.
+  explicit Plugins(LogSink* log, uint64_t storage_timeout_ns = 0,
+                   AuthOffload* auth_offload = lasting(plugin::make<AuthOffload>()));
 
   // Everything but create().
   plugin::Status load(const PluginsConfig& config);
@@ -73,7 +66,7 @@ class Plugins {
 
   LogSink* log_;
   const uint64_t storage_timeout_ns_;
-  AuthOffload* const auth_offload_ = lasting(plugin::make<AuthOffload>());
+  AuthOffload* const auth_offload_;
   Loader loader_;  // one for all: it notices a plugin that is there twice
   const LoadedPlugin* storage_ = nullptr;
   std::vector<const LoadedPlugin*> transports_;

@@ -10,6 +10,8 @@
 #include <filesystem>
 #include <mutex>
 
+#include "host/base/sha256.h"
+#include "host/commands/data_folders.h"
 #include "host/commands/http_routes.h"
 #include "host/commands/main_check.h"
 #include "host/commands/main_output.h"
@@ -20,7 +22,7 @@
 #include "host/commands/notify.h"
 #include "host/commands/peer_dialer.h"
 #include "host/commands/restore.h"
-#include "host/commands/standby/source_dialer.h"
+#include "host/commands/source_dialer.h"
 #include "host/commands/startup_errors.h"
 #include "host/config/config_auth.h"
 #include "host/config/config_discovery.h"

@@ -1,15 +1,14 @@
 #include "host/commands/restore.h"
 
-#include <openssl/evp.h>
-
 #include <filesystem>
 #include <functional>
 #include <optional>
 
 #include "api/ids.h"
+#include "host/base/sha256.h"
+#include "host/commands/dry_run.h"
 #include "host/commands/main_plugins.h"
 #include "host/commands/notify.h"
-#include "host/commands/restore/dry_run.h"
 #include "host/loop/loop.h"
 #include "server/disk/data_dir.h"
 #include "server/disk/origin.h"
@@ -23,22 +22,6 @@ using plugin::Status;
 
 constexpr char kCaller[] = "host/restore";
 constexpr uint64_t kProgressIntervalNs = 2'000'000'000;
-
-class OpensslSha256 final : public Sha256 {
- public:
-  OpensslSha256() {
-    if (!context_ || EVP_DigestInit_ex(context_.get(), EVP_sha256(), nullptr) != 1) throw std::bad_alloc();
-  }
-  void add(std::string_view bytes) override { EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size()); }
-  std::string finish() override {
-    std::string digest(kBytes, '\0');
-    EVP_DigestFinal_ex(context_.get(), reinterpret_cast<unsigned char*>(digest.data()), nullptr);
-    return digest;
-  }
-
- private:
-  const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> context_{EVP_MD_CTX_new(), EVP_MD_CTX_free};
-};
 
 using Progress = decltype(RestoreEnvironment::progress);
 
@@ -167,8 +150,6 @@ Status read_restore_flags(const Config& config, RestoreOptions* out) {
 }
 
 }  // namespace
-
-std::unique_ptr<Sha256> new_sha256() { return std::make_unique<OpensslSha256>(); }
 
 Status restore_snapshot(const NodeOptions& node, const EngineChoice& engine, const RestoreOptions& options,
                         LogSink* log, const decltype(RestoreEnvironment::progress)& progress) {

@@ -6,8 +6,6 @@
 
 namespace quorate::host {
 
-std::unique_ptr<Sha256> new_sha256();  // OpenSSL's
-
 // quorate::restore() with an engine from Plugins::make_engine(). Logs its progress and result. Blocks.
 // Creates the parents of the directories. Of `node` it uses the directories, name, initial cluster, token and
 // engine name. `progress`, if set, is called as RestoreEnvironment::progress is, in place of logging.

@@ -3,11 +3,11 @@
 
 #include <random>
 
-#include "ctl/archive/recorder.h"
-#include "ctl/archive/restore.h"
-#include "ctl/archive/survey.h"
-#include "ctl/archive/times.h"
 #include "support/process.h"
+#include "tools/ctl/archive/recorder.h"
+#include "tools/ctl/archive/restore.h"
+#include "tools/ctl/archive/survey.h"
+#include "tools/ctl/archive/times.h"
 
 namespace quorate::ctl::archive {
 namespace {

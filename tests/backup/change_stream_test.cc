@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "backup/replay.h"
-#include "support/fault_files.h"
+#include "tools/check/storage/fault_files.h"
 
 namespace quorate::backup {
 namespace {

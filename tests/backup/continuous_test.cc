@@ -12,9 +12,9 @@
 
 #include "backup/database.h"
 #include "cluster_e2e/cluster.h"
-#include "ctl/archive/agent.h"
-#include "ctl/archive/times.h"
-#include "host/commands/main_plugins.h"
+#include "host/base/machine.h"
+#include "tools/ctl/archive/agent.h"
+#include "tools/ctl/archive/times.h"
 
 namespace quorate::test {
 namespace {

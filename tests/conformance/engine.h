@@ -3,9 +3,9 @@
 
 #include <gtest/gtest.h>
 
-#include "check/storage/checks.h"
 #include "support/plugin_host.h"
 #include "support/process.h"
+#include "tools/check/storage/checks.h"
 
 namespace quorate::check {
 

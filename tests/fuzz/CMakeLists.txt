@@ -9,7 +9,7 @@ set(libraries PkgConfig::NGHTTP2 OpenSSL::Crypto ${QUORATE_ZSTD})
 # would be a great deal to instrument for it.
 set(shared target.cc
   ../mvcc/fault_engine.cc ../mvcc/model.cc ../raft/node.cc ../transport/conversation.cc ../transport/peers.cc
-  ../../host/loader/loader_elf.cc ../../host/loader/loader_refusals.cc ../../ctl/archive/object.cc)
+  ../../host/loader/loader_elf.cc ../../host/loader/loader_refusals.cc ../../tools/ctl/archive/object.cc)
 list(TRANSFORM shared PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 
 quorate_add_tests(fuzz TIMEOUT 200 LIBRARIES ${libraries} DEPENDS transport-grpc transport-http)

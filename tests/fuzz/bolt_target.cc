@@ -4,7 +4,7 @@
 #include "backup/database.h"
 #include "fuzz/target.h"
 #include "snapshot/loader.h"
-#include "support/fault_files.h"
+#include "tools/check/storage/fault_files.h"
 
 namespace quorate::fuzz {
 namespace {

@@ -2,9 +2,9 @@
 #include <gtest/gtest.h>
 
 #include "backup/replay.h"
-#include "ctl/archive/object.h"
 #include "fuzz/target.h"
-#include "support/fault_files.h"
+#include "tools/check/storage/fault_files.h"
+#include "tools/ctl/archive/object.h"
 
 namespace quorate::fuzz {
 namespace {

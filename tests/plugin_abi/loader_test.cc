@@ -4,8 +4,8 @@
 #include <iostream>
 
 #include "abi_fixture.h"
-#include "support/fault_files.h"
 #include "support/plugin_host.h"
+#include "tools/check/storage/fault_files.h"
 
 namespace quorate::host::test {
 namespace {

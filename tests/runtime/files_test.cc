@@ -11,7 +11,7 @@
 
 #include "runtime/posix_files.h"
 #include "runtime/system.h"
-#include "support/fault_files.h"
+#include "tools/check/storage/fault_files.h"
 
 namespace quorate {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "raft/raft.h"
 #include "server/state/membership.h"
-#include "support/fault_files.h"
+#include "tools/check/storage/fault_files.h"
 
 namespace quorate::sim {
 

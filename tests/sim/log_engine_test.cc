@@ -5,8 +5,8 @@
 
 #include <map>
 
-#include "support/fault_files.h"
 #include "support/plugin_host.h"
+#include "tools/check/storage/fault_files.h"
 
 namespace quorate::test {
 namespace {

@@ -11,10 +11,10 @@
 #include "mvcc/store.h"
 #include "server/disk/data_dir.h"
 #include "server/state/members_record.h"
-#include "support/fault_files.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"
 #include "support/raft_messages.h"
+#include "tools/check/storage/fault_files.h"
 
 namespace quorate::test {
 

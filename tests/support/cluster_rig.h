@@ -11,13 +11,13 @@
 
 #include "quorate/node.h"
 #include "support/fake_auth.h"
-#include "support/fault_files.h"
 #include "support/log_engine.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"
 #include "support/virtual_client.h"
 #include "support/virtual_net.h"
 #include "support/virtual_time.h"
+#include "tools/check/storage/fault_files.h"
 
 namespace quorate::test {
 

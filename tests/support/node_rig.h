@@ -11,9 +11,9 @@
 #include "api/errors.h"
 #include "api/messages.h"
 #include "quorate/node.h"
-#include "support/fault_files.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"
+#include "tools/check/storage/fault_files.h"
 #include "wire/codec.h"
 
 namespace quorate::test {

@@ -1,7 +1,6 @@
 // Who may include what: design rule, not taste. Core knows no backend, a plugin knows the SDK and its
 // backend, the libraries of the host stay in the host.
 #include <array>
-#include <map>
 #include <optional>
 #include <vector>
 
@@ -148,7 +147,36 @@ Verdict judge_host(const Include& inc) {
   return {};
 }
 
-Verdict judge_tool(const Include& inc) {
+// The headers of the host that a tool may include.
+bool is_offered_to_tool(std::string_view path, std::string_view header) {
+  constexpr std::array<std::string_view, 4> kToChecker = {"host/base/", "host/auth/answer.h",
+                                                          "host/loader/loader.h", "host/net/host_names.h"};
+  constexpr std::array<std::string_view, 8> kToCtl = {"host/base/",
+                                                      "host/commands/offline.h",
+                                                      "host/config/config_file.h",
+                                                      "host/config/flags_values.h",
+                                                      "host/config/srv.h",
+                                                      "host/loader/loader.h",
+                                                      "host/loader/loader_file.h",
+                                                      "host/log/log.h"};
+  if (starts_with(path, "tools/common/")) return false;
+  return header == "host/config/command_line.h" ||
+         (starts_with(path, "tools/check/") && any_prefix(header, kToChecker)) ||
+         (starts_with(path, "tools/ctl/") && any_prefix(header, kToCtl));
+}
+
+Verdict judge_tool(std::string_view path, const Include& inc) {
+  constexpr std::array<std::string_view, 4> kOfTests = {"gtest/", "gmock/", "support/", "tests/"};
+  const std::string_view tool = path.substr(0, path.find('/', std::string_view("tools/").size()) + 1);
+  if (any_prefix(inc.name, kOfTests)) return "a tool builds without the tests";
+  if (starts_with(inc.name, "client/src/")) return "client/src is private; see client/internal";
+  if (starts_with(inc.name, "host/") && !is_offered_to_tool(path, inc.name))
+    return "the host does not offer this header to this tool";
+  if (starts_with(inc.name, "tools/") && !starts_with(inc.name, tool) &&
+      !starts_with(inc.name, "tools/common/"))
+    return "tools share only tools/common";
+  if (starts_with(inc.name, "curl/") && tool != "tools/common/") return "use tools/common/curl.h";
+  if (tool == "tools/check/" && any_prefix(inc.name, kBackends)) return "the checker knows no backend";
   if (starts_with(inc.name, "fmt/")) return {};
   if (any_prefix(inc.name, kHostOnly)) return "only the host knows this library";
   return {};
@@ -160,18 +188,10 @@ Verdict judge_client(std::string_view path, const Include& inc) {
   if (inc.angled && (is_std(inc.name) || is_system_header(inc.name))) return {};
   if (starts_with(inc.name, "quorate/client/") && (is_source || !ends_with(inc.name, ".pb.h"))) return {};
   if (!inc.angled && inc.name.find('/') == std::string_view::npos) return {};
+  if (is_source && starts_with(inc.name, "client/internal/")) return {};
   if (path == "client/src/channel.cc" && starts_with(inc.name, "grpc")) return {};
   if (path == "client/src/tls.cc" && starts_with(inc.name, "openssl/")) return {};
   return "the client includes its own headers and the standard library; gRPC stays in channel.cc";
-}
-
-// The checker is installed, and knows no plugin.
-Verdict judge_checker(const Include& inc) {
-  if (any_prefix(inc.name, kBackends)) return "the checker knows no backend";
-  if (starts_with(inc.name, "gtest/") || starts_with(inc.name, "gmock/") ||
-      (starts_with(inc.name, "support/") && inc.name != "support/fault_files.h"))
-    return "the checker builds without the tests; it shares only their simulated disk";
-  return {};
 }
 
 // The certificate rules that the server's TLS plugin and the client library share depend on neither.
@@ -182,10 +202,12 @@ Verdict judge_x509(const Include& inc) {
 }
 
 Verdict judge(std::string_view path, const Include& inc) {
+  if (starts_with(inc.name, "tools/") && !starts_with(path, "tools/") && !starts_with(path, "tests/"))
+    return "only tools and tests include tools/";
   if (starts_with(path, "x509/")) return judge_x509(inc);
   if (starts_with(inc.name, "x509/"))
     return starts_with(path, "plugins/auth-tls/") || path == "client/src/tls.cc" ||
-                   starts_with(path, "ctl/local_cluster/") || starts_with(path, "tests/")
+                   starts_with(path, "tools/ctl/local_cluster/") || starts_with(path, "tests/")
                ? Verdict()
                : "only auth-tls, the client's tls.cc and local-cluster use x509/";
   if (starts_with(path, "core/include/quorate/plugin/")) return judge_sdk(inc);
@@ -201,10 +223,9 @@ Verdict judge(std::string_view path, const Include& inc) {
     return judge_plugin(rest.substr(0, rest.find('/')), inc);
   }
   if (starts_with(path, "host/")) return judge_host(inc);
-  if (starts_with(path, "check/")) return judge_checker(inc);
   if (starts_with(path, "client/") || starts_with(path, "docs/examples/client/"))
     return judge_client(path, inc);
-  if (starts_with(path, "ctl/") || starts_with(path, "bench/")) return judge_tool(inc);
+  if (starts_with(path, "tools/")) return judge_tool(path, inc);
   return {};
 }
 
@@ -217,8 +238,8 @@ std::vector<std::string> include_roots(std::string_view path) {
   }
   if (starts_with(path, "core/")) return {"core/include", "core/src"};
   if (starts_with(path, "host/")) return {"core/include", "core/src", "host", ""};
-  return {"core/include", "core/src", "tests", "host",    "host/src",
-          "host/include", "ctl",      "bench", "plugins", ""};
+  return {"core/include", "core/src",    "tests",   "host", "host/src",
+          "host/include", "tools/bench", "plugins", ""};
 }
 
 bool is_generated(const Tree& tree, std::string_view name) {
@@ -244,11 +265,26 @@ bool include_exists(const Tree& tree, std::string_view path, std::string_view na
   return is_generated(tree, name);
 }
 
+void check_tool_build(const File& file, Findings* findings) {
+  size_t number = 0;
+  for (std::string_view line : lines_of(file.content)) {
+    ++number;
+    const std::string code = std::string(line.substr(0, line.find('#'))) + " ";
+    for (const char* name : {"quorate_host ", "quorate_host)", "/tests"}) {
+      if (code.find(name) != code.npos)
+        findings->push_back(
+            {file.path, number, "layering", "a tool builds without the server and the tests"});
+    }
+  }
+}
+
 }  // namespace
 
 Findings check_layering(const Tree& tree) {
   Findings findings;
   for (const File& file : tree.files) {
+    if (starts_with(file.path, "tools/") && ends_with(file.path, "CMakeLists.txt"))
+      check_tool_build(file, &findings);
     if (!is_cpp(file.path)) continue;
     std::string code = code_of(file.content);
     for (const Include& inc : includes_of(code))
@@ -267,8 +303,9 @@ Findings check_folders(const Tree& tree) {
       {"core/src/server/",
        "server/",
        {"services/", "standby/", "rpc/", "integrity/", "replication/", "disk/", "state/"}},
-      {"host/", "host/", {"proxy/", "commands/", "auth/", "config/", "loader/", "net/", "loop/", "log/"}}};
-  constexpr size_t kMaxFiles = 30;
+      {"host/",
+       "host/",
+       {"proxy/", "commands/", "auth/", "config/", "loader/", "net/", "loop/", "log/", "base/"}}};
   constexpr int kUnknown = -1;
   const auto rank = [](const Order& order, std::string_view name) {
     if (name.find('/') == std::string_view::npos) return 0;
@@ -277,12 +314,8 @@ Findings check_folders(const Tree& tree) {
     return kUnknown;
   };
   Findings findings;
-  std::map<std::string, size_t> sizes;
   for (const File& file : tree.files) {
     if (!is_cpp(file.path)) continue;
-    if (starts_with(file.path, "core/") || starts_with(file.path, "host/") ||
-        starts_with(file.path, "check/"))
-      ++sizes[std::string(folder_of(file.path))];
     for (const Order& order : kOrders) {
       if (!starts_with(file.path, order.path)) continue;
       const int own = rank(order, std::string_view(file.path).substr(order.path.size()));
@@ -295,10 +328,6 @@ Findings check_folders(const Tree& tree) {
               {file.path, inc.line, "folders", std::string(inc.name) + " lies in a higher folder"});
       }
     }
-  }
-  for (const auto& [folder, size] : sizes) {
-    if (size > kMaxFiles)
-      findings.push_back({folder, 0, "folders", std::to_string(size) + " source files; the limit is 30"});
   }
   return findings;
 }

@@ -71,12 +71,26 @@ TEST(Folders, AFolderIncludesOnlyThoseBelowIt) {
   EXPECT_TRUE(refuses(check_folders, "host/misc/a.cc", "", 0));
 }
 
-TEST(Folders, HoldAtMostThirtySourceFiles) {
+TEST(Folders, HoldAnyNumberOfSourceFiles) {
   Tree tree;
-  for (int i = 0; i < 30; ++i) tree.add("core/src/raft/" + std::to_string(i) + ".cc", "");
+  for (int i = 0; i < 100; ++i) tree.add("core/src/raft/" + std::to_string(i) + ".cc", "");
   EXPECT_TRUE(check_folders(tree).empty());
-  tree.add("core/src/raft/more.h", "");
-  EXPECT_EQ(check_folders(tree).size(), 1u);
+}
+
+TEST(Layering, ToolsUseOnlyNarrowPartsOfTheHostAndTheClient) {
+  const auto include = [](const std::string& name) { return "#include \"" + name + "\"\n"; };
+  for (const char* name : {"host/commands/offline.h", "client/internal/reason.h", "tools/common/curl.h"})
+    EXPECT_TRUE(accepts(check_layering, "tools/ctl/a/b.cc", include(name))) << name;
+  for (const char* name :
+       {"host/commands/restore.h", "client/src/retry.h", "tools/check/suite.h", "curl/curl.h"})
+    EXPECT_TRUE(refuses(check_layering, "tools/ctl/a/b.cc", include(name))) << name;
+  EXPECT_TRUE(refuses(check_layering, "tools/bench/a.cc", include("host/loader/loader.h")));
+  EXPECT_TRUE(refuses(check_layering, "tools/common/a.cc", include("tools/ctl/text.h")));
+  EXPECT_TRUE(refuses(check_layering, "host/main.cc", include("tools/common/hex.h")));
+  const char* build = "tools/ctl/CMakeLists.txt";
+  EXPECT_TRUE(accepts(check_layering, build, "target_link_libraries(a quorate_host_offline)\n"));
+  EXPECT_TRUE(refuses(check_layering, build, "target_link_libraries(a quorate_host)\n"));
+  EXPECT_TRUE(refuses(check_layering, build, "add_library(a ../../tests/support/a.cc)\n"));
 }
 
 TEST(Layering, TheClientKeepsGrpcInOneFile) {
@@ -93,11 +107,11 @@ TEST(Layering, TheClientKeepsGrpcInOneFile) {
 }
 
 TEST(Layering, TheCheckerNeedsNoBackendAndNoTestFramework) {
-  const char* path = "check/storage/suite.cc";
+  const char* path = "tools/check/storage/suite.cc";
   EXPECT_TRUE(refuses(check_layering, path, "#include <rocksdb/db.h>\n"));
   EXPECT_TRUE(refuses(check_layering, path, "#include <gtest/gtest.h>\n"));
   EXPECT_TRUE(refuses(check_layering, path, "#include \"support/fake_connection.h\"\n"));
-  EXPECT_TRUE(accepts(check_layering, path, "#include \"support/fault_files.h\"\n"));
+  EXPECT_TRUE(accepts(check_layering, path, "#include \"tools/check/storage/fault_files.h\"\n"));
 }
 
 TEST(Layering, TheSdkIsSelfContained) {
@@ -129,8 +143,8 @@ TEST(Layering, TheHostAndTheToolsKeepToTheirLibraries) {
   EXPECT_TRUE(refuses(check_layering, "host/src/main.cc", "#include <rocksdb/db.h>\n"));
   EXPECT_TRUE(accepts(check_layering, "host/sha256.cc", "#include <openssl/evp.h>\n"));
   EXPECT_TRUE(refuses(check_layering, "host/tls.cc", "#include <openssl/ssl.h>\n"));
-  EXPECT_TRUE(accepts(check_layering, "ctl/main.cc", "#include <grpcpp/grpcpp.h>\n"));
-  EXPECT_TRUE(refuses(check_layering, "ctl/main.cc", "#include <boost/asio.hpp>\n"));
+  EXPECT_TRUE(accepts(check_layering, "tools/ctl/main.cc", "#include <grpcpp/grpcpp.h>\n"));
+  EXPECT_TRUE(refuses(check_layering, "tools/ctl/main.cc", "#include <boost/asio.hpp>\n"));
 }
 
 TEST(IncludesExist, FindsWhatIsMissingAndRespectsWhoMaySeeWhat) {

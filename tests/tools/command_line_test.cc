@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "ctl/text.h"
 #include "support/process.h"
+#include "tools/ctl/text.h"
 
 namespace quorate::test {
 namespace {

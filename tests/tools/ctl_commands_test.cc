@@ -4,14 +4,14 @@
 
 #include <filesystem>
 
-#include "ctl/commands.h"
-#include "ctl/endpoints.h"
-#include "ctl/help.h"
-#include "ctl/text.h"
-#include "ctl/v2/commands.h"
 #include "support/process_server/etcdctl.h"
 #include "support/process_server/server.h"
 #include "tls/pki.h"
+#include "tools/ctl/commands.h"
+#include "tools/ctl/endpoints.h"
+#include "tools/ctl/help.h"
+#include "tools/ctl/text.h"
+#include "tools/ctl/v2/commands.h"
 #include "tools/ctl_run.h"
 
 namespace quorate::test {

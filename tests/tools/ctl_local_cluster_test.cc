@@ -4,7 +4,7 @@
 
 #include <filesystem>
 
-#include "ctl/local_cluster/plan.h"
+#include "tools/ctl/local_cluster/plan.h"
 #include "tools/ctl_run.h"
 
 namespace quorate::test {

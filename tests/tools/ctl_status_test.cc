@@ -5,10 +5,10 @@
 #include <nlohmann/json.hpp>
 
 #include "cluster_e2e/cluster.h"
-#include "ctl/member_names.h"
-#include "ctl/status/metrics.h"
-#include "ctl/status/output.h"
 #include "tls/pki.h"
+#include "tools/ctl/member_names.h"
+#include "tools/ctl/status/metrics.h"
+#include "tools/ctl/status/output.h"
 #include "tools/ctl_run.h"
 
 namespace quorate::test {

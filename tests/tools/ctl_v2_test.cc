@@ -4,11 +4,11 @@
 #include <map>
 
 #include "cluster_e2e/cluster.h"
-#include "ctl/v2/client.h"
 #include "support/process_server/etcdctl.h"
 #include "support/process_server/server.h"
 #include "support/process_server/transcript.h"
 #include "tls/pki.h"
+#include "tools/ctl/v2/client.h"
 #include "tools/socket.h"
 
 namespace quorate::test {

@@ -1,7 +1,7 @@
 // The decisions of `quoratectl kubernetes-pod`.
 #include <gtest/gtest.h>
 
-#include "ctl/statefulset/plan.h"
+#include "tools/ctl/statefulset/plan.h"
 
 namespace quorate::ctl::statefulset {
 namespace {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "support/fault_files.h"
 #include "support/manual_executor.h"
+#include "tools/check/storage/fault_files.h"
 #include "wal/wal.h"
 
 namespace quorate::wal {

@@ -1,4 +1,4 @@
-// What needs attention. The rules and limits are those of `quoratectl status` (ctl/status/findings.cc).
+// What needs attention. The rules and limits are those of `quoratectl status` (tools/ctl/status/findings.cc).
 import { formatBytes, formatCount, formatId, formatPercent } from "../lib/format";
 import { type Cluster, labelOf, lagOf, type Member, type Report, reportsOf } from "./model";
 

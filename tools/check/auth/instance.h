@@ -1,0 +1,41 @@
+// An auth plugin as the checks of its suite see it.
+#pragma once
+
+#include "quorate/plugin/auth.h"
+#include "tools/check/suite.h"
+
+namespace quorate::check::auth {
+
+inline plugin::ByteView bytes_of(std::string_view text) { return {text.data(), text.size()}; }
+
+// A root object that has been created and has loaded its files, as at the start of a member.
+class Instance {
+ public:
+  // `offload` is borrowed, and may be null.
+  explicit Instance(const Target& target, plugin::Offload* offload = nullptr);
+
+  template <typename Interface>
+  Interface* find() const {
+    return static_cast<Interface*>(root_->query(Interface::kId));
+  }
+  // Skips the check if the plugin lacks the interface.
+  template <typename Interface>
+  Interface* need() const {
+    auto* found = find<Interface>();
+    if (found == nullptr) skip(std::string("the plugin does not offer ") + Interface::kId);
+    return found;
+  }
+  plugin::Object* root() const { return root_.get(); }
+
+ private:
+  plugin::Ref<plugin::Object> root_;
+};
+
+// The value of --NAME, or `fallback`.
+std::string setting(const Target& target, const std::string& name, const std::string& fallback = "");
+
+// Each adds its checks and settings to the suite.
+void add_credential_checks(Suite* suite);
+void add_channel_checks(Suite* suite);
+
+}  // namespace quorate::check::auth

@@ -1,0 +1,283 @@
+// quorate-plugin-check: runs the conformance suite of one kind on a plugin.
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <stdexcept>
+
+#include "host/config/command_line.h"
+#include "host/loader/loader.h"
+#include "tools/check/runner.h"
+#include "tools/check/suite.h"
+
+namespace quorate::check {
+namespace {
+
+using command_line::FlagSyntax;
+using command_line::Token;
+
+constexpr int kBroken = 1;
+constexpr int kCannotCheck = 2;
+
+struct KindOfSuite {
+  plugin::Kind kind;
+  Suite (*make)();
+};
+constexpr KindOfSuite kSuites[] = {
+    {plugin::Kind::kStorage, storage_suite},
+    {plugin::Kind::kTransport, transport_suite},
+    {plugin::Kind::kAuth, auth_suite},
+};
+
+constexpr char kUsage[] = R"(usage: quorate-plugin-check KIND FILE.so [KEY=VALUE...] [FLAG...]
+
+Checks that a plugin keeps the contracts of its KIND: storage, transport or auth.
+Each KEY=VALUE is an option of the plugin, as in plugins.toml. For a list, repeat KEY[]=ITEM.
+
+  --only NAME[,NAME...]  run only these checks
+  --timeout SECONDS      how long one step of a check may take (default 30)
+  --long                 run many more rounds, for minutes
+  --verbose              print the plugin's log
+  --help, --version
+
+Files are written below $TMPDIR, or else /var/tmp.
+Exit code: 0 no contract is broken, 1 one is broken, 2 the plugin could not be checked.
+)";
+
+constexpr FlagSyntax kCommonFlags[] = {{"only", true}, {"timeout", true}, {"long"}, {"verbose"}};
+
+struct Invocation {
+  host::PluginRequest request;
+  Suite suite;
+  Target target;
+  std::vector<std::string> only;
+  int timeout_seconds = 30;
+  bool verbose = false;
+};
+
+[[noreturn]] void usage_error(const std::string& text) {
+  throw std::runtime_error(text + "; see quorate-plugin-check --help");
+}
+
+void print_help() {
+  std::fputs(kUsage, stdout);
+  for (const KindOfSuite& entry : kSuites) {
+    const Suite suite = entry.make();
+    std::printf("\nChecks of %s plugins:\n", plugin::kind_name(entry.kind));
+    for (const Check& check : suite.checks)
+      std::printf("  %-22s %s\n", check.name.c_str(), check.contract.c_str());
+    if (!suite.settings.empty()) std::printf("\nFlags for %s plugins:\n", plugin::kind_name(entry.kind));
+    for (const Setting& setting : suite.settings)
+      std::printf("  --%-20s %s\n", (setting.name + " VALUE").c_str(), setting.help.c_str());
+  }
+}
+
+void select_checks(std::string_view names, Invocation* in) {
+  for (size_t begin = 0; begin <= names.size();) {
+    const size_t end = std::min(names.find(',', begin), names.size());
+    const std::string_view name = names.substr(begin, end - begin);
+    if (std::ranges::none_of(in->suite.checks, [&](const Check& check) { return check.name == name; }))
+      usage_error("there is no check " + quote(name));
+    in->only.emplace_back(name);
+    begin = end + 1;
+  }
+}
+
+bool is_on(const Token& flag) {
+  const std::optional<bool> on = command_line::parse_switch(flag.value);
+  if (!on) usage_error("--" + flag.name + " takes true or false, not " + quote(flag.value));
+  return *on;
+}
+
+[[noreturn]] void unknown_flag(const Token& flag) {
+  usage_error("unknown flag " + quote(flag.spelling()) + " (a plugin's option is KEY=VALUE)");
+}
+
+void set_flag(const Token& flag, Invocation* in) {
+  const bool is_setting = std::ranges::count(in->suite.settings, flag.name, &Setting::name) != 0;
+  if (!is_setting && std::ranges::count(kCommonFlags, flag.name, &FlagSyntax::name) == 0) unknown_flag(flag);
+  if (flag.kind == Token::kMissingValue) usage_error(flag.word + " needs a value");
+  const std::string& value = flag.value;
+  if (is_setting) {
+    in->target.settings[flag.name] = value;
+  } else if (flag.name == "long") {
+    in->target.thorough = is_on(flag);
+  } else if (flag.name == "verbose") {
+    in->verbose = is_on(flag);
+  } else if (flag.name == "only") {
+    select_checks(value, in);
+  } else {
+    const char* end = value.data() + value.size();
+    const auto parsed = std::from_chars(value.data(), end, in->timeout_seconds);
+    if (parsed.ec != std::errc() || parsed.ptr != end || in->timeout_seconds <= 0)
+      usage_error("--timeout takes a positive number of seconds, not " + quote(value));
+  }
+}
+
+// With the flags of every kind, since they may precede KIND.
+std::vector<Token> scan(const std::vector<std::string>& arguments) {
+  std::vector<std::string> settings;
+  for (const KindOfSuite& entry : kSuites)
+    for (const Setting& setting : entry.make().settings) settings.push_back(setting.name);
+  std::vector<FlagSyntax> flags(std::begin(kCommonFlags), std::end(kCommonFlags));
+  for (const std::string& name : settings) flags.push_back({name, true});
+  std::vector<Token> tokens = command_line::scan(arguments, flags);
+  for (Token& token : tokens) {
+    if (token.kind != Token::kUnknownFlag) continue;
+    if (token.word.starts_with("--")) unknown_flag(token);
+    token.kind = Token::kOperand;  // the name of a file or an option may start with one dash
+  }
+  return tokens;
+}
+
+// The items of one KEY[] become one option, in the form of quorate/plugin/options.h.
+void add_option(const std::string& key, std::string value, Target* target) {
+  if (key.ends_with("[]")) {
+    value.push_back('\0');
+    for (auto& [name, items] : target->options)
+      if (name == key) return void(items += value);
+  }
+  target->options.emplace_back(key, std::move(value));
+}
+
+Invocation parse(const std::vector<std::string>& arguments) {
+  const std::vector<Token> tokens = scan(arguments);
+  const auto kind = std::ranges::find(tokens, Token::kOperand, &Token::kind);
+  if (tokens.end() - kind < 2) usage_error("KIND and FILE.so are needed");
+  const auto* entry = std::ranges::find_if(
+      kSuites, [&](const KindOfSuite& suite) { return kind->word == plugin::kind_name(suite.kind); });
+  if (entry == std::end(kSuites)) usage_error("KIND is storage, transport or auth, not " + quote(kind->word));
+  Invocation in;
+  in.request.kind = entry->kind;
+  in.suite = entry->make();
+  for (const Token& token : tokens) {
+    if (token.position == kind->position || token.kind == Token::kEndOfFlags) continue;
+    const size_t equals = token.word.find('=');
+    if (token.kind != Token::kOperand)
+      set_flag(token, &in);
+    else if (in.request.path.empty())
+      in.request.path = token.word;
+    else if (equals == std::string::npos || equals == 0)
+      usage_error(quote(token.word) + " is not an option of the form KEY=VALUE");
+    else
+      add_option(token.word.substr(0, equals), token.word.substr(equals + 1), &in.target);
+  }
+  if (in.request.path.empty()) usage_error("FILE.so is needed");
+  in.request.options = in.target.options;
+  return in;
+}
+
+class ScratchDirectory {
+ public:
+  ScratchDirectory() {
+    const char* given = std::getenv("TMPDIR");
+    const std::string parent = given != nullptr && *given != 0 ? given : "/var/tmp";
+    path_ = std::filesystem::weakly_canonical(std::filesystem::absolute(parent)) / "quorate-check-XXXXXX";
+    if (mkdtemp(path_.data()) == nullptr)
+      throw std::runtime_error("cannot create a directory in " + parent + ": " + std::strerror(errno) +
+                               "; set TMPDIR");
+  }
+  ~ScratchDirectory() {
+    std::error_code ignored;
+    std::filesystem::remove_all(path_, ignored);
+  }
+  const std::string& path() const { return path_; }
+
+ private:
+  std::string path_;
+};
+
+// Only children run the plugin's code. `on_load_error` gives the verdict if the loader refuses the file.
+Outcome run_check(const Invocation& in, const std::function<void(const Target&)>& check,
+                  void (*on_load_error)(const std::string&) = fail) {
+  const ScratchDirectory directory;
+  const auto in_child = [&] {
+    step("loading the plugin");
+    static Host* const services = plugin::make<Host>().detach();
+    const host::LoadedPlugin* loaded = nullptr;
+    if (const plugin::Status s = host::Loader(services).load(in.request, &loaded); !s.ok())
+      on_load_error(s.text());
+    Target target = in.target;
+    target.descriptor = loaded->descriptor;
+    target.directory = directory.path();
+    step("");
+    check(target);
+  };
+  Outcome outcome = run_in_child(in_child, in.timeout_seconds);
+  if (outcome.verdict == Outcome::kInterrupted) throw std::runtime_error("interrupted");
+  if (outcome.verdict == Outcome::kRefused)
+    throw std::runtime_error("the plugin does not start with these options: " + outcome.why);
+  return outcome;
+}
+
+// Throws if the server would refuse the file.
+void identify(Invocation* in) {
+  host::DescriptorInfo info;
+  std::string sha256;
+  const std::string& path = in->request.path;
+  if (const plugin::Status s = host::inspect_plugin(path, &info, &sha256); !s.ok())
+    throw std::runtime_error(s.text());
+  if (info.kind != in->request.kind)
+    throw std::runtime_error("plugin " + path + ": is of kind " + plugin::kind_name(info.kind) + ", not " +
+                             plugin::kind_name(in->request.kind) + "; run quorate-plugin-check " +
+                             plugin::kind_name(info.kind));
+  in->request.name = info.name;
+  const Outcome loaded = run_check(
+      *in, [](const Target&) {}, skip);
+  if (loaded.verdict == Outcome::kNotProved)
+    throw std::runtime_error(loaded.why);  // the loader names the file
+  if (loaded.verdict != Outcome::kProved) throw std::runtime_error("loading " + path + ": " + loaded.why);
+  std::printf("%s\n", host::describe_plugin(info, sha256).c_str());
+}
+
+int run_suite(const Invocation& in) {
+  const std::string plugin_name = host::full_plugin_name(in.request.kind, in.request.name);
+  int proved = 0, not_proved = 0;
+  for (const Check& check : in.suite.checks) {
+    if (!in.only.empty() && std::ranges::find(in.only, check.name) == in.only.end()) continue;
+    const Outcome outcome = run_check(in, check.run);
+    const char* name = check.name.c_str();
+    if (outcome.verdict == Outcome::kProved) {
+      ++proved;
+      std::printf("proved      %s: %s\n", name, check.contract.c_str());
+    } else if (outcome.verdict == Outcome::kNotProved) {
+      ++not_proved;
+      std::printf("not proved  %s: %s\n", name, outcome.why.c_str());
+    } else {
+      std::printf("BROKEN      %s: %s\n", name, check.contract.c_str());
+      if (!outcome.step.empty()) std::printf("  during:   %s\n", outcome.step.c_str());
+      std::printf("  found:    %s\n", outcome.why.c_str());
+      std::printf("\n%s breaks the contract \"%s\". Repeat this check with --only %s.\n", plugin_name.c_str(),
+                  name, name);
+      return kBroken;
+    }
+  }
+  std::printf("\n%s passes: %d proved, %d not proved.\n", plugin_name.c_str(), proved, not_proved);
+  return 0;
+}
+
+int run(const std::vector<std::string>& arguments) {
+  const auto has = [&](const char* flag) { return std::ranges::find(arguments, flag) != arguments.end(); };
+  if (has("--help") || has("-h")) return print_help(), 0;
+  if (has("--version")) return std::puts("quorate-plugin-check " QUORATE_VERSION), 0;
+  Invocation in = parse(arguments);
+  if (in.verbose) print_plugin_log();
+  identify(&in);
+  return run_suite(in);
+}
+
+}  // namespace
+}  // namespace quorate::check
+
+int main(int argc, char** argv) {
+  try {
+    return quorate::check::run({argv + std::min(argc, 1), argv + argc});
+  } catch (const std::exception& error) {
+    std::fflush(stdout);
+    std::fprintf(stderr, "quorate-plugin-check: %s\n", error.what());
+    return quorate::check::kCannotCheck;
+  }
+}

@@ -1,0 +1,158 @@
+#include "tools/check/runner.h"
+
+#include <sched.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <exception>
+#include <mutex>
+#include <system_error>
+
+#include "tools/check/suite.h"
+
+namespace quorate::check {
+namespace {
+
+// Memory that the child shares with its parent, so that what it wrote survives a crash.
+struct Report {
+  std::atomic<uint64_t> steps{0};
+  std::atomic<bool> claimed{false};  // by the first thread or process that has a verdict
+  std::atomic<bool> has_verdict{false};
+  Outcome::Verdict verdict = Outcome::kBroken;
+  char step[512] = {};
+  char step_of_verdict[512] = {};
+  char why[4096] = {};
+};
+
+Report* report = nullptr;
+std::mutex report_mutex;
+thread_local std::string step_of_thread;
+
+[[noreturn]] void finish(Outcome::Verdict verdict, const std::string& why) {
+  if (!report->claimed.exchange(true)) {
+    const std::lock_guard lock(report_mutex);
+    std::snprintf(report->step_of_verdict, sizeof report->step_of_verdict, "%s",
+                  step_of_thread.empty() ? report->step : step_of_thread.c_str());
+    std::snprintf(report->why, sizeof report->why, "%s", why.c_str());
+    report->verdict = verdict;
+    report->has_verdict = true;
+  }
+  while (!report->has_verdict) sched_yield();
+  _exit(0);
+}
+
+[[noreturn]] void on_terminate() {
+  try {
+    if (std::current_exception()) std::rethrow_exception(std::current_exception());
+  } catch (const std::exception& error) {
+    fail(std::string("an exception escaped (") + error.what() + "); wrap each method in guarded()");
+  } catch (...) {
+    fail("an exception escaped; wrap each method in guarded()");
+  }
+  fail("std::terminate() was called, for example for a thread that was not joined");
+}
+
+[[noreturn]] void be_child(const std::function<void()>& check, const sigset_t& mask) {
+  setpgid(0, 0);
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  sigprocmask(SIG_SETMASK, &mask, nullptr);
+  signal(SIGPIPE, SIG_IGN);  // as in the server
+  signal(SIGTTOU, SIG_IGN);  // its process group is not the terminal's
+  std::set_terminate(on_terminate);
+  [&]() noexcept { check(); }();
+  step("the exit of the process");
+  report->verdict = Outcome::kProved;
+  std::exit(0);  // with destructors, as the server does, and a sanitizer's search for leaks
+}
+
+// Waits until the child has ended, without reaping it. Otherwise says why the wait was given up.
+bool await(pid_t child, const sigset_t& signals, int timeout_seconds, Outcome* outcome) {
+  using Clock = std::chrono::steady_clock;
+  uint64_t steps = 0;
+  for (Clock::time_point since = Clock::now();;) {
+    siginfo_t info{};
+    if (waitid(P_PID, child, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid != 0) return true;
+    const timespec pause = {0, 200'000'000};
+    const int got = sigtimedwait(&signals, nullptr, &pause);
+    if (got > 0 && got != SIGCHLD) {
+      outcome->verdict = Outcome::kInterrupted;
+      return false;
+    }
+    if (const uint64_t now = report->steps.load(); now != steps) {
+      steps = now;
+      since = Clock::now();
+    } else if (Clock::now() - since > std::chrono::seconds(timeout_seconds)) {
+      outcome->why = "the plugin hangs: no progress for " + std::to_string(timeout_seconds) +
+                     " s (if it is only slow, raise --timeout)";
+      return false;
+    }
+  }
+}
+
+void interpret(int status, Outcome* outcome) {
+  if (report->has_verdict) {
+    outcome->verdict = report->verdict;
+    outcome->why = report->why;
+  } else if (WIFSIGNALED(status)) {
+    outcome->why = std::string("the plugin crashed: ") + strsignal(WTERMSIG(status));
+  } else if (WEXITSTATUS(status) != 0 || report->verdict != Outcome::kProved) {
+    outcome->why = "the plugin ended the process with exit code " + std::to_string(WEXITSTATUS(status));
+  } else {
+    outcome->verdict = Outcome::kProved;
+  }
+}
+
+}  // namespace
+
+void fail(const std::string& why) { finish(Outcome::kBroken, why); }
+void skip(const std::string& why) { finish(Outcome::kNotProved, why); }
+
+void refuse(const std::string& why) { finish(Outcome::kRefused, why); }
+
+void step(const std::string& what) {
+  step_of_thread = what;
+  const std::lock_guard lock(report_mutex);
+  std::snprintf(report->step, sizeof report->step, "%s", what.c_str());
+  report->steps.fetch_add(1);
+}
+
+Outcome run_in_child(const std::function<void()>& check, int timeout_seconds) {
+  void* shared = mmap(nullptr, sizeof(Report), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (shared == MAP_FAILED) throw std::system_error(errno, std::generic_category(), "mmap");
+  report = new (shared) Report;
+  sigset_t signals, before;
+  sigemptyset(&signals);
+  for (const int number : {SIGCHLD, SIGINT, SIGTERM, SIGHUP}) sigaddset(&signals, number);
+  signal(SIGCHLD, SIG_DFL);  // if it is ignored, the exit status is lost
+  sigprocmask(SIG_BLOCK, &signals, &before);
+  prctl(PR_SET_CHILD_SUBREAPER, 1);
+  std::fflush(nullptr);
+  const pid_t child = fork();
+  if (child < 0) throw std::system_error(errno, std::generic_category(), "fork");
+  if (child == 0) be_child(check, before);
+  setpgid(child, child);
+
+  Outcome outcome;
+  const bool ended = await(child, signals, timeout_seconds, &outcome);
+  kill(-child, SIGKILL);
+  int status = 0;
+  waitpid(child, &status, 0);
+  // A killed worker may still be creating a file in the directory that the caller removes next.
+  while (waitpid(-child, nullptr, 0) > 0) continue;
+  if (ended) interpret(status, &outcome);
+  outcome.step = report->has_verdict ? report->step_of_verdict : report->step;
+  munmap(shared, sizeof(Report));
+  sigprocmask(SIG_SETMASK, &before, nullptr);
+  return outcome;
+}
+
+}  // namespace quorate::check

@@ -1,0 +1,222 @@
+// Power cuts and kills: whatever is lost, the contents are an exact prefix of the batches, not before the
+// last one that was confirmed as durable.
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cstring>
+#include <random>
+#include <thread>
+
+#include "tools/check/storage/checks.h"
+
+namespace quorate::check {
+namespace {
+
+using test::PowerCut;
+
+constexpr uint64_t kSeed = 4711;
+
+// Ends the store as the end of its process would: close() reaches the disk no more.
+void crash(Subject* subject) {
+  subject->disk().files->begin_kill();
+  (void)subject->close();
+  subject->disk().files->end_kill();
+}
+
+uint64_t recover(const Target& target, const Disk& disk, uint64_t least, uint64_t most) {
+  Subject subject(target, disk);
+  require_ok(subject.open(), "open() after the power cut");
+  return check_prefix(&subject, kSeed, least, most);
+}
+
+// One machine through a number of cuts, each at a random operation of the disk, in the middle of whatever the
+// engine does: opening, writing, a flush or compaction in the background, syncing.
+void run_machine(const Target& target, uint64_t seed, int cuts) {
+  std::mt19937_64 random(seed);
+  const Disk disk = new_disk(target);
+  const uint64_t size_factor = random() % 3 == 0 ? 20 : 1;
+  uint64_t acknowledged = 0;
+  uint64_t written = 0;
+  for (int cut = 1; cut <= cuts; ++cut) {
+    const std::string name = "power cut " + std::to_string(cut) + " of seed " + std::to_string(seed);
+    disk.files->fail_power_at(1 + random() % (random() % 2 == 0 ? 60 : 600));
+    if (Subject subject(target, disk); subject.open().ok()) {
+      for (const uint64_t last = written + 300; written < last && !disk.files->power_failed();) {
+        step("writing until " + name);
+        ++written;  // a batch whose write() fails may or may not be there
+        if (!subject.write(make_batch(seed, written, subject.delete_range(), size_factor), written).ok())
+          break;
+        if (random() % 8 == 0 && subject.store()->sync(written).ok()) acknowledged = written;
+        if (random() % 64 == 0) (void)subject.store()->compact(kRandom, {}, {});
+      }
+      acknowledged = std::max(acknowledged, subject.store()->durable_mark());
+      (void)subject.close();
+      acknowledged = std::max(acknowledged, subject.events().durable());
+    }
+    step("recovering from " + name);
+    const bool torn_sectors = random() % 2 == 0;
+    disk.files->power_cut(PowerCut::random(random(), torn_sectors));
+    Subject subject(target, disk);
+    require_ok(subject.open(), "open() after the power cut");
+    acknowledged = written = check_prefix(&subject, seed, acknowledged, written, size_factor);
+  }
+}
+
+// What a process that will be killed shares with its parent.
+struct Progress {
+  std::atomic<uint64_t> started{0};       // the last batch that was given to write()
+  std::atomic<uint64_t> acknowledged{0};  // the last that sync() confirmed
+};
+
+// Checks what the last process left. Then writes, and dies a moment after `syncs` syncs, unless that is 0.
+[[noreturn]] void be_victim(const Target& target, const Disk& disk, Progress* progress, uint64_t syncs) {
+  constexpr uint64_t kSizeFactor = 4, kMaxUnsynced = 50;
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  Subject subject(target, disk);
+  subject.must_open();
+  const uint64_t found =
+      check_prefix(&subject, kSeed, progress->acknowledged, progress->started, kSizeFactor);
+  if (syncs == 0) _exit(0);
+  progress->acknowledged = found;
+  std::atomic<uint64_t> written{found};
+  const std::jthread syncer([&] {
+    std::jthread killer;
+    for (uint64_t done = 1;; ++done) {
+      written.wait(progress->acknowledged);
+      const uint64_t mark = written;
+      subject.must_sync(mark);
+      progress->acknowledged = mark;
+      progress->acknowledged.notify_one();
+      if (done != syncs) continue;
+      killer = std::jthread([mark] {
+        std::this_thread::sleep_for(std::chrono::microseconds(mark * 397 % 2000));
+        kill(getpid(), SIGKILL);
+      });
+    }
+  });
+  for (uint64_t i = found + 1;; ++i) {
+    if (const uint64_t synced = progress->acknowledged; i > synced + kMaxUnsynced)
+      progress->acknowledged.wait(synced);
+    progress->started = i;
+    subject.must_write(make_batch(kSeed, i, subject.delete_range(), kSizeFactor), i);
+    written = i;
+    written.notify_one();
+  }
+}
+
+void run_victim(const Target& target, const Disk& disk, Progress* progress, uint64_t syncs) {
+  const pid_t child = fork();
+  require(child >= 0, "the checker cannot start a process");
+  if (child == 0) be_victim(target, disk, progress, syncs);
+  int status = 0;
+  waitpid(child, &status, 0);
+  if (WIFSIGNALED(status))
+    require(WTERMSIG(status) == SIGKILL && syncs != 0,
+            std::string("the plugin crashed: ") + strsignal(WTERMSIG(status)));
+  else  // if the child has failed the check, its reason counts
+    require(syncs == 0 && WEXITSTATUS(status) == 0, "the plugin ended the process");
+}
+
+}  // namespace
+
+void check_synced_writes(const Target& target) {
+  needs_simulated_disk(target);
+  Subject subject(target);
+  subject.must_open();
+  for (uint64_t i = 1; i <= 5; ++i) {
+    step("a power cut that drops all unsynced data and directory entries, after sync(" + std::to_string(i) +
+         ")");
+    subject.must_write(make_batch(kSeed, i, subject.delete_range()), i);
+    subject.must_sync(i);
+    const Disk copy = {subject.disk().files->clone(), subject.disk().directory};
+    copy.files->power_cut(PowerCut::keep_none());
+    recover(target, copy, i, i);
+  }
+}
+
+// Copies the disk before each of its operations, and cuts the power of each copy in several ways.
+void check_atomic_batches(const Target& target) {
+  needs_simulated_disk(target);
+  constexpr size_t kMaxCopies = 40;
+  constexpr uint64_t kBatches = 4;
+  std::mutex mutex;
+  std::vector<plugin::Ref<FaultFiles>> copies;
+  Subject subject(target);
+  subject.must_open();
+  FaultFiles& files = *subject.disk().files;
+  files.set_hook([&](test::FileOp op, const std::string&) {
+    const std::lock_guard lock(mutex);
+    if (op != test::FileOp::kRead && copies.size() < kMaxCopies) copies.push_back(files.clone());
+  });
+  for (uint64_t i = 1; i <= kBatches; ++i) {
+    subject.must_write(make_batch(kSeed, i, subject.delete_range()), i);
+    if (i % 2 == 0) subject.must_sync(i);
+  }
+  subject.must_close();
+  files.set_hook(nullptr);
+  for (size_t i = 0; i < copies.size(); ++i) {
+    step("a power cut before file operation " + std::to_string(i + 1) + " of four batches");
+    for (const PowerCut& cut : {PowerCut::keep_all(), PowerCut::random(i), PowerCut::random(i + 100, true)}) {
+      const Disk copy = {copies[i]->clone(), subject.disk().directory};
+      copy.files->power_cut(cut);
+      recover(target, copy, 0, kBatches);
+    }
+  }
+}
+
+// The server trusts what a store opens with, and may drop those batches from its log.
+void check_durable_open(const Target& target) {
+  needs_simulated_disk(target);
+  // The process dies before its last sync(), or at one of that call's first operations on the disk.
+  in_parallel(target.thorough ? 40 : 12, [&](uint64_t operation) {
+    Subject subject(target);
+    FaultFiles& files = *subject.disk().files;
+    subject.must_open();
+    for (uint64_t i = 1; i <= 10; ++i) {
+      subject.must_write(make_batch(kSeed, i, subject.delete_range()), i);
+      if (i == 5) subject.must_sync(i);
+    }
+    files.fail_power_at(operation);
+    if (operation != 0) (void)subject.store()->sync(10);
+    crash(&subject);
+    files.fail_power_at(0);
+    step("open() after the process was killed with unsynced batches");
+    subject.must_open();
+    const uint64_t found = check_prefix(&subject, kSeed, 5, 10);
+    step("a power cut after open() had recovered unsynced files or renames, which it must sync");
+    crash(&subject);
+    files.power_cut(PowerCut::keep_none());
+    recover(target, subject.disk(), found, 10);
+    return true;
+  });
+}
+
+void check_power_cuts(const Target& target) {
+  needs_simulated_disk(target);
+  in_parallel(target.thorough ? 125 : 12, [&](uint64_t machine) {
+    run_machine(target, 1000 + machine, 8);
+    return true;
+  });
+}
+
+// This process never runs the engine: a fork beside the engine's threads would not be safe.
+void check_kills(const Target& target) {
+  needs_durability(target);
+  void* shared = mmap(nullptr, sizeof(Progress), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  require(shared != MAP_FAILED, "the checker is out of memory");
+  std::mt19937_64 random(3);
+  // Few kills for each directory, because the model of many batches is slow to make.
+  for (int directory = 0; directory < (target.thorough ? 20 : 4); ++directory) {
+    const Disk disk = new_real_disk(target);
+    auto* progress = new (shared) Progress;
+    for (int kills = 0; kills <= 5; ++kills) {
+      step("opening and writing after " + std::to_string(kills) + " kills");
+      run_victim(target, disk, progress, kills < 5 ? 1 + random() % 10 : 0);
+    }
+  }
+}
+
+}  // namespace quorate::check

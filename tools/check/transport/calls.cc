@@ -1,0 +1,205 @@
+// Calls from the plugin's client to its server.
+#include <algorithm>
+
+#include "tools/check/transport/rig.h"
+
+namespace quorate::check {
+namespace {
+
+using plugin::EndCause;
+using Messages = std::vector<std::string>;
+
+// gRPC's status codes.
+constexpr uint32_t kCancelled = 1, kNotFound = 5, kResourceExhausted = 8, kUnimplemented = 12,
+                   kUnavailable = 14;
+
+void require_end(const Call& call, uint32_t code, const std::string& what) {
+  require(call.ended, what + " got no on_end()");
+  require(call.code == code, what + " ended with code " + std::to_string(call.code) + " " + quote(call.text) +
+                                 "; it must end with code " + std::to_string(code));
+}
+
+void require_echo(Loopback* net, const std::string& message) {
+  const Call& call = net->unary(message);
+  require_end(call, 0, "the client's call");
+  require(call.messages == Messages{message}, "a message did not come back as it was sent");
+}
+
+void require_no_open_calls(Loopback* net) {
+  for (Socket* socket : {net->client.socket.get(), net->server.socket.get()}) {
+    require(socket->is_open(), "a session closed its connection " + socket->error());
+    require(socket->session()->open_calls() == 0, "open_calls() is not 0 after every call has ended");
+  }
+}
+
+void require_metadata(const Metadata& found, const Metadata& sent, const std::string& what) {
+  for (const auto& pair : sent) {
+    if (std::ranges::find(found, pair) == found.end())
+      fail(what + " lack " + quote(pair.first) + " with the value " + quote(pair.second));
+  }
+}
+
+}  // namespace
+
+void check_unary_calls(const Target& target) {
+  Loopback net(target);
+  for (const size_t size : {5, 0, 70'000, 1'500'000}) {
+    step("a call whose server returns its message of " + std::to_string(size) + " bytes");
+    require_echo(&net, std::string(size, 'q'));
+    const Call& served = *net.server.calls.at(net.client.calls.size() - 1);
+    require(served.method == Client::kMethod, "the server got the method " + quote(served.method));
+    require(served.ended && served.cause == EndCause::kFinished,
+            "after finish(), the server's reader must get on_end() with kFinished");
+  }
+  step("a call that is finished inside on_call(), without a reader");
+  net.server.refuses_with = kUnimplemented;
+  require_end(net.unary("x"), kUnimplemented, "the client's call");
+  require_no_open_calls(&net);
+}
+
+void check_metadata(const Target& target) {
+  Loopback net(target);
+  net.server.echoes = false;
+  const Metadata metadata = {{"token", "abc"}, {"blob-bin", std::string("\0\xff\x01raw", 6)}};
+  const uint64_t deadline = net.client.socket->now_ns() + 1'500'000'000;
+  const Call& call = net.client.open(metadata, deadline);
+  net.run();
+  Call& served = net.server.only_call();
+  require_metadata(served.headers, metadata, "the server's CallInfo::metadata");
+  constexpr uint64_t kRounding = 1'000'000;
+  require(served.deadline_ns + kRounding >= deadline && served.deadline_ns <= deadline + kRounding,
+          "the server's CallInfo::deadline_ns is not the client's deadline");
+  const std::string text = "no \xe2\x82\xac 100% \n";
+  served.send_headers(metadata);
+  served.finish(kNotFound, text, metadata);
+  net.run();
+  require_end(call, kNotFound, "the client's call");
+  require(call.text == text, "the status text " + quote(text) + " arrived as " + quote(call.text));
+  require_metadata(call.headers, metadata, "the client's headers");
+  require_metadata(call.trailers, metadata, "the client's trailers");
+}
+
+void check_streams(const Target& target) {
+  for (uint64_t seed = 1; seed <= (target.thorough ? 200 : 10); ++seed) {
+    step("20 streams whose bytes travel in random pieces, seed " + std::to_string(seed));
+    std::mt19937_64 random(seed);
+    Loopback net(target);
+    std::vector<Messages> sent(20);
+    for (size_t i = 0; i < sent.size(); ++i) net.client.open().request(1000);
+    for (int i = 0; i < 80; ++i) {
+      const size_t at = random() % sent.size();
+      const size_t size = random() % (i % 4 == 0 ? 40'000 : 50);
+      sent[at].push_back(std::to_string(i).append(size, static_cast<char>(random())));
+      net.client.calls[at]->write(sent[at].back());
+      if (random() % 10 == 0) net.run(&random);
+    }
+    for (const auto& call : net.client.calls) call->half_close();
+    net.run(&random);
+    for (size_t i = 0; i < sent.size(); ++i) {
+      require_end(*net.client.calls[i], 0, "a stream");
+      require(net.client.calls[i]->messages == sent[i], "a stream lost, changed or reordered messages");
+    }
+    require_no_open_calls(&net);
+  }
+}
+
+void check_credit(const Target& target) {
+  constexpr size_t kMessages = 400, kSize = 50'000;
+  Loopback net(target);
+  net.server.echoes = false;
+  Call& call = net.client.open();
+  step("20 MB of messages to a server that asks for no more than the first");
+  for (size_t i = 0; i < kMessages; ++i) call.write(std::string(kSize, 's'));
+  call.half_close();
+  net.run();
+  Call& served = net.server.only_call();
+  require(served.messages.size() == 1, "the first message must arrive without request()");
+  require(call.writer()->queued_bytes() != 0,
+          "the server took everything; without credit it must make the client's queued_bytes() grow");
+  step("another call beside the one that is not read");
+  net.server.echoes = true;
+  require_echo(&net, "beside");
+  step("asking for the messages");
+  served.request(2);
+  net.run();
+  require(served.messages.size() == 3, "request(2) must deliver two more messages");
+  served.request(kMessages);
+  net.run();
+  require(served.messages.size() == kMessages && served.half_closed,
+          "with credit, every message must arrive, and then on_half_close()");
+  require(call.writables != 0, "the client got no on_writable() when its queue had emptied");
+}
+
+void check_message_limit(const Target& target) {
+  plugin::TransportLimits limits;
+  limits.max_receive_message = 1000;
+  Loopback net(target, limits);
+  step("a message of exactly max_receive_message");
+  require_echo(&net, std::string(1000, 'x'));
+  step("a message of one byte more than max_receive_message");
+  require_end(net.unary(std::string(1001, 'x')), kResourceExhausted, "the client's call");
+  for (size_t i = 1; i < net.server.calls.size(); ++i)
+    require(net.server.calls[i]->messages.empty(), "the server delivered the message");
+  step("a call after the refused one");
+  require_echo(&net, "next");
+}
+
+void check_cancel(const Target& target) {
+  Loopback net(target);
+  net.server.echoes = false;
+  Call& call = net.client.open();
+  call.write("m");
+  net.run();
+  Call& served = net.server.only_call();
+  call.cancel();
+  net.run();
+  require_end(call, kCancelled, "the client's cancelled call");
+  require(served.ended && served.cause == EndCause::kCancelled,
+          "the server's reader must get on_end() with kCancelled");
+  step("using both writers after the end, which must do nothing");
+  served.write("late");
+  served.request(1);
+  served.finish();
+  call.write("late");
+  call.half_close();
+  call.cancel();
+  net.run();
+  require_no_open_calls(&net);
+}
+
+void check_connection_loss(const Target& target) {
+  Loopback net(target);
+  for (int i = 0; i < 3; ++i) net.client.open().write(std::string(100'000, 'm'));
+  net.run();
+  net.client.reset();
+  net.server.reset();
+  for (const auto& call : net.client.calls)
+    require_end(*call, kUnavailable, "a call whose connection was lost");
+  for (const auto* calls : {&net.client.calls, &net.server.calls}) {
+    for (const auto& call : *calls) {
+      require(call->cause == EndCause::kConnectionLost, "on_end() must report kConnectionLost");
+      step("using a writer after its session is gone, which must do nothing");
+      call->write("late");
+      call->request(1);
+    }
+  }
+}
+
+void check_drain(const Target& target) {
+  Loopback net(target);
+  Call& call = net.client.open();
+  net.run();
+  net.server.only_call();
+  net.server.socket->session()->drain();
+  net.run();
+  require(net.client.drainings == 1, "the client must get on_draining() once after the server's drain()");
+  require(net.server.socket->is_open(), "drain() closed the connection while a call was open");
+  call.write("last");
+  call.half_close();
+  net.run();
+  require_end(call, 0, "a call that was open during drain()");
+  require(call.messages == Messages{"last"}, "a call that was open during drain() lost its response");
+  require(!net.server.socket->is_open(), "the server must close the connection when its last call has ended");
+}
+
+}  // namespace quorate::check

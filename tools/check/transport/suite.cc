@@ -1,0 +1,296 @@
+// The list of transport checks, and those that feed a session recorded bytes: split, cut short or damaged.
+#include <algorithm>
+#include <fstream>
+#include <sstream>
+
+#include "tools/check/transport/rig.h"
+
+namespace quorate::check {
+namespace {
+
+using plugin::Match;
+
+constexpr size_t kMaxFirstBytes = 4096;  // the host refuses a connection that no transport has taken by then
+constexpr std::string_view kHttpRequest =
+    "POST /v3/check?x=1 HTTP/1.1\r\nHost: check.test\r\nX-Token: abc\r\nContent-Length: 5\r\n\r\nhello";
+
+bool speaks_http1(const Plugin& transport) {
+  return transport.http() != nullptr && transport->match(as_bytes(kHttpRequest), {}) == Match::kYes;
+}
+
+// What a client sends from connecting to the end of one request.
+std::string sample_of(const Target& target) {
+  if (const auto path = target.settings.find("sample"); path != target.settings.end()) {
+    std::ostringstream bytes;
+    bytes << std::ifstream(path->second, std::ios::binary).rdbuf();
+    require(!bytes.str().empty(), "--sample " + path->second + " is empty or cannot be read");
+    return bytes.str();
+  }
+  const Plugin transport(target);
+  if (transport.can_dial()) {
+    Loopback net(target);
+    net.server.echoes = false;
+    net.unary("hello");
+    return net.client_bytes;
+  }
+  if (speaks_http1(transport)) return std::string(kHttpRequest);
+  skip("the plugin has no client side and no HTTP/1.1; record a client's bytes and give --sample FILE");
+}
+
+// The shortest start of the sample that match() takes. The host gives a session no less at first.
+std::string_view magic_of(const Plugin& transport, std::string_view sample) {
+  for (size_t size = 1; size <= std::min(sample.size(), kMaxFirstBytes); ++size) {
+    const Match match = transport->match({sample.data(), size}, {});
+    if (match == Match::kYes) return sample.substr(0, size);
+    if (match == Match::kNo)
+      fail("match() returned kNo for " + quote(sample.substr(0, size)) + ", the start of its own protocol");
+  }
+  fail("match() must return kYes within 4096 bytes of its own protocol");
+}
+
+// Gives the server the bytes, in pieces of at most `piece`.
+void feed(Server* server, std::string_view bytes, size_t piece = 65536) {
+  server->socket->run();
+  server->socket->receive(bytes);
+  server->socket->run(piece);
+}
+
+// A recording is of no use if the handshake differs each time.
+void needs_replay(const Server& server) {
+  if (server.calls.empty() || !server.calls[0]->half_closed)
+    skip("a replay of a client's bytes yields no complete request " + server.socket->error());
+}
+
+std::string random_bytes(std::mt19937_64& random, size_t size) {
+  std::string bytes(size, 0);
+  for (char& c : bytes) c = static_cast<char>(random());
+  return bytes;
+}
+
+std::string damaged(std::mt19937_64& random, std::string bytes) {
+  if (bytes.empty()) return random_bytes(random, 100);
+  for (uint64_t n = 1 + random() % 3; n > 0; --n) {
+    const size_t at = random() % bytes.size();
+    switch (random() % 4) {
+      case 0:
+        bytes[at] = static_cast<char>(bytes[at] ^ 1 << random() % 8);
+        break;
+      case 1:
+        bytes.replace(at, 4, 4, '\xff');  // the largest length
+        break;
+      case 2:
+        bytes.insert(at, bytes.substr(random() % bytes.size()));
+        break;
+      default:
+        bytes.insert(at, random_bytes(random, 1 + random() % 100));
+    }
+  }
+  return bytes;
+}
+
+void check_create(const Target& target) {
+  const Plugin transport(target);
+  require(transport->query("quorate.nothing/1") == nullptr, "query() must return null for an unknown id");
+  const Server server(transport);
+}
+
+void check_match(const Target& target) {
+  const std::string sample = sample_of(target);
+  const Plugin transport(target);
+  magic_of(transport, sample);
+  require(transport->match(as_bytes(sample), {}) == Match::kYes,
+          "match() must still return kYes with more bytes");
+  std::mt19937_64 random(1);
+  require(transport->match(as_bytes(random_bytes(random, kMaxFirstBytes)), {}) == Match::kNo,
+          "match() must return kNo for random bytes: transports share a port");
+}
+
+void check_http(const Target& target) {
+  const Plugin transport(target);
+  if (transport.http() == nullptr) skip("the plugin does not offer HttpTransport");
+  if (!speaks_http1(transport))
+    skip("the checker has no client for the plugin's HTTP, which is not HTTP/1.1");
+  Server server(transport);
+  for (size_t i = 0; i < 2; ++i) {
+    step("request " + std::to_string(i + 1) + " of one connection");
+    feed(&server, kHttpRequest);
+    require(server.calls.size() == i + 1, "on_request() must be called once for each request");
+    const Call& call = *server.calls[i];
+    require(call.method == "POST /v3/check?x=1", "method and target arrived as " + quote(call.method));
+    require(std::ranges::count(call.headers, Metadata::value_type("x-token", "abc")) == 1,
+            "the headers lack X-Token, whose name must be in lower case");
+    require(call.messages == std::vector<std::string>{"hello"} && call.half_closed,
+            "the body must arrive as one message, followed by on_half_close()");
+    const std::string response = server.socket->take();
+    require(response.starts_with("HTTP/1.1 200") && response.ends_with("\r\nhello\r\n0\r\n\r\n"),
+            "the response " + quote(response) + " lacks the status 200, or the body as one chunk");
+    server.socket->run();
+    require(call.ended, "the reader got no on_end() after finish()");
+  }
+}
+
+void check_splits(const Target& target) {
+  const std::string sample = sample_of(target);
+  const Plugin transport(target);
+  Server whole(transport);
+  feed(&whole, sample);
+  needs_replay(whole);
+  const Call& expected = *whole.calls[0];
+  const auto require_same = [&](const Server& server) {
+    require(!server.calls.empty(), "no request arrived " + server.socket->error());
+    const Call& call = *server.calls[0];
+    require(call.method == expected.method && call.headers == expected.headers &&
+                call.messages == expected.messages && call.half_closed,
+            "the request differs from the one that arrives in one piece; on_data() must copy what it keeps");
+  };
+  const std::string_view magic = magic_of(transport, sample);
+  for (size_t at = magic.size(); at < std::min(sample.size(), kMaxFirstBytes); ++at) {
+    step("a request that is split after " + std::to_string(at) + " bytes");
+    Server server(transport);
+    feed(&server, std::string_view(sample).substr(0, at));
+    feed(&server, std::string_view(sample).substr(at));
+    require_same(server);
+  }
+  step("a request that arrives byte by byte");
+  Server server(transport);
+  feed(&server, magic);
+  feed(&server, std::string_view(sample).substr(magic.size()), 1);
+  require_same(server);
+}
+
+// The Server's destructor resets the connection, and checks the calls and the charged memory.
+void check_resets(const Target& target) {
+  const std::string sample = sample_of(target);
+  const Plugin transport(target);
+  for (size_t size = magic_of(transport, sample).size(); size <= std::min(sample.size(), kMaxFirstBytes);
+       ++size) {
+    for (const bool shuts_down : {false, true}) {
+      step(std::string(shuts_down ? "on_eof()" : "a reset") + " after " + std::to_string(size) + " bytes");
+      Server server(transport);
+      server.echoes = false;
+      feed(&server, std::string_view(sample).substr(0, size));
+      if (shuts_down) server.socket->end_input();
+    }
+  }
+}
+
+// A protocol without checksums may take some of it for requests, so only survival is required.
+void check_garbage(const Target& target) {
+  const std::string sample = sample_of(target);
+  const Plugin transport(target);
+  const std::string_view magic = magic_of(transport, sample);
+  std::mt19937_64 random(2);
+  for (int i = 0; i < (target.thorough ? 100'000 : 2000); ++i) {
+    const std::string rest =
+        i % 40 == 0 ? random_bytes(random, 100'000) : damaged(random, sample.substr(magic.size()));
+    step("round " + std::to_string(i) + ": " + quote(magic) + " and then " + quote(rest));
+    Server server(transport);
+    feed(&server, magic);
+    feed(&server, rest, 1 + random() % rest.size());
+    require(server.socket->charged() < 64 << 20,
+            "the session charged 64 MiB for a length that was only claimed");
+    server.socket->advance(60'000'000'000);
+  }
+}
+
+void check_damaged_responses(const Target& target) {
+  Loopback recorded(target);
+  const size_t handshake = recorded.server_bytes.size();
+  recorded.unary("hello");
+  std::mt19937_64 random(4);
+  for (int i = 0; i < (target.thorough ? 100'000 : 2000); ++i) {
+    const std::string bytes = damaged(random, recorded.server_bytes);
+    step("a damaged response, round " + std::to_string(i) + ": " + quote(bytes));
+    Client client(recorded.transport);
+    client.socket->run();
+    client.socket->receive(std::string_view(bytes).substr(0, handshake));
+    client.socket->run();
+    if (client.socket->is_open() && client.readies != 0 && client.drainings == 0) client.open().half_close();
+    client.socket->run();
+    client.socket->receive(std::string_view(bytes).substr(std::min(handshake, bytes.size())));
+    client.socket->run(1 + random() % 200);
+  }
+}
+
+void check_handshake_timeout(const Target& target) {
+  const std::string sample = sample_of(target);
+  const Plugin transport(target);
+  Server server(transport);
+  const std::string_view magic = magic_of(transport, sample);
+  feed(&server, magic);
+  const uint64_t timeout = plugin::TransportLimits().handshake_timeout_ns;
+  server.socket->advance(timeout / 2);
+  require(server.socket->is_open(), "the connection was closed before handshake_timeout_ns");
+  server.socket->advance(timeout);
+  if (server.socket->is_open())
+    skip("a client that sent only " + quote(magic) +
+         " stays connected after handshake_timeout_ns, which is right only if that is the whole handshake");
+}
+
+// Writes 4 MiB for a client that reads nothing, and then lets `read` take it.
+void require_back_pressure(Server* server, const std::function<void()>& read) {
+  constexpr uint64_t kMessages = 128, kSize = 32 << 10, kSlack = 1 << 20;
+  Call& call = *server->calls.at(0);
+  for (uint64_t i = 0; i < kMessages; ++i) call.write(std::string(kSize, 'w'));
+  server->socket->run();
+  require(server->socket->queued_bytes() < plugin::TransportLimits().send_mark + kSlack,
+          "the session keeps calling send() while the socket's queue is above send_mark");
+  require(call.writer()->queued_bytes() > kMessages * kSize / 2,
+          "the writer's queued_bytes() does not count what waits for the client");
+  read();
+  require(call.writer()->queued_bytes() == 0, "the writer's queue does not empty although the client reads");
+  require(call.writables != 0, "the reader got no on_writable() when the call's queue had emptied");
+}
+
+void check_back_pressure(const Target& target) {
+  const Plugin transport(target);
+  if (transport.can_dial()) {
+    Loopback net(target);
+    net.server.echoes = false;
+    Call& call = net.unary("hello");
+    call.request(1000);
+    net.run();
+    net.server.only_call();
+    require_back_pressure(&net.server, [&] { net.run(); });
+    require(call.messages.size() == 128, "the client did not get every message");
+    return;
+  }
+  if (!speaks_http1(transport)) skip("the plugin has no client side and no HTTP/1.1");
+  Server server(transport);
+  server.echoes = false;
+  feed(&server, kHttpRequest);
+  server.only_call();
+  require_back_pressure(&server, [&] {
+    while (!server.socket->take().empty()) server.socket->run();
+  });
+}
+
+}  // namespace
+
+Suite transport_suite() {
+  Suite suite;
+  suite.settings = {{"sample", "a file with a client's bytes for one request, if the plugin cannot dial"}};
+  suite.checks = {
+      {"create", "create() returns a Transport that serves a connection", check_create},
+      {"options", "an unknown option is refused by name", check_unknown_option},
+      {"unary-calls", "a request and its response travel between client and server", check_unary_calls},
+      {"http-requests", "HTTP/1.1 requests and their responses travel", check_http},
+      {"match", "match() takes its own protocol and refuses random bytes", check_match},
+      {"metadata", "metadata, deadlines and status texts arrive unchanged", check_metadata},
+      {"splits", "a request is the same wherever its bytes are split", check_splits},
+      {"streams", "concurrent streams keep their messages in order", check_streams},
+      {"credit", "messages wait for request(), and an unread call blocks no other", check_credit},
+      {"back-pressure", "a client that does not read makes the server's writer pause", check_back_pressure},
+      {"message-limit", "a message above the limit ends only its call", check_message_limit},
+      {"cancel", "a cancelled call ends on both sides", check_cancel},
+      {"connection-loss", "a lost connection ends its calls on both sides", check_connection_loss},
+      {"drain", "drain() lets open calls finish, then closes", check_drain},
+      {"resets", "a connection that ends at any byte leaves no call and no charged memory", check_resets},
+      {"handshake-timeout", "a client that stalls in its handshake is disconnected", check_handshake_timeout},
+      {"garbage", "a server survives random bytes and damaged requests", check_garbage},
+      {"damaged-responses", "a client survives damaged responses", check_damaged_responses},
+  };
+  return suite;
+}
+
+}  // namespace quorate::check

@@ -1,0 +1,21 @@
+find_library(QUORATE_ZSTD zstd REQUIRED)
+
+# The library holds everything but main(), so that tests link what the program runs.
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
+list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
+add_library(quorate_ctl STATIC ${sources})
+target_include_directories(quorate_ctl PUBLIC ${PROJECT_SOURCE_DIR})
+set_property(SOURCE commands.cc main.cc
+  PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
+target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_tools_common quorate_host_offline quorate_console
+  ${QUORATE_ZSTD})
+# The host's static OpenSSL must not replace parts of the shared one that gRPC and curl use.
+target_link_options(quorate_ctl INTERFACE -Wl,--exclude-libs,libcrypto.a)
+
+add_executable(quoratectl main.cc)
+target_link_libraries(quoratectl PRIVATE quorate_ctl)
+target_link_options(quoratectl PRIVATE -Wl,--disable-new-dtags)
+set_target_properties(quoratectl PROPERTIES
+  BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/quorate/deps")
+add_dependencies(quorate_tools quoratectl)
+install(TARGETS quoratectl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})

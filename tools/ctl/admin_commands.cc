@@ -1,0 +1,466 @@
+// Members, endpoints, maintenance, users and roles.
+#include <future>
+
+#include "client/internal/reason.h"
+#include "tools/ctl/context.h"
+#include "tools/ctl/member_names.h"
+#include "tools/ctl/terminal.h"
+
+namespace quorate::ctl {
+namespace {
+
+using Clock = std::chrono::steady_clock;
+
+std::vector<std::string> peer_urls(const Arguments& arguments) {
+  std::vector<std::string> urls = arguments.list("peer-urls");
+  if (urls.empty())
+    throw Failure(kBadArguments, "--peer-urls is required, such as --peer-urls=http://10.0.0.4:2380");
+  for (const std::string& url : urls) {
+    const size_t scheme = url.find("://");
+    if (scheme == url.npos || (url.starts_with("http") && url.rfind(':') == scheme))
+      throw Failure(kError,
+                    join({"the peer URL", go_quote(url), "is not of the form http://HOST:PORT"}, " "));
+  }
+  return urls;
+}
+
+// "Member ID removed from cluster ID"
+std::string member_line(uint64_t member, const std::string& change, const pb::ResponseHeader& header) {
+  return "Member " + hex(member, 16, ' ') + " " + change + " cluster " + hex(header.cluster_id(), 16, ' ');
+}
+
+template <typename Response, typename Request>
+int change_member(const Arguments& arguments, std::string_view method, Request request,
+                  const std::string& change) {
+  const Context context(arguments);
+  request.set_id(resolve_member(context, arguments.operands[0]));
+  const auto response = context.call<Response>(method, request);
+  context.printer().member_change(response, member_line(request.id(), change, response.header()));
+  return 0;
+}
+
+// Calls `ask` for all endpoints at once, so that dead ones cost one timeout together.
+template <typename Ask>
+auto ask_all(const std::vector<std::string>& endpoints, const Ask& ask) {
+  std::vector<std::future<decltype(ask(""))>> answers;
+  answers.reserve(endpoints.size());
+  for (const std::string& endpoint : endpoints)
+    answers.push_back(std::async(std::launch::async, ask, endpoint));
+  return answers;
+}
+
+// Reports the endpoints that fail, and leaves the last error in `failed`.
+template <typename Response>
+std::vector<FromEndpoint<Response>> collect(const Context& context, const std::vector<std::string>& endpoints,
+                                            std::string_view method, const Message& request,
+                                            const std::string& what, client::Status* failed) {
+  auto answers = ask_all(endpoints, [&](const std::string& endpoint) {
+    std::pair<client::Status, Response> answer;
+    answer.first = context.at(endpoint).try_call(method, request, answer.second);
+    return answer;
+  });
+  std::vector<FromEndpoint<Response>> results;
+  for (size_t i = 0; i < answers.size(); ++i) {
+    const auto [status, response] = answers[i].get();
+    check_login(status);
+    if (status.ok()) {
+      results.push_back({endpoints[i], response});
+    } else {
+      *failed = status;
+      print_error(join(
+          {"Failed to get the ", what, " of endpoint ", endpoints[i], " (", describe(status), ")\n"}, ""));
+    }
+  }
+  return results;
+}
+
+Health health_of(const Context& context) {
+  pb::RangeRequest request;
+  request.set_key("health");
+  pb::RangeResponse range;
+  const Clock::time_point start = Clock::now();
+  const client::Status status = context.try_call("KV/Range", request, range);
+  Health health{context.endpoints()[0], format_duration(Clock::now() - start), ""};
+  pb::AlarmResponse alarms;
+  // A member that denies the read has answered it.
+  if (!status.ok() && status.code != client::Code::kPermissionDenied) {
+    health.error = describe(status);
+  } else if (!context.try_call("Maintenance/Alarm", pb::AlarmRequest(), alarms).ok()) {
+    health.error = "Unable to fetch the alarm list";
+  } else if (!alarms.alarms().empty()) {
+    health.error = "Active Alarm(s): ";
+    for (const pb::AlarmMember& alarm : alarms.alarms())
+      health.error.append(AlarmType_Name(alarm.alarm())).append(" ");
+  }
+  return health;
+}
+
+template <typename Response>
+int confirm(const Context& context, std::string_view method, const Message& request,
+            const std::string& text) {
+  context.printer().confirmation(context.call<Response>(method, request), text);
+  return 0;
+}
+
+std::string new_password(const Arguments& arguments, const std::string& user) {
+  if (!arguments.boolean("interactive")) {
+    // Scripts create users without a password in this way, for login by certificate.
+    std::string password(trim(read_line().value_or("")));
+    if (password.empty()) print_error("Warning: the password on standard input is empty\n");
+    return password;
+  }
+  std::string password = read_password("Password of " + user + ": ");
+  if (password.empty()) throw Failure(kBadArguments, "the password is empty");
+  if (read_password("Repeat the password of " + user + ": ") != password)
+    throw Failure(kBadArguments, "the two passwords differ");
+  return password;
+}
+
+client::KeyRange permission_range(const Arguments& arguments, size_t first) {
+  client::KeyRange keys = key_range(arguments, first);
+  if (keys.key.empty()) keys.key = kNoEnd;  // the lowest key
+  return keys;
+}
+
+pb::AuthRoleGetResponse get_role(const Context& context, const std::string& name) {
+  pb::AuthRoleGetRequest request;
+  request.set_role(name);
+  return context.call<pb::AuthRoleGetResponse>("Auth/RoleGet", request);
+}
+
+}  // namespace
+
+// ---- Members
+
+int member_add(const Arguments& arguments) {
+  const std::string& name = arguments.operands[0];
+  pb::MemberAddRequest request;
+  for (const std::string& url : peer_urls(arguments)) request.add_peerurls(url);
+  request.set_islearner(arguments.boolean("learner"));
+  const Context context(arguments);
+  const auto response = context.call<pb::MemberAddResponse>("Cluster/MemberAdd", request);
+  const pb::Member& added = response.member();
+  std::vector<std::string> cluster;
+  for (const pb::Member& member : response.members()) {
+    for (const std::string& url : member.peerurls())
+      cluster.push_back(join({member.id() == added.id() ? name : member.name(), url}, "="));
+  }
+  context.printer().member_change(
+      response,
+      member_line(added.id(), added.islearner() ? "added as learner to" : "added to", response.header()) +
+          "\n\nETCD_NAME=" + go_quote(name) + "\nETCD_INITIAL_CLUSTER=" + go_quote(join(cluster, ",")) +
+          "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + go_quote(arguments.text("peer-urls")) +
+          "\nETCD_INITIAL_CLUSTER_STATE=\"existing\"");
+  return 0;
+}
+
+int member_remove(const Arguments& arguments) {
+  return change_member<pb::MemberRemoveResponse>(arguments, "Cluster/MemberRemove", pb::MemberRemoveRequest(),
+                                                 "removed from");
+}
+
+int member_update(const Arguments& arguments) {
+  pb::MemberUpdateRequest request;
+  for (const std::string& url : peer_urls(arguments)) request.add_peerurls(url);
+  return change_member<pb::MemberUpdateResponse>(arguments, "Cluster/MemberUpdate", request, "updated in");
+}
+
+int member_promote(const Arguments& arguments) {
+  return change_member<pb::MemberPromoteResponse>(arguments, "Cluster/MemberPromote",
+                                                  pb::MemberPromoteRequest(), "promoted in");
+}
+
+int member_list(const Arguments& arguments) {
+  pb::MemberListRequest request;
+  request.set_linearizable(choose("--consistency", arguments.text("consistency"), {"l", "s"}) == 0);
+  const Context context(arguments);
+  context.printer().members(context.call<pb::MemberListResponse>("Cluster/MemberList", request));
+  return 0;
+}
+
+// ---- Endpoints and maintenance
+
+int endpoint_health(const Arguments& arguments) {
+  const Context context(arguments);
+  auto answers = ask_all(context.endpoints_or_cluster(arguments),
+                         [&](const std::string& endpoint) { return health_of(context.at(endpoint)); });
+  std::vector<Health> results;
+  bool healthy = true;
+  for (auto& answer : answers) healthy &= results.emplace_back(answer.get()).error.empty();
+  context.printer().health(results);
+  if (!healthy) throw Failure(kError, "unhealthy cluster");
+  return 0;
+}
+
+int endpoint_status(const Arguments& arguments) {
+  const Context context(arguments);
+  client::Status failed;
+  context.printer().status(collect<pb::StatusResponse>(context, context.endpoints_or_cluster(arguments),
+                                                       "Maintenance/Status", pb::StatusRequest(), "status",
+                                                       &failed));
+  return failed.ok() ? 0 : kError;
+}
+
+int endpoint_hashkv(const Arguments& arguments) {
+  pb::HashKVRequest request;
+  request.set_revision(arguments.integer("rev"));
+  const Context context(arguments);
+  client::Status failed;
+  context.printer().hashes(collect<pb::HashKVResponse>(context, context.endpoints_or_cluster(arguments),
+                                                       "Maintenance/HashKV", request, "hash", &failed));
+  check(failed);
+  return 0;
+}
+
+int alarm_list(const Arguments& arguments) {
+  const Context context(arguments);
+  context.printer().alarms(context.call<pb::AlarmResponse>("Maintenance/Alarm", pb::AlarmRequest()));
+  return 0;
+}
+
+int alarm_disarm(const Arguments& arguments) {
+  const Context context(arguments);
+  const auto active = context.call<pb::AlarmResponse>("Maintenance/Alarm", pb::AlarmRequest());
+  pb::AlarmResponse disarmed;
+  for (const pb::AlarmMember& alarm : active.alarms()) {
+    pb::AlarmRequest request;
+    request.set_action(pb::AlarmRequest::DEACTIVATE);
+    request.set_memberid(alarm.memberid());
+    request.set_alarm(alarm.alarm());
+    disarmed.mutable_alarms()->MergeFrom(
+        context.call<pb::AlarmResponse>("Maintenance/Alarm", request).alarms());
+  }
+  context.printer().alarms(disarmed);
+  return 0;
+}
+
+int defrag(const Arguments& arguments) {
+  const Context context(arguments);
+  int exit_code = 0;
+  // One after the other: a member may serve slowly meanwhile.
+  for (const std::string& endpoint : context.endpoints_or_cluster(arguments)) {
+    std::optional<ProgressBar> bar(std::in_place, "Defragmenting " + endpoint);
+    const Clock::time_point start = Clock::now();
+    pb::DefragmentResponse response;
+    const client::Status status =
+        context.at(endpoint).try_call("Maintenance/Defragment", pb::DefragmentRequest(), response);
+    const std::string member =
+        join({" etcd member[", endpoint, "]. took ", format_duration(Clock::now() - start)}, "");
+    bar.reset();
+    check_login(status);
+    if (status.ok()) {
+      print(join({"Finished defragmenting", member, "\n"}, ""));
+    } else {
+      print_error(join({"Failed to defragment", member, ". (", describe(status), ")\n"}, ""));
+      exit_code = kError;
+    }
+  }
+  return exit_code;
+}
+
+int move_leader(const Arguments& arguments) {
+  const Context context(arguments);
+  pb::MoveLeaderRequest request;
+  request.set_targetid(resolve_member(context, arguments.operands[0]));
+  client::Status failed;
+  for (const std::string& endpoint : context.endpoints()) {
+    pb::StatusResponse member;
+    const Context single = context.at(endpoint);
+    const client::Status status = single.try_call("Maintenance/Status", pb::StatusRequest(), member);
+    if (!status.ok()) failed = status;
+    if (!status.ok() || member.leader() != member.header().member_id()) continue;
+    context.printer().text(
+        single.call<pb::MoveLeaderResponse>("Maintenance/MoveLeader", request),
+        join({"Leadership transferred from", hex(member.leader()), "to", hex(request.targetid())}, " "));
+    return 0;
+  }
+  check(failed);
+  throw Failure(kBadArguments, "none of the endpoints " + join(context.endpoints(), ", ") +
+                                   " is the leader; \"endpoint status --cluster\" shows which is");
+}
+
+int downgrade(const Arguments& arguments) {
+  const std::string action(last_word(*arguments.command));
+  pb::DowngradeRequest request;
+  request.set_action(static_cast<pb::DowngradeRequest::DowngradeAction>(
+      choose("the action", action, {"validate", "enable", "cancel"})));
+  if (!arguments.operands.empty()) request.set_version(arguments.operands[0]);
+  const Context context(arguments);
+  const auto response = context.call<pb::DowngradeResponse>("Maintenance/Downgrade", request);
+  context.printer().text(response, "Downgrade " + action + " success, cluster version " + response.version());
+  return 0;
+}
+
+// ---- Authentication
+
+int auth_enable(const Arguments& arguments) {
+  const Context context(arguments);
+  pb::AuthEnableResponse response;
+  client::Status status = context.try_call("Auth/AuthEnable", pb::AuthEnableRequest(), response);
+  if (client::reason_of(status) == client::Reason::kRootLacksRole) {
+    pb::AuthRoleAddRequest role;
+    role.set_name("root");
+    pb::AuthRoleAddResponse added;
+    status = context.try_call("Auth/RoleAdd", role, added);
+    if (client::reason_of(status) != client::Reason::kRoleExists) check(status);
+    pb::AuthUserGrantRoleRequest grant;
+    grant.set_user("root");
+    grant.set_role("root");
+    context.call<pb::AuthUserGrantRoleResponse>("Auth/UserGrantRole", grant);
+    status = context.try_call("Auth/AuthEnable", pb::AuthEnableRequest(), response);
+  }
+  check(status);
+  print("Authentication Enabled\n");
+  return 0;
+}
+
+int auth_disable(const Arguments& arguments) {
+  Context(arguments).call<pb::AuthDisableResponse>("Auth/AuthDisable", pb::AuthDisableRequest());
+  print("Authentication Disabled\n");
+  return 0;
+}
+
+int auth_status(const Arguments& arguments) {
+  const Context context(arguments);
+  const auto response = context.call<pb::AuthStatusResponse>("Auth/AuthStatus", pb::AuthStatusRequest());
+  context.printer().text(response, std::string("Authentication Status: ") +
+                                       (response.enabled() ? "true" : "false") +
+                                       "\nAuthRevision: " + std::to_string(response.authrevision()));
+  return 0;
+}
+
+int user_add(const Arguments& arguments) {
+  const std::string& operand = arguments.operands[0];
+  pb::AuthUserAddRequest request;
+  request.set_name(operand);
+  request.mutable_options()->set_no_password(arguments.boolean("no-password"));
+  if (!arguments.boolean("no-password")) {
+    const size_t colon = operand.find(':');
+    if (!arguments.text("new-user-password").empty()) {
+      request.set_password(arguments.text("new-user-password"));
+    } else if (colon == operand.npos) {
+      request.set_password(new_password(arguments, operand));
+    } else {
+      if (colon == 0) throw Failure(kBadArguments, "the user name before the colon is empty");
+      request.set_name(operand.substr(0, colon));
+      request.set_password(operand.substr(colon + 1));
+    }
+  }
+  return confirm<pb::AuthUserAddResponse>(Context(arguments), "Auth/UserAdd", request,
+                                          "User " + request.name() + " created");
+}
+
+int user_delete(const Arguments& arguments) {
+  pb::AuthUserDeleteRequest request;
+  request.set_name(arguments.operands[0]);
+  return confirm<pb::AuthUserDeleteResponse>(Context(arguments), "Auth/UserDelete", request,
+                                             "User " + request.name() + " deleted");
+}
+
+int user_get(const Arguments& arguments) {
+  pb::AuthUserGetRequest request;
+  request.set_name(arguments.operands[0]);
+  const Context context(arguments);
+  const auto response = context.call<pb::AuthUserGetResponse>("Auth/UserGet", request);
+  if (!arguments.boolean("detail")) {
+    std::string text = "User: " + request.name() + "\nRoles:";
+    for (const std::string& role : response.roles()) text.append(" ").append(role);
+    context.printer().text(response, text);
+    return 0;
+  }
+  print("User: " + request.name() + "\n");
+  for (const std::string& role : response.roles()) {
+    print("\n");
+    context.printer().role(role, get_role(context, role));
+  }
+  return 0;
+}
+
+int user_list(const Arguments& arguments) {
+  const Context context(arguments);
+  const auto response = context.call<pb::AuthUserListResponse>("Auth/UserList", pb::AuthUserListRequest());
+  context.printer().text(response, join({response.users().begin(), response.users().end()}, "\n"));
+  return 0;
+}
+
+int user_passwd(const Arguments& arguments) {
+  pb::AuthUserChangePasswordRequest request;
+  request.set_name(arguments.operands[0]);
+  request.set_password(new_password(arguments, request.name()));
+  return confirm<pb::AuthUserChangePasswordResponse>(Context(arguments), "Auth/UserChangePassword", request,
+                                                     "Password updated");
+}
+
+int user_grant_role(const Arguments& arguments) {
+  pb::AuthUserGrantRoleRequest request;
+  request.set_user(arguments.operands[0]);
+  request.set_role(arguments.operands[1]);
+  return confirm<pb::AuthUserGrantRoleResponse>(
+      Context(arguments), "Auth/UserGrantRole", request,
+      "Role " + request.role() + " is granted to user " + request.user());
+}
+
+int user_revoke_role(const Arguments& arguments) {
+  pb::AuthUserRevokeRoleRequest request;
+  request.set_name(arguments.operands[0]);
+  request.set_role(arguments.operands[1]);
+  return confirm<pb::AuthUserRevokeRoleResponse>(
+      Context(arguments), "Auth/UserRevokeRole", request,
+      "Role " + request.role() + " is revoked from user " + request.name());
+}
+
+int role_add(const Arguments& arguments) {
+  pb::AuthRoleAddRequest request;
+  request.set_name(arguments.operands[0]);
+  return confirm<pb::AuthRoleAddResponse>(Context(arguments), "Auth/RoleAdd", request,
+                                          "Role " + request.name() + " created");
+}
+
+int role_delete(const Arguments& arguments) {
+  pb::AuthRoleDeleteRequest request;
+  request.set_role(arguments.operands[0]);
+  return confirm<pb::AuthRoleDeleteResponse>(Context(arguments), "Auth/RoleDelete", request,
+                                             "Role " + request.role() + " deleted");
+}
+
+int role_get(const Arguments& arguments) {
+  const Context context(arguments);
+  context.printer().role(arguments.operands[0], get_role(context, arguments.operands[0]));
+  return 0;
+}
+
+int role_list(const Arguments& arguments) {
+  const Context context(arguments);
+  context.printer().roles(context.call<pb::AuthRoleListResponse>("Auth/RoleList", pb::AuthRoleListRequest()));
+  return 0;
+}
+
+int role_grant_permission(const Arguments& arguments) {
+  pb::AuthRoleGrantPermissionRequest request;
+  request.set_name(arguments.operands[0]);
+  authpb::Permission& permission = *request.mutable_perm();
+  permission.set_permtype(static_cast<authpb::Permission::Type>(
+      choose("the permission", upper(arguments.operands[1]), {"READ", "WRITE", "READWRITE"}, kBadArguments)));
+  const client::KeyRange keys = permission_range(arguments, 2);
+  permission.set_key(keys.key);
+  permission.set_range_end(keys.end);
+  return confirm<pb::AuthRoleGrantPermissionResponse>(Context(arguments), "Auth/RoleGrantPermission", request,
+                                                      "Role " + request.name() + " updated");
+}
+
+int role_revoke_permission(const Arguments& arguments) {
+  const client::KeyRange keys = permission_range(arguments, 1);
+  pb::AuthRoleRevokePermissionRequest request;
+  request.set_role(arguments.operands[0]);
+  request.set_key(keys.key);
+  request.set_range_end(keys.end);
+  const std::string& key = arguments.operands[1];
+  const std::string what =
+      keys.end.empty() ? "key " + key
+                       : "range [" + key + ", " + (keys.end == kNoEnd ? "<open ended>" : keys.end + ")");
+  return confirm<pb::AuthRoleRevokePermissionResponse>(
+      Context(arguments), "Auth/RoleRevokePermission", request,
+      "Permission of " + what + " is revoked from role " + request.role());
+}
+
+}  // namespace quorate::ctl

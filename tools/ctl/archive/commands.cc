@@ -1,0 +1,273 @@
+#include "tools/ctl/archive/commands.h"
+
+#include <signal.h>
+
+#include <cstring>
+
+#include "host/base/machine.h"
+#include "host/config/config_file.h"
+#include "tools/ctl/archive/agent.h"
+#include "tools/ctl/archive/restore.h"
+#include "tools/ctl/archive/survey.h"
+#include "tools/ctl/archive/times.h"
+#include "tools/ctl/snapshot_file.h"
+#include "tools/ctl/terminal.h"
+
+namespace quorate::ctl::archive {
+namespace {
+
+using namespace std::chrono_literals;
+using std::to_string;
+
+const std::string& required(const Arguments& arguments, const std::string& flag) {
+  if (arguments.text(flag).empty())
+    throw Failure(kBadArguments, "--" + flag + " is required, and must not be empty");
+  return arguments.text(flag);
+}
+
+Key read_key(const std::string& path) {
+  errno = EFBIG;  // unless opening or reading fails
+  const std::optional<std::string> text = host::read_line_file(path);
+  const std::string cause = strerror(errno);
+  if (!text) throw Failure(kError, "cannot read the key file " + go_quote(path) + ": " + cause);
+  return key_from_secret(trim(*text));
+}
+
+Archive open_archive(const Arguments& arguments, const std::string& flag) {
+  signal(SIGXFSZ, SIG_IGN);  // so that the write fails with a message
+  Archive archive;
+  if (arguments.given("key-file")) archive.key = read_key(required(arguments, "key-file"));
+  const char* temporary = getenv("TMPDIR");
+  archive.spool_directory = arguments.given("spool-dir") ? required(arguments, "spool-dir")
+                            : temporary != nullptr       ? temporary
+                                                         : "/var/tmp";
+  const std::string& place = required(arguments, flag);
+  if (place.starts_with("s3://")) {
+    const size_t slash = std::min(place.find('/', 5), place.size());
+    archive.store = open_s3({place.substr(5, slash - 5), place.substr(slash), arguments.text("s3-endpoint"),
+                             arguments.text("s3-region"), arguments.text("s3-cacert"),
+                             arguments.text("s3-credentials-file")});
+  } else if (place.find("://") != place.npos || place.starts_with("s3:")) {
+    throw Failure(
+        kBadArguments,
+        "--" + flag + " must be a directory or s3://BUCKET/PREFIX; name an S3 server with --s3-endpoint");
+  } else {
+    archive.store = open_directory(place, flag == "to");
+  }
+  return archive;
+}
+
+int64_t period_of(const Arguments& arguments, const std::string& flag) {
+  if (const std::optional<int64_t> period = parse_period(arguments.text(flag))) return *period;
+  throw Failure(kBadArguments, "--" + flag + " must be a duration such as 12h or 7d");
+}
+
+Arguments with_password(Arguments arguments) {
+  if (!arguments.given("password-file")) return arguments;
+  const std::string password = host::read_line_file(required(arguments, "password-file")).value_or("");
+  if (password.empty() || arguments.text("user").empty())
+    throw Failure(kBadArguments, "--password-file needs --user, and a readable file that is not empty");
+  arguments.set("password", password);
+  return arguments;
+}
+
+int run(const Arguments& arguments) {
+  AgentOptions options{
+      {arguments.duration("interval"), std::chrono::nanoseconds(period_of(arguments, "snapshot-interval"))},
+      period_of(arguments, "retain")};
+  if (options.schedule.interval < 50ms) throw Failure(kBadArguments, "--interval must be at least 50ms");
+  if (options.schedule.snapshot_interval < options.schedule.interval)
+    throw Failure(kBadArguments, "--snapshot-interval must be at least --interval");
+  if (options.retain_ns != 0 && options.retain_ns < options.schedule.interval.count())
+    throw Failure(kBadArguments, "--retain must be at least --interval, or 0 to keep everything");
+  if (const std::string& address = arguments.text("metrics-addr"); !address.empty()) {
+    const size_t colon = address.rfind(':');
+    const uint64_t port = to_uint(address.substr(colon + 1)).value_or(0);
+    if (colon == address.npos || port < 1 || port > 65535)
+      throw Failure(kBadArguments, "--metrics-addr must be IP:PORT, such as 127.0.0.1:2382");
+    options.metrics_port = static_cast<int>(port);
+    options.metrics_ip = colon == 0 ? "0.0.0.0" : address.substr(0, colon);
+    std::erase_if(options.metrics_ip, [](char c) { return c == '[' || c == ']'; });
+  }
+  const Archive archive = open_archive(arguments, "to");
+  run_agent(Context(with_password(arguments)), archive, options);
+  return 0;
+}
+
+Target target_of(const Arguments& arguments) {
+  Target target;
+  if (arguments.given("revision") && arguments.given("time"))
+    throw Failure(kBadArguments, "--revision cannot be combined with --time");
+  for (const std::string flag : {"revision", "timeline"})
+    if (arguments.given(flag) && arguments.integer(flag) < 1)
+      throw Failure(kBadArguments, "--" + flag + " must be at least 1");
+  if (arguments.given("revision")) target.revision = arguments.integer("revision");
+  target.timeline = arguments.integer("timeline");
+  if (!arguments.given("time")) return target;
+  target.time_ns = parse_time(arguments.text("time"), now_ns());
+  if (target.time_ns > now_ns() + 60 * kSecond)
+    throw Failure(kBadArguments, format_time(target.time_ns) + " is in the future; check the time zone");
+  return target;
+}
+
+int restore_command(const Arguments& arguments) {
+  const Printer printer(arguments);
+  const Target target = target_of(arguments);
+  const Archive archive = open_archive(arguments, "from");
+  const std::string& path = required(arguments, "output");
+  PartFile part(path);
+  plugin::Ref<File> file;
+  require_ok(host::machine().files.open(part.part_path().c_str(), plugin::kOpenRead | plugin::kOpenWrite,
+                                        file.out()));
+  const Restored result = restore(archive, target, *file);
+  part.commit();
+
+  Printer::Forms forms;
+  forms.simple = [&] {
+    std::string text =
+        arguments.given("time") ? "Chose the last revision up to " + format_time(target.time_ns) + ".\n" : "";
+    text += "Restored revision " + to_string(result.revision) + " of timeline " + to_string(result.timeline) +
+            ", as of " + format_time(result.time_ns) + ", with " + to_string(result.keys) + " keys to " +
+            path + "\n";
+    if (arguments.given("time") && result.next_time_ns != 0)
+      text += "The next revision was received at " + format_time(result.next_time_ns) +
+              ". If the agent was down until then, it is older; use --revision.\n";
+    if (result.is_at_end && !arguments.given("revision"))
+      text += "The timeline has nothing after " + format_time(result.end_time_ns) + ".\n";
+    return text;
+  };
+  forms.json = [&] {
+    return "{\"timeline\":" + to_string(result.timeline) + ",\"revision\":" + to_string(result.revision) +
+           ",\"time\":" + json_quote(format_time(result.time_ns)) + ",\"keys\":" + to_string(result.keys) +
+           ",\"changes\":" + to_string(result.changes) + "}";
+  };
+  printer.show(forms);
+  return 0;
+}
+
+std::string json_of(const Period& period) {
+  std::vector<std::string> bursts;
+  bursts.reserve(period.bursts.size());
+  for (const Burst& burst : period.bursts)
+    bursts.push_back(
+        "{\"revision\":" + to_string(burst.revision) + ",\"time\":" + json_quote(format_time(burst.time_ns)) +
+        ",\"deletes\":" + to_string(burst.deletes) + ",\"prefix\":" + json_quote(burst.prefix) + "}");
+  return "{\"timeline\":" + to_string(period.timeline) +
+         ",\"clusterId\":" + json_quote(hex(period.cluster_id)) +
+         ",\"firstRevision\":" + to_string(period.first_revision) +
+         ",\"lastRevision\":" + to_string(period.last_revision) +
+         ",\"firstTime\":" + json_quote(format_time(period.first_time_ns)) +
+         ",\"lastTime\":" + json_quote(format_time(period.last_time_ns)) +
+         ",\"snapshots\":" + to_string(period.snapshots) + ",\"bursts\":[" + join(bursts, ",") + "]}";
+}
+
+std::string tables_of(const Survey& found) {
+  std::vector<Row> periods, bursts;
+  for (const Period& period : found.periods) {
+    periods.push_back({to_string(period.timeline), hex(period.cluster_id), format_time(period.first_time_ns),
+                       format_time(period.last_time_ns),
+                       to_string(period.first_revision) + " to " + to_string(period.last_revision),
+                       to_string(period.snapshots)});
+    for (const Burst& burst : period.bursts)
+      bursts.push_back({to_string(period.timeline), format_time(burst.time_ns), to_string(burst.deletes),
+                        go_quote(burst.prefix), to_string(burst.revision - 1)});
+  }
+  std::string text = format_table({"TIMELINE", "CLUSTER", "FROM", "TO", "REVISIONS", "SNAPSHOTS"}, periods);
+  if (!bursts.empty())
+    text += "\nThe largest bursts of deletes:\n" +
+            format_table({"TIMELINE", "BEGAN", "DELETES", "MAIN PREFIX", "REVISION BEFORE"}, bursts);
+  return text;
+}
+
+Failure nothing_to_restore(const Archive& archive) {
+  return {kError, "there is nothing to restore in " + archive.store->location() +
+                      "; name the place that `backup run` writes to"};
+}
+
+int list(const Arguments& arguments) {
+  const Printer printer(arguments);
+  const Archive archive = open_archive(arguments, "from");
+  const Survey found = survey(archive, std::max<int64_t>(arguments.integer("bursts"), 0));
+  for (const std::string& problem : found.problems) print_error("Warning: " + problem + "\n");
+  if (found.periods.empty()) throw nothing_to_restore(archive);
+  Printer::Forms forms;
+  forms.simple = forms.table = [&] { return tables_of(found); };
+  forms.json = [&] {
+    std::vector<std::string> periods;
+    periods.reserve(found.periods.size());
+    for (const Period& period : found.periods) periods.push_back(json_of(period));
+    return "{\"periods\":[" + join(periods, ",") + "]}";
+  };
+  printer.show(forms);
+  return 0;
+}
+
+int verify_command(const Arguments& arguments) {
+  const Archive archive = open_archive(arguments, "from");
+  int passed = 0, failed = 0;
+  const auto step = [&](const std::function<void()>& action) {
+    try {
+      action();
+    } catch (const BadObject& error) {
+      print_error("Failed: " + std::string(error.what()) + "\n");
+      ++failed;
+    }
+  };
+  for (const Timeline& timeline : archive.timelines()) {
+    step([&] { require_no_lost_snapshot(archive, timeline); });
+    for (const auto& snapshot : timeline.snapshots)
+      step([&] {
+        const Restored result = verify(archive, timeline, snapshot.first);
+        print(timeline.snapshot_name(snapshot.first) + ": the revisions " + to_string(snapshot.second) +
+              " to " + to_string(result.revision) + " can be restored\n");
+        ++passed;
+      });
+  }
+  if (failed != 0) throw Failure(kError, "parts of the backup cannot be restored");
+  if (passed == 0) throw nothing_to_restore(archive);
+  return 0;
+}
+
+}  // namespace
+
+std::vector<Command> commands() {
+  using enum FlagType;
+  constexpr Flag kFrom{"from", kPath, "", "Directory or s3://BUCKET/PREFIX of the backup (required)"};
+  // clang-format off
+  return {
+    {"backup", "", 0, 0, "Back up continuously, and restore to any moment",
+     "S3 credentials come from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or from a file.", "",
+     {{"key-file", kPath, "", "File with a secret of at least 32 bytes that encrypts the backup"},
+      {"spool-dir", kPath, "", "Directory for temporary files (default $TMPDIR, or /var/tmp)"},
+      {"s3-endpoint", kString, "", "URL of the S3 server (default $AWS_ENDPOINT_URL, or Amazon's)"},
+      {"s3-region", kString, "", "Region of the bucket (default $AWS_REGION, or us-east-1)"},
+      {"s3-cacert", kPath, "", "CA certificates that verify the S3 server"},
+      {"s3-credentials-file", kPath, "", "Credentials in the AWS CLI's format, read again for each request"}}},
+    {"backup run", "", 0, 0, "Store snapshots and all changes between them until interrupted",
+     "The source is Quorate, or etcd 3.5 or later. With authentication, the user needs the role root.",
+     "quoratectl backup run --to=/var/backups/quorate\n"
+     "quoratectl backup run --to=s3://backups/prod --key-file=backup.key --retain=30d",
+     {{"to", kPath, "", "Directory or s3://BUCKET/PREFIX to write to (required)"},
+      {"interval", kDuration, "10s", "Time between change files"},
+      {"snapshot-interval", kString, "1d", "Longest time between snapshots"},
+      {"retain", kString, "7d", "How far back a restore can go; 0 deletes nothing"},
+      {"password-file", kPath, "", "File with the password of --user"},
+      {"metrics-addr", kString, "", "IP:PORT at which to serve /metrics"}}, run},
+    {"backup list", "", 0, 0, "Print the periods that can be restored, and their largest bursts of deletes", "",
+     "quoratectl backup list --from=/var/backups/quorate",
+     {kFrom, {"bursts", kInt, "5", "Number of bursts to print for each period"}}, list},
+    {"backup restore", "", 0, 0, "Write a snapshot file of an earlier moment",
+     "Needs no server. Without --revision and --time it restores the last moment that is stored. Start the members "
+     "of a new cluster from the file with --restore-from.",
+     "quoratectl backup restore --from=/var/backups/quorate --time='10m ago' --output=restored.db\n"
+     "quoratectl backup restore --from=s3://backups/prod --revision=41899 --output=restored.db",
+     {kFrom, {"output", kPath, "", "Snapshot file to write (required)"},
+      {"revision", kInt, "", "Restore this revision"},
+      {"time", kString, "", "Restore this time: RFC 3339, '2026-03-01 14:05' in local time, or '10m ago'"},
+      {"timeline", kInt, "", "Use only this timeline"}}, restore_command},
+    {"backup verify", "", 0, 0, "Check every object by restoring from each snapshot", "Needs no server.",
+     "quoratectl backup verify --from=/var/backups/quorate", {kFrom}, verify_command}};
+  // clang-format on
+}
+
+}  // namespace quorate::ctl::archive

@@ -1,0 +1,148 @@
+#include "tools/ctl/du_command.h"
+
+#include <algorithm>
+#include <thread>
+
+#include "inspect.pb.h"
+#include "mvcc/usage/tree.h"
+#include "tools/ctl/context.h"
+#include "tools/ctl/status/cluster.h"
+
+namespace quorate::ctl {
+namespace {
+
+using quoratepb::UsageEntry;
+using quoratepb::UsageRequest;
+using quoratepb::UsageResponse;
+using std::to_string;
+
+uint64_t bytes_of(const UsageEntry& entry) { return entry.current_bytes() + entry.history_bytes(); }
+
+uint64_t bounded(const Arguments& arguments, const std::string& flag, size_t max) {
+  const int64_t value = arguments.integer(flag);
+  if (value < 1 || static_cast<uint64_t>(value) > max)
+    throw Failure(kBadArguments, "--" + flag + " must be from 1 to " + to_string(max));
+  return value;
+}
+
+UsageRequest request_of(const Arguments& arguments) {
+  UsageRequest request;
+  if (!arguments.operands.empty()) request.set_prefix(arguments.operands[0]);
+  request.set_delimiter(arguments.text("delimiter"));
+  if (request.delimiter().size() != 1)
+    throw Failure(kBadArguments, "--delimiter must be one byte, such as /");
+  request.set_depth(bounded(arguments, "depth", mvcc::UsageQuery::kMaxDepth));
+  request.set_limit(bounded(arguments, "limit", mvcc::UsageQuery::kMaxLimit));
+  return request;
+}
+
+UsageResponse scan(const Context& context, const UsageRequest& request, const client::CallOptions& options) {
+  UsageResponse response;
+  const client::Status status =
+      context.connection()->call("/quoratepb.Inspect/Usage", request, response, options);
+  if (status.code == client::Code::kUnimplemented)
+    throw Failure(kError,
+                  "this server cannot sum sizes by prefix: it lacks the call Inspect.Usage, as etcd and "
+                  "Quorate before 0.3.0 do");
+  check(status);
+  return response;
+}
+
+// The first `limit` entries by size, or by writes if they were counted.
+std::vector<UsageEntry> ranked(const UsageResponse& response, size_t limit, bool by_writes) {
+  std::vector<UsageEntry> entries(response.entries().begin(), response.entries().end());
+  const auto rank = [by_writes](const UsageEntry& entry) {
+    return std::pair(by_writes ? entry.writes() : 0, bytes_of(entry));
+  };
+  std::stable_sort(entries.begin(), entries.end(),
+                   [&](const UsageEntry& a, const UsageEntry& b) { return rank(a) > rank(b); });
+  entries.resize(std::min(entries.size(), limit));
+  return entries;
+}
+
+// `seconds`: for how long writes were counted; 0: they were not.
+std::string to_text(std::vector<UsageEntry> entries, const UsageEntry& total, double seconds) {
+  constexpr size_t kWidth = 11;
+  std::string text;
+  const auto add_line = [&](const Row& numbers, const std::string& name) {
+    for (size_t i = 0; i < numbers.size() - (seconds > 0 ? 0 : 1); ++i)
+      text.append(kWidth - std::min(numbers[i].size(), kWidth - 1), ' ').append(numbers[i]);
+    text.append("  ").append(name).append("\n");
+  };
+  add_line({"SIZE", "CURRENT", "HISTORY", "KEYS", "WRITES/S"}, "NAME");
+  entries.push_back(total);
+  for (const UsageEntry& entry : entries) {
+    add_line({format_bytes(bytes_of(entry)), format_bytes(entry.current_bytes()),
+              format_bytes(entry.history_bytes()), to_string(entry.keys()),
+              seconds > 0 ? format_fixed(static_cast<double>(entry.writes()) / seconds, 1) : ""},
+             entry.name().empty() ? "(total)" : status::printable(entry.name()));
+  }
+  return text;
+}
+
+std::string to_json(const UsageEntry& entry) {
+  return join({"{\"name\":\"", base64(entry.name()), "\",\"is_key\":", entry.is_key() ? "true" : "false",
+               ",\"keys\":", to_string(entry.keys()), ",\"current_bytes\":", to_string(entry.current_bytes()),
+               ",\"history_bytes\":", to_string(entry.history_bytes()),
+               ",\"writes\":", to_string(entry.writes()), "}"},
+              "");
+}
+
+std::string to_json(const std::vector<UsageEntry>& entries, const UsageResponse& response) {
+  std::vector<std::string> objects;
+  objects.reserve(entries.size());
+  for (const UsageEntry& entry : entries) objects.push_back(to_json(entry));
+  return join({"{\"revision\":", to_string(response.header().revision()),
+               ",\"total\":", to_json(response.total()), ",\"entries\":[", join(objects, ","), "]}"},
+              "");
+}
+
+int du(const Arguments& arguments) {
+  using Clock = std::chrono::steady_clock;
+  UsageRequest request = request_of(arguments);
+  const std::chrono::nanoseconds window = arguments.duration("writes");
+  if (window.count() < 0) throw Failure(kBadArguments, "--writes must not be negative");
+  const Context context(arguments);
+  check(context.connection()->wait_connected());
+  client::CallOptions options{.require_leader = false};
+  if (!arguments.given("command-timeout")) options.timeout = client::kNoTimeout;
+
+  double seconds = 0;
+  if (window.count() > 0) {
+    // Only for the revision, and to fail before the wait.
+    UsageRequest first;
+    first.set_prefix(std::string(mvcc::UsageQuery::kMaxNameBytes, '\xff'));
+    request.set_since_revision(scan(context, first, options).header().revision());
+    const Clock::time_point start = Clock::now();
+    std::this_thread::sleep_for(window);
+    seconds = std::chrono::duration<double>(Clock::now() - start).count();
+  }
+  const UsageResponse response = scan(context, request, options);
+  const std::vector<UsageEntry> entries = ranked(response, request.limit(), seconds > 0);
+  Printer::Forms forms{.message = &response};
+  forms.simple = forms.table = [&] { return to_text(entries, response.total(), seconds); };
+  forms.json = [&] { return to_json(entries, response); };
+  context.printer().show(forms);
+  return 0;
+}
+
+}  // namespace
+
+// clang-format off
+Command du_command() {
+  using enum FlagType;
+  return {"du", "[PREFIX]", 0, 1, "Print which prefixes and keys hold the most bytes",
+    "The sizes are those that count against the quota. HISTORY is what a compaction would remove. A prefix "
+    "includes everything below it. Needs the role root, and a server that is Quorate. Has no time limit unless "
+    "--command-timeout is given.",
+    "quoratectl du\n"
+    "quoratectl du /registry/ --depth=1\n"
+    "quoratectl du --writes=10s",
+    {{"depth", kInt, "3", "Levels below PREFIX to list"},
+     {"limit", kInt, "20", "Lines to print"},
+     {"delimiter", kString, "/", "The byte that ends a level"},
+     {"writes", kDuration, "", "Count writes for this long, and print the most written instead"}}, du};
+}
+// clang-format on
+
+}  // namespace quorate::ctl

@@ -1,0 +1,84 @@
+#include "tools/ctl/statefulset/cluster.h"
+
+#include "tools/ctl/context.h"
+
+namespace quorate::ctl::statefulset {
+
+Cluster::Cluster(client::Options options)
+    : connection_(value_of(client::Connection::open(std::move(options)))) {}
+
+template <typename Response>
+Response Cluster::call(const std::string& method, const Message& request) const {
+  Response response;
+  check(connection_->call("/etcdserverpb." + method, request, response), kError, method);
+  return response;
+}
+
+template <typename Response>
+bool Cluster::create(const std::string& method, const Message& request) const {
+  Response response;
+  const client::Status status = connection_->call("/etcdserverpb." + method, request, response);
+  if (status.code == client::Code::kFailedPrecondition) return false;
+  check(status, kError, method);
+  return true;
+}
+
+pb::StatusResponse Cluster::status() const {
+  return call<pb::StatusResponse>("Maintenance/Status", pb::StatusRequest());
+}
+
+pb::MemberListResponse Cluster::members() const {
+  pb::MemberListRequest request;
+  request.set_linearizable(true);
+  return call<pb::MemberListResponse>("Cluster/MemberList", request);
+}
+
+pb::MemberListResponse Cluster::add_learner(const std::string& peer_url) const {
+  pb::MemberAddRequest request;
+  request.add_peerurls(peer_url);
+  request.set_islearner(true);
+  const auto response = call<pb::MemberAddResponse>("Cluster/MemberAdd", request);
+  pb::MemberListResponse list;
+  *list.mutable_header() = response.header();
+  *list.mutable_members() = response.members();
+  return list;
+}
+
+void Cluster::promote(uint64_t member) const {
+  pb::MemberPromoteRequest request;
+  request.set_id(member);
+  call<pb::MemberPromoteResponse>("Cluster/MemberPromote", request);
+}
+
+void Cluster::remove(uint64_t member) const {
+  pb::MemberRemoveRequest request;
+  request.set_id(member);
+  call<pb::MemberRemoveResponse>("Cluster/MemberRemove", request);
+}
+
+bool Cluster::is_auth_enabled() const {
+  return call<pb::AuthStatusResponse>("Auth/AuthStatus", pb::AuthStatusRequest()).enabled();
+}
+
+void Cluster::enable_auth(const std::string& root_password) const {
+  pb::AuthUserAddRequest user;
+  user.set_name("root");
+  user.set_password(root_password);
+  if (!create<pb::AuthUserAddResponse>("Auth/UserAdd", user)) {
+    // Anyone could have created it while authentication was off, also without a password.
+    pb::AuthUserDeleteRequest former;
+    former.set_name("root");
+    call<pb::AuthUserDeleteResponse>("Auth/UserDelete", former);
+    call<pb::AuthUserAddResponse>("Auth/UserAdd", user);
+  }
+  pb::AuthRoleAddRequest role;
+  role.set_name("root");
+  create<pb::AuthRoleAddResponse>("Auth/RoleAdd", role);
+  pb::AuthUserGrantRoleRequest grant;
+  grant.set_user("root");
+  grant.set_role("root");
+  call<pb::AuthUserGrantRoleResponse>("Auth/UserGrantRole", grant);
+  call<pb::AuthEnableResponse>("Auth/AuthEnable", pb::AuthEnableRequest());
+}
+
+}  // namespace quorate::ctl::statefulset

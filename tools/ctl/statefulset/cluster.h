@@ -1,0 +1,39 @@
+// The pod agent's requests to the cluster.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "quorate/client/connection.h"
+#include "tools/ctl/printer.h"
+
+namespace quorate::ctl::statefulset {
+
+// [thread-safe] Every function throws Failure if its request fails.
+class Cluster {
+ public:
+  // Does not wait for the network.
+  explicit Cluster(client::Options options);
+
+  pb::StatusResponse status() const;
+  pb::MemberListResponse members() const;  // linearizable
+  // Returns the members after the change.
+  pb::MemberListResponse add_learner(const std::string& peer_url) const;
+  void promote(uint64_t member) const;
+  void remove(uint64_t member) const;
+
+  bool is_auth_enabled() const;
+  // Gives root this password and the role root, and turns authentication on. It must be off.
+  void enable_auth(const std::string& root_password) const;
+
+ private:
+  template <typename Response>
+  Response call(const std::string& method, const Message& request) const;
+  // False if the user or role exists already.
+  template <typename Response>
+  bool create(const std::string& method, const Message& request) const;
+
+  std::shared_ptr<client::Connection> connection_;
+};
+
+}  // namespace quorate::ctl::statefulset

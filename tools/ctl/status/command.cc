@@ -1,0 +1,182 @@
+#include "tools/ctl/status/command.h"
+
+#include <algorithm>
+#include <ctime>
+#include <future>
+
+#include "client/internal/address.h"
+#include "client/internal/reason.h"
+#include "tools/ctl/context.h"
+#include "tools/ctl/status/metrics.h"
+#include "tools/ctl/status/output.h"
+
+namespace quorate::ctl::status {
+namespace {
+
+using client::Connection;
+using client::Reason;
+
+constexpr size_t kMaxEndpoints = 128;  // each takes threads, and a server supplies the list
+
+bool uses_tls(const std::string& endpoint, const client::Options& options) {
+  const client::Result<client::Address> address = client::parse_endpoint(endpoint, options.tls);
+  return address.ok() && address->tls;
+}
+
+// Replaces the password with a token for all members: a learner, or a member without a leader, cannot log
+// anyone in. After a failure other than a refused password, goes on without a login.
+client::Status log_in(const Context& context, client::Options* options) {
+  if (options->user.empty()) return {};
+  pb::AuthenticateRequest request;
+  request.set_name(std::exchange(options->user, ""));
+  request.set_password(std::exchange(options->password, ""));
+  pb::AuthenticateResponse response;
+  const client::Status status = context.try_call("Auth/Authenticate", request, response);
+  check_login(status);
+  options->token = response.token();
+  return client::reason_of(status) == Reason::kAuthNotEnabled ? client::Status() : status;
+}
+
+Cluster list_members(const client::Options& options, const client::Status& login) {
+  // Not linearizable: the members' states matter most when there is no quorum.
+  pb::MemberListResponse list;
+  const client::Status status = value_of(Connection::open(options))
+                                    ->call("/etcdserverpb.Cluster/MemberList", pb::MemberListRequest(), list);
+  Cluster cluster;
+  if (const Reason reason = client::reason_of(status); reason == Reason::kLearner)
+    cluster.list_error = "a learner does not list them; add a voting member to --endpoints";
+  else if (!status.ok() && !login.ok())
+    cluster.list_error = "the login failed (" + describe(login) + "); give all members in --endpoints";
+  else if (reason == Reason::kTokenRefused && options.token.empty())
+    cluster.list_error = "authentication is enabled; log in with --user";
+  else if (!status.ok())
+    cluster.list_error = describe(status);
+  if (!status.ok()) return cluster;
+  cluster.id = list.header().cluster_id();
+  for (const pb::Member& listed : list.members()) {
+    Member& member = cluster.members.emplace_back();
+    member.id = listed.id();
+    member.name = listed.name();
+    member.is_learner = listed.islearner();
+    member.peer_urls.assign(listed.peerurls().begin(), listed.peerurls().end());
+    member.client_urls.assign(listed.clienturls().begin(), listed.clienturls().end());
+  }
+  return cluster;
+}
+
+// The given endpoints too: behind a port forward, a member's own URL may be of no use here.
+std::vector<std::string> endpoints_to_ask(const Cluster& cluster, std::vector<std::string> endpoints) {
+  for (const Member& member : cluster.members) {
+    for (const std::string& url : member.client_urls)
+      if (endpoints.size() < kMaxEndpoints && std::ranges::count(endpoints, url) == 0)
+        endpoints.push_back(url);
+  }
+  return endpoints;
+}
+
+void add_status(const pb::StatusResponse& response, Report* report) {
+  if (report->id != 0 && report->id != response.header().member_id()) {  // a load balancer
+    *report = {};
+    report->metrics_error = "another member answered";
+  }
+  report->id = response.header().member_id();
+  report->cluster_id = response.header().cluster_id();
+  report->leader = response.leader();
+  report->term = response.raftterm();
+  report->has_leader = response.leader() != 0;
+  report->is_leader = response.leader() == report->id;
+  report->is_learner = response.islearner();
+  report->committed = response.raftindex();
+  report->applied = response.raftappliedindex();
+  report->api_version = response.version();
+  if (!report->metrics_error.empty()) {
+    report->used = std::max<int64_t>(response.dbsizeinuse(), 0);
+    report->quota = std::max<int64_t>(response.dbsizequota(), 0);
+  }
+  report->alarms.clear();
+  for (const std::string& text : response.errors()) add_status_error(text, report);
+}
+
+// The connection to one endpoint.
+class Probe {
+ public:
+  Probe(const std::string& endpoint, client::Options options) : options_(std::move(options)) {
+    // A token that the user sends only over TLS must not follow a member's URL into the clear.
+    const auto is_secure = [&](const std::string& other) { return uses_tls(other, options_); };
+    if (std::ranges::all_of(options_.endpoints, is_secure) && !is_secure(endpoint)) options_.token.clear();
+    options_.endpoints = {endpoint};
+  }
+
+  Report ask() {
+    const std::string& endpoint = options_.endpoints[0];
+    Report report;
+    client::Result<std::shared_ptr<Connection>> opened = Connection::open(options_);
+    client::Status status = opened.ok() ? (*opened)->wait_connected() : opened.status();
+    if (status.ok()) {
+      connection_ = *opened;
+      auto metrics = std::async(std::launch::async, fetch_metrics, endpoint, options_);
+      pb::StatusResponse response;
+      status = call_status(&response);
+      report = metrics.get();
+      if (status.ok()) add_status(response, &report);
+    }
+    if (!status.ok()) report.status_error = connection_ ? describe(status) : status.message;
+    report.endpoint = endpoint;
+    return report;
+  }
+
+  // The members answer at different moments, so under load some would seem to lag. Compared with the commit
+  // indexes of the first round, an applied index of a second round shows only real lag.
+  Report update_applied(Report report) const {
+    pb::StatusResponse response;
+    if (report.status_error.empty() && call_status(&response).ok() &&
+        response.header().member_id() == report.id)
+      report.applied = response.raftappliedindex();
+    return report;
+  }
+
+ private:
+  client::Status call_status(pb::StatusResponse* response) const {
+    return connection_->call("/etcdserverpb.Maintenance/Status", pb::StatusRequest(), *response);
+  }
+
+  client::Options options_;
+  std::shared_ptr<Connection> connection_;
+};
+
+// Runs `ask(0)` to `ask(count - 1)` at once, so that dead members cost one timeout together.
+std::vector<Report> ask_all(size_t count, const std::function<Report(size_t)>& ask) {
+  std::vector<std::future<Report>> pending(count);
+  for (size_t i = 0; i < count; ++i) pending[i] = std::async(std::launch::async, ask, i);
+  std::vector<Report> reports(count);
+  for (size_t i = 0; i < count; ++i) reports[i] = pending[i].get();
+  return reports;
+}
+
+Cluster inspect(const Context& context) {
+  check(context.connection()->wait_connected());
+  client::Options options = context.connection()->options();
+  const client::Status login = log_in(context, &options);
+  Cluster cluster = list_members(options, login);
+  std::vector<Probe> probes;
+  for (const std::string& endpoint : endpoints_to_ask(cluster, options.endpoints))
+    probes.emplace_back(endpoint, options);
+  const std::vector<Report> first = ask_all(probes.size(), [&](size_t i) { return probes[i].ask(); });
+  add_reports(ask_all(probes.size(), [&](size_t i) { return probes[i].update_applied(first[i]); }), &cluster);
+  return cluster;
+}
+
+}  // namespace
+
+int run(const Arguments& arguments) {
+  const Context context(arguments);
+  const Cluster cluster = inspect(context);
+  const std::vector<Finding> findings = find_problems(cluster, std::time(nullptr));
+  Printer::Forms forms;
+  forms.simple = forms.table = [&] { return to_text(cluster, findings); };
+  forms.json = [&] { return to_json(cluster, findings); };
+  context.printer().show(forms);
+  return std::ranges::any_of(findings, &Finding::is_error) ? kError : 0;
+}
+
+}  // namespace quorate::ctl::status

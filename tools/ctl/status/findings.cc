@@ -1,0 +1,207 @@
+#include "tools/ctl/status/findings.h"
+
+#include <algorithm>
+#include <map>
+
+#include "tools/ctl/text.h"
+
+namespace quorate::ctl::status {
+namespace {
+
+using std::to_string;
+
+// The first two are those of the alert rules in packaging/.
+constexpr int kQuotaPercent = 85;
+constexpr int64_t kExpiryDays = 14;
+constexpr uint64_t kMaxLag = 5000;
+constexpr int64_t kDay = 86400;
+
+class Inspection {
+ public:
+  Inspection(const Cluster& cluster, int64_t now)
+      : cluster_(cluster), now_(now), leader_(leader_of(cluster)) {}
+
+  std::vector<Finding> run() && {
+    if (is_listed())
+      check_quorum();
+    else
+      error("no-member-list", 0,
+            "Cannot list the members, so only the endpoints are shown: " + printable(cluster_.list_error) +
+                ".");
+    check_alarms();
+    for (const Member& member : cluster_.members) {
+      if (!member.report) {
+        check_absent(member);
+        continue;
+      }
+      check_raft(member, *member.report);
+      check_storage(member, *member.report);
+      check_certificate(member, *member.report);
+      check_sources(member, *member.report);
+    }
+    for (const Report& report : cluster_.strangers)
+      error("stranger", 0,
+            join({"The endpoint ", printable(report.endpoint),
+                  " is not in this cluster: it leads to the member ", hex(report.id),
+                  report.cluster_id == 0 ? "" : " of the cluster " + hex(report.cluster_id), "."},
+                 ""));
+    check_versions();
+    std::stable_partition(findings_.begin(), findings_.end(),
+                          [](const Finding& one) { return one.is_error; });
+    return std::move(findings_);
+  }
+
+ private:
+  bool is_listed() const { return cluster_.list_error.empty(); }
+  void error(const char* kind, uint64_t member, std::string text) {
+    findings_.push_back({true, kind, member, std::move(text)});
+  }
+  void warn(const char* kind, uint64_t member, std::string text) {
+    findings_.push_back({false, kind, member, std::move(text)});
+  }
+
+  void check_quorum() {
+    size_t voters = 0, answering = 0;
+    for (const Member& member : cluster_.members) {
+      voters += member.is_learner ? 0 : 1;
+      answering += !member.is_learner && member.report ? 1 : 0;
+    }
+    const size_t quorum = voters / 2 + 1;
+    const std::string count = "Voting members that answer: " + to_string(answering) + " of " +
+                              to_string(voters) + "; a quorum is " + to_string(quorum) + ". ";
+    const bool has_leader = std::ranges::any_of(
+        cluster_.members, [](const Member& member) { return member.report && member.report->has_leader; });
+    if (!has_leader && answering > 0) {
+      is_leaderless_ = true;
+      error(
+          "no-leader", 0,
+          "The cluster has no leader and accepts no writes. " + count +
+              (answering < quorum ? "Start the others." : "If this lasts, check the network between them."));
+    } else if (answering < quorum) {
+      error("no-quorum", 0, count + "Unless the others are unreachable only from here, writes fail.");
+    } else if (answering == quorum && answering < voters) {
+      warn("no-spare", 0, count + "One more failure would stop the cluster.");
+    }
+    if (voters > 0 && voters % 2 == 0)
+      warn("even-size", 0,
+           "The cluster has " + to_string(voters) + " voting members, which tolerate no more failures than " +
+               to_string(voters - 1) + ". Add or remove one.");
+  }
+
+  void check_alarms() {
+    std::map<std::string, std::vector<std::string>> raised_by;
+    for (const Alarm& alarm : alarms_of(cluster_)) {
+      const auto member = std::ranges::find(cluster_.members, alarm.member, &Member::id);
+      raised_by[alarm.type].push_back(member != cluster_.members.end() ? label_of(*member)
+                                                                       : hex(alarm.member));
+    }
+    for (auto& [type, labels] : raised_by) {
+      std::ranges::sort(labels);
+      std::string text = "The alarm " + printable(type) + " is active for " + join(labels, ", ") + ". ";
+      if (type == "NOSPACE")
+        text +=
+            "The cluster accepts only reads and deletes. Delete keys, compact and defragment, or raise "
+            "--quota-backend-bytes. Then run \"quoratectl alarm disarm\".";
+      else if (type == "CORRUPT")
+        text += "The data there may be wrong. Read the member's log before you disarm the alarm.";
+      else
+        text += "Remove the cause, then run \"quoratectl alarm disarm\".";
+      error("alarm", 0, text);
+    }
+  }
+
+  void check_absent(const Member& member) {
+    if (member.has_started())
+      return error("unreachable", member.id,
+                   label_of(member) + " is unreachable: " + printable(member.error) + ".");
+    findings_.push_back({!member.is_learner, "not-started", member.id,
+                         "The member " + hex(member.id) + " (" + printable(join(member.peer_urls, ",")) +
+                             ") was added but has not started" +
+                             (member.is_learner ? "" : ", and already counts for the quorum") +
+                             ". Start it, or run \"quoratectl member remove " + hex(member.id) + "\"."});
+  }
+
+  void check_raft(const Member& member, const Report& report) {
+    const std::string label = label_of(member);
+    const uint64_t lag = lag_of(cluster_, report);
+    if (!report.has_leader) {
+      if (!is_leaderless_)
+        error(
+            "no-leader", member.id,
+            label + " has no leader and accepts no writes. Check that it can reach a quorum of the members.");
+    } else if (report.leader != 0 && report.leader != leader_) {
+      warn("old-leader", member.id,
+           label + " is still in the earlier term " + to_string(report.term) +
+               ". If this lasts, check its connections to the other members.");
+    } else if (member.is_learner && lag <= kMaxLag) {
+      warn("learner", member.id,
+           label + " is a learner that has caught up. To give it a vote, run \"quoratectl member promote " +
+               hex(member.id) + "\".");
+    }
+    if (lag > kMaxLag)
+      warn("lag", member.id,
+           label + " is " + to_string(lag) +
+               " entries behind. If it does not catch up, check its disk and network.");
+  }
+
+  void check_storage(const Member& member, const Report& report) {
+    for (const std::string& text : report.errors)
+      error("member-error", member.id, label_of(member) + " reports: " + printable(text) + ".");
+    if (report.quota != 0 && percent_of_quota(report) >= kQuotaPercent)
+      warn("quota", member.id,
+           label_of(member) + " uses " + to_string(percent_of_quota(report)) + "% of its quota of " +
+               format_bytes(report.quota) + ". " + (report.is_etcd ? "Compact and defragment" : "Compact") +
+               ", delete keys, or raise --quota-backend-bytes.");
+  }
+
+  void check_certificate(const Member& member, const Report& report) {
+    if (!report.expiry || report.expiry->unix_s >= now_ + kExpiryDays * kDay) return;
+    const Expiry& expiry = *report.expiry;
+    const bool has_expired = expiry.unix_s <= now_;
+    findings_.push_back({has_expired, "certificate", member.id,
+                         "A certificate of " + label_of(member) +
+                             (has_expired ? " expired at " : " expires at ") + format_time(expiry.unix_s) +
+                             ". Replace it" + (expiry.file.empty() ? "" : " in " + printable(expiry.file)) +
+                             "."});
+  }
+
+  void check_sources(const Member& member, const Report& report) {
+    // What prevents the list, such as a missing login, also prevents this.
+    if (!report.status_error.empty() && is_listed())
+      warn("no-status", member.id,
+           label_of(member) + " did not return its status, so its row is from its metrics: " +
+               printable(report.status_error) + ".");
+    if (!report.metrics_error.empty())
+      warn("no-metrics", member.id,
+           "Cannot read /metrics of " + label_of(member) +
+               ", so its version and engine are unknown: " + printable(report.metrics_error) + ".");
+  }
+
+  void check_versions() {
+    std::map<std::string, std::vector<std::string>> labels;
+    for (const Member& member : cluster_.members) {
+      if (member.report && member.report->metrics_error.empty())
+        labels[version_of(*member.report)].push_back(label_of(member));
+    }
+    if (labels.size() < 2) return;
+    std::vector<std::string> parts;
+    parts.reserve(labels.size());
+    for (const auto& [version, members] : labels)
+      parts.push_back(printable(version) + " on " + join(members, ", "));
+    warn("versions", 0, "The members run different versions: " + join(parts, "; ") + ". Finish the upgrade.");
+  }
+
+  const Cluster& cluster_;
+  const int64_t now_;
+  const uint64_t leader_;
+  bool is_leaderless_ = false;  // reported once, for the whole cluster
+  std::vector<Finding> findings_;
+};
+
+}  // namespace
+
+std::vector<Finding> find_problems(const Cluster& cluster, int64_t now_unix_s) {
+  return Inspection(cluster, now_unix_s).run();
+}
+
+}  // namespace quorate::ctl::status

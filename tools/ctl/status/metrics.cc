@@ -1,0 +1,174 @@
+#include "tools/ctl/status/metrics.h"
+
+#include <charconv>
+#include <map>
+#include <memory>
+
+#include "client/internal/address.h"
+#include "tools/common/curl.h"
+#include "tools/ctl/text.h"
+
+namespace quorate::ctl::status {
+namespace {
+
+constexpr size_t kMaxPageBytes = 16 << 20;
+
+struct Sample {
+  std::string_view name;
+  std::map<std::string, std::string> labels;
+  uint64_t value = 0;  // a negative one counts as 0
+};
+
+// NAME{LABEL="VALUE",...} NUMBER
+std::optional<Sample> parse_sample(std::string_view line) {
+  Sample sample;
+  sample.name = line.substr(0, line.find_first_of("{ "));
+  line.remove_prefix(sample.name.size());
+  while (line.starts_with('{') || line.starts_with(',')) {
+    const size_t equals = line.find('=');
+    if (equals == line.npos) return std::nullopt;
+    const std::string label(line.substr(1, equals - 1));
+    line.remove_prefix(equals + 1);
+    const std::optional<std::string> value = take_quoted(&line);
+    if (!value) return std::nullopt;
+    sample.labels[label] = *value;
+  }
+  if (line.starts_with('}')) line.remove_prefix(1);
+  line = trim(line);
+  double number = 0;
+  if (std::from_chars(line.data(), line.data() + line.size(), number).ec != std::errc()) return std::nullopt;
+  if (number > 0 && number < 0x1p63) sample.value = static_cast<uint64_t>(number);
+  return sample;
+}
+
+void keep_earliest(const Expiry& expiry, std::optional<Expiry>* earliest) {
+  if (!*earliest || expiry.unix_s < (*earliest)->unix_s) *earliest = expiry;
+}
+
+struct Page {
+  std::string body, error;
+  std::optional<Expiry> expiry;
+  bool timed_out = false;
+};
+
+std::optional<Expiry> expiry_of_chain(CURL* curl) {
+  constexpr std::string_view kField = "Expire date:";
+  std::optional<Expiry> earliest;
+  curl_certinfo* chain = nullptr;
+  if (curl_easy_getinfo(curl, CURLINFO_CERTINFO, &chain) != CURLE_OK || chain == nullptr) return earliest;
+  for (int i = 0; i < chain->num_of_certs; ++i) {
+    for (const curl_slist* field = chain->certinfo[i]; field != nullptr; field = field->next) {
+      if (!std::string_view(field->data).starts_with(kField)) continue;
+      if (const time_t end = curl_getdate(field->data + kField.size(), nullptr); end > 0)
+        keep_earliest({end, ""}, &earliest);
+    }
+  }
+  return earliest;
+}
+
+void set_tls(tools::Curl& curl, const client::TlsOptions& tls) {
+  curl.set(CURLOPT_CERTINFO, 1L);
+  curl.set_tls_files(tls.ca_file, tls.cert_file, tls.key_file);
+  if (tls.insecure_skip_verify) {
+    curl.set(CURLOPT_SSL_VERIFYPEER, 0L);
+    curl.set(CURLOPT_SSL_VERIFYHOST, 0L);
+  }
+}
+
+Page get(const std::string& endpoint, const client::Address& address, const client::Options& options,
+         long http_version) {
+  Page page;
+  tools::Curl curl;
+  std::string authority = "localhost";
+  if (address.host.empty()) {
+    std::string path = endpoint.substr(endpoint.find(':') + 1);
+    if (path.starts_with("//")) path.erase(0, 2);
+    curl.set(CURLOPT_UNIX_SOCKET_PATH, path.c_str());
+  } else {
+    authority = address.host.find(':') == std::string::npos ? address.host : "[" + address.host + "]";
+    authority += ":" + std::to_string(address.port);
+    curl.connect_to(authority);
+  }
+  if (address.tls) set_tls(curl, options.tls);
+  if (address.tls && !address.server_name.empty()) authority = address.server_name;
+  curl.set(CURLOPT_URL, ((address.tls ? "https://" : "http://") + authority + "/metrics").c_str());
+  curl.set(CURLOPT_PROXY, "");  // as for the gRPC calls
+  curl.set(CURLOPT_HTTP_VERSION, http_version);
+  curl.set(CURLOPT_TIMEOUT_MS, static_cast<long>(options.request_timeout.count()));
+  curl.set(CURLOPT_FAILONERROR, 1L);
+  curl.collect_body(&page.body, kMaxPageBytes);
+
+  const CURLcode code = curl.perform();
+  if (code != CURLE_OK) page.error = curl.error_text(code);
+  page.timed_out = code == CURLE_OPERATION_TIMEDOUT;
+  page.expiry = expiry_of_chain(curl.handle());
+  return page;
+}
+
+Page fetch_page(const std::string& endpoint, const client::Options& options) {
+  const client::Result<client::Address> address = client::parse_endpoint(endpoint, options.tls);
+  Page page;
+  if (!address.ok()) {
+    page.error = address.status().message;
+  } else {
+    page = get(endpoint, *address, options, CURL_HTTP_VERSION_2TLS);
+    // A member without transport-http speaks only HTTP/2, which a plain connection cannot negotiate.
+    if (!page.error.empty() && !page.timed_out && !address->tls) {
+      Page second = get(endpoint, *address, options, CURL_HTTP_VERSION_2_PRIOR_KNOWLEDGE);
+      if (second.error.empty()) page = std::move(second);
+    }
+  }
+  return page;
+}
+
+}  // namespace
+
+Report parse_metrics(std::string_view text) {
+  constexpr std::string_view kStorage = "storage-";
+  Report report;
+  std::map<std::string, uint64_t, std::less<>> values;
+  for (const std::string& line : split(text, '\n')) {
+    std::optional<Sample> sample = parse_sample(line);
+    if (!sample) continue;
+    const std::string_view name = sample->name;
+    auto& labels = sample->labels;
+    if (labels.empty()) values.emplace(name, sample->value);
+    if (name == "etcd_server_id") report.id = to_uint(labels["server_id"], 16).value_or(0);
+    if (name == "etcd_server_version") report.api_version = labels["server_version"];
+    if (name == "etcd_server_go_version") report.is_etcd = true;
+    if (name == "quorate_build_info") report.quorate_version = labels["version"];
+    if (name == "quorate_plugin_info" && labels["plugin"].starts_with(kStorage))
+      report.engine = labels["plugin"].substr(kStorage.size());
+    if (name == "etcd_debugging_server_alarms" && sample->value != 0)
+      report.alarms.insert({to_uint(labels["server_id"], 16).value_or(0), labels["alarm_type"]});
+    if (name == "quorate_certificate_expiry_timestamp_seconds")
+      keep_earliest({static_cast<int64_t>(sample->value), labels["path"]}, &report.expiry);
+  }
+  report.has_leader = values["etcd_server_has_leader"] != 0;
+  report.is_leader = values["etcd_server_is_leader"] != 0;
+  report.is_learner = values["etcd_server_is_learner"] != 0;
+  report.committed = values["etcd_server_proposals_committed_total"];
+  report.applied = values["etcd_server_proposals_applied_total"];
+  report.quota = values["etcd_server_quota_backend_bytes"];
+  // etcd's quota limits its file, and Quorate's the data.
+  report.used = values[report.is_etcd ? "etcd_mvcc_db_total_size_in_bytes" : "quorate_quota_used_bytes"];
+  if (report.is_etcd) report.engine = "bbolt";
+  return report;
+}
+
+Report fetch_metrics(const std::string& endpoint, const client::Options& options) {
+  const Page page = fetch_page(endpoint, options);
+  Report report = parse_metrics(page.error.empty() ? page.body : "");
+  if (report.id == 0) report.metrics_error = page.error.empty() ? "the page names no member" : page.error;
+  if (page.expiry) keep_earliest(*page.expiry, &report.expiry);
+  return report;
+}
+
+std::string fetch_metrics_text(const std::string& endpoint, const client::Options& options,
+                               std::string* error) {
+  Page page = fetch_page(endpoint, options);
+  if (error != nullptr) *error = page.error;
+  return page.error.empty() ? std::move(page.body) : "";
+}
+
+}  // namespace quorate::ctl::status

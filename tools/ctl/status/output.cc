@@ -1,0 +1,125 @@
+#include "tools/ctl/status/output.h"
+
+#include "tools/ctl/text.h"
+
+namespace quorate::ctl::status {
+namespace {
+
+using std::to_string;
+using Fields = std::vector<std::pair<const char*, std::string>>;
+
+constexpr char kNull[] = "null";
+
+std::string role_of(const Cluster& cluster, const Member& member) {
+  if (member.is_learner) return "learner";
+  return member.id != 0 && member.id == leader_of(cluster) ? "leader" : "follower";
+}
+
+std::string state_of(const Member& member) {
+  if (member.report) return "up";
+  return member.has_started() ? "unreachable" : "not started";
+}
+
+std::vector<std::string> alarm_types(const Cluster& cluster, const Member& member) {
+  std::vector<std::string> types;
+  for (const Alarm& alarm : alarms_of(cluster))
+    if (alarm.member == member.id) types.push_back(alarm.type);
+  return types;
+}
+
+Row row_of(const Cluster& cluster, const Member& member) {
+  std::string role = role_of(cluster, member);
+  if (!member.report) role = (role == "follower" ? "" : role + ", ") + state_of(member);
+  std::string version, engine, lag, size, expiry;
+  if (const std::optional<Report>& report = member.report) {
+    version = version_of(*report);
+    engine = report->engine;
+    lag = to_string(lag_of(cluster, *report));
+    size = format_bytes(report->used);
+    if (report->quota != 0)
+      size += " / " + format_bytes(report->quota) + " (" + to_string(percent_of_quota(*report)) + "%)";
+    if (report->expiry) expiry = format_date(report->expiry->unix_s);
+  }
+  Row row = {member.has_started() ? label_of(member) : "",
+             member.id == 0 ? "" : hex(member.id),
+             role,
+             version,
+             engine,
+             lag,
+             size,
+             join(alarm_types(cluster, member), ","),
+             expiry};
+  for (std::string& cell : row) cell = cell.empty() ? "-" : printable(cell);
+  return row;
+}
+
+std::string object(const Fields& fields) {
+  std::vector<std::string> parts;
+  parts.reserve(fields.size());
+  for (const auto& [name, value] : fields) parts.push_back(json_quote(name) + ":" + value);
+  return "{" + join(parts, ",") + "}";
+}
+
+std::string array(const std::vector<std::string>& values) { return "[" + join(values, ",") + "]"; }
+
+std::string strings(std::vector<std::string> texts) {
+  for (std::string& text : texts) text = json_quote(text);
+  return array(texts);
+}
+
+std::string text_or_null(const std::string& text) { return text.empty() ? kNull : json_quote(text); }
+
+// A string, because many JSON readers round a number of 64 bits.
+std::string id_or_null(uint64_t id) { return id == 0 ? kNull : json_quote(hex(id)); }
+
+std::string member_json(const Cluster& cluster, const Member& member) {
+  const Report report = member.report.value_or(Report());
+  const auto number = [&](uint64_t value) { return member.report ? to_string(value) : kNull; };
+  return object(
+      {{"id", id_or_null(member.id)},
+       {"name", text_or_null(member.name)},
+       {"state", json_quote(state_of(member))},
+       {"role", json_quote(role_of(cluster, member))},
+       {"peerURLs", strings(member.peer_urls)},
+       {"clientURLs", strings(member.client_urls)},
+       {"quorateVersion", text_or_null(report.quorate_version)},
+       {"apiVersion", text_or_null(report.api_version)},
+       {"engine", text_or_null(report.engine)},
+       {"lag", number(lag_of(cluster, report))},
+       {"usedBytes", number(report.used)},
+       {"quotaBytes", report.quota == 0 ? kNull : to_string(report.quota)},
+       {"alarms", strings(alarm_types(cluster, member))},
+       {"certificateExpiry", text_or_null(report.expiry ? format_time(report.expiry->unix_s) : "")}});
+}
+
+}  // namespace
+
+std::string to_text(const Cluster& cluster, const std::vector<Finding>& findings) {
+  std::vector<Row> rows;
+  rows.reserve(cluster.members.size());
+  for (const Member& member : cluster.members) rows.push_back(row_of(cluster, member));
+  std::string text = format_table(
+      {"NAME", "ID", "ROLE", "VERSION", "ENGINE", "LAG", "SIZE / QUOTA", "ALARMS", "CERT EXPIRY"}, rows);
+  if (findings.empty()) text += "Nothing needs attention.\n";
+  for (const Finding& finding : findings)
+    text.append(finding.is_error ? "Error: " : "Warning: ").append(finding.text).append("\n");
+  return text;
+}
+
+std::string to_json(const Cluster& cluster, const std::vector<Finding>& findings) {
+  std::vector<std::string> members, problems;
+  members.reserve(cluster.members.size());
+  for (const Member& member : cluster.members) members.push_back(member_json(cluster, member));
+  problems.reserve(findings.size());
+  for (const Finding& finding : findings)
+    problems.push_back(object({{"severity", json_quote(finding.is_error ? "error" : "warning")},
+                               {"kind", json_quote(finding.kind)},
+                               {"member", id_or_null(finding.member)},
+                               {"message", json_quote(finding.text)}}));
+  return object({{"clusterID", id_or_null(cluster.id)},
+                 {"leader", id_or_null(leader_of(cluster))},
+                 {"members", array(members)},
+                 {"findings", array(problems)}});
+}
+
+}  // namespace quorate::ctl::status

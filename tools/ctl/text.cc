@@ -1,0 +1,254 @@
+#include "tools/ctl/text.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdio>
+
+#include "quorate/plugin/base64.h"
+#include "wire/go_json.h"
+
+namespace quorate::ctl {
+namespace {
+
+constexpr std::string_view kBlanks = " \t\r\n";
+// Control characters, and the letters that stand for them after a backslash.
+constexpr std::string_view kEscaped = "\a\b\f\n\r\t\v\\\"", kEscapes = "abfnrtv\\\"";
+
+struct Rune {
+  uint32_t value = 0;
+  size_t size = 0;  // 0: the text does not start with valid UTF-8
+};
+
+Rune first_rune(std::string_view text) {
+  const auto lead = static_cast<unsigned char>(text[0]);
+  if (lead < 0x80) return {lead, 1};
+  const size_t size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
+  if (lead < 0xc2 || lead > 0xf4 || text.size() < size) return {};
+  uint32_t value = lead & (0x7fu >> size);
+  for (size_t i = 1; i < size; ++i) {
+    const auto next = static_cast<unsigned char>(text[i]);
+    if ((next & 0xc0) != 0x80) return {};
+    value = value << 6 | (next & 0x3fu);
+  }
+  constexpr uint32_t kMin[] = {0, 0, 0x80, 0x800, 0x10000};
+  if (value < kMin[size] || value > 0x10ffff || (value >= 0xd800 && value <= 0xdfff)) return {};
+  return {value, size};
+}
+
+void append_rune(std::string* out, uint32_t value) {
+  const int more = value < 0x80 ? 0 : value < 0x800 ? 1 : value < 0x10000 ? 2 : 3;
+  constexpr uint32_t kLead[] = {0, 0xc0, 0xe0, 0xf0};
+  out->push_back(static_cast<char>(kLead[more] | value >> (6 * more)));
+  for (int i = more - 1; i >= 0; --i) out->push_back(static_cast<char>(0x80 | (value >> (6 * i) & 0x3f)));
+}
+
+// False for controls, invisible characters and private use. Unlike in Go, unassigned code points print.
+bool is_printable(uint32_t value) {
+  constexpr std::pair<uint32_t, uint32_t> kHidden[] = {
+      {0, 0x1f},        {0x7f, 0xa0},     {0xad, 0xad},     {0x61c, 0x61c},     {0x1680, 0x1680},
+      {0x2000, 0x200f}, {0x2028, 0x202f}, {0x205f, 0x206f}, {0x3000, 0x3000},   {0xe000, 0xf8ff},
+      {0xfeff, 0xfeff}, {0xfff0, 0xfffb}, {0xfffe, 0xffff}, {0xe0000, 0x10ffff}};
+  return std::none_of(std::begin(kHidden), std::end(kHidden),
+                      [&](const auto& range) { return value >= range.first && value <= range.second; });
+}
+
+// Removes what follows a backslash from `text`, and appends its value.
+bool take_escape(std::string_view* text, std::string* out) {
+  if (text->empty()) return false;
+  const char kind = text->front();
+  if (const size_t at = kEscapes.find(kind); at != kEscapes.npos) {
+    out->push_back(kEscaped[at]);
+    text->remove_prefix(1);
+    return true;
+  }
+  const bool is_unicode = kind == 'u' || kind == 'U', is_octal = !is_unicode && kind != 'x';
+  const size_t digits = is_octal ? 3 : kind == 'x' ? 2 : kind == 'u' ? 4 : 8;
+  if (!is_octal) text->remove_prefix(1);
+  const std::optional<uint64_t> value = to_uint(text->substr(0, digits), is_octal ? 8 : 16);
+  if (text->size() < digits || !value || *value > (is_unicode ? 0x10ffffu : 0xffu)) return false;
+  text->remove_prefix(digits);
+  if (is_unicode)
+    append_rune(out, static_cast<uint32_t>(*value));
+  else
+    out->push_back(static_cast<char>(*value));
+  return true;
+}
+
+template <typename Number>
+std::optional<Number> to_number(std::string_view text, int base) {
+  if (text.starts_with('+')) text.remove_prefix(1);
+  Number number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
+  return number;
+}
+
+// `count` divided by `unit`, a power of ten, without trailing zeros.
+std::string decimal(uint64_t count, uint64_t unit) {
+  std::string fraction = std::to_string(unit + count % unit).substr(1);
+  fraction.erase(fraction.find_last_not_of('0') + 1);
+  return std::to_string(count / unit) + (fraction.empty() ? "" : ".") + fraction;
+}
+
+size_t columns_of(std::string_view text) {
+  return std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; });
+}
+
+}  // namespace
+
+std::vector<std::string> split(std::string_view text, char separator) {
+  std::vector<std::string> parts;
+  for (size_t at = 0; !text.empty() && at <= text.size();) {
+    const size_t end = std::min(text.find(separator, at), text.size());
+    parts.emplace_back(text.substr(at, end - at));
+    at = end + 1;
+  }
+  return parts;
+}
+
+std::string join(const std::vector<std::string>& parts, std::string_view separator) {
+  std::string out;
+  for (const std::string& part : parts) out.append(&part == parts.data() ? "" : separator).append(part);
+  return out;
+}
+
+std::string_view trim(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
+  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
+}
+
+std::string upper(std::string_view text) {
+  std::string out(text);
+  for (char& c : out) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+  return out;
+}
+
+std::string go_quote(std::string_view text) {
+  std::string out = "\"";
+  while (!text.empty()) {
+    const Rune rune = first_rune(text);
+    if (const size_t at = kEscaped.find(text[0]); at != kEscaped.npos)
+      out.append({'\\', kEscapes[at]});
+    else if (rune.size != 0 && is_printable(rune.value))
+      out.append(text.substr(0, rune.size));
+    else if (rune.size <= 1)
+      out.append("\\x").append(hex(static_cast<unsigned char>(text[0]), 2));
+    else
+      out.append(rune.size < 4 ? "\\u" : "\\U").append(hex(rune.value, rune.size < 4 ? 4 : 8));
+    text.remove_prefix(std::max<size_t>(rune.size, 1));
+  }
+  return out + '"';
+}
+
+std::optional<std::string> take_quoted(std::string_view* text) {
+  if (!text->starts_with('"') && !text->starts_with('`')) return std::nullopt;
+  const char quote = text->front();
+  std::string out;
+  for (text->remove_prefix(1); !text->empty();) {
+    const char c = text->front();
+    text->remove_prefix(1);
+    if (c == quote) return out;
+    if (c != '\\' || quote == '`')
+      out.push_back(c);
+    else if (!take_escape(text, &out))
+      break;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::vector<std::string>> split_words(std::string_view line) {
+  std::vector<std::string> words;
+  for (line = trim(line); !line.empty(); line = trim(line)) {
+    if (line[0] == '"') {
+      std::optional<std::string> word = take_quoted(&line);
+      if (!word) return std::nullopt;
+      words.push_back(std::move(*word));
+    } else if (line[0] == '\'') {
+      const size_t end = line.find('\'', 1);
+      if (end == line.npos) return std::nullopt;
+      words.emplace_back(line.substr(1, end - 1));
+      line.remove_prefix(end + 1);
+    } else {
+      words.emplace_back(line.substr(0, line.find_first_of(kBlanks)));
+      line.remove_prefix(words.back().size());
+    }
+  }
+  return words;
+}
+
+std::string json_quote(std::string_view text) {
+  std::string out;
+  wire::append_go_json_string(text, wire::GoJson::kEtcdctl, &out);
+  return out;
+}
+
+std::string base64(std::string_view bytes) {
+  std::string out;
+  plugin::append_base64(bytes, &out);
+  return out;
+}
+
+std::optional<int64_t> to_int(std::string_view text, int base) { return to_number<int64_t>(text, base); }
+std::optional<uint64_t> to_uint(std::string_view text, int base) { return to_number<uint64_t>(text, base); }
+
+std::string format_duration(std::chrono::nanoseconds duration) {
+  constexpr uint64_t kSecond = 1'000'000'000, kMinute = 60 * kSecond, kHour = 60 * kMinute;
+  if (duration.count() <= 0) return "0s";
+  const auto ns = static_cast<uint64_t>(duration.count());
+  if (ns < 1000) return std::to_string(ns) + "ns";
+  if (ns < 1'000'000) return decimal(ns, 1000) + "µs";
+  if (ns < kSecond) return decimal(ns, 1'000'000) + "ms";
+  std::string out;
+  if (ns >= kHour) out += std::to_string(ns / kHour) + "h";
+  if (ns >= kMinute) out += std::to_string(ns % kHour / kMinute) + "m";
+  return out + decimal(ns % kMinute, kSecond) + "s";
+}
+
+std::string format_bytes(uint64_t bytes) {
+  if (bytes < 10) return std::to_string(bytes) + " B";
+  constexpr const char* kUnits[] = {" B", " kB", " MB", " GB", " TB", " PB", " EB"};
+  size_t unit = 0;
+  auto size = static_cast<double>(bytes);
+  for (; size >= 1000; size /= 1000) ++unit;
+  size = std::round(size * 10) / 10;
+  return format_fixed(size, size < 10 ? 1 : 0) + kUnits[unit];
+}
+
+std::string format_fixed(double number, int decimals) {
+  char text[64];
+  snprintf(text, sizeof text, "%.*f", decimals, number);
+  return text;
+}
+
+std::string format_table(const Row& headings, const std::vector<Row>& rows) {
+  std::vector<size_t> widths(headings.size());
+  for (size_t i = 0; i < widths.size(); ++i) {
+    widths[i] = columns_of(headings[i]);
+    for (const Row& row : rows) widths[i] = std::max(widths[i], columns_of(trim(row[i])));
+  }
+  std::string out;
+  const auto rule = [&](const char* left, const char* middle, const char* right) {
+    for (size_t i = 0; i < widths.size(); ++i) {
+      out += i == 0 ? left : middle;
+      for (size_t n = 0; n < widths[i] + 2; ++n) out += "─";
+    }
+    out.append(right).append("\n");
+  };
+  const auto cells = [&](const Row& row, bool centred) {
+    for (size_t i = 0; i < widths.size(); ++i) {
+      const std::string_view cell = trim(row[i]);
+      const size_t padding = widths[i] - columns_of(cell), left = centred ? padding / 2 : padding;
+      out.append("│").append(left + 1, ' ').append(cell).append(padding - left + 1, ' ');
+    }
+    out += "│\n";
+  };
+  rule("┌", "┬", "┐");
+  cells(headings, true);
+  if (!rows.empty()) rule("├", "┼", "┤");
+  for (const Row& row : rows) cells(row, false);
+  rule("└", "┴", "┘");
+  return out;
+}
+
+}  // namespace quorate::ctl
