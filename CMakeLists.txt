@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.3.0 LANGUAGES C CXX)
+project(quorate VERSION 0.4.0 LANGUAGES C CXX)
 
 if(POLICY CMP0167)
   cmake_policy(SET CMP0167 NEW)  # Boost's own CMake files: CMake 3.30 deprecates its FindBoost
@@ -12,6 +12,7 @@ include(GNUInstallDirs)
 include(QuorateCompiler)   # standard, warnings, sanitizers
 include(QuoratePlugin)     # quorate_add_plugin()
 include(QuorateTest)       # quorate_add_tests()
+include(QuorateUnity)      # quorate_unify()
 
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 set(QUORATE_PLUGIN_DIR ${CMAKE_BINARY_DIR}/lib/quorate/plugins)
@@ -45,5 +46,8 @@ endif()
 if(QUORATE_TESTS)
   enable_testing()
   add_subdirectory(tests)
+endif()
+if(QUORATE_UNITY)
+  quorate_unify()
 endif()
 include(QuorateInstall)    # documentation, default plugins.toml, the systemd unit

@@ -1,41 +1,100 @@
 set(QUORATE_TIMEOUT_FACTOR 1 CACHE STRING "Multiplies the time limits of all test folders (./dev soak sets it)")
 
-# quorate_add_tests(<folder> [TIMEOUT seconds] [LIBRARIES lib ...] [DEPENDS target ...] [SERIAL] [OPTIMISED]
-#                   [NO_PCH | GRPC_PCH])
+find_program(QUORATE_GOLD ld.gold)
+
+# quorate_add_test_job(<folder>[.<part>] <seconds> <command>...): one ctest, labelled with its folder.
+function(quorate_add_test_job name seconds)
+  if(QUORATE_SANITIZE)
+    math(EXPR seconds "${seconds} * 5")
+  endif()
+  math(EXPR seconds "${seconds} * ${QUORATE_TIMEOUT_FACTOR}")
+  string(REGEX REPLACE "\\..*" "" folder ${name})
+  add_test(NAME ${name} COMMAND ${PROJECT_SOURCE_DIR}/scripts/test-job ${name} ${QUORATE_TEST_LAUNCHER} ${ARGN})
+  # The jobs with the longest limits start first.
+  set_tests_properties(${name} PROPERTIES
+    LABELS ${folder} TIMEOUT ${seconds} COST ${seconds} ENVIRONMENT "${QUORATE_TEST_ENVIRONMENT}")
+endfunction()
+
+# quorate_compile_as_test(<target> [OPTIMISED] [GRPC_PCH])
 #
-# One test binary per folder: every .cc of the calling folder, linked with GoogleTest and the tests' support
-# library, registered as one ctest with a time limit (doubled under a sanitizer, which slows everything down).
-# SERIAL: never beside another folder (it measures time or fills the machine). NO_PCH: its own flags would not
-# fit the shared precompiled header. GRPC_PCH: most of its files include grpc++. Test code is compiled with -Og,
-# which takes a third less time; OPTIMISED is for a folder that spends its run time in its own code.
+# Test code is compiled with -Og, which takes a third less time; OPTIMISED is for code in which a test spends its
+# run time. GRPC_PCH: most of the files include grpc++.
+function(quorate_compile_as_test target)
+  if(NOT OPTIMISED IN_LIST ARGN)
+    target_compile_options(${target} PRIVATE -Og)
+  endif()
+  target_compile_options(${target} PRIVATE -fPIE)  # also in a library, to fit the precompiled header
+  if(QUORATE_PCH AND GRPC_PCH IN_LIST ARGN)
+    target_precompile_headers(${target} REUSE_FROM quorate_test_grpc_pch)
+  elseif(QUORATE_PCH)
+    target_precompile_headers(${target} REUSE_FROM quorate_test_pch)
+  endif()
+  target_compile_definitions(${target} PRIVATE
+    QUORATE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" QUORATE_BINARY_DIR="${PROJECT_BINARY_DIR}")
+endfunction()
+
+# quorate_add_test_library(<name> SOURCES a.cc ... [LIBRARIES lib ...] [OPTIMISED] [GRPC_PCH])
+#
+# Files of the calling folder that other folders use too. A later quorate_add_tests() there links the library.
+function(quorate_add_test_library name)
+  cmake_parse_arguments(ARG "OPTIMISED;GRPC_PCH" "" "SOURCES;LIBRARIES" ${ARGN})
+  add_library(${name} STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
+  target_link_libraries(${name} PUBLIC quorate_test_support ${ARG_LIBRARIES})
+  quorate_compile_as_test(${name} ${ARGN})
+  set(folder_libraries ${folder_libraries} ${name} PARENT_SCOPE)
+  set(folder_library_sources ${folder_library_sources} ${ARG_SOURCES} PARENT_SCOPE)
+endfunction()
+
+# quorate_add_tests(<folder> [TIMEOUT seconds] [LIBRARIES lib ...] [DEPENDS target ...] [OPTIMISED] [GRPC_PCH]
+#                   [WAITS] [SHARDS n] [ALONE pattern ...] [LARGE_MACHINE pattern ...])
+#
+# One test binary from every .cc of the calling folder, and the jobs that run it. TIMEOUT applies to each job.
+#   WAITS          the tests mostly wait, so two jobs share a CPU
+#   SHARDS         the cases are dealt out to so many jobs
+#   ALONE          these cases measure time or memory, and run beside no other job
+#   LARGE_MACHINE  these cases run a second time, with I/O threads and index records
 function(quorate_add_tests folder)
-  cmake_parse_arguments(ARG "SERIAL;OPTIMISED;NO_PCH;GRPC_PCH" "TIMEOUT" "LIBRARIES;DEPENDS" ${ARGN})
+  cmake_parse_arguments(ARG "OPTIMISED;GRPC_PCH;WAITS" "TIMEOUT;SHARDS" "LIBRARIES;DEPENDS;ALONE;LARGE_MACHINE" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
-  if(QUORATE_SANITIZE)
-    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 5")
+  if(NOT ARG_SHARDS)
+    set(ARG_SHARDS 1)
   endif()
-  math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * ${QUORATE_TIMEOUT_FACTOR}")
-  file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
+  file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cc)
+  list(REMOVE_ITEM sources ${folder_library_sources})
   add_executable(test_${folder} ${sources})
-  target_link_libraries(test_${folder} PRIVATE quorate_test_support ${ARG_LIBRARIES})
-  if(NOT ARG_OPTIMISED)
-    target_compile_options(test_${folder} PRIVATE -Og)
+  target_link_libraries(test_${folder} PRIVATE quorate_test_support ${folder_libraries} ${ARG_LIBRARIES})
+  quorate_compile_as_test(test_${folder} ${ARGN})
+  if(QUORATE_GOLD AND NOT CMAKE_CROSSCOMPILING)
+    target_link_options(test_${folder} PRIVATE -fuse-ld=gold)
   endif()
-  if(QUORATE_PCH AND ARG_GRPC_PCH)
-    target_precompile_headers(test_${folder} REUSE_FROM quorate_test_grpc_pch)
-  elseif(QUORATE_PCH AND NOT ARG_NO_PCH)
-    target_precompile_headers(test_${folder} REUSE_FROM quorate_test_pch)
-  endif()
-  target_compile_definitions(test_${folder} PRIVATE
-    QUORATE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" QUORATE_BINARY_DIR="${PROJECT_BINARY_DIR}")
   if(ARG_DEPENDS)
     add_dependencies(test_${folder} ${ARG_DEPENDS})
   endif()
-  add_test(NAME ${folder} COMMAND ${QUORATE_TEST_LAUNCHER} $<TARGET_FILE:test_${folder}>)
-  set_tests_properties(${folder} PROPERTIES
-    TIMEOUT ${ARG_TIMEOUT} RUN_SERIAL "${ARG_SERIAL}" ENVIRONMENT "${QUORATE_TEST_ENVIRONMENT}")
+
+  set(binary $<TARGET_FILE:test_${folder}>)
+  list(JOIN ARG_ALONE ":" alone)
+  set(jobs "")
+  foreach(shard RANGE 1 ${ARG_SHARDS})
+    quorate_add_test_job(${folder}.${shard} ${ARG_TIMEOUT} ${binary} --except=${alone} --shard=${shard}/${ARG_SHARDS})
+    list(APPEND jobs ${folder}.${shard})
+  endforeach()
+  if(ARG_LARGE_MACHINE)
+    list(JOIN ARG_LARGE_MACHINE ":" cases)
+    quorate_add_test_job(${folder}.large-machine ${ARG_TIMEOUT}
+      env QUORATE_IO_THREADS=2 QUORATE_IO_THREADS_EAGER=true QUORATE_INDEX_RECORDS=on
+      ${binary} --only=${cases} --except=${alone})
+    list(APPEND jobs ${folder}.large-machine)
+  endif()
+  # ./dev gives ctest two slots for each CPU. Under a sanitizer, every test computes.
+  if(QUORATE_SANITIZE OR NOT ARG_WAITS)
+    set_tests_properties(${jobs} PROPERTIES PROCESSORS 2)
+  endif()
+  if(ARG_ALONE)
+    quorate_add_test_job(${folder}.alone ${ARG_TIMEOUT} ${binary} --only=${alone})
+    set_tests_properties(${folder}.alone PROPERTIES RUN_SERIAL ON COST 0)
+  endif()
 endfunction()
 
 # quorate_add_benchmarks(<name> [LIBRARIES lib ...])

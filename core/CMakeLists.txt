@@ -10,15 +10,8 @@ if(QUORATE_PCH)
   target_precompile_headers(quorate_core PRIVATE ${QUORATE_PCH_HEADERS})
 endif()
 
-# Planted bugs (src/base/mutant.h). Only the files that have one are compiled in another way, so that the compiler
-# cache serves the rest; which they are is looked at again whenever one changes.
+# See src/base/mutant.h.
 option(QUORATE_MUTANTS "Compile planted bugs into the core, for ./dev mutants" OFF)
 if(QUORATE_MUTANTS)
-  foreach(source ${sources})
-    file(STRINGS ${source} includes REGEX "base/mutant.h" LIMIT_COUNT 1)
-    if(includes)
-      set_source_files_properties(${source} PROPERTIES COMPILE_DEFINITIONS QUORATE_MUTANTS)
-    endif()
-  endforeach()
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sources})
+  target_compile_definitions(quorate_core PRIVATE QUORATE_MUTANTS)
 endif()

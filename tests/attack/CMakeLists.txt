@@ -1,7 +1,3 @@
-# The server as a process under attack, with what it costs it. Alone: it measures memory and latency.
-set(node "")
-if(TARGET quorate_node)
-  set(node quorate_node)
-endif()
-quorate_add_tests(attack GRPC_PCH SERIAL TIMEOUT 900 LIBRARIES quorate_test_server DEPENDS ${node})
-target_sources(test_attack PRIVATE ${PROJECT_SOURCE_DIR}/tests/e2e/raw_client.cc)
+# The server as a process under attack, with what it costs it.
+quorate_add_tests(attack WAITS SHARDS 3 GRPC_PCH TIMEOUT 900 LIBRARIES quorate_test_server DEPENDS quorate_node)
+target_link_libraries(test_attack PRIVATE quorate_test_clients)

@@ -1,6 +1,7 @@
 find_package(OpenSSL 3 REQUIRED)
-quorate_add_tests(client LIBRARIES quorate_client quorate_host OpenSSL::SSL OpenSSL::Crypto DEPENDS quorate_node)
-target_sources(test_client PRIVATE ../tls/pki.cc ../tls/arrangements.cc ../tls/tsan.cc)
+quorate_add_tests(client WAITS LIBRARIES quorate_client quorate_host OpenSSL::SSL OpenSSL::Crypto DEPENDS quorate_node)
+target_sources(test_client PRIVATE ../tls/tsan.cc)
+target_link_libraries(test_client PRIVATE quorate_test_pki)
 # The examples are built outside this tree, but must fit its libraries.
 set(flags "${CMAKE_CXX_FLAGS}")
 if(QUORATE_SANITIZE)

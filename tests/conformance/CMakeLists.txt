@@ -11,5 +11,5 @@ foreach(fault sound loses tears unordered)
 endforeach()
 quorate_add_plugin(transport-lines NO_INSTALL OUTPUT_DIRECTORY ${folder} SOURCES broken/lines.cc)
 
-quorate_add_tests(conformance TIMEOUT 600 LIBRARIES quorate_check ${CMAKE_DL_LIBS}
+quorate_add_tests(conformance WAITS SHARDS 2 TIMEOUT 600 LIBRARIES quorate_check ${CMAKE_DL_LIBS}
   DEPENDS quorate_node quorate-plugin-check transport-lines ${broken})

@@ -1,6 +1,4 @@
-# The server as a process, and a real etcd beside it. It runs alone: it starts servers, kills them and watches memory.
-set(node "")
-if(TARGET quorate_node)
-  set(node quorate_node)
-endif()
-quorate_add_tests(e2e GRPC_PCH SERIAL TIMEOUT 900 LIBRARIES quorate_test_server DEPENDS ${node})
+# The server as a process, and a real etcd beside it.
+quorate_add_test_library(quorate_test_clients GRPC_PCH SOURCES ctl_script.cc raw_client.cc
+  LIBRARIES quorate_test_server)
+quorate_add_tests(e2e WAITS SHARDS 3 GRPC_PCH TIMEOUT 900 LIBRARIES quorate_test_server DEPENDS quorate_node)

@@ -1,1 +1,2 @@
-quorate_add_tests(host_config TIMEOUT 400 LIBRARIES quorate_host DEPENDS quorate_node quorate_tools storage-throwing)
+quorate_add_tests(host_config WAITS TIMEOUT 400
+  LIBRARIES quorate_host DEPENDS quorate_node quorate_tools storage-throwing)

@@ -7,12 +7,28 @@ import tempfile
 import time
 
 
+def listen(port):
+    with contextlib.suppress(OSError):
+        return socket.create_server(("127.0.0.1", port))
+
+
+def own_ports():
+    """The free ports of a range that no other test process uses, as in tests/support/process.cc."""
+    for first in range(13000, 32500, 500):
+        if claim := listen(first):
+            with claim:
+                for port in list(range(first + 1, first + 500)) * 100:
+                    if probe := listen(port):
+                        probe.close()
+                        yield port
+    raise OSError("no free port; lower QUORATE_TEST_JOBS")
+
+
+PORTS = own_ports()
+
+
 def free_ports(count):
-    with contextlib.ExitStack() as stack:
-        sockets = [stack.enter_context(socket.socket()) for _ in range(count)]
-        for s in sockets:
-            s.bind(("127.0.0.1", 0))
-        return [s.getsockname()[1] for s in sockets]
+    return [next(PORTS) for _ in range(count)]
 
 
 def wait_until(condition, what, seconds=60, pause=0.02):

@@ -16,11 +16,11 @@ target_link_libraries(quorate_examples PRIVATE quorate_sdk quorate_raft)
 quorate_add_plugin(storage-faulty SOURCES sample/faulty_storage.cc LIBRARIES ${CMAKE_DL_LIBS} ${here})
 target_compile_definitions(storage-faulty PRIVATE INNER_PLUGIN="$<TARGET_FILE:storage-lmdb>")
 
-quorate_add_tests(plugins TIMEOUT 900
+quorate_add_tests(plugins WAITS SHARDS 2 TIMEOUT 900
   LIBRARIES OpenSSL::SSL OpenSSL::Crypto quorate_host quorate_test_server ${CMAKE_DL_LIBS}
   DEPENDS quorate_node quorate-plugin-check auth-sound auth-never-completes auth-accepts-any-token auth-file
           storage-faulty quorate_raft)
-target_sources(test_plugins PRIVATE ../tls/pki.cc)
+target_link_libraries(test_plugins PRIVATE quorate_test_pki)
 set_property(SOURCE templates_test.cc PROPERTY COMPILE_DEFINITIONS QUORATE_CMAKE="${CMAKE_COMMAND}")
 # LMDB does its own I/O, so lmdb_engine_test.cc replaces some of libc's functions.
 set_target_properties(test_plugins PROPERTIES ENABLE_EXPORTS ON)

@@ -127,17 +127,41 @@ TEST_F(Lint, TheCacheServesOtherCheckoutsAndPresetsUntilAnInputChanges) {
 
 TEST_F(Lint, AFindingFailsCi) {
   write("scripts/install-deps", "#!/bin/sh\n");
+  write("console/check", "#!/bin/sh\n");
   write("CMakeLists.txt",
         "cmake_minimum_required(VERSION 3.25)\nproject(tiny NONE)\nenable_testing()\n"
         "add_test(NAME tiny COMMAND true)\n");
   const Ended passed = start(".ci/run");
   EXPECT_EQ(passed.code, 0) << passed.out << passed.err;
-  EXPECT_TRUE(passed.out.ends_with("\n1 passed, 0 failed, 0 skipped\n")) << passed.out;
+  EXPECT_TRUE(says(passed, "\n1 passed, 0 failed, 0 skipped\n")) << passed.out;
   write("scripts/planted", kBadShell);
   const Ended failed = start(".ci/run");
   EXPECT_EQ(failed.code, 1) << failed.err;
   EXPECT_TRUE(says(failed, "scripts/planted:")) << failed.out;
-  EXPECT_TRUE(failed.out.ends_with("\n1 passed, 1 failed, 0 skipped\n")) << failed.out;
+  EXPECT_EQ(start("dev", {"test"}).code, 0);
+  fs::remove(root_ / "scripts/planted");
+  write("console/check", "#!/bin/sh\nexit 1\n");
+  EXPECT_EQ(start(".ci/run").code, 1);
+}
+
+TEST_F(Lint, TheFilesOfAUnitShareOneRunThatLosesNoFinding) {
+  const std::string unit = root_ / "build/release/unity/core.cc";
+  write(unit, "#include \"core/a.cc\"\n#include \"core/b.cc\"\n");
+  write("build/release/compile_commands.json",
+        R"([{"file": ")" + unit + R"(", "command": "c++ -std=c++20"}])");
+  int version = 0;
+  const auto lint = [&](const std::string& second) {
+    write("core/a.cc", "int a = " + std::to_string(++version) + ";\n");
+    write("core/b.cc", "\n" + second);
+    return start("scripts/lint-new");
+  };
+  EXPECT_TRUE(says(lint(""), "2 new files in 1 runs, 0 from the cache, 0 with findings"));
+  for (const char* finding :
+       {kBadCpp.c_str(), "int f() { int* p = nullptr; return *p; }\n",
+        "namespace n { int g(); } using n::g;\n", "int h(); void f() { int a = 0; a = h(); }\n"}) {
+    const Ended failed = lint(finding);
+    EXPECT_TRUE(says(failed, "core/b.cc:2:") && says(failed, " in 1 runs")) << finding << failed.out;
+  }
 }
 
 }  // namespace

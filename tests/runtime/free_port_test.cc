@@ -18,5 +18,15 @@ TEST(FreePort, IsNotGivenTwice) {
   }
 }
 
+TEST(FreePort, IsNotGivenToAnotherProcess) {
+  std::set<std::string> ours;
+  for (int i = 0; i < 1000; ++i) ours.insert(std::to_string(free_port()));
+  const Ended other =
+      run({{find_program("python3"), "-Bc", "import member; print(*member.free_ports(1000), sep='\\n')"},
+           {"PYTHONPATH=" QUORATE_SOURCE_DIR "/tests/http"}});
+  ASSERT_EQ(split_lines(other.out).size(), 1000u) << other.err;
+  for (const std::string& port : split_lines(other.out)) EXPECT_FALSE(ours.contains(port)) << port;
+}
+
 }  // namespace
 }  // namespace quorate::test

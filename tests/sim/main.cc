@@ -17,6 +17,7 @@
 
 #include "hunt.h"
 #include "report.h"
+#include "support/case_selection.h"
 #include "support/mutant.h"
 
 namespace quorate::sim {
@@ -139,6 +140,7 @@ int main(int argc, char** argv) {
   for (int i = 1; i < argc; ++i) tool = flags.take(argv[i]) || tool;
   if (!tool) {
     testing::InitGoogleTest(&argc, argv);
+    quorate::test::select_cases(argc, argv);
     return RUN_ALL_TESTS();
   }
   for (int signal : {SIGINT, SIGTERM}) std::signal(signal, [](int) { quorate::sim::stop = true; });

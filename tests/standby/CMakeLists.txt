@@ -1,3 +1,3 @@
 # A source and its standby on virtual time. tests/standby_e2e has real processes.
 quorate_add_tests(standby OPTIMISED TIMEOUT 900 DEPENDS storage-memory transport-grpc)
-target_sources(test_standby PRIVATE ../cluster_e2e/history.cc ../sim/sites.cc)
+target_link_libraries(test_standby PRIVATE quorate_test_history quorate_test_sites)

@@ -3,15 +3,16 @@ add_library(quorate_test_support STATIC ${sources})
 target_include_directories(quorate_test_support PUBLIC ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(quorate_test_support PUBLIC quorate_fault_files GTest::gtest GTest::gmock)
 # Where the plugins are that a NodeRig and a ClusterRig load.
-set_source_files_properties(node_rig.cc cluster_rig.cc PROPERTIES
-  COMPILE_DEFINITIONS QUORATE_BINARY_DIR="${PROJECT_BINARY_DIR}")
+target_compile_definitions(quorate_test_support PRIVATE QUORATE_BINARY_DIR="${PROJECT_BINARY_DIR}")
+
+set(test_headers <chrono> <deque> <filesystem> <fstream> <mutex> <random> <thread> <gtest/gtest.h>)
 
 # The precompiled header of every test. It belongs to an executable because it must be built with the very flags of
 # its users (-fPIE, not a library's -fPIC).
 if(QUORATE_PCH)
   add_executable(quorate_test_pch EXCLUDE_FROM_ALL pch/empty.cc)
   target_link_libraries(quorate_test_pch PRIVATE quorate_test_support)
-  target_precompile_headers(quorate_test_pch PRIVATE ${QUORATE_PCH_HEADERS} <gtest/gtest.h>)
+  target_precompile_headers(quorate_test_pch PRIVATE ${QUORATE_PCH_HEADERS} ${test_headers})
 endif()
 
 # The API as protobuf and gRPC see it, for tests to compare with and to call a node as any client would.
@@ -34,20 +35,21 @@ add_custom_command(OUTPUT ${grpc_sources} ${grpc_headers}
   DEPENDS ${protos} VERBATIM)
 
 add_library(quorate_test_grpc STATIC EXCLUDE_FROM_ALL ${grpc_sources})
+set_target_properties(quorate_test_grpc PROPERTIES UNITY_BUILD ${QUORATE_UNITY} UNITY_BUILD_BATCH_SIZE 0)
 target_include_directories(quorate_test_grpc SYSTEM PUBLIC ${proto_out} ${stubs})
 target_link_libraries(quorate_test_grpc PUBLIC quorate_test_proto gRPC::grpc++)
-target_compile_options(quorate_test_grpc PRIVATE -w)
+target_compile_options(quorate_test_grpc PRIVATE -w -O0)
 
 # Servers as processes, ours and etcd's, and clients of theirs: support/process_server/
 file(GLOB server_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/process_server/*.cc)
 add_library(quorate_test_server STATIC EXCLUDE_FROM_ALL ${server_sources})
 target_link_libraries(quorate_test_server PUBLIC quorate_test_support quorate_test_grpc)
-target_compile_definitions(quorate_test_server PRIVATE QUORATE_BINARY_DIR="${PROJECT_BINARY_DIR}")
 
 # grpc++ and the stubs take most of the compile time of the tests that call a server.
 if(QUORATE_PCH)
   add_executable(quorate_test_grpc_pch EXCLUDE_FROM_ALL pch/empty.cc)
-  target_link_libraries(quorate_test_grpc_pch PRIVATE quorate_test_server)
+  target_link_libraries(quorate_test_grpc_pch PRIVATE quorate_test_support quorate_test_grpc)
   target_precompile_headers(quorate_test_grpc_pch PRIVATE
-    ${QUORATE_PCH_HEADERS} <gtest/gtest.h> <grpcpp/grpcpp.h> <rpc.grpc.pb.h>)
+    ${QUORATE_PCH_HEADERS} ${test_headers} <grpcpp/grpcpp.h> <rpc.grpc.pb.h>)
 endif()
+quorate_compile_as_test(quorate_test_server GRPC_PCH)

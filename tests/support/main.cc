@@ -6,6 +6,7 @@
 #include <cstring>
 #include <string>
 
+#include "support/case_selection.h"
 #include "support/mutant.h"
 
 namespace {
@@ -47,6 +48,7 @@ int main(int argc, char** argv) {
   testing::InitGoogleTest(&argc, argv);
   take_rounds(&argc, argv);
   leave_out_cases_on_request();
+  quorate::test::select_cases(argc, argv);
   quorate::test::plant_mutant();
   return RUN_ALL_TESTS();
 }

@@ -9,12 +9,11 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
+#include <atomic>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <random>
 #include <sstream>
 #include <stdexcept>
 #include <thread>
@@ -34,21 +33,44 @@ TempDir::~TempDir() {
   if (env_or("QUORATE_KEEP", "").empty()) fs::remove_all(path_, ignored);
 }
 
+namespace {
+
+constexpr int kFirstPort = 13000, kPortsInRange = 500, kPortRanges = 39;
+
+// A socket that is bound to the port, or -1.
+int bind_loopback(int port, int reuse) {
+  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse);
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  if (bind(fd, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0) return fd;
+  close(fd);
+  return -1;
+}
+
+// A process owns a range by keeping its first port bound. tests/http/member.py and the console's tests do the
+// same.
+int claim_port_range() {
+  for (int i = 0; i < kPortRanges; ++i) {
+    const int first = kFirstPort + (getpid() + i) % kPortRanges * kPortsInRange;
+    if (bind_loopback(first, 0) >= 0) return first;
+  }
+  throw std::runtime_error("all port ranges are taken; lower QUORATE_TEST_JOBS");
+}
+
+}  // namespace
+
 uint16_t free_port() {
-  static std::mt19937 random{std::random_device{}()};
-  static std::array<uint16_t, 256> given{};  // the latest: those whom they are for may not listen yet
-  static size_t calls = 0;
-  for (int tries = 0; tries < 1000; ++tries) {
-    const auto port = static_cast<uint16_t>(20000 + random() % 12000);
-    if (std::find(given.begin(), given.end(), port) != given.end()) continue;
-    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_port = htons(port);
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    const bool free = bind(fd, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
-    close(fd);
-    if (free) return given[calls++ % given.size()] = port;
+  static const int first = claim_port_range();
+  static std::atomic<int> calls = 0;
+  for (int tries = 0; tries < kPortsInRange; ++tries) {
+    const int port = first + 1 + calls++ % (kPortsInRange - 1);
+    if (const int fd = bind_loopback(port, 1); fd >= 0) {
+      close(fd);
+      return static_cast<uint16_t>(port);
+    }
   }
   throw std::runtime_error("no free port");
 }

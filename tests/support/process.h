@@ -35,7 +35,8 @@ class TempDir {
 };
 
 // A loopback port that nobody listens on. From below the range that the system gives to outgoing connections,
-// so that none of those takes it before its server does. The latest 256 are all different.
+// so that none of those takes it before its server does. The latest 256 are all different, and no other
+// test process gets them.
 uint16_t free_port();
 
 std::string env_or(const char* name, std::string_view fallback);

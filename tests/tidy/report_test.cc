@@ -98,6 +98,27 @@ TEST_F(Report, ABinaryThatDiedIsAFailure) {
   EXPECT_EQ(answer.code, 1);
 }
 
+TEST_F(Report, AddsUpTheJobsOfAFolderAndNamesTheSlowestCases) {
+  for (const std::string part : {"1", "2"}) {
+    ctest("a." + part, "run");
+    gtest("a." + part, "<testcase classname=\"S\" name=\"Case\" time=\"" + part + "\"/>");
+    write("test_a." + part + ".cpu", "0m0.000s 0m0.000s\n1m2.000s 0m0.250s\n");
+  }
+  const std::string text = run().text;
+  EXPECT_NE(text.find("2 passed    0 failed    0 skipped      1.0 s    124.5 s of CPU"), text.npos) << text;
+  EXPECT_NE(text.find("Slowest cases:\n     2.0 s  a.2: S.Case\n"), text.npos) << text;
+}
+
+TEST_F(Report, ARaceInAChildProcessIsAFailure) {
+  ctest("a.1", "run");
+  gtest("a.1", gtest_case("One"));
+  write("test_a.1.tsan.77",
+        "WARNING: ThreadSanitizer: data race\nSUMMARY: ThreadSanitizer: data race x.cc:7\n");
+  const Answer answer = run();
+  EXPECT_EQ(answer.last_line, "1 passed, 1 failed, 0 skipped\n");
+  EXPECT_EQ(answer.code, 1);
+}
+
 TEST_F(Report, NoResultsAreNoSuccess) {
   EXPECT_EQ(run().code, 1);
   ctest("a", "run");

@@ -2,6 +2,8 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 find_package(ZLIB REQUIRED)
 
+quorate_add_test_library(quorate_test_transport SOURCES conversation.cc peers.cc raw_http2.cc
+  LIBRARIES PkgConfig::NGHTTP2)
 quorate_add_tests(transport TIMEOUT 120 LIBRARIES PkgConfig::NGHTTP2 ZLIB::ZLIB DEPENDS transport-grpc transport-tcp)
 # They are tested as parts, too: the plugin shows one symbol.
 target_sources(test_transport PRIVATE ${PROJECT_SOURCE_DIR}/plugins/transport-grpc/frame_gate.cc

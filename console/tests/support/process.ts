@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
+import { createServer, type Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
 export const WAIT_MS = 60_000;
@@ -18,12 +18,31 @@ export async function eventually<T>(check: () => T | Promise<T>): Promise<T> {
   }
 }
 
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return ports;
+async function listen(port: number): Promise<Server | undefined> {
+  const server = createServer().listen(port, "127.0.0.1");
+  return once(server, "listening").then(
+    () => server,
+    () => undefined,
+  );
+}
+
+/** The free ports of ranges that no other test process uses, as in tests/support/process.cc. */
+async function* ownPorts(): AsyncGenerator<number, never> {
+  for (let first = 13000; first < 32500; first += 500) {
+    if (!(await listen(first))?.unref()) continue;
+    for (let port = first + 1; port < first + 500; port++) {
+      const probe = await listen(port);
+      if (!probe) continue;
+      await once(probe.close(), "close");
+      yield port;
+    }
+  }
+  throw new Error("no free port; lower QUORATE_TEST_JOBS");
+}
+const ports = ownPorts();
+
+export function freePorts(count: number): Promise<number[]> {
+  return Promise.all(Array.from({ length: count }, async () => (await ports.next()).value));
 }
 
 /** A program that does not outlive the tests, even if they are killed. */

@@ -22,15 +22,14 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// From below the ephemeral range, where no outgoing connection takes a port before its server does.
+// From below the ephemeral range, where no outgoing connection takes a port before its server does, and below
+// those of `quoratectl local-cluster` and of the tests.
 std::vector<int> free_ports(size_t count) {
-  const int ephemeral = atoi(read_file("/proc/sys/net/ipv4/ip_local_port_range").c_str());
-  const int limit = ephemeral > 11000 ? ephemeral : 32768;
   Random random(now_ns() ^ getpid());
   std::set<int> ports;
   for (int attempt = 0; ports.size() < count; ++attempt) {
     if (attempt == 10000) throw Failure("no free port on 127.0.0.1");
-    const int port = 10000 + static_cast<int>(random.below(limit - 10000));
+    const int port = 10000 + static_cast<int>(random.below(2300));
     const sockaddr_in address{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) ports.insert(port);
