@@ -307,7 +307,14 @@ uint64_t SocketConnection::budget() const {
 }
 
 void* SocketConnection::query(const char* id) noexcept {
-  return std::strcmp(id, Room::kId) == 0 ? static_cast<Room*>(this) : nullptr;
+  if (std::strcmp(id, Room::kId) == 0) return static_cast<Room*>(this);
+  return std::strcmp(id, CloseLog::kId) == 0 ? static_cast<CloseLog*>(this) : nullptr;
+}
+
+void SocketConnection::log_close(plugin::ByteView reason) noexcept {
+  constexpr uint64_t kMaxBytes = 512;
+  hub_->log.write(CauseLog::Cause::kProtocol, now_ns(), "closing a connection", remote_,
+                  {reason.chars(), std::min(reason.size, kMaxBytes)});
 }
 
 // A client that sends ten thousand questions at once gets the first answers while most of them are still on

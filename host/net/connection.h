@@ -24,6 +24,7 @@
 #include "host/net/net_log.h"
 #include "host/net/read_pace.h"
 #include "host/net/send_helper.h"
+#include "quorate/plugin/transport_close.h"
 #include "quorate/plugin/transport_room.h"
 
 namespace quorate::host {
@@ -113,6 +114,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
 
 class SocketConnection final : public plugin::Counted<plugin::Connection>,
                                public plugin::Room,
+                               public plugin::CloseLog,
                                public Readiness {
  public:
   // Takes the descriptor over.
@@ -140,6 +142,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   }
   void keep_calls(int64_t calls) noexcept override { kept_calls_ += static_cast<uint32_t>(calls); }
   uint64_t most_calls() const noexcept override;
+  void log_close(plugin::ByteView reason) noexcept override;
   const plugin::ConnectionInfo& info() noexcept override { return info_; }
   uint64_t now_ns() noexcept override;
   void send(plugin::View<plugin::Buffer> bytes) noexcept override;

@@ -40,7 +40,8 @@ void CauseLog::write(Cause cause, uint64_t now_ns, std::string_view message, std
     w.begin_ns = now_ns;
     w.lines = 0;
   }
-  if (w.lines >= rate.lines || (cause == Cause::kTls && is_repeated(now_ns, remote, error))) {
+  const bool skips_repeats = cause == Cause::kTls || cause == Cause::kProtocol;
+  if (w.lines >= rate.lines || (skips_repeats && is_repeated(now_ns, remote, error))) {
     ++w.left_out;
     return;
   }

@@ -26,6 +26,7 @@ class CauseLog {
     kPeerTransport,
     kMostCalls,
     kTls,
+    kProtocol,
     kCount
   };
   // Writes "message {remote, error}", or counts it as left out; the next line of its cause tells how many
@@ -51,7 +52,7 @@ class CauseLog {
   bool is_repeated(uint64_t now_ns, std::string_view remote, std::string_view error);
 
   plugin::Log* log_;
-  std::set<std::string> recent_;  // hosts with their TLS errors, since recent_since_ns_
+  std::set<std::string> recent_;  // hosts with their errors, since recent_since_ns_
   uint64_t recent_since_ns_ = 0;
   Window windows_[static_cast<uint32_t>(Cause::kCount)];
 };

@@ -38,7 +38,7 @@ plugin::ByteView FrameGate::pass(CallShare* share) {
     }
     if (left_ == 0) open_frame(at, share);
     const uint64_t part = std::min(left_, more);
-    if (holding_) {
+    if (holding_ || ignoring_) {
       if (size != 0) break;
       hold(at, part);
       input_ = {at + part, more - part};
@@ -63,15 +63,31 @@ bool FrameGate::join_header(CallShare* share) {
   open_frame(header_, share);
   left_ -= kHeader;
   if (holding_) hold(header_, kHeader);
-  return !holding_;
+  return !holding_ && !ignoring_;
 }
 
 void FrameGate::open_frame(const uint8_t* header, CallShare* share) {
   const Frame frame = parse(header);
   left_ = kHeader + frame.length;
+  ignoring_ = is_ignored(header);
   // One that is too long ends the connection at once.
-  holding_ = frame.length <= kMostInFrame && stays(frame.type, frame.stream, share);
+  holding_ = !ignoring_ && frame.length <= kMostInFrame && stays(frame.type, frame.stream, share);
   if (refuses_ && holding_ && frame.type == NGHTTP2_DATA) dropped_ += frame.length;
+}
+
+bool FrameGate::is_ignored(const uint8_t* header) {
+  constexpr size_t kFlagsAt = 4, kPayloadBytes = 4;
+  const Frame frame = parse(header);
+  if (frame.type == NGHTTP2_HEADERS || frame.type == NGHTTP2_CONTINUATION) {
+    highest_ = std::max(highest_, frame.stream);
+    is_in_block_ = (header[kFlagsAt] & NGHTTP2_FLAG_END_HEADERS) == 0;
+    return false;
+  }
+  const bool is_reset = frame.type == NGHTTP2_RST_STREAM;
+  if (!is_reset && frame.type != NGHTTP2_WINDOW_UPDATE) return false;
+  if (frame.stream <= highest_ || frame.length != kPayloadBytes || is_in_block_) return false;
+  ++(is_reset ? ignored_.resets : ignored_.window_updates);
+  return true;
 }
 
 bool FrameGate::stays(uint8_t type, uint32_t stream, CallShare* share) {
@@ -83,7 +99,7 @@ bool FrameGate::stays(uint8_t type, uint32_t stream, CallShare* share) {
     is_mixed_ = is_mixed_ || stream != last_held_;
     return true;
   }
-  if (holds() || (is_new && !share->take())) {
+  if (holds() || (is_new && share != nullptr && !share->take())) {
     last_held_ = stream;
     return true;
   }
@@ -157,7 +173,7 @@ uint64_t FrameGate::bring_forward(uint64_t from) {
 
 // Grows by little: there may be many connections that wait.
 void FrameGate::hold(const uint8_t* data, uint64_t size) {
-  if (refuses_) return;
+  if (refuses_ || ignoring_) return;
   if (held_.capacity() - held_.size() < size) held_.reserve(held_.size() + std::max(size, held_.size() / 8));
   held_.insert(held_.end(), data, data + size);
 }

@@ -5,6 +5,9 @@
 // socket would be no way. Header blocks depend on those before them (RFC 7541 2.2): once one is kept back, so
 // are all that follow, in order.
 //
+// It also drops RST_STREAM and WINDOW_UPDATE for a stream that has not begun, as grpc-go does. gRPC's C++
+// client resets a call whose headers it never sent, and nghttp2 would close the connection for that.
+//
 // [loop]
 #pragma once
 
@@ -25,6 +28,7 @@ class FrameGate {
   // What the peer has sent; lent until pass() has returned nothing.
   void add(plugin::ByteView bytes) { input_ = bytes; }
   // The next bytes of it that may be read now, valid until the next call of anything here. Empty: no more.
+  // Without a `share`, no call is kept back.
   plugin::ByteView pass(CallShare* share);
   // Of what was kept back: all that may begin now. Without a `share`: everything.
   plugin::ByteView release(CallShare* share);
@@ -41,11 +45,18 @@ class FrameGate {
   uint64_t dropped() const { return dropped_; }
   uint64_t take_dropped() { return std::exchange(dropped_, 0); }
 
+  struct Ignored {
+    uint32_t resets = 0, window_updates = 0;
+  };
+  // The frames for idle streams that were dropped since the last call.
+  Ignored take_ignored() { return std::exchange(ignored_, {}); }
+
  private:
   static constexpr uint64_t kHeader = 9;
 
   void open_frame(const uint8_t* header, CallShare* share);
   bool stays(uint8_t type, uint32_t stream, CallShare* share);
+  bool is_ignored(const uint8_t* header);
   bool is_refused(uint8_t type, uint32_t stream);
   bool join_header(CallShare* share);
   void hold(const uint8_t* data, uint64_t size);
@@ -61,6 +72,10 @@ class FrameGate {
   bool is_mixed_ = false;   // and frames of others may follow them
   bool refuses_ = false;
   bool refuses_block_ = false;  // the latest header block
+  bool ignoring_ = false;       // the frame that is arriving
+  bool is_in_block_ = false;    // only CONTINUATION may follow
+  uint32_t highest_ = 0;        // of all streams with HEADERS
+  Ignored ignored_;
   uint64_t dropped_ = 0;
   std::vector<uint8_t> held_;
   uint64_t first_ = 0;  // bytes before it are released

@@ -307,14 +307,17 @@ void ServerSession::prefetch() const {
 
 Status ServerSession::data(plugin::ByteView bytes) {
   prefetch();
-  if (!is_gated_) return SessionCore::data(bytes);
   if (!begin_reading()) return {};
   heard(bytes.size);
   gate_.add(bytes);
-  for (auto run = gate_.pass(&share_); !run.empty() && !closing(); run = gate_.pass(&share_)) {
+  CallShare* const share = is_gated_ ? &share_ : nullptr;
+  for (auto run = gate_.pass(share); !run.empty() && !closing(); run = gate_.pass(share)) {
     Status status = read(run);
     if (!status.ok()) return status;
   }
+  const FrameGate::Ignored ignored = gate_.take_ignored();
+  count_ignored(ignored.resets, ignored.window_updates);
+  if (!is_gated_) return end_reading();
   return gate_.memory() > kMostWaiting ? let_in(nullptr) : passed();
 }
 
@@ -445,6 +448,7 @@ void ServerSession::drop_unfinished() {
 // GOAWAY says which calls have begun, so that a client makes the others anew on another connection (RFC 9113
 // 6.8); those that have begun are served.
 void ServerSession::turn_away() {
+  log_goaway(NGHTTP2_NO_ERROR, "the client sends calls and does not read the responses");
   gate_.refuse();
   keep_raw(0);
   waiting_.set(0);

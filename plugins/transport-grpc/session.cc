@@ -7,6 +7,7 @@
 
 #include "callbacks.h"
 #include "grpc_text.h"
+#include "quorate/plugin/transport_close.h"
 
 namespace quorate::grpc {
 namespace {
@@ -526,6 +527,8 @@ int SessionCore::frame_sent(const nghttp2_frame& frame) {
       if (closing_) {
         goaway_sent_ = true;
         pull_room_ = 0;
+      } else if (frame.goaway.error_code != NGHTTP2_NO_ERROR) {  // nghttp2's own
+        log_goaway(frame.goaway.error_code, text({frame.goaway.opaque_data, frame.goaway.opaque_data_len}));
       }
       break;
     default:
@@ -553,8 +556,16 @@ int SessionCore::frame_not_sent(const nghttp2_frame& frame, int error) {
   return 0;
 }
 
+void SessionCore::log_goaway(uint32_t error, std::string_view why) {
+  plugin::log_close(connection_.get(), std::string("transport-grpc: GOAWAY ")
+                                           .append(http2_error_name(error))
+                                           .append(why.empty() ? "" : ": ")
+                                           .append(why));
+}
+
 void SessionCore::goaway(uint32_t error, std::string_view why) {
   if (closing_) return;
+  log_goaway(error, why);
   closing_ = true;
   nghttp2_submit_goaway(http2_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(http2_), error,
                         reinterpret_cast<const uint8_t*>(why.data()), why.size());

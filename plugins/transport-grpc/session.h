@@ -131,6 +131,9 @@ class SessionCore {
   void end_of_request(Call* call);
   void begin_work(Call* call);
   void goaway(uint32_t error, std::string_view why);  // and close
+  void log_goaway(uint32_t error, std::string_view why);
+  // Frames that nghttp2 did not see still count towards the limits on floods.
+  void count_ignored(uint32_t resets, uint32_t window_updates);
   void reschedule();
   bool closing() const { return closing_ || close_called_; }
   // Something is left that the peer, or the socket, does not take yet.

@@ -61,6 +61,7 @@ Status SessionCore::read(plugin::ByteView bytes) {
   for (uint64_t at = 0; at < bytes.size && !closing_; at += kSlice) {
     ssize_t taken = nghttp2_session_mem_recv(http2_, bytes.data + at, std::min(kSlice, bytes.size - at));
     if (taken == NGHTTP2_ERR_FLOODED || taken == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS) {
+      log_goaway(NGHTTP2_ENHANCE_YOUR_CALM, nghttp2_strerror(static_cast<int>(taken)));
       static const plugin::Buffer kGoaway(nullptr, kRawGoaway, sizeof kRawGoaway);
       connection_->send({&kGoaway, 1});
       closing_ = goaway_sent_ = true;
@@ -170,6 +171,11 @@ void SessionCore::reset_received(int32_t stream_id) {
   } else if (now_ - came_ < kLasting) {
     count_reset();
   }
+}
+
+void SessionCore::count_ignored(uint32_t resets, uint32_t window_updates) {
+  for (; resets != 0; --resets) count_reset();
+  if (window_updates != 0) noise(window_updates);
 }
 
 void SessionCore::count_reset() {

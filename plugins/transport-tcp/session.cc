@@ -3,6 +3,7 @@
 #include "session.h"
 
 #include <algorithm>
+#include "quorate/plugin/transport_close.h"
 
 namespace quorate::tcp {
 namespace {
@@ -245,6 +246,7 @@ void SessionCore::goaway(std::string_view why) {
   closing_ = true;
   control_.clear();
   close_wanted_ = true;
+  plugin::log_close(connection_.get(), "transport-tcp: " + std::string(why));
   if (server_) say_goaway(last_id_, kGrpcResourceExhausted, why);
   want_flush();
   linger_deadline_ = now_ + kLinger;
