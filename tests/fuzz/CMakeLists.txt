@@ -1,11 +1,13 @@
 # One file <name>_target.cc per target. All of them are in test_fuzz; with clang and -DQUORATE_FUZZ=ON each is also a
 # program of its own, bin/fuzz_<name>, which libFuzzer drives (scripts/soak.d/10-fuzz).
 find_package(OpenSSL 3 REQUIRED)
-set(libraries quorate_test_mvcc quorate_test_raft quorate_test_transport OpenSSL::Crypto ${QUORATE_ZSTD})
+set(libraries quorate_test_mvcc quorate_test_raft quorate_test_transport quorate_test_pki quorate_x509
+  OpenSSL::Crypto ${QUORATE_ZSTD} ${QUORATE_CJOSE} ${QUORATE_JANSSON})
 
 # What targets share with the tests of their parts. The host's reader of descriptors is compiled in: all of the host
 # would be a great deal to instrument for it.
 set(shared target.cc
+  ../../plugins/auth-oidc/claims.cc ../../plugins/auth-oidc/options.cc ../../plugins/auth-oidc/token.cc
   ../../host/loader/loader_elf.cc ../../host/loader/loader_refusals.cc ../../tools/ctl/archive/object.cc)
 list(TRANSFORM shared PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 
