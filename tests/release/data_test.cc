@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "release/archive.h"
 #include "release/client.h"
 #include "release/directory.h"
 #include "release/workload.h"
@@ -20,9 +21,10 @@ struct Variant {
   bool killed = false;
   int members = 1;
 
-  bool has_users() const { return release != "0.1.0"; }  // and v2 keys and blob files
+  bool has_users() const { return release != "0.1.0"; }  // and v2 keys
   // Only this value makes 0.2.0 write a segment of version 2, so its clusters have users in version 1.
-  bool has_huge_value() const { return has_users() && members == 1; }
+  bool has_huge_value() const { return release == "0.2.0" && members == 1; }
+  bool has_checkpoints() const { return release == "0.3.0"; }  // of leases, and index records
   std::string engine_of(int member) const {
     return engine == "mixed" ? std::array{"rocksdb", "leveldb", "lmdb"}.at(member - 1) : engine;
   }
@@ -36,22 +38,6 @@ struct Variant {
 
 std::ostream& operator<<(std::ostream& out, const Variant& variant) {
   return out << variant.release << " " << variant.name();
-}
-
-// Log segments are mostly zeros, which go into the archive as holes.
-void pack(const TempDir& folder, const std::string& pattern, const std::string& archive) {
-  const Ended packed = run({{find_program("sh"), "-ec",
-                             R"(cd "$0"; find $1 -type f -size +64k -exec fallocate --dig-holes {} \;
-                                tar --sparse --sort=name --owner=0 --group=0 --numeric-owner -czf "$2" $1)",
-                             folder.path(), pattern, archive}},
-                           Millis(120000));
-  ASSERT_EQ(packed.code, 0) << packed.err;
-}
-
-void unpack(const std::string& archive, const TempDir& folder) {
-  const Ended unpacked =
-      run({{find_program("tar"), "--no-same-owner", "-xzf", archive, "-C", folder.path()}});
-  ASSERT_EQ(unpacked.code, 0) << unpacked.err;
 }
 
 void save_snapshot(const Server& server, const std::string& archive) {
@@ -97,6 +83,8 @@ class ReleasedData : public testing::TestWithParam<Variant> {
                         .engine = "storage-" + GetParam().engine_of(i),
                         .launcher = {find_program("env"), "-C", folder.path()}};
       if (GetParam().has_users()) setup.flags.insert(setup.flags.end(), {"--enable-v2", "--bcrypt-cost=4"});
+      if (GetParam().has_checkpoints())
+        setup.flags.insert(setup.flags.end(), {"--feature-gates=LeaseCheckpoint=true", "--index-records=on"});
       setup.flags.insert(setup.flags.end(), flags.begin(), flags.end());
       servers_.push_back(std::make_unique<Server>(quorate(), setup));
       servers_.back()->launch();
@@ -197,8 +185,10 @@ void check_archive_has_what_it_is_for(const Variant& variant) {
   for (int i = 1; i <= variant.members; ++i) {
     SCOPED_TRACE("m" + std::to_string(i));
     const DirectoryFacts& facts = all[i - 1];
-    EXPECT_EQ(facts.last_segment_version, variant.has_huge_value() ? 2U : 1U);
-    EXPECT_EQ(facts.blob_files > 0, variant.has_users() && variant.engine_of(i) == "rocksdb");
+    EXPECT_EQ(facts.last_segment_version, variant.has_checkpoints()  ? 3U
+                                          : variant.has_huge_value() ? 2U
+                                                                     : 1U);
+    EXPECT_EQ(facts.blob_files > 0, variant.release == "0.2.0" && variant.engine_of(i) == "rocksdb");
     if (variant.killed) {
       EXPECT_GT(facts.unapplied_entries, 0);
     }
@@ -213,6 +203,7 @@ TEST_P(ReleasedData, OpensWhole) {
   ASSERT_NO_FATAL_FAILURE(unpack(GetParam().archive(), folder_));
   ASSERT_NO_FATAL_FAILURE(start(folder_));
   for (const auto& server : servers_) EXPECT_EQ(describe(*server), read_text(GetParam().answers()));
+  EXPECT_PRED_FORMAT2(testing::IsNotSubstring, "index records", servers_[0]->log()) << "they were converted";
   check_writes_and_restart();
 }
 
@@ -236,13 +227,6 @@ TEST_P(ConvertedData, OpensWhole) {
 class ReleasedSnapshot : public ReleasedData {};
 
 TEST_P(ReleasedSnapshot, RestoresWhole) {
-  // A restore founds a new cluster.
-  const auto without_ids = [](const std::string& text) {
-    std::string kept;
-    for (const std::string& line : split_lines(text.substr(text.find("revision"))))
-      if (!line.starts_with("member ")) kept += line + "\n";
-    return kept;
-  };
   ASSERT_NO_FATAL_FAILURE(unpack(GetParam().snapshot(), folder_));
   ASSERT_NO_FATAL_FAILURE(start(folder_, {"--restore-from=snapshot.db"}));
   EXPECT_EQ(without_ids(describe(*servers_[0])), without_ids(read_text(GetParam().answers())));
@@ -325,6 +309,11 @@ INSTANTIATE_TEST_SUITE_P(Release_0_1_0, ReleasedData,
 INSTANTIATE_TEST_SUITE_P(Release_0_2_0, ReleasedData,
                          testing::ValuesIn(variants("0.2.0", {"rocksdb", "leveldb", "lmdb"}, {"mixed"})),
                          [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_3_0, ReleasedData,
+                         testing::ValuesIn(variants("0.3.0", {"rocksdb"}, {"mixed"})),
+                         [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_3_0, ReleasedSnapshot, testing::Values(Variant{"0.3.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Releases, ConvertedData,
                          testing::Values(Variant{"0.1.0", "rocksdb", true}, Variant{"0.1.0", "leveldb"},
                                          Variant{"0.2.0", "lmdb", true}),

@@ -55,6 +55,7 @@ class Upgrade : public testing::Test {
     const Ended version = run({{old_binary(), "--version"}, {}, {}});
     ASSERT_EQ(version.code, 0) << version.err;
     has_users_ = !version.out.starts_with("quorate 0.1.0\n");
+    has_checkpoints_ = has_users_ && !version.out.starts_with("quorate 0.2.0\n");
   }
   void TearDown() override { set_default_token(""); }
 
@@ -69,6 +70,8 @@ class Upgrade : public testing::Test {
       transports.emplace_back("transport-http");
       engines.emplace_back("storage-lmdb");
     }
+    if (has_checkpoints_)
+      flags.insert(flags.end(), {"--feature-gates=LeaseCheckpoint=true", "--index-records=on"});
     std::vector<ServerSetup> all;
     all.reserve(engines.size());
     for (const std::string& engine : engines)
@@ -118,7 +121,8 @@ class Upgrade : public testing::Test {
   void check_released_auth_plugins() const;
 
   const std::string old_build_ = env_or("QUORATE_OLD_BUILD", "");
-  bool has_users_ = false;  // and v2 keys, HTTP, LMDB and auth plugins
+  bool has_users_ = false;        // and v2 keys, HTTP, LMDB and auth plugins
+  bool has_checkpoints_ = false;  // of leases, and index records
   int v2_keys_ = 0;
 };
 

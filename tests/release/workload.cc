@@ -224,4 +224,11 @@ std::string describe_v2_keys(const Server& server) {
   return text;
 }
 
+std::string without_ids(const std::string& text) {
+  std::string kept;
+  for (const std::string& line : split_lines(text.substr(text.find("revision"))))
+    if (!line.starts_with("member ")) kept += line + "\n";
+  return kept;
+}
+
 }  // namespace quorate::test

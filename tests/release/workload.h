@@ -19,5 +19,7 @@ void write_huge_value(const Server& server);
 std::string describe_store(const Server& server);
 std::string describe_users(const Server& server);
 std::string describe_v2_keys(const Server& server);
+// A description without the cluster ID and the members, because a restore founds a new cluster.
+std::string without_ids(const std::string& text);
 
 }  // namespace quorate::test
