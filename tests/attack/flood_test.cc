@@ -308,6 +308,8 @@ TEST_F(Attack, EmptyParts) {
 // Thirty bytes each, and every one makes the server write a megabyte. What one after the other takes is what
 // the engine holds until it has synced: some 60 MiB.
 TEST_F(Attack, PutsThatKeepLargeValues) {
+  if (kThreadSanitized)
+    GTEST_SKIP() << "it only measures memory, and copies 400 MB within a request's timeout";
   // The cache is no cost of an attack. A request has five seconds and two election timeouts: on a busy
   // machine the last of these wait for longer than seven, and would end with an error.
   start("", {"--cache-bytes=8388608", "--election-timeout=30000"});

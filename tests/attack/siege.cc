@@ -149,7 +149,10 @@ uint64_t Siege::grown_since(uint64_t memory) {
 void Siege::attack(const std::string& name, uint64_t limit, const std::function<void()>& assault) {
   SCOPED_TRACE(name);
   uint64_t cost = measure(name, assault);
-  if (cost > limit) cost = std::min(cost, measure(name, assault));
+  if (cost > limit) {
+    RecordProperty("retried", name + " first took " + std::to_string(cost / kMiB) + " MiB");
+    cost = std::min(cost, measure(name, assault));
+  }
   EXPECT_LE(cost, limit);
 }
 

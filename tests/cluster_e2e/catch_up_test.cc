@@ -90,6 +90,7 @@ void stop_during_snapshot(Server& learner) {
 }
 
 TEST(CatchUp, ALearnerThatIsPausedUnderLoadNeedsOneSnapshot) {
+  if (kThreadSanitized) GTEST_SKIP() << "it measures memory, and whether a learner is faster than the load";
   const Scale scale = env_or("QUORATE_SOAK", "").empty() ? kQuick : kSoak;
   ServerSetup setup;
   // A new leader would begin a new transfer, so a busy machine must not cause an election.

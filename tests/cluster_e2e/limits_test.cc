@@ -133,6 +133,7 @@ INSTANTIATE_TEST_SUITE_P(, LargeRequests,
                                                (env_or("QUORATE_SOAK", "").empty() ? 1 : 2)));
 
 TEST_P(LargeRequests, ReachMembersWithTheDefaultLimit) {
+  if (kThreadSanitized) GTEST_SKIP() << "it needs 31 MiB to be copied within an election timeout";
   std::vector<ServerSetup> setups = {setup_of("storage-rocksdb", {"--max-request-bytes=33554432"}),
                                      setup_of("storage-leveldb"), setup_of("storage-rocksdb")};
   for (ServerSetup& setup : setups) {

@@ -91,6 +91,7 @@ TEST_F(FlowTest, ASocketThatTakesNothingIsAsGoodAsFull) {
   Client c;
   EchoSession* s = connect_with_mark(&c);
   ASSERT_NE(s, nullptr);
+  echo.on_writable = [](EchoSession* me) { EXPECT_LE(me->connection->queued_bytes(), 50'000u); };
   const std::string some(10'000, 'x');
   size_t sent = 0;
   while (s->connection->queued_bytes() < 100'000 && sent < 100'000'000) {
@@ -100,17 +101,18 @@ TEST_F(FlowTest, ASocketThatTakesNothingIsAsGoodAsFull) {
   }
   ASSERT_LT(sent, 100'000'000u) << "nobody reads";
   EXPECT_EQ(s->connection->queued_bytes(), 100'000u) << "of less than 10,000";
-  // An I/O thread that lags lets the queue pass the mark, and drain, before the socket is full.
-  if (std::getenv("QUORATE_IO_THREADS") != nullptr) echo.writable = 0;
-  EXPECT_EQ(echo.writable, 0);
+  // An I/O thread that lags lets the queue pass the mark, and drain, before the socket is full. So with
+  // threads there may have been calls, but each one finds room, and one more follows.
+  const int calls_before = echo.writable;
+  EXPECT_TRUE(calls_before == 0 || std::getenv("QUORATE_IO_THREADS") != nullptr) << calls_before;
   std::string got;
   ASSERT_TRUE(until([&] {
     c.read(&got);
     return got.size() == sent;
   }));
   // An I/O thread reports to the loop after it has sent.
-  EXPECT_TRUE(until([&] { return s->connection->queued_bytes() == 0 && echo.writable != 0; }));
-  EXPECT_EQ(echo.writable, 1);
+  EXPECT_TRUE(until([&] { return s->connection->queued_bytes() == 0 && echo.writable > calls_before; }));
+  EXPECT_EQ(echo.writable, calls_before + 1);
 }
 
 TEST(ReadPace, KeepsTurnsShortAndSharesThem) {

@@ -119,6 +119,12 @@ TEST_F(Report, ARaceInAChildProcessIsAFailure) {
   EXPECT_EQ(answer.code, 1);
 }
 
+TEST_F(Report, NamesRetries) {
+  ctest("a", "run");
+  gtest("a", gtest_case("One", R"(<properties><property name="retried" value="70 MiB"/></properties>)"));
+  EXPECT_NE(run().text.find("Retried:\n  a: S.One: 70 MiB\n"), std::string::npos);
+}
+
 TEST_F(Report, NoResultsAreNoSuccess) {
   EXPECT_EQ(run().code, 1);
   ctest("a", "run");

@@ -3,7 +3,7 @@ lease list
 lease grant 6000
 lease grant
 lease grant nonsense
-lease grant 1
+lease grant 3000
 lease grant 9000000001
 lease grant 5000 -w json
 lease grant 4000 -w fields
@@ -47,3 +47,5 @@ lease revoke $L3 -w json
 get '' --prefix
 lease nonsense
 lease list
+# The minimum TTL. It comes last, because this lease may end at any time.
+lease grant 1
