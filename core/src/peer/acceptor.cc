@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/mutant.h"
 #include "peer/frame.h"
 #include "peer/methods.h"
 #include "peer/sealed.h"
@@ -23,15 +24,35 @@ void finish(plugin::ServerWriter* writer, const RpcError& error) {
   writer->finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
 }
 
+// No header has this value.
+std::string connection_key(plugin::Connection* connection) {
+  return "\n" + std::to_string(connection->info().id);
+}
+
+std::string_view principal_of(plugin::Connection* connection) {
+  const plugin::ByteView principal = connection->info().principal;
+  return {principal.chars(), principal.size};
+}
+
+std::string_view sender_of(const plugin::CallInfo& info) {
+  for (const plugin::Header& header : info.metadata) {
+    if (std::string_view(header.name.chars(), header.name.size) == kSenderHeader && !QUORATE_MUTANT(105))
+      return {header.value.chars(), header.value.size};
+  }
+  return {};
+}
+
 }  // namespace
 
 class Acceptor::Stream : public plugin::Counted<plugin::StreamReader> {
  public:
-  Stream(Acceptor* owner, const plugin::CallInfo& info, plugin::ServerWriter* writer)
+  Stream(Acceptor* owner, const plugin::CallInfo& info, plugin::ServerWriter* writer,
+         std::shared_ptr<Admission> admission = nullptr)
       : owner_(owner),
+        admission_(std::move(admission)),
         writer_(Ref<plugin::ServerWriter>::share(writer)),
         connection_(Ref<plugin::Connection>::share(info.connection)) {
-    owner_->streams_.insert(this);
+    owner_->streams_.emplace(number_, this);
   }
   void on_headers(plugin::View<plugin::Header>) noexcept override {}
   void on_half_close() noexcept override {}
@@ -39,11 +60,13 @@ class Acceptor::Stream : public plugin::Counted<plugin::StreamReader> {
   void on_end(const plugin::End&) noexcept override { leave(); }
 
   void finish_with(const RpcError& error) {
+    if (owner_ == nullptr) return;
     auto keep = Ref<Stream>::share(this);
     finish(writer_.get(), error);
     leave();
   }
   void abort() { connection_->close(plugin::CloseMode::kAbort); }
+  MemberId from() const { return admission_ ? admission_->member : MemberId(); }
   void forget() { owner_ = nullptr; }
 
  protected:
@@ -51,12 +74,14 @@ class Acceptor::Stream : public plugin::Counted<plugin::StreamReader> {
   virtual void leaving() {}
   void leave() {
     if (owner_ == nullptr) return;
-    owner_->streams_.erase(this);
+    owner_->streams_.erase(number_);
     leaving();
     owner_ = nullptr;
   }
 
   Acceptor* owner_;  // null: over
+  const uint64_t number_ = ++owner_->last_stream_;
+  std::shared_ptr<Admission> admission_;  // null: a Hello that is not accepted
   Ref<plugin::ServerWriter> writer_;
   Ref<plugin::Connection> connection_;
 };
@@ -68,10 +93,6 @@ class Acceptor::HelloStream final : public Stream {
   void on_message(plugin::Buffer message) noexcept override {
     if (owner_ == nullptr) return;
     Hello hello;
-    const uint64_t id = connection_->info().id;
-    if (owner_->admitted_.count(id) != 0) {
-      return finish_with({GrpcCode::kFailedPrecondition, "this connection has already sent its handshake"});
-    }
     plugin::Buffer said;
     if (!open_question(kHelloMethod, message, &said)) {
       return finish_with({GrpcCode::kDataLoss, "the handshake has a wrong checksum"});
@@ -79,11 +100,17 @@ class Acceptor::HelloStream final : public Stream {
     if (!decode({said.chars(), said.size()}, &hello)) {
       return finish_with({GrpcCode::kInvalidArgument, "the handshake is malformed"});
     }
+    if (owner_->abort_if_ambiguous(connection_.get())) return leave();
+    key_ =
+        hello.handshake != 0 && !QUORATE_MUTANT(105) ? sender_name(hello) : connection_key(connection_.get());
+    if (owner_->admitted_.contains(key_))
+      return finish_with({GrpcCode::kFailedPrecondition, "this handshake is open already"});
     Welcome welcome;
     if (auto error = owner_->hooks_.on_hello(hello, &welcome)) return finish_with(*error);
     if (owner_ == nullptr) return;
-    owner_->admitted_[id] = {hello.from, hello.boot, connection_.get()};
-    admitted_ = true;
+    admission_ = std::make_shared<Admission>(
+        Admission{hello.from, hello.boot, std::string(principal_of(connection_.get()))});
+    owner_->admitted_[key_] = admission_;
     const std::string bytes = encode(welcome);
     const Sealed reply = seal_question(kHelloMethod, plugin::Buffer::copy_of({bytes.data(), bytes.size()}));
     writer_->write({reply.data(), reply.size()});
@@ -91,64 +118,65 @@ class Acceptor::HelloStream final : public Stream {
 
  protected:
   void leaving() override {
-    auto at = admitted_ ? owner_->admitted_.find(connection_->info().id) : owner_->admitted_.end();
-    if (at == owner_->admitted_.end()) return;
-    const MemberId member = at->second.member;
-    owner_->admitted_.erase(at);
-    owner_->hooks_.on_left(member);
+    if (!admission_ || owner_->admitted_.erase(key_) == 0) return;
+    // Frames of an earlier process must not arrive after the next one's Hello.
+    if (admission_->messages != nullptr) admission_->messages->finish_with({});
+    owner_->hooks_.on_left(from());
   }
 
  private:
-  bool admitted_ = false;
+  std::string key_;
 };
 
 class Acceptor::MessagesStream final : public Stream {
  public:
-  MessagesStream(Acceptor* owner, const plugin::CallInfo& info, plugin::ServerWriter* writer, MemberId from)
-      : Stream(owner, info, writer), from_(from) {
+  MessagesStream(Acceptor* owner, const plugin::CallInfo& info, plugin::ServerWriter* writer,
+                 std::shared_ptr<Admission> admission)
+      : Stream(owner, info, writer, std::move(admission)) {
+    admission_->messages = this;
     writer_->request(kFrameCredit - 1);
   }
 
   void on_message(plugin::Buffer message) noexcept override {
     if (owner_ == nullptr) return;
     writer_->request(1);
-    owner_->hooks_.on_traffic(from_, message.size(), 0);
+    owner_->hooks_.on_traffic(from(), message.size(), 0);
     std::vector<raft::Message> messages;
     const char* error = nullptr;
     if (!read_frame(message, &messages, &error)) {
-      owner_->hooks_.on_damage(from_, error);
+      owner_->hooks_.on_damage(from(), error);
       return abort();
     }
-    if (auto at = owner_->admitted_.find(connection_->info().id); at != owner_->admitted_.end())
-      ++at->second.frames;
+    ++admission_->frames;
     for (raft::Message& m : messages) {
       if (owner_ == nullptr) return;
-      owner_->hooks_.on_message(from_, std::move(m));
+      owner_->hooks_.on_message(from(), std::move(m));
     }
   }
   void on_half_close() noexcept override { finish_with({}); }
 
  private:
-  const MemberId from_;
+  void leaving() override { admission_->messages = nullptr; }
 };
 
 class Acceptor::UnaryStream final : public Stream {
  public:
-  UnaryStream(Acceptor* owner, const plugin::CallInfo& info, plugin::ServerWriter* writer, MemberId from)
-      : Stream(owner, info, writer), from_(from), method_(info.method.chars(), info.method.size) {}
+  UnaryStream(Acceptor* owner, const plugin::CallInfo& info, plugin::ServerWriter* writer,
+              std::shared_ptr<Admission> admission)
+      : Stream(owner, info, writer, std::move(admission)), method_(info.method.chars(), info.method.size) {}
 
   void on_message(plugin::Buffer message) noexcept override {
     if (owner_ == nullptr || std::exchange(asked_, true)) return;
     auto self = Ref<UnaryStream>::share(this);
-    owner_->hooks_.on_traffic(from_, message.size(), 0);
+    owner_->hooks_.on_traffic(from(), message.size(), 0);
     plugin::Buffer question;
     if (!open_question(method_, message, &question)) {
-      owner_->hooks_.on_damage(from_, "a call's checksum is wrong");
+      owner_->hooks_.on_damage(from(), "a call's checksum is wrong");
       return abort();
     }
-    if (method_ == kReceivedMethod) return answer({}, encode_received(owner_->frames_of(*connection_)));
+    if (method_ == kReceivedMethod) return answer({}, encode_received(admission_->frames));
     const bool known = owner_->hooks_.on_request(
-        {from_, method_, std::move(question)},
+        {from(), method_, std::move(question)},
         [self](const RpcError& error, plugin::Buffer reply) { self->answer(error, std::move(reply)); });
     if (!known) answer({GrpcCode::kUnimplemented, "unknown method " + method_}, {});
   }
@@ -159,19 +187,18 @@ class Acceptor::UnaryStream final : public Stream {
  private:
   void answer(const RpcError& error, plugin::Buffer reply) {
     if (owner_ == nullptr) return;
-    owner_->hooks_.on_traffic(from_, 0, reply.size());
+    owner_->hooks_.on_traffic(from(), 0, reply.size());
     const Sealed message = seal_answer(method_, error, std::move(reply));
     writer_->write({message.data(), message.size()});
     finish_with({});
   }
 
-  const MemberId from_;
   const std::string method_;
   bool asked_ = false;
 };
 
 Acceptor::~Acceptor() {
-  for (Stream* stream : streams_) stream->forget();
+  for (const auto& [number, stream] : streams_) stream->forget();
 }
 
 void Acceptor::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
@@ -181,40 +208,55 @@ void Acceptor::on_call(const plugin::CallInfo& info, plugin::ServerWriter* write
     *out = new HelloStream(this, info, writer);
     return;
   }
-  auto at = admitted_.find(info.connection->info().id);
-  if (at == admitted_.end()) {
-    return finish(writer, {GrpcCode::kFailedPrecondition, "this connection has not sent a handshake"});
-  }
+  const std::string_view sender = sender_of(info);
+  const auto at = sender.empty() ? admitted_.find(connection_key(info.connection)) : admitted_.find(sender);
+  const auto refuse = [writer](const char* why) { finish(writer, {GrpcCode::kFailedPrecondition, why}); };
+  if (at == admitted_.end() || sender.starts_with('\n'))
+    return refuse(sender.empty() ? "this connection has not sent a handshake"
+                                 : "the call names no open handshake");
+  const std::shared_ptr<Admission> admission = at->second;
+  if (admission->principal != principal_of(info.connection))
+    return refuse("the call and its handshake came with different certificates");
+  const bool is_second_stream = method == kMessagesMethod && admission->messages != nullptr;
+  if ((!sender.empty() || is_second_stream) && abort_if_ambiguous(info.connection))
+    return refuse("the connection is shared with a member of an older release");
+  if (is_second_stream) return refuse("the handshake has a stream of messages already");
   if (method == kMessagesMethod) {
-    *out = new MessagesStream(this, info, writer, at->second.member);
+    *out = new MessagesStream(this, info, writer, admission);
   } else {
-    *out = new UnaryStream(this, info, writer, at->second.member);
+    *out = new UnaryStream(this, info, writer, admission);
   }
 }
 
-uint64_t Acceptor::frames_of(plugin::Connection& connection) const {
-  auto at = admitted_.find(connection.info().id);
-  return at == admitted_.end() ? 0 : at->second.frames;
+// For a call that is known not to belong to the connection's own handshake, if it has one.
+bool Acceptor::abort_if_ambiguous(plugin::Connection* connection) {
+  const auto at = admitted_.find(connection_key(connection));
+  if (at == admitted_.end()) return false;
+  const std::shared_ptr<Admission> admission = at->second;
+  admitted_.erase(at);  // the transport may still deliver what it has read
+  if (admission->messages != nullptr) admission->messages->finish_with({});
+  hooks_.on_ambiguous(admission->member);
+  connection->close(plugin::CloseMode::kAbort);
+  return true;
 }
 
 bool Acceptor::knows_another(MemberId member, uint64_t boot) const {
   return std::any_of(admitted_.begin(), admitted_.end(), [&](const auto& entry) {
-    return entry.second.member == member && entry.second.boot != boot;
+    return entry.second->member == member && entry.second->boot != boot;
   });
 }
 
 void Acceptor::disconnect(MemberId member) {
-  std::vector<Ref<plugin::Connection>> connections;
-  for (const auto& [id, admission] : admitted_) {
-    if (admission.member == member)
-      connections.push_back(Ref<plugin::Connection>::share(admission.connection));
+  std::vector<Ref<Stream>> streams;
+  for (const auto& [number, stream] : streams_) {
+    if (stream->from() == member) streams.push_back(Ref<Stream>::share(stream));
   }
-  for (auto& connection : connections) connection->close(plugin::CloseMode::kAbort);
+  for (auto& stream : streams) stream->finish_with({});
 }
 
 void Acceptor::stop(const RpcError& why) {
   std::vector<Ref<Stream>> streams;
-  for (Stream* stream : streams_) streams.push_back(Ref<Stream>::share(stream));
+  for (const auto& [number, stream] : streams_) streams.push_back(Ref<Stream>::share(stream));
   for (auto& stream : streams) stream->finish_with(why);
 }
 

@@ -1,13 +1,15 @@
-// The called side of peer connections: who has said Hello on which connection, and the frames that come in.
+// The called side of peer connections: who has said Hello, and the frames that come in.
 //
 // [loop] Belongs to the listeners of role peer; its owner gives it calls whose method begins with
-// kServicePrefix. Everything that a connection has said ends with it.
+// kServicePrefix. A call counts for the handshake that it names, on whichever connection it comes. Members
+// before 0.4.0 name none, so each of their handshakes must have a connection to itself.
 #pragma once
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
-#include <set>
+#include <string>
 #include <string_view>
 
 #include "api/errors.h"
@@ -35,10 +37,12 @@ class Acceptor {
     std::function<void(MemberId from, raft::Message)> on_message;
     // Unary methods other than Hello; false: there is no such method.
     std::function<bool(Request, Answer)> on_request;
-    // A connection on which it had said Hello has ended.
+    // One of its handshakes has ended.
     std::function<void(MemberId from)> on_left;
     // A frame that was not what was sent. The connection is aborted.
     std::function<void(MemberId from, const char* what)> on_damage;
+    // A member that names no handshake shares its connection, which is aborted.
+    std::function<void(MemberId)> on_ambiguous;
     // For the metrics: bytes of a message, received or sent.
     std::function<void(MemberId, uint64_t received, uint64_t sent)> on_traffic;
   };
@@ -46,9 +50,9 @@ class Acceptor {
   ~Acceptor();
 
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out);
-  // Whether a connection is open on which another process than `boot` has said that it is this member.
+  // Whether a handshake is open in which another process than `boot` has said that it is this member.
   bool knows_another(MemberId member, uint64_t boot) const;
-  // Aborts the connections of a member, e.g. of one that was removed.
+  // Ends the streams of a member, e.g. of one that was removed.
   void disconnect(MemberId member);
   // Ends every stream, so that draining connections can close.
   void stop(const api::RpcError& why);
@@ -62,15 +66,18 @@ class Acceptor {
   struct Admission {
     MemberId member;
     uint64_t boot = 0;
-    plugin::Connection* connection;  // alive: its Hello's stream is
-    uint64_t frames = 0;             // that have come
+    std::string principal;       // of the Hello's connection
+    uint64_t frames = 0;         // that have come
+    Stream* messages = nullptr;  // while that stream is open
   };
 
-  uint64_t frames_of(plugin::Connection& connection) const;
+  bool abort_if_ambiguous(plugin::Connection* connection);
 
   const Hooks hooks_;
-  std::map<uint64_t, Admission> admitted_;  // by the connection's id
-  std::set<Stream*> streams_;               // open ones; they know when this goes
+  // By sender_name(), or by connection for a member that names no handshake.
+  std::map<std::string, std::shared_ptr<Admission>, std::less<>> admitted_;
+  uint64_t last_stream_ = 0;
+  std::map<uint64_t, Stream*> streams_;  // open ones; they know when this goes
 };
 
 }  // namespace quorate::peer

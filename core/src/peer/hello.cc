@@ -22,6 +22,8 @@ bool read_text(const wire::FieldReader& fields, std::string* out) {
 
 }  // namespace
 
+std::string sender_name(const Hello& hello) { return hex(hello.from.value) + "-" + hex(hello.handshake); }
+
 std::string encode(const Hello& hello) {
   wire::Writer out(256);
   out.varint_field(1, hello.oldest);
@@ -38,6 +40,7 @@ std::string encode(const Hello& hello) {
   for (size_t i = 0; i < std::min(hello.urls.size(), kMaxUrls); ++i) {
     if (hello.urls[i].size() <= kMaxText) out.bytes_field(12, hello.urls[i]);
   }
+  out.varint_field(13, hello.handshake);
   return finish(out);
 }
 
@@ -83,6 +86,9 @@ bool decode(std::string_view bytes, Hello* out) {
         break;
       case 11:
         out->boot = v;
+        break;
+      case 13:
+        out->handshake = v;
         break;
       default:
         break;

@@ -57,6 +57,8 @@ struct Hello {
   // Where the caller is reached, for who does not know it yet. Those that are too long or too many are left
   // out.
   std::vector<std::string> urls;
+  // A random number, which the calls of this handshake name (kSenderHeader). 0: they name none.
+  uint64_t handshake = 0;
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
@@ -80,6 +82,11 @@ struct Welcome {
   uint64_t voters = 0;
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };
+
+// A proxy may put the calls of several members on one connection, and those of one member on several. So
+// every call names its handshake in this header, with the value of sender_name().
+inline constexpr std::string_view kSenderHeader = "quorate-sender";
+std::string sender_name(const Hello& hello);
 
 std::string encode(const Hello&);
 std::string encode(const Welcome&);

@@ -125,7 +125,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
   void hello_ended(const plugin::End& end) {
     if (link_ == nullptr) return;
     if (end.cause != plugin::EndCause::kFinished || end.code == 0) {
-      return fail(Status(Code::kRetryable, "the handshake stream ended"));
+      return stream_ended("the handshake stream ended", end);
     }
     const api::RpcError error{static_cast<api::GrpcCode>(end.code),
                               std::string(end.text.chars(), end.text.size)};
@@ -133,10 +133,13 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     fail(Status(Code::kRetryable, error.text));
   }
 
-  void messages_ended(const plugin::End& end) {
-    std::string text = "the stream of messages ended";
+  // unsupported: it ended as no member ends it, but a proxy may.
+  void stream_ended(std::string text, const plugin::End& end) {
     if (end.text.size != 0) text += ": " + std::string(end.text.chars(), end.text.size);
-    fail(Status(Code::kRetryable, text));
+    const bool is_foreign = end.cause == plugin::EndCause::kProtocolError ||
+                            end.cause == plugin::EndCause::kCancelled ||
+                            end.code == static_cast<uint32_t>(api::GrpcCode::kFailedPrecondition);
+    fail(Status(is_foreign ? Code::kUnsupported : Code::kRetryable, text));
   }
 
   Status open(std::string_view method, uint64_t deadline_ns, plugin::StreamReader* reader,
@@ -145,6 +148,8 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     plugin::CallInfo info;
     info.method = view(method);
     info.deadline_ns = deadline_ns;
+    const plugin::Header sender{view(kSenderHeader), view(sender_)};
+    if (!sender_.empty()) info.metadata = {&sender, 1};
     return session_->open_call(info, reader, out->out());
   }
 
@@ -173,7 +178,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     timer_ = link_->runtime_.executor->at(link_->runtime_.executor->clock().monotonic_ns() + kGreetingTime,
                                           [self = shared_from_this()] {
                                             self->timer_ = 0;
-                                            self->fail(Status(Code::kRetryable, "the handshake timed out"));
+                                            self->fail(Status(Code::kUnsupported, "the handshake timed out"));
                                           });
     greet();
   }
@@ -182,7 +187,10 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     if (link_ == nullptr || !session_ || !ready_ || hello_) return;
     auto reader = plugin::make<HelloReader>(shared_from_this());
     if (Status s = open(kHelloMethod, 0, reader.get(), &hello_); !s.ok()) return fail(s);
-    const std::string bytes = encode(link_->hooks_.hello());
+    Hello hello = link_->hooks_.hello();
+    hello.handshake = 1 + link_->random(UINT64_MAX);
+    sender_ = sender_name(hello);
+    const std::string bytes = encode(hello);
     const Sealed message = seal_question(kHelloMethod, plugin::Buffer::copy_of(view(bytes)));
     hello_->write({message.data(), message.size()});
   }
@@ -218,6 +226,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
   }
 
   Link* link_;  // null: over
+  std::string sender_;
   Ref<plugin::ClientSession> session_;
   Ref<plugin::ClientWriter> hello_;
   Ref<plugin::ClientWriter> messages_;
@@ -233,7 +242,8 @@ void Link::HelloReader::on_end(const plugin::End& end) noexcept {
   if (auto attempt = std::exchange(attempt_, nullptr)) attempt->hello_ended(end);
 }
 void Link::MessagesReader::on_end(const plugin::End& end) noexcept {
-  if (auto attempt = std::exchange(attempt_, nullptr)) attempt->messages_ended(end);
+  if (auto attempt = std::exchange(attempt_, nullptr))
+    attempt->stream_ended("the stream of messages ended", end);
 }
 
 // A unary call; gives its answer when the call has ended, or its time is over.
@@ -286,6 +296,7 @@ class Link::CallReader final : public plugin::Counted<plugin::StreamReader> {
     if (answered_ && method_ == kStateHashMethod) {
       const uint64_t took = executor_->clock().monotonic_ns() - began_ns_;
       metrics_->round_trip.observe(took);
+      metrics_->recent_round_trips = {took, metrics_->recent_round_trips[0]};
       metrics_->round_trip_spread.observe(static_cast<double>(took));
     }
     if (timer_ != 0) executor_->cancel(std::exchange(timer_, 0));

@@ -11,7 +11,7 @@ inline constexpr std::string_view kHelloMethod = "/quorate.Peer/Hello";
 // A stream of frames (frame.h) up, on the control and the append lane; nothing comes down.
 inline constexpr std::string_view kMessagesMethod = "/quorate.Peer/Messages";
 
-// Unary, of the connection it comes on: how many frames have arrived (link.h).
+// Unary, of the handshake that it names: how many frames have arrived (link.h).
 inline constexpr std::string_view kReceivedMethod = "/quorate.Peer/Received";
 
 // Unary: entries for the leader's log, and questions that only the leader can answer

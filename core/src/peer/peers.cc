@@ -28,6 +28,11 @@ constexpr char kConnectedText[] = "established TCP streaming connection with rem
 constexpr char kOtherMemberText[] = "ignored streaming request; ID mismatch";
 constexpr std::string_view kOtherClusterText = "cluster ID mismatch";
 
+constexpr char kProxyAdvice[] =
+    "if a proxy is between the members, make it forward plain TCP, or gRPC over HTTP/2 to this one member, "
+    "with all "
+    "headers and without buffering or a limit on a stream's size";
+
 // What an operator can do about a refused Hello. Neither side can tell which of the causes it is.
 LogField advice_for(std::string_view refusal) {
   constexpr std::string_view kOtherCluster =
@@ -93,6 +98,15 @@ Peers::Peers(const Runtime& runtime, Dialer& dialer, Self self, Hooks hooks)
                  log_error(runtime_.log, "received a damaged frame from a member; closing the connection",
                            {{kPeerField, from}, {"detail", what}});
                  if (auto* metrics = counters(from)) ++metrics->receive_failures;
+               },
+           .on_ambiguous =
+               [this](MemberId member) {
+                 constexpr char kText[] =
+                     "a proxy shares the connection of a member of an older release; closing it";
+                 if (std::exchange(last_refusal_, kText) == kText) return;
+                 log_error(runtime_.log, kText,
+                           {{kPeerField, member},
+                            {"action", "upgrade that member, or proxy the peer port as plain TCP"}});
                },
            .on_traffic =
                [this](MemberId member, uint64_t received, uint64_t sent) {
@@ -254,8 +268,12 @@ void Peers::link_down(MemberId member, Lane lane, const Status& why, bool was_op
   if (lane == Lane::kControl && was_open) ++peer.metrics->disconnects;
   peer.is_down = is_refused;
   if (std::exchange(peer.last_complaint, why.text()) != why.text()) {
+    const bool may_be_proxy =
+        why.code() == plugin::Code::kUnsupported || why.code() == plugin::Code::kInvalid;
     log_warn(runtime_.log, was_open ? "lost the connection to a member" : "no connection to a member",
-             {{kPeerField, member}, {"detail", why.text()}});
+             {{kPeerField, member},
+              {"detail", why.text()},
+              LogField::if_present("action", may_be_proxy ? kProxyAdvice : "")});
   }
   // Whoever needs it again has it dialled again; no message of Raft's was lost.
   if (lane == Lane::kBulk) return close_bulk(peer);
@@ -350,10 +368,11 @@ void Peers::flush() {
 }
 
 void Peers::call(MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
-                 Reply done) {
-  auto at = peers_.find(to);
-  if (at != peers_.end())
-    return at->second->control->call(method, std::move(request), deadline_ns, std::move(done));
+                 Reply done, Lane lane) {
+  if (auto at = peers_.find(to); at != peers_.end()) {
+    Link& link = lane == Lane::kAppend ? *at->second->append : *at->second->control;
+    return link.call(method, std::move(request), deadline_ns, std::move(done));
+  }
   lose(runtime_, std::move(done), "there is no such member");
 }
 

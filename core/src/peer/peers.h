@@ -66,7 +66,9 @@ class Peers {
 
   void send(raft::Envelope envelope);
   void flush();
-  void call(MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns, Reply done);
+  // On the control lane or the append lane.
+  void call(MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns, Reply done,
+            plugin::Lane lane = plugin::Lane::kControl);
 
   // The same on the bulk lane. It is dialled when it is needed, and closed when it has been idle for a while;
   // calls wait until it is open or could not be opened.

@@ -112,6 +112,7 @@ struct PeerMetrics {
   uint64_t send_failures = 0, receive_failures = 0, disconnects = 0;
   Histogram round_trip{kRoundTripBuckets};
   Spread round_trip_spread;
+  std::array<uint64_t, 2> recent_round_trips{};  // nanoseconds, the latest first
 };
 
 // Snapshots to or from one other member.

@@ -22,5 +22,5 @@ spec:
     {{- include "quorate.selector" . | nindent 4 }}
   ports:
     - {name: client, port: 2379, targetPort: client}
-    - {name: peer, port: 2380, targetPort: peer}
+    - {name: peer, port: 2380, targetPort: peer, appProtocol: tcp}
     - {name: health, port: 2381, targetPort: health}
