@@ -285,6 +285,7 @@ TEST_F(Attack, CallsThatAskForNothing) {
 
 // Two bytes each, and decoded a hundred.
 TEST_F(Attack, EmptyParts) {
+  start("", {"--warning-apply-duration=1ns"});  // so that the slow log looks at every request
   std::string parts;
   for (int i = 0; i < 780'000; ++i) parts += std::string("\x0a\0", 2);
   const std::tuple<const char*, std::string, std::string> requests[] = {

@@ -142,7 +142,9 @@ void SlowLog::slow_read(const api::Method& method, uint64_t took, const plugin::
     took_too_long(took, "read-only range ", summary<api::RangeRequest>(view(request)),
                   response == nullptr ? "" : "range_response_count:" + std::to_string(count) + size(), "");
   } else if (method.id == MethodId::kKVTxn) {
-    wire::Arena arena;
+    // A request that failed may have been refused for the memory that its decoding takes.
+    constexpr size_t kMaxDecodedIfFailed = 256u << 10;
+    wire::Arena arena(response == nullptr ? kMaxDecodedIfFailed : wire::Arena::kDefaultLimit);
     api::TxnRequest txn;
     if (wire::decode(&txn, view(request), arena) != wire::DecodeError::kNone || !is_read_only(txn)) return;
     const size_t count = look(response, 3, 2).value != 0 ? txn.success.size() : txn.failure.size();

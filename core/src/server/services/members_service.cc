@@ -253,6 +253,16 @@ std::optional<api::RpcError> unfit(ServiceContext& context, const AskCall& ask) 
 }
 
 void change_members(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+  // It is copied several times on its way to the leader, so one that cannot be decoded stops here.
+  wire::Arena arena;
+  api::MemberAddRequest add;
+  api::MemberUpdateRequest update;
+  constexpr size_t kMaxDecodedBytes = 1u << 20;
+  if (call->method().id == MethodId::kClusterMemberAdd && !decode_call(*call, arena, &add, kMaxDecodedBytes))
+    return;
+  if (call->method().id == MethodId::kClusterMemberUpdate &&
+      !decode_call(*call, arena, &update, kMaxDecodedBytes))
+    return;
   if (context.requests().must_proxy() && !QUORATE_MUTANT(63)) return relay(std::move(call));
   AskCall ask{Question::kChangeMembers, static_cast<uint64_t>(call->method().id),
               std::string(call->message().chars(), call->message().size())};
