@@ -276,7 +276,8 @@ bool SocketConnection::charge(int64_t bytes) noexcept {
   const NetOptions& o = hub_->options;
   const uint64_t kept = std::min(kept_, charged_);
   return charged_ - kept <= budget() && kept <= std::max(budget(), kMostKept) &&
-         (all <= o.total_budget || charged_ <= o.fair_share);
+         (all <= (to_peer() ? std::max(o.total_budget, o.min_peer_budget) : o.total_budget) ||
+          charged_ <= o.fair_share);
 }
 
 // Without the calls themselves, which may be many and have nothing to say.
@@ -308,6 +309,7 @@ uint64_t SocketConnection::budget() const {
 
 void* SocketConnection::query(const char* id) noexcept {
   if (std::strcmp(id, Room::kId) == 0) return static_cast<Room*>(this);
+  if (std::strcmp(id, UploadBudget::kId) == 0) return static_cast<UploadBudget*>(this);
   return std::strcmp(id, CloseLog::kId) == 0 ? static_cast<CloseLog*>(this) : nullptr;
 }
 

@@ -25,6 +25,7 @@
 #include "host/net/read_pace.h"
 #include "host/net/send_helper.h"
 #include "quorate/plugin/transport_close.h"
+#include "quorate/plugin/transport_intake.h"
 #include "quorate/plugin/transport_room.h"
 
 namespace quorate::host {
@@ -115,6 +116,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
 class SocketConnection final : public plugin::Counted<plugin::Connection>,
                                public plugin::Room,
                                public plugin::CloseLog,
+                               public plugin::UploadBudget,
                                public Readiness {
  public:
   // Takes the descriptor over.
@@ -142,6 +144,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   }
   void keep_calls(int64_t calls) noexcept override { kept_calls_ += static_cast<uint32_t>(calls); }
   uint64_t most_calls() const noexcept override;
+  uint64_t upload_bytes() const noexcept override { return hub_->options.upload_budget; }
   void log_close(plugin::ByteView reason) noexcept override;
   const plugin::ConnectionInfo& info() noexcept override { return info_; }
   uint64_t now_ns() noexcept override;

@@ -36,6 +36,8 @@ struct NetOptions {
   // peers have a total of that size each, so that no client can make members lose each other.
   uint64_t connection_budget = 24u << 20;
   uint64_t total_budget = 512u << 20;
+  uint64_t min_peer_budget = 0;       // raises the total of the peers
+  uint64_t upload_budget = 5u << 20;  // see plugin::UploadBudget
   uint64_t fair_share = 1u << 20;
   // What waits for clients to read it, all together. Once it is more, large answers are made only for those
   // who have little to read: a crowd that reads nothing holds no more than that and a little for each.

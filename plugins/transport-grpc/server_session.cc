@@ -289,7 +289,9 @@ ServerSession::ServerSession(plugin::Connection* connection, const Options& opti
       waiting_(common.unread.waiting),
       gate_(NGHTTP2_CLIENT_MAGIC_LEN),
       spare_(common.spare),
-      intake_(common.unread.intake) {}
+      intake_(common.unread.intake) {
+  intake_->size_for(connection);
+}
 
 void ServerSession::prefetch_own() const {
   const auto* const begin = reinterpret_cast<const char*>(this);
@@ -406,7 +408,7 @@ void ServerSession::limit_unfinished() {
                           current_->in.announced() > kLittle;
   const uint64_t bytes = std::max(unfinished() + unfinished_headers() + requests_ + next_parked_size(),
                                   sends_much ? kLittle + 1 : 0);
-  is_in_turn_ = intake_->holds(this, bytes, is_proven_);
+  is_in_turn_ = intake_->holds(this, bytes, is_proven_, now_);
   pause_or_resume();
   if (!is_in_turn_) wake_for_calls(now_ + plugin::Intake::kPause);
 }

@@ -40,7 +40,9 @@ Session::Session(plugin::Connection* connection, plugin::HttpHandler* handler, s
     : connection_(plugin::Ref<plugin::Connection>::share(connection)),
       handler_(handler),
       limits_(*connection->info().limits),
-      intake_(std::move(intake)) {}
+      intake_(std::move(intake)) {
+  intake_->size_for(connection);
+}
 
 Session::~Session() { on_closed(Status()); }
 
@@ -375,7 +377,7 @@ void Session::settle() {
   if (is_closing_) charge();
   const uint64_t unfinished =
       input_.size() + (exchange_ ? exchange_->message_.memory() + exchange_->in_work_ : 0);
-  is_in_turn_ = intake_->holds(this, unfinished, is_proven_);
+  is_in_turn_ = intake_->holds(this, unfinished, is_proven_, connection_->now_ns());
   if (!is_in_turn_ && look_deadline_ == 0) look_deadline_ = connection_->now_ns() + Intake::kPause;
   pause_or_resume();
   arm();

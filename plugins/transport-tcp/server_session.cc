@@ -82,7 +82,9 @@ ServerSession::ServerSession(plugin::Connection* connection, const Options& opti
     : SessionOf(connection, options, true),
       handler_(handler),
       intake_(std::move(intake)),
-      is_limited_(connection->info().role == plugin::ListenerRole::kClient) {}
+      is_limited_(connection->info().role == plugin::ListenerRole::kClient) {
+  intake_->size_for(connection);
+}
 
 ServerSession::~ServerSession() {
   intake_->leave(this);
@@ -97,7 +99,7 @@ Status ServerSession::data(plugin::ByteView bytes) {
 }
 
 void ServerSession::limit_unfinished() {
-  set_in_turn(intake_->holds(this, unasked_ + held_by_reader_ + requests_, is_proven_));
+  set_in_turn(intake_->holds(this, unasked_ + held_by_reader_ + requests_, is_proven_, now_));
   if (is_in_turn_ || look_at_ != 0) return;
   look_at_ = now_ + plugin::Intake::kPause;
   reschedule();

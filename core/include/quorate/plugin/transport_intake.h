@@ -10,6 +10,9 @@
 // found out one by one: so once a turn has been slow there is a second one, for whoever came last. If that
 // one stalls, too, it is kept for those who come after it.
 //
+// Slow uploads must not hold up the others. So while a turn lasts, the same amount of memory again serves the
+// clients that hold less than kShare, and those whose bytes come quickly.
+//
 // For transports to share among the sessions that they serve to clients.
 //
 // [loop]
@@ -21,12 +24,26 @@
 #include <set>
 #include <utility>
 #include <vector>
+#include "quorate/plugin/transport.h"
 
 namespace quorate::plugin {
 
+// [loop] From Connection::query(); hosts before 0.4.0 do not offer it. It lives as long as the connection.
+class UploadBudget {
+ public:
+  static constexpr const char* kId = "quorate.transport.upload-budget/1";
+  // What the unfinished requests of all clients of one transport may take.
+  virtual uint64_t upload_bytes() const noexcept = 0;
+
+ protected:
+  ~UploadBudget() = default;
+};
+
 class Intake {
  public:
-  static constexpr uint64_t kAll = 5u << 20;
+  static constexpr uint64_t kAll = 5u << 20;  // unless the host has an UploadBudget
+  static constexpr uint64_t kShare = 256u << 10;
+  static constexpr uint64_t kQuickNsPerByte = 2000, kQuickSlackNs = 500'000'000;
   static constexpr uint64_t kLittle = 8u << 10;
   static constexpr uint64_t kAtATime = 64u << 10;  // what may come of one client before it is counted
   static constexpr uint64_t kPause = 250'000'000;  // ns; how often those that wait should look()
@@ -44,7 +61,10 @@ class Intake {
     // Lets go of what does not come to its end, and says so with Intake::holds().
     virtual void drop_unfinished() = 0;
     // So many bytes have come of it, whatever they are.
-    void heard(uint64_t bytes) { heard_ += bytes; }
+    void heard(uint64_t bytes) {
+      heard_ += bytes;
+      quick_until_ns_ += bytes * kQuickNsPerByte;
+    }
 
    protected:
     ~Client() = default;
@@ -52,15 +72,24 @@ class Intake {
    private:
     friend class Intake;
     uint64_t bytes_ = 0;
-    uint64_t ticket_ = 0;  // who came to hold more than a little later has a higher one
-    uint64_t heard_ = 0;   // bytes, in
-    uint32_t looks_ = 0;   // so many looks
+    uint64_t ticket_ = 0;          // who came to hold more than a little later has a higher one
+    uint64_t heard_ = 0;           // bytes, in
+    uint32_t looks_ = 0;           // so many looks
+    uint64_t quick_until_ns_ = 0;  // so long its bytes keep it at the pace of a quick client
+    bool is_behind_ = false;       // that pace
     bool waits_ = false;
   };
 
-  // What the client holds now. False: it is not to be read until read_on().
-  bool holds(Client* client, uint64_t bytes, bool has_proved_itself) {
+  // Takes the budget of the connection's host, if that has one.
+  void size_for(Connection* connection) {
+    if (const auto* host = static_cast<UploadBudget*>(connection->query(UploadBudget::kId)))
+      budget_ = host->upload_bytes();
+  }
+  // What the client holds now. False: it is not to be read until read_on(). Without `now_ns`, no client is
+  // quick.
+  bool holds(Client* client, uint64_t bytes, bool has_proved_itself, uint64_t now_ns = 0) {
     if (bytes == 0 && client->bytes_ == 0) return true;  // as nearly always
+    measure_pace(client, now_ns);
     return weigh(client, bytes, has_proved_itself);
   }
   void leave(Client* client);
@@ -71,18 +100,23 @@ class Intake {
   bool weigh(Client* client, uint64_t bytes, bool has_proved_itself);
   void count(Client* client, uint64_t bytes);
   void stop_waiting(Client* client);
+  static void measure_pace(Client* client, uint64_t now_ns);
+  bool may_pass(const Client* client) const;
+  void let_pass();
   void go_on();
   void let_last_overtake();
   void read(Client* client);
 
   static constexpr uint64_t kOthersTurn = 4;  // every so many
 
+  uint64_t budget_ = kAll;
   uint64_t all_ = 0;
   uint64_t turns_ = 1;
   uint64_t looked_ns_ = 0;
   Client* turn_ = nullptr;       // is read on, whatever all hold
   uint32_t turn_looks_ = 0;      // that it has lasted
   bool is_slow_ = false;         // a turn was, and some have waited ever since
+  bool has_slow_turns_ = false;  // one has made slow progress since half of the budget was free
   Client* overtakes_ = nullptr;  // has the second turn, up to half of kAll
   uint64_t tickets_ = 0;
   uint64_t stalled_ticket_ = 0;  // of the last one that stalled in it
@@ -98,7 +132,8 @@ inline bool Intake::weigh(Client* client, uint64_t bytes, bool has_proved_itself
   }
   count(client, bytes);
   if (bytes <= kLittle) stop_waiting(client);  // core is done with what it had sent
-  const bool is_over = bytes > (client == overtakes_ ? kAll / 2 : kLittle) && all_ > kAll && client != turn_;
+  const bool is_over = bytes > (client == overtakes_ ? budget_ / 2 : kLittle) && all_ > budget_ &&
+                       client != turn_ && !may_pass(client);
   if (is_over && !client->waits_) {
     read_.erase(client);
     client->waits_ = true;
@@ -110,6 +145,31 @@ inline bool Intake::weigh(Client* client, uint64_t bytes, bool has_proved_itself
   }
   go_on();
   return !client->waits_;
+}
+
+inline void Intake::measure_pace(Client* client, uint64_t now_ns) {
+  const uint64_t latest = now_ns + kQuickSlackNs;
+  // The time in which it is not read does not count.
+  const bool restarts = client->bytes_ <= kLittle || (client->waits_ && !client->is_behind_);
+  client->quick_until_ns_ = restarts ? latest : std::min(client->quick_until_ns_, latest);
+  client->is_behind_ = now_ns == 0 || now_ns > client->quick_until_ns_;
+}
+
+inline bool Intake::may_pass(const Client* client) const {
+  return has_slow_turns_ && all_ <= 2 * budget_ && (client->bytes_ <= kShare || !client->is_behind_);
+}
+
+inline void Intake::let_pass() {
+  std::vector<Client*> passing;
+  for (const std::deque<Client*>* queue : {&proven_, &strange_}) {
+    for (Client* client : *queue) {
+      if (may_pass(client) && all_ + passing.size() * kAtATime < 2 * budget_) passing.push_back(client);
+    }
+  }
+  for (Client* client : passing) {
+    stop_waiting(client);
+    read(client);
+  }
 }
 
 inline void Intake::leave(Client* client) {
@@ -127,6 +187,7 @@ inline void Intake::stop_waiting(Client* client) {
 inline void Intake::count(Client* client, uint64_t bytes) {
   all_ = all_ - client->bytes_ + bytes;
   client->bytes_ = bytes;
+  if (all_ <= budget_ / 2) has_slow_turns_ = false;
   if (bytes <= kLittle) {
     read_.erase(client);
     if (turn_ == client) turn_ = nullptr;
@@ -137,7 +198,7 @@ inline void Intake::count(Client* client, uint64_t bytes) {
 }
 
 inline void Intake::go_on() {
-  uint64_t room = kAll - std::min(kAll, all_);
+  uint64_t room = budget_ - std::min(budget_, all_);
   while (turn_ == nullptr || room >= kAtATime) {
     const bool others = proven_.empty() || (turns_ % kOthersTurn == 0 && !strange_.empty());
     std::deque<Client*>& queue = others ? strange_ : proven_;
@@ -184,6 +245,7 @@ inline void Intake::look(uint64_t now_ns) {
   if (++turn_looks_ > kSilentLooks) is_slow_ = true;
   const uint64_t pace = std::clamp(waiting * kPaceForEach, kLittle, kMostPace);
   std::vector<Client*> silent;
+  if (turn_ != nullptr && turn_looks_ > 1 && turn_->heard_ >= kPaceForEach) has_slow_turns_ = true;
   for (Client* client : read_) {
     if (client->heard_ >= pace) client->heard_ = client->looks_ = 0;
     if (++client->looks_ <= kSilentLooks) continue;
@@ -194,6 +256,7 @@ inline void Intake::look(uint64_t now_ns) {
   }
   for (Client* client : silent) client->drop_unfinished();
   go_on();
+  let_pass();
 }
 
 }  // namespace quorate::plugin
