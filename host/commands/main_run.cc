@@ -24,6 +24,7 @@
 #include "host/commands/restore.h"
 #include "host/commands/source_dialer.h"
 #include "host/commands/startup_errors.h"
+#include "host/commands/wal_watchdog.h"
 #include "host/config/config_auth.h"
 #include "host/config/config_discovery.h"
 #include "host/loop/loop.h"
@@ -134,6 +135,10 @@ class Run {
     net.offload = plugins_.auth_offload();
     net.log = host_log_;
     net.max_connections = max_connections();
+    // The largest request must fit, and other members may accept larger ones than this one does.
+    net.total_budget = std::max(config_.node.budget.connections(), 4 * config_.node.max_request_bytes);
+    net.min_peer_budget = 2 * peer_limits_.budget;
+    net.upload_budget = config_.node.budget.uploads();
     net.io_threads = config_.io_threads;
     net.eager_io_threads = config_.values.boolean("io-threads-eager");
     net_ = std::make_unique<Net>(executor_.get(), nullptr, net);
@@ -208,6 +213,11 @@ class Run {
     environment.dialer = dialer_.get();
     environment.source = &source_;
     environment.new_sha256 = new_sha256;
+    const NodeOptions& node = config_.node;
+    wal_watchdog_ = std::make_unique<WalWatchdog>(
+        sink_, node.wal_directory.empty() ? node.data_directory : node.wal_directory,
+        std::chrono::nanoseconds(config_.values.signed_number("storage-call-timeout")));
+    environment.log_write_began = wal_watchdog_->write_began();
     NodeOptions options = config_.node;
     options.engine_name = plugin_config_.storage.request.name;
     options.plugins_file = config_.plugins_file;
@@ -406,6 +416,7 @@ class Run {
   HostSourceDialer source_;
   Ref<plugin::Engine> engine_;
   std::vector<Ref<plugin::Transport>> transports_;
+  std::unique_ptr<WalWatchdog> wal_watchdog_;
   std::unique_ptr<AsioExecutor> executor_;
   PeerLimits peer_limits_;
   std::unique_ptr<PeerDialer> dialer_;

@@ -313,6 +313,8 @@ Status read_times(Config* config) {
 // sizes.
 void read_cache(Config* config) {
   if (config->memory_bytes == 0) config->memory_bytes = available_memory();
+  if (const uint64_t given = config->values.number("memory-bytes"); given != 0) config->memory_bytes = given;
+  config->node.budget.memory = config->memory_bytes;
   const std::string memory = std::to_string(config->memory_bytes);
   uint64_t& cache = config->node.cache_bytes;
   cache = config->values.number("cache-bytes");

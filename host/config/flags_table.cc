@@ -320,6 +320,9 @@ const std::vector<FlagRow> kFlags = {
     {kQuorate, "cache-bytes", kUnsigned, "234881024", kHonoured,
      "Size of the record cache in bytes. The default is at most a quarter of the memory, or of the cgroup's "
      "memory limit."},
+    {kQuorate, "memory-bytes", kUnsigned, "0", kHonoured,
+     "The memory for which the cache, queues and buffers are sized. It is no hard limit. 0: the machine's "
+     "memory, or the cgroup's limit."},
     {kQuorate, "index-records", kText, "auto", kHonoured,
      "Keep a copy of each record without its value, so that a start need not read the values: on, off or "
      "auto, "
@@ -334,9 +337,8 @@ const std::vector<FlagRow> kFlags = {
     {kQuorate, "snapshot-bytes-per-second", kUnsigned, "134217728", kHonoured,
      "The rate at which this member fetches a snapshot from the leader; at least 65536. 0: no limit."},
     {kQuorate, "storage-call-timeout", kDuration, "2m0s", kHonoured,
-     "Exit if a call to the storage plugin takes longer. Opening, closing and defragmenting may take 60 "
-     "times "
-     "as long. 0: never."},
+     "Exit if a call to the storage plugin or a write of the WAL takes longer. Opening, closing and "
+     "defragmenting may take 60 times as long. 0: never."},
 
     {kLegacy, "cluster-active-size", kIgnored, "", kNoEffect, "", kLongGone, ""},
     {kLegacy, "cluster-remove-delay", kIgnored, "", kNoEffect, "", kLongGone, ""},

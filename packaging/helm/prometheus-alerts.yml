@@ -79,6 +79,13 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full or failing."
           description: Free space or replace the disk. The member's log names the error.
+      - alert: QuorateDiskStalled
+        expr: quorate_disk_delay_seconds{job=~".*quorate.*"} > 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.disk }} disk of {{ $labels.instance }} is slow or hangs."
+          description: The member's log names the directory. Check the device, and what else uses it.
       - alert: QuorateStateInvalid
         expr: quorate_state_valid{job=~".*quorate.*"} == 0
         for: 10m

@@ -128,6 +128,8 @@ void Bystander::run() {
 // ---- Siege
 
 void Siege::start(const std::string& engine, std::vector<std::string> flags) {
+  flags.emplace_back(
+      "--memory-bytes=1073741824");  // the budgets, and so the limits here, grow with the memory
   server_ = std::make_unique<Server>(quorate(), ServerSetup{std::move(flags), engine});
   ASSERT_TRUE(server_->start()) << server_->log();
   Bystander first(server_->connect());

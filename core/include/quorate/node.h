@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include <atomic>
 #include "quorate/base/function.h"
 #include "quorate/dialer.h"
 #include "quorate/options.h"
@@ -40,6 +41,9 @@ struct NodeEnvironment {
   // node.
   AuthBackend* auth = nullptr;
   NewSha256 new_sha256 = nullptr;  // null: Maintenance.Snapshot is not served
+  // For a watchdog thread: when the write of the log that is in flight began, or 0. May be null. Outlives the
+  // node.
+  std::atomic<uint64_t>* log_write_began = nullptr;
 };
 
 // [loop]

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 #include <vector>
+#include "quorate/memory_budget.h"
 
 namespace quorate {
 
@@ -57,6 +58,7 @@ struct NodeOptions {
   uint32_t max_txn_ops = 128;
   int64_t quota_bytes = 0;            // 0: kDefaultQuotaBytes; negative: none
   uint64_t cache_bytes = 224u << 20;  // of records in memory
+  MemoryBudget budget;
   // Whether the engine holds index records, from which a start is made without the values. Empty: by the
   // quota.
   std::optional<bool> index_records;

@@ -139,6 +139,10 @@ int64_t Lessor::renew(LeaseId id, uint64_t now_ns) {
   return at->second.ttl_seconds;
 }
 
+void Lessor::release(LeaseId id) {
+  if (--holds_.at(id) == 0) holds_.erase(id);
+}
+
 std::vector<LeaseId> Lessor::take_expired(uint64_t now_ns, size_t limit) {
   std::vector<LeaseId> expired;
   if (!leading_ || buggify("lease: a lease ends late")) return expired;
@@ -151,6 +155,10 @@ std::vector<LeaseId> Lessor::take_expired(uint64_t now_ns, size_t limit) {
     if (at == leases_.end() || at->second.revoking) continue;
     if (at->second.deadline_ns > now) {
       due_.push({at->second.deadline_ns, id});  // renewed meanwhile
+      continue;
+    }
+    if (holds_.contains(id)) {
+      due_.push({now + 1, id});
       continue;
     }
     at->second.revoking = true;

@@ -78,10 +78,13 @@ class Lessor {
   void lead(uint64_t now_ns);
   void follow();
   bool leading() const { return leading_; }
-  // The loop did not run for so long: no lease may pay for it.
+  // The loop did not run, or the cluster could not answer, for so long: no lease may pay for it.
   void add_stall(uint64_t ns) { stalled_ns_ += ns; }
   // The granted time in seconds, or 0: unknown, or about to be revoked.
   int64_t renew(LeaseId id, uint64_t now_ns);
+  // A lease does not expire between these two, which are called once each for every renewal that has to wait.
+  void hold(LeaseId id) { ++holds_[id]; }
+  void release(LeaseId id);
   // Up to `limit` leases whose time is over and for which no revoke is under way; they count as under way
   // from now on.
   std::vector<LeaseId> take_expired(uint64_t now_ns, size_t limit);
@@ -127,6 +130,7 @@ class Lessor {
   bool checkpoints_used_ = false;
   uint64_t stalled_ns_ = 0;
   std::unordered_map<LeaseId, Lease> leases_;
+  std::unordered_map<LeaseId, uint32_t> holds_;
   std::priority_queue<Due, std::vector<Due>, std::greater<>> due_;
   std::unordered_map<LeaseId, std::weak_ptr<const std::string>> keys_in_use_;
   std::weak_ptr<const std::string> list_in_use_;

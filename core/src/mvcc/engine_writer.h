@@ -127,6 +127,12 @@ class EngineWriter {
   // Writes and syncs everything up to this moment, then calls `done`; also calls it if the engine fails to.
   void sync_now(Task done);
 
+  // Around each read on Lane::kRead that a client or the apply waits for.
+  void begin_read();
+  void end_read();
+  // See Store::blocked_since_ns(). `may_hold_writes`: the engine is being defragmented.
+  uint64_t blocked_since_ns(bool may_hold_writes) const;
+
   EngineState state() const { return state_; }
   const std::string& why() const { return why_; }
   uint64_t kept_bytes() const { return kept_bytes_ + filling_->bytes(); }
@@ -234,6 +240,9 @@ class EngineWriter {
   uint64_t sync_began_ns_ = 0;  // the last one
   TimerId retry_timer_ = 0;
   uint64_t retry_delay_ns_ = 0;
+  uint64_t write_began_ns_ = 0;
+  uint64_t reads_ = 0;
+  uint64_t read_progress_ns_ = 0;  // when the last one ended, or the first began
   bool writing_ = false;
   bool syncing_ = false;
   bool poisoned_ = false;  // the handle must be closed and opened again before the next write

@@ -375,6 +375,9 @@ class Store {
   // Of the batches that are kept until they are synced, which the caller limits: without the largest entry
   // that was applied in parts, so that this keeps nobody else from writing.
   virtual uint64_t retained_bytes() const = 0;
+  // Since when the engine has finished none of the work that is waited for, on the loop's clock. A time in
+  // the future: it holds nothing up.
+  virtual uint64_t blocked_since_ns() const = 0;
   virtual EngineState engine_state() const = 0;
   // Those of the engine's statistics that are numbers, as of open() or the last refresh. A refresh runs on a
   // worker thread.

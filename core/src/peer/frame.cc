@@ -54,9 +54,11 @@ QUORATE_PEER_MESSAGE(6, AppendResponse) {
   f(2, m.term), f(3, m.index), f(4, m.rejected), f(5, m.hint_index), f(6, m.hint_term);
 }
 QUORATE_PEER_MESSAGE(7, Heartbeat) {
-  f(2, m.term), f(3, m.commit), f(4, m.read_sequence), f(5, m.held_by_all);
+  f(2, m.term), f(3, m.commit), f(4, m.read_sequence), f(5, m.held_by_all), f(6, m.disk_delay_ms);
 }
-QUORATE_PEER_MESSAGE(8, HeartbeatResponse) { f(2, m.term), f(4, m.read_sequence), f(5, m.declines); }
+QUORATE_PEER_MESSAGE(8, HeartbeatResponse) {
+  f(2, m.term), f(4, m.read_sequence), f(5, m.declines), f(6, m.disk_delay_ms);
+}
 QUORATE_PEER_MESSAGE(9, ReadIndexRequest) { f(2, m.term), f(4, m.id); }
 QUORATE_PEER_MESSAGE(10, ReadIndexResponse) { f(2, m.term), f(3, m.index), f(4, m.id); }
 QUORATE_PEER_MESSAGE(11, TimeoutNow) { f(2, m.term); }

@@ -367,8 +367,8 @@ void Peers::flush() {
   }
 }
 
-void Peers::call(MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
-                 Reply done, Lane lane) {
+void Peers::call_on(Lane lane, MemberId to, std::string_view method, plugin::Buffer request,
+                    uint64_t deadline_ns, Reply done) {
   if (auto at = peers_.find(to); at != peers_.end()) {
     Link& link = lane == Lane::kAppend ? *at->second->append : *at->second->control;
     return link.call(method, std::move(request), deadline_ns, std::move(done));

@@ -66,9 +66,12 @@ class Peers {
 
   void send(raft::Envelope envelope);
   void flush();
-  // On the control lane or the append lane.
-  void call(MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns, Reply done,
-            plugin::Lane lane = plugin::Lane::kControl);
+  void call(MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns, Reply done) {
+    call_on(plugin::Lane::kControl, to, method, std::move(request), deadline_ns, std::move(done));
+  }
+  // The same on the control lane or the append lane.
+  void call_on(plugin::Lane lane, MemberId to, std::string_view method, plugin::Buffer request,
+               uint64_t deadline_ns, Reply done);
 
   // The same on the bulk lane. It is dialled when it is needed, and closed when it has been idle for a while;
   // calls wait until it is open or could not be opened.

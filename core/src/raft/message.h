@@ -80,12 +80,14 @@ struct Heartbeat {
   Term term;
   Index commit;  // never beyond what the leader knows the receiver to hold
   uint64_t read_sequence = 0;
-  Index held_by_all;  // see RaftCore::held_by_all()
+  Index held_by_all;           // see RaftCore::held_by_all()
+  uint64_t disk_delay_ms = 0;  // the sender's; the core neither sets nor reads it
 };
 struct HeartbeatResponse {
   Term term;
   uint64_t read_sequence = 0;
-  bool declines = false;  // the lead, as things are: it is not to be handed over to this member
+  bool declines = false;       // the lead, as things are: it is not to be handed over to this member
+  uint64_t disk_delay_ms = 0;  // as in Heartbeat
 };
 
 // A follower asks the leader for an index that a linearizable read must wait for.

@@ -107,19 +107,21 @@ void Server::assemble() {
                                               });
   uint32_t first_request = 0;
   runtime.random->fill(&first_request, sizeof first_request);
-  replica_.pipeline =
-      std::make_unique<Pipeline>(Pipeline::Parts{.runtime = runtime,
-                                                 .raft = *replica_.raft,
-                                                 .wal = *replica_.wal,
-                                                 .applier = replica_.applier.get(),
-                                                 .store = replica_.store.get(),
-                                                 .slow = replica_.slow_log,
-                                                 .metrics = *replica_.metrics,
-                                                 .retained_limit = Replica::kRetainedLimit,
-                                                 .patience_ns = replica_.request_timeout_ns(),
-                                                 .first_request = uint64_t{first_request} << 24,
-                                                 .retained_log_bytes = options.retained_log_bytes},
-                                 pipeline_events());
+  replica_.pipeline = std::make_unique<Pipeline>(
+      Pipeline::Parts{.runtime = runtime,
+                      .raft = *replica_.raft,
+                      .wal = *replica_.wal,
+                      .applier = replica_.applier.get(),
+                      .store = replica_.store.get(),
+                      .slow = replica_.slow_log,
+                      .metrics = *replica_.metrics,
+                      .budget = options.budget,
+                      .health = DiskHealth(runtime.log, options.election_ms * 1'000'000,
+                                           replica_.data_dir.wal_directory(), options.data_directory),
+                      .patience_ns = replica_.request_timeout_ns(),
+                      .first_request = uint64_t{first_request} << 24,
+                      .retained_log_bytes = options.retained_log_bytes},
+      pipeline_events());
   // A copy of the log matters only if other members rely on what it acknowledged, and it is not known to be
   // lost.
   const bool copy_matters = replica_.membership.members().size() > 1 && replica_.metadata.config != kRelearns;

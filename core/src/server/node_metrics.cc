@@ -119,6 +119,10 @@ void write_store(const Replica& replica, ServiceContext& context, MetricsWriter*
   out->gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.", store.is_compacting_engine());
   out->gauge("etcd_server_quota_backend_bytes", "The storage quota; negative: none.", limits.quota());
   out->gauge("quorate_quota_used_bytes", "What counts against the storage quota.", limits.quota_used());
+  const DiskHealth& health = replica.pipeline->health();
+  for (const DiskHealth::Disk* disk : {&health.wal(), &health.engine()})
+    out->gauge("quorate_disk_delay_seconds", "The longest wait for the disk in the last few seconds.",
+               static_cast<double>(disk->delay_ns) / 1e9, {{"disk", disk->label}});
   out->gauge("quorate_cache_size_bytes", "Memory of the record cache.", store.cache_bytes());
   out->gauge("quorate_cache_limit_bytes", "The budget of the record cache.", replica.options.cache_bytes);
   out->gauge("quorate_engine_healthy", "1 if the storage engine accepts writes.",

@@ -2,6 +2,7 @@
 // lifecycle.cc.
 #include "server/server.h"
 
+#include "base/mutant.h"
 #include "server/state/members_record.h"
 #include "telemetry/log.h"
 
@@ -137,7 +138,10 @@ void Server::housekeeping() {
   last_housekeeping_ns_ = now;
   // The loop stood still (a paused process, a stopped machine): keep-alives could not come in, so leases
   // wait, too.
-  if (gap > 2 * kHousekeeping) replica_.lessor.add_stall(gap - kHousekeeping);
+  const uint64_t paused = gap > 2 * kHousekeeping ? gap - kHousekeeping : 0;
+  replica_.pipeline->sample_disks();
+  replica_.lessor.add_stall(is_unavailable() && !QUORATE_MUTANT(106) ? gap : paused);
+  end_stalled_calls();
   confirm_tokens();
   sweep_leases();
   checkpointer_.tick();
@@ -151,6 +155,31 @@ void Server::housekeeping() {
     replica_.pipeline->pin(replica_.snapshots->pinned());
   }
   housekeeping_timer_ = replica_.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });
+}
+
+// Whether clients may be unable to renew their leases. Many wait for a write before they send the next
+// renewal.
+bool Server::is_unavailable() const {
+  if (!replica_.raft->is_leader()) return replica_.cluster->leaderless();  // for leases with a checkpoint
+  const bool holds_writes = replica_.pipeline->applied() < replica_.raft->log().last().index;
+  return !replica_.cluster->hears_majority() ||
+         (holds_writes && replica_.pipeline->health().is_waiting_long());
+}
+
+// Clients move to another member only when their calls end.
+void Server::end_stalled_calls() {
+  const DiskHealth& health = replica_.pipeline->health();
+  if (!health.is_stalled() || !replica_.pipeline->cannot_follow()) return;
+  context_.calls().for_each([&](Call& call) {
+    const api::MethodId id = call.method().id;
+    if (id == api::MethodId::kLeaseKeepAlive || id == api::MethodId::kHealthWatch ||
+        id == api::MethodId::kMaintenanceDefragment)
+      return;
+    if (call.method().kind != api::MethodKind::kUnary) return call.finish(member_is_behind());
+    // A younger one may be on its way through the leader. The outcome of a write stays unknown.
+    if (replica_.now_ns() > call.started_ns() + health.stalled_ns())
+      call.finish(api::rpc_error(api::Error::kTimeout));
+  });
 }
 
 // See auth/tokens.h. Where there are no tokens, or no other members, no read barrier is spent on it.

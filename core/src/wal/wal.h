@@ -39,6 +39,7 @@
 #include <string>
 #include <vector>
 
+#include <atomic>
 #include "quorate/runtime.h"
 #include "raft/types.h"
 
@@ -79,15 +80,16 @@ struct Base {
 };
 
 struct Options {
-  std::string directory;                      // of the segments; its parent exists
-  uint64_t segment_bytes = 64 << 20;          // of new segments: [64 KiB, 1 GiB], a multiple of 4 KiB
-  uint64_t zero_ahead_bytes = 4 << 20;        // zero-filled in front of the writer; 0: not at all
-  uint64_t batch_bytes = 2 << 20;             // appends that wait are written together up to this
-  uint64_t inline_sync_limit_ns = 1'000'000;  // no inline sync while many of the latest took longer
-  bool sync = true;                           // false: --unsafe-no-fsync, a power cut may lose anything
-  Clock* clock = nullptr;                     // times syncs, uncached; null: the executor's
-  telemetry::WalMetrics* metrics = nullptr;   // may be null; outlives the Wal
-  uint32_t version = 1;                       // create(): as Wal::require_version(), from the first segment
+  std::string directory;                           // of the segments; its parent exists
+  uint64_t segment_bytes = 64 << 20;               // of new segments: [64 KiB, 1 GiB], a multiple of 4 KiB
+  uint64_t zero_ahead_bytes = 4 << 20;             // zero-filled in front of the writer; 0: not at all
+  uint64_t batch_bytes = 2 << 20;                  // appends that wait are written together up to this
+  uint64_t inline_sync_limit_ns = 1'000'000;       // no inline sync while many of the latest took longer
+  bool sync = true;                                // false: --unsafe-no-fsync, a power cut may lose anything
+  Clock* clock = nullptr;                          // times syncs, uncached; null: the executor's
+  telemetry::WalMetrics* metrics = nullptr;        // may be null; outlives the Wal
+  std::atomic<uint64_t>* waiting_since = nullptr;  // a copy of Stats::waiting_since_ns for other threads
+  uint32_t version = 1;  // create(): as Wal::require_version(), from the first segment
 };
 
 // The largest things a log takes. An entry that does not fit into half a segment gets a larger segment.
@@ -170,7 +172,8 @@ struct Stats {
   uint64_t bytes_written = 0;  // batches and headers, with padding; zero-filling is not counted
   uint64_t syncs = 0;
   uint64_t last_sync_ns = 0;
-  uint64_t recent_max_sync_ns = 0;  // within the last RecentMax::kSeconds
+  uint64_t slow_syncs = 0, last_slow_sync_ns = 0;  // those that took over 100 ms, with their writes
+  uint64_t recent_max_sync_ns = 0;                 // within the last RecentMax::kSeconds
   uint64_t waiting_since_ns =
       0;  // monotonic; the write in flight began then; 0: none is. For stall detection
   uint64_t segments = 0;

@@ -66,6 +66,11 @@ Writer::Writer(const Runtime& runtime, const Options& options, Ref<File> lock, R
 
 Position Writer::last() const { return state_.terms.last(); }
 
+void Writer::set_waiting_since(uint64_t ns) {
+  waiting_since_ = ns;
+  if (options_.waiting_since != nullptr) options_.waiting_since->store(ns, std::memory_order_relaxed);
+}
+
 Stats Writer::stats() const {
   Stats s = stats_;
   s.recent_max_sync_ns = recent_max_.max(now());
@@ -81,6 +86,7 @@ Stats Writer::stats() const {
 
 void Writer::close() {
   closed_ = true;
+  set_waiting_since(0);
   queue_.clear();
 }
 
@@ -302,7 +308,7 @@ bool Writer::prepare(const Request& front) {
 
 void Writer::make_spare() {
   busy_ = true;
-  waiting_since_ = now();
+  set_waiting_since(now());
   uint64_t number = next_spare_++;
   offload_retrying(
       Lane::kWal,
@@ -312,7 +318,7 @@ void Writer::make_spare() {
       },
       [this, number](const Status& s) {
         busy_ = false;
-        waiting_since_ = 0;
+        set_waiting_since(0);
         // Whatever the reason (no space or no inodes left): nothing was written, and later it may
         // succeed.
         if (s.ok())
@@ -338,7 +344,7 @@ void Writer::rotate(uint64_t batch_bytes) {
   header->first_batch = next_batch_;
   header->state = state_;
   auto file = std::make_shared<Ref<File>>();
-  waiting_since_ = now();
+  set_waiting_since(now());
   offload_retrying(
       Lane::kWal,
       [d = directory_, spare, header, file, renamed = false]() mutable {
@@ -346,7 +352,7 @@ void Writer::rotate(uint64_t batch_bytes) {
       },
       [this, spare, header, file](const Status& s) {
         busy_ = false;
-        waiting_since_ = 0;
+        set_waiting_since(0);
         if (s.code() == Code::kNoSpace) {  // before anything was renamed: the spare is still one
           spares_.push_front(spare);
           refuse_all(s.text());
@@ -379,7 +385,7 @@ void Writer::write_batch() {
   write->was_sealed = sealed_;
   gather(write.get());
   busy_ = true;
-  waiting_since_ = now();
+  set_waiting_since(now());
   offset_ += padded(write->bytes.size());
   ++next_batch_;
   run_write(std::move(write));
@@ -488,7 +494,7 @@ void Writer::undo_write(Write* write) {
 
 void Writer::finish_write(Write* write) {
   busy_ = false;
-  waiting_since_ = 0;
+  set_waiting_since(0);
   if (write->no_space) return undo_write(write);
   if (!write->status.ok()) {
     fail(write->status);
@@ -503,6 +509,10 @@ void Writer::finish_write(Write* write) {
   const uint64_t keep = sealed_ ? kBytesKept : kBytesKeptWhileBusy;  // an empty batch marks an idle log
   if (write->bytes.capacity() <= keep) idle_bytes_ = std::move(write->bytes);
   stats_.last_sync_ns = write->sync_ns;
+  if (const uint64_t took = write->write_ns + write->sync_ns; took > 100'000'000) {
+    ++stats_.slow_syncs;
+    stats_.last_slow_sync_ns = took;
+  }
   if (options_.metrics != nullptr) {
     options_.metrics->write_duration.observe(write->write_ns);
     options_.metrics->sync_duration.observe(write->sync_ns);

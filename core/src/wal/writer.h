@@ -82,6 +82,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   bool prepare(const Request& front);
   void make_spare();
   void rotate(uint64_t batch_bytes);
+  void set_waiting_since(uint64_t ns);
   void write_batch();
   void gather(Write* write);
   bool put(Request* request, Write* write, uint64_t left);

@@ -102,10 +102,12 @@ void ColdReader::run(std::shared_ptr<Round> round) {
       retry_or_finish(round);
       return;
     }
+    writer_->begin_read();
     executor_->offload(
         Lane::kRead, [round] { work(*round); },
         [this, round, alive] {
           if (alive.expired()) return;
+          writer_->end_read();
           round->handle = EngineWriter::Handle();
           if (round->status.code() == plugin::Code::kViewExpired && ++round->tries < kMaxTries)
             run(round);

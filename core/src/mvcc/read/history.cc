@@ -123,8 +123,10 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
       handle_ = std::move(handle);
       if (handle_.get() == nullptr)
         return finish(plugin::Status(plugin::Code::kIo, "the engine is not open: " + store_.writer_.why()));
+      store_.writer_.begin_read();
       store_.runtime_.executor->offload(
           Lane::kRead, [self, this] { status_ = scan_engine(); }, store_.guarded([self, this] {
+            store_.writer_.end_read();
             handle_ = EngineWriter::Handle();
             if (status_.code() == plugin::Code::kViewExpired && ++tries_ < kMaxTries)
               read_engine();

@@ -18,12 +18,8 @@ constexpr uint64_t kSecond = 1000 * kMillisecond;
 constexpr uint64_t kTickNs = Cluster::kTickMs * kMillisecond;
 // Ticks made up for when the loop was late. A longer stop is no silence of the others.
 constexpr uint64_t kMaxTicks = 5;
-constexpr uint64_t kAskPause = 20 * kMillisecond;  // before the leader is asked again
-constexpr uint64_t kAskPatience = 1 * kSecond;     // for one answer
+constexpr uint64_t kAskPatience = 1 * kSecond;  // for one answer
 constexpr uint64_t kHandOverPatience = 2 * kSecond;
-// A leader gives way when a write of its log takes half an election timeout, and not again for so long: where
-// every disk is slow, moving on does not help.
-constexpr uint64_t kStallPause = 30 * kSecond;
 // So long a leader that others answer may commit nothing, and a second more for so many bytes of the entry
 // that comes next: the way to the others may be slow.
 constexpr uint64_t kCommitPatience = 10 * kSecond;
@@ -39,14 +35,13 @@ constexpr uint64_t kLeftBehindPatience = 2 * kSecond;
 api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
 LeaderAnswer failure(api::RpcError error) { return {LeaderAnswer::Kind::kFailed, std::move(error), 0, {}}; }
 
-}  // namespace
+uint64_t* disk_delay_of(raft::Message& message) {
+  if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message)) return &heartbeat->disk_delay_ms;
+  auto* response = std::get_if<raft::HeartbeatResponse>(&message);
+  return response != nullptr ? &response->disk_delay_ms : nullptr;
+}
 
-struct Asking {
-  AskCall call;
-  uint64_t deadline_ns = 0;
-  bool repeatable = false;
-  Cluster::Answered done;
-};
+}  // namespace
 
 Cluster::Cluster(Parts parts, Hooks hooks) : parts_(std::move(parts)), hooks_(std::move(hooks)) {
   remembered_.recall(parts_.note);
@@ -170,7 +165,10 @@ void Cluster::begin() {
 void Cluster::members_changed() {
   if (stopped_) return;
   members_since_ = parts_.raft.commit_index();
-  for (const auto& [id, shared] : parts_.membership.removed()) remembered_.forget(MemberId(id));
+  for (const auto& [id, shared] : parts_.membership.removed()) {
+    remembered_.forget(MemberId(id));
+    parts_.pipeline.health().forget(MemberId(id));
+  }
   if (peers_) {
     for (const auto& [id, info] : parts_.membership.members()) peers_->set(MemberId(id), info.peer_urls);
     for (const auto& [id, shared] : parts_.membership.removed()) peers_->remove(MemberId(id), shared);
@@ -224,10 +222,11 @@ void Cluster::count_idle_ticks() {
 void Cluster::restrict_core(uint64_t now) {
   parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted_ : MemberId());
   const bool may_vote = promises_.may_vote(parts_.raft, now);  // first: it decides what may_elect() says
-  parts_.raft.restrict(may_vote && left_behind_since_ns_ == 0,
-                       !parts_.pipeline.paused() && !parts_.pipeline.log_full() &&
-                           !parts_.raft.rebuilding() && promises_.may_elect(parts_.raft.log().last(), now),
-                       parts_.pipeline.out_of_space() || now < yields_until_ns_);
+  parts_.raft.restrict(
+      may_vote && left_behind_since_ns_ == 0,
+      !parts_.pipeline.paused() && !parts_.pipeline.log_full() && !parts_.raft.rebuilding() &&
+          promises_.may_elect(parts_.raft.log().last(), now),
+      parts_.pipeline.out_of_space() || parts_.pipeline.health().is_blocked() || now < yields_until_ns_);
 }
 
 void Cluster::tick() {
@@ -239,6 +238,8 @@ void Cluster::tick() {
   last_tick_ns_ = due > kMaxTicks ? now : last_tick_ns_ + due * kTickNs;
   for (uint64_t i = std::min(due, kMaxTicks); i > 0; --i) parts_.raft.tick();
   if (promises_.in_doubt()) ask_how_much();
+  parts_.pipeline.sample_disks();
+  measure_distance();
   restrict_core(now);
   if (noted_owed_ ? !promises_.owes() : now >= note_due_ns_ && !parts_.pipeline.out_of_space()) take_note();
   parts_.pipeline.tick();
@@ -298,21 +299,21 @@ void Cluster::watch_leader(uint64_t now) {
 // where too many logs are full for what was sent to be committed: a new leader could not even serve reads.
 void Cluster::watch_disk(uint64_t now) {
   if (!parts_.raft.is_leader()) return;
-  const uint64_t since = parts_.wal.stats().waiting_since_ns;
-  const bool stalls =
-      (since != 0 && now > since && now - since > parts_.options.election_ms / 2 * kMillisecond) ||
-      buggify("server: the log's disk seems to stall", 2'000);
+  const DiskHealth& health = parts_.pipeline.health();
+  // Where every disk is slow, moving on does not help.
+  const MemberId healthier = health.is_blocked() ? successor(!QUORATE_MUTANT(106)) : MemberId();
+  const bool stalls = healthier || buggify("server: the log's disk seems to stall", 200);
   if (!stalls && !parts_.pipeline.out_of_space()) return;
   if (!stalls && parts_.pipeline.log_full() && parts_.raft.commit_index() < parts_.raft.log().last().index)
     return;
   // Raft gives a hand-over up after one election timeout.
-  const uint64_t pause = stalls ? kStallPause : 2 * parts_.options.election_ms * kMillisecond;
+  const uint64_t pause = QUORATE_MUTANT(106) ? 30 * kSecond : 2 * parts_.options.election_ms * kMillisecond;
   if (last_hand_over_ns_ != 0 && now - last_hand_over_ns_ < pause) return;
-  const MemberId target = successor();
+  const MemberId target = healthier ? healthier : successor();
   if (!target) return;
   last_hand_over_ns_ = now;
   log_warn(parts_.runtime.log,
-           stalls ? "the disk of the write-ahead log is stalled; transferring leadership"
+           stalls ? health.slowest().name + " is stalled; transferring leadership"
                   : "the disk is full; transferring leadership",
            {{"transferee-member-id", target}});
   parts_.raft.transfer_leadership(target);
@@ -359,6 +360,11 @@ bool Cluster::others_can_elect() const {
 
 void Cluster::send(raft::Envelope envelope) {
   if (std::holds_alternative<raft::AppendEntries>(envelope.message)) ++parts_.metrics.sent_appends;
+  if (uint64_t* delay = disk_delay_of(envelope.message)) {
+    // A sync may have blocked the loop since the last tick.
+    if (parts_.wal.stats().last_sync_ns > kTickNs) parts_.pipeline.sample_disks();
+    *delay = parts_.pipeline.health().delay_ms();
+  }
   if (peers_) peers_->send(std::move(envelope));
 }
 void Cluster::flush() {
@@ -374,6 +380,8 @@ void Cluster::on_message(MemberId from, raft::Message message) {
   if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected)
     remembered_.add(from, {m->term, m->index});
   if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(*m);
+  if (const uint64_t* delay = disk_delay_of(message))
+    parts_.pipeline.health().on_report(from, *delay, now_ns());
   if (const auto* m = std::get_if<raft::AppendEntries>(&message);
       m != nullptr && m->term >= parts_.raft.term())
     led_in_[from] = m->term;
@@ -579,55 +587,6 @@ void Cluster::call_leader(std::string_view method, plugin::Buffer request, uint6
   peers_->call(leader, method, std::move(request), deadline_ns, std::move(done));
 }
 
-// ---- Questions to the leader
-// -----------------------------------------------------------------------------------------
-
-void Cluster::ask_leader(AskCall call, uint64_t deadline_ns, bool repeatable, Answered done) {
-  auto asking = std::make_shared<Asking>();
-  asking->call = std::move(call);
-  asking->deadline_ns = deadline_ns;
-  asking->repeatable = repeatable;
-  asking->done = std::move(done);
-  try_ask(std::move(asking));
-}
-
-void Cluster::try_ask(std::shared_ptr<Asking> asking) {
-  if (stopped_) return asking->done(failure(api::rpc_error(api::Error::kStopped)));
-  const MemberId leader = parts_.raft.leader();
-  if (!leader || buggify("server: the leader is asked later")) return ask_again(std::move(asking));
-  if (leader.value == parts_.membership.self) {
-    hooks_.answer(asking->call,
-                  [this, alive = std::weak_ptr<bool>(alive_), asking](const LeaderAnswer& answer) {
-                    if (answer.kind != LeaderAnswer::Kind::kNotLeader) return asking->done(answer);
-                    if (!alive.expired()) ask_again(asking);
-                  });
-    return;
-  }
-  const uint64_t now = now_ns();
-  // A change of members waits for its commit; other answers are quick.
-  const uint64_t patience =
-      asking->repeatable ? std::min(asking->deadline_ns, now + kAskPatience) : asking->deadline_ns;
-  peers_->call(
-      leader, peer::kAskMethod, encode(asking->call), patience,
-      [this, alive = std::weak_ptr<bool>(alive_), asking](const api::RpcError& error, plugin::Buffer reply) {
-        LeaderAnswer answer;
-        const bool known = error.ok() && decode(reply, &answer);
-        if (known && answer.kind != LeaderAnswer::Kind::kNotLeader) return asking->done(answer);
-        if (alive.expired()) return;
-        if (!known && !asking->repeatable)
-          return asking->done(failure(api::rpc_error(api::Error::kTimeoutDueToConnectionLost)));
-        ask_again(asking);
-      });
-}
-
-void Cluster::ask_again(std::shared_ptr<Asking> asking) {
-  const uint64_t now = now_ns();
-  if (now + kAskPause >= asking->deadline_ns) return asking->done(failure(timeout()));
-  parts_.runtime.executor->at(now + kAskPause, [this, alive = std::weak_ptr<bool>(alive_), asking] {
-    if (!alive.expired()) try_ask(asking);
-  });
-}
-
 // ---- Leadership
 // ------------------------------------------------------------------------------------------------------
 
@@ -661,7 +620,26 @@ bool Cluster::transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<voi
   return true;
 }
 
-MemberId Cluster::successor() const {
+bool Cluster::hears_majority() const {
+  const uint64_t recently = std::max(3 * parts_.options.heartbeat_ms * kMillisecond, kSecond / 2);
+  const auto was_heard = [&](MemberId id) {
+    return std::optional<bool>(id == parts_.raft.id() ||
+                               parts_.pipeline.health().reported_at_ns(id) + recently > now_ns());
+  };
+  const raft::Config& config = parts_.raft.config();
+  return raft::joint_vote(config.voters, config.voters_outgoing, was_heard) == raft::VoteResult::kWon;
+}
+
+void Cluster::measure_distance() {
+  constexpr uint64_t kDistantNs = 10 * kMillisecond;
+  is_distant_ = false;
+  for (const MemberId id : parts_.raft.config().voters) {
+    if (const telemetry::PeerMetrics* peer = peers_ ? peers_->metrics(id) : nullptr)
+      is_distant_ |= std::min(peer->recent_round_trips[0], peer->recent_round_trips[1]) >= kDistantNs;
+  }
+}
+
+MemberId Cluster::successor(bool healthier) const {
   const raft::Leader* leader = parts_.raft.as_leader();
   if (leader == nullptr) return MemberId();
   MemberId best;
@@ -669,6 +647,7 @@ MemberId Cluster::successor() const {
   for (const auto& [id, progress] : leader->members) {
     if (!parts_.raft.config().voters.contains(id) || connected_since_ns(id) == 0 || progress.declines)
       continue;
+    if (healthier && !parts_.pipeline.health().is_healthier(id)) continue;
     if (best && progress.match <= match) continue;
     best = id;
     match = progress.match;

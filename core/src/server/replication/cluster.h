@@ -95,7 +95,12 @@ class Cluster {
   // Hands leadership to `target`; `done` learns whether it leads now. False: not possible.
   bool transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done);
   // The voter that would take over soonest: reachable, willing, and with the longest log. 0: none.
-  MemberId successor() const;
+  // `healthier`: only one whose disks are much faster than this member's.
+  MemberId successor(bool healthier = false) const;
+  // For a leader: whether a majority has answered its last few heartbeats.
+  bool hears_majority() const;
+  // Whether a round trip to some member takes many milliseconds.
+  bool is_distant() const { return is_distant_; }
 
   // What a request is told that came at `since_ns` and whose time is over: as etcd says it, by what was wrong
   // meanwhile.
@@ -143,14 +148,20 @@ class Cluster {
   void on_welcome(MemberId from, const peer::Welcome& welcome);
   bool on_request(peer::Request request, peer::Answer answer);
   LeaderAnswer propose_for(MemberId from, const plugin::Buffer& message);
-  void try_ask(std::shared_ptr<struct Asking> asking);
-  void ask_again(std::shared_ptr<struct Asking> asking);
+  void measure_distance();
+  // cluster_ask.cc
+  struct Asking;
+  MemberId whom_to_ask(const Asking& asking) const;
+  void try_ask(const std::shared_ptr<Asking>& asking);
+  void ask_again(const std::shared_ptr<Asking>& asking, uint64_t pause_ns);
+  void finish_ask(Asking& asking, const LeaderAnswer& answer);
 
   Parts parts_;
   Hooks hooks_;
   std::unique_ptr<peer::Peers> peers_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   bool stopped_ = false;
+  bool is_distant_ = false;
   TimerId timer_ = 0;
   uint64_t last_tick_ns_ = 0;  // that was counted
   uint32_t idle_ticks_ = 0;    // that are left until timer_ is due, and still to be counted

@@ -9,16 +9,13 @@
 #include "server/disk/rollback_guard.h"
 #include "server/state/change_log.h"
 #include "telemetry/log.h"
+#include "wire/codec.h"
 
 namespace quorate::server {
 namespace {
 
 constexpr uint64_t kMillisecond = 1'000'000;
-// Proposals queued for the next turn. More than a turn can ever hold in practice; a bound all the same.
-constexpr uint64_t kMaxQueuedBytes = 64u << 20;
-constexpr uint64_t kRetryNs = 200 * kMillisecond;   // after the disk of the log was full
-constexpr uint64_t kHangNs = 1'000 * kMillisecond;  // that a write to the log takes
-constexpr uint64_t kSlowReadIndexNs = 500 * kMillisecond;
+constexpr uint64_t kRetryNs = 200 * kMillisecond;  // after the disk of the log was full
 // Handed to the leader in one call, and without an answer so far.
 constexpr uint64_t kHandOverBytes = 1u << 20;
 constexpr uint64_t kMaxHandingOver = 16u << 20;
@@ -30,13 +27,11 @@ constexpr uint64_t kTellCommitNs = 1 * kMillisecond;
 constexpr uint64_t kAnswersAtOnce = 64;
 constexpr uint64_t kLongTurnNs = 8 * kMillisecond;
 constexpr size_t kMostGathered = 400;
-// Entries kept in memory behind the applied one, for members that were away: always, while some member may
-// lack them, and for one that is known to need them. LogRetention keeps more on disk.
+// Entries kept in memory behind the applied one, for members that were away: always, and while some member
+// may lack them. The budget says how many for one that is known to need them. LogRetention keeps more on
+// disk.
 constexpr uint64_t kRecentBytes = 2u << 20;
 constexpr uint64_t kCatchUpBytes = 16u << 20;
-constexpr uint64_t kLaggingBytes = 64u << 20;
-// Of the log in memory, above which a member that catches up makes the leader wait for its apply.
-constexpr uint64_t kApplyBacklogBytes = 32u << 20;
 
 // It has left the processor's cache while the disks wrote it.
 void prefetch(const raft::Entry& entry) {
@@ -61,7 +56,7 @@ Pipeline::Pipeline(Parts parts, Events events)
   const raft::RaftLog& log = parts_.raft.log();
   for (Index i = std::max(log.base().index, parts_.raft.applied_index()) + 1; i <= log.last().index;
        i = i + 1)
-    note_auth_change(log.at(i));
+    note_appended(log.at(i));
 }
 
 Pipeline::~Pipeline() {
@@ -75,18 +70,24 @@ bool Pipeline::lone() const {
 
 bool Pipeline::engine_full() const { return parts_.store->engine_state() == mvcc::EngineState::kNoSpace; }
 
-bool Pipeline::much_kept() const { return parts_.store->retained_bytes() >= parts_.retained_limit / 4 * 3; }
+bool Pipeline::much_kept() const {
+  return parts_.store->retained_bytes() >= parts_.budget.unsynced_writes() / 4 * 3;
+}
 
 // It applies what its log has taken, and memory keeps what the engine does not take: that much there must be.
 bool Pipeline::cannot_follow() const {
   if (!parts_.raft.leader() || parts_.raft.is_leader()) return false;
-  return log_full() || (engine_full() && much_kept()) || log_hangs();
+  return log_full() || (engine_full() && much_kept()) ||
+         (parts_.health.is_lagging() && parts_.health.is_healthier(parts_.raft.leader()));
 }
 
-// A slow disk answers sooner, and then what waits for it is answered here.
-bool Pipeline::log_hangs() const {
-  const uint64_t since = parts_.wal.stats().waiting_since_ns;
-  return since != 0 && now_ns() > since + kHangNs;
+void Pipeline::sample_disks() {
+  const wal::Stats log = parts_.wal.stats();
+  parts_.health.update({.now_ns = now_ns(),
+                        .log_blocked_since_ns = log.waiting_since_ns != 0 ? log.waiting_since_ns : UINT64_MAX,
+                        .engine_blocked_since_ns = parts_.store->blocked_since_ns(),
+                        .slow_log_syncs = log.slow_syncs,
+                        .last_slow_log_sync_ns = log.last_slow_sync_ns});
 }
 
 // Whether there is room for a write is for the leader to say; a follower must be able to apply it, since that
@@ -96,7 +97,11 @@ std::optional<api::RpcError> Pipeline::refusal() const {
   if (parts_.store->engine_state() == mvcc::EngineState::kFailed) return api::rpc_error(api::Error::kStopped);
   if (log_full() || (engine_full() && (much_kept() || parts_.raft.is_leader())))
     return api::rpc_error(api::Error::kNoSpace);
-  if (much_kept() || queued_bytes_ > kMaxQueuedBytes || buggify("server: a write is refused for now")) {
+  // The followers commit without a leader whose disk hangs, and it keeps all that they commit.
+  const bool is_overrun = parts_.health.is_blocked() && parts_.raft.is_leader() &&
+                          parts_.raft.log().bytes() > 2 * parts_.budget.lagging_log();
+  if (much_kept() || is_overrun || queued_bytes_ > parts_.budget.proposals() ||
+      buggify("server: a write is refused for now")) {
     return api::rpc_error(api::Error::kRequestTooManyRequests);
   }
   return std::nullopt;
@@ -137,12 +142,6 @@ HandOver Pipeline::propose_for(MemberId member, std::vector<plugin::Buffer> entr
   }
 }
 
-void Pipeline::read_index(ReadWaiter waiter) {
-  if (stopped_) return waiter(stopped_);
-  read_queue_.push_back({std::move(waiter), now_ns() + parts_.patience_ns});
-  schedule();
-}
-
 void Pipeline::when_applied(Index index, Task task) {
   if (applied() >= index && !sliced_) return task();
   when_applied_.push_back({index, std::move(task)});
@@ -153,10 +152,18 @@ void Pipeline::when_auth_is_applied(Task task) {
   when_applied(last_auth_change_, std::move(task));
 }
 
-void Pipeline::note_auth_change(const raft::Entry& entry) {
+void Pipeline::note_appended(const raft::Entry& entry) {
   if (entry.type != raft::EntryType::kNormal) return;
   const std::optional<EntryView> view = decode_entry(entry.data);
-  if (view && view->kind == EntryKind::kAuthChange) last_auth_change_ = entry.index;
+  if (!view) return;
+  if (view->kind == EntryKind::kAuthChange) last_auth_change_ = entry.index;
+  if (view->kind == EntryKind::kAuthChange || view->kind == EntryKind::kLeaseCheckpoint)
+    lease_changes_.add(entry.index, LeaseChanges::kAllLeases);
+  if (view->kind != EntryKind::kLeaseRevoke || QUORATE_MUTANT(108)) return;
+  wire::Arena arena;
+  api::LeaseRevokeRequest request;
+  if (wire::decode(&request, view->request, arena) == wire::DecodeError::kNone)
+    lease_changes_.add(entry.index, request.ID);
 }
 
 void Pipeline::schedule() {
@@ -218,16 +225,6 @@ bool Pipeline::at_rest() const {
   return queue_.empty() && hand_over_again_.empty() && waiters_.size() == 0 && read_queue_.empty() &&
          reads_.empty() && appends_.empty() && committed_.empty() && !sliced_ && fetching_ == 0 &&
          !out_of_space();
-}
-
-void Pipeline::expire_reads() {
-  const uint64_t now = now_ns();
-  auto at = std::find_if(read_queue_.begin(), read_queue_.end(),
-                         [now](const Read& read) { return read.expires_ns > now; });
-  std::vector<Read> expired(std::make_move_iterator(read_queue_.begin()), std::make_move_iterator(at));
-  read_queue_.erase(read_queue_.begin(), at);
-  parts_.metrics.failed_read_indexes += expired.size();
-  for (Read& read : expired) read.waiter(timeout());
 }
 
 // ---- Proposals
@@ -370,21 +367,16 @@ void Pipeline::queue_again(std::vector<Pending> pending) {
   schedule();
 }
 
-bool Pipeline::ask_reads() {
-  if (read_queue_.empty() || stopped_) return false;
-  const uint64_t context = ++next_read_;
-  if (!parts_.raft.read_index(context)) return false;  // no leader yet: asked again when there is one
-  reads_.push_back({context, std::nullopt, std::exchange(read_queue_, {})});
-  return true;
-}
-
 // ---- What the core wants done
 // --------------------------------------------------------------------------------------
 
 void Pipeline::handle(raft::Ready ready) {
   for (raft::Envelope& envelope : ready.messages) send(std::move(envelope));
   if (ready.append) append(std::move(*ready.append));
-  for (raft::Entry& entry : ready.committed) committed_.push_back(std::move(entry));
+  for (raft::Entry& entry : ready.committed) {
+    committed_bytes_ += entry.bytes();
+    committed_.push_back(std::move(entry));
+  }
   for (raft::ConfigApplied& change : ready.config_changes) changes_.push_back(std::move(change));
   handle_reads(ready);
   if (ready.soft_state) retention_.update();
@@ -399,15 +391,14 @@ void Pipeline::handle(raft::Ready ready) {
   apply_soon();
 }
 
-// A leader can send old entries faster than they are applied here, and they wait in memory. To delay their
-// acknowledgement stops it at its window, and delays no commit of theirs. Each acknowledgement includes the
-// ones before it.
+// A leader can send entries faster than they are applied here, and they wait in memory. To delay their
+// acknowledgement stops it at its window. Each acknowledgement includes the ones before it.
 void Pipeline::send(raft::Envelope envelope) {
   const auto* ack = std::get_if<raft::AppendResponse>(&envelope.message);
-  if (catching_up_ && ack != nullptr && !ack->rejected) {
-    catching_up_ = ack->index <= parts_.raft.commit_index();
+  if (ack != nullptr && !ack->rejected) {
+    catching_up_ = catching_up_ && ack->index <= parts_.raft.commit_index();
     held_ack_.reset();
-    if (catching_up_ && (has_apply_backlog() || buggify("server: an acknowledgement waits for the apply"))) {
+    if (has_apply_backlog() || (catching_up_ && buggify("server: an acknowledgement waits for the apply"))) {
       held_ack_ = std::move(envelope);
       return;
     }
@@ -415,32 +406,9 @@ void Pipeline::send(raft::Envelope envelope) {
   events_.send(std::move(envelope));
 }
 
-// Not while nothing can be applied: the cluster may need this member's log for its majority.
+// Not while the disk is full or the state is lost: the cluster may need this member's log for its majority.
 bool Pipeline::has_apply_backlog() const {
-  const raft::RaftCore& raft = parts_.raft;
-  return raft.log().bytes() > kApplyBacklogBytes && raft.applied_index() < raft.released_index() &&
-         !engine_full() && !raft.rebuilding();
-}
-
-void Pipeline::handle_reads(raft::Ready& ready) {
-  for (const raft::ReadState& read : ready.reads) {
-    for (Reads& waiting : reads_) {
-      if (waiting.context != read.context) continue;
-      waiting.index = read.index;
-      const uint64_t asked_ns = waiting.waiters.front().expires_ns - parts_.patience_ns;
-      if (now_ns() - asked_ns > kSlowReadIndexNs) ++parts_.metrics.slow_read_indexes;
-    }
-  }
-  for (uint64_t context : ready.reads_failed) {
-    auto at = std::find_if(reads_.begin(), reads_.end(),
-                           [&](const Reads& waiting) { return waiting.context == context; });
-    if (at == reads_.end()) continue;
-    // A read has no effect: whoever leads next is asked.
-    read_queue_.insert(read_queue_.begin(), std::make_move_iterator(at->waiters.begin()),
-                       std::make_move_iterator(at->waiters.end()));
-    reads_.erase(at);
-    expire_reads();
-  }
+  return committed_bytes_ > parts_.budget.apply_backlog() && !engine_full() && !parts_.raft.rebuilding();
 }
 
 // ---- The log
@@ -449,8 +417,11 @@ void Pipeline::handle_reads(raft::Ready& ready) {
 void Pipeline::append(raft::AppendTask task) {
   parts_.wal.require_version(wal_version_for_entries(task.entries));
   // An append may replace the end of the log.
-  if (!task.entries.empty()) last_auth_change_ = std::min(last_auth_change_, task.entries.front().index - 1);
-  for (const raft::Entry& entry : task.entries) note_auth_change(entry);
+  if (!task.entries.empty()) {
+    last_auth_change_ = std::min(last_auth_change_, task.entries.front().index - 1);
+    lease_changes_.truncate(task.entries.front().index);
+  }
+  for (const raft::Entry& entry : task.entries) note_appended(entry);
   wal::Batch batch;
   batch.hard_state = task.hard_state;
   batch.entries = std::move(task.entries);
@@ -528,7 +499,7 @@ void Pipeline::pin(Index index) {
 
 // What a leader proposed still applies, so that its clients are answered; it refuses new requests before.
 bool Pipeline::paused() const {
-  return !parts_.raft.is_leader() && parts_.store->retained_bytes() >= parts_.retained_limit;
+  return !parts_.raft.is_leader() && parts_.store->retained_bytes() >= parts_.budget.unsynced_writes();
 }
 
 // In a cluster the messages of this turn go out first: other members write their logs, or hear that this one
@@ -565,6 +536,7 @@ void Pipeline::apply_committed(uint64_t waited_ns) {
     if (!needs.records.empty() && !fetch(std::move(needs.records))) return;
     const raft::Entry entry = std::move(committed_.front());
     committed_.pop_front();
+    committed_bytes_ -= entry.bytes();
     if (!committed_.empty()) prefetch(committed_.front());
     apply(entry, needs.slices);
   }
@@ -629,6 +601,7 @@ void Pipeline::apply_slice() {
   if (progress == Applier::Progress::kDone) {
     const std::unique_ptr<Sliced> done = std::move(sliced_);
     record_apply(done->entry, done->began_ns, done->outcome);
+    let_others_first();  // watchers get no events while the next entry is half applied
     return applied(done->entry, done->waiter, done->outcome);
   }
   let_others_first();
@@ -642,6 +615,7 @@ void Pipeline::applied(const raft::Entry& entry, std::optional<Waiter>& waiter, 
     (*waiter)(outcome);
   }
   parts_.raft.on_applied(entry.index);
+  lease_changes_.on_applied(entry.index);
   events_.on_applied(entry);
   trim_log(entry.index);
   if ((held_ack_ && !has_apply_backlog()) || entry.index == last_auth_change_) schedule();
@@ -706,23 +680,15 @@ void Pipeline::trim_log(Index applied) {
   uint64_t bytes = log.bytes();
   Index to = log.base().index;
   while (to < applied) {
-    const uint64_t limit = to + 1 > needed                      ? kLaggingBytes
-                           : to + 1 > parts_.raft.held_by_all() ? kCatchUpBytes
-                                                                : kRecentBytes;
+    const uint64_t limit = to + 1 > needed ? parts_.budget.lagging_log()
+                           : to + 1 > parts_.raft.held_by_all()
+                               ? std::min(kCatchUpBytes, parts_.budget.lagging_log())
+                               : kRecentBytes;
     if (bytes <= limit) break;
     ++to;
     bytes -= log.at(to).bytes();
   }
   parts_.raft.compact(to);
-}
-
-void Pipeline::answer_reads() {
-  while (!reads_.empty() && reads_.front().index &&
-         (*reads_.front().index <= applied() || QUORATE_MUTANT(14))) {
-    Reads front = std::move(reads_.front());
-    reads_.pop_front();
-    for (Read& read : front.waiters) read.waiter(std::nullopt);
-  }
 }
 
 // ---- Another state machine, and the end
@@ -738,6 +704,7 @@ void Pipeline::install(Installed installed, Applier* applier, mvcc::Store* store
   }
   // The core hands out again what follows the snapshot.
   if (!QUORATE_MUTANT(21)) committed_.clear();
+  committed_bytes_ = 0;
   changes_.clear();
   catching_up_ = true;
   applied_term_ = std::max(applied_term_, installed.meta.term);

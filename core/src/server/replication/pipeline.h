@@ -26,8 +26,11 @@
 
 #include "api/errors.h"
 #include "quorate/base/function.h"
+#include "quorate/memory_budget.h"
 #include "quorate/runtime.h"
 #include "raft/raft.h"
+#include "server/replication/disk_health.h"
+#include "server/replication/lease_changes.h"
 #include "server/replication/log_retention.h"
 #include "server/replication/slow_log.h"
 #include "server/replication/waiters.h"
@@ -63,9 +66,10 @@ class Pipeline {
     mvcc::Store* store;
     SlowLog& slow;
     telemetry::NodeMetrics& metrics;
-    // Of batches that the engine has not synced: at three quarters proposals are refused, and a follower
+    // Of its unsynced writes: at three quarters proposals are refused, and a follower
     // stops applying at the whole.
-    uint64_t retained_limit = 0;
+    MemoryBudget budget;
+    DiskHealth health;
     uint64_t patience_ns = 0;         // after which a request is not proposed (again)
     uint64_t first_request = 0;       // see Waiters
     uint64_t retained_log_bytes = 0;  // see NodeOptions
@@ -111,6 +115,9 @@ class Pipeline {
   // Calls `waiter` when everything that was committed before this call has been applied. A new leader is
   // asked again.
   void read_index(ReadWaiter waiter);
+  // As read_index(), for the renewal of a lease that is known here. Of what was committed, it waits only for
+  // the entries that bear on that renewal, and so usually for no disk.
+  void read_lease(lease::LeaseId lease, ReadWaiter waiter);
   // Calls `task` once the entry at `index` has been applied here; at once if it has, unless another one is
   // half applied: what is not in the store (leases, members) shows that.
   void when_applied(Index index, Task task);
@@ -141,6 +148,9 @@ class Pipeline {
   Index applied() const { return parts_.store->applied(); }
   bool leading() const { return leading_; }
   size_t pending() const { return queue_.size() + waiters_.size(); }  // proposals without an outcome
+  size_t waiting_reads() const;
+  DiskHealth& health() { return parts_.health; }
+  void sample_disks();
   // A follower whose engine does not keep up applies nothing for now.
   bool paused() const;
   // The log's disk is full: nothing is appended for now.
@@ -159,6 +169,7 @@ class Pipeline {
   struct Read {
     ReadWaiter waiter;
     uint64_t expires_ns = 0;
+    lease::LeaseId lease = 0;  // of read_lease()
   };
   struct Reads {
     uint64_t context = 0;
@@ -185,7 +196,7 @@ class Pipeline {
   // Whether anything was fed to the raft core or to the leader.
   bool propose_queue();
   bool propose_own();
-  void note_auth_change(const raft::Entry& entry);
+  void note_appended(const raft::Entry& entry);
   bool has_unapplied_auth_change() const { return last_auth_change_ > applied(); }
   bool hand_over_queue();
   void hand_over(std::vector<Waiters::Marked> batch);
@@ -216,8 +227,8 @@ class Pipeline {
   void record_apply(const raft::Entry& entry, uint64_t began_ns, const Outcome& outcome);
   void trim_log(Index applied);
   void answer_reads();
+  void answer_lease_reads(Reads& reads);
   bool much_kept() const;
-  bool log_hangs() const;
 
   Parts parts_;
   Events events_;
@@ -248,6 +259,8 @@ class Pipeline {
   Waiters waiters_;
   Term applied_term_;
   std::deque<raft::Entry> committed_;
+  uint64_t committed_bytes_ = 0;
+  LeaseChanges lease_changes_;
   bool applies_soon_ = false;
   std::deque<raft::ConfigApplied> changes_;  // of entries that are committed and not applied yet
   std::optional<Installed> installing_;      // its Base is not durable yet

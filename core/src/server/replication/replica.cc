@@ -48,12 +48,14 @@ wal::Options Replica::wal_options() const {
           .segment_bytes = options.wal_segment_bytes,
           .sync = !options.unsafe_no_fsync,
           .clock = stopwatch(),
-          .metrics = &metrics->wal};
+          .metrics = &metrics->wal,
+          .waiting_since = environment.log_write_began};
 }
 
 mvcc::StoreOptions Replica::store_options() const {
   mvcc::StoreOptions out{.cache_bytes = options.cache_bytes,
-                         .retained_limit = kRetainedLimit,
+                         .retained_limit = options.budget.unsynced_writes(),
+                         .sync_bytes = options.budget.engine_sync(),
                          .sync_entries = options.snapshot_entries,
                          .sync_pause_ns = options.snapshot_pause_ns,
                          .compaction_batch = options.compaction_batch_limit,

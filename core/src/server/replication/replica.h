@@ -34,9 +34,6 @@ enum class StateHealth : uint32_t {
 };
 
 struct Replica {
-  // Bytes of write batches that are kept in memory until the engine has synced them.
-  static constexpr uint64_t kRetainedLimit = 128u << 20;
-
   Replica(NodeEnvironment node_environment, NodeOptions node_options);
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
@@ -101,8 +98,8 @@ struct Replica {
   bool engine_is_volatile() const { return (environment.engine_capabilities & plugin::kCapVolatile) != 0; }
   // The member needs a snapshot to continue, and its disk has no space for it.
   bool lacks_snapshot_room() const;
-  // The member cannot follow the log (no disk space, or a snapshot is on its way), so the leader must serve
-  // its clients' requests.
+  // The member cannot follow the log (no disk space, a slow disk, or a snapshot is on its way), so the leader
+  // must serve its clients' requests.
   bool must_proxy() const;
 
   wal::Options wal_options() const;

@@ -106,6 +106,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   // Its time is over. Unary calls that wait for the cluster get etcd's own time-out, too: whichever comes
   // first.
   void expire();
+  uint64_t started_ns() const { return started_ns_; }
   uint64_t deadline_ns() const { return deadline_ns_; }
 
   // It is being answered bit by bit, from the store as it is.

@@ -68,7 +68,7 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
                                              identity ? auth::encode_identity(*identity) : std::string()),
                                 [call](Outcome& outcome) { call->on_outcome(outcome); }, false,
                                 {call.get(), &call->writer(), call->connection(), call->message().data()});
-  if (!error) return;
+  if (!error) return admit_next_call(*call);
   Outcome refused{.error = std::move(error)};
   call->on_outcome(refused);
 }
@@ -86,6 +86,7 @@ void Requests::read_barrier(plugin::Ref<UnaryCall> call, Read read) {
   if (replica_.must_proxy()) return relay(std::move(call));
   // Logins and administration must work while a standby's source is lost.
   const api::MethodId method = call->method().id;
+  admit_next_call(*call);
   ReadWaiter waiter = waiter_for(std::move(call), std::move(read));
   if (method == api::MethodId::kKVRange || method == api::MethodId::kKVTxn)
     return read_keys(std::move(waiter));
@@ -102,6 +103,21 @@ Upstream* Requests::upstream() const {
 }
 
 void Requests::read_index(ReadWaiter waiter) { replica_.pipeline->read_index(std::move(waiter)); }
+
+void Requests::read_lease(int64_t lease, ReadWaiter waiter) {
+  if (!replica_.lessor.exists(lease)) return read_index(std::move(waiter));  // its grant may be unapplied
+  replica_.pipeline->read_lease(lease, std::move(waiter));
+}
+
+// A transport lets few calls of a connection be worked on at a time. Between distant members that would limit
+// its client to so many for each round trip, so small calls that wait for the cluster count against memory
+// instead.
+void Requests::admit_next_call(UnaryCall& call) {
+  constexpr uint64_t kCallBytes = 4096;
+  if (!replica_.cluster->is_distant() || call.message().size() >= kCallBytes) return;
+  const size_t waiting = replica_.pipeline->pending() + replica_.pipeline->waiting_reads();
+  if (waiting * kCallBytes < replica_.options.budget.proposals()) call.writer().request(0);
+}
 
 void Requests::read_local(plugin::Ref<UnaryCall> call, Read read) {
   if (local_reads_) return read(*call);

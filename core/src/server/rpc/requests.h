@@ -51,6 +51,8 @@ class Requests {
   // Linearizable: runs `read` once everything that was committed before now is applied.
   void read_barrier(plugin::Ref<UnaryCall> call, Read read);
   void read_index(ReadWaiter waiter);
+  // A barrier for the renewal of that lease, which waits for no unrelated entry.
+  void read_lease(int64_t lease, ReadWaiter waiter);
   // The same for a read of keys, which on a standby waits for the source's writes too.
   void read_keys(ReadWaiter waiter);
   // Serializable: the state may be stale, but never older than what this member has served before. So after a
@@ -85,6 +87,8 @@ class Requests {
   void drop_early_reads() { early_reads_.clear(); }
 
  private:
+  void admit_next_call(UnaryCall& call);
+
   Replica& replica_;
   Upstream* upstream_ = nullptr;
   bool local_reads_ = false;

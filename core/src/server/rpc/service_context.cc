@@ -65,7 +65,7 @@ Index Admin::last_index() const { return replica_.raft->log().last().index; }
 uint64_t Admin::disk_size() const { return replica_.store->disk_size() + replica_.store->retained_bytes(); }
 
 std::vector<std::string> Admin::disk_errors() const {
-  std::vector<std::string> errors;
+  std::vector<std::string> errors = replica_.pipeline->health().errors();
   if (replica_.pipeline->log_full()) errors.emplace_back("the disk of the write-ahead log is full");
   if (replica_.pipeline->engine_full()) errors.emplace_back("the storage engine has no space");
   if (replica_.store->engine_state() == mvcc::EngineState::kRecovering)

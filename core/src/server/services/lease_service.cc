@@ -247,6 +247,31 @@ void reset_checkpoint(ServiceContext& context, lease::LeaseId id, LeaderAnswer r
       });
 }
 
+void authorize_renewal(ServiceContext& context, const AskCall& ask, Requests::ReadWaiter done) {
+  if (!context.auth().enabled()) return done(std::nullopt);
+  const api::LeaseKeepAliveRequest request{.ID = static_cast<lease::LeaseId>(ask.number)};
+  check_caller(context, ask, api::MethodId::kLeaseKeepAlive, wire::encode_to_buffer(request),
+               std::move(done));
+}
+
+// Calls `done` once a majority has confirmed this leader, and the caller may renew the lease. The lease
+// cannot expire meanwhile, so the caller is checked first, and again if the state has changed.
+void confirm_renewal(ServiceContext& context, const AskCall& ask, Requests::ReadWaiter done) {
+  using Failure = std::optional<api::RpcError>;
+  if (QUORATE_MUTANT(106) || QUORATE_MUTANT(107)) return context.requests().read_index(std::move(done));
+  authorize_renewal(context, ask, [&context, ask, done = std::move(done)](const Failure& denial) mutable {
+    if (denial) return done(denial);
+    const auto id = static_cast<lease::LeaseId>(ask.number);
+    context.lessor().hold(id);
+    context.requests().read_lease(id, [&context, ask, id, checked = context.store().applied(),
+                                       done = std::move(done)](const Failure& failed) mutable {
+      context.lessor().release(id);
+      if (failed || checked == context.store().applied()) return done(failed);
+      authorize_renewal(context, ask, std::move(done));
+    });
+  });
+}
+
 }  // namespace
 
 plugin::StreamReader* keep_alive(const NewCall& call) { return new KeepAliveCall(call); }
@@ -276,12 +301,7 @@ void answer_for_leader(ServiceContext& context, const AskCall& ask,
   };
   // The member that asks for the time checks its caller again once it has caught up.
   if (!renews) return context.requests().read_index(std::move(respond));
-  context.requests().read_index(
-      [&context, ask, id, respond = std::move(respond)](const std::optional<api::RpcError>& failed) mutable {
-        if (failed || !context.auth().enabled()) return respond(failed);
-        check_caller(context, ask, api::MethodId::kLeaseKeepAlive,
-                     wire::encode_to_buffer(api::LeaseKeepAliveRequest{.ID = id}), std::move(respond));
-      });
+  confirm_renewal(context, ask, std::move(respond));
 }
 
 }  // namespace quorate::server::leases
