@@ -184,5 +184,18 @@ TEST(Lessor, AnswersAreSharedWhileNothingChanges) {
   EXPECT_EQ(*lessor.encoded_list(ids), "3 1 ");
 }
 
+TEST(HeldLease, ExpiresOnlyAfterItsLastRelease) {
+  constexpr uint64_t kLate = 10'000'000'000;
+  Lessor lessor(1);
+  lessor.lead(0);
+  lessor.grant(7, 1, 0);
+  lessor.hold(7);
+  lessor.hold(7);
+  lessor.release(7);
+  EXPECT_TRUE(lessor.take_expired(kLate, 10).empty());
+  lessor.release(7);
+  EXPECT_EQ(lessor.take_expired(2 * kLate, 10), std::vector<LeaseId>{7});
+}
+
 }  // namespace
 }  // namespace quorate::lease

@@ -146,10 +146,10 @@ void ClusterRig::set_disk(size_t i, Ref<FaultFiles> files) {
   Member& m = member(i);
   m.files = std::move(files);
   m.files->make_dirs("/data");
-  m.files->set_hook([this, &m](FileOp op, const std::string&) { spend_on_disk(m, op); });
+  m.files->set_hook([this, &m](FileOp op, const std::string& path) { spend_on_disk(m, op, path); });
 }
 
-void ClusterRig::spend_on_disk(Member& m, FileOp op) {
+void ClusterRig::spend_on_disk(Member& m, FileOp op, const std::string& path) {
   uint64_t ns = 0;
   switch (op) {
     case FileOp::kSync:
@@ -164,6 +164,10 @@ void ClusterRig::spend_on_disk(Member& m, FileOp op) {
       ns = m.disk.write_ns;
   }
   m.machine->spend(ns * m.disk.slower);
+  if (m.disk.faulty != Disk::Part::kAll &&
+      (m.disk.faulty == Disk::Part::kLog) != path.starts_with("/data/member/wal"))
+    return;
+  if (op == FileOp::kSync) m.machine->spend(m.disk.slow_sync_ns);
   const uint64_t now = time.now() + m.machine->spent();
   if (now < m.disk.stalled_until_ns) m.machine->spend(m.disk.stalled_until_ns - now);
 }
@@ -237,7 +241,12 @@ void ClusterRig::listen(Member& m) {
   for (auto role : {plugin::ListenerRole::kPeer, plugin::ListenerRole::kClient}) {
     const bool peers = role == plugin::ListenerRole::kPeer;
     net.listen(peers ? m.peer_url : m.client_url,
-               {m.name, m.machine.get(), m.node.get(), {m.transport.get()}, role, peer_limits()});
+               {m.name,
+                m.machine.get(),
+                peers && m.peer_proxy != nullptr ? m.peer_proxy : m.node.get(),
+                {m.transport.get()},
+                role,
+                peer_limits()});
   }
 }
 

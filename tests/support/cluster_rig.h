@@ -50,8 +50,10 @@ class ClusterRig {
     uint64_t sync_ns = 130'000;
     uint64_t write_ns = 5'000;
     uint64_t read_ns = 20'000;
-    uint64_t slower = 1;            // times all of that
-    uint64_t stalled_until_ns = 0;  // true time: nothing is answered before
+    uint64_t slower = 1;                                          // times all of that
+    uint64_t stalled_until_ns = 0;                                // true time: nothing is answered before
+    uint64_t slow_sync_ns = 0;                                    // added to each sync
+    enum class Part { kAll, kLog, kEngine } faulty = Part::kAll;  // the files that those two concern
   };
 
   // One machine. What is on its disk stays when the process ends.
@@ -66,8 +68,9 @@ class ClusterRig {
     std::unique_ptr<FakeAuth> auth;
     plugin::Ref<SeededRandom> random;
     plugin::Ref<plugin::Log> log;
-    NodeOptions options;  // for the next start
-    std::string engine;   // the plugin
+    NodeOptions options;                        // for the next start
+    std::string engine;                         // the plugin
+    plugin::CallHandler* peer_proxy = nullptr;  // borrowed; from the next start on it gets the peers' calls
 
     // Of the process that runs, or ran last.
     std::unique_ptr<Node> node;
@@ -136,7 +139,7 @@ class ClusterRig {
  private:
   Member& new_machine();
   void listen(Member& member);
-  void spend_on_disk(Member& member, FileOp op);
+  void spend_on_disk(Member& member, FileOp op, const std::string& path);
   uint64_t make_engine(Member& member);  // its capabilities
   void end_process(Member& member);
 
