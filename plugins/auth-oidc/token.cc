@@ -39,6 +39,14 @@ std::string from_base64url(std::string_view text) {
   return canonical == text ? bytes : std::string();
 }
 
+// cjose aborts the process on some malformed base64, and some providers pad theirs. Empty: it is malformed.
+std::string canonical_base64url(std::string_view text) {
+  std::string bytes(plugin::max_decoded_size(text), '\0'), canonical;
+  bytes.resize(plugin::decode_base64(text, bytes.data()).value_or(0));
+  plugin::append_base64(bytes, &canonical, plugin::Base64::kUrl);
+  return canonical;
+}
+
 bool signature_matches(const Token& token, const Algorithm& algorithm, const cjose_jwk_t* key) {
   // cjose takes the signature's length on trust.
   const size_t bytes = algorithm.signature_bytes != 0 ? algorithm.signature_bytes
@@ -83,10 +91,12 @@ std::optional<KeySet::Key> KeySet::parse_key(const json_t* json) {
   if ((!is_rsa && key.type != "EC") || (!use.empty() && use != "sig")) return std::nullopt;
   const char* const first = is_rsa ? "n" : "x";
   const char* const second = is_rsa ? "e" : "y";
-  if (text_at(json, first).empty() || text_at(json, second).empty()) return std::nullopt;
+  const std::string a = canonical_base64url(text_at(json, first)),
+                    b = canonical_base64url(text_at(json, second));
+  if (a.empty() || b.empty()) return std::nullopt;
   // Only the public numbers reach cjose.
   const Json numbers(json_pack("{s:s,s:s,s:s,s:s}", "kty", key.type.c_str(), "crv", key.curve.c_str(), first,
-                               text_at(json, first).data(), second, text_at(json, second).data()));
+                               a.c_str(), second, b.c_str()));
   cjose_err error{};
   if (numbers) key.jwk.reset(cjose_jwk_import_json(numbers.get(), &error));
   ERR_clear_error();

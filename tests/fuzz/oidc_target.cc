@@ -55,7 +55,8 @@ std::vector<std::string> seeds() {
   const std::string claims =
       R"({"aud":["q",1],"exp":2e3,"nbf":9,"sub":"ann","email":"a@b","email_verified":true,"a.b":{"c":["x"]}})";
   const std::string rsa = R"({"keys":[{"kty":"RSA","kid":"k","use":"sig","e":"AQAB","n":")" +
-                          encoded(std::string(256, '\xc1')) + "\"}]}";
+                          encoded(std::string(256, '\xc1')) +
+                          R"("},{"kty":"RSA","n":"AQABA===","e":"A=AB"}]})";  // that one made cjose abort
   // The generator of P-256.
   const std::string ec =
       R"({"keys":[{"kty":"EC","crv":"P-256","x":"axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY",)"
