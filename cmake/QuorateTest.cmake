@@ -49,7 +49,7 @@ endfunction()
 #                   [WAITS] [SHARDS n] [ALONE pattern ...] [LARGE_MACHINE pattern ...])
 #
 # One test binary from every .cc of the calling folder, and the jobs that run it. TIMEOUT applies to each job.
-#   WAITS          the tests mostly wait, so two jobs share a CPU
+#   WAITS          the tests wait on a real clock; other folders yield the CPU to them, and get three times TIMEOUT
 #   SHARDS         the cases are dealt out to so many jobs
 #   ALONE          these cases measure time or memory, and run beside no other job
 #   LARGE_MACHINE  these cases run a second time, with I/O threads and index records
@@ -74,6 +74,10 @@ function(quorate_add_tests folder)
   endif()
 
   set(binary $<TARGET_FILE:test_${folder}>)
+  if(NOT ARG_WAITS)
+    list(PREPEND binary nice -n 5)
+    math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 3")
+  endif()
   list(JOIN ARG_ALONE ":" alone)
   set(jobs "")
   foreach(shard RANGE 1 ${ARG_SHARDS})
@@ -87,8 +91,7 @@ function(quorate_add_tests folder)
       ${binary} --only=${cases} --except=${alone})
     list(APPEND jobs ${folder}.large-machine)
   endif()
-  # ./dev gives ctest two slots for each CPU. Under a sanitizer, every test computes.
-  if(QUORATE_SANITIZE OR NOT ARG_WAITS)
+  if(QUORATE_SANITIZE)  # every test computes there
     set_tests_properties(${jobs} PROPERTIES PROCESSORS 2)
   endif()
   if(ARG_ALONE)

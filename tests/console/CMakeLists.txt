@@ -2,4 +2,3 @@
 add_custom_target(test_console ALL)
 add_dependencies(test_console quorate_node quoratectl)
 quorate_add_test_job(console 1000 ${PROJECT_SOURCE_DIR}/console/check ${PROJECT_BINARY_DIR} test)
-set_tests_properties(console PROPERTIES PROCESSORS 2)

@@ -1,5 +1,6 @@
 #include "support/process_server/server.h"
 
+#include <absl/synchronization/mutex.h>
 #include <signal.h>
 
 #include "rpc.grpc.pb.h"
@@ -97,6 +98,8 @@ std::shared_ptr<grpc::Channel> Server::connect(grpc::ChannelArguments arguments)
 
 std::shared_ptr<grpc::Channel> connect_to(const std::string& endpoint, grpc::ChannelArguments arguments,
                                           Millis attempt) {
+  // Debian's Abseil checks the order of gRPC's locks, which is much of a client's CPU time.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt("grpc.initial_reconnect_backoff_ms", 50);
   arguments.SetInt("grpc.min_reconnect_backoff_ms", static_cast<int>(attempt.count()));  // despite its name
