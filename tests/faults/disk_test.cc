@@ -116,6 +116,16 @@ TEST_F(BadDisk, AFollowerWithAHungLogEndsItsWatchesAndStillRenews) {
   expect_reported(1, "wal");
 }
 
+TEST_F(BadDisk, AQuietFollowerWithoutClientsReportsItsHungLog) {
+  create();
+  start();
+  const KeptLease lease(member(0).connect(), 2);
+  ASSERT_TRUE(lease.outlives_its_ttl());  // renewals write nothing
+  delay_disk(1, "wal", kHung);
+  ASSERT_EQ(put(member(0).connect(), "key"), "");
+  expect_reported(1, "wal");
+}
+
 TEST_F(BadDisk, AMemberExitsIfItsLogStaysHung) {
   create({"--storage-call-timeout=3s"}, 1);
   start();

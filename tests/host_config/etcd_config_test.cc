@@ -378,5 +378,17 @@ TEST(Cgroup, TheDefaultCacheFitsAndALargerExplicitOneIsWarnedOf) {
   EXPECT_TRUE(has(r.warnings, "lower --cache-bytes"));
 }
 
+TEST(MemoryBudgets, FollowTheMemoryWithinBounds) {
+  const auto sized_for = [](uint64_t mib) {
+    return from_flags({"--memory-bytes=" + std::to_string(mib << 20)}).config.node;
+  };
+  for (const auto& [memory, unsynced] :
+       {std::pair{1u, 16u}, {256, 32}, {1024, 128}, {4096, 128}, {65536, 256}})
+    EXPECT_EQ(sized_for(memory).budget.unsynced_writes() >> 20, unsynced) << memory;
+  EXPECT_EQ(sized_for(256).cache_bytes >> 20, 64u);
+  const Config detected = from_flags({}).config;
+  EXPECT_EQ(detected.node.budget.memory, detected.memory_bytes);
+}
+
 }  // namespace
 }  // namespace quorate::host

@@ -206,6 +206,7 @@ void Pipeline::tell_commit_soon() {
 }
 
 void Pipeline::tick() {
+  choose_log_thread();  // others write to the log too
   const uint64_t now = now_ns();
   for (Pending& pending : waiters_.expired(now)) {
     Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToConnectionLost)};
@@ -436,12 +437,19 @@ void Pipeline::append(raft::AppendTask task) {
   if (!log_full_) write(appends_.back());
 }
 
+// A sync on the loop is cheaper than one on a worker thread, but a member cannot respond while it hangs. A
+// leader must, and so must a follower with clients. Under a light load the saving is not worth that risk
+// either.
+void Pipeline::choose_log_thread() {
+  constexpr uint64_t kBusyNs = 5 * kMillisecond;
+  const bool is_busy = now_ns() < last_write_ns_ + kBusyNs;
+  parts_.wal.allow_inline(lone() || (is_busy && !parts_.raft.is_leader() && !events_.has_clients()));
+}
+
 void Pipeline::write(const Append& append) {
   ++writes_in_flight_;
-  // A leader must hear and be heard while its disk stalls, and so must a follower through which clients keep
-  // their leases alive. Who follows without any, or is alone, has nothing better to do than to wait for its
-  // own, and that is cheaper than to be woken by a helper thread.
-  parts_.wal.allow_inline(lone() || (!parts_.raft.is_leader() && !events_.has_clients()));
+  choose_log_thread();
+  last_write_ns_ = now_ns();
   const std::optional<Index> base =
       append.batch.base ? std::optional<Index>(append.batch.base->index) : std::nullopt;
   parts_.wal.append(append.batch, [this, id = append.id, base](const plugin::Status& status,

@@ -210,6 +210,7 @@ class Pipeline {
   void handle_reads(raft::Ready& ready);
   void append(raft::AppendTask task);
   void write(const Append& append);
+  void choose_log_thread();
   void retry_later();
 
   void apply_soon();
@@ -250,6 +251,7 @@ class Pipeline {
   uint64_t hand_over_after_ns_ = 0;  // not before
   std::deque<Append> appends_;       // not durable yet, in order
   uint64_t writes_in_flight_ = 0;
+  uint64_t last_write_ns_ = 0;
   bool log_full_ = false;      // nothing is appended for now
   bool log_was_full_ = false;  // and was told; until an append succeeds
   TimerId retry_timer_ = 0;
