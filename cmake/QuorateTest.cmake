@@ -20,7 +20,9 @@ endfunction()
 # Test code is compiled with -Og, which takes a third less time; OPTIMISED is for code in which a test spends its
 # run time. GRPC_PCH: most of the files include grpc++.
 function(quorate_compile_as_test target)
-  if(NOT OPTIMISED IN_LIST ARGN)
+  if(QUORATE_SANITIZE AND GRPC_PCH IN_LIST ARGN)  # slow to instrument, and it only drives other processes
+    target_compile_options(${target} PRIVATE -O0)
+  elseif(NOT OPTIMISED IN_LIST ARGN)
     target_compile_options(${target} PRIVATE -Og)
   endif()
   target_compile_options(${target} PRIVATE -fPIE)  # also in a library, to fit the precompiled header
