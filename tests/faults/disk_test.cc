@@ -16,8 +16,7 @@ class BadDisk : public FaultyCluster {
   void expect_reported(size_t i, const std::string& folder) {
     const std::string text = member(i).folder() + "/" + folder + ") is slow or hangs";
     ASSERT_TRUE(logs(i, text));
-    const Ended status = run({{QUORATE_BINARY_DIR "/bin/quoratectl", "--endpoints", member(i).endpoint(),
-                               "status", "-w", "json"}});
+    const Ended status = run({{kCtl, "--endpoints", member(i).endpoint(), "status", "-w", "json"}});
     EXPECT_NE(status.code, 0);
     EXPECT_PRED_FORMAT2(testing::IsSubstring, text, status.out);
     const std::string page =
@@ -140,9 +139,8 @@ TEST_F(BadDisk, BenchmarkMemoryUnderKubernetesWhileAMemberHangs) {
   create({"--memory-bytes=268435456"});
   start();
   delay_disk(2, "data", kHung);
-  const Ended bench = run({{QUORATE_BINARY_DIR "/bin/quorate-bench",
-                            "--endpoints=" + member(0).endpoint() + "," + member(1).endpoint(), "--conns=10",
-                            "--clients=100", "--duration=30s", "kubernetes"}},
+  const Ended bench = run({{kBench, "--endpoints=" + member(0).endpoint() + "," + member(1).endpoint(),
+                            "--conns=10", "--clients=100", "--duration=30s", "kubernetes"}},
                           5 * kEventually);
   std::cout << bench.out;
   EXPECT_EQ(bench.code, 0) << bench.err;

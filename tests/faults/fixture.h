@@ -14,6 +14,8 @@ namespace quorate::test {
 
 using Channel = std::shared_ptr<grpc::Channel>;
 
+constexpr char kCtl[] = QUORATE_BINARY_DIR "/bin/quoratectl",
+               kBench[] = QUORATE_BINARY_DIR "/bin/quorate-bench";
 constexpr Millis kHung(3'600'000), kEventually(60'000);
 
 // The error's text. Empty: it succeeded.

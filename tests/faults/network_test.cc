@@ -116,8 +116,8 @@ TEST_F(BadNetwork, ALeaseLivesThroughAFollowerThatLosesLargePackets) {
 // Counts the proposals that are under way at once. tests/cluster measures round trips on virtual time.
 TEST_F(BadNetwork, OneConnectionHasManyWritesUnderWayBetweenDistantMembers) {
   for (BadLink& link : links_) link.delay_ms = 75;
-  const Process bench({{QUORATE_BINARY_DIR "/bin/quorate-bench", "--endpoints=" + member(0).endpoint(),
-                        "--conns=1", "--clients=1500", "--duration=60s", "put"}},
+  const Process bench({{kBench, "--endpoints=" + member(0).endpoint(), "--conns=1", "--clients=1500",
+                        "--duration=60s", "put"}},
                       member(0).folder() + "/bench");
   EXPECT_TRUE(wait_until(kEventually, [&] {
     const std::string metric = "\netcd_server_proposals_pending ";

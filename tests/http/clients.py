@@ -35,8 +35,10 @@ def post(port, path, body, headers=None):
 
 
 class MemberTest(unittest.TestCase):
+    FLAGS = []
+
     def setUp(self):
-        self.member = self.enterContext(Member(BINARY))
+        self.member = self.enterContext(Member(BINARY, self.FLAGS))
 
     def call(self, route, **body):
         status, _, text = post(self.member.port, "/v3/" + route, body)
@@ -179,6 +181,7 @@ class Flags(unittest.TestCase):
 class Memory(MemberTest):
     """Each crowd would hold 200 MiB or more if the server took all it sends or asks for."""
     BOUND = 32 * MIB
+    FLAGS = [f"--memory-bytes={1024 * MIB}"]  # the budgets grow with the memory
 
     def crowd(self, count, data):
         """Connects `count` clients, which send as much of `data` as the server takes and read nothing."""

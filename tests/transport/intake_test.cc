@@ -126,6 +126,20 @@ TEST_F(IntakeTest, WhoComesAfterACrowdThatDripsDoesNotWaitForIt) {
   EXPECT_FALSE(greedy.is_read);
 }
 
+TEST_F(IntakeTest, SmallRequestsPassASlowUploadButNotAStalledOne) {
+  fill();
+  Client& uploader = *clients_.back();
+  Client& small = add();
+  small.send(100'000);
+  for (int i = 0; i < 4; ++i) intake_.look(now_ += Intake::kPause);
+  EXPECT_FALSE(small.is_read);
+  uploader.send(16'000);
+  intake_.look(now_ += Intake::kPause);
+  EXPECT_TRUE(small.is_read);
+  small.send(Intake::kShare);
+  EXPECT_FALSE(small.is_read);
+}
+
 TEST_F(IntakeTest, NobodyIsDroppedWhileNobodyWaits) {
   fill();
   for (int i = 0; i < 100; ++i) {

@@ -63,6 +63,7 @@ class Intake {
     // So many bytes have come of it, whatever they are.
     void heard(uint64_t bytes) {
       heard_ += bytes;
+      since_look_ += bytes;
       quick_until_ns_ += bytes * kQuickNsPerByte;
     }
 
@@ -77,6 +78,7 @@ class Intake {
     uint32_t looks_ = 0;           // so many looks
     uint64_t quick_until_ns_ = 0;  // so long its bytes keep it at the pace of a quick client
     bool is_behind_ = false;       // that pace
+    uint64_t since_look_ = 0;      // bytes, in its turn
     bool waits_ = false;
   };
 
@@ -245,7 +247,9 @@ inline void Intake::look(uint64_t now_ns) {
   if (++turn_looks_ > kSilentLooks) is_slow_ = true;
   const uint64_t pace = std::clamp(waiting * kPaceForEach, kLittle, kMostPace);
   std::vector<Client*> silent;
-  if (turn_ != nullptr && turn_looks_ > 1 && turn_->heard_ >= kPaceForEach) has_slow_turns_ = true;
+  // By the third look its socket's backlog has been read. A client that is silent then loses its turn soon.
+  if (turn_ != nullptr && std::exchange(turn_->since_look_, 0) >= kPaceForEach && turn_looks_ > 2)
+    has_slow_turns_ = true;
   for (Client* client : read_) {
     if (client->heard_ >= pace) client->heard_ = client->looks_ = 0;
     if (++client->looks_ <= kSilentLooks) continue;
