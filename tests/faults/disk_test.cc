@@ -61,6 +61,20 @@ TEST_F(BadDisk, LeasesLiveAndTheLeaderStaysWhileAllLogsHang) {
   EXPECT_TRUE(one.outlives_its_ttl());
 }
 
+TEST_F(BadDisk, TheLeaderStaysIfNoMajorityCouldElectASuccessor) {
+  create();
+  start();
+  const KeptLease lease(member(2).connect(), 3);
+  for (const size_t i : {1, 0}) delay_disk(i, "wal", kHung);
+  const std::jthread writer = write_lightly(0);
+  // Longer than the 10 s after which a leader that commits nothing may step down.
+  for (int round = 0; round < 3; ++round) EXPECT_TRUE(lease.outlives_its_ttl());
+  EXPECT_EQ(cluster_->leader(), 0u);
+  delay_disk(1, "wal", {});
+  EXPECT_TRUE(leadership_moves());
+  delay_disk(0, "wal", {});
+}
+
 TEST_F(BadDisk, LeasesLiveBesideASlowLeaderWithALongElectionTimeout) {
   create({"--election-timeout=5000"});
   start();

@@ -30,8 +30,7 @@ constexpr std::string_view kOtherClusterText = "cluster ID mismatch";
 
 constexpr char kProxyAdvice[] =
     "if a proxy is between the members, make it forward plain TCP, or gRPC over HTTP/2 to this one member, "
-    "with all "
-    "headers and without buffering or a limit on a stream's size";
+    "with all headers and without buffering, an idle timeout or a limit on a stream's size";
 
 // What an operator can do about a refused Hello. Neither side can tell which of the causes it is.
 LogField advice_for(std::string_view refusal) {

@@ -25,6 +25,17 @@ constexpr uint64_t kHandOverPatience = 2 * kSecond;
 constexpr uint64_t kCommitPatience = 10 * kSecond;
 constexpr uint64_t kSlowestWay = 64 << 10;
 
+// A successor needs a majority that can persist its votes. Without one, a transfer would only depose a leader
+// that can still renew leases. The leader's own vote counts if only its engine is slow.
+bool has_faster_majority(const raft::RaftCore& raft, const DiskHealth& health) {
+  const auto is_fast = [&](MemberId id) {
+    return std::optional<bool>(id == raft.id() ? 3 * health.wal().delay_ns < health.engine().delay_ns
+                                               : health.is_healthier(id));
+  };
+  const raft::Config& config = raft.config();
+  return raft::joint_vote(config.voters, config.voters_outgoing, is_fast) == raft::VoteResult::kWon;
+}
+
 constexpr uint64_t kNoteInterval = 1 * kSecond;  // for what is remembered of others: a sync each
 
 constexpr uint64_t kLongestElection = 60 * kSecond;  // longer without a leader: there will be none
@@ -300,8 +311,9 @@ void Cluster::watch_leader(uint64_t now) {
 void Cluster::watch_disk(uint64_t now) {
   if (!parts_.raft.is_leader()) return;
   const DiskHealth& health = parts_.pipeline.health();
-  // Where every disk is slow, moving on does not help.
-  const MemberId healthier = health.is_blocked() ? successor(!QUORATE_MUTANT(106)) : MemberId();
+  const bool can_move =
+      health.is_blocked() && (QUORATE_MUTANT(106) || has_faster_majority(parts_.raft, health));
+  const MemberId healthier = can_move ? successor(!QUORATE_MUTANT(106)) : MemberId();
   const bool stalls = healthier || buggify("server: the log's disk seems to stall", 200);
   if (!stalls && !parts_.pipeline.out_of_space()) return;
   if (!stalls && parts_.pipeline.log_full() && parts_.raft.commit_index() < parts_.raft.log().last().index)
@@ -335,7 +347,7 @@ void Cluster::watch_commits(uint64_t now) {
   log_warn(parts_.runtime.log, "no entry commits although followers respond; stepping down as leader",
            {{"commit-index", commit},
             {"last-index", log.last().index},
-            {"action", "check that the network between the members carries large packets (MTU)"}});
+            {"action", "check the MTU between the members, and the size limits of any proxy there"}});
   last_commit_ns_ = now;
   yields_until_ns_ = now + 5 * parts_.options.election_ms * kMillisecond;
   restrict_core(now);
@@ -343,12 +355,14 @@ void Cluster::watch_commits(uint64_t now) {
   parts_.pipeline.schedule();
 }
 
-// Without this member, whose log is longer than theirs: it votes for none of them.
+// Without this member, whose log is longer than theirs: it votes for none of them. A member that declines
+// leadership may be unable to persist a vote.
 bool Cluster::others_can_elect() const {
   const raft::Leader* leader = parts_.raft.as_leader();
   const auto would_vote = [leader](MemberId id) {
     const auto at = leader->members.find(id);
-    return std::optional<bool>(at != leader->members.end() && at->second.recent_active);
+    return std::optional<bool>(at != leader->members.end() && at->second.recent_active &&
+                               !at->second.declines);
   };
   const raft::Config& config = parts_.raft.config();
   return successor() &&
