@@ -64,7 +64,7 @@ set(QUORATE_TEST_ENVIRONMENT "")
 set(QUORATE_TEST_LAUNCHER "")
 set(QUORATE_TSAN_SUPPRESSIONS ${CMAKE_CURRENT_LIST_DIR}/tsan.supp)
 if(QUORATE_SANITIZE)
-  set(tsan_options halt_on_error=1:second_deadlock_stack=1:history_size=5:die_after_fork=0)
+  set(tsan_options halt_on_error=1:second_deadlock_stack=1:history_size=5:die_after_fork=0:atexit_sleep_ms=0)
   add_compile_options(-fsanitize=${QUORATE_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${QUORATE_SANITIZE})
   list(APPEND QUORATE_TEST_ENVIRONMENT
