@@ -177,6 +177,24 @@ void Server::transfer_leadership() {
   if (!moves) end_calls();
 }
 
+namespace {
+
+// Closing the log drops the writes that wait for a worker thread, such as the last note. So `done` waits for
+// them, but not beyond the deadline: the disk may hang.
+void finish_log(Replica& replica, TimerId& timer, uint64_t deadline_ns, Task done) {
+  // Seals the log's last batch, so that damage to it cannot look like a torn tail later.
+  if (replica.wal) replica.wal->idle_mark();
+  if (!replica.wal || replica.joining || replica.failed || replica.cluster->alone() || replica.wal->idle() ||
+      replica.now_ns() >= deadline_ns)
+    return replica.runtime.executor->post(std::move(done));
+  timer = replica.runtime.executor->at(replica.now_ns() + kSecond / 1000,
+                                       [&replica, &timer, deadline_ns, done = std::move(done)]() mutable {
+                                         finish_log(replica, timer, deadline_ns, std::move(done));
+                                       });
+}
+
+}  // namespace
+
 void Server::end_calls() {
   replica_.stopping = true;
   if (!replica_.joining && !replica_.failed && !replica_.cluster->alone() &&
@@ -196,9 +214,8 @@ void Server::end_calls() {
   });
   context_.calls().when_empty([this] {
     if (!drained_) return;
-    // Seals the log's last batch, so that damage to it cannot look like a torn tail later.
-    if (replica_.wal) replica_.wal->idle_mark();
-    replica_.runtime.executor->post(std::exchange(drained_, nullptr));
+    replica_.runtime.executor->cancel(drain_timer_);
+    finish_log(replica_, drain_timer_, replica_.now_ns() + kSecond, std::exchange(drained_, nullptr));
   });
 }
 
