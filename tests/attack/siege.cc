@@ -20,7 +20,7 @@ constexpr Millis kSlowest{kSanitized ? 20000 : 5000};
 constexpr uint64_t kNoise = 6 * kMiB;
 constexpr uint64_t kFewRounds = 3;
 constexpr Millis kFewRoundsTake{kMeasuresMemory ? 5000 : 20000};  // a sanitizer slows the server
-constexpr uint64_t kLateThreads = 3;  // helpers that the server starts when their work first comes up
+constexpr uint64_t kLateThreads = 6;  // the lanes' threads, each started when its work first comes up
 
 uint64_t number_after(const std::string& line) { return std::stoull(line.substr(line.find(':') + 1)); }
 

@@ -10,6 +10,17 @@
 #include "x509/names.h"
 #include "x509/pem.h"
 
+#if defined(__SANITIZE_ADDRESS__)
+#define QUORATE_CHECKS_LEAKS
+#elif defined(__has_feature)
+#if __has_feature(address_sanitizer)
+#define QUORATE_CHECKS_LEAKS
+#endif
+#endif
+#ifdef QUORATE_CHECKS_LEAKS
+#include <sanitizer/lsan_interface.h>
+#endif
+
 namespace quorate::fuzz::certificates {
 namespace {
 
@@ -62,7 +73,17 @@ const Credential& trusted_root() {
   return root;
 }
 
+// OpenSSL 3.0's X509_policy_check does not free the constraints of a certificate that names no policy.
+[[maybe_unused]] bool leaks_in_openssl(const Certificate& certificate) {
+  return X509_get_ext_by_NID(certificate.get(), NID_policy_constraints, -1) >= 0 &&
+         X509_get_ext_by_NID(certificate.get(), NID_certificate_policies, -1) < 0;
+}
+
 bool is_accepted(const std::vector<Certificate>& chain) {
+#ifdef QUORATE_CHECKS_LEAKS
+  std::optional<__lsan::ScopedDisabler> ignore_leaks;
+  if (std::ranges::any_of(chain, leaks_in_openssl)) ignore_leaks.emplace();
+#endif
   std::vector<X509*> presented;
   presented.reserve(chain.size());
   for (const Certificate& certificate : chain) presented.push_back(certificate.get());
