@@ -227,15 +227,19 @@ class GrpcStream final : public RawStream {
 };
 
 // Makes a channel to a target in gRPC's syntax.
-using Connect = std::function<std::shared_ptr<grpc::Channel>(const std::string& target)>;
+using Connect =
+    std::function<std::shared_ptr<grpc::Channel>(const std::string& target, const TlsFiles& files)>;
 
 class GrpcChannel final : public Channel {
  public:
-  GrpcChannel(Address address, Connect connect, grpc::CompletionQueue& queue, std::stop_token closing)
+  GrpcChannel(Address address, TlsOptions tls, TlsFiles files, Connect connect, grpc::CompletionQueue& queue,
+              std::stop_token closing)
       : address_(std::move(address)),
+        tls_(std::move(tls)),
         connect_(std::move(connect)),
         queue_(queue),
-        closing_(std::move(closing)) {
+        closing_(std::move(closing)),
+        files_(std::move(files)) {
     look_up();
   }
 
@@ -260,6 +264,7 @@ class GrpcChannel final : public Channel {
     if (cause.ends_with("Socket closed") || cause.ends_with("reset by peer"))
       cause += address_.tls ? " (does the server use TLS, and accept this client's certificate?)"
                             : " (does the server require TLS?)";
+    if (const std::lock_guard lock(mutex_); !files_problem_.empty()) cause += " (" + files_problem_ + ")";
     const std::lock_guard lock(tls_log().mutex);
     if (address_.tls && !tls_log().error.empty() && !cause.ends_with("refused"))
       cause += ": " + tls_log().error;
@@ -303,17 +308,21 @@ class GrpcChannel final : public Channel {
     next_look_up_ = deadline_after(kLookUpInterval);
     std::string target = target_from_hosts_file(address_.host, address_.port);
     if (target.empty()) target = address_.target;
-    if (target != target_) channel_ = connect_(target);
+    const Result<bool> is_renewed = address_.tls ? reread_tls_files(tls_, files_) : Result<bool>(false);
+    files_problem_ = is_renewed.ok() ? "" : is_renewed.status().message;
+    if (target != target_ || (is_renewed.ok() && *is_renewed)) channel_ = connect_(target, files_);
     target_ = target;
   }
 
   const Address address_;
+  const TlsOptions tls_;
   const Connect connect_;
   grpc::CompletionQueue& queue_;
   std::stop_token closing_;
   std::mutex mutex_;  // guards the rest
   std::shared_ptr<grpc::Channel> channel_;
-  std::string target_;
+  TlsFiles files_;
+  std::string target_, files_problem_;
   Deadline next_look_up_{};
 };
 
@@ -384,7 +393,10 @@ std::shared_ptr<grpc::ChannelCredentials> tls_credentials(const TlsFiles& files,
 class GrpcTransport final : public Transport {
  public:
   GrpcTransport(const Options& options, TlsFiles files)
-      : arguments_(channel_arguments(options)), files_(std::move(files)), thread_([this] { run(); }) {}
+      : arguments_(channel_arguments(options)),
+        tls_(options.tls),
+        files_(std::move(files)),
+        thread_([this] { run(); }) {}
   ~GrpcTransport() override {
     closing_.request_stop();
     queue_.Shutdown();
@@ -400,14 +412,12 @@ class GrpcTransport final : public Transport {
       arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, (is_ipv6 ? "[" + address.host + "]" : address.host) +
                                                           ":" + std::to_string(address.port));
     }
-    const auto credentials =
-        address.tls
-            ? tls_credentials(files_, address.server_name.empty() ? address.host : address.server_name)
-            : grpc::InsecureChannelCredentials();
-    const Connect connect = [credentials, arguments](const std::string& target) {
-      return grpc::CreateCustomChannel(target, credentials, arguments);
+    const Connect connect = [address, arguments](const std::string& target, const TlsFiles& files) {
+      const std::string& name = address.server_name.empty() ? address.host : address.server_name;
+      return grpc::CreateCustomChannel(
+          target, address.tls ? tls_credentials(files, name) : grpc::InsecureChannelCredentials(), arguments);
     };
-    return std::make_unique<GrpcChannel>(address, connect, queue_, closing_.get_token());
+    return std::make_unique<GrpcChannel>(address, tls_, files_, connect, queue_, closing_.get_token());
   }
 
  private:
@@ -419,6 +429,7 @@ class GrpcTransport final : public Transport {
 
   grpc::CompletionQueue queue_;
   const grpc::ChannelArguments arguments_;
+  const TlsOptions tls_;
   const TlsFiles files_;
   std::stop_source closing_;
   std::thread thread_;

@@ -100,8 +100,10 @@ struct Token {
 
 class Balancer final : public Connection, public std::enable_shared_from_this<Balancer> {
  public:
-  Balancer(Options options, const TlsFiles& files)
-      : options_(std::move(options)), transport_(Transport::create(options_, files)) {}
+  Balancer(Options options, const TlsFiles& files, std::string password)
+      : options_(std::move(options)),
+        password_(std::move(password)),
+        transport_(Transport::create(options_, files)) {}
 
   Status add_endpoints() {
     for (const std::string& name : options_.endpoints) {
@@ -141,6 +143,7 @@ class Balancer final : public Connection, public std::enable_shared_from_this<Ba
               std::string& response);
 
   const Options options_;
+  std::string password_;  // belongs to the thread that logs in
   Pool pool_;
   std::atomic<size_t> turn_ = std::random_device()();
 
@@ -283,7 +286,11 @@ Result<Token> Balancer::token(const CallOptions& call, Deadline deadline) {
 
   pb::AuthenticateRequest request;
   request.set_name(options_.user);
-  request.set_password(options_.password);
+  // The file may be missing for a moment while it is replaced.
+  if (!options_.password_file.empty())
+    if (const Result<std::string> password = read_password_file(options_.password_file); password.ok())
+      password_ = *password;
+  request.set_password(password_);
   pb::AuthenticateResponse response;
   Status status =
       this->call(kAuthenticate, request, response, {time_until(deadline), call.stop, call.endpoint});
@@ -376,7 +383,15 @@ Result<std::shared_ptr<Connection>> Connection::open(Options options) {
   if (Status status = check_options(options); !status.ok()) return status;
   const Result<TlsFiles> files = read_tls_files(options.tls);
   if (!files.ok()) return files.status();
-  const auto balancer = std::make_shared<Balancer>(std::move(options), *files);
+  const Result<std::string> password = options.password_file.empty()
+                                           ? Result<std::string>(options.password)
+                                           : read_password_file(options.password_file);
+  if (!password.ok()) return password.status();
+  if (!can_read_again(options.password_file)) {
+    options.password = *password;
+    options.password_file.clear();
+  }
+  const auto balancer = std::make_shared<Balancer>(std::move(options), *files, *password);
   if (Status status = balancer->add_endpoints(); !status.ok()) return status;
   return std::shared_ptr<Connection>(balancer);
 }

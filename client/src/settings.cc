@@ -55,7 +55,10 @@ bool is_printable(std::string_view text) {
 Status check_options(const Options& options) {
   if (options.endpoints.empty()) return invalid("no endpoint was given");
   if (!options.token.empty() && !options.user.empty()) return invalid("give a user or a token, not both");
-  if (options.user.empty() && !options.password.empty()) return invalid("a password needs a user");
+  if (!options.password.empty() && !options.password_file.empty())
+    return invalid("give a password or a password file, not both");
+  if (options.user.empty() && !(options.password + options.password_file).empty())
+    return invalid("a password needs a user");
   if (!is_printable(options.token)) return invalid("the token has a line break or is not printable ASCII");
   if (!is_printable(options.tls.server_name)) return invalid("the TLS server name is not printable ASCII");
   if (options.tls.cert_file.empty() != options.tls.key_file.empty())

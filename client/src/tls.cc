@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <filesystem>
 #include <map>
 #include <mutex>
 #include <system_error>
@@ -34,8 +35,9 @@ Status read_file(const std::string& what, const std::string& path, Parse parse) 
   const std::unique_ptr<FILE, int (*)(FILE*)> file(std::fopen(path.c_str(), "rbe"), std::fclose);
   std::string content;
   if (file) {
-    content.resize(kMaxBytes + 1);
-    content.resize(std::fread(content.data(), 1, content.size(), file.get()));
+    char buffer[16384];
+    for (size_t size = 1; size != 0 && content.size() <= kMaxBytes; content.append(buffer, size))
+      size = std::fread(buffer, 1, sizeof buffer, file.get());
   }
   if (!file || std::ferror(file.get()) != 0)
     return {Code::kInvalidArgument,
@@ -141,19 +143,47 @@ void on_free_connection(void* connection, void*, CRYPTO_EX_DATA*, int, long, voi
 Result<TlsFiles> read_tls_files(const TlsOptions& options) {
   const char* grpc_roots = std::getenv("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH");
   std::vector<x509::Certificate> authorities;
+  TlsFiles files;
   const auto parse = [&](const std::string& pem) {
+    files.authorities = pem;
     return x509::parse_certificates(pem, x509::FileKind::kBundle, &authorities);
   };
   if (Status status = read_file("CA certificate file", options.ca_file, parse); !status.ok()) return status;
   // As in gRPC, the system's CAs apply if that file cannot be read.
   if (options.ca_file.empty() && grpc_roots != nullptr)
     (void)read_file("CA certificate file", grpc_roots, parse);
-  TlsFiles files;
   if (Status status = read_pair(options, files); !status.ok()) return status;
   if (options.insecure_skip_verify) return files;
   const char* source = authorities.empty() ? "the system's CAs" : "the CA certificate file";
   files.verifier = std::make_shared<x509::Verifier>(std::move(authorities), source);
   return files;
+}
+
+bool can_read_again(const std::string& path) {
+  std::error_code ignored;
+  return !std::filesystem::is_other(path, ignored);
+}
+
+Result<bool> reread_tls_files(const TlsOptions& options, TlsFiles& files) {
+  if (!can_read_again(options.ca_file) || !can_read_again(options.cert_file) ||
+      !can_read_again(options.key_file))
+    return false;
+  Result<TlsFiles> now = read_tls_files(options);
+  if (!now.ok()) return now.status();
+  if (now->cert == files.cert && now->authorities == files.authorities) return false;
+  files = std::move(*now);
+  return true;
+}
+
+Result<std::string> read_password_file(const std::string& path) {
+  std::string password;
+  Status status = read_file("password file", path, [&](const std::string& text) {
+    password = text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0);
+    password.erase(password.find_last_not_of("\r\n") + 1);
+    return std::string(password.empty() ? "is empty" : "");
+  });
+  if (!status.ok()) return status;
+  return password;
 }
 
 ServerCheck make_server_check(const TlsFiles& files, const std::string& server_name) {

@@ -18,10 +18,18 @@ namespace quorate::client {
 struct TlsFiles {
   std::string cert, key;                           // in the plain PEM that gRPC reads; empty: none
   std::shared_ptr<const x509::Verifier> verifier;  // null: any server is accepted
+  std::string authorities;                         // what the verifier was made from
 };
 
 // Errors: kInvalidArgument, naming the file.
 Result<TlsFiles> read_tls_files(const TlsOptions& options);
+// Replaces `files` if the files have changed and are usable, and then returns true.
+Result<bool> reread_tls_files(const TlsOptions& options, TlsFiles& files);
+
+// Errors: kInvalidArgument, naming the file.
+Result<std::string> read_password_file(const std::string& path);
+// False for a pipe, which gives its contents only once.
+bool can_read_again(const std::string& path);
 
 // Takes the server's chain in PEM, and returns why it is refused, or "". May block to read the system's CAs.
 using ServerCheck = std::function<std::string(std::string_view chain)>;

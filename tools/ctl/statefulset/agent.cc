@@ -317,8 +317,9 @@ class Agent {
   client::Options options(std::vector<std::string> endpoints) const {
     client::Options options{.endpoints = std::move(endpoints), .request_timeout = 5s};
     options.tls = {arguments_.text("cacert"), arguments_.text("cert"), arguments_.text("key")};
-    options.password = root_password();
-    if (!options.password.empty()) options.user = "root";
+    options.password.clear();
+    options.password_file = arguments_.text("root-password-file");
+    if (!options.password_file.empty()) options.user = "root";
     return options;
   }
 

@@ -15,7 +15,8 @@ using Duration = std::chrono::milliseconds;
 // As a timeout: wait without limit.
 inline constexpr Duration kNoTimeout = Duration::max();
 
-// Paths of PEM files, which are read once.
+// Paths of PEM files. They are read again for new connections; while they are unusable, the last good ones
+// stay.
 struct TlsOptions {
   std::string ca_file{};    // empty: the system's authorities
   std::string cert_file{};  // the client's certificate; needs key_file
@@ -46,6 +47,8 @@ struct Options {
   // The largest message in bytes. Zero: 2 GiB.
   size_t max_send_bytes = 0;
   size_t max_receive_bytes = 0;
+  // In place of `password`: a file that is read for each login. A line end or byte order mark is dropped.
+  std::string password_file{};
 };
 
 struct CallOptions {
