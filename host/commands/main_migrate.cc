@@ -8,6 +8,7 @@
 
 #include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
+#include "host/commands/offline.h"
 #include "host/loader/loader_file.h"
 #include "host/loop/loop.h"
 #include "quorate/migrate.h"
@@ -27,15 +28,6 @@ void let_signals_end_us() {
   sigemptyset(&set);
   for (int signal : {SIGTERM, SIGINT}) sigaddset(&set, signal);
   pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
-}
-
-// As plugins.toml has it, if it names this engine; else without options.
-PluginChoice choice_of(const PluginsConfig& plugins, const std::string& name) {
-  if (plugins.storage.request.name == name) return plugins.storage;
-  PluginChoice choice;
-  choice.request.name = name;
-  choice.where = "the engine '" + name + "'";
-  return choice;
 }
 
 // Root's files below `folder` become its owner's. By descriptors, and not where a file has a second name: who
@@ -95,9 +87,7 @@ int migrate_data(const Config& config, const PluginsConfig& plugins, const std::
   environment.runtime = {executor.get(), &machine().files, &machine().random, lasting(log->named("core"))};
   environment.turn = [&] { executor->turn(true); };
   environment.load = [&](const std::string& name, EngineChoice* out) {
-    const PluginChoice choice = choice_of(plugins, name);
-    out->options = choice.request.options;
-    return loaded.make_engine(choice, &out->engine, &out->capabilities);
+    return load_engine(&loaded, plugins, name, out);
   };
   const std::string& data = config.node.data_directory;
   log->write(LogLevel::kInfo, kCaller, "migrating the data to another engine",

@@ -5,8 +5,16 @@
 #include <vector>
 
 #include "quorate/backup.h"
+#include "quorate/offline.h"
 
 namespace quorate::host {
+
+class Plugins;
+struct PluginsConfig;
+
+// With the options of plugins.toml if that names this engine, and otherwise with none.
+plugin::Status load_engine(Plugins* loaded, const PluginsConfig& plugins, const std::string& name,
+                           EngineChoice* out);
 
 // Restores a snapshot into the directory of the member that the server flags `flags` describe, and sets
 // `*data_directory` to its path. Blocks, and calls `progress` on this thread. Warnings go to standard error.
@@ -14,5 +22,16 @@ namespace quorate::host {
 plugin::Status restore_offline(const std::vector<std::string>& flags, const RestoreOptions& options,
                                const decltype(RestoreEnvironment::progress)& progress,
                                std::string* data_directory);
+
+// As the server's flags of these names. The last two may be empty.
+struct StoppedPaths {
+  std::string data_dir, wal_dir, plugins;
+};
+
+// Copies the member into the empty directory `scratch`, and saves the copy; see save_copied_member(). The
+// member's own directories may be read-only. Otherwise as restore_offline().
+plugin::Status save_offline(const StoppedPaths& paths, const std::string& scratch,
+                            const std::function<void(std::string_view)>& output, SavedMember* out);
+plugin::Status defragment_offline(const StoppedPaths& paths);
 
 }  // namespace quorate::host

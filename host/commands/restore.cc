@@ -130,9 +130,10 @@ Status resolve_path(RestoreOptions* options) {
   const std::filesystem::path path = std::filesystem::absolute(options->path, error);
   const bool is_folder = std::filesystem::is_directory(path, error);
   const std::filesystem::path folder =
-      std::filesystem::canonical(is_folder ? path : path.parent_path(), error);
+      std::filesystem::weakly_canonical(is_folder ? path : path.parent_path(), error);
   if (error) return {Code::kNotFound, "cannot restore from " + options->path + ": " + error.message()};
   options->path = is_folder ? folder : folder / path.filename();
+  if (options->path.size() > 1 && options->path.ends_with('/')) options->path.pop_back();
   return {};
 }
 

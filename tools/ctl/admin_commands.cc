@@ -235,6 +235,7 @@ int alarm_disarm(const Arguments& arguments) {
 }
 
 int defrag(const Arguments& arguments) {
+  if (arguments.given("data-dir")) return defrag_offline(arguments);
   const Context context(arguments);
   int exit_code = 0;
   // One after the other: a member may serve slowly meanwhile.

@@ -68,6 +68,7 @@ const std::vector<Flag> kGlobalFlags = {
     {"max-recv-bytes", kInt, "", "Largest response to accept (default 2 GiB)"},
     {"user", kString, "", "NAME or NAME:PASSWORD to log in with; prompts for a missing password"},
     {"password", kString, "", "Password of --user, whose name may then contain a colon"},
+    {"password-file", kPath, "", "File with the password of --user, read again for each login"},
     {"auth-jwt-token", kString, "", "Token to send instead of logging in"},
     {"cacert", kPath, "", "CA certificates that verify the servers"},
     {"cert", kPath, "", "Client certificate"},
@@ -86,6 +87,9 @@ constexpr Flag kConsistency{"consistency", kString, "l", "Linearizable, or seria
 constexpr Flag kCluster{"cluster", kBool, "", "Use the client URLs of all members"};
 constexpr Flag kPeerUrls{"peer-urls", kList, "", "URLs at which the other members reach this one (required)"};
 constexpr Flag kPrompt{"interactive", kBool, "true", "Prompt for the password; if false, read it from standard input"};
+constexpr Flag kStoppedData{"data-dir", kPath, "", "Use this directory of a stopped member in place of an endpoint"};
+constexpr Flag kStoppedWal{"wal-dir", kPath, "", "That member's separate directory for the write-ahead log"};
+constexpr Flag kStoppedPlugins{"plugins", kPath, "", "That member's plugins.toml"};
 constexpr Flag kLockTimeout{"timeout", kDuration, "", "Accepted for etcdutl's scripts; has no effect"};
 constexpr Flag kLoad{"load", kString, "s", "Size of the load", 0, "s m l xl"};
 constexpr Flag kAutoCompact{"auto-compact", kBool, "", "Afterwards, discard the history of all keys"};
@@ -213,7 +217,12 @@ std::vector<Command> cluster_commands() {
     {"alarm list", "", 0, 0, "Print the active alarms", "", "quoratectl alarm list", {}, alarm_list},
     {"alarm disarm", "", 0, 0, "Clear all alarms", "", "quoratectl alarm disarm", {}, alarm_disarm},
     lenient({"defrag", "", 0, 0, "Return unused storage of each endpoint to the file system", "",
-     "quoratectl defrag --cluster --command-timeout=5m", {kCluster}, defrag}),
+     "quoratectl defrag --cluster --command-timeout=5m\nquoratectl defrag --data-dir=/var/lib/quorate",
+     {kCluster, kStoppedData, kStoppedWal, kStoppedPlugins, kLockTimeout}, defrag}),
+    added({"hashkv", "FILE", 1, 1, "Print the hash of a snapshot's keys and history",
+     "Needs no server. FILE may also be etcd's database, or the data directory of a stopped member.",
+     "quoratectl hashkv backup.db",
+     {{"rev", kInt, "", "Hash up to this revision"}, kStoppedWal, kStoppedPlugins, kLockTimeout}, hashkv}),
     {"move-leader", "MEMBER", 1, 1, "Transfer leadership to a member",
      "MEMBER is a hexadecimal ID or a name. The leader must be among the endpoints.",
      "quoratectl --endpoints=10.0.0.1:2379,10.0.0.2:2379 move-leader node2", {}, move_leader},
@@ -221,8 +230,10 @@ std::vector<Command> cluster_commands() {
     {"snapshot", "", 0, 0, "Save, inspect and restore backups"},
     {"snapshot save", "FILE", 1, 1, "Save a snapshot of one endpoint",
      "Writes FILE.part, checks its SHA-256, and renames it when it is on disk. Has no time limit unless "
-     "--command-timeout is given.",
-     "quoratectl snapshot save backup.db", {}, snapshot_save},
+     "--command-timeout is given. The FILE - is standard output. --data-dir needs no quorum and no login, and room "
+     "for a copy of that directory beside FILE.",
+     "quoratectl snapshot save backup.db\nquoratectl snapshot save --data-dir=/var/lib/quorate backup.db",
+     {kStoppedData, kStoppedWal, kStoppedPlugins}, snapshot_save},
     {"snapshot status", "FILE", 1, 1, "Check a snapshot and print its hash, revision and size", "Needs no server.",
      "quoratectl snapshot status backup.db -w table", {kLockTimeout}, snapshot_status},
     {"snapshot restore", "FILE", 1, 1, "Make a data directory for quorate from a snapshot",

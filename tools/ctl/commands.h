@@ -89,6 +89,8 @@ int role_revoke_permission(const Arguments& arguments);
 
 // ---- snapshot_commands.cc
 int snapshot_save(const Arguments& arguments);
+int hashkv(const Arguments& arguments);
+int defrag_offline(const Arguments& arguments);
 int snapshot_status(const Arguments& arguments);
 int snapshot_restore(const Arguments& arguments);
 

@@ -142,8 +142,12 @@ void Context::open(const Arguments& arguments, const std::string& flag_prefix, c
   options.tls.key_file = file_of(arguments, flag_prefix + "key");
   options.tls.enabled = !arguments.boolean(flag_prefix + "insecure-transport");
 
-  if (const std::string& user = arguments.text(flag_prefix + "user");
-      !user.empty() && options.token.empty()) {
+  if (flag_prefix.empty() && !file_of(arguments, "password-file").empty() && options.token.empty()) {
+    options.user = arguments.text("user");
+    options.password_file = arguments.text("password-file");
+    if (options.user.empty()) throw Failure(kBadArguments, "--password-file needs --user");
+  } else if (const std::string& user = arguments.text(flag_prefix + "user");
+             !user.empty() && options.token.empty()) {
     options.user = user;
     options.password = arguments.text(flag_prefix + "password");
     if (const size_t colon = user.find(':'); options.password.empty() && colon != user.npos) {

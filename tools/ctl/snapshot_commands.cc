@@ -1,35 +1,153 @@
 // Saving a snapshot, and reading one offline with the server's own code.
 #include <signal.h>
 
+#include <unistd.h>
 #include <filesystem>
 
+#include "backup/database.h"
 #include "host/base/machine.h"
 #include "host/base/sha256.h"
 #include "host/commands/offline.h"
+#include "server/disk/origin.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/snapshot_file.h"
 #include "tools/ctl/terminal.h"
 
 namespace quorate::ctl {
+namespace {
 
-int snapshot_save(const Arguments& arguments) {
+using Append = std::function<void(std::string_view)>;
+
+// A directory that is removed at the end, also after SIGINT or SIGTERM.
+class ScratchDirectory {
+ public:
+  // `also_remove`: a partial file, for after a signal.
+  ScratchDirectory(const std::string& parent, const std::string& also_remove)
+      : path_(create_in(parent)), signals_([this, also_remove](int) {
+          unlink(also_remove.c_str());
+          remove();
+          _exit(kInterrupted);
+        }) {}
+  ~ScratchDirectory() { remove(); }
+  const std::string& path() const { return path_; }
+
+ private:
+  static std::string create_in(const std::string& parent) {
+    std::string path = std::filesystem::absolute(parent) / "quorate-copy-XXXXXX";
+    if (mkdtemp(path.data()) == nullptr)
+      throw std::system_error(errno, std::generic_category(),
+                              "cannot create a directory in " + go_quote(parent));
+    return path;
+  }
+  void remove() const {
+    std::error_code ignored;
+    // After a signal, another thread may still add files.
+    for (int attempt = 0; attempt < 3; ++attempt) std::filesystem::remove_all(path_, ignored);
+  }
+
+  const std::string path_;
+  const SignalHandler signals_;
+};
+
+host::StoppedPaths stopped_paths(const Arguments& arguments, const std::string& data) {
+  if (data.empty()) throw Failure(kBadArguments, "--data-dir is empty; name a directory");
+  return {data, arguments.text("wal-dir"), arguments.text("plugins")};
+}
+
+// Returns a line for the user.
+std::string save_stopped(const host::StoppedPaths& paths, const ScratchDirectory& scratch,
+                         const Append& append) {
+  const ProgressBar bar("Saving");
+  SavedMember saved;
+  require_ok(host::save_offline(paths, scratch.path(), append, &saved));
+  return "Revision " + std::to_string(saved.revision) + ", from a log that ends at term " +
+         std::to_string(saved.last_term) + ", index " + std::to_string(saved.last_index) + "\n";
+}
+
+std::string save_endpoint(const Arguments& arguments, const Append& append) {
   const Context context(arguments);
   if (context.endpoints().size() != 1)
     throw Failure(kInterrupted,
                   "a snapshot comes from one member; choose one of " + join(context.endpoints(), ", "));
   std::stop_source stop;
   const SignalHandler signals([&](int) { stop.request_stop(); });
-  signal(SIGXFSZ, SIG_IGN);  // so that the write fails, and the partial file is removed
   client::CallOptions options{.stop = stop.get_token()};
   if (arguments.given("command-timeout")) options.timeout = context.connection()->options().request_timeout;
 
-  PartFile file(arguments.operands[0]);
   const auto stream =
       value_of(context.stream("Maintenance/Snapshot", pb::SnapshotRequest(), options), kInterrupted);
-  const std::string version = download_snapshot(*stream, [&](std::string_view bytes) { file.append(bytes); });
-  file.commit();
-  print("Snapshot saved at " + arguments.operands[0] + "\n" +
-        (version.empty() ? "" : "Server version " + version + "\n"));
+  const std::string version = download_snapshot(*stream, append);
+  return version.empty() ? "" : "Server version " + version + "\n";
+}
+
+}  // namespace
+
+int snapshot_save(const Arguments& arguments) {
+  const std::string& path = arguments.operands[0];
+  if (path == "-" && isatty(STDOUT_FILENO) != 0)
+    throw Failure(kBadArguments, "a snapshot is not for a terminal; redirect the output, or name a file");
+  for (const int number : {SIGXFSZ, SIGPIPE}) signal(number, SIG_IGN);  // so that partial files are removed
+  std::optional<PartFile> file;
+  if (path != "-") file.emplace(path);
+  const Append append = [&](std::string_view bytes) { file ? file->append(bytes) : print(bytes); };
+  std::string details;
+  if (arguments.given("data-dir")) {
+    const ScratchDirectory scratch(
+        file ? std::filesystem::absolute(path).parent_path().string() : default_spool_directory(),
+        file ? file->part_path() : "");
+    details = save_stopped(stopped_paths(arguments, arguments.text("data-dir")), scratch, append);
+  } else {
+    details = save_endpoint(arguments, append);
+  }
+  if (!file) return print_error(details), 0;
+  file->commit();
+  print("Snapshot saved at " + path + "\n" + details);
+  return 0;
+}
+
+int hashkv(const Arguments& arguments) {
+  const Printer printer(arguments);
+  FileSystem& files = host::machine().files;
+  std::string path = std::filesystem::weakly_canonical(std::filesystem::absolute(arguments.operands[0]));
+  // Scripts name etcd's database, which in a directory of ours is missing or out of date.
+  constexpr std::string_view kDatabase = "/member/snap/db";
+  const std::string data = path.substr(0, path.size() - (path.ends_with(kDatabase) ? kDatabase.size() : 0));
+  std::optional<ScratchDirectory> scratch;
+  if (server::has_own_data(files, data + "/member")) {
+    path = scratch.emplace(default_spool_directory(), "").path() + "/snapshot.db";
+    PartFile file(path);
+    save_stopped(stopped_paths(arguments, data), *scratch,
+                 [&](std::string_view bytes) { file.append(bytes); });
+    file.commit();
+  }
+  backup::Database database;
+  plugin::Status status = database.open(files, path);
+  const int64_t revision =
+      arguments.integer("rev") > 0 ? arguments.integer("rev") : database.summary().revision;
+  uint32_t hash = 0;
+  if (status.ok()) status = database.hash_kv(revision, &hash);
+  if (!status.ok())
+    throw Failure(kError, "cannot hash " + go_quote(arguments.operands[0]) + ": " + status.text());
+  const Row row = {std::to_string(hash), std::to_string(revision),
+                   std::to_string(database.summary().compacted)};
+  Printer::Forms forms;
+  forms.simple = [&] { return comma_separated({row}); };
+  forms.table = [&] { return format_table({"HASH", "HASH REVISION", "COMPACT REVISION"}, {row}); };
+  forms.fields = [&] {
+    return field("Hash", row[0]) + field("Hash revision", row[1]) + field("Compact revision", row[2]);
+  };
+  forms.json = [&] {
+    return "{\"hash\":" + row[0] + ",\"hashRevision\":" + row[1] + ",\"compactRevision\":" + row[2] + "}";
+  };
+  printer.show(forms);
+  return 0;
+}
+
+int defrag_offline(const Arguments& arguments) {
+  if (arguments.boolean("cluster"))
+    throw Failure(kBadArguments, "--data-dir cannot be combined with --cluster");
+  const ProgressBar bar("Defragmenting");
+  require_ok(host::defragment_offline(stopped_paths(arguments, arguments.text("data-dir"))));
   return 0;
 }
 

@@ -76,6 +76,11 @@ std::string download_snapshot(client::Stream& stream, const std::function<void(s
   return version;
 }
 
+std::string default_spool_directory() {
+  if (const char* named = getenv("TMPDIR"); named != nullptr && *named != 0) return named;
+  return access("/var/tmp", W_OK) != 0 && access("/tmp", W_OK) == 0 ? "/tmp" : "/var/tmp";
+}
+
 void require_ok(const plugin::Status& status) {
   if (!status.ok()) throw Failure(kError, status.text());
 }

@@ -35,6 +35,9 @@ class PartFile {
 // server's version.
 std::string download_snapshot(client::Stream& stream, const std::function<void(std::string_view)>& append);
 
+// $TMPDIR, or else /var/tmp: /tmp is often in memory.
+std::string default_spool_directory();
+
 // Throws the text of an error.
 void require_ok(const plugin::Status& status);
 

@@ -68,8 +68,8 @@ struct Restored {
 plugin::Status restore(const RestoreEnvironment& environment, const NodeOptions& node,
                        const RestoreOptions& options, Restored* out);
 
-// Whether restore() made the node's data from a file with the same contents, and with the same bump. False if
-// the file cannot be read. Writes nothing.
+// Whether restore() made the node's data from a file with the same contents, and with the same bump. If the
+// file is gone: whether from the same path. Writes nothing.
 bool was_restored_from(const RestoreEnvironment& environment, const NodeOptions& node,
                        const RestoreOptions& options);
 

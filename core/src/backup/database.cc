@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <unordered_map>
 #include <unordered_set>
 
 #include "base/crc32c.h"
@@ -175,6 +176,36 @@ Status Database::status(SnapshotStatus* out) const {
   }
   out->total_keys = static_cast<int64_t>(live.size());
   return {};
+}
+
+Status Database::hash_kv(int64_t revision, uint32_t* out) const {
+  if (revision < summary_.compacted) return {Code::kInvalid, "required revision has been compacted"};
+  if (revision > summary_.revision) return {Code::kInvalid, "required revision is a future revision"};
+  const auto for_each = [&](const auto& visit) {
+    return bolt_.for_each(kKeyBucket, [&](std::string_view key, std::string_view value) {
+      Record record;
+      Status status = parse_record(key, value, &record);
+      if (status.ok() && record.revision.main <= revision) visit(record, key, value);
+      return status;
+    });
+  };
+  std::unordered_map<std::string, mvcc::Revision> live;
+  Status status = for_each([&](const Record& record, std::string_view, std::string_view) {
+    live[std::string(record.kv.key)] = record.revision;
+    if (record.tombstone) live.erase(std::string(record.kv.key));
+  });
+  if (!status.ok()) return status;
+  const std::string_view bucket = kKeyBucket;
+  *out = crc32c(bucket.data(), bucket.size());
+  // Of the compacted part, etcd hashes what is live at `revision`, or everything if no key is.
+  return for_each([&](const Record& record, std::string_view key, std::string_view value) {
+    if (record.revision.main == summary_.compacted && record.tombstone) return;
+    if (record.revision.main <= summary_.compacted && !live.empty()) {
+      const auto found = live.find(std::string(record.kv.key));
+      if (found == live.end() || found->second != record.revision) return;
+    }
+    *out = crc32c(value.data(), value.size(), crc32c(key.data(), key.size(), *out));
+  });
 }
 
 Status Database::load(const Load& load, const std::function<Status(plugin::ByteView)>& add) const {

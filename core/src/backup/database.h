@@ -32,6 +32,8 @@ class Database {
   plugin::Status check_digest(const std::string& computed) const;
 
   plugin::Status status(SnapshotStatus* out) const;
+  // What etcd's HashKV gives for it. Keeps the live keys in memory. Errors also: invalid (the revision).
+  plugin::Status hash_kv(int64_t revision, uint32_t* out) const;
 
   struct Load {
     mvcc::State state;  // its revision and compacted revision are at least the summary's

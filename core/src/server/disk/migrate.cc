@@ -6,8 +6,8 @@
 
 #include "mvcc/store.h"
 #include "server/disk/data_dir.h"
-#include "server/disk/log_repair.h"
 #include "server/disk/rollback_guard.h"
+#include "server/disk/stopped_member.h"
 #include "server/state/members_record.h"
 #include "snapshot/receiver.h"
 #include "snapshot/source.h"
@@ -21,47 +21,24 @@ using plugin::Code;
 using plugin::Status;
 using server::DataDir;
 
-Status with_text(const Status& status, const std::string& what) {
-  return status.ok() ? status : Status(status.code(), what + ": " + status.text());
-}
-
-class Migration {
+class Migration : server::StoppedMember {
  public:
   Migration(const MigrateEnvironment& environment, const NodeOptions& options, const std::string& to,
             Migrated* out)
-      : env_(environment), runtime_(environment.runtime), options_(options), to_(to), out_(*out) {}
-  ~Migration() {
-    retire(std::move(store_));
-    directory_.close();
-  }
+      : StoppedMember(environment, options), to_(to), out_(*out) {}
+  ~Migration() { retire(std::move(store_)); }
 
   Status run();
 
  private:
-  Status open_log();
-  Status open_store(const EngineChoice& engine, const std::string& directory, bool kept, bool required,
-                    mvcc::Recovered* recovered);
-  Status check_position() const;
   Status copy();
   Status verify(const snapshot::Receiver& receiver);
   Status make_switch();
-  void retire(std::unique_ptr<mvcc::Store> store);
-  void wait_for(const bool& done) {
-    while (!done) env_.turn();
-  }
 
-  const MigrateEnvironment& env_;
-  const Runtime& runtime_;
-  const NodeOptions& options_;
   const std::string to_;
   Migrated& out_;
-  DataDir directory_;
-  wal::Recovered log_;
-  std::unique_ptr<wal::Wal> wal_;
-  EngineChoice old_, new_;
-  std::unique_ptr<mvcc::Store> store_;  // the old one, then the new one
-  mvcc::Recovered recovered_;           // from the old one
-  wal::Base base_;                      // the new one
+  EngineChoice new_;
+  wal::Base base_;  // the new one
 };
 
 Status Migration::run() {
@@ -72,13 +49,9 @@ Status Migration::run() {
     out_.was_there = true;
     return {};
   }
-  if (Status s = env_.load(out_.from, &old_); !s.ok()) return s;
   if (Status s = env_.load(to_, &new_); !s.ok()) return s;
-  // A founding member's base is of term 1; any other stands for data that must be there.
-  const bool required = log_.base.term > Term(1);
-  Status status = open_store(old_, log_.base.directory, true, required, &recovered_);
-  if (status.ok()) status = check_position();
-  if (!status.ok()) return with_text(status, "the current engine '" + out_.from + "'");
+  Status status = open_engine();
+  if (!status.ok()) return status;
   out_.keys = recovered_.keys;
   out_.revision = recovered_.revision;
   out_.log_entries = log_.last.index.value - std::max(recovered_.applied, log_.base.index).value;
@@ -95,59 +68,6 @@ Status Migration::run() {
     return status;
   }
   return directory_.remove_others(base_.directory);
-}
-
-Status Migration::open_log() {
-  FileSystem& files = *runtime_.files;
-  plugin::FileStat stat;
-  const std::string& data = options_.data_directory;
-  if (Status s = files.stat((data + "/member").c_str(), &stat); s.code() == Code::kNotFound)
-    return Status(Code::kNotFound, "there is no member's data in " + data);
-  if (Status s = directory_.open(files, data, options_.wal_directory); !s.ok())
-    return s.code() == Code::kBusy ? with_text(s, "the node must be stopped first") : s;
-  const wal::Options options{.directory = directory_.wal_directory(),
-                             .segment_bytes = options_.wal_segment_bytes};
-  Status status = wal::Wal::recover(runtime_, options, &log_, &wal_);
-  if (status.code() == Code::kNotFound)
-    return Status(Code::kNotFound, "there is no write-ahead log in " + directory_.wal_directory() +
-                                       "; if it is elsewhere, name it with --wal-dir");
-  if (log_.corruption) {
-    return Status(Code::kCorruption, "the write-ahead log is damaged: " + log_.corruption->file +
-                                         " at offset " + std::to_string(log_.corruption->offset) + ": " +
-                                         log_.corruption->what + "; nothing was changed");
-  }
-  if (!status.ok()) return status;
-  return server::check_own_log(files, directory_.member_directory(), directory_.wal_directory(),
-                               log_.metadata);
-}
-
-Status Migration::open_store(const EngineChoice& engine, const std::string& directory, bool kept,
-                             bool required, mvcc::Recovered* recovered) {
-  const std::string path = directory_.path(directory);
-  if (Status s = runtime_.files->make_dir(path.c_str()); !s.ok()) return s;
-  mvcc::StoreOptions options;
-  options.cache_bytes = 1 << 20;  // nobody reads
-  options.is_volatile = (engine.capabilities & plugin::kCapVolatile) != 0;
-  if (options.is_volatile && kept) options.load = snapshot::load_kept(runtime_.files, path, required);
-  return mvcc::Store::open(runtime_, engine.engine.get(), path, engine.options, options, {}, &store_,
-                           recovered);
-}
-
-// The engine's place in the log: nothing of the log may be lost by beginning there.
-Status Migration::check_position() const {
-  const Index applied = recovered_.applied;
-  if (!applied && log_.base.term <= Term(1)) return {};
-  const std::string at = "holds the state of index " + std::to_string(applied.value);
-  if (applied < log_.start.index || applied < log_.base.index)
-    return Status(Code::kCorruption, at + ", and the log begins behind it");
-  if (applied > log_.last.index)
-    return Status(Code::kCorruption, at + ", and the log ends at " + std::to_string(log_.last.index.value));
-  const Term term = applied == log_.start.index
-                        ? log_.start.term
-                        : log_.entries[applied.value - log_.start.index.value - 1].term;
-  if (term != recovered_.applied_term)
-    return Status(Code::kCorruption, at + ", which the log has with another term");
-  return {};
 }
 
 Status Migration::copy() {
@@ -235,13 +155,6 @@ Status Migration::make_switch() {
   });
   wait_for(done);
   return status;
-}
-
-void Migration::retire(std::unique_ptr<mvcc::Store> store) {
-  if (!store) return;
-  bool done = false;
-  runtime_.executor->offload(Lane::kEngine, mvcc::Store::retire(std::move(store)), [&] { done = true; });
-  wait_for(done);
 }
 
 }  // namespace

@@ -15,7 +15,7 @@ namespace {
 using plugin::Code;
 using plugin::Status;
 
-constexpr uint64_t kMaxNoteBytes = 256;
+constexpr uint64_t kMaxNoteBytes = 8192;
 constexpr uint64_t kMaxFoundingMembers = 1000;
 constexpr char kRetiredSuffix[] = ".imported";
 
@@ -42,6 +42,14 @@ bool has_name(FileSystem& files, const std::string& directory, Predicate matches
   Status ignored;
   const std::vector<std::string> names = list_names(files, directory, &ignored);
   return std::any_of(names.begin(), names.end(), matches);
+}
+
+// Empty also for a member whose log was deleted: it is about to be restored again, not restarted.
+std::string restore_note_of(FileSystem& files, const NodeOptions& node) {
+  const std::string member = member_directory(node);
+  const bool has_log = has_name(files, DataDir::wal_of(files, node.data_directory, node.wal_directory),
+                                [](const auto& name) { return name.ends_with(".wal"); });
+  return has_log && has_own_data(files, member) ? read_origin(files, member, kRestoreNote) : "";
 }
 
 // etcd, started by mistake on a directory of ours, makes a database without contents and exits.
@@ -76,9 +84,11 @@ EtcdFiles compare_with_import(FileSystem& files, const NodeOptions& node, const 
       !backup::read_state_records(database.bolt(), &records).ok() ||
       rest != " " + fingerprint(database, records))
     return EtcdFiles::kChanged;
-  // Every start of etcd commits a transaction. A snapshot that was put in place has an older one.
+  // Every start of etcd commits a transaction. A snapshot that was put in place has an older one. So has
+  // the result of `etcdutl defrag`, but that has no digest, and is past its only member's founding entry.
   const bool untouched = database.bolt().transaction() == transaction;
-  if (database.bolt().transaction() < transaction) return EtcdFiles::kChanged;
+  const bool rewritten = database.bolt().transaction() < transaction;
+  if (rewritten && (database.has_digest() || database.summary().applied <= 1)) return EtcdFiles::kChanged;
   // A restored database is at the index of its last founding member. This spares most starts a long log.
   if (untouched && database.summary().applied > kMaxFoundingMembers) return EtcdFiles::kInPlace;
   backup::EtcdLog log;
@@ -86,7 +96,8 @@ EtcdFiles compare_with_import(FileSystem& files, const NodeOptions& node, const 
       backup::read_etcd_log(files, etcd_log_directory(node), parent_of(etcd_database(node)), database.bolt(),
                             std::max(last_index, database.summary().applied), &log);
   if (!status.ok())
-    return untouched && status.code() == Code::kNotFound ? EtcdFiles::kInPlace : EtcdFiles::kChanged;
+    return (untouched || rewritten) && status.code() == Code::kNotFound ? EtcdFiles::kInPlace
+                                                                        : EtcdFiles::kChanged;
   if (log.freshly_restored)
     return untouched && log.last_index == last_index ? EtcdFiles::kRestored : EtcdFiles::kChanged;
   bool depends_on_keys = false;  // which are not at hand here
@@ -245,12 +256,13 @@ std::string restore_note(std::string_view digest, uint64_t bump_revision, std::s
 
 bool has_restore_note(FileSystem& files, const NodeOptions& node, std::string_view digest,
                       uint64_t bump_revision) {
-  const std::string member = member_directory(node);
-  // A member whose log was deleted is about to be restored again, not restarted.
-  return read_origin(files, member, kRestoreNote).starts_with(restore_note(digest, bump_revision, "")) &&
-         has_own_data(files, member) &&
-         has_name(files, DataDir::wal_of(files, node.data_directory, node.wal_directory),
-                  [](const auto& name) { return name.ends_with(".wal"); });
+  return restore_note_of(files, node).starts_with(restore_note(digest, bump_revision, ""));
+}
+
+bool has_restore_path(FileSystem& files, const NodeOptions& node, const std::string& path,
+                      uint64_t bump_revision) {
+  return read_origin(files, member_directory(node), kRestorePathNote) == path &&
+         restore_note_of(files, node).find(restore_note("", bump_revision, "")) != std::string::npos;
 }
 
 }  // namespace quorate::server

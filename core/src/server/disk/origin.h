@@ -15,6 +15,7 @@ namespace quorate::server {
 // Files in the member's directory. The first exists for as long as etcd's files are kept beside it.
 inline constexpr char kImportNote[] = "imported";
 inline constexpr char kRestoreNote[] = "restored";
+inline constexpr char kRestorePathNote[] = "restored-from";
 
 std::string import_note(const backup::Database& database, const backup::StateRecords& records,
                         const backup::EtcdLog& log);
@@ -23,6 +24,10 @@ std::string import_note(const backup::Database& database, const backup::StateRec
 std::string restore_note(std::string_view digest, uint64_t bump_revision, std::string_view node_id);
 // Whether the directory has a member that was restored with this digest and bump.
 bool has_restore_note(FileSystem& files, const NodeOptions& node, std::string_view digest,
+                      uint64_t bump_revision);
+
+// The same for a restore from this path, whatever it held.
+bool has_restore_path(FileSystem& files, const NodeOptions& node, const std::string& path,
                       uint64_t bump_revision);
 
 // The revision, and a checksum of the state records.

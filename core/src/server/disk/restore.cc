@@ -52,6 +52,12 @@ std::string shell_word(const std::string& text) {
   return out + "'";
 }
 
+std::vector<std::string> database_names(FileSystem& files, const std::string& directory, Status* status) {
+  std::vector<std::string> names = server::list_names(files, directory, status);
+  std::erase_if(names, [](const std::string& name) { return !name.ends_with(".db"); });
+  return names;
+}
+
 // The database in a directory: etcd's own, or the only *.db file.
 Status find_database(FileSystem& files, const std::string& directory, std::string* file) {
   for (const char* place : {"/member/snap/db", "/snap/db", "/db"}) {
@@ -59,14 +65,18 @@ Status find_database(FileSystem& files, const std::string& directory, std::strin
     if (!is_file(files, *file)) continue;
     if (!file->ends_with("/snap/db") || !server::has_own_data(files, parent_of(parent_of(*file)))) return {};
     return {Code::kInvalid,
-            "this directory is Quorate's, so etcd's database in it is out of date; use `etcdctl snapshot "
-            "save`, or name " +
+            "this directory is Quorate's, so etcd's database in it is out of date; use `quoratectl snapshot "
+            "save --data-dir`, or name " +
                 *file + " itself"};
   }
   Status status;
-  std::vector<std::string> names = server::list_names(files, directory, &status);
-  std::erase_if(names, [](const std::string& name) { return !name.ends_with(".db"); });
+  const std::vector<std::string> names = database_names(files, directory, &status);
   if (!status.ok()) return status;
+  if (names.empty() && server::has_own_data(files, directory + "/member"))
+    return {Code::kInvalid,
+            "this is a member's data directory; make a snapshot of it with `quoratectl snapshot save "
+            "--data-dir " +
+                shell_word(directory) + " FILE`"};
   if (names.size() != 1) {
     return {Code::kNotFound, "the directory has no member/snap/db, and " + std::to_string(names.size()) +
                                  " files named *.db; name a file that `etcdctl snapshot save` wrote"};
@@ -196,6 +206,7 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
   }
   status = member.write_file(server::kRestoreNote,
                              server::restore_note(digest, options.bump_revision, member.node_id()));
+  if (status.ok()) status = member.write_file(server::kRestorePathNote, options.path);
   return status.ok() ? member.commit(membership, out) : status;
 }
 
@@ -315,8 +326,11 @@ bool was_restored_from(const RestoreEnvironment& environment, const NodeOptions&
     return database.has_digest() && !options.skip_hash_check ? database.stored_digest(&digest)
                                                              : compute_digest(environment, database, &digest);
   };
-  return catch_out_of_memory(identify).ok() &&
-         server::has_restore_note(files, node, digest, options.bump_revision);
+  const Status status = catch_out_of_memory(identify);
+  if (Status ignored;
+      status.code() == Code::kNotFound && database_names(files, options.path, &ignored).empty())
+    return server::has_restore_path(files, node, options.path, options.bump_revision);
+  return status.ok() && server::has_restore_note(files, node, digest, options.bump_revision);
 }
 
 Status import_etcd(const RestoreEnvironment& environment, const NodeOptions& node, Restored* out) {

@@ -1,0 +1,47 @@
+// The log and the engine of a member that is not running: the base of what tools do to its directory.
+#pragma once
+
+#include "mvcc/store.h"
+#include "quorate/migrate.h"
+#include "server/disk/data_dir.h"
+#include "wal/wal.h"
+
+namespace quorate::server {
+
+// Blocking; the caller's thread is the loop's. The arguments of the constructor are borrowed.
+class StoppedMember {
+ protected:
+  StoppedMember(const MigrateEnvironment& environment, const NodeOptions& options)
+      : env_(environment), runtime_(environment.runtime), options_(options) {}
+  ~StoppedMember() {
+    retire(std::move(store_));
+    directory_.close();
+  }
+
+  // Takes the directory's lock.
+  plugin::Status open_log();
+  // The one that the log names. Sets store_ and recovered_.
+  plugin::Status open_engine();
+  // Sets store_.
+  plugin::Status open_store(const EngineChoice& engine, const std::string& directory, bool kept,
+                            bool required, mvcc::Recovered* recovered);
+  void retire(std::unique_ptr<mvcc::Store> store);
+  void wait_for(const bool& done) {
+    while (!done) env_.turn();
+  }
+
+  const MigrateEnvironment& env_;
+  const Runtime& runtime_;
+  const NodeOptions& options_;
+  DataDir directory_;
+  wal::Recovered log_;
+  std::unique_ptr<wal::Wal> wal_;
+  EngineChoice engine_;
+  std::unique_ptr<mvcc::Store> store_;
+  mvcc::Recovered recovered_;
+
+ private:
+  plugin::Status check_position() const;
+};
+
+}  // namespace quorate::server
