@@ -4,7 +4,6 @@
 #include <random>
 
 #include "support/process.h"
-#include "tools/ctl/archive/recorder.h"
 #include "tools/ctl/archive/restore.h"
 #include "tools/ctl/archive/survey.h"
 #include "tools/ctl/archive/times.h"
@@ -73,6 +72,16 @@ TEST(ArchiveObject, VersionOneCanBeRestored) {
   EXPECT_EQ(result.revision, 6);
   EXPECT_EQ(result.keys, 2u);
   EXPECT_EQ(result.changes, 4u);
+}
+
+TEST(ArchiveDirectory, APartialFileIsRemovedUnlessItsWriterLives) {
+  const test::TempDir folder;
+  const std::unique_ptr<Store> store = open_directory(folder.path(), true);
+  const std::unique_ptr<Upload> upload = store->create("timeline-1/full/x");
+  test::write_text(folder / ".quorate-part-killed", "half");
+  open_directory(folder.path(), true);
+  EXPECT_EQ(test::read_text(folder / ".quorate-part-killed"), "");
+  EXPECT_TRUE(upload->commit());
 }
 
 TEST(ArchiveTimes, AreReadAsPeopleWriteThem) {

@@ -69,6 +69,7 @@ TEST(ChangeStream, ComparesTheLastRevisionsThatAreNotCompacted) {
 TEST(ChangeStream, EveryFieldSurvivesEncoding) {
   ChangeBatch batch = history(), decoded;
   batch.time_ns = 99;
+  batch.revisions[0].after_ns = 5;
   batch.compacted = 3;
   batch.granted = {{-7, 30}};
   batch.ended = {4, 5};
@@ -132,6 +133,7 @@ TEST_F(ChangeReplay, StopsAtTheRevisionThatWasAskedFor) {
 TEST_F(ChangeReplay, ACompactionRemovesReplacedAndDeletedRecords) {
   ChangeBatch batch = history();
   batch.compacted = 4;
+  batch.granted = {{-7, 30}};
   ASSERT_TRUE(replay_->scan(batch, 5, true).ok());
   EXPECT_EQ(write(batch), (std::vector<int64_t>{3, 5}));
   EXPECT_EQ(result_.summary().compacted, 4);

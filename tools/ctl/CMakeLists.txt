@@ -9,6 +9,9 @@ set_property(SOURCE commands.cc main.cc
   PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_tools_common quorate_host_offline quorate_console
   ${QUORATE_ZSTD})
+if(QUORATE_MUTANTS)
+  target_compile_definitions(quorate_ctl PRIVATE QUORATE_MUTANTS)
+endif()
 # The host's static OpenSSL must not replace parts of the shared one that gRPC and curl use.
 target_link_options(quorate_ctl INTERFACE -Wl,--exclude-libs,libcrypto.a)
 

@@ -74,6 +74,7 @@ bool parse(std::string_view bytes, ChangedRevision* out) {
   while (field.next()) {
     if (field.number() == 1) out->revision = number_of(field);
     if (field.number() == 2) out->time_ns = number_of(field);
+    if (field.number() == 4) out->after_ns = number_of(field);
     if (field.number() == 3 && !parse(bytes_of(field), &out->events.emplace_back())) return false;
   }
   return field.ok() && !out->events.empty() &&
@@ -133,6 +134,12 @@ bool is_auth_record(std::string_view name) {
          name.starts_with(auth::kUserRecord) || name.starts_with(auth::kRoleRecord);
 }
 
+AuthVersion AuthVersion::of(const StateRecords& records) {
+  const auto revision = records.find(std::string(auth::kRevisionRecord));
+  return {revision == records.end() ? 1 : std::strtoull(revision->second.c_str(), nullptr, 10),
+          records.contains(std::string(auth::kEnabledRecord))};
+}
+
 std::string encode(const ChangeBatch& batch) {
   Writer out;
   out.varint_field(1, kVersion);
@@ -141,6 +148,7 @@ std::string encode(const ChangeBatch& batch) {
     put(fields, 1, revision.revision);
     put(fields, 2, revision.time_ns);
     for (const Event& event : revision.events) put_event(fields, event);
+    put(fields, 4, revision.after_ns);
     out.message_field(2, fields.view());
   }
   put(out, 3, batch.end.revision);

@@ -24,6 +24,7 @@ struct ChangedRevision {
   int64_t revision = 0;
   int64_t time_ns = 0;  // of receipt, since the Unix epoch
   std::vector<Event> events{};
+  int64_t after_ns = 0;  // not 0: it was received late, and happened between this time and time_ns
   bool operator==(const ChangedRevision&) const = default;
 };
 
@@ -59,6 +60,19 @@ plugin::Status decode(std::string_view bytes, ChangeBatch* out);
 
 // Whether a state record belongs in ChangeBatch::auth.
 bool is_auth_record(std::string_view name);
+
+// Identifies a state of the users and roles, as AuthStatus does.
+struct AuthVersion {
+  uint64_t revision = 0;  // 0: not known
+  bool enabled = false;
+
+  static AuthVersion of(const StateRecords& records);
+  // Enabling does not raise the revision.
+  bool is_ahead_of(const AuthVersion& other) const {
+    return revision > other.revision || (revision == other.revision && enabled != other.enabled);
+  }
+  bool operator==(const AuthVersion&) const = default;
+};
 
 // Turns the events of a watch of all keys into whole revisions, and checks that they continue the history.
 // After an error only take() and position() may be called: the revisions before it are good. [serial]

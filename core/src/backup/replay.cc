@@ -72,9 +72,10 @@ Status Replay::scan(const ChangeBatch& batch, int64_t last, bool with_state) {
     revision_ = changed.revision;
   }
   if (revision_ == batch.end.revision && std::ssize(live_) != batch.end.keys) return mismatch(revision_);
+  if (with_state) return take_state(batch), Status();
   // A lease too many only expires, so grants count even if they may be later than `last`.
-  if (with_state) take_state(batch);
-  for (const LeaseGrant& lease : batch.granted) leases_[lease.id] = {lease.ttl_seconds};
+  for (const LeaseGrant& grant : batch.granted)
+    if (const Lease& lease = leases_[grant.id]; lease.has_ended || lease.ttl_seconds == 0) set_ttl(grant);
   return {};
 }
 
@@ -84,10 +85,24 @@ void Replay::take_state(const ChangeBatch& batch) {
     for (auto& [id, lease] : leases_) lease.has_ended = true;
     for (const int64_t id : *batch.all_leases) leases_[id].has_ended = false;
   }
+  for (const LeaseGrant& grant : batch.granted) set_ttl(grant);
   for (const int64_t id : batch.ended) leases_[id].has_ended = true;
-  if (!batch.auth) return;
+  if (batch.auth) set_auth(*batch.auth);
+}
+
+void Replay::set_auth(const StateRecords& auth) {
   std::erase_if(records_, [](const auto& record) { return is_auth_record(record.first); });
-  records_.insert(batch.auth->begin(), batch.auth->end());
+  records_.insert(auth.begin(), auth.end());
+}
+
+std::unordered_map<int64_t, std::string> Replay::leases_without_ttl() const {
+  std::unordered_map<int64_t, std::string> found;
+  for (const auto& [name, key] : live_) {
+    if (key.lease == 0) continue;
+    const auto lease = leases_.find(key.lease);
+    if (lease == leases_.end() || lease->second.ttl_seconds == 0) found.try_emplace(key.lease, name);
+  }
+  return found;
 }
 
 Status Replay::flush(size_t min_bytes) {
@@ -134,13 +149,15 @@ Status Replay::write(const ChangeBatch& batch) {
 Status Replay::finish(std::string* header) {
   if (written_records_ != obsolete_at_.size())
     return {Code::kInvalid, "the input changed between two readings"};
+  if (!leases_without_ttl().empty()) return {Code::kInvalid, "the TTL of a key's lease is not known"};
   writer_.end_bucket(kKeyBucket);
 
   // A poll can see a lease end before the watch has shown the deletion of its keys.
   for (const auto& [name, key] : live_)
     if (key.lease != 0 && !QUORATE_MUTANT(86)) leases_[key.lease].has_ended = false;
   for (const auto& [id, lease] : leases_)
-    if (!lease.has_ended) records_[lease_record_name(id)] = std::to_string(lease.ttl_seconds);
+    if (!lease.has_ended && lease.ttl_seconds != 0)
+      records_[lease_record_name(id)] = std::to_string(lease.ttl_seconds);
   StateWriter state(&writer_);
   for (const auto& [name, record] : records_)
     if (Status s = state.add(name, record); !s.ok()) return s;

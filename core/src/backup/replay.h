@@ -18,8 +18,6 @@ namespace quorate::backup {
 // [serial]; blocks. Calls come in the order of their declarations, and stop at the first error.
 class Replay {
  public:
-  // For a lease that had ended before its TTL was looked up.
-  static constexpr int64_t kUnknownTtlSeconds = 60;
   using Output = std::function<plugin::Status(std::string_view bytes)>;
 
   // `base` is borrowed.
@@ -32,6 +30,13 @@ class Replay {
 
   int64_t revision() const { return revision_; }
   uint64_t keys() const { return live_.size(); }
+
+  AuthVersion auth_version() const { return AuthVersion::of(records_); }
+  // The leases that have keys and no recorded TTL, each with one of its keys.
+  std::unordered_map<int64_t, std::string> leases_without_ttl() const;
+  // Supply what the scanned batches lack. finish() fails if a key's lease has no TTL.
+  void set_ttl(const LeaseGrant& lease) { leases_[lease.id] = {lease.ttl_seconds}; }
+  void set_auth(const StateRecords& auth);
 
   // `output` gets the database without its digest, beginning with a stand-in for the header.
   plugin::Status write_base(Output output);
@@ -46,7 +51,7 @@ class Replay {
     int64_t create_revision = 0, version = 0, lease = 0;
   };
   struct Lease {
-    int64_t ttl_seconds = kUnknownTtlSeconds;
+    int64_t ttl_seconds = 0;  // 0: not known
     bool has_ended = false;
   };
   void take(int64_t revision, const Event& event);

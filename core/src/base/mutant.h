@@ -4,8 +4,8 @@
 // began (tests/support/mutant.h). Only the build option QUORATE_MUTANTS compiles them in; without it this is
 // the constant false, and nothing of it is left in a binary.
 //
-// For .cc files of the core and x509/, the ones that the option compiles anew. A site is one readable line:
-// what needs more belongs to another place.
+// For .cc files of the core, x509/ and quoratectl, which the option compiles anew. A site is one readable
+// line: what needs more belongs to another place.
 #pragma once
 
 #ifdef QUORATE_MUTANTS

@@ -71,6 +71,9 @@ spec:
           {{- end }}
           ports:
             - {name: metrics, containerPort: 2382}
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 5
           resources:
             {{- toYaml .Values.backup.resources | nindent 12 }}
           securityContext:

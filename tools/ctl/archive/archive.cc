@@ -36,9 +36,19 @@ uint64_t Timeline::end() const {
                   snapshots.empty() ? 0 : snapshots.rbegin()->first);
 }
 
-std::vector<Timeline> Archive::timelines() const {
+uint64_t Timeline::gap_from(uint64_t sequence) const {
+  while (changes.contains(sequence)) ++sequence;
+  return sequence;
+}
+
+std::string Timeline::last_name() const {
+  return snapshots.contains(end()) && !changes.contains(end() - 1) ? snapshot_name(end())
+                                                                   : changes_name(end() - 1);
+}
+
+std::vector<Timeline> Archive::timelines(const std::string& after) const {
   std::map<uint64_t, Timeline> found;
-  for (const std::string& name : store->list()) {
+  for (const std::string& name : store->list(after)) {
     const std::vector<std::string> parts = split(name, '/');
     if (parts.size() != 3) continue;
     const std::string& file = parts[2];
@@ -75,6 +85,14 @@ Header Archive::read(const std::string& name, const Sink& sink) const {
     throw WrongKey(bad_object(name, error.what()).what());
   } catch (const BadObject& error) {
     throw bad_object(name, error.what());
+  }
+}
+
+std::optional<Header> Archive::try_read(const std::string& name, const Sink& sink) const {
+  try {
+    return read(name, sink);
+  } catch (const BadObject&) {
+    return std::nullopt;
   }
 }
 

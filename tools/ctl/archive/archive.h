@@ -26,6 +26,10 @@ struct Timeline {
   }
   // One past the last change file that is known to have been written.
   uint64_t end() const;
+  // The first change file from `sequence` on that is missing; end() if none is.
+  uint64_t gap_from(uint64_t sequence) const;
+  // Of its last change file, or if that is gone, of the snapshot after it.
+  std::string last_name() const;
 };
 
 // [thread-safe] Errors are thrown: BadObject, which names the object, or Failure.
@@ -34,10 +38,12 @@ struct Archive {
   Key key;
   std::string spool_directory;
 
-  // Oldest first. Objects with other names are left out.
-  std::vector<Timeline> timelines() const;
+  // Oldest first. Objects with other names are left out, and so are names up to `after`.
+  std::vector<Timeline> timelines(const std::string& after = {}) const;
   // Without a sink it reads only the header.
   Header read(const std::string& name, const Sink& sink = {}) const;
+  // The same, but nothing in place of BadObject.
+  std::optional<Header> try_read(const std::string& name, const Sink& sink = {}) const;
   // "LOCATION/NAME: problem".
   BadObject bad_object(const std::string& name, const std::string& problem) const;
   // An empty file without a name, which vanishes when it is released.

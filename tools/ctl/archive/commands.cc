@@ -6,8 +6,8 @@
 
 #include "host/base/machine.h"
 #include "host/config/config_file.h"
-#include "tools/ctl/archive/agent.h"
 #include "tools/ctl/archive/restore.h"
+#include "tools/ctl/archive/service.h"
 #include "tools/ctl/archive/survey.h"
 #include "tools/ctl/archive/times.h"
 #include "tools/ctl/snapshot_file.h"
@@ -16,7 +16,6 @@
 namespace quorate::ctl::archive {
 namespace {
 
-using namespace std::chrono_literals;
 using std::to_string;
 
 const std::string& required(const Arguments& arguments, const std::string& flag) {
@@ -37,16 +36,14 @@ Archive open_archive(const Arguments& arguments, const std::string& flag) {
   signal(SIGXFSZ, SIG_IGN);  // so that the write fails with a message
   Archive archive;
   if (arguments.given("key-file")) archive.key = read_key(required(arguments, "key-file"));
-  const char* temporary = getenv("TMPDIR");
-  archive.spool_directory = arguments.given("spool-dir") ? required(arguments, "spool-dir")
-                            : temporary != nullptr       ? temporary
-                                                         : "/var/tmp";
+  archive.spool_directory =
+      arguments.given("spool-dir") ? required(arguments, "spool-dir") : default_spool_directory();
   const std::string& place = required(arguments, flag);
   if (place.starts_with("s3://")) {
     const size_t slash = std::min(place.find('/', 5), place.size());
     archive.store = open_s3({place.substr(5, slash - 5), place.substr(slash), arguments.text("s3-endpoint"),
                              arguments.text("s3-region"), arguments.text("s3-cacert"),
-                             arguments.text("s3-credentials-file")});
+                             arguments.text("s3-credentials-file"), arguments.text("s3-addressing")});
   } else if (place.find("://") != place.npos || place.starts_with("s3:")) {
     throw Failure(
         kBadArguments,
@@ -62,23 +59,15 @@ int64_t period_of(const Arguments& arguments, const std::string& flag) {
   throw Failure(kBadArguments, "--" + flag + " must be a duration such as 12h or 7d");
 }
 
-Arguments with_password(Arguments arguments) {
-  if (!arguments.given("password-file")) return arguments;
-  const std::string password = host::read_line_file(required(arguments, "password-file")).value_or("");
-  if (password.empty() || arguments.text("user").empty())
-    throw Failure(kBadArguments, "--password-file needs --user, and a readable file that is not empty");
-  arguments.set("password", password);
-  return arguments;
-}
-
 int run(const Arguments& arguments) {
-  AgentOptions options{
-      {arguments.duration("interval"), std::chrono::nanoseconds(period_of(arguments, "snapshot-interval"))},
-      period_of(arguments, "retain")};
-  if (options.schedule.interval < 50ms) throw Failure(kBadArguments, "--interval must be at least 50ms");
-  if (options.schedule.snapshot_interval < options.schedule.interval)
+  AgentOptions options{{arguments.duration("interval").count(), period_of(arguments, "snapshot-interval"),
+                        period_of(arguments, "retain")}};
+  const Schedule& schedule = options.schedule;
+  if (schedule.interval_ns < kSecond / 20 || schedule.interval_ns > 365 * kDay)
+    throw Failure(kBadArguments, "--interval must be at least 50ms, and at most a year");
+  if (schedule.snapshot_interval_ns < schedule.interval_ns)
     throw Failure(kBadArguments, "--snapshot-interval must be at least --interval");
-  if (options.retain_ns != 0 && options.retain_ns < options.schedule.interval.count())
+  if (schedule.retain_ns != 0 && schedule.retain_ns < schedule.interval_ns)
     throw Failure(kBadArguments, "--retain must be at least --interval, or 0 to keep everything");
   if (const std::string& address = arguments.text("metrics-addr"); !address.empty()) {
     const size_t colon = address.rfind(':');
@@ -90,7 +79,7 @@ int run(const Arguments& arguments) {
     std::erase_if(options.metrics_ip, [](char c) { return c == '[' || c == ']'; });
   }
   const Archive archive = open_archive(arguments, "to");
-  run_agent(Context(with_password(arguments)), archive, options);
+  run_agent(Context(arguments), archive, options);
   return 0;
 }
 
@@ -103,6 +92,9 @@ Target target_of(const Arguments& arguments) {
       throw Failure(kBadArguments, "--" + flag + " must be at least 1");
   if (arguments.given("revision")) target.revision = arguments.integer("revision");
   target.timeline = arguments.integer("timeline");
+  target.accepts_old_users = arguments.boolean("accept-old-users");
+  if (arguments.given("unknown-lease-ttl"))
+    target.unknown_ttl_seconds = (period_of(arguments, "unknown-lease-ttl") + kSecond - 1) / kSecond;
   if (!arguments.given("time")) return target;
   target.time_ns = parse_time(arguments.text("time"), now_ns());
   if (target.time_ns > now_ns() + 60 * kSecond)
@@ -121,6 +113,7 @@ int restore_command(const Arguments& arguments) {
                                         file.out()));
   const Restored result = restore(archive, target, *file);
   part.commit();
+  for (const std::string& warning : result.warnings) print_error("Warning: " + warning + "\n");
 
   Printer::Forms forms;
   forms.simple = [&] {
@@ -220,6 +213,8 @@ int verify_command(const Arguments& arguments) {
         const Restored result = verify(archive, timeline, snapshot.first);
         print(timeline.snapshot_name(snapshot.first) + ": the revisions " + to_string(snapshot.second) +
               " to " + to_string(result.revision) + " can be restored\n");
+        if (result.is_at_end)
+          for (const std::string& warning : result.warnings) print_error("Warning: " + warning + "\n");
         ++passed;
       });
   }
@@ -236,11 +231,12 @@ std::vector<Command> commands() {
   // clang-format off
   return {
     {"backup", "", 0, 0, "Back up continuously, and restore to any moment",
-     "S3 credentials come from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or from a file.", "",
+     "S3 credentials come from the AWS_* variables or a credentials file, and never from instance metadata.", "",
      {{"key-file", kPath, "", "File with a secret of at least 32 bytes that encrypts the backup"},
       {"spool-dir", kPath, "", "Directory for temporary files (default $TMPDIR, or /var/tmp)"},
       {"s3-endpoint", kString, "", "URL of the S3 server (default $AWS_ENDPOINT_URL, or Amazon's)"},
       {"s3-region", kString, "", "Region of the bucket (default $AWS_REGION, or us-east-1)"},
+      {"s3-addressing", kString, "auto", "Where the bucket's name goes: path, or virtual for the host name"},
       {"s3-cacert", kPath, "", "CA certificates that verify the S3 server"},
       {"s3-credentials-file", kPath, "", "Credentials in the AWS CLI's format, read again for each request"}}},
     {"backup run", "", 0, 0, "Store snapshots and all changes between them until interrupted",
@@ -251,8 +247,7 @@ std::vector<Command> commands() {
       {"interval", kDuration, "10s", "Time between change files"},
       {"snapshot-interval", kString, "1d", "Longest time between snapshots"},
       {"retain", kString, "7d", "How far back a restore can go; 0 deletes nothing"},
-      {"password-file", kPath, "", "File with the password of --user"},
-      {"metrics-addr", kString, "", "IP:PORT at which to serve /metrics"}}, run},
+      {"metrics-addr", kString, "", "IP:PORT at which to serve /metrics, /readyz and /livez"}}, run},
     {"backup list", "", 0, 0, "Print the periods that can be restored, and their largest bursts of deletes", "",
      "quoratectl backup list --from=/var/backups/quorate",
      {kFrom, {"bursts", kInt, "5", "Number of bursts to print for each period"}}, list},
@@ -264,6 +259,8 @@ std::vector<Command> commands() {
      {kFrom, {"output", kPath, "", "Snapshot file to write (required)"},
       {"revision", kInt, "", "Restore this revision"},
       {"time", kString, "", "Restore this time: RFC 3339, '2026-03-01 14:05' in local time, or '10m ago'"},
+      {"unknown-lease-ttl", kString, "", "TTL for leases whose own is not in the backup (default: refuse)"},
+      {"accept-old-users", kBool, "", "Restore even if the backup lacks a change of users or roles"},
       {"timeline", kInt, "", "Use only this timeline"}}, restore_command},
     {"backup verify", "", 0, 0, "Check every object by restoring from each snapshot", "Needs no server.",
      "quoratectl backup verify --from=/var/backups/quorate", {kFrom}, verify_command}};

@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <sys/file.h>
 #include <cstring>
 #include <filesystem>
 
@@ -49,6 +50,7 @@ class FileUpload final : public Upload {
         part_((root / kPartPrefix).string() + "XXXXXX"),
         file_(mkostemp(part_.data(), O_CLOEXEC)) {
     require(file_.fd >= 0, "create a file in", root);
+    flock(file_.fd, LOCK_EX | LOCK_NB);  // see remove_leftovers()
   }
   ~FileUpload() override { unlink(part_.c_str()); }
 
@@ -84,13 +86,14 @@ class DirectoryStore final : public Store {
 
   std::string location() const override { return root_.string(); }
 
-  std::vector<std::string> list() override {
+  std::vector<std::string> list(const std::string& after) override {
     std::vector<std::string> names;
     for (const std::string& timeline : names_in(root_)) {
       if (!timeline.starts_with("timeline-")) continue;
       for (const fs::path& folder : {fs::path(timeline) / "changes", fs::path(timeline) / "full"})
         for (const std::string& file : names_in(root_ / folder)) names.push_back(folder / file);
     }
+    std::erase_if(names, [&](const std::string& name) { return name <= after; });
     return names;
   }
 
@@ -117,12 +120,17 @@ class DirectoryStore final : public Store {
     if (rmdir(path.parent_path().c_str()) == 0) rmdir(path.parent_path().parent_path().c_str());
   }
 
+  // A writer locks its file. On a file system without locks, the age decides.
   void remove_leftovers() const {
     std::error_code ignored;
     const auto long_ago = fs::file_time_type::clock::now() - std::chrono::minutes(10);
-    for (const std::string& name : names_in(root_))
-      if (name.starts_with(kPartPrefix) && fs::last_write_time(root_ / name, ignored) < long_ago)
+    for (const std::string& name : names_in(root_)) {
+      if (!name.starts_with(kPartPrefix)) continue;
+      const Descriptor file(open((root_ / name).c_str(), O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+      if (flock(file.fd, LOCK_EX | LOCK_NB) == 0 ||
+          (errno != EWOULDBLOCK && fs::last_write_time(root_ / name, ignored) < long_ago))
         fs::remove(root_ / name, ignored);
+    }
   }
 
  private:

@@ -1,66 +1,86 @@
+#include "tools/ctl/archive/expiry.h"
+
 #include <algorithm>
 
-#include "tools/ctl/archive/agent.h"
+#include "base/mutant.h"
 
 namespace quorate::ctl::archive {
 namespace {
 
 class Expiry {
  public:
-  Expiry(const Archive& archive, int64_t cutoff_ns, std::stop_token stop)
-      : archive_(archive), cutoff_ns_(cutoff_ns), stop_(std::move(stop)) {}
+  Expiry(const Archive& archive, int64_t retain_ns, std::stop_token stop)
+      : archive_(archive), retain_ns_(retain_ns), stop_(std::move(stop)) {}
 
-  uint64_t run() {
-    // Newest first: the last timeline that can be restored stays, however old it is.
+  Expired run(uint64_t number) {
     std::vector<Timeline> timelines = archive_.timelines();
-    bool has_successor = false;
-    std::reverse(timelines.begin(), timelines.end());
-    for (Timeline& timeline : timelines) {
-      trim(timeline);
-      if (has_successor && has_ended_before_cutoff(timeline)) remove_all(timeline);
-      has_successor |= !timeline.snapshots.empty();
+    std::erase_if(timelines, [&](const Timeline& timeline) { return timeline.number > number; });
+    if (timelines.empty() || timelines.back().number != number) return {};
+    const std::optional<Header> newest = archive_.try_read(timelines.back().last_name());
+    if (!newest || !start_of_last_chain(timelines.back())) return {};
+
+    for (auto timeline = timelines.rbegin(); timeline != timelines.rend(); ++timeline) {
+      const std::optional<Header> last = archive_.try_read(timeline->last_name());
+      if (!last) continue;
+      if (last->cluster_id != newest->cluster_id) {
+        result_.foreign_timelines.push_back(timeline->number);
+        continue;
+      }
+      // Two clusters can have one ID. If they were recorded side by side, neither succeeds the other.
+      if (successor_ && last->time_ns > successor_->time_ns && !last->clock_stepped) continue;
+      if (successor_ && (age_ns_ >= retain_ns_ || QUORATE_MUTANT(109))) {
+        if (is_intact(successor_->name)) remove_all(*timeline);
+        continue;
+      }
+      trim(*timeline, *last);
+      if (std::optional<Header> start = start_of_last_chain(*timeline)) {
+        age_ns_ += std::max<int64_t>(last->recorded_ns - start->recorded_ns, 0);
+        successor_ = std::move(start);
+      }
     }
-    return count_;
+    return result_;
   }
 
  private:
-  std::optional<Header> header_of(const std::string& name) const {
-    try {
-      return archive_.read(name);
-    } catch (const BadObject&) {
-      return std::nullopt;
+  // The oldest snapshot from which the timeline's end can be reached.
+  std::optional<Header> start_of_last_chain(const Timeline& timeline) const {
+    for (const auto& [first, revision] : timeline.snapshots) {
+      if (timeline.gap_from(first) != timeline.end()) continue;
+      if (auto header = archive_.try_read(timeline.snapshot_name(first))) return header;
     }
+    return std::nullopt;
   }
 
-  bool is_old(const std::string& name) const {
-    const std::optional<Header> header = header_of(name);
-    return header && header->time_ns <= cutoff_ns_;
+  // A snapshot is read whole before it takes the place of older objects.
+  bool is_intact(const std::string& name) {
+    const Sink discard = [this](std::string_view) {
+      if (stop_.stop_requested()) throw Failure(kInterrupted, "the expiry was interrupted");
+    };
+    if (name != intact_ && archive_.try_read(name, discard)) intact_ = name;
+    return name == intact_;
   }
 
   void remove(const std::string& name) {
-    if (stop_.stop_requested() || !header_of(name)) return;
+    if (stop_.stop_requested() || !archive_.try_read(name)) return;
     archive_.store->remove(name);
-    ++count_;
+    ++result_.objects;
   }
 
-  // Keeps the newest snapshot from before the cutoff, and all after it.
-  void trim(Timeline& timeline) {
+  // Keeps the newest snapshot that is old enough, and all after it.
+  void trim(Timeline& timeline, const Header& last) {
     for (auto kept = timeline.snapshots.rbegin(); kept != timeline.snapshots.rend(); ++kept) {
       const uint64_t first = kept->first;
-      if (!is_old(timeline.snapshot_name(first))) continue;
+      const std::optional<Header> header = archive_.try_read(timeline.snapshot_name(first));
+      if (!header || !timeline.changes.contains(first) ||
+          age_ns_ + last.recorded_ns - header->recorded_ns < retain_ns_)
+        continue;
+      if (timeline.snapshots.begin()->first < first && !is_intact(header->name)) continue;
       for (auto old = timeline.snapshots.begin(); old->first < first; old = timeline.snapshots.erase(old))
         remove(timeline.snapshot_name(old->first));
-      // The last change file stays in any case: an agent continues after it.
-      for (auto old = timeline.changes.begin(); timeline.changes.size() > 1 && *old < first;
-           old = timeline.changes.erase(old))
+      for (auto old = timeline.changes.begin(); *old < first; old = timeline.changes.erase(old))
         remove(timeline.changes_name(*old));
       return;
     }
-  }
-
-  bool has_ended_before_cutoff(const Timeline& timeline) const {
-    return (timeline.changes.empty() || is_old(timeline.changes_name(*timeline.changes.rbegin()))) &&
-           (timeline.snapshots.empty() || is_old(timeline.snapshot_name(timeline.snapshots.rbegin()->first)));
   }
 
   void remove_all(const Timeline& timeline) {
@@ -70,15 +90,19 @@ class Expiry {
   }
 
   const Archive& archive_;
-  const int64_t cutoff_ns_;
+  const int64_t retain_ns_;
   const std::stop_token stop_;
-  uint64_t count_ = 0;
+  // Of the later timelines: their oldest snapshot that counts, and the time recorded since.
+  std::optional<Header> successor_;
+  int64_t age_ns_ = 0;
+  std::string intact_;
+  Expired result_;
 };
 
 }  // namespace
 
-uint64_t expire(const Archive& archive, int64_t cutoff_ns, const std::stop_token& stop) {
-  return Expiry(archive, cutoff_ns, stop).run();
+Expired expire(const Archive& archive, uint64_t timeline, int64_t retain_ns, const std::stop_token& stop) {
+  return Expiry(archive, retain_ns, stop).run(timeline);
 }
 
 }  // namespace quorate::ctl::archive

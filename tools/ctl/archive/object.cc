@@ -37,13 +37,6 @@ void require_crypto(bool succeeded) {
   if (!succeeded) throw Failure(kError, "OpenSSL failed; check its configuration");
 }
 
-std::string hmac(const Key& key, std::string_view text) {
-  std::string digest(32, 0);
-  require_crypto(HMAC(EVP_sha256(), key.c_str(), static_cast<int>(key.size()), raw(text), text.size(),
-                      raw(digest), nullptr) != nullptr);
-  return digest;
-}
-
 std::string key_id(const Key& key) { return hmac(key, "key id").substr(0, kIdAt - kKeyIdAt); }
 
 // AES-256-GCM in place. Each object has a key of its own, so the frame's number is a safe nonce. A payload
@@ -94,8 +87,8 @@ std::string encode(const Header& header) {
   out.varint_field(7, header.size);
   out.varint_field(8, header.cluster_id);
   out.varint_field(9, header.compacted);
-  out.varint_field(10, header.auth_revision);
-  out.varint_field(11, header.auth_enabled ? 1 : 0);
+  out.varint_field(10, header.auth.revision);
+  out.varint_field(11, header.auth.enabled ? 1 : 0);
   out.bytes_field(12, header.snapshot);
   for (const Burst& burst : header.bursts) {
     wire::Writer fields;
@@ -105,6 +98,12 @@ std::string encode(const Header& header) {
     fields.bytes_field(4, burst.prefix);
     out.message_field(13, fields.view());
   }
+  out.varint_field(14, header.current_ns);
+  out.varint_field(15, header.recorded_ns);
+  out.varint_field(16, header.interval_ns);
+  out.varint_field(17, header.source_auth.revision);
+  out.varint_field(18, header.source_auth.enabled ? 1 : 0);
+  out.varint_field(19, header.clock_stepped ? 1 : 0);
   return std::string(out.view());
 }
 
@@ -123,14 +122,28 @@ Header decode_header(std::string_view bytes) {
     if (field.number() == 7) header.size = static_cast<int64_t>(number);
     if (field.number() == 8) header.cluster_id = number;
     if (field.number() == 9) header.compacted = static_cast<int64_t>(number);
-    if (field.number() == 10) header.auth_revision = number;
-    if (field.number() == 11) header.auth_enabled = number != 0;
+    if (field.number() == 10) header.auth.revision = number;
+    if (field.number() == 11) header.auth.enabled = number != 0;
     if (field.number() == 12) header.snapshot = text;
     if (field.number() == 13) header.bursts.push_back(decode_burst(text));
+    if (field.number() == 14) header.current_ns = static_cast<int64_t>(number);
+    if (field.number() == 15) header.recorded_ns = static_cast<int64_t>(number);
+    if (field.number() == 16) header.interval_ns = static_cast<int64_t>(number);
+    if (field.number() == 17) header.source_auth.revision = number;
+    if (field.number() == 18) header.source_auth.enabled = number != 0;
+    if (field.number() == 19) header.clock_stepped = number != 0;
   }
-  if (!field.ok() || header.end.revision < 1 || header.time_ns < 0)
+  if (!field.ok() || header.end.revision < 1 || header.time_ns < 0 || header.current_ns < 0 ||
+      header.recorded_ns < 0 || header.interval_ns < 0 || header.interval_ns > INT64_MAX / 64)
     throw BadObject("its header is malformed");
   return header;
+}
+
+std::string hmac(const Key& key, std::string_view text) {
+  std::string digest(32, 0);
+  require_crypto(HMAC(EVP_sha256(), key.c_str(), static_cast<int>(key.size()), raw(text), text.size(),
+                      raw(digest), nullptr) != nullptr);
+  return digest;
 }
 
 Key key_from_secret(std::string_view secret) {

@@ -26,24 +26,36 @@ struct Burst {
   std::string prefix{};  // of most of their keys, shortened
 };
 
-// A snapshot's has only the fields up to `size`.
+// A snapshot's has only the fields up to `recorded_ns`.
 struct Header {
   std::string name{};
   std::string previous{};  // the id of the change file before it; empty at the start of a timeline
   int64_t time_ns = 0;     // it holds no later change
   backup::Position end{};
   int64_t size = 0;  // of a snapshot; of a change file: of all changes since the last snapshot
+  uint64_t cluster_id = 0;
+  int64_t current_ns = 0;  // with it, the backup holds all that the source had at this time
+  // For how long the timeline has been kept restorable and current, on the steady clock. Expiry goes by this.
+  int64_t recorded_ns = 0;
+
+  // The agent's. 0: written by release 0.3.0, which has none of the two fields above and the two below.
+  int64_t interval_ns = 0;
+  backup::AuthVersion source_auth{};  // as last polled
+  bool clock_stepped = false;         // the timeline ends for that reason
 
   // What an agent needs to continue after it.
   std::string digests{};  // ChangeAssembler::digests()
-  uint64_t cluster_id = 0;
   int64_t compacted = 0;
-  uint64_t auth_revision = 0;
-  bool auth_enabled = false;
-  std::string snapshot{};  // the name of the timeline's latest, if one was stored
+  backup::AuthVersion auth{};  // as last stored
+  std::string snapshot{};      // the name of the timeline's latest, if one was stored
 
   std::vector<Burst> bursts{};
   std::string id{};  // random; not one of the encoded fields
+
+  // An agent writes a change file after so many intervals, even without changes.
+  static constexpr int64_t kHeartbeatIntervals = 5;
+  // If no change file follows this one for so long, its agent has stopped.
+  int64_t max_silence_ns() const { return (kHeartbeatIntervals + 1) * interval_ns + 1'000'000'000; }
 };
 
 std::string encode(const Header& header);
@@ -58,6 +70,9 @@ inline constexpr size_t kMaxBursts = 32, kMaxBurstPrefix = 96;
 using Key = std::string;
 // Any secret text of at least 32 bytes gives a key. Throws Failure.
 Key key_from_secret(std::string_view secret);
+
+// HMAC-SHA256. Throws Failure.
+std::string hmac(const Key& key, std::string_view text);
 
 // Writes an object to a sink. [serial]
 class ObjectWriter {

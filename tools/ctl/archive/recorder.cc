@@ -2,216 +2,172 @@
 
 #include <algorithm>
 
-#include "auth/auth_store.h"
-#include "backup/database.h"
-#include "tools/ctl/archive/times.h"
-#include "tools/ctl/snapshot_file.h"
+#include "tools/ctl/archive/survey.h"
 
 namespace quorate::ctl::archive {
 namespace {
-
-using namespace std::chrono_literals;
 
 // Beyond this the watch is not read, and the source's history holds the changes.
 constexpr int64_t kMaxQueuedBytes = 64 << 20;
 // A small store is not saved again for every few changes.
 constexpr int64_t kMinBytesBetweenSnapshots = 64 << 20;
 
-template <typename T>
-bool is_ready(const std::future<T>& result) {
-  return result.valid() && result.wait_for(0s) == std::future_status::ready;
-}
-
-// What four fifths of the keys begin with. REQUIRES: there are some.
-std::string main_prefix(std::vector<std::string_view>& keys) {
-  std::sort(keys.begin(), keys.end());
-  const std::string_view first = keys[keys.size() / 10].substr(0, kMaxBurstPrefix),
-                         last = keys[keys.size() - 1 - keys.size() / 10];
-  return {first.begin(), std::mismatch(first.begin(), first.end(), last.begin(), last.end()).first};
-}
-
 }  // namespace
 
-std::vector<Burst> bursts_of(const backup::ChangeBatch& batch) {
-  constexpr int64_t kLargeRevision = 10;
-  std::vector<Burst> bursts;
-  std::vector<std::vector<std::string_view>> keys;
-  for (const backup::ChangedRevision& revision : batch.revisions) {
-    const int64_t deletes = std::count_if(revision.events.begin(), revision.events.end(),
-                                          [](const backup::Event& event) { return event.is_delete; });
-    if (deletes == 0) continue;
-    // A large revision starts its own, so that it is not dated by an unrelated delete just before it.
-    if (bursts.empty() || revision.time_ns - bursts.back().time_ns >= kSecond ||
-        (deletes >= kLargeRevision && deletes > bursts.back().deletes)) {
-      bursts.push_back({revision.revision, revision.time_ns});
-      keys.emplace_back();
-    }
-    bursts.back().deletes += deletes;
-    for (const backup::Event& event : revision.events)
-      if (event.is_delete) keys.back().emplace_back(event.key);
-  }
-  for (size_t i = 0; i < bursts.size(); ++i) bursts[i].prefix = main_prefix(keys[i]);
-  std::stable_sort(bursts.begin(), bursts.end(),
-                   [](const Burst& a, const Burst& b) { return a.deletes > b.deletes; });
-  bursts.resize(std::min(bursts.size(), kMaxBursts));
-  std::sort(bursts.begin(), bursts.end(),
-            [](const Burst& a, const Burst& b) { return a.revision < b.revision; });
-  return bursts;
-}
-
-Recorder::Recorder(const Context& context, const Archive& archive, const Schedule& schedule, AgentLog& log,
-                   Progress& progress, Tip tip, const std::stop_token& stop)
-    : archive_(archive),
-      schedule_(schedule),
-      log_(log),
-      progress_(progress),
-      stop_(stop),
-      source_(context, cancel_.get_token()),
+Recorder::Recorder(Environment& environment, Tip tip)
+    : env_(environment),
       timeline_(std::move(tip.timeline)),
       next_sequence_(timeline_.end()),
       last_(std::move(tip.last)),
-      stored_revision_(last_.end.revision),
+      stored_{env_.progress.current_ns, last_.end.revision},
       must_write_(next_sequence_ == 0),
       checked_revision_(last_.end.revision),
-      follower_(context, log, last_.cluster_id, backup::ChangeAssembler(last_.end, last_.digests)),
-      stored_snapshot_(std::move(tip.snapshot)) {
-  progress_.queued_bytes = 0;
-  last_.snapshot = stored_snapshot_ ? stored_snapshot_->name : "";
+      reached_ns_(last_.interval_ns == 0 ? last_.time_ns : last_.current_ns),
+      follower_(source_->follow(last_.cluster_id, backup::ChangeAssembler(last_.end, last_.digests))) {
+  env_.progress.queued_bytes = 0;
+  last_.snapshot = tip.snapshot ? tip.snapshot->name : "";
+  last_.current_ns = reached_ns_;
+  last_.interval_ns = env_.schedule.interval_ns;
+  if (tip.snapshot) chain_.emplace(timeline_.number, timeline_.snapshots.rbegin()->first, *tip.snapshot);
 }
 
-Recorder::End Recorder::run(const std::function<void()>& on_idle) {
-  bool was_verified = false;
-  for (Clock::time_point next_tick; true; std::this_thread::sleep_for(20ms)) {
-    const Follower::State state = follower_.state();
-    const bool is_stopping = stop_.stop_requested();
-    const bool is_urgent = state.is_full || !state.broken.empty() || is_stopping ||
-                           (state.is_verified && (!was_verified || must_write_) && !did_poll_fail_);
-    was_verified = state.is_verified;
-    if (broken_.empty() && progress_.queued_bytes < kMaxQueuedBytes &&
-        (is_urgent || Clock::now() >= next_tick)) {
-      next_tick = Clock::now() + schedule_.interval;
-      tick();
-      if (broken_.empty()) broken_ = state.broken;
-    }
-    if ((is_stopping || Clock::now() >= store_again_at_) && !store_queued()) return End::kOvertaken;
-    if (is_stopping) return End::kStopped;
-    if (!broken_.empty() && queue_.empty()) {
-      log_.warn("timeline " + std::to_string(timeline_.number) + " ends at revision " +
-                    std::to_string(stored_revision_),
-                broken_);
-      return End::kBroken;
-    }
-    check_snapshot();
-    advance_snapshot();
-    update_age();
-    on_idle();
+std::optional<Recorder::End> Recorder::step() {
+  const Follower::State state = follower_->state();
+  has_matched_ |= state.is_verified;
+  const bool is_stopping = env_.stop.stop_requested(), has_stepped = env_.clock.has_stepped();
+  const bool is_urgent = state.is_full || !state.broken.empty() || is_stopping || has_stepped ||
+                         (state.is_verified && (!was_verified_ || must_write_) && !did_poll_fail_);
+  was_verified_ = state.is_verified;
+  leases_.note_uses(follower_->take_leases());
+  if (state.is_verified) leases_.advance();
+  if (broken_.empty() && env_.progress.queued_bytes < kMaxQueuedBytes &&
+      (is_urgent || steady_ns() >= tick_at_)) {
+    tick_at_ = steady_ns() + env_.schedule.interval_ns;
+    broken_ = has_stepped ? "the machine's clock was set to another time" : state.broken;
+    last_.clock_stepped = has_stepped;
+    tick();
   }
-}
-
-bool Recorder::attempt(const std::string& failure_message, const std::function<void()>& action) {
-  try {
-    action();
-    return true;
-  } catch (const HistoryBroken& error) {
-    broken_ = error.what();
-  } catch (const std::exception& error) {
-    if (stop_.stop_requested()) return false;
-    ++progress_.errors;
-    log_.warn(failure_message, error.what());
+  if ((is_stopping || steady_ns() >= store_at_) && !store_queued()) return End::kOvertaken;
+  if (is_stopping) return End::kStopped;
+  if (!broken_.empty() && queue_.empty()) {
+    env_.log.warn("timeline " + std::to_string(timeline_.number) + " ends at revision " +
+                      std::to_string(stored_.revision),
+                  broken_);
+    return has_matched_ ? End::kBroken : End::kRejected;
   }
-  return false;
+  advance_audit();
+  advance_snapshot();
+  if (chain_ && has_matched_) {
+    stored_.snapshot_time_ns = chain_->snapshot().time_ns;
+    stored_.publish(env_.progress);
+  }
+  return std::nullopt;
 }
 
 void Recorder::tick() {
+  const backup::AuthVersion known_auth = last_.source_auth;
   const std::optional<Poll> polled = poll();
-  backup::ChangeBatch batch = follower_.take(&last_.digests);
+  backup::ChangeBatch batch = follower_->take(&last_.digests);
   batch.compacted = last_.compacted;
-  if (polled) {
-    attempt("cannot check the compaction", [&] { check_compaction(*polled, batch); });
-    if (!broken_.empty()) return;
-    attempt("cannot look the leases up", [&] { note_leases(*polled, batch); });
-    batch.time_ns = now_ns();
-    // The oldest mark stays, so that the age also falls while the store lags.
-    marks_.resize(std::min<size_t>(marks_.size(), 1));
-    marks_.emplace_back(polled->time_ns, polled->revision);
-  }
   batch.auth = std::exchange(new_auth_, std::nullopt);
+  if (batch.auth) last_.source_auth = last_.auth = backup::AuthVersion::of(*batch.auth);
+  batch.time_ns = polled || batch.auth ? env_.clock.now_ns() : reached_ns_;
+  leases_.note_uses(follower_->take_leases());
+  if (polled) {
+    if (!check_compaction(*polled, batch)) return;
+    leases_.drain();
+    last_.source_auth = polled->auth;
+    polls_.push_back(*polled);
+  }
+  match_polls(batch, leases_.take(batch));
 
-  const bool may_download = polled && !download_.valid() && !downloaded_ && !upload_.valid() &&
-                            queue_.empty() && Clock::now() >= snapshot_again_at_ && !batch.auth;
+  const bool is_last = !broken_.empty() || env_.stop.stop_requested();
+  const bool may_download =
+      polled && !is_last && !transfer_ && queue_.empty() && steady_ns() >= snapshot_at_ && !batch.auth;
   const bool wants_snapshot = may_download && is_snapshot_due();
-  // Only a snapshot has the password hashes.
-  const bool wants_auth = may_download && (polled->auth.authrevision() > last_.auth_revision ||
-                                           polled->auth.enabled() != last_.auth_enabled);
   const bool has_news = !batch.revisions.empty() || batch.compacted != last_.compacted ||
-                        !batch.granted.empty() || !batch.ended.empty() || batch.all_leases || batch.auth;
+                        !batch.granted.empty() || !batch.ended.empty() || batch.all_leases || batch.auth ||
+                        last_.source_auth != known_auth;
+  // An empty file shows a restore that nothing has changed, and another agent that this one lives.
+  const bool is_due = is_last ? has_matched_ : polled && (must_write_ || steady_ns() >= heartbeat_at_);
   // A snapshot is named after the next change file, so each gets a new one before it.
-  if (has_news || wants_snapshot || (must_write_ && polled)) enqueue(std::move(batch));
-  if (!wants_snapshot && !wants_auth) return;
-  snapshot_began_ = Clock::now();
-  download_ = std::async(std::launch::async, &Recorder::download, this,
-                         Snapshot{wants_snapshot, next_sequence_, {.previous = last_.id, .end = last_.end}});
+  if (has_news || is_due || wants_snapshot) enqueue(std::move(batch));
+  // Only a snapshot has the password hashes.
+  if (wants_snapshot || (may_download && polled->auth.is_ahead_of(last_.auth)))
+    start_download(wants_snapshot, *polled);
 }
 
 std::optional<Recorder::Poll> Recorder::poll() {
-  if (!follower_.state().is_verified) return std::nullopt;
-  Poll poll{now_ns()};
-  did_poll_fail_ = !attempt("cannot poll the source", [&] {
+  const Follower::State state = follower_->state();
+  if (state.is_failing) ++env_.progress.errors;
+  if (!state.is_verified) return std::nullopt;
+  Poll poll{env_.clock.now_ns()};
+  did_poll_fail_ = !env_.attempt("cannot poll the source", [&] {
     // If the source has just died, what it sent before must not wait long for the store.
-    const pb::ResponseHeader header = did_poll_fail_ ? source_.header() : source_.header(1s);
-    if (header.cluster_id() != last_.cluster_id)
+    const Source::Head head = source_->head(!did_poll_fail_);
+    if (head.cluster_id != last_.cluster_id || head.revision < last_.end.revision)
       throw Failure(kError, "a member of another cluster has answered");
-    poll.revision = header.revision();
-    poll.compacted = source_.compacted(last_.compacted);
-    poll.auth = source_.auth_status();
-    poll.leases = source_.leases();
+    poll.revision = head.revision;
+    poll.compacted = source_->compacted(last_.compacted);
+    poll.auth = source_->auth_version();
+    leases_.note_list(source_->leases());
   });
-  return did_poll_fail_ ? std::nullopt : std::optional(std::move(poll));
+  return did_poll_fail_ ? std::nullopt : std::optional(poll);
 }
 
 // If a compaction reaches a revision before the watch has sent it, the watch omits its deletes without an
 // error. That shows in the number of keys.
-void Recorder::check_compaction(const Poll& poll, backup::ChangeBatch& batch) {
-  if (poll.compacted > batch.end.revision) return;
+bool Recorder::check_compaction(const Poll& poll, backup::ChangeBatch& batch) {
+  if (poll.compacted > batch.end.revision) return true;
   if (poll.compacted > checked_revision_) {
-    const std::optional<Source::Count> count = source_.count_keys(batch.end.revision);
-    if (!count) return;
-    if (count->keys != batch.end.keys)
-      throw HistoryBroken("the compaction at revision " + std::to_string(poll.compacted) +
-                          " has overtaken the watch");
+    std::optional<int64_t> keys;
+    env_.attempt("cannot check the compaction", [&] { keys = source_->count_keys(batch.end.revision); });
+    if (!keys) return true;
+    if (*keys != batch.end.keys) {
+      broken_ = "the compaction at revision " + std::to_string(poll.compacted) + " has overtaken the watch";
+      return false;
+    }
   }
   checked_revision_ = std::min(poll.revision, batch.end.revision);
   batch.compacted = poll.compacted;
+  return true;
 }
 
-void Recorder::note_leases(const Poll& poll, backup::ChangeBatch& batch) {
-  const std::unordered_set<int64_t> listed(poll.leases.begin(), poll.leases.end());
-  // An earlier agent may have recorded leases that this one has never seen.
-  if (!std::exchange(has_listed_leases_, true)) batch.all_leases = poll.leases;
-  for (const int64_t id : known_leases_)
-    if (!listed.contains(id)) batch.ended.push_back(id);
-  for (const int64_t id : batch.ended) known_leases_.erase(id);
-  // What does not fit into this time is looked up at the next poll.
-  const Clock::time_point deadline = Clock::now() + 1s;
-  for (const int64_t id : poll.leases) {
-    if (known_leases_.contains(id)) continue;
-    if (Clock::now() > deadline) return;
-    if (const int64_t ttl = source_.granted_ttl(id); ttl > 0) batch.granted.push_back({id, ttl});
-    known_leases_.insert(id);
+// The polls tell which revisions came late, and up to what time the backup is complete.
+void Recorder::match_polls(backup::ChangeBatch& batch, bool has_all_ttls) {
+  const int64_t was_current_ns = last_.current_ns;
+  const auto complete = [&](const Poll& poll) {
+    if (!has_all_ttls || poll.auth.is_ahead_of(last_.auth)) return false;
+    last_.current_ns = std::max(last_.current_ns, poll.time_ns);
+    incomplete_.reset();
+    return true;
+  };
+  const auto reach = [&](int64_t revision) {
+    for (; !polls_.empty() && polls_.front().revision <= revision; polls_.pop_front()) {
+      reached_ns_ = polls_.front().time_ns;
+      if (!complete(polls_.front()) && !incomplete_) incomplete_ = polls_.front();
+    }
+  };
+  if (incomplete_) complete(*incomplete_);
+  for (backup::ChangedRevision& revision : batch.revisions) {
+    reach(revision.revision - 1);
+    if (revision.time_ns - reached_ns_ > max_poll_gap_ns())
+      revision.after_ns = std::max<int64_t>(reached_ns_, 1);
   }
+  reach(batch.end.revision);
+
+  if (last_.current_ns == was_current_ns) return;
+  const int64_t now = steady_ns(), elapsed = now - was_current_at_.value_or(now);
+  was_current_at_ = chain_ && queue_.empty() ? std::optional(now) : std::nullopt;
+  if (was_current_at_ && elapsed <= env_.schedule.max_age_ns()) last_.recorded_ns += elapsed;
 }
 
 void Recorder::enqueue(backup::ChangeBatch batch) {
-  // Times must not fall, even if the clock does.
+  // The clock may drift back a little.
   int64_t time = last_.time_ns;
   for (backup::ChangedRevision& revision : batch.revisions)
     revision.time_ns = time = std::max(time, revision.time_ns);
-  batch.time_ns = std::max(time, batch.auth ? now_ns() : batch.time_ns);
-  if (batch.auth) {
-    const auto revision = batch.auth->find(std::string(auth::kRevisionRecord));
-    last_.auth_revision = revision == batch.auth->end() ? 1 : to_uint(revision->second).value_or(0);
-    last_.auth_enabled = batch.auth->contains(std::string(auth::kEnabledRecord));
-  }
+  batch.time_ns = std::max(time, batch.time_ns);
   const std::string body = backup::encode(batch);
   last_.name = timeline_.changes_name(next_sequence_++);
   last_.previous = last_.id;
@@ -221,129 +177,111 @@ void Recorder::enqueue(backup::ChangeBatch batch) {
   last_.compacted = batch.compacted;
   last_.bursts = bursts_of(batch);
 
-  Queued& queued = queue_.emplace_back(Queued{last_.name, {}, batch.end.revision});
-  ObjectWriter writer(archive_.key, last_, [&](std::string_view bytes) { queued.bytes += bytes; });
+  Queued& queued = queue_.emplace_back(Queued{last_.name, {}, batch.end.revision, last_.current_ns});
+  ObjectWriter writer(env_.archive.key, last_, [&](std::string_view bytes) { queued.bytes += bytes; });
   writer.append(body);
   writer.finish();
   queued.bytes.shrink_to_fit();
   last_.id = writer.id();
-  progress_.queued_bytes += std::ssize(queued.bytes);
+  env_.progress.queued_bytes += std::ssize(queued.bytes);
   must_write_ = false;
+  heartbeat_at_ = tick_at_ + (Header::kHeartbeatIntervals - 1) * env_.schedule.interval_ns;
 }
 
 bool Recorder::store_queued() {
   bool is_ours = true;
   const auto store_front = [&] {
     const Queued& queued = queue_.front();
-    const std::unique_ptr<Upload> upload = archive_.store->create(queued.name);
+    const std::unique_ptr<Upload> upload = env_.archive.store->create(queued.name);
     upload->append(queued.bytes);
     if (upload->commit()) return;
     // An earlier attempt may have succeeded without our knowledge.
     std::string stored;
-    archive_.store->read(
+    env_.archive.store->read(
         queued.name, [&](std::string_view bytes) { stored += bytes; }, kMaxHeaderBytes);
     is_ours = !stored.empty() && queued.bytes.starts_with(stored);
   };
   while (!queue_.empty()) {
-    if (!attempt("cannot store the changes; retrying", store_front)) {
-      store_again_at_ = Clock::now() + std::min<Clock::duration>(schedule_.interval, 2s);
-      break;
+    if (!env_.attempt("cannot store the changes; retrying", store_front)) {
+      store_at_ = steady_ns() + std::min(env_.schedule.interval_ns, 2 * kSecond);
+      return true;
     }
     if (!is_ours) return false;
-    stored_revision_ = queue_.front().revision;
-    progress_.queued_bytes -= std::ssize(queue_.front().bytes);
+    stored_ = {queue_.front().current_ns, queue_.front().revision};
+    env_.progress.queued_bytes -= std::ssize(queue_.front().bytes);
     queue_.pop_front();
   }
+  stored_.current_ns = last_.current_ns;  // the polls since the last file have found nothing new
   return true;
 }
 
-void Recorder::update_age() {
-  if (!stored_snapshot_) return;
-  progress_.revision = stored_revision_;
-  progress_.snapshot_time_ns = stored_snapshot_->time_ns;
-  for (; !marks_.empty() && marks_.front().second <= stored_revision_; marks_.pop_front())
-    progress_.current_at_ns = marks_.front().first;
-}
-
-// Without this, changes would be stored in vain for up to a day after someone has emptied the store.
-void Recorder::check_snapshot() {
-  if (!stored_snapshot_ || !queue_.empty() || Clock::now() < check_again_at_) return;
-  attempt("cannot read the last snapshot", [this] {
-    try {
-      archive_.read(stored_snapshot_->name);
-    } catch (const BadObject&) {
-      stored_snapshot_.reset();
-      throw;
-    }
-  });
-  check_again_at_ = Clock::now() + 6 * schedule_.interval;
+void Recorder::advance_audit() {
+  if (is_ready(audit_)) {
+    audit_at_ = steady_ns() + env_.schedule.audit_interval_ns();
+    Audit::Findings findings;
+    env_.attempt("cannot check the stored objects", [&] { findings = audit_.get(); });
+    if (findings.is_shadowed) broken_ = "another agent has left a later timeline";
+    if (findings.problem.empty()) return;
+    ++env_.progress.errors;
+    env_.log.warn("the backup is broken; taking a new snapshot", findings.problem);
+    findings.remaining.publish(env_.progress);
+    chain_.reset();
+  }
+  if (!chain_ || !has_matched_ || audit_.valid() || steady_ns() < audit_at_) return;
+  audit_ = std::async(env_.launch, &Audit::run, &*chain_, std::cref(env_), next_sequence_ - queue_.size(),
+                      last_.cluster_id);
 }
 
 bool Recorder::is_snapshot_due() const {
-  return !stored_snapshot_ || now_ns() - stored_snapshot_->time_ns >= schedule_.snapshot_interval.count() ||
-         last_.size > std::max(stored_snapshot_->size, kMinBytesBetweenSnapshots);
+  return !chain_ || env_.clock.now_ns() - chain_->snapshot().time_ns >= env_.schedule.snapshot_interval_ns ||
+         last_.size > std::max(chain_->snapshot().size, kMinBytesBetweenSnapshots);
+}
+
+void Recorder::start_download(bool is_wanted, const Poll& poll) {
+  snapshot_began_ = steady_ns();
+  transfer_ = {
+      is_wanted,
+      timeline_.number,
+      next_sequence_,
+      {.previous = last_.id, .end = last_.end, .cluster_id = last_.cluster_id, .current_ns = poll.time_ns}};
+  download_ = std::async(env_.launch, [this] { transfer_->download(env_, *source_); });
+}
+
+// Snapshots take the source at most a fifth of the time, however often users change. Each failure in a row
+// doubles the pause, up to 64 intervals.
+void Recorder::end_transfer(bool succeeded) {
+  transfer_.reset();
+  snapshot_failures_ = succeeded ? 0 : std::min(snapshot_failures_ + 1, 7);
+  const int64_t backoff = succeeded ? 0 : env_.schedule.interval_ns << (snapshot_failures_ - 1);
+  snapshot_at_ = steady_ns() + 4 * download_time_ + backoff;
 }
 
 void Recorder::advance_snapshot() {
-  // Snapshots take the source at most a fifth of the time, however often users change or the store fails.
-  const auto rest = [this] { snapshot_again_at_ = Clock::now() + 4 * (Clock::now() - snapshot_began_); };
   if (is_ready(download_)) {
-    rest();
-    attempt("cannot take a snapshot", [&] {
-      Snapshot snapshot = download_.get();
-      new_auth_ = std::move(snapshot.auth);
-      must_write_ = true;
-      if (!snapshot.is_wanted) return;
-      downloaded_ = std::move(snapshot);
-      follower_.reconnect();
-    });
+    download_time_ = steady_ns() - snapshot_began_;
+    if (!env_.attempt("cannot take a snapshot", [this] { download_.get(); })) return end_transfer(false);
+    follower_->reconnect();
+  }
+  if (is_ready(upload_) && !audit_.valid()) {
+    return end_transfer(env_.attempt("cannot store the snapshot", [this] {
+      chain_.emplace(timeline_.number, transfer_->sequence, upload_.get());
+      last_.snapshot = chain_->snapshot().name;
+      last_.size = 0;
+      must_write_ = true;  // so that a missing snapshot can be told from one that was never taken
+      env_.log.info("stored the snapshot " + last_.snapshot);
+    }));
   }
   // The snapshot belongs to this timeline if the source still continues it after the download, and if the
   // change files before it are ours.
-  if (downloaded_ && follower_.state().is_verified && queue_.empty() &&
-      stored_revision_ >= downloaded_->header.end.revision)
-    upload_ =
-        std::async(std::launch::async, &Recorder::upload, this, *std::exchange(downloaded_, std::nullopt));
-  if (is_ready(upload_) && !attempt("cannot store the snapshot", [&] {
-        stored_snapshot_ = upload_.get();
-        last_.snapshot = stored_snapshot_->name;
-        last_.size = 0;
-        must_write_ = true;  // so that a missing snapshot can be told from one that was never taken
-        log_.info("stored the snapshot " + last_.snapshot);
-      }))
-    rest();
-}
-
-Recorder::Snapshot Recorder::download(Snapshot snapshot) const {
-  Header& header = snapshot.header;
-  snapshot.file = archive_.new_spool_file();
-  source_.download_snapshot([&](std::string_view bytes) {
-    require_ok(snapshot.file->append(mvcc::bytes_of(bytes)));
-    header.size += std::ssize(bytes);
-  });
-  header.time_ns = now_ns();
-  backup::Database database;
-  require_ok(database.open(snapshot.file, header.size));
-  if (database.summary().revision < header.end.revision)
-    throw Failure(kError, "the member that sent it lags");
-  header.end = {database.summary().revision};
-  header.name = timeline_.snapshot_name(snapshot.sequence, header.end.revision);
-  require_ok(backup::read_state_records(database.bolt(), &snapshot.auth));
-  std::erase_if(snapshot.auth, [](const auto& record) { return !backup::is_auth_record(record.first); });
-  return snapshot;
-}
-
-Header Recorder::upload(const Snapshot& snapshot) const {
-  const std::unique_ptr<Upload> upload = archive_.store->create(snapshot.header.name);
-  ObjectWriter writer(archive_.key, snapshot.header, [&](std::string_view bytes) { upload->append(bytes); });
-  std::string buffer(1 << 20, 0);
-  for (uint64_t offset = 0, size = 0; offset < static_cast<uint64_t>(snapshot.header.size); offset += size) {
-    require_ok(snapshot.file->read_at(offset, buffer.data(), buffer.size(), &size));
-    if (cancel_.stop_requested() || size == 0) throw Failure(kInterrupted, "the upload was interrupted");
-    writer.append({buffer.data(), size});
+  if (!transfer_ || download_.valid() || upload_.valid() || !follower_->state().is_verified) return;
+  if (transfer_->auth) {
+    new_auth_ = std::exchange(transfer_->auth, std::nullopt);
+    must_write_ = true;
   }
-  writer.finish();
-  return upload->commit() ? snapshot.header : archive_.read(snapshot.header.name);
+  if (!transfer_->is_wanted) return end_transfer(true);
+  if (!queue_.empty() || stored_.revision < transfer_->header.end.revision) return;
+  transfer_->header.recorded_ns = last_.recorded_ns + (steady_ns() - was_current_at_.value_or(steady_ns()));
+  upload_ = std::async(env_.launch, [this] { return transfer_->upload(env_.archive, cancel_.get_token()); });
 }
 
 }  // namespace quorate::ctl::archive

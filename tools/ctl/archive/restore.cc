@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "backup/replay.h"
+#include "base/mutant.h"
 #include "host/base/sha256.h"
+#include "tools/ctl/archive/start.h"
 #include "tools/ctl/archive/times.h"
 #include "tools/ctl/snapshot_file.h"
 #include "tools/ctl/terminal.h"
@@ -49,6 +51,8 @@ class Restorer {
                                 "it is missing; " + reachable(timeline_.end()));
     result_.revision = replay_->revision();
     result_.keys = replay_->keys();
+    require_known_time();
+    complete_state();
     return result_;
   }
 
@@ -103,6 +107,7 @@ class Restorer {
       if (!status.ok()) throw archive_.bad_object(name, status.text());
       previous_ = header.previous;
       result_.time_ns = result_.end_time_ns = header.time_ns;
+      snapshot_ns_ = polled_ns_ = header.time_ns;
       good_revision_ = replay_->revision();
     } catch (const WrongKey&) {
       throw;
@@ -133,7 +138,9 @@ class Restorer {
     int64_t last = replay_->revision();
     for (const backup::ChangedRevision& revision : batch.revisions) {
       if (revision.revision > target_.revision || revision.time_ns > target_.time_ns) {
-        if (revision.revision > last) result_.next_time_ns = revision.time_ns;
+        if (revision.revision <= last) continue;  // the snapshot has it
+        result_.next_time_ns = revision.time_ns;
+        next_after_ns_ = revision.after_ns;
         break;
       }
       if (revision.revision <= last) continue;
@@ -142,14 +149,103 @@ class Restorer {
       result_.changes += revision.events.size();
     }
     const bool is_whole = batch.end.revision <= last && batch.time_ns <= target_.time_ns;
+    note_users(changes, is_whole);
     if (const plugin::Status status = replay_->scan(batch, last, is_whole); !status.ok())
       throw archive_.bad_object(header.name, status.text());
     require_ok(spool_->append(bytes_of(bytes)));
     spooled_.push_back(bytes.size());
     previous_ = header.id;
+    current_ns_ = header.current_ns;
     good_revision_ = replay_->revision();
     result_.end_time_ns = std::max(result_.end_time_ns, batch.time_ns);
     return is_whole;
+  }
+
+  // Before the file is replayed.
+  void note_users(const Changes& changes, bool is_whole) {
+    const auto& [header, bytes, batch] = changes;
+    if (header.time_ns <= snapshot_ns_) return;
+    if (!is_whole) {
+      const int64_t moment_ns = target_.time_ns == Target::kLatest ? result_.time_ns : target_.time_ns;
+      users_changed_unseen_ = moment_ns - polled_ns_ > header.max_silence_ns() &&
+                              header.source_auth.is_ahead_of(replay_->auth_version());
+      return;
+    }
+    if (batch.auth && batch.end.revision == target_.revision &&
+        backup::AuthVersion::of(*batch.auth) != replay_->auth_version())
+      result_.warnings = {"users or roles changed around this revision, and are restored as of " +
+                          format_time(batch.time_ns) + "; for earlier ones, use --time"};
+    source_auth_ = header.source_auth;
+    polled_ns_ = header.time_ns;
+  }
+
+  // Visits the change files from the last scanned one on, until `visit` returns false or the chain ends.
+  void look_ahead(const std::function<bool(const backup::ChangeBatch&)>& visit) const {
+    constexpr uint64_t kMaxFiles = 1000;
+    if (spooled_.empty()) return;
+    const uint64_t from = first_ + spooled_.size() - 1, end = std::min(timeline_.end(), from + kMaxFiles);
+    Prefetcher<Changes> files(from, end, 4, [this](uint64_t sequence) { return fetch(sequence); });
+    std::string previous;
+    try {
+      for (uint64_t sequence = from; sequence < end; ++sequence) {
+        const Changes changes = files.next();
+        if ((sequence != from && changes.header.previous != previous) || !visit(changes.batch)) return;
+        previous = changes.header.id;
+      }
+    } catch (const BadObject&) {
+      return;  // the caller names what it lacks
+    }
+  }
+
+  void require_known_time() const {
+    if (target_.time_ns == Target::kLatest || result_.is_at_end) return;
+    // A poll that the watch had reached proves that the next revision came later.
+    if (result_.next_time_ns != 0 ? next_after_ns_ == 0 : current_ns_ >= target_.time_ns) return;
+    int64_t last = result_.revision, until_ns = 0;
+    look_ahead([&](const backup::ChangeBatch& batch) {
+      for (const backup::ChangedRevision& revision : batch.revisions) {
+        if (revision.revision <= last) continue;
+        if (revision.after_ns == 0 || revision.after_ns >= target_.time_ns) return false;
+        last = revision.revision;
+        until_ns = revision.time_ns;
+      }
+      return true;
+    });
+    if (last == result_.revision) return;
+    throw Failure(kError, "the agent was down or behind at " + format_time(target_.time_ns) + ", until " +
+                              format_time(until_ns) + ". The cluster was at one of the revisions " +
+                              std::to_string(result_.revision) + " to " + std::to_string(last) +
+                              "; choose one with --revision");
+  }
+
+  // TTLs and users are stored a little after the moment that they belong to.
+  void complete_state() {
+    auto leases = replay_->leases_without_ttl();
+    const auto lacks_users = [this] { return source_auth_.is_ahead_of(replay_->auth_version()); };
+    if (!leases.empty() || lacks_users()) {
+      look_ahead([&](const backup::ChangeBatch& batch) {
+        for (const backup::LeaseGrant& grant : batch.granted)
+          if (leases.erase(grant.id) != 0) replay_->set_ttl(grant);
+        if (batch.auth && lacks_users() && backup::AuthVersion::of(*batch.auth) == source_auth_)
+          replay_->set_auth(*batch.auth);
+        return !leases.empty() || lacks_users();
+      });
+    }
+    std::vector<std::string> refusals;
+    const auto report = [&](bool is_accepted, const std::string& problem, const char* cure) {
+      is_accepted ? result_.warnings.push_back(problem) : refusals.push_back(problem + cure);
+    };
+    const int64_t ttl = QUORATE_MUTANT(110) ? 60 : target_.unknown_ttl_seconds;
+    for (const auto& [id, key] : leases) replay_->set_ttl({id, ttl});
+    if (!leases.empty())
+      report(ttl != 0,
+             "the backup lacks the TTL of " + std::to_string(leases.size()) +
+                 " leases, such as that of the key " + go_quote(leases.begin()->second.substr(0, 200)),
+             "; give them one, for example with --unknown-lease-ttl=1h");
+    if (lacks_users() || users_changed_unseen_)
+      report(target_.accepts_old_users, "the backup may lack a change of users or roles before that moment",
+             "; restore the earlier ones with --accept-old-users");
+    if (!refusals.empty()) throw Failure(kError, join(refusals, "\nAlso, "));
   }
 
   const Archive& archive_;
@@ -161,62 +257,15 @@ class Restorer {
   std::optional<backup::Replay> replay_;
   std::string previous_;
   int64_t good_revision_ = 0;
+  int64_t snapshot_ns_ = 0, current_ns_ = 0;
+  int64_t next_after_ns_ = 0;  // of the revision after the target
+  // Of the last file before the target.
+  backup::AuthVersion source_auth_;
+  int64_t polled_ns_ = 0;
+  bool users_changed_unseen_ = false;  // while the agent was down, before or after the target
   const plugin::Ref<File> spool_ = archive_.new_spool_file();
   std::vector<uint64_t> spooled_;  // the sizes of the batches in it
 };
-
-struct Start {
-  const Timeline* timeline = nullptr;
-  uint64_t snapshot = 0;
-};
-
-Start start_for_revision(const Archive& archive, const std::vector<Timeline>& timelines, int64_t revision) {
-  std::vector<Start> starts;
-  std::vector<std::string> numbers, spans;
-  for (const Timeline& timeline : timelines) {
-    if (timeline.snapshots.empty()) continue;
-    int64_t last = timeline.snapshots.rbegin()->second;
-    try {
-      if (!timeline.changes.empty())
-        last = std::max(last, archive.read(timeline.changes_name(*timeline.changes.rbegin())).end.revision);
-      spans.push_back("timeline " + std::to_string(timeline.number) + " has the revisions " +
-                      std::to_string(timeline.snapshots.begin()->second) + " to " + std::to_string(last));
-    } catch (const WrongKey&) {
-      throw;
-    } catch (const BadObject& error) {
-      last = Target::kLatest;  // the restore finds out whether it needs that file
-      spans.emplace_back(error.what());
-    }
-    const auto snapshot = std::find_if(timeline.snapshots.rbegin(), timeline.snapshots.rend(),
-                                       [&](const auto& entry) { return entry.second <= revision; });
-    if (snapshot == timeline.snapshots.rend() || revision > last) continue;
-    starts.push_back({&timeline, snapshot->first});
-    numbers.push_back(std::to_string(timeline.number));
-  }
-  const std::string what = "revision " + std::to_string(revision);
-  if (starts.empty()) throw Failure(kError, "the backup does not have " + what + ": " + join(spans, "; "));
-  if (starts.size() > 1)
-    throw Failure(kError, "the timelines " + join(numbers, " and ") + " each have a " + what +
-                              "; choose one with --timeline, by the times that `backup list` shows");
-  return starts[0];
-}
-
-Start start_for_time(const Archive& archive, const std::vector<Timeline>& timelines, int64_t time_ns) {
-  std::string reason;
-  for (auto timeline = timelines.rbegin(); timeline != timelines.rend(); ++timeline) {
-    for (auto snapshot = timeline->snapshots.rbegin(); snapshot != timeline->snapshots.rend(); ++snapshot) {
-      if (time_ns == Target::kLatest) return {&*timeline, snapshot->first};
-      try {
-        const int64_t taken = archive.read(timeline->snapshot_name(snapshot->first)).time_ns;
-        if (taken <= time_ns) return {&*timeline, snapshot->first};
-        reason = "the backup begins at " + format_time(taken);
-      } catch (const BadObject& error) {
-        reason = error.what();  // an older snapshot may do
-      }
-    }
-  }
-  throw Failure(kError, "cannot restore to " + format_time(time_ns) + ": " + reason);
-}
 
 }  // namespace
 
@@ -238,21 +287,10 @@ Restored restore(const Archive& archive, const Target& target, File& output) {
                               (target.timeline != 0 ? " for that timeline"
                                                     : "; name the place that `backup run` writes to"));
   }
-  const bool by_revision = target.revision != Target::kLatest;
-  const Start start = by_revision ? start_for_revision(archive, timelines, target.revision)
-                                  : start_for_time(archive, timelines, target.time_ns);
+  const Start start = choose_start(archive, timelines, target);
   Restorer restorer(archive, *start.timeline, start.snapshot, target);
-  const Restored result = restorer.scan();
-  // The source has gone on after this timeline, so its end is not the moment that was asked for.
-  if (!by_revision && result.is_at_end && target.time_ns > result.end_time_ns &&
-      start.timeline != &timelines.back()) {
-    require_no_lost_snapshot(archive, *std::next(start.timeline));
-    throw Failure(kError, "the backup has a gap there: timeline " + std::to_string(result.timeline) +
-                              " ends at " + format_time(result.end_time_ns) +
-                              ", and the last revision that can be reached is " +
-                              std::to_string(result.revision) + "; restore that with --timeline " +
-                              std::to_string(result.timeline));
-  }
+  Restored result = restorer.scan();
+  if (!start.warning.empty()) result.warnings.push_back(start.warning);
   restorer.write(output);
   return result;
 }
@@ -260,7 +298,10 @@ Restored restore(const Archive& archive, const Target& target, File& output) {
 Restored verify(const Archive& archive, const Timeline& timeline, uint64_t snapshot) {
   const auto next = timeline.snapshots.upper_bound(snapshot);
   const bool is_last = next == timeline.snapshots.end();
-  Restorer restorer(archive, timeline, snapshot, {.revision = is_last ? Target::kLatest : next->second});
+  Restorer restorer(archive, timeline, snapshot,
+                    {.revision = is_last ? Target::kLatest : next->second,
+                     .unknown_ttl_seconds = 60,
+                     .accepts_old_users = true});
   const Restored result = restorer.scan(is_last ? 0 : next->first + 1);
   const plugin::Ref<File> file = archive.new_spool_file();
   restorer.write(*file);

@@ -12,6 +12,9 @@ struct Target {
   static constexpr int64_t kLatest = std::numeric_limits<int64_t>::max();
   int64_t revision = kLatest, time_ns = kLatest;
   uint64_t timeline = 0;  // 0: whichever has the moment
+  // Without these, a restore that lacks a lease's TTL or a change of users is refused.
+  int64_t unknown_ttl_seconds = 0;
+  bool accepts_old_users = false;
 };
 
 struct Restored {
@@ -22,6 +25,7 @@ struct Restored {
   int64_t next_time_ns = 0;  // when the next revision was received; 0: not known
   int64_t end_time_ns = 0;   // of the last object that was read
   bool is_at_end = false;    // the timeline has nothing later
+  std::vector<std::string> warnings{};
 };
 
 // Writes nothing to `output` before all input has been checked.

@@ -1,6 +1,7 @@
 // Where a continuous backup keeps its objects: a directory, or a prefix in an S3 bucket.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -26,8 +27,8 @@ class Store {
   virtual ~Store() = default;
   // For messages.
   virtual std::string location() const = 0;
-  // The names that begin with "timeline-", in any order.
-  virtual std::vector<std::string> list() = 0;
+  // The names that begin with "timeline-" and sort after `after`, in any order.
+  virtual std::vector<std::string> list(const std::string& after = {}) = 0;
   // Passes the object, or with a `limit` only its first bytes, to `sink`, which may throw. False: no such
   // object.
   virtual bool read(const std::string& name, const Sink& sink, uint64_t limit = 0) = 0;
@@ -35,6 +36,8 @@ class Store {
   virtual std::unique_ptr<Upload> create(const std::string& name) = 0;
   // A missing object is no error.
   virtual void remove(const std::string& name) = 0;
+  // For a process that is stopping: from now on, a failed request is not repeated.
+  virtual void stop_retrying() {}
 };
 
 // `create`: make the directory if it is missing, and delete what killed writers have left in it.
@@ -45,7 +48,10 @@ struct S3Options {
   std::string endpoint;  // empty: Amazon's
   std::string region;
   std::string ca_file;
-  std::string credentials_file;  // in the AWS CLI's format, read for each request; empty: AWS_* variables
+  std::string credentials_file;     // in the AWS CLI's format, read for each request; empty: as the AWS CLI
+  std::string addressing = "auto";  // where the bucket's name goes: "path", or "virtual" for the host name
+  // For how long a request may be silent, and for how long one that fails is repeated.
+  std::chrono::milliseconds patience{30'000};
 };
 // Does not use the network.
 std::unique_ptr<Store> open_s3(S3Options options);

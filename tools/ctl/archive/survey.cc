@@ -64,7 +64,42 @@ void survey_timeline(const Archive& archive, const Timeline& timeline, Survey* s
   }
 }
 
+// What four fifths of the keys begin with. REQUIRES: there are some.
+std::string main_prefix(std::vector<std::string_view>& keys) {
+  std::sort(keys.begin(), keys.end());
+  const std::string_view first = keys[keys.size() / 10].substr(0, kMaxBurstPrefix),
+                         last = keys[keys.size() - 1 - keys.size() / 10];
+  return {first.begin(), std::mismatch(first.begin(), first.end(), last.begin(), last.end()).first};
+}
+
 }  // namespace
+
+std::vector<Burst> bursts_of(const backup::ChangeBatch& batch) {
+  constexpr int64_t kLargeRevision = 10;
+  std::vector<Burst> bursts;
+  std::vector<std::vector<std::string_view>> keys;
+  for (const backup::ChangedRevision& revision : batch.revisions) {
+    const int64_t deletes = std::count_if(revision.events.begin(), revision.events.end(),
+                                          [](const backup::Event& event) { return event.is_delete; });
+    if (deletes == 0) continue;
+    // A large revision starts its own, so that it is not dated by an unrelated delete just before it.
+    if (bursts.empty() || revision.time_ns - bursts.back().time_ns >= kSecond ||
+        (deletes >= kLargeRevision && deletes > bursts.back().deletes)) {
+      bursts.push_back({revision.revision, revision.time_ns});
+      keys.emplace_back();
+    }
+    bursts.back().deletes += deletes;
+    for (const backup::Event& event : revision.events)
+      if (event.is_delete) keys.back().emplace_back(event.key);
+  }
+  for (size_t i = 0; i < bursts.size(); ++i) bursts[i].prefix = main_prefix(keys[i]);
+  std::stable_sort(bursts.begin(), bursts.end(),
+                   [](const Burst& a, const Burst& b) { return a.deletes > b.deletes; });
+  bursts.resize(std::min(bursts.size(), kMaxBursts));
+  std::sort(bursts.begin(), bursts.end(),
+            [](const Burst& a, const Burst& b) { return a.revision < b.revision; });
+  return bursts;
+}
 
 Survey survey(const Archive& archive, size_t bursts_per_period) {
   Survey result;

@@ -21,6 +21,9 @@ struct Survey {
 // Throws Failure if the store does not answer, or the key is wrong.
 Survey survey(const Archive& archive, size_t bursts_per_period);
 
+// The largest groups of deletes in a batch, in the order of time.
+std::vector<Burst> bursts_of(const backup::ChangeBatch& batch);
+
 // Joins each peak with the seconds around it that have a tenth of its deletes. `seconds` is in the order of
 // time.
 std::vector<Burst> largest_bursts(const std::vector<Burst>& seconds, size_t count);

@@ -48,7 +48,7 @@ int64_t now_ns() {
 }
 
 std::optional<int64_t> parse_period(std::string_view text) {
-  constexpr int64_t kDay = 86400 * kSecond, kMaxDays = 36500;
+  constexpr int64_t kMaxDays = 36500;
   const size_t unit = text.find('d');
   const std::optional<int64_t> days = unit == text.npos ? 0 : to_int(text.substr(0, unit));
   const std::string_view rest = text.substr(unit + 1);

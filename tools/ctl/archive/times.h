@@ -8,7 +8,7 @@
 
 namespace quorate::ctl::archive {
 
-inline constexpr int64_t kSecond = 1'000'000'000;
+inline constexpr int64_t kSecond = 1'000'000'000, kDay = 86400 * kSecond;
 
 int64_t now_ns();
 // Go's durations, and days before them: 90m, 7d, 1d12h. Nothing if it is malformed or negative.
