@@ -294,6 +294,11 @@ Result<Token> Balancer::token(const CallOptions& call, Deadline deadline) {
   pb::AuthenticateResponse response;
   Status status =
       this->call(kAuthenticate, request, response, {time_until(deadline), call.stop, call.endpoint});
+  // Blanks at the end of a file may be part of the password, but more often an editor has left them.
+  request.set_password(password_.substr(0, password_.find_last_not_of(" \t\r\n") + 1));
+  if (reason_of(status) == Reason::kLoginFailed && !options_.password_file.empty() &&
+      request.password() != password_)
+    status = this->call(kAuthenticate, request, response, {time_until(deadline), call.stop, call.endpoint});
   if (reason_of(status) == Reason::kAuthNotEnabled) status = {};
   if (!is_printable(response.token())) status = malformed(response);
 

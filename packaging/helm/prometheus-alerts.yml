@@ -134,6 +134,13 @@ groups:
         annotations:
           summary: "The standby {{ $labels.job }} is broken and serves no keys."
           description: quoratectl standby status names the cause. Restore it from a new snapshot of its source.
+      - alert: QuorateStandbyNeedsAttention
+        expr: max by (job) (quorate_standby_problems{job=~".*quorate.*"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.job }} reports a problem with its source."
+          description: quoratectl status names the cause and the cure.
       - alert: QuorateStandbyBehind
         expr: quorate_standby_lag_seconds{job=~".*quorate.*"} > 30
         for: 1m

@@ -20,6 +20,7 @@ enum class Fault {
   kPause
 };
 constexpr uint64_t kFaults = 7;
+constexpr size_t kRivalClient = 5;
 
 class Simulation : TwoClusters {
  public:
@@ -32,18 +33,30 @@ class Simulation : TwoClusters {
     for (size_t i = kStandby; i < kMembers; ++i) rig.member(i).options.apply_slice_keys = 1 + dice_.below(4);
     start_standby();
     tokens_ = {token(kSource), token(kStandby)};
+    // A second standby has a client, which must never read stale keys. Some are promoted at the same time.
+    const bool has_rival = seed_ % 4 == 0, rival_competes = seed_ % 8 == 0;
+    if (has_rival) {
+      start_rival();
+      tokens_.push_back(token(kRival));
+    }
     lease_ = grant(kStandby, 1000);
     const size_t watched = kStandby + dice_.below(3);
     const auto watch = open_watch(watched, tokens_[1]);
-    const uint64_t faults = dice_.below(10) == 0 ? 0 : dice_.between(1, 2);
+    const uint64_t faults = dice_.below(10) == 0 && !rival_competes ? 0 : dice_.between(1, 2);
     std::optional<sim::Sites> sites;
     if (faults != 0) sites.emplace(seed_);
-    for (size_t client = 0; client < 5; ++client) next_call(client);
+    for (size_t client = 0; client < kRivalClient + has_rival; ++client) next_call(client);
     rig.time.run_for(dice_.between(5, 20) * kMillisecond);
 
     const size_t first = leader(kStandby);
     const auto promotion = send(kStandby + dice_.below(3), MethodId::kStandbyPromote,
                                 api::StandbyPromoteRequest{.ignore_clients = true}, tokens_[1]);
+    plugin::Ref<RemoteCall> competing;
+    if (rival_competes) {
+      rig.time.run_for(dice_.below(8 * kMillisecond));
+      competing = send(kRival, MethodId::kStandbyPromote, api::StandbyPromoteRequest{.ignore_clients = true},
+                       tokens_[2]);
+    }
     if (dice_.below(3) != 0)
       wait([&] { return promotion->ended || replica(first).standby.attempts != 0; }, kSecond);
     for (uint64_t i = 0; i < faults; ++i) {
@@ -59,6 +72,14 @@ class Simulation : TwoClusters {
     heal();
     if (sites) sites->end();
     ASSERT_TRUE(wait([&] { return promotion->ended; }, 120 * kSecond));
+    if (competing) {
+      ASSERT_TRUE(
+          wait([&] { return competing->ended && replica(kRival).standby.role != StandbyRole::kFencing; },
+               120 * kSecond));
+      const bool has_won = replica(kRival).standby.role == StandbyRole::kPrimary;
+      ++(*seen)[has_won ? "rival won" : "rival lost"];
+      if (has_won) return check_rival();
+    }
     if (faults != 0) settle(seen);
     ASSERT_TRUE(wait_for_role(StandbyRole::kPrimary));
     is_stopped_ = true;
@@ -85,11 +106,22 @@ class Simulation : TwoClusters {
     ASSERT_EQ(blockers, "");
   }
 
+  void check_rival() {
+    ASSERT_TRUE(rig.run_until_ready(30 * kSecond));
+    EXPECT_NE(promote({.ignore_clients = true}), "");
+    EXPECT_TRUE(wait_for_role(StandbyRole::kFollowing)) << "two primaries";
+    is_stopped_ = true;
+    ASSERT_TRUE(wait([&] { return open_calls_ == 0; }));
+    EXPECT_EQ(check_history(history_,
+                            read_log(*open_watch(kRival, token(kRival)), replica(kRival).store->revision())),
+              "");
+  }
+
   void inject(Fault fault) {
     const size_t first = fault == Fault::kKillSource ? kSource : kStandby;
     const size_t target = rig.leader(first, first + 3);
     if (fault == Fault::kCutLink) return cut_link();
-    if (target == kMembers) return;
+    if (target >= kMembers) return;
     if (fault == Fault::kKillStandby || fault == Fault::kKillSource) rig.kill(target);
     if (fault == Fault::kPowerCutStandby) rig.power_cut(target, PowerCut::random(dice_.next()));
     if (fault == Fault::kIsolateStandby) cut(target, kStandby);
@@ -110,12 +142,13 @@ class Simulation : TwoClusters {
     }
   }
 
-  // ---- Clients. The first writes to the source; the others use the standby.
+  // ---- Clients. The first writes to the source; the others use a standby.
 
   void next_call(size_t client) {
     if (is_stopped_) return;
-    const size_t member = (client == 0 ? kSource : kStandby) + dice_.below(3);
-    const std::string& login = tokens_[client == 0 ? 0 : 1];
+    const size_t member =
+        client == kRivalClient ? kRival : (client == 0 ? kSource : kStandby) + dice_.below(3);
+    const std::string& login = tokens_[client == 0 ? 0 : client == kRivalClient ? 2 : 1];
     const std::string key = "k" + std::to_string(dice_.below(4)), value = "v" + std::to_string(++values_);
     Operation operation{.begin_ns = static_cast<int64_t>(rig.time.now())};
     plugin::Ref<RemoteCall> call;
@@ -143,7 +176,7 @@ class Simulation : TwoClusters {
     ++open_calls_;
     call->on_over = [this, client, call = call.get(), operation, what, id = values_] {
       --open_calls_;
-      if (client != 0 && !call->ok()) failures_ += call->text + "\n";
+      if (client != 0 && client != kRivalClient && !call->ok()) failures_ += call->text + "\n";
       if (what == 5 && call->ok()) granted_.push_back(id);
       if (what == 6 && call->ok()) {
         EXPECT_EQ(call->reply<api::LeaseKeepAliveResponse>(arena).TTL, 1000);
@@ -239,7 +272,7 @@ TEST(StandbySim, FaultsDuringAPromotionLeaveOneWritableClusterWithEveryWrite) {
   for (const auto& [what, count] : seen) std::cout << what << ": " << count << "\n";
   if (seeds < 1000) return;
   for (const char* what : {"fault while following", "fault while fencing", "fault while primary", "promoted",
-                           "aborted", "not begun"})
+                           "aborted", "not begun", "rival won", "rival lost"})
     EXPECT_GE(seen[what], 20) << what;
 }
 

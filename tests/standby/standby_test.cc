@@ -1,123 +1,9 @@
 // What a standby does in particular situations. simulation_test.cc has random faults.
 #include "server/standby/other_clients.h"
-#include "standby/two_clusters.h"
+#include "standby/fixture.h"
 
 namespace quorate::test {
 namespace {
-
-using api::StandbyPromoteRequest;
-constexpr std::string_view kAll("\0", 1);
-
-// Serves a member's calls at another URL, and drops the creation of the key "lost" from its watches.
-class LossyFront final : public plugin::CallHandler {
- public:
-  static constexpr char kUrl[] = "http://n0:3379";
-
-  explicit LossyFront(TwoClusters& clusters) : member_(clusters.rig.member(kSource)) {
-    clusters.rig.net.listen(kUrl, {member_.name,
-                                   member_.machine.get(),
-                                   this,
-                                   {member_.transport.get()},
-                                   plugin::ListenerRole::kClient,
-                                   ClusterRig::peer_limits()});
-    for (size_t i = kStandby; i < kMembers; ++i) clusters.rig.member(i).options.standby.urls = {kUrl};
-  }
-  void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
-               plugin::StreamReader** out) noexcept override {
-    const bool is_watch = std::string_view(info.method.chars(), info.method.size).ends_with("/Watch");
-    member_.node->on_call(info, is_watch ? plugin::make<Filter>(writer).get() : writer, out);
-  }
-
- private:
-  class Filter final : public plugin::Counted<plugin::ServerWriter> {
-   public:
-    explicit Filter(plugin::ServerWriter* inner) : inner_(plugin::Ref<plugin::ServerWriter>::share(inner)) {}
-    void write(plugin::View<plugin::Buffer> pieces) noexcept override {
-      std::string bytes;
-      for (const plugin::Buffer& piece : pieces) bytes.append(piece.chars(), piece.size());
-      wire::Arena arena;
-      api::WatchResponse response;
-      EXPECT_EQ(wire::decode(&response, bytes, arena), wire::DecodeError::kNone);
-      for (const api::Event& event : std::exchange(response.events, {})) {
-        if (event.kv->key != "lost" || event.kv->version != 1) response.events.push_back(arena, event);
-      }
-      const plugin::Buffer message = wire::encode_to_buffer(response);
-      inner_->write({&message, 1});
-    }
-    uint64_t queued_bytes() noexcept override { return inner_->queued_bytes(); }
-    void request(uint64_t messages) noexcept override { inner_->request(messages); }
-    void headers(plugin::View<plugin::Header> metadata) noexcept override { inner_->headers(metadata); }
-    void finish(uint32_t code, plugin::ByteView text,
-                plugin::View<plugin::Header> trailers) noexcept override {
-      inner_->finish(code, text, trailers);
-    }
-
-   private:
-    plugin::Ref<plugin::ServerWriter> inner_;
-  };
-  ClusterRig::Member& member_;
-};
-
-struct Front {
-  std::optional<LossyFront> front;  // outlives the rig
-};
-
-class Standby : public testing::Test, public Front, public TwoClusters {
- protected:
-  void SetUp() override {
-    start_source();
-    put(kSource, "k0");
-  }
-  void TearDown() override {
-    if (HasFailure()) std::cerr << rig.logs();
-  }
-
-  void expect_equal() {
-    const std::string source = contents(leader(kSource));
-    for (size_t i = kStandby; i < kMembers; ++i) EXPECT_EQ(contents(i), source) << i;
-  }
-  void expect_broken(std::string_view cause) {
-    ASSERT_TRUE(wait_for_role(StandbyRole::kBroken));
-    EXPECT_TRUE(has(state().cause, cause));
-    for (size_t i = kStandby; i < kMembers; ++i) {
-      EXPECT_EQ(put(i, "k0"), 0);
-      EXPECT_TRUE(has(error, cause));
-      ask<api::RangeResponse>(i, MethodId::kKVRange, api::RangeRequest{.key = "k0", .serializable = true});
-      EXPECT_TRUE(has(error, "is broken"));
-    }
-    EXPECT_TRUE(has(promote(), cause));
-    EXPECT_TRUE(has(promote({.force = true}), cause));
-    EXPECT_FALSE(snapshot(kStandby).empty());
-  }
-  void put_both(std::string_view one, std::string_view other) {
-    const api::PutRequest puts[] = {{.key = one, .value = "v"}, {.key = other, .value = "v"}};
-    api::RequestOp ops[2];
-    for (size_t i = 0; i < 2; ++i) ops[i].set_request_put(&puts[i]);
-    ask<api::TxnResponse>(kSource, MethodId::kKVTxn, api::TxnRequest{.success = {ops, 2}});
-  }
-  int64_t renew(size_t member, int64_t lease) {
-    return ask<api::LeaseKeepAliveResponse>(member, MethodId::kLeaseKeepAlive,
-                                            api::LeaseKeepAliveRequest{.ID = lease})
-        .TTL;
-  }
-  plugin::Ref<RemoteCall> watch(size_t member, int64_t from) {
-    const api::WatchCreateRequest create{.key = kAll, .range_end = kAll, .start_revision = from};
-    api::WatchRequest request;
-    request.set_create_request(&create);
-    auto call = send(member, MethodId::kWatch, request, token(member), 0);
-    EXPECT_TRUE(wait([&] { return !call->messages.empty(); }));
-    return call;
-  }
-  // Starts a promotion, and stops the standby's leader before it raises the fence.
-  plugin::Ref<RemoteCall> pause_before_fence(size_t* paused) {
-    const size_t first = *paused = leader(kStandby);
-    auto call =
-        send(first, MethodId::kStandbyPromote, StandbyPromoteRequest{.ignore_clients = true}, token(first));
-    EXPECT_TRUE(wait([&] { return replica(first).standby.role == StandbyRole::kFencing; }));
-    rig.member(first).machine->pause();
-    return call;
-  }
-};
 
 TEST_F(Standby, CopiesRevisionsLeasesCompactionAndUsers) {
   enable_auth();
@@ -346,6 +232,7 @@ TEST_F(Standby, DroppedEventIsFoundByTheNextComparison) {
 
 TEST_F(Standby, RestoredSourceBreaksIt) {
   const std::string old = snapshot();
+  restore_source(old);  // for the same cluster ID
   put(kSource, "k1");
   start_standby();
   restore_source(old);

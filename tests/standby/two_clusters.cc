@@ -66,6 +66,15 @@ void TwoClusters::start_standby(const std::string& snapshot) {
           "the standby does not follow\n" + rig.logs());
 }
 
+void TwoClusters::start_rival() {
+  ClusterRig::Member& member = rig.add_machine();
+  member.options.initial_cluster = {{member.name, {member.peer_url}}};
+  member.options.standby = rig.member(kStandby + 1).options.standby;
+  require(rig.restore(kRival, snapshot()).ok() && rig.start(kRival).ok() &&
+              wait([&] { return replica(kRival).standby.compared_revision != 0; }),
+          "the rival does not follow");
+}
+
 void TwoClusters::restore_source(const std::string& snapshot) {
   for (size_t i = kSource; i < kStandby; ++i) rig.kill(i);
   for (size_t i = kSource; i < kStandby; ++i) {

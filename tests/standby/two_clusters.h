@@ -11,7 +11,7 @@
 namespace quorate::test {
 
 inline constexpr uint64_t kMillisecond = 1'000'000, kSecond = 1'000'000'000;
-inline constexpr size_t kSource = 0, kStandby = 3, kMembers = 6;
+inline constexpr size_t kSource = 0, kStandby = 3, kMembers = 6, kRival = 6;
 using api::MethodId;
 using server::StandbyRole;
 
@@ -29,6 +29,8 @@ class TwoClusters {
   // Waits until it has compared hashes, unless it breaks.
   void start_standby(const std::string& snapshot);
   void start_standby() { start_standby(snapshot()); }
+  // A second standby, of the one member kRival.
+  void start_rival();
   // Replaces the source with a cluster that is restored from the snapshot.
   void restore_source(const std::string& snapshot);
 

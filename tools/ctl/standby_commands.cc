@@ -49,33 +49,41 @@ std::string describe_lag(const StandbyResponse& response) {
   return lag + "; last up to date " + format_duration(age) + " ago";
 }
 
+std::string format_seconds(uint64_t unix_s) {
+  return archive::format_time(static_cast<int64_t>(unix_s) * archive::kSecond);
+}
+
 std::string describe_primary(const StandbyResponse& response) {
   const std::string revision = to_string(response.promoted_revision());
-  if (!response.forced()) {
-    return "This cluster took over at revision " + revision +
-           ". The source is fenced: stop it, and do not disarm its alarm.\n";
-  }
-  return "This cluster was promoted by force. It has the source's history up to revision " + revision +
-         ", and is now at revision " + to_string(response.header().revision()) + ".\n" +
-         (response.source_fenced()
-              ? "The source has returned and is fenced. Stop it.\n"
-              : "The source is not fenced. Make sure that it never serves clients again.\n");
+  std::string text = response.forced()
+                         ? "This cluster was promoted by force. It has the source's history up to revision " +
+                               revision + ", and is now at revision " +
+                               to_string(response.header().revision()) + ".\n"
+                         : "This cluster took over at revision " + revision + ". ";
+  if (!response.source_fenced())
+    return text + "The source is not fenced. Make sure that it never serves clients again.\n";
+  return text + (response.forced() ? "The source has returned and is fenced. Stop it.\n"
+                                   : "The source is fenced: stop it, and do not disarm its alarm.\n");
 }
 
 std::string describe_status(const StandbyResponse& response) {
   if (response.role() == "none") return "This cluster is not a standby.\n";
   std::string text = "Role:        " + printable(response.role()) + "\n";
-  if (response.role() == "primary") return text + describe_primary(response);
+  for (const std::string& problem : texts_of(response.problems(), printable))
+    text += "Problem:     " + problem + "\n";
+  if (response.role() == "primary") {
+    const uint64_t seen = response.source_seen_unix_seconds();
+    return text + describe_primary(response) + "The source was last seen " +
+           (seen == 0 ? "before this member started" : "at " + format_seconds(seen)) + ".\n";
+  }
   text += "Source:      " + join(texts_of(response.source_urls(), printable), ", ");
   if (response.source_cluster_id() != 0) text += " (cluster " + hex(response.source_cluster_id()) + ")";
   text += "\nRevision:    " + to_string(response.header().revision());
   if (response.role() != "broken") text += "\nLag:         " + describe_lag(response);
   text += "\nHashes:      ";
-  text += response.compared_revision() == 0
-              ? "not compared yet"
-              : "equal at revision " + to_string(response.compared_revision()) + ", " +
-                    archive::format_time(static_cast<int64_t>(response.compared_unix_seconds()) *
-                                         archive::kSecond);
+  text += response.compared_revision() == 0 ? "not compared yet"
+                                            : "equal at revision " + to_string(response.compared_revision()) +
+                                                  ", " + format_seconds(response.compared_unix_seconds());
   if (response.role() == "following" && !response.cause().empty())
     text += "\nLast abort:  " + printable(response.cause());
   return text + "\nPromotion:   " + (response.blockers().empty() ? "possible" : "blocked") +
@@ -99,6 +107,8 @@ std::string to_json(const StandbyResponse& response) {
       {"promoted_revision", to_string(response.promoted_revision())},
       {"forced", flag(response.forced())},
       {"source_fenced", flag(response.source_fenced())},
+      {"source_seen_unix_seconds", to_string(response.source_seen_unix_seconds())},
+      {"problems", "[" + join(texts_of(response.problems(), quote), ",") + "]"},
       {"blockers", "[" + join(texts_of(response.blockers(), quote), ",") + "]"}};
   std::vector<std::string> members;
   members.reserve(fields.size());
@@ -113,16 +123,17 @@ void show(const Context& context, const StandbyResponse& response, const std::st
   context.printer().show(forms);
 }
 
-// Both calls may be repeated, so a change of leader only delays them.
+// Both calls may be repeated, so a change of leader only delays them. After a stop request, the result may be
+// empty.
 StandbyResponse call(const Context& context, const std::string& method, const Message& request,
-                     client::Duration timeout) {
+                     client::Duration timeout, const std::stop_token& stop = {}) {
   check(context.connection()->wait_connected());
   std::optional<std::chrono::steady_clock::time_point> give_up;
   for (;;) {
     StandbyResponse response;
     const client::Status status =
-        context.connection()->call("/quoratepb.Standby/" + method, request, response, {timeout});
-    if (status.ok()) return response;
+        context.connection()->call("/quoratepb.Standby/" + method, request, response, {timeout, stop});
+    if (status.ok() || stop.stop_requested()) return response;
     if (status.code == client::Code::kUnimplemented)
       throw Failure(kError,
                     "this server has no standby service; point --endpoints at the standby, not its source");
@@ -151,10 +162,31 @@ int status(const Arguments& arguments) {
   return response.role() == "broken" || response.role() == "none" ? kError : 0;
 }
 
+StandbyResponse call_promote(const Context& context, const Arguments& arguments,
+                             const quoratepb::StandbyPromoteRequest& request) {
+  std::stop_source stop;
+  const SignalHandler signals([&](int) { stop.request_stop(); });
+  StandbyResponse response =
+      call(context, "Promote", request,
+           arguments.given("command-timeout") ? context.connection()->options().request_timeout
+                                              : client::kNoTimeout,
+           stop.get_token());
+  if (!stop.stop_requested()) return response;
+  if (request.dry_run()) throw Failure(kInterrupted, "interrupted");
+  print_error("Interrupted; checking whether the promotion has stopped\n");
+  std::this_thread::sleep_for(2500ms);  // longer than the leader waits for the members' consent
+  const std::string role = read_status(context, arguments, true).role();
+  if (role == "fencing" || role == "primary")
+    throw Failure(kInterrupted,
+                  "too late to stop the promotion: the role is " + role + "; see `standby status`");
+  throw Failure(kInterrupted, "the promotion has stopped, and the role is " + printable(role));
+}
+
 int promote(const Arguments& arguments) {
   quoratepb::StandbyPromoteRequest request;
   request.set_dry_run(arguments.boolean("dry-run"));
   request.set_ignore_clients(arguments.boolean("ignore-clients"));
+  request.set_ignore_fence(arguments.boolean("ignore-fence"));
   request.set_force(arguments.boolean("force"));
   request.set_bump_revision(arguments.integer("bump-revision"));
   if (request.bump_revision() != 0 && !request.force())
@@ -171,10 +203,7 @@ int promote(const Arguments& arguments) {
                         "Kubernetes, reload their data; or --bump-revision=0 to use those revisions again");
     }
   }
-  const StandbyResponse response =
-      call(context, "Promote", request,
-           arguments.given("command-timeout") ? context.connection()->options().request_timeout
-                                              : client::kNoTimeout);
+  const StandbyResponse response = call_promote(context, arguments, request);
   if (!response.blockers().empty()) {
     if (context.printer().format() == Printer::Format::kJson) show(context, response, "");
     throw Failure(kError, "the standby was not promoted:" + list_blockers(response));
@@ -214,6 +243,7 @@ std::vector<Command> standby_commands() {
      {{"dry-run", kBool, "", "Make all checks, and change nothing"},
       {"ignore-clients", kBool, "", "Promote although the source has other clients, which will read stale data"},
       {"force", kBool, "", "Promote without the source, because it is lost"},
+      {"ignore-fence", kBool, "", "With --force: promote although another standby had fenced the source"},
       {"bump-revision", kInt, "", "With --force: add this to the revision, and mark the result as compacted"}},
      promote}};
 }

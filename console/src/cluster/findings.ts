@@ -39,6 +39,19 @@ function* checkQuorum(cluster: Cluster): Generator<Finding> {
 
 function* checkAlarms(cluster: Cluster): Generator<Finding> {
   const alarms = reportsOf(cluster).flatMap((report) => report.alarms);
+  // A fence is an alarm for a random ID.
+  const fence = alarms.find(
+    ({ type, member }) => type === "CORRUPT" && member !== "0" && !cluster.members.some(({ id }) => id === member),
+  );
+  if (fence) {
+    yield error(
+      `The alarm CORRUPT is active for ${formatId(fence.member)}, which is no member.`,
+      "A standby has fenced this cluster, which refuses writes. Do not disarm any alarm: if the standby has taken " +
+        "over, there would be two primaries. Run “quoratectl standby status” on the standby; if it is the primary, " +
+        "stop this cluster.",
+    );
+    return;
+  }
   for (const type of new Set(alarms.map((alarm) => alarm.type))) {
     const ids = new Set(alarms.filter((alarm) => alarm.type === type).map((alarm) => alarm.member));
     const labels = [...ids].map((id) => cluster.members.filter((m) => m.id === id).map(labelOf)[0] ?? formatId(id));

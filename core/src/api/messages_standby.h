@@ -16,6 +16,7 @@ struct StandbyPromoteRequest {
   bool ignore_clients = false;
   bool force = false;
   int64_t bump_revision = 0;
+  bool ignore_fence = false;
   static const wire::MessageTable kTable;
 };
 
@@ -34,6 +35,8 @@ struct StandbyResponse {
   bool source_fenced = false;
   wire::Repeated<std::string_view> blockers;
   bool has_v2_keys = false;
+  wire::Repeated<std::string_view> problems;
+  uint64_t source_seen_unix_seconds = 0;
   static const wire::MessageTable kTable;
 };
 

@@ -99,7 +99,7 @@ bool is_own_record(std::string_view name) {
   for (std::string_view prefix : {kLeaseRecord, lease::kCheckpointRecords, kAlarmRecord, kMemberRecord,
                                   kRemovedRecord, kUserRecord, kRoleRecord})
     if (name.starts_with(prefix)) return false;
-  return name != kClusterVersionRecord && name != kStandbyRecord && name != auth::kEnabledRecord &&
+  return name != kClusterVersionRecord && !name.starts_with(kStandbyRecord) && name != auth::kEnabledRecord &&
          name != auth::kRevisionRecord;
 }
 

@@ -34,9 +34,9 @@ Status Replay::scan_base() {
     mvcc::KeyValueView kv;
     if (!mvcc::parse_record_key(bytes_of(key), &revision, &is_delete) || !mvcc::decode(bytes_of(value), &kv))
       return Status(Code::kCorruption, "the database is damaged: bucket 'key' has a malformed entry");
-    // `etcdutl snapshot restore --bump-revision` leaves a record without a key.
-    take(revision.main,
-         {is_delete || kv.key.empty(), std::string(kv.key), {}, kv.create, kv.version, kv.lease});
+    // `etcdutl snapshot restore --bump-revision` leaves a record without a key, which counts in etcd's hash.
+    if (kv.key.empty()) return obsolete_at_.push_back(kNever), Status();
+    take(revision.main, {is_delete, std::string(kv.key), {}, kv.create, kv.version, kv.lease});
     return Status();
   });
 }

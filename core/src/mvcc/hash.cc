@@ -28,7 +28,8 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     result_.current_revision = store_.state_.revision;
   }
 
-  void start(int64_t revision) {
+  void start(int64_t revision, int64_t bump = 0) {
+    bump_ = bump;
     result_.revision = revision;
     result_.compacted = store_.state_.compacted;
     // Nothing may go that is there now: a pin at the compacted revision holds back later compactions.
@@ -81,15 +82,27 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       return 0;
     }
     found_ += tally_of(revision, tombstone);
-    if (counts(revision, tombstone)) {
-      add(key);
-      add(record);
-    }
+    if (counts(revision, tombstone)) add_record(revision, key, record);
     return 1;
   }
 
  private:
   void add(plugin::ByteView bytes) { result_.hash = crc32c(bytes.data, bytes.size, result_.hash); }
+
+  void add_record(Revision revision, plugin::ByteView key, plugin::ByteView record) {
+    add(key);
+    add(record);
+    if (bump_ == 0) return;
+    if (revision.main > bump_) add_bump();
+    // etcd takes that record for a live key, and so never leaves its filter out.
+    if (is_unfiltered_ && revision.main <= result_.compacted) return;
+    result_.bumped_hash = crc32c(record.data, record.size, crc32c(key.data, key.size, result_.bumped_hash));
+  }
+  void add_bump() {
+    if (bump_ == 0 || std::exchange(has_bump_, true)) return;
+    const RecordKey key({bump_, 0}, false);
+    result_.bumped_hash = crc32c(key.view().data, key.view().size, result_.bumped_hash);
+  }
 
   bool counts(Revision revision, bool tombstone) {
     if (revision.main > result_.compacted) return true;
@@ -124,7 +137,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     resume_ = std::move(resume);
     if (paused) return store_.post_slice([self = shared_from_this(), this, revision] { walk(revision); });
     if (!any_live_ && revision != result_.compacted && result_.compacted > 0) {
-      any_live_ = true;
+      any_live_ = is_unfiltered_ = true;
       return walk(result_.compacted);
     }
     read_engine();
@@ -204,8 +217,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     store_.writer_.scan({in_view_ + 1, 0}, [this](const WriteBatch::Kept& kept) {
       if (kept.revision.main > result_.revision) return false;
       if (!counts(kept.revision, kept.tombstone)) return true;
-      add(RecordKey(kept.revision, kept.tombstone).view());
-      add(kept.record());
+      add_record(kept.revision, RecordKey(kept.revision, kept.tombstone).view(), kept.record());
       return true;
     });
     return true;
@@ -213,6 +225,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   void start_over() {
     auto anew = std::make_shared<HashOp>(&store_, everything_, std::move(done_), std::move(wanted_));
     anew->result_ = result_;
+    anew->bump_ = bump_;
     anew->pin_ = std::move(pin_);
     anew->begin();  // with the turn that this one has
   }
@@ -224,6 +237,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     if (!status.ok()) return status;
     if (!std::exchange(started_, true)) {
       result_.hash = everything_ ? 0 : crc32c(kRecordsBucket.data(), kRecordsBucket.size());
+      result_.bumped_hash = result_.hash;
       status = expect_all(view_.get());
     } else if (another) {
       status = expect_all(view_.get());
@@ -266,6 +280,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       if (result_.error == ReadError::kCorrupt) store_.writer_.report_damage(result_.text);
     }
     pin_.release();
+    add_bump();
     done_(result_);
     give_back_turn();
   }
@@ -288,7 +303,8 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   RevisionSet keep_;
   telemetry::Progress progress_{store_.runtime_, "hashing the keys", "records"};
   uint64_t entries_read_ = 0;
-  bool any_live_ = false;
+  bool any_live_ = false, is_unfiltered_ = false, has_bump_ = false;
+  int64_t bump_ = 0;
   std::string resume_;
   std::string last_key_;
   Tally found_;
@@ -312,6 +328,11 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
 
 void StoreImpl::hash_kv(int64_t revision, UniqueFunction<void(const Hash&)> done,
                         UniqueFunction<bool()> wanted) {
+  hash_kv_bumped(revision, 0, std::move(done), std::move(wanted));
+}
+
+void StoreImpl::hash_kv_bumped(int64_t revision, int64_t bump, UniqueFunction<void(const Hash&)> done,
+                               UniqueFunction<bool()> wanted) {
   Hash refused;
   if (revision < 0) {  // as etcd answers it: the hash of no record at all
     refused.hash = crc32c(kRecordsBucket.data(), kRecordsBucket.size());
@@ -322,7 +343,7 @@ void StoreImpl::hash_kv(int64_t revision, UniqueFunction<void(const Hash&)> done
   }
   refused.error = check_revision(&revision);
   if (refused.error == ReadError::kNone) {
-    std::make_shared<HashOp>(this, false, std::move(done), std::move(wanted))->start(revision);
+    std::make_shared<HashOp>(this, false, std::move(done), std::move(wanted))->start(revision, bump);
     return;
   }
   refused.revision = revision;

@@ -335,10 +335,16 @@ class Store {
     int64_t revision = 0;  // that was hashed
     int64_t compacted = -1;
     int64_t current_revision = 0;  // when it was asked
+    uint32_t bumped_hash = 0;      // see hash_kv_bumped()
   };
   // One after the other, and not at all if `wanted` says so when it is its turn: `done` is then let go of.
   virtual void hash_kv(int64_t revision, UniqueFunction<void(const Hash&)> done,
                        UniqueFunction<bool()> wanted = {}) = 0;
+  // Also gives the hash of an etcd that has the same keys, and the empty record that `etcdutl snapshot
+  // restore
+  // --bump-revision` leaves at the revision `bump`. With 0, bumped_hash is not set.
+  virtual void hash_kv_bumped(int64_t revision, int64_t bump, UniqueFunction<void(const Hash&)> done,
+                              UniqueFunction<bool()> wanted) = 0;
   // Of everything the engine holds (Maintenance.Hash).
   virtual void hash_all(UniqueFunction<void(const Hash&)> done, UniqueFunction<bool()> wanted = {}) = 0;
   // Chains the effects of every apply; equal on all members at an equal applied index, however far each

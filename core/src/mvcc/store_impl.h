@@ -89,6 +89,8 @@ class StoreImpl final : public Store {
   void when_scrubbed(Task done) override;
   void hash_kv(int64_t revision, UniqueFunction<void(const Hash&)> done,
                UniqueFunction<bool()> wanted) override;
+  void hash_kv_bumped(int64_t revision, int64_t bump, UniqueFunction<void(const Hash&)> done,
+                      UniqueFunction<bool()> wanted) override;
   void hash_all(UniqueFunction<void(const Hash&)> done, UniqueFunction<bool()> wanted) override;
   void freeze(UniqueFunction<void(const plugin::Status&, Frozen)> frozen,
               UniqueFunction<void(const Hash&)> hashed) override;

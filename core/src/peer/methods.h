@@ -28,6 +28,8 @@ inline constexpr std::string_view kStateHashMethod = "/quorate.Peer/StateHash";
 inline constexpr std::string_view kContentsMethod = "/quorate.Peer/Contents";
 // Unary: a client's Inspect.Member call, with its messages (api/messages_inspect.h).
 inline constexpr std::string_view kInspectMethod = "/quorate.Peer/Inspect";
+// Unary: what a member knows against a standby's promotion (server/standby/consent.h).
+inline constexpr std::string_view kConsentMethod = "/quorate.Peer/Consent";
 
 // Unary: one chunk of a snapshot (snapshot/chunk.h), on the bulk lane.
 inline constexpr std::string_view kSnapshotMethod = "/quorate.Peer/Snapshot";

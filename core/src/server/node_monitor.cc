@@ -4,6 +4,7 @@
 
 #include "server/replication/replica.h"
 #include "server/rpc/service_context.h"
+#include "server/standby/standby.h"
 
 namespace quorate::server {
 
@@ -15,8 +16,9 @@ telemetry::NodeStatus NodeMonitor::status() const {
   status.cluster_version = replica_.membership.cluster_version;
   for (const auto& [id, member] : replica_.membership.members())
     status.members.push_back({id, member.name, member.peer_urls, member.client_urls, member.is_learner});
-  for (const Alarms::Alarm& alarm : replica_.alarms.get(api::AlarmType::kNone))
-    status.alarms.emplace_back(alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE");
+  for (const auto& alarms : {replica_.alarms.get(api::AlarmType::kNone), context_.standby().source_alarms()})
+    for (const Alarms::Alarm& alarm : alarms)
+      status.alarms.emplace_back(alarm.type == api::AlarmType::kCorrupt ? "CORRUPT" : "NOSPACE");
   for (const auto& [id, log] : replica_.membership.removed()) status.removed.push_back(id);
   status.leader = replica_.joining ? 0 : replica_.raft->leader().value;
   status.has_leader = status.leader != 0;
@@ -36,6 +38,7 @@ void NodeMonitor::probe(Probe probe, ProbeDone done) {
     return done(context_.requests().serves_local_reads() ? std::string() : member_is_behind().text);
   if (replica_.cluster->leaderless()) return done(api::rpc_error(api::Error::kNoLeader).text);
   if (replica_.must_proxy()) return done(member_is_behind().text);
+  if (const std::string outage = context_.standby().outage(); !outage.empty()) return done(outage);
   await_read_index(std::move(done));
 }
 

@@ -5,6 +5,7 @@
 #include "peer/methods.h"
 #include "server/rpc/relay.h"
 #include "server/services/services.h"
+#include "server/standby/consent.h"
 
 namespace quorate::server {
 
@@ -20,6 +21,8 @@ Cluster::Hooks PeerService::cluster_hooks() {
       give_decision(context_, request, std::move(answer));
     } else if (request.method == peer::kInspectMethod) {
       inspect::describe_to_peer(context_, request.message, std::move(answer));
+    } else if (request.method == peer::kConsentMethod) {
+      answer({}, standby::answer_consent(context_, request.message));
     } else {
       return repair_.on_request(request, answer);
     }

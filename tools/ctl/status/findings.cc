@@ -92,6 +92,14 @@ class Inspection {
     std::map<std::string, std::vector<std::string>> raised_by;
     for (const Alarm& alarm : alarms_of(cluster_)) {
       const auto member = std::ranges::find(cluster_.members, alarm.member, &Member::id);
+      // A fence is an alarm for a random ID.
+      if (alarm.type == "CORRUPT" && alarm.member != 0 && member == cluster_.members.end())
+        return error(
+            "alarm", 0,
+            "The alarm CORRUPT is active for " + hex(alarm.member) +
+                ", which is no member. A standby has fenced this cluster, which refuses writes. Do not "
+                "disarm any alarm: if the standby has taken over, there would be two primaries. Run "
+                "\"quoratectl standby status\" on the standby; if it is the primary, stop this cluster.");
       raised_by[alarm.type].push_back(member != cluster_.members.end() ? label_of(*member)
                                                                        : hex(alarm.member));
     }

@@ -132,7 +132,8 @@ Status check_digest(const backup::Database& database, const std::string& digest,
 }
 
 // The source's alarms are its own.
-Status make_standby(const RestoreOptions& options, backup::StateRecords* records) {
+Status make_standby(const RestoreOptions& options, const backup::Database& database,
+                    backup::StateRecords* records) {
   if (options.bump_revision != 0)
     return {Code::kInvalid, "a standby has the revisions of its source; remove --bump-revision"};
   for (const auto& record : *records) {
@@ -144,7 +145,13 @@ Status make_standby(const RestoreOptions& options, backup::StateRecords* records
   std::erase_if(*records, [](const auto& record) { return record.first.starts_with("alarm/"); });
   (*records)[std::string(server::kStandbyRecord)] =
       server::encode(server::StandbyState{.role = server::StandbyRole::kFollowing});
-  return {};
+  return database.bolt().for_each(backup::kKeyBucket, [&](std::string_view key, std::string_view value) {
+    mvcc::Revision revision;
+    if (bool is_delete = false;
+        value.empty() && mvcc::parse_record_key(mvcc::bytes_of(key), &revision, &is_delete))
+      (*records)[std::string(server::kSourceBumpRecord)] = std::to_string(revision.main);
+    return Status();
+  });
 }
 
 Status restore_member(const RestoreEnvironment& environment, const NodeOptions& node,
@@ -168,7 +175,7 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
   if (status.ok()) status = compute_digest(environment, database, &digest);
   if (status.ok() && !options.skip_hash_check) status = check_digest(database, digest, is_live_file);
   if (status.ok()) status = backup::read_state_records(database.bolt(), &records);
-  if (status.ok() && !node.standby.urls.empty()) status = make_standby(options, &records);
+  if (status.ok() && !node.standby.urls.empty()) status = make_standby(options, database, &records);
   if (!status.ok()) return status;
   if (options.bump_revision > static_cast<uint64_t>(mvcc::State::kMaxRevision / 2) ||
       database.summary().revision > mvcc::State::kMaxRevision / 2)

@@ -4,6 +4,7 @@
 #include "server/replication/replica.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/service_context.h"
+#include "server/standby/standby.h"
 #include "wire/primitive.h"
 
 namespace quorate::server {
@@ -107,7 +108,9 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     if (name == "client-api-version" && !wire::valid_utf8(value))
       return api::rpc_error(api::Error::kInvalidClientAPIVersion);
     // Only once open streams are ended for it, too: an election, or this member's start, is soon over.
-    if (name == "hasleader" && value == "true" && replica_.cluster->leaderless())
+    if (name == "hasleader" && value == "true" &&
+        (replica_.cluster->leaderless() ||
+         (api::is_watch(method->id) && !context_.standby().outage().empty())))
       return api::rpc_error(api::Error::kNoLeader);
   }
   if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))

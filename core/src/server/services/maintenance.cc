@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "server/services/services.h"
+#include "server/standby/standby.h"
 
 namespace quorate::server {
 
@@ -59,9 +60,16 @@ void alarm(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   // Needs no entry in the log, for which a full disk has no room.
   if (lists) {
     return context.requests().read_barrier(std::move(call), [&context, type = request.alarm](UnaryCall& c) {
-      answer_alarms(context, c, context.store().revision(), context.alarms().get(type));
+      std::vector<Alarms::Alarm> alarms = context.alarms().get(type);
+      for (const Alarms::Alarm& alarm : context.standby().source_alarms())
+        if (type == api::AlarmType::kNone || type == alarm.type) alarms.push_back(alarm);
+      answer_alarms(context, c, context.store().revision(), alarms);
     });
   }
+  if (std::ranges::count(context.standby().source_alarms(), Alarms::Alarm{request.memberID, request.alarm}) !=
+      0)
+    return call->finish({api::GrpcCode::kFailedPrecondition,
+                         "etcdserver: this alarm is the source's; see `quoratectl standby status`"});
   context.requests().propose(EntryKind::kAlarm, std::move(call), [&context](UnaryCall& c, Outcome& outcome) {
     answer_alarms(context, c, outcome.revision, outcome.alarms);
   });
@@ -96,6 +104,8 @@ plugin::Buffer encoded_status(ServiceContext& context) {
     response.errors.push_back(arena, arena.copy(error));
   if (const auto error = context.admin().standby_error())
     response.errors.push_back(arena, arena.copy(error->text));
+  for (const std::string& problem : context.standby().problems())
+    response.errors.push_back(arena, arena.copy(problem));
   return wire::encode_to_buffer(response);
 }
 

@@ -1,6 +1,7 @@
 // The Standby service. Checks and promotions run on the leader, and last as long as they need.
 #include "server/rpc/relay.h"
 #include "server/services/services.h"
+#include "server/standby/consent.h"
 #include "server/standby/standby.h"
 
 namespace quorate::server::standby_api {
@@ -61,7 +62,11 @@ void promote(ServiceContext& context, Ref<UnaryCall> call) {
   on_leader(context, std::move(call), [&context, request](UnaryCall& c) {
     const auto shared = Ref<UnaryCall>::share(&c);
     context.standby().promote(
-        request, [shared] { return !shared->ended(); }, answering(context, shared));
+        request,
+        [&context, shared, request](auto done) {
+          standby::ask_consent(context, shared, request, std::move(done));
+        },
+        answering(context, shared));
   });
 }
 

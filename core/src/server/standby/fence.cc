@@ -2,7 +2,7 @@
 
 #include "api/ids.h"
 #include "base/mutant.h"
-#include "server/standby/queries.h"
+#include "server/standby/source_view.h"
 #include "telemetry/log.h"
 
 namespace quorate::server::standby {
@@ -20,8 +20,7 @@ constexpr uint64_t kCheckAgainNs = 2 * kSecond;
 std::string describe_foreign_fence(const StandbyState& state, const std::vector<uint64_t>& fences) {
   for (const uint64_t fence : fences) {
     if (state.owns_fence(fence) || QUORATE_MUTANT(94)) continue;
-    return "the source has a CORRUPT alarm for " + api::to_hex(fence) +
-           ", so another standby was promoted or the source's data is damaged";
+    return describe_foreign_fence(fence);
   }
   return {};
 }

@@ -2,8 +2,8 @@
 
 #include <set>
 
-#include "api/ids.h"
 #include "base/limits.h"
+#include "base/mutant.h"
 #include "server/standby/queries.h"
 
 namespace quorate::server::standby {
@@ -55,19 +55,34 @@ void Follower::stop() {
   attempt_.reset();
   if (watch_) std::exchange(watch_, {})->cancel();
   ++watch_number_;
-  is_verified_ = is_paused_ = false;
+  is_verified_ = is_paused_ = waits_for_log_ = false;
   held_bytes_ = fragment_bytes_ = 0;
+  ready_.clear();
 }
 
 void Follower::restart(const std::string& why) {
   if (session_.is_broken()) return stop();
-  if (const uint64_t other = session_.source.other_cluster())
-    return fail("the source's URLs lead to another cluster, " + api::to_hex(other) + ", so it was restored");
   failure_ = why;
   session_.warn("cannot follow the source; retrying", why);
   const bool was_verified = is_verified_;
   stop();
-  attempt_.after(was_verified ? 0 : kRetryNs, [this] { connect(); });
+  const bool backs_off = std::exchange(is_costly_, false) && costly_attempts_ > 2;
+  attempt_.after(backs_off      ? backoff_ns(kRetryNs, costly_attempts_ - 2, 10 * kSecond)
+                 : was_verified ? 0
+                                : kRetryNs,
+                 [this] { connect(); });
+}
+
+void Follower::suspect(const std::string& cause) {
+  const uint64_t cluster = session_.state().source_cluster;
+  // Until the history has matched once, the URL may simply be wrong.
+  const bool is_repeated = std::exchange(suspected_revision_, session_.revision()) == session_.revision();
+  if ((cluster != 0 && is_repeated) || QUORATE_MUTANT(114)) return fail(cause);
+  session_.source.move_on(cluster, cause);
+  is_costly_ = true;
+  ++costly_attempts_;
+  restart(cause + (cluster == 0 ? "; check --standby-of, or restore the standby from a new snapshot"
+                                : "; checking again"));
 }
 
 void Follower::fail(const std::string& cause) {
@@ -79,8 +94,20 @@ void Follower::fail(const std::string& cause) {
 void Follower::tick(int64_t source_revision) {
   if (!watch_) return;
   const uint64_t now = session_.replica.now_ns();
-  if (is_paused_ || (is_verified_ && assembler_->position().revision >= source_revision)) progress_ns_ = now;
-  if (now - progress_ns_ > kStallNs) restart("the watch delivers no events");
+  const bool is_current = is_verified_ && assembler_->position().revision >= source_revision;
+  if (is_paused_ || is_current) progress_ns_ = now;
+  if (is_verified_ && progress_ns_ > watch_began_ns_ + 10 * kSecond) {
+    costly_attempts_ = 0;
+    suspected_revision_ = 0;
+  }
+  if (has_fragments_ && session_.revision() >= source_revision && session_.revision() > start_.revision) {
+    stop();
+    return connect();
+  }
+  if (now - progress_ns_ > backoff_ns(kStallNs, costly_attempts_, 8 * kStallNs)) {
+    session_.source.move_on(session_.state().source_cluster, "the watch delivers no events");
+    restart("the watch delivers no events");
+  }
 }
 
 // ---- Proving that the history continues
@@ -104,12 +131,14 @@ void Follower::check_revision() {
       session_.source, attempt_.guard([this](const api::RpcError& error, const api::ResponseHeader& header) {
         if (!error.ok()) return restart(error.text);
         if (header.revision >= start_.revision) return check_keys();
-        fail("the source is at revision " + std::to_string(header.revision) + ", before the standby's " +
-             std::to_string(start_.revision) + ", so it was restored or is another cluster");
+        suspect("the source is at revision " + std::to_string(header.revision) + ", before the standby's " +
+                std::to_string(start_.revision) + ", so it was restored or is another cluster");
       }));
 }
 
 void Follower::check_keys() {
+  is_costly_ = true;
+  ++costly_attempts_;
   const auto on_oldest = [this](const api::RpcError& error, int64_t oldest) {
     if (!error.ok()) return restart(error.text);
     // A watch at the compacted revision itself may omit events.
@@ -121,12 +150,12 @@ void Follower::check_keys() {
              attempt_.guard([this, on_oldest](const api::RpcError& error, int64_t keys) {
                const std::string revision = std::to_string(start_.revision);
                if (error == api::rpc_error(api::Error::kCompacted))
-                 return fail("the source has compacted the changes after revision " + revision);
+                 return suspect("the source has compacted the changes after revision " + revision);
                if (!error.ok()) return restart(error.text);
                if (keys != start_.keys) {
-                 return fail("at revision " + revision + " the source has " + std::to_string(keys) +
-                             " keys and the standby " + std::to_string(start_.keys) +
-                             ", so the source was restored or an event was lost");
+                 return suspect("at revision " + revision + " the source has " + std::to_string(keys) +
+                                " keys and the standby " + std::to_string(start_.keys) +
+                                ", so the source was restored or an event was lost");
                }
                constexpr auto kOverlap = static_cast<int64_t>(backup::ChangeAssembler::kMaxDigests);
                const int64_t low = std::max({int64_t{1}, session_.compacted(), start_.revision - kOverlap});
@@ -159,17 +188,22 @@ void Follower::watch(int64_t start) {
   assembler_.emplace(start_, std::string(assembler_->digests()));
   assembler_->begin_watch(start);
   is_unproven_ = is_unproven_ || (start > start_.revision && start_.revision > 1);
-  progress_ns_ = session_.replica.now_ns();
+  progress_ns_ = watch_began_ns_ = session_.replica.now_ns();
+  has_fragments_ = std::exchange(needs_fragments_, false);
   constexpr std::string_view kAll("\0", 1);
   const api::WatchCreateRequest create{
-      .key = kAll, .range_end = kAll, .start_revision = start, .fragment = true};
+      .key = kAll, .range_end = kAll, .start_revision = start, .fragment = has_fragments_};
   api::WatchRequest request;
   request.set_create_request(&create);
   watch_ = session_.source.open({.method = MethodId::kWatch,
                                  .request = wire::encode_to_buffer(request),
                                  .on_message = [this](const plugin::Buffer& message) { on_message(message); },
-                                 .on_end = [this](const api::RpcError& error,
-                                                  bool) { restart("the watch has ended: " + error.text); }});
+                                 .on_end =
+                                     [this](const api::RpcError& error, bool) {
+                                       needs_fragments_ =
+                                           error.grpc_code == api::GrpcCode::kResourceExhausted;
+                                       restart("the watch has ended: " + error.text);
+                                     }});
 }
 
 void Follower::on_verified() {
@@ -182,6 +216,8 @@ void Follower::on_verified() {
   bind.fence >>= 1;
   // The next attempt finds the standby bound, or binds it.
   stop();
+  costly_attempts_ = 0;
+  suspected_revision_ = 0;
   ++proposed_entries_;
   session_.propose(bind, lifetime_.guard([this](const api::RpcError&) { --proposed_entries_; }));
   connect();
@@ -214,7 +250,7 @@ void Follower::on_message(const plugin::Buffer& message) {
     fragment_bytes_ = response.fragment && is_one_revision ? fragment_bytes_ + message.size() : 0;
     if (status.ok() && !response.fragment) status = assembler_->end_response();
   }
-  if (!status.ok()) return fail(status.text());
+  if (!status.ok()) return suspect(status.text());
   if (fragment_bytes_ > kRequestCeilingBytes) return fail(too_large(assembler_->position().revision + 1));
   is_paused_ = true;
   if (!is_verified_ && !assembler_->is_comparing()) on_verified();
@@ -223,7 +259,9 @@ void Follower::on_message(const plugin::Buffer& message) {
 }
 
 void Follower::read_on() {
-  if (!watch_ || !is_paused_ || assembler_->bytes() + held_bytes_ + proposed_bytes_ > kMaxPendingBytes)
+  propose_ready();
+  if (!watch_ || !is_paused_ || !ready_.empty() ||
+      assembler_->bytes() + held_bytes_ + proposed_bytes_ > kMaxPendingBytes)
     return;
   is_paused_ = false;
   watch_->request_next();
@@ -258,10 +296,31 @@ void Follower::propose_received() {
 
 void Follower::propose(backup::ChangeBatch batch) {
   for (backup::ChangedRevision& revision : batch.revisions) {
-    const uint64_t bytes = size_of(revision);
-    if (bytes > kRequestCeilingBytes) return fail(too_large(revision.revision));
+    if (size_of(revision) > kRequestCeilingBytes) return fail(too_large(revision.revision));
     backup::ChangeBatch entry{.end = {revision.revision}, .granted = std::exchange(batch.granted, {})};
     entry.revisions.push_back(std::move(revision));
+    ready_.push_back(std::move(entry));
+  }
+}
+
+// One response of etcd's can hold 1,000 revisions of any size.
+void Follower::propose_ready() {
+  constexpr uint64_t kMaxEntries = 2000;
+  while (!ready_.empty() && proposed_entries_ < kMaxEntries) {
+    const uint64_t bytes = size_of(ready_.front().revisions[0]);
+    if (proposed_bytes_ != 0 && proposed_bytes_ + bytes > kMaxPendingBytes) return;
+    // The engine is behind. Starting over would make the source send it all again.
+    if (session_.replica.pipeline->refusal()) {
+      if (!std::exchange(waits_for_log_, true)) {
+        attempt_.after(10 * kMillisecond, [this] {
+          waits_for_log_ = false;
+          read_on();
+        });
+      }
+      return;
+    }
+    const backup::ChangeBatch entry = std::move(ready_.front());
+    ready_.pop_front();
     ++proposed_entries_;
     proposed_bytes_ += bytes;
     session_.propose(entry,

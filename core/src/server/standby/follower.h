@@ -1,6 +1,7 @@
 // Turns a watch of the source's keys into log entries, one for each revision. Before each watch it proves
 // that the source still has this standby's history: by its revision, its number of keys, and the events of
-// the last revisions that both have. If that fails, or a revision is missing, the standby is broken.
+// the last revisions that both have. If that fails or a revision is missing, and the next member says so too,
+// the standby is broken.
 //
 // [loop] On the leader.
 #pragma once
@@ -27,6 +28,8 @@ class Follower {
 
   // To be called periodically, with the latest revision that the source has reported.
   void tick(int64_t source_revision);
+  // Proves the history anew, at the next member. A second suspicion at the same revision breaks the standby.
+  void suspect(const std::string& cause);
 
  private:
   void stop();
@@ -41,6 +44,7 @@ class Follower {
   void on_verified();
   void propose_received();
   void propose(backup::ChangeBatch batch);
+  void propose_ready();
   void read_on();
 
   Session& session_;
@@ -52,9 +56,19 @@ class Follower {
   uint64_t watch_number_ = 0;
   uint64_t proposed_bytes_ = 0, proposed_entries_ = 0;  // without an outcome
   uint64_t held_bytes_ = 0;                             // that wait for the TTLs of their leases
+  std::deque<backup::ChangeBatch> ready_;               // entries that wait for room in the log
   uint64_t fragment_bytes_ = 0;
+  // Fragments cost etcd time that is quadratic in the number of events, so they are only the way past a
+  // response that was too large to receive.
+  bool needs_fragments_ = false, has_fragments_ = false;
+  // Attempts since the watch last worked for a while. Each makes the source count its keys and read its
+  // history.
+  int costly_attempts_ = 0;
+  bool is_costly_ = false;  // this attempt has got that far
+  uint64_t watch_began_ns_ = 0;
+  int64_t suspected_revision_ = 0;
   uint64_t progress_ns_ = 0;  // when the watch last had nothing to deliver, or delivered
-  bool is_verified_ = false, is_unproven_ = false, is_paused_ = false;
+  bool is_verified_ = false, is_unproven_ = false, is_paused_ = false, waits_for_log_ = false;
   std::string failure_ = "connecting";
 };
 

@@ -45,16 +45,23 @@ api::RpcError not_connected() {
           "etcdserver: the standby has not verified its source yet; see `quoratectl standby status`"};
 }
 
+api::RpcError superseded(uint64_t fence) {
+  return {api::GrpcCode::kUnavailable,
+          "etcdserver: this standby is out of date: " + describe_foreign_fence(fence) +
+              ". Move the clients to the new primary, and seed this standby from that"};
+}
+
 api::RpcError source_is_behind() {
   return {api::GrpcCode::kUnavailable, "etcdserver: the source is behind its standby; was it restored?"};
 }
 
 }  // namespace
 
-Forwarder::Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters& revisions)
+Forwarder::Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters& revisions, SourceView& view)
     : replica_(replica),
       context_(context),
       revisions_(revisions),
+      view_(view),
       scope_(replica.runtime.executor),
       current_at_ns_(replica.now_ns()) {}
 
@@ -100,11 +107,23 @@ void Forwarder::tick() {
   ask_revision();
 }
 
+std::string Forwarder::outage() const {
+  if (!state().follows() || !replica_.can_reach_source()) return {};
+  if (const auto fence = view_.foreign_fence()) return superseded(*fence).text;
+  const api::RpcError error = source_ ? read_error_ : not_connected();
+  if (!error.ok()) return lag_ns() > 3 * kSecond ? error.text : "";
+  // One large revision may take some seconds.
+  return lag_ns() > 15 * kSecond
+             ? "etcdserver: the standby is over 15 s behind its source; see `quoratectl standby status`"
+             : "";
+}
+
 // ---- Linearizable reads
 
 // The source's revision covers the writes before a promotion, and the read index those after it.
 void Forwarder::read_barrier(Requests::ReadWaiter done) {
   if (const Failure error = context_.admin().standby_error()) return done(error);
+  if (const auto fence = view_.foreign_fence()) return done(superseded(*fence));
   struct Barrier {
     Requests::ReadWaiter done;
     int parts = 2;
@@ -128,25 +147,29 @@ void Forwarder::ask_revision() {
   if (is_asking_ || queued_reads_.empty() || !source_ || !state().follows()) return;
   is_asking_ = true;
   asked_reads_ = std::exchange(queued_reads_, {});
-  read_header(*source_, [this, applied = replica_.store->revision()](const api::RpcError& error,
-                                                                     const api::ResponseHeader& header) {
-    read_error_ = error.ok() && header.revision < applied ? source_is_behind() : error;
-    if (!read_error_.ok()) {
-      read_error_.grpc_code = api::GrpcCode::kUnavailable;
-      queued_reads_.insert(queued_reads_.begin(), std::make_move_iterator(asked_reads_.begin()),
-                           std::make_move_iterator(asked_reads_.end()));
-      asked_reads_.clear();
-      return scope_.after(kRetryNs, [this] {
-        is_asking_ = false;
-        ask_revision();
-      });
-    }
-    source_revision_ = header.revision;
-    for (Read& read : std::exchange(asked_reads_, {}))
-      revisions_.wait(QUORATE_MUTANT(91) ? 0 : header.revision, read.deadline_ns, std::move(read.done));
-    is_asking_ = false;
-    ask_revision();
-  });
+  view_.read(*source_,
+             [this, applied = replica_.store->revision()](const api::RpcError& error, int64_t revision) {
+               read_error_ = error.ok() && revision < applied ? source_is_behind() : error;
+               // A fenced source still answers, but the standby that fenced it may have later writes.
+               const auto fence = view_.foreign_fence();
+               if (fence) read_error_ = superseded(*fence);
+               if (!read_error_.ok()) {
+                 read_error_.grpc_code = api::GrpcCode::kUnavailable;
+                 queued_reads_.insert(queued_reads_.begin(), std::make_move_iterator(asked_reads_.begin()),
+                                      std::make_move_iterator(asked_reads_.end()));
+                 asked_reads_.clear();
+                 return scope_.after(fence ? kSecond / 2 : kRetryNs, [this] {
+                   is_asking_ = false;
+                   ask_revision();
+                 });
+               }
+               source_revision_ = revision;
+               for (Read& read : std::exchange(asked_reads_, {}))
+                 revisions_.wait(QUORATE_MUTANT(91) || !read.needs_revision ? 0 : revision, read.deadline_ns,
+                                 std::move(read.done));
+               is_asking_ = false;
+               ask_revision();
+             });
 }
 
 // ---- Forwarded calls
@@ -180,6 +203,7 @@ void Forwarder::send(const Shared& forward) {
   if (call.ended()) return;
   if (!state().is_standby()) return forward->run_locally();
   if (const Failure error = context_.admin().standby_error()) return call.finish(*error);
+  if (const auto fence = view_.foreign_fence()) return call.finish(superseded(*fence));
   if (replica_.now_ns() >= forward->deadline_ns)
     return call.finish(source_ ? api::rpc_error(api::Error::kTimeout) : not_connected());
   if (!source_ || (state().role == StandbyRole::kFencing && !is_lease_query(call)))
@@ -267,11 +291,30 @@ void Forwarder::renew(int64_t lease, Renewed done) {
   // A promotion gives every lease its full TTL. One that was committed before this request must be seen here,
   // or the source would promise time that the new primary does not know of.
   const uint64_t deadline = deadline_ns();
-  if (QUORATE_MUTANT(92)) return renew(lease, deadline, std::move(done));
-  replica_.pipeline->read_index(
-      scope_.guard([this, lease, deadline, done = std::move(done)](const Failure& failure) mutable {
-        failure ? done(*failure, std::nullopt) : renew(lease, deadline, std::move(done));
-      }));
+  if (const auto fence = view_.foreign_fence()) return done(superseded(*fence), std::nullopt);
+  if (const Failure error = context_.admin().standby_error()) return done(*error, std::nullopt);
+  struct Renewal {
+    Renewed done;
+    std::optional<int64_t> ttl{};
+    int parts = 2;
+    void pass(const api::RpcError& error) {
+      if (parts == 0) return;
+      parts = error.ok() ? parts - 1 : 0;
+      if (parts == 0) done(error, ttl);
+    }
+  };
+  const auto renewal = std::make_shared<Renewal>(Renewal{std::move(done)});
+  // The same holds for another standby's promotion, which shows only in the source's alarms.
+  queued_reads_.push_back({deadline, [renewal](const api::RpcError& error) { renewal->pass(error); }, false});
+  ask_revision();
+  const auto at_source = [this, lease, deadline, renewal](const Failure& failure) {
+    if (failure) return renewal->pass(*failure);
+    renew(lease, deadline, [renewal](const api::RpcError& error, std::optional<int64_t> ttl) {
+      renewal->ttl = ttl;
+      renewal->pass(error);
+    });
+  };
+  QUORATE_MUTANT(92) ? at_source({}) : replica_.pipeline->read_index(scope_.guard(at_source));
 }
 
 // Each has a stream of its own, because a fenced etcd never answers for a lease that has expired.

@@ -10,14 +10,14 @@
 
 #include "server/rpc/service_context.h"
 #include "server/standby/revision_waiters.h"
-#include "server/standby/source_client.h"
+#include "server/standby/source_view.h"
 
 namespace quorate::server::standby {
 
 class Forwarder final : public Upstream {
  public:
   // All outlive it.
-  Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters& revisions);
+  Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters& revisions, SourceView& view);
 
   void forward(plugin::Ref<UnaryCall> call, Task run_locally) override;
   void read_barrier(Requests::ReadWaiter done) override;
@@ -32,6 +32,9 @@ class Forwarder final : public Upstream {
   // The time since this member last had all of the source's revisions, or since it was made.
   uint64_t lag_ns() const { return replica_.now_ns() - current_at_ns_; }
   uint64_t forwarded_calls() const { return forwarded_calls_; }
+  // Why this member cannot be current; empty: it is, or was a moment ago.
+  std::string outage() const;
+  const SourceClient* source() const { return source_.get(); }  // may be null
 
  private:
   struct Forward {
@@ -45,6 +48,7 @@ class Forwarder final : public Upstream {
   struct Read {
     uint64_t deadline_ns;
     Done done;
+    bool needs_revision = true;  // otherwise only that no other standby has taken over
   };
   const StandbyState& state() const { return replica_.standby; }
   uint64_t deadline_ns() const;
@@ -60,6 +64,7 @@ class Forwarder final : public Upstream {
   Replica& replica_;
   ServiceContext& context_;
   RevisionWaiters& revisions_;
+  SourceView& view_;
   Scope scope_;
   std::unique_ptr<SourceClient> source_;  // null until the leader has verified the source
   std::vector<Shared> held_;              // until the state changes

@@ -13,8 +13,8 @@ constexpr uint64_t kLostAfterNs = 5 * kSecond;
 
 }  // namespace
 
-Leader::Leader(Replica& replica, RevisionWaiters& revisions, const Limits& limits)
-    : session_(replica, revisions), limits_(limits), scope_(replica.runtime.executor) {}
+Leader::Leader(Replica& replica, RevisionWaiters& revisions, const Limits& limits, const SourceView& view)
+    : session_(replica, revisions), limits_(limits), view_(view), scope_(replica.runtime.executor) {}
 
 void Leader::on_state() {
   const StandbyState& state = session_.state();
@@ -32,9 +32,32 @@ void Leader::on_state() {
       request->blockers.clear();
       finish(request, state.is_standby() ? standby_is_broken(state).text : "");
     } else if (role_ == StandbyRole::kFollowing && request->fence == state.fence() && request->fence != 0) {
-      finish(request, "the promotion was aborted, and the source stays in charge: " + state.cause);
+      request->blockers = {"the promotion was aborted: " + state.cause};
+      report_abort(request, session_.replica.now_ns() + SourceClient::kTimeoutNs);
     }
   }
+}
+
+void Leader::report_abort(const Shared& request, uint64_t deadline_ns) {
+  if (!request->done) return;
+  const std::string leftover = view_.leftover_fence();
+  if (!leftover.empty() && session_.replica.now_ns() < deadline_ns)
+    return scope_.after(kSecond / 10, [this, request, deadline_ns] { report_abort(request, deadline_ns); });
+  if (leftover.empty() && !view_.foreign_fence() && role_ == StandbyRole::kFollowing)
+    request->blockers[0] += "; the source stays in charge";
+  finish(request, leftover);
+}
+
+std::vector<std::string> Leader::problems(bool is_behind) const {
+  std::vector<std::string> all;
+  if (!following_) return all;
+  const auto& [follower, poller, comparison] = *following_;
+  if (is_behind && !follower.is_verified() && !follower.failure().starts_with("etcdserver: the standby"))
+    all.push_back("the standby is not following its source: " + follower.failure());
+  if (!poller.auth_failure().empty())
+    all.push_back("the standby's users and roles are out of date: " + poller.auth_failure());
+  if (!comparison.problem().empty()) all.push_back(comparison.problem());
+  return all;
 }
 
 void Leader::tick(int64_t source_revision) {
@@ -50,9 +73,8 @@ void Leader::check(bool ignore_clients, Checked done) {
   start({{.ignore_clients = ignore_clients}, nullptr, std::move(done)});
 }
 
-void Leader::promote(const api::StandbyPromoteRequest& request, UniqueFunction<bool()> is_wanted,
-                     Checked done) {
-  start({request, std::move(is_wanted), std::move(done)});
+void Leader::promote(const api::StandbyPromoteRequest& request, AskConsent ask_consent, Checked done) {
+  start({request, std::move(ask_consent), std::move(done)});
 }
 
 void Leader::start(Request given) {
@@ -61,7 +83,7 @@ void Leader::start(Request given) {
   if (!state.follows()) return finish(request, state.is_standby() ? standby_is_broken(state).text : "");
   if (request->options.force) return force(request);
   if (state.role == StandbyRole::kFencing) {
-    if (!request->is_wanted || request->options.dry_run) return finish(request, "a promotion is under way");
+    if (!request->ask_consent || request->options.dry_run) return finish(request, "a promotion is under way");
     request->fence = state.fence();
     return;
   }
@@ -124,9 +146,9 @@ void Leader::check_clients(const Shared& request) {
 // ---- Promotion
 
 void Leader::compare(const Shared& request) {
-  if (const Poller& poller = following_->poller; !request->is_wanted && !poller.auth_failure().empty())
+  if (const Poller& poller = following_->poller; !request->ask_consent && !poller.auth_failure().empty())
     return finish(request, "cannot copy the source's users and roles: " + poller.auth_failure());
-  if (!request->is_wanted || !request->blockers.empty()) return finish(request);
+  if (!request->ask_consent || !request->blockers.empty()) return finish(request);
   following_->comparison.run(scope_.guard([this, request](const api::RpcError& error) {
     error.ok() ? catch_up(request, false) : finish(request, "cannot confirm equal hashes: " + error.text);
   }));
@@ -137,14 +159,23 @@ void Leader::catch_up(const Shared& request, bool is_last) {
   Poller& poller = following_->poller;
   poller.sync(!is_last, scope_.guard([this, request, is_last, &poller](const api::RpcError& error) {
     if (!error.ok()) return finish(request, "cannot catch up with the source: " + error.text);
-    if (!request->is_wanted()) return finish(request, "the request was cancelled");
     if (poller.is_copying_auth())
-      return scope_.after(kSecond / 4, [this, request] { catch_up(request, true); });
+      return with_consent(request, [this, request] {
+        scope_.after(kSecond / 4, [this, request] { catch_up(request, true); });
+      });
     if (!poller.auth_failure().empty())
       return finish(request, "cannot copy the source's users and roles: " + poller.auth_failure());
     if (!is_last) return catch_up(request, true);
-    request->options.dry_run ? finish(request) : begin_fencing(request);
+    request->options.dry_run ? finish(request)
+                             : with_consent(request, [this, request] { begin_fencing(request); });
   }));
+}
+
+void Leader::with_consent(const Shared& request, Task proceed) {
+  request->ask_consent(
+      scope_.guard([this, request, proceed = std::move(proceed)](const std::string& blocker) mutable {
+        blocker.empty() ? proceed() : finish(request, blocker);
+      }));
 }
 
 void Leader::begin_fencing(const Shared& request) {
@@ -163,7 +194,6 @@ void Leader::force(const Shared& request) {
   const auto promote = [this, request] {
     if (session_.is_broken()) return;  // on_state() follows
     if (request->options.dry_run) return finish(request);
-    if (!request->is_wanted()) return finish(request, "the request was cancelled");
     session_.propose(StandbyCommand{.kind = Kind::kForce, .bump = request->options.bump_revision},
                      scope_.guard([this, request](const api::RpcError& error) {
                        if (!error.ok()) finish(request, error.text);
@@ -177,10 +207,12 @@ void Leader::force(const Shared& request) {
       return finish(request, "the source is running, and refuses the standby (" + session_.source.refusal() +
                                  "); correct the --standby-* flags, or stop the source first");
     }
-    if (now >= deadline) return promote();
+    if (now >= deadline) return with_consent(request, promote);
     read_header(session_.source,
                 scope_.guard([this, request, again](const api::RpcError& error, const api::ResponseHeader&) {
                   if (!error.ok()) return scope_.after(kSecond / 10, [again] { again(again); });
+                  if (const auto fence = view_.foreign_fence(); fence && !request->options.ignore_fence)
+                    return finish(request, describe_foreign_fence(*fence));
                   finish(request, "the source answers; promote without --force, or stop the source first");
                 }),
                 std::min(deadline - now, SourceClient::kTimeoutNs));

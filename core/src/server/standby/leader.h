@@ -10,6 +10,7 @@
 #include "server/rpc/limits.h"
 #include "server/standby/comparison.h"
 #include "server/standby/fence.h"
+#include "server/standby/source_view.h"
 
 namespace quorate::server::standby {
 
@@ -19,9 +20,10 @@ using Blockers = std::vector<std::string>;
 class Leader {
  public:
   using Checked = UniqueFunction<void(Blockers)>;
+  using AskConsent = UniqueFunction<void(UniqueFunction<void(const std::string& blocker)>)>;
 
   // All outlive it. REQUIRES: replica.can_reach_source().
-  Leader(Replica& replica, RevisionWaiters& revisions, const Limits& limits);
+  Leader(Replica& replica, RevisionWaiters& revisions, const Limits& limits, const SourceView& view);
 
   // To be called at first, and when the standby's state has changed.
   void on_state();
@@ -32,9 +34,13 @@ class Leader {
   // when the standby breaks or becomes the primary.
   // Makes the quick checks of a promotion.
   void check(bool ignore_clients, Checked done);
-  // No blockers: the cluster is the primary, or the dry run has passed. The source is not fenced once
-  // `is_wanted` returns false.
-  void promote(const api::StandbyPromoteRequest& request, UniqueFunction<bool()> is_wanted, Checked done);
+  // No blockers: the cluster is the primary, or the dry run has passed. Nothing enters the log
+  // without consent (consent.h).
+  void promote(const api::StandbyPromoteRequest& request, AskConsent ask_consent, Checked done);
+
+  // What only the leader knows, as sentences. `is_behind`: the member has not been current for a while.
+  std::vector<std::string> problems(bool is_behind) const;
+  const SourceClient& source() const { return session_.source; }
 
  private:
   struct Following {
@@ -46,8 +52,8 @@ class Leader {
   };
   struct Request {
     api::StandbyPromoteRequest options;
-    UniqueFunction<bool()> is_wanted;  // empty: only the quick checks
-    Checked done;                      // empty once it has run
+    AskConsent ask_consent;  // empty: only the quick checks
+    Checked done;            // empty once it has run
     Blockers blockers{};
     uint64_t fence = 0;  // not 0: it waits for the end of this attempt
   };
@@ -61,11 +67,14 @@ class Leader {
   void compare(const Shared& request);
   void catch_up(const Shared& request, bool is_last);
   void begin_fencing(const Shared& request);
+  void with_consent(const Shared& request, Task proceed);
+  void report_abort(const Shared& request, uint64_t deadline_ns);
   void force(const Shared& request);
   void finish(const Shared& request, const std::string& blocker = {});
 
   Session session_;
   const Limits& limits_;
+  const SourceView& view_;
   Scope scope_;  // reset when the standby stops following
   std::unique_ptr<Following> following_;
   Fence fence_{session_};

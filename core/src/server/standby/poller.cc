@@ -9,8 +9,8 @@ namespace {
 using api::MethodId;
 
 constexpr uint64_t kIntervalNs = 2 * kSecond;
+constexpr char kOlderAuth[] = "the source's users and roles are older than the standby's, so it was restored";
 constexpr uint64_t kCatchUpNs = 30 * kSecond;
-constexpr uint64_t kCopyAgainNs = 10 * kSecond;  // after a failure
 
 }  // namespace
 
@@ -28,14 +28,14 @@ struct Poller::Poll {
   Reading reading{};
 };
 
-Poller::Poller(Session& session, const Follower& follower)
+Poller::Poller(Session& session, Follower& follower)
     : session_(session),
       follower_(follower),
       scope_(session.executor()),
       polled_revision_(session.revision()) {}
 
 void Poller::tick() {
-  if (auth_copy_ && auth_copy_watch_ != follower_.watch_number()) auth_copy_.reset();
+  if (auth_copy_ && auth_copy_watch_ != follower_.watch_number()) fail_auth_copy(follower_.failure());
   if (is_polling_ || !follower_.is_verified() || session_.replica.now_ns() < next_poll_ns_) return;
   is_polling_ = true;
   sync(false, [this](const api::RpcError& error) {
@@ -51,6 +51,10 @@ void Poller::sync(bool all_ttls, Done done) {
          const backup::ChangeBatch& changes = reading.changes;
          // A revoked permission must not wait until the standby has caught up.
          if (reading.auth_differs) copy_auth();
+         if (error.ok() && !reading.auth_differs) {
+           auth_failure_.clear();
+           failed_copies_ = 0;
+         }
          if (!error.ok() || (changes.granted.empty() && changes.ended.empty() && changes.compacted == 0))
            return done(error);
          session_.propose(changes, scope_.guard(std::move(done)));
@@ -66,9 +70,8 @@ void Poller::read(bool all_ttls, uint64_t timeout_ns, SourceClient::Done<Reading
               scope_.guard([this, poll](const api::RpcError& error, const api::ResponseHeader& header) {
                 if (!error.ok()) return finish(poll, error);
                 if (header.revision < poll->revision) {
-                  session_.declare_broken("the source went back to revision " +
-                                          std::to_string(header.revision) + ", so it was restored");
-                  return finish(poll, {});
+                  return suspect(poll, "the source went back to revision " + std::to_string(header.revision) +
+                                           ", so it was restored");
                 }
                 poll->member = header.member_id;
                 poll->reading.changes.end.revision = header.revision;
@@ -115,11 +118,9 @@ void Poller::read_auth(const Shared& poll) {
       scope_.guard([this, poll](const api::RpcError& error, const api::AuthStatusResponse& status) {
         if (!error.ok()) return finish(poll, error);
         const uint64_t revision = std::max<uint64_t>(status.authRevision, 1);
-        if (revision < poll->auth_revision) {
-          session_.declare_broken(
-              "the source's users and roles are older than the standby's, so it was restored");
-          return finish(poll, {});
-        }
+        older_auth_polls_ = revision < poll->auth_revision ? older_auth_polls_ + 1 : 0;
+        if (older_auth_polls_ > 1) session_.declare_broken(kOlderAuth);
+        if (older_auth_polls_ > 0) return suspect(poll, kOlderAuth);
         // Enabling keeps the revision.
         const auth::AuthStore& auth = session_.replica.auth;
         poll->reading.auth_differs = revision != auth.revision() || status.enabled != auth.enabled();
@@ -145,6 +146,20 @@ void Poller::read_compaction(const Shared& poll) {
                        }));
 }
 
+void Poller::suspect(const Shared& poll, const std::string& cause) {
+  if (poll->watch_number == follower_.watch_number()) follower_.suspect(cause);
+  finish(poll, {});
+}
+
+// Each attempt makes the source send all of its data.
+void Poller::fail_auth_copy(const std::string& cause) {
+  auth_copy_.reset();
+  auth_failure_ = cause;
+  next_copy_ns_ = session_.replica.now_ns() + backoff_ns(kSecond, ++failed_copies_, 600 * kSecond) +
+                  (session_.replica.now_ns() - copy_began_ns_);
+  session_.warn("cannot copy the source's users and roles; retrying", cause);
+}
+
 void Poller::finish(const Shared& poll, const api::RpcError& error) {
   if (!follower_.is_verified() || poll->watch_number != follower_.watch_number())
     return poll->done(error.ok() ? api::RpcError{api::GrpcCode::kUnavailable, follower_.failure()} : error,
@@ -156,18 +171,16 @@ void Poller::copy_auth() {
   if (auth_copy_ || session_.replica.now_ns() < next_copy_ns_) return;
   log_info(session_.replica.runtime.log, "the source's users or roles have changed; reading its snapshot");
   auth_copy_watch_ = follower_.watch_number();
+  copy_began_ns_ = session_.replica.now_ns();
   const auto on_copied = [this](const api::RpcError& error) {
-    auth_copy_.reset();
-    auth_failure_ = error.text;
-    if (error.ok()) return;
-    next_copy_ns_ = session_.replica.now_ns() + kCopyAgainNs;
-    session_.warn("cannot copy the source's users and roles; retrying", error.text);
+    error.ok() ? auth_copy_.reset() : fail_auth_copy(error.text);
+    if (error.ok()) auth_failure_.clear();
   };
   auth_copy_ = std::make_unique<AuthCopy>(
       session_, [this, on_copied](const api::RpcError& error, const backup::StateRecords& records) {
         if (!error.ok()) return on_copied(error);
         // The member that sent it has answered the poll, so it is no older than what the standby has.
-        if (auth_copy_watch_ != follower_.watch_number()) return auth_copy_.reset();
+        if (auth_copy_watch_ != follower_.watch_number()) return fail_auth_copy(follower_.failure());
         session_.propose(backup::ChangeBatch{.end = {session_.revision()}, .auth = records},
                          scope_.guard(on_copied));
       });

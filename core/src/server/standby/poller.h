@@ -18,7 +18,7 @@ class Poller {
   };
 
   // Both outlive it.
-  Poller(Session& session, const Follower& follower);
+  Poller(Session& session, Follower& follower);
 
   // Reads the source's state as of now, and waits up to `timeout_ns` for its revision. `all_ttls`: looks up
   // the leases that the standby has, too, since an id may have been granted again with another TTL.
@@ -40,13 +40,16 @@ class Poller {
   void read_auth(const Shared& poll);
   void read_compaction(const Shared& poll);
   void finish(const Shared& poll, const api::RpcError& error);
+  void suspect(const Shared& poll, const std::string& cause);
   void copy_auth();
+  void fail_auth_copy(const std::string& cause);
 
   Session& session_;
-  const Follower& follower_;
+  Follower& follower_;
   Scope scope_;
   std::unique_ptr<AuthCopy> auth_copy_;
-  uint64_t auth_copy_watch_ = 0, next_copy_ns_ = 0;
+  uint64_t auth_copy_watch_ = 0, copy_began_ns_ = 0, next_copy_ns_ = 0;
+  int failed_copies_ = 0, older_auth_polls_ = 0;  // in a row
   std::string auth_failure_;
   uint64_t next_poll_ns_ = 0;
   int64_t polled_revision_ = 0;  // was applied when the last poll asked for the compacted revision

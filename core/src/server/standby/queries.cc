@@ -1,5 +1,7 @@
 #include "server/standby/queries.h"
 
+#include <charconv>
+
 #include "lease/lessor.h"
 
 namespace quorate::server::standby {
@@ -31,6 +33,23 @@ void bisect(SourceClient& source, int64_t low, int64_t probe, int64_t end, Sourc
           if (low == end) return done({}, low);
           bisect(source, low, low + (end - low) / 2, end, std::move(done));
         });
+}
+
+// They are among the errors, in protobuf's text form, which omits an id of 0.
+std::vector<Alarms::Alarm> alarms_in(const api::StatusResponse& status) {
+  constexpr std::string_view kMember = "memberID:";
+  std::vector<Alarms::Alarm> alarms;
+  for (const std::string_view text : status.errors) {
+    Alarms::Alarm alarm;
+    if (text.starts_with(kMember))
+      std::from_chars(text.data() + kMember.size(), text.data() + text.size(), alarm.member);
+    else if (!text.starts_with("alarm:"))
+      continue;
+    if (text.find("CORRUPT") != text.npos) alarm.type = api::AlarmType::kCorrupt;
+    if (text.find("NOSPACE") != text.npos) alarm.type = api::AlarmType::kNoSpace;
+    if (alarm.type != api::AlarmType::kNone) alarms.push_back(alarm);
+  }
+  return alarms;
 }
 
 struct LookUp {
@@ -68,6 +87,23 @@ void read_header(SourceClient& source, SourceClient::Done<api::ResponseHeader> d
         [done = std::move(done)](const api::RpcError& error, const api::TxnResponse& response) mutable {
           done(error, error.ok() ? *response.header : api::ResponseHeader());
         });
+}
+
+void read_state(SourceClient& source, SourceClient::Done<SourceState> done) {
+  read_header(source, [&source, done = std::move(done)](const api::RpcError& error,
+                                                        const api::ResponseHeader& header) mutable {
+    if (!error.ok()) return done(error, {});
+    source.call<api::StatusResponse>(
+        MethodId::kMaintenanceStatus, api::StatusRequest(),
+        [header, done = std::move(done)](const api::RpcError& failure,
+                                         const api::StatusResponse& status) mutable {
+          if (!failure.ok()) return done(failure, {});
+          if (status.header->member_id != header.member_id)
+            return done(api::untranslated("two members answered; give --standby-of the members' own URLs"),
+                        {});
+          done({}, {header.revision, alarms_in(status)});
+        });
+  });
 }
 
 void count_keys(SourceClient& source, int64_t revision, SourceClient::Done<int64_t> done) {

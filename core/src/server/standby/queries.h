@@ -8,12 +8,20 @@
 
 #include "backup/change_stream.h"
 #include "server/standby/source_client.h"
+#include "server/state/alarms.h"
 
 namespace quorate::server::standby {
 
 // Linearizable. The member that the header names has applied the header's revision.
 void read_header(SourceClient& source, SourceClient::Done<api::ResponseHeader> done,
                  uint64_t timeout_ns = SourceClient::kTimeoutNs);
+
+struct SourceState {
+  int64_t revision = 0;
+  std::vector<Alarms::Alarm> alarms{};
+};
+// Linearizable, in two round trips. etcd's own list of alarms would cost it a write to its log.
+void read_state(SourceClient& source, SourceClient::Done<SourceState> done);
 
 // The number of keys at a revision. Errors: also kCompacted and kFutureRev.
 void count_keys(SourceClient& source, int64_t revision, SourceClient::Done<int64_t> done);

@@ -176,19 +176,23 @@ void SourceClient::call_in_handshake(MethodId method, const Request& request, Do
   handshake_.after(0, [this] { disconnect("the connection takes no calls"); });
 }
 
-void SourceClient::log_in() {
+void SourceClient::log_in(int retries) {
   is_ready_ = false;
   token_.clear();
   if (options_.user.empty()) return check_server();
   call_in_handshake<api::AuthenticateResponse>(
       MethodId::kAuthenticate, api::AuthenticateRequest{.name = options_.user, .password = password_},
-      [this](const api::RpcError& error, const api::AuthenticateResponse& response) {
-        if (error == api::rpc_error(Error::kAuthFailed)) {
-          const std::string current = dialer_->reread_password();
-          if (!current.empty() && std::exchange(password_, current) != current) return log_in();
+      [this, retries](const api::RpcError& error, const api::AuthenticateResponse& response) {
+        const bool is_refused = error == api::rpc_error(Error::kAuthFailed);
+        if (is_refused && retries < 2) {
+          std::string current = dialer_->reread_password();
+          // Blanks at its end may be part of the password, but more often an editor has left them.
+          if (current == password_) current.erase(current.find_last_not_of(" \t\r\n") + 1);
+          if (!current.empty() && std::exchange(password_, current) != current) return log_in(retries + 1);
         }
         if (!error.ok() && error != api::rpc_error(Error::kAuthNotEnabled))
-          return disconnect("cannot log in as " + options_.user + ": " + error.text);
+          return disconnect("cannot log in as " + options_.user + ": " + error.text +
+                            (is_refused ? "; check --standby-password-file" : ""));
         token_ = response.token;
         check_server();
       });
@@ -199,30 +203,44 @@ void SourceClient::check_server() {
       MethodId::kMaintenanceStatus, api::StatusRequest(),
       [this](const api::RpcError& error, const api::StatusResponse& status) {
         if (error == api::rpc_error(Error::kUserEmpty) && options_.user.empty())
-          return disconnect("it requires a login; set --standby-user and --standby-password-file");
+          return disconnect(
+              "it requires a login; set --standby-user and --standby-password-file, or start it with "
+              "--client-cert-auth");
         if (!error.ok()) return disconnect(error.text);
         const std::string version(status.version.substr(0, 32));
         if (!is_supported(version))
           return disconnect("it is etcd " + version + "; upgrade it to 3.5.22 or later");
         if (cluster_ == 0) cluster_ = status.header->cluster_id;
         if (cluster_ != status.header->cluster_id) {
-          other_cluster_ = status.header->cluster_id;
-          return disconnect("it belongs to another cluster, " + api::to_hex(other_cluster_));
+          foreign_urls_[options_.urls[url_]] = status.header->cluster_id;
+          return disconnect("it belongs to another cluster, " + api::to_hex(status.header->cluster_id));
         }
+        foreign_urls_.erase(options_.urls[url_]);
         if (status.isLearner) return disconnect("it is a learner");
-        failures_ = other_cluster_ = 0;
+        if (!was_ready_ && accepts && !accepts(status, failures_ / options_.urls.size()))
+          return disconnect("another member is preferred");
+        member_ = status.header->member_id;
+        failures_ = handshake_refused_ns_ = 0;
+        url_failures_.clear();
         is_ready_ = was_ready_ = true;
         flush();
       });
+}
+
+void SourceClient::move_on(uint64_t cluster, const std::string& why) {
+  cluster_ = cluster;
+  was_ready_ = false;
+  if (cluster == 0) foreign_urls_.clear();
+  disconnect(why);
 }
 
 void SourceClient::disconnect(const std::string& why) {
   handshake_.reset();
   is_ready_ = false;
   if (!connection_) return;
-  last_failure_ = options_.urls[url_] + ": " + why;
+  url_failures_[options_.urls[url_]] = why;
   if (why.find("certificate") != why.npos) {
-    refused_ns_ = now_ns();
+    refused_ns_ = handshake_refused_ns_ = now_ns();
     refusal_ = why;
   }
   std::exchange(connection_, nullptr)->abandon();
@@ -231,7 +249,9 @@ void SourceClient::disconnect(const std::string& why) {
   failures_ += had_served ? 0 : 1;
   const bool all_failed = failures_ != 0 && failures_ % options_.urls.size() == 0;
   is_pausing_ = true;
-  scope_.after(all_failed ? 500 * kMillisecond : kMillisecond, [this] {
+  // A refused login costs the source a password hash.
+  const uint64_t pause_ns = why.starts_with("cannot log in") && is_refused() ? 2 * kSecond : kSecond / 2;
+  scope_.after(all_failed ? pause_ns : kMillisecond, [this] {
     is_pausing_ = false;
     flush();
   });
@@ -277,7 +297,12 @@ bool SourceClient::send(SourceCall& call) {
 }
 
 api::RpcError SourceClient::unreachable() const {
-  return {api::GrpcCode::kUnavailable, "etcdserver: the standby cannot reach its source: " + last_failure_};
+  std::string causes;
+  for (const auto& [url, why] : url_failures_)
+    causes.append(causes.empty() ? "" : "; ").append(url).append(": ").append(why);
+  const char* what = is_refused() ? "etcdserver: the standby's login or TLS handshake at its source fails: "
+                                  : "etcdserver: the standby cannot reach its source: ";
+  return {api::GrpcCode::kUnavailable, what + (causes.empty() ? "no response yet" : causes)};
 }
 
 void SourceClient::on_expired(SourceCall& call) {
@@ -293,10 +318,11 @@ void SourceClient::on_ended(SourceCall& call, const plugin::End& end) {
   const bool is_answer = end.cause == plugin::EndCause::kFinished;
   const auto code = static_cast<api::GrpcCode>(end.code);
   api::RpcError error{code, std::string(end.text.chars(), end.text.size)};
-  if (!is_answer || code > api::GrpcCode::kUnauthenticated)
+  if ((!is_answer && code != api::GrpcCode::kResourceExhausted) || code > api::GrpcCode::kUnauthenticated)
     error = {api::GrpcCode::kUnavailable,
              "etcdserver: the call to the standby's source failed: " + error.text};
   if (is_refusal(error.grpc_code)) {
+    if (call.is_handshake_) handshake_refused_ns_ = now_ns();
     refused_ns_ = now_ns();
     refusal_ = error.text;
   }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -74,6 +75,8 @@ class SourceClient {
 
   // Runs when a connection that has served calls is given up. Its open calls go on.
   Task on_disconnect;
+  // May pass over a member that works. `round`: how often all URLs have been tried in a row.
+  UniqueFunction<bool(const api::StatusResponse&, size_t round)> accepts;
 
   plugin::Ref<SourceCall> open(SourceCall::Options options);
   // For a method with one response.
@@ -91,8 +94,11 @@ class SourceClient {
   void close();
 
   uint64_t cluster() const { return cluster_; }
-  // Not 0: no URL leads to the source, and one leads to this other cluster.
-  uint64_t other_cluster() const { return failures_ >= options_.urls.size() ? other_cluster_ : 0; }
+  uint64_t member() const { return member_; }  // of the last connection that served
+  // Goes on to the next URL, whose cluster must be `cluster`, or with 0 any. Does not run on_disconnect.
+  void move_on(uint64_t cluster, const std::string& why);
+  // The URLs that led to another cluster when they were last tried, with its id.
+  const std::map<std::string, uint64_t>& foreign_urls() const { return foreign_urls_; }
   // When a server last refused the standby's login, permission or certificate, and so showed that it runs.
   uint64_t refused_ns() const { return refused_ns_; }
   const std::string& refusal() const { return refusal_; }
@@ -119,19 +125,23 @@ class SourceClient {
   template <typename Response, typename Request>
   void call_in_handshake(api::MethodId method, const Request& request, Done<Response> done);
   void connect();
-  void log_in();
+  void log_in(int retries = 0);
   void check_server();
   void disconnect(const std::string& why);
   void flush();
   bool send(SourceCall& call);
   void on_expired(SourceCall& call);
   void on_ended(SourceCall& call, const plugin::End& end);
+  bool is_refused() const {
+    return handshake_refused_ns_ != 0 && now_ns() - handshake_refused_ns_ < kTimeoutNs;
+  }
   api::RpcError unreachable() const;
 
   Executor* const executor_;
   SourceDialer* const dialer_;
   const StandbyOptions& options_;
-  uint64_t cluster_, other_cluster_ = 0;
+  uint64_t cluster_, member_ = 0;
+  std::map<std::string, uint64_t> foreign_urls_;
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
   Scope scope_{executor_};
   Scope handshake_{executor_};  // reset with the connection
@@ -139,9 +149,10 @@ class SourceClient {
   uint64_t connection_number_ = 0;
   size_t url_ = 0, failures_ = 0;  // in a row
   bool is_ready_ = false, was_ready_ = false, is_pausing_ = false, is_closed_ = false;
-  uint64_t refused_ns_ = 0;
+  uint64_t refused_ns_ = 0, handshake_refused_ns_ = 0;
   std::string password_ = options_.password, refusal_;
-  std::string token_, last_failure_ = "no response yet";
+  std::string token_;
+  std::map<std::string, std::string> url_failures_;  // since a connection last served
   std::deque<plugin::Ref<SourceCall>> waiting_;
 };
 

@@ -1,5 +1,6 @@
 #include "server/standby/standby.h"
 
+#include "api/ids.h"
 #include "server/standby/forwarder.h"
 #include "server/standby/leader.h"
 #include "telemetry/log.h"
@@ -8,11 +9,14 @@ namespace quorate::server {
 
 struct Standby::Parts {
   Parts(Replica& replica, ServiceContext& context)
-      : revisions(replica), forwarder(replica, context, revisions) {}
+      : revisions(replica), view(replica), forwarder(replica, context, revisions, view) {}
 
   StandbyState seen;  // when the parts were last told
   standby::RevisionWaiters revisions;
+  standby::SourceView view;
   standby::Forwarder forwarder;
+  std::vector<std::string> logged_problems;
+  uint64_t next_log_ns = 0;
   std::unique_ptr<standby::Leader> leader;
 };
 
@@ -84,7 +88,8 @@ void Standby::update_leader() {
   const bool is_wanted = has_work && replica_.pipeline->leading() && replica_.can_reach_source();
   if (is_wanted == (parts_->leader != nullptr)) return;
   if (is_wanted) {
-    parts_->leader = std::make_unique<standby::Leader>(replica_, parts_->revisions, context_.limits());
+    parts_->leader =
+        std::make_unique<standby::Leader>(replica_, parts_->revisions, context_.limits(), parts_->view);
     return parts_->leader->on_state();
   }
   parts_->leader.reset();
@@ -98,6 +103,49 @@ void Standby::tick() {
   parts_->revisions.expire();
   parts_->forwarder.tick();
   if (parts_->leader) parts_->leader->tick(parts_->forwarder.source_revision());
+  parts_->view.tick();
+  // To its clients, a standby without its source is what a member without a leader is.
+  if (!outage().empty())
+    context_.calls().finish_if(
+        [](const Call& call) { return api::is_watch(call.method().id) && call.require_leader(); },
+        api::rpc_error(api::Error::kNoLeader));
+  if (const std::vector<std::string> now = problems();
+      now != parts_->logged_problems && replica_.now_ns() >= parts_->next_log_ns) {
+    for (const std::string& problem : now)
+      log_warn(replica_.runtime.log, "the standby needs attention", {{"reason", problem}});
+    parts_->logged_problems = now;
+    parts_->next_log_ns = replica_.now_ns() + 10 * standby::kSecond;
+  }
+}
+
+std::string Standby::outage() const { return parts_ ? parts_->forwarder.outage() : ""; }
+
+std::vector<Alarms::Alarm> Standby::source_alarms() const {
+  return parts_ ? parts_->view.alarms() : std::vector<Alarms::Alarm>();
+}
+
+std::optional<uint64_t> Standby::foreign_fence() const {
+  return parts_ ? parts_->view.foreign_fence() : std::nullopt;
+}
+
+std::vector<std::string> Standby::problems() const {
+  if (!parts_) return {};
+  std::vector<std::string> all = parts_->view.problems();
+  if (!replica_.standby.follows()) return all;
+  const std::string cause = outage();
+  if (!cause.empty()) all.insert(all.begin(), cause);
+  std::map<std::string, uint64_t> foreign;
+  if (parts_->leader) {
+    for (std::string& problem : parts_->leader->problems(!cause.empty())) all.push_back(std::move(problem));
+    foreign = parts_->leader->source().foreign_urls();
+  }
+  if (const standby::SourceClient* source = parts_->forwarder.source())
+    foreign.insert(source->foreign_urls().begin(), source->foreign_urls().end());
+  for (const auto& [url, cluster] : foreign)
+    all.push_back(
+        url + " is skipped, because it belongs to another cluster, " + api::to_hex(cluster) +
+        ". Correct --standby-of; if the source was restored, restore the standby from a new snapshot");
+  return all;
 }
 
 void Standby::close() {
@@ -119,7 +167,9 @@ void Standby::describe(wire::Arena& arena, api::StandbyResponse* out) const {
   out->compared_unix_seconds = state.compared_unix_s;
   out->promoted_revision = state.promoted_revision;
   out->forced = state.forced;
-  out->source_fenced = state.source_fenced;
+  out->source_fenced = parts_ && parts_->view.is_fenced();
+  out->source_seen_unix_seconds = parts_ ? parts_->view.seen_unix_s() : 0;
+  for (const std::string& problem : problems()) out->problems.push_back(arena, arena.copy(problem));
   out->has_v2_keys = replica_.v2.nodes() != 0;
   if (!parts_ || !state.is_standby()) return;
   out->source_revision = parts_->forwarder.source_revision();
@@ -140,10 +190,9 @@ void Standby::check(Checked done) {
   parts_->leader->check(false, std::move(done));
 }
 
-void Standby::promote(const api::StandbyPromoteRequest& request, UniqueFunction<bool()> is_wanted,
-                      Checked done) {
+void Standby::promote(const api::StandbyPromoteRequest& request, AskConsent ask_consent, Checked done) {
   if (!parts_ || !parts_->leader) return done(why_no_leader());
-  parts_->leader->promote(request, std::move(is_wanted), std::move(done));
+  parts_->leader->promote(request, std::move(ask_consent), std::move(done));
 }
 
 void Standby::write_metrics(telemetry::MetricsWriter* out) const {
@@ -153,8 +202,10 @@ void Standby::write_metrics(telemetry::MetricsWriter* out) const {
        {StandbyRole::kFollowing, StandbyRole::kFencing, StandbyRole::kPrimary, StandbyRole::kBroken})
     out->gauge("quorate_standby_role", "1 for the role of a cluster that began as a standby.",
                state.role == role, {{"role", name_of(role)}});
-  out->gauge("quorate_standby_source_fenced", "1 once a promotion has fenced the source.",
-             state.source_fenced);
+  out->gauge("quorate_standby_source_fenced",
+             "1 if the source had a promotion's fence when it was last seen.", parts_->view.is_fenced());
+  out->gauge("quorate_standby_problems", "Findings that `quoratectl status` shows about the source.",
+             problems().size());
   if (!state.is_standby()) return;
   const standby::Forwarder& forwarder = parts_->forwarder;
   out->gauge("quorate_standby_lag_seconds", "Time since this member last had all of the source's revisions.",

@@ -15,6 +15,7 @@ namespace quorate::server {
 class Standby {
  public:
   using Checked = UniqueFunction<void(std::vector<std::string> blockers)>;
+  using AskConsent = UniqueFunction<void(UniqueFunction<void(const std::string& blocker)>)>;
 
   // Both outlive it. `on_promoted` runs when this member applies a promotion.
   Standby(Replica& replica, ServiceContext& context, Task on_promoted);
@@ -35,11 +36,20 @@ class Standby {
   // Drops everything without a callback, and ends the calls of the service.
   void close();
 
+  // ---- Health. All are empty in a cluster that never was a standby.
+  // Why this member cannot be current.
+  std::string outage() const;
+  // That, and whatever else needs the operator.
+  std::vector<std::string> problems() const;
+  // See standby::SourceView.
+  std::vector<Alarms::Alarm> source_alarms() const;
+  std::optional<uint64_t> foreign_fence() const;
+
   // ---- For the Standby service and the metrics
   void describe(wire::Arena& arena, api::StandbyResponse* out) const;
   // See standby::Leader. If the member stops leading, the calls of the service are ended instead.
   void check(Checked done);
-  void promote(const api::StandbyPromoteRequest& request, UniqueFunction<bool()> is_wanted, Checked done);
+  void promote(const api::StandbyPromoteRequest& request, AskConsent ask_consent, Checked done);
   void write_metrics(telemetry::MetricsWriter* out) const;
 
  private:

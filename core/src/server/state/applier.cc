@@ -115,6 +115,8 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
       if (!state_.v2.restore(name, value)) return damaged(key);
     } else if (name == kStandbyRecord) {
       if (!decode(value, &state_.standby)) return damaged(key);
+    } else if (name == kSourceBumpRecord) {
+      if (!parse_decimal(value, &state_.standby.source_bump)) return damaged(key);
     } else if (name == kClusterVersionKey) {
       state_.membership.cluster_version = value;
     }

@@ -15,7 +15,7 @@
 
 namespace quorate::server {
 
-inline constexpr std::string_view kStandbyRecord = "standby";
+inline constexpr std::string_view kStandbyRecord = "standby", kSourceBumpRecord = "standby-bump";
 
 enum class StandbyRole : uint8_t { kNone = 0, kFollowing = 1, kFencing = 2, kPrimary = 3, kBroken = 4 };
 std::string_view name_of(StandbyRole role);
@@ -31,6 +31,8 @@ struct StandbyState {
   int64_t promoted_revision = 0;  // the last one from the source
   bool forced = false, source_fenced = false;
   std::string cause{};  // why it is broken, or why the last promotion was aborted
+  // From a record of its own, which only the restore writes. See Store::hash_kv_bumped().
+  int64_t source_bump = 0;
 
   bool is_standby() const { return follows() || role == StandbyRole::kBroken; }
   bool follows() const { return role == StandbyRole::kFollowing || role == StandbyRole::kFencing; }

@@ -1,0 +1,127 @@
+#include "server/standby/source_view.h"
+
+#include "api/ids.h"
+#include "base/mutant.h"
+#include "telemetry/log.h"
+
+namespace quorate::server::standby {
+namespace {
+
+constexpr std::string_view kForeignNote = "foreign ", kUnfencedNote = "unfenced";
+
+}  // namespace
+
+std::string describe_foreign_fence(uint64_t fence) {
+  return "the source has a CORRUPT alarm for " + api::to_hex(fence) +
+         ", so another standby was promoted or the source's data is damaged";
+}
+
+SourceView::SourceView(Replica& replica)
+    : replica_(replica), path_(replica.data_dir.path("source-fence")), scope_(replica.runtime.executor) {
+  if (!read_file(*replica.runtime.files, path_, 64, &saved_).ok()) saved_.clear();
+  was_unfenced_ = saved_ == kUnfencedNote;
+  if (saved_.starts_with(kForeignNote))
+    foreign_fence_ = std::strtoull(&saved_[kForeignNote.size()], nullptr, 16);
+}
+
+void SourceView::read(SourceClient& source, SourceClient::Done<int64_t> done) {
+  read_state(source, [this, before = state(), applied = replica_.store->revision(), done = std::move(done)](
+                         const api::RpcError& error, const SourceState& found) mutable {
+    answers_ = error.ok();
+    // A source that was wiped says nothing about the fence that it had.
+    if (error.ok() && (found.revision >= applied || !before.follows())) note(before, found.alarms);
+    done(error, found.revision);
+  });
+}
+
+void SourceView::note(const StandbyState& before, const std::vector<Alarms::Alarm>& alarms) {
+  seen_unix_s_ = replica_.runtime.executor->clock().unix_ns() / kSecond;
+  no_space_.clear();
+  foreign_fence_.reset();
+  bool has_own_fence = false;
+  for (const Alarms::Alarm& alarm : alarms) {
+    // This member may not have applied the attempt yet.
+    const bool is_own = alarm.member - before.fence_base <= UINT32_MAX;
+    if (alarm.type == api::AlarmType::kNoSpace)
+      no_space_.push_back(alarm);
+    else if (is_own)
+      has_own_fence = true;
+    else if (!QUORATE_MUTANT(113))
+      foreign_fence_ = alarm.member;
+  }
+  if (before.role != StandbyRole::kFencing) lifted_attempts_ = has_own_fence ? 0 : before.attempts;
+  if (before.source_fenced) was_unfenced_ = !has_own_fence && !foreign_fence_;
+  save();
+}
+
+void SourceView::save() {
+  const std::string text = foreign_fence_ ? std::string(kForeignNote) + api::to_hex(*foreign_fence_)
+                                          : std::string(was_unfenced_ ? kUnfencedNote : "");
+  if (text == saved_ || std::exchange(is_saving_, true)) return;
+  const auto status = std::make_shared<plugin::Status>();
+  replica_.runtime.executor->offload(
+      Lane::kBulk,
+      [files = replica_.runtime.files, path = path_, text, status] {
+        *status = replace_file(*files, path, [&](const std::string&, File& file) {
+          return file.append({text.data(), text.size()});
+        });
+      },
+      scope_.guard([this, text, status] {
+        if (status->ok())
+          saved_ = text;
+        else
+          log_warn(replica_.runtime.log, "cannot note the source's fence; retrying",
+                   {{"error", status->text()}});
+        scope_.after(status->ok() ? 0 : 10 * kSecond, [this] {
+          is_saving_ = false;
+          save();
+        });
+      }));
+}
+
+void SourceView::tick() {
+  if (state().follows() || state().attempts == 0 || state().source_cluster == 0 ||
+      !replica_.can_reach_source() || replica_.now_ns() < next_read_ns_)
+    return;
+  if (!source_)
+    source_ = std::make_unique<SourceClient>(replica_.runtime.executor, replica_.environment.source,
+                                             replica_.options.standby, state().source_cluster);
+  next_read_ns_ = UINT64_MAX;
+  read(*source_, [this](const api::RpcError&, int64_t) { next_read_ns_ = replica_.now_ns() + kSecond; });
+}
+
+std::vector<Alarms::Alarm> SourceView::alarms() const {
+  if (!state().follows()) return {};
+  std::vector<Alarms::Alarm> all = no_space_;
+  if (foreign_fence_) all.push_back({*foreign_fence_, api::AlarmType::kCorrupt});
+  return all;
+}
+
+std::string SourceView::leftover_fence() const {
+  if (!state().is_standby() || state().role == StandbyRole::kFencing ||
+      lifted_attempts_ == state().attempts || foreign_fence_)
+    return {};
+  return "the fence of an aborted promotion may still be up, and the source then refuses all writes. The "
+         "standby lifts it once it reaches the source. "
+         "To do it yourself, check that `standby status` does not show the role primary and that `alarm "
+         "list` on the source shows only memberID:" +
+         std::to_string(state().fence()) + ", and run `alarm disarm` there";
+}
+
+std::vector<std::string> SourceView::problems() const {
+  std::vector<std::string> all;
+  if (std::string leftover = leftover_fence(); !leftover.empty()) all.push_back(std::move(leftover));
+  if (state().follows() && !no_space_.empty() && !foreign_fence_)
+    all.emplace_back(
+        "the source has a NOSPACE alarm, so only reads and deletes work. On the source, compact and "
+        "defragment or raise --quota-backend-bytes, and then disarm the alarm there");
+  if (state().role != StandbyRole::kPrimary || !answers_) return all;
+  if (was_unfenced_)
+    all.emplace_back(
+        "the old source is running and its fence is gone, so two clusters accept writes. Stop the source");
+  if (foreign_fence_ && state().forced)
+    all.push_back(describe_foreign_fence(*foreign_fence_) + ". Make sure that only one primary runs");
+  return all;
+}
+
+}  // namespace quorate::server::standby

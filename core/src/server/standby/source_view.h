@@ -1,0 +1,58 @@
+// What one member last saw of the source's alarms. What guards against two primaries is also kept in a file,
+// since the source may be gone by the next start.
+//
+// [loop]
+#pragma once
+
+#include <optional>
+
+#include "server/replication/replica.h"
+#include "server/standby/queries.h"
+
+namespace quorate::server::standby {
+
+// Why a CORRUPT alarm that is not this standby's stops it.
+std::string describe_foreign_fence(uint64_t fence);
+
+class SourceView {
+ public:
+  // The replica outlives it. Reads the file.
+  explicit SourceView(Replica& replica);
+
+  // Reads the source's state, notes its alarms, and passes its revision on. One at a time. `source` does not
+  // outlive this.
+  void read(SourceClient& source, SourceClient::Done<int64_t> done);
+  // To be called periodically. Keeps looking once the standby no longer follows.
+  void tick();
+
+  uint64_t seen_unix_s() const { return seen_unix_s_; }  // 0: not since the start
+  // Those that concern a standby's clients: NOSPACE, and CORRUPT unless it is its own fence.
+  std::vector<Alarms::Alarm> alarms() const;
+  std::optional<uint64_t> foreign_fence() const { return foreign_fence_; }
+  // Of a primary: whether the source was fenced when it was last seen.
+  bool is_fenced() const { return state().source_fenced && !was_unfenced_; }
+  // Empty unless the fence of an aborted promotion may still be up.
+  std::string leftover_fence() const;
+  // Sentences for the operator, apart from the foreign fence.
+  std::vector<std::string> problems() const;
+
+ private:
+  const StandbyState& state() const { return replica_.standby; }
+  // `before`: the state when the read began.
+  void note(const StandbyState& before, const std::vector<Alarms::Alarm>& alarms);
+  void save();
+
+  Replica& replica_;
+  const std::string path_;
+  Scope scope_;
+  std::string saved_;
+  std::optional<uint64_t> foreign_fence_;
+  bool was_unfenced_ = false;
+  std::vector<Alarms::Alarm> no_space_;
+  uint64_t lifted_attempts_ = 0;  // none of them had a fence
+  uint64_t seen_unix_s_ = 0, next_read_ns_ = 0;
+  bool answers_ = false, is_saving_ = false;
+  std::unique_ptr<SourceClient> source_;
+};
+
+}  // namespace quorate::server::standby

@@ -1,0 +1,125 @@
+// A standby whose source is slow, wrong, full, lost or fenced.
+#include "standby/fixture.h"
+
+namespace quorate::test {
+namespace {
+
+TEST_F(Standby, AsksForFragmentsOnlyToPassAResponseThatIsTooLarge) {
+  front.emplace(*this);
+  start_standby();
+  EXPECT_EQ(std::count(front->watches.begin(), front->watches.end(), true), 0);
+  front->needs_fragments = true;
+  EXPECT_NE(put(kStandby, "k1"), 0) << error;
+  front->needs_fragments = false;
+  EXPECT_TRUE(wait([&] { return !front->watches.back(); }));
+}
+
+TEST_F(Standby, FailingWatchesBackOff) {
+  front.emplace(*this);
+  start_standby();
+  front->ends_watches = true;
+  put(kSource, "k1");
+  rig.time.run_for(60 * kSecond);
+  EXPECT_LT(front->watches.size(), 20u);
+  EXPECT_TRUE(has(errors_of(leader(kStandby)), "the watch has ended"));
+}
+
+TEST_F(Standby, SlowHashRunsOnceOnASpareFollowerBesideCompactions) {
+  front.emplace(*this).hash_ns = 8 * kSecond;
+  start_standby();
+  const auto call = send(kStandby, MethodId::kStandbyPromote,
+                         StandbyPromoteRequest{.dry_run = true, .ignore_clients = true}, "");
+  while (!call->ended) {
+    const uint64_t began = rig.time.now();
+    ASSERT_NE(put(kStandby, "k1"), 0);
+    ASSERT_LT(rig.time.now() - began, kSecond / 10);
+    rig.time.run_for(kSecond / 2);
+    compact(kStandby, 2);
+  }
+  EXPECT_TRUE(call->reply<api::StandbyResponse>(arena).blockers.empty());
+  EXPECT_EQ(front->hashed, std::vector<size_t>(2, leader(kSource) == 2 ? 1 : 2));
+}
+
+TEST_F(Standby, OneMembersWrongHashOrWatchDoesNotBreakIt) {
+  front.emplace(*this).wrong_hashes = 1;
+  front->losses = 1;
+  start_standby();
+  EXPECT_TRUE(has(errors_of(leader(kStandby)), "gave another hash"));
+  put(kSource, "lost");
+  put(kSource, "k1");
+  EXPECT_EQ(get(kStandby, "lost"), "v");
+}
+
+TEST_F(Standby, UrlOfAnotherClusterIsSkippedAndReported) {
+  ClusterRig::Member& other = rig.add_machine();
+  other.options.initial_cluster = {{other.name, {other.peer_url}}};
+  ASSERT_TRUE(rig.start(kRival).ok());
+  for (size_t i = kStandby; i < kMembers; ++i) {
+    std::vector<std::string>& urls = rig.member(i).options.standby.urls;
+    urls.insert(urls.begin(), other.client_url);
+  }
+  start_standby();
+  for (size_t i = kSource; i < kStandby; ++i) rig.kill(i);
+  rig.time.run_for(8 * kSecond);
+  start_source();
+  EXPECT_NE(put(kStandby, "k1"), 0) << error;
+  EXPECT_TRUE(has(errors_of(kStandby), other.client_url + " is skipped"));
+}
+
+TEST_F(Standby, AnotherStandbysPromotionStopsItAtOnceAndIsRemembered) {
+  start_standby();
+  start_rival();
+  const int64_t lease = grant(kSource, 100);
+  const size_t absent = follower(kStandby), reader = leader(kStandby), renewer = 3 + 4 + 5 - absent - reader;
+  cut(absent, kSource);
+  ASSERT_EQ(promote({.ignore_clients = true}, kRival), "");
+  put(kRival, "k0", "new");
+  const auto renewal = send(renewer, MethodId::kLeaseKeepAlive, api::LeaseKeepAliveRequest{.ID = lease}, "");
+  EXPECT_TRUE(has(get(reader, "k0"), "another standby was promoted"));
+  EXPECT_TRUE(wait([&] { return renewal->ended; }) && renewal->messages.empty());
+  EXPECT_TRUE(has(promote({.force = true}), "another standby was promoted"));
+
+  for (size_t i = 0; i < kMembers; ++i) rig.kill(i);
+  for (size_t i = kStandby; i < kMembers; ++i) ASSERT_TRUE(rig.start(i).ok());
+  ask<api::MoveLeaderResponse>(leader(kStandby), MethodId::kMaintenanceMoveLeader,
+                               api::MoveLeaderRequest{.targetID = replica(absent).membership.self});
+  ASSERT_EQ(leader(kStandby), absent);
+  EXPECT_TRUE(has(errors_of(reader), "another standby was promoted"));
+  EXPECT_TRUE(has(promote({.force = true}), "--ignore-fence"));
+  EXPECT_EQ(promote({.force = true, .ignore_fence = true}), "");
+}
+
+TEST_F(Standby, FenceThatCannotBeLiftedIsNamed) {
+  start_standby();
+  const size_t source = leader(kSource);
+  const auto call =
+      send(kStandby, MethodId::kStandbyPromote, StandbyPromoteRequest{.ignore_clients = true}, "");
+  ASSERT_TRUE(wait([&] { return replica(source).alarms.active(api::AlarmType::kCorrupt); }));
+  cut_link();
+  ASSERT_TRUE(wait([&] { return call->ended; }));
+  const auto blockers = call->reply<api::StandbyResponse>(arena).blockers;
+  ASSERT_EQ(blockers.size(), 2u);
+  EXPECT_FALSE(has(std::string(blockers[0]), "stays in charge"));
+  EXPECT_TRUE(has(std::string(blockers[1]), "memberID:" + std::to_string(state().fence())));
+  EXPECT_TRUE(has(errors_of(kStandby), "may still be up"));
+  rig.net.unblock_all();
+  rig.time.run_for(10 * kSecond);
+  EXPECT_EQ(errors_of(kStandby), "");
+}
+
+TEST_F(Standby, CancelledPromotionStopsAlsoThroughAFollower) {
+  start_standby();
+  for (const bool force : {false, true}) {
+    if (force) cut_link();
+    for (const size_t member : {leader(kStandby), follower(kStandby)}) {
+      const auto call = send(member, MethodId::kStandbyPromote, StandbyPromoteRequest{.force = force}, "");
+      rig.time.run_for(kSecond / 2);
+      call->cancel();
+      rig.time.run_for(15 * kSecond);
+      ASSERT_EQ(state().attempts, 0u) << member;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace quorate::test
