@@ -204,6 +204,19 @@ TEST_F(Continuous, ARevisionHasItsLastUsersAndATimeItsOwn) {
   EXPECT_TRUE(restore({"--time=" + time}).code == 0 && has(read_text(output_), "annabel"));
 }
 
+TEST_F(Continuous, AFencedSourceIsNotTakenForCurrent) {
+  ASSERT_NO_FATAL_FAILURE(start_source());
+  const auto running = agent({"--metrics-addr=" + metrics_});
+  wait_until_current();
+  etcdserverpb::AlarmRequest fence;
+  etcdserverpb::AlarmResponse response;
+  fence.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
+  fence.set_alarm(etcdserverpb::CORRUPT);
+  ASSERT_TRUE(client_->connection()->call("/etcdserverpb.Maintenance/Alarm", fence, response).ok());
+  EXPECT_TRUE(
+      wait_until(kWait, [&] { return metric("age_seconds") > 1 && has(running->err(), "has taken over"); }));
+}
+
 // Prints the agent's memory and age with 1,000 new leases a second, across a round trip of 6 ms.
 TEST_F(Continuous, BenchmarkOfLeases) {
   ASSERT_NO_FATAL_FAILURE(start_source());

@@ -20,6 +20,7 @@ class World {
   World(uint64_t seed, Counts& counts) : random_(seed), counts_(counts) {
     bucket_.on_create = [this](const std::string& name) { created_[name] = now_; };
     bucket_.on_remove = [this](const std::string& name) { check_expiry(name); };
+    revisions_[1].emplace();
     stranger_.change({false, "foreign", "v"});
   }
 
@@ -66,16 +67,23 @@ class World {
     std::map<std::string, std::string> records;
     uint64_t auth_revision = 0;
     bool is_calm = false;
+    std::optional<std::map<std::string, std::string>>
+        earlier{};  // records that the agents saw at the same time
   };
 
   int64_t pick(int64_t count) { return static_cast<int64_t>(random_() % count); }
+
+  void change(const backup::Event& event) {
+    cluster_.change(event);
+    revisions_[cluster_.revision].insert(cluster_.records());
+  }
 
   void serve_clients() {
     if (pick(400) == 0) is_idle_ = !is_idle_;
     if (is_idle_) return;
     const std::string key = std::to_string(pick(6));
-    if (pick(2) == 0) cluster_.change({false, key, std::to_string(now_), 0, 0, pick(2) * ++leases_});
-    if (pick(10) == 0) cluster_.change({true, key});
+    if (pick(2) == 0) change({false, key, std::to_string(now_), 0, 0, pick(2) * ++leases_});
+    if (pick(10) == 0) change({true, key});
     if (pick(100) == 0) ++cluster_.auth_revision;
     if (pick(150) == 0) cluster_.compacted = std::max(cluster_.compacted, cluster_.revision - 5);
     if (pick(300) == 0) saved_ = cluster_;
@@ -90,8 +98,8 @@ class World {
 
   void step_with_wrong_clock() {
     const int64_t error = pick(2) == 0 ? 8 * kHour : 400 * kDay;
-    cluster_.change({false, "clock", std::to_string(now_)});
-    moments_.back().records = cluster_.records();
+    change({false, "clock", std::to_string(now_)});
+    moments_.back().earlier = std::exchange(moments_.back().records, cluster_.records());
     clock_error_ += error;
     step(machines_[0]);
     clock_error_ -= error;
@@ -193,7 +201,8 @@ class World {
       for (size_t back = 0; back <= std::min<size_t>(i, 2); ++back) {
         const int64_t time = moments_[i - back].wall_ns + static_cast<int64_t>(back) * kStep;
         if (time > to_ns) continue;
-        has_keys |= time >= from_ns && moment.records == found.records;
+        has_keys |= time >= from_ns && (moment.records == found.records ||
+                                        (from_ns != to_ns && moment.earlier == found.records));
         has_users |=
             time >= from_ns - 2 * kSchedule.interval_ns && moment.auth_revision == found.auth_revision;
       }
@@ -216,13 +225,10 @@ class World {
       int64_t revision = 0;
       const Moment found = restored(target, &revision);
       const int64_t slack = is_calm ? 0 : 6 * kSchedule.interval_ns;
-      EXPECT_TRUE(was_so(found,
-                         kind >= 2                              ? target.time_ns - slack
-                         : kind == 0 && moments_.back().is_calm ? now_ - kHour
-                                                                : 0,
-                         target.time_ns))
+      const int64_t from_ns = kind >= 2 ? target.time_ns - slack : moments_.back().is_calm ? now_ - kHour : 0;
+      EXPECT_TRUE(revisions_[revision].contains(found.records));
+      EXPECT_TRUE(kind == 1 ? revision == target.revision : was_so(found, from_ns, target.time_ns))
           << revision;
-      EXPECT_TRUE(kind != 1 || revision == target.revision);
       ++counts_["restored"];
     } catch (const Failure& error) {
       const std::string text = error.what();
@@ -274,6 +280,7 @@ class World {
   std::function<void()> undo_;
   Cluster cluster_{1}, saved_{1}, stranger_{2};
   std::vector<Moment> moments_;
+  std::map<int64_t, std::set<std::map<std::string, std::string>>> revisions_;  // of all histories
   Bucket bucket_;
   std::map<std::string, int64_t> created_;
   const Archive archive_{std::make_unique<MemoryStore>(bucket_, always_), {}, folder_.path()};

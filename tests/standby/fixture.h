@@ -31,6 +31,7 @@ class SourceProxy {
   uint64_t hash_ns = 0;          // for so long after a HashKV, its member answers only health checks
   bool needs_fragments = false;  // a watch without them ends at its first events, as too large
   bool ends_watches = false;
+  uint32_t recorded_hash = 0;  // not 0: the answer to HashKV
 
   std::vector<size_t> hashed;  // the members that were asked
   std::vector<bool> watches;   // whether each asked for fragments
@@ -74,8 +75,10 @@ class SourceProxy {
             response.events.push_back(arena, event);
         bytes = wire::encode_to_string(response);
       }
-      if (method.ends_with("/HashKV") && proxy.wrong_hashes-- > 0)
-        bytes += "\x10\x01";  // its field once more
+      // Of a field that occurs twice, the last one counts.
+      if (method.ends_with("/HashKV"))
+        bytes += wire::encode_to_string(
+            api::HashKVResponse{.hash = proxy.wrong_hashes-- > 0 ? 1 : proxy.recorded_hash});
       const plugin::Buffer message = plugin::Buffer::copy_of({bytes.data(), bytes.size()});
       inner->write({&message, 1});
     }

@@ -1,5 +1,6 @@
 // A standby whose source is slow, wrong, full, lost or fenced.
 #include "standby/fixture.h"
+#include "support/process.h"
 
 namespace quorate::test {
 namespace {
@@ -48,6 +49,21 @@ TEST_F(Standby, OneMembersWrongHashOrWatchDoesNotBreakIt) {
   put(kSource, "lost");
   put(kSource, "k1");
   EXPECT_EQ(get(kStandby, "lost"), "v");
+}
+
+// etcd 3.7.1 gave the file and the hashes, after a put of "a" and a restore with --bump-revision=1000.
+TEST_F(Standby, HashesOfAnEtcdWithABumpedRevisionAreEqual) {
+  const std::string seed = read_text(QUORATE_SOURCE_DIR "/tests/standby/testdata/bumped.db");
+  restore_source(seed);
+  front.emplace(*this).recorded_hash = 2184902060;
+  start_standby(seed);
+  put(kSource, "b");
+  front->recorded_hash = 1729370856;
+  EXPECT_EQ(promote({.dry_run = true}), "");
+  ask<api::DeleteRangeResponse>(kSource, MethodId::kKVDeleteRange,
+                                api::DeleteRangeRequest{.key = "a", .range_end = "z"});
+  front->recorded_hash = 2201479180;
+  EXPECT_EQ(promote(), "");
 }
 
 TEST_F(Standby, UrlOfAnotherClusterIsSkippedAndReported) {

@@ -107,6 +107,7 @@ std::optional<Recorder::Poll> Recorder::poll() {
     const Source::Head head = source_->head(!did_poll_fail_);
     if (head.cluster_id != last_.cluster_id || head.revision < last_.end.revision)
       throw Failure(kError, "a member of another cluster has answered");
+    source_->check_alarms();
     poll.revision = head.revision;
     poll.compacted = source_->compacted(last_.compacted);
     poll.auth = source_->auth_version();
@@ -280,7 +281,7 @@ void Recorder::advance_snapshot() {
   }
   if (!transfer_->is_wanted) return end_transfer(true);
   if (!queue_.empty() || stored_.revision < transfer_->header.end.revision) return;
-  transfer_->header.recorded_ns = last_.recorded_ns + (steady_ns() - was_current_at_.value_or(steady_ns()));
+  transfer_->header.recorded_ns = last_.recorded_ns + (was_current_at_ ? steady_ns() - *was_current_at_ : 0);
   upload_ = std::async(env_.launch, [this] { return transfer_->upload(env_.archive, cancel_.get_token()); });
 }
 

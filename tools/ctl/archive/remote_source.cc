@@ -36,6 +36,7 @@ class RemoteSource final : public Source {
 
   std::string check_access() const override;
   Head head(bool in_a_hurry) const override;
+  void check_alarms() const override;
   std::optional<int64_t> count_keys(int64_t revision) const override;
   int64_t compacted(int64_t known) const override;
   backup::AuthVersion auth_version() const override;
@@ -127,6 +128,13 @@ Source::Head RemoteSource::head(bool in_a_hurry) const {
   if (in_a_hurry) options.timeout = 1s;
   const auto response = context_.call<pb::RangeResponse>("KV/Range", count_request(0), options);
   return {response.header().cluster_id(), response.header().revision()};
+}
+
+void RemoteSource::check_alarms() const {
+  const auto status = call<pb::StatusResponse>("Maintenance/Status", pb::StatusRequest());
+  for (const std::string& error : status.errors())
+    if (error.find("alarm:CORRUPT") != error.npos)
+      throw Failure(kError, "it has a CORRUPT alarm; if a standby has taken over, point --endpoints at that");
 }
 
 std::optional<int64_t> RemoteSource::count_keys(int64_t revision) const {

@@ -53,6 +53,8 @@ class Source {
   virtual std::string check_access() const = 0;
   // Linearizable and cheap. With `in_a_hurry` it waits a second at most.
   virtual Head head(bool in_a_hurry) const = 0;
+  // Fails if the cluster is fenced or corrupt: it still answers, but its keys are not the ones to keep.
+  virtual void check_alarms() const {}
   // Nothing if that revision is compacted or in the future.
   virtual std::optional<int64_t> count_keys(int64_t revision) const = 0;
   // The compacted revision, given one that it had before.
