@@ -102,6 +102,7 @@ class Simulation : TwoClusters {
     ASSERT_EQ(state().role, StandbyRole::kFollowing) << state().cause;
     ASSERT_TRUE(wait([&] { return !replica(leader(kSource)).alarms.active(api::AlarmType::kCorrupt); }));
     std::string blockers = promote({.ignore_clients = true});
+    if (has(blockers, "not following")) rig.time.run_for(10 * kSecond);   // its retries have backed off
     if (!blockers.empty()) blockers = promote({.ignore_clients = true});  // a dead connection is found by use
     ASSERT_EQ(blockers, "");
   }

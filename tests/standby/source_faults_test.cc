@@ -53,7 +53,8 @@ TEST_F(Standby, OneMembersWrongHashOrWatchDoesNotBreakIt) {
 
 // etcd 3.7.1 gave the file and the hashes, after a put of "a" and a restore with --bump-revision=1000.
 TEST_F(Standby, HashesOfAnEtcdWithABumpedRevisionAreEqual) {
-  const std::string seed = read_text(QUORATE_SOURCE_DIR "/tests/standby/testdata/bumped.db");
+  std::string seed = read_text(QUORATE_SOURCE_DIR "/tests/standby/testdata/bumped.db");
+  seed.replace(seed.size() - 32, 32, 32, 0);  // the rig's digest
   restore_source(seed);
   front.emplace(*this).recorded_hash = 2184902060;
   start_standby(seed);

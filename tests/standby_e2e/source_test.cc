@@ -94,11 +94,7 @@ TEST_F(SingleSource, ALostOneIsAFindingAndEndsWatches) {
 
   Process promotion(command_for(standby_.endpoint(), "standby promote --force --bump-revision=0"),
                     standby_.folder() + "/promote");
-  ASSERT_TRUE(wait_until(60s, [&] {
-    return has(
-        run({{find_program("curl"), "-s", "--noproxy", "*", standby_.client_url() + "/metrics"}}).out,
-        R"(started_total{grpc_method="Promote",grpc_service="quoratepb.Standby",grpc_type="unary"} 1)");
-  }));
+  ASSERT_TRUE(wait_until(60s, [&] { return has(standby_.log(), "a promotion was requested"); }));
   promotion.signal(SIGINT);
   ASSERT_TRUE(promotion.wait(60s));
   EXPECT_HAS(promotion.err(), "the promotion has stopped");

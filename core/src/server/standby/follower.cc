@@ -66,8 +66,10 @@ void Follower::restart(const std::string& why) {
   session_.warn("cannot follow the source; retrying", why);
   const bool was_verified = is_verified_;
   stop();
+  // Clients wait meanwhile, so a watch that has made progress returns sooner.
+  const uint64_t max_pause_ns = session_.revision() > start_.revision ? kSecond : 10 * kSecond;
   const bool backs_off = std::exchange(is_costly_, false) && costly_attempts_ > 2;
-  attempt_.after(backs_off      ? backoff_ns(kRetryNs, costly_attempts_ - 2, 10 * kSecond)
+  attempt_.after(backs_off      ? backoff_ns(kRetryNs, costly_attempts_ - 2, max_pause_ns)
                  : was_verified ? 0
                                 : kRetryNs,
                  [this] { connect(); });

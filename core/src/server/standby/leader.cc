@@ -2,6 +2,7 @@
 
 #include "server/standby/other_clients.h"
 #include "server/standby/queries.h"
+#include "telemetry/log.h"
 
 namespace quorate::server::standby {
 namespace {
@@ -74,6 +75,7 @@ void Leader::check(bool ignore_clients, Checked done) {
 }
 
 void Leader::promote(const api::StandbyPromoteRequest& request, AskConsent ask_consent, Checked done) {
+  if (!request.dry_run) log_info(session_.replica.runtime.log, "a promotion was requested");
   start({request, std::move(ask_consent), std::move(done)});
 }
 
