@@ -141,6 +141,18 @@ Status load_engine(Plugins* loaded, const PluginsConfig& plugins, const std::str
   return loaded->make_engine(choice, &out->engine, &out->capabilities);
 }
 
+std::string engine_to_migrate_to(const std::string& plugins_file, const std::string& data_directory) {
+  using server::DataDir;
+  PluginsConfig plugins;
+  Status status = find_plugins(plugins_file, data_directory, &plugins);
+  if (!status.ok()) return {};
+  const std::string& wanted = plugins.storage.request.name;
+  for (const std::string& name :
+       server::list_names(machine().files, DataDir::member_of(machine().files, data_directory), &status))
+    if (DataDir::is_engine(name) && DataDir::engine_of(name) != wanted) return wanted;
+  return {};
+}
+
 Status save_offline(const StoppedPaths& paths, const std::string& scratch,
                     const std::function<void(std::string_view)>& output, SavedMember* out) {
   Config config;

@@ -23,6 +23,10 @@ plugin::Status restore_offline(const std::vector<std::string>& flags, const Rest
                                const decltype(RestoreEnvironment::progress)& progress,
                                std::string* data_directory);
 
+// The engine that a server with this --plugins would use, if the data directory has another one's files.
+// Otherwise empty, also after an error, which the server will report.
+std::string engine_to_migrate_to(const std::string& plugins_file, const std::string& data_directory);
+
 // As the server's flags of these names. The last two may be empty.
 struct StoppedPaths {
   std::string data_dir, wal_dir, plugins;

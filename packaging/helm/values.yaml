@@ -1,29 +1,66 @@
 # docs/kubernetes.md has the procedures.
 
+# imageRegistry, imagePullSecrets, storageClass and defaultStorageClass apply, as a parent chart sets them.
+global: {}
+# Set these before you install: the volumes are named after them.
+nameOverride: ""
+fullnameOverride: ""
+commonLabels: {}
+commonAnnotations: {}
+
 # 1 to 9 members; use an odd number. 0 stops the cluster and keeps its data.
 replicas: 3
 
 image:
   # Where you have loaded or pushed quorate-VERSION-linux-ARCH.oci.tar.
+  registry: ""
   repository: quorate
+  digest: ""  # sha256:...; takes the place of the tag
   tag: ""  # default: the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: []  # names
 
-# rocksdb, leveldb or lmdb; memory is for tests, because its log only grows. A volume can only be opened by the
-# engine that wrote it.
+# rocksdb, leveldb or lmdb; memory is for tests, because its log only grows. After a change, each member
+# migrates its data when it restarts, which needs room for a second copy.
 engine: rocksdb
 # Options of that engine, as its README lists them.
 engineOptions: {}
+# The sections of plugins.toml (docs/plugins-toml.md), in YAML: storage, transport, peer and auth. They end up in a
+# ConfigMap, so name files from extraVolumes for secrets. The probes need transport-http.
+plugins: {}
+# Vendors' plugins, which are added to the plugin directory. Each has a path, and either an image that has `cp`, or a
+# volume of extraVolumes: {image: REGISTRY/acme:1, path: /libauth-acme.so}
+pluginFiles: []
 
 # More flags for the server. The chart sets those for names, URLs, the data directory and TLS.
 extraArgs: []
 # How much history to keep, in h, m or s. "0" keeps all, for clients that compact by themselves.
 autoCompactionRetention: 1h
 
+# Used only when the cluster is created.
+restore:
+  from: ""  # a snapshot in extraVolumes; default: restore.db on the first pod's volume, if it exists
+  bumpRevision: 0
+  skipHashCheck: false
+recovery:
+  survivor: ""  # after a majority has lost its volumes: the ordinal of the pod to go on from
+
+# type, clusterIP, externalTrafficPolicy, sessionAffinity and loadBalancer* are the Service's own fields.
+service:
+  type: ClusterIP
+  port: 2379
+  nodePort: ""
+  labels: {}
+  annotations: {}
+serviceAccount:
+  create: true
+  name: ""
+  annotations: {}
+
 storage:
+  enabled: true  # false: a pod's data ends with it, and the cluster's when a majority ends at once
   size: 10Gi
-  className: ""  # default: the cluster's default
+  className: ""  # default: the cluster's default; "-": none
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt. With it, clients and members use TLS.
@@ -47,7 +84,11 @@ backup:
   keySecretName: ""
   interval: 10s
   retain: 7d
+  serviceAccountName: ""  # an existing one, for S3 credentials by a pod's identity
   extraArgs: []
+  extraEnvVars: []
+  extraVolumes: []
+  extraVolumeMounts: []
   resources:
     requests: {cpu: 50m, memory: 256Mi}
 
@@ -75,3 +116,18 @@ nodeSelector: {}
 tolerations: []
 affinity: {}  # default: prefer a node for each member
 priorityClassName: ""
+topologySpreadConstraints: []  # without a labelSelector, one applies to the members
+podLabels: {}
+# These add to the chart's settings, or replace single ones. `enabled: false` removes a probe.
+containerSecurityContext: {}
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+# As in a pod's spec. They may contain templates.
+extraEnvVars: []
+extraEnvVarsCM: ""
+extraEnvVarsSecret: ""
+extraVolumes: []
+extraVolumeMounts: []
+initContainers: []
+sidecars: []

@@ -39,12 +39,14 @@ class StatefulSet : public testing::Test {
   void start(int ordinal) {
     fs::create_directory(volume(ordinal));
     const std::string name = "db-" + std::to_string(ordinal);
-    const Command command{
+    Command command{
         {kBin + "quoratectl", "kubernetes-pod", "--pod=" + name, "--host=127.0.44.1{n}",
          "--listen-ip=" + ip(ordinal), "--client-port=" + client_port_, "--peer-port=" + peer_port_,
          "--health-port=" + health_port_, "--volume=" + volume(ordinal), "--interval=100ms",
          "--api-server=http://127.0.0.1:" + std::to_string(api_port_), "--service-account=" + folder_.path(),
          "--root-password-file=" + password_file_, "--", kBin + "quorate", "--bcrypt-cost=4"}};
+    command.argv.insert(command.argv.begin() + 2, agent_flags_.begin(), agent_flags_.end());
+    command.argv.insert(command.argv.end(), server_flags_.begin(), server_flags_.end());
     pods_[ordinal] = std::make_unique<Process>(command, folder_ / name);
   }
   void stop(int ordinal) {
@@ -110,6 +112,7 @@ class StatefulSet : public testing::Test {
                     health_port_ = std::to_string(free_port());
   const uint16_t api_port_ = free_port();
   std::string password_file_;
+  std::vector<std::string> agent_flags_, server_flags_;
   std::atomic<int> replicas_ = 0;
   std::map<int, std::unique_ptr<Process>> pods_;
   const Socket api_ = Socket::listen(api_port_);
@@ -155,11 +158,50 @@ TEST_F(StatefulSet, ANewClusterStartsFromASnapshotOnTheFirstVolume) {
   ASSERT_EQ(ctl(0, {"snapshot", "save", volume(0) + "/restore.db"}).code, 0);
   stop(0);
   fs::remove_all(volume(0) + "/data");
+  server_flags_ = {"--bump-revision", "1000", "--mark-compacted", "--skip-hash-check"};
+  replicas_ = 2;
   start(0);
-  EXPECT_TRUE(has_the_key(0));
+  start(1);
+  ASSERT_TRUE(has_voters(2));
+  EXPECT_NE(ctl(1, {"get", "key", "-wjson"}).out.find("\"revision\":1002"), std::string::npos);
   stop(0);
   start(0);
   EXPECT_TRUE(has_the_key(0));
+}
+
+TEST_F(StatefulSet, AnotherEngineMigratesTheOnlyMember) {
+  ASSERT_NO_FATAL_FAILURE(create(1));
+  stop(0);
+  server_flags_ = {"--plugins=" + folder_ / "plugins.toml"};
+  write_text(folder_ / "plugins.toml", "[storage]\nplugin = \"storage-missing\"\n");
+  start(0);
+  EXPECT_EQ(pods_[0]->wait(kWait), 1);
+  write_text(folder_ / "plugins.toml", "[storage]\nplugin = \"storage-lmdb\"\n");
+  start(0);
+  EXPECT_TRUE(has_the_key(0));
+}
+
+TEST_F(StatefulSet, ASurvivorGoesOnOnlyOnceAndOnlyIfTheMajorityIsEmpty) {
+  ASSERT_NO_FATAL_FAILURE(create(3));
+  ASSERT_TRUE(has_the_key(1));
+  const auto lose_the_others = [&] {
+    stop_all();
+    for (const int ordinal : {0, 2}) fs::remove_all(volume(ordinal));
+  };
+  lose_the_others();
+  agent_flags_ = {"--survivor=1"};
+  start(0);
+  start(1);
+  ASSERT_TRUE(logs(1, "waiting for the lost pods"));
+  start(2);
+  ASSERT_TRUE(has_voters(3));
+  EXPECT_TRUE(has_the_key(0));
+
+  lose_the_others();
+  fs::remove(folder_ / "db-1.err");
+  for (const int ordinal : {0, 1, 2}) start(ordinal);
+  ASSERT_TRUE(logs(1, "the write-ahead log was read"));
+  EXPECT_EQ(pods_[1]->err().find("continuing from this pod"), std::string::npos);
 }
 
 TEST_F(StatefulSet, AMissingPermissionOrPasswordIsNamed) {

@@ -1,5 +1,5 @@
 {{- define "quorate.backupSelector" -}}
-app.kubernetes.io/name: quorate-backup
+app.kubernetes.io/name: {{ include "quorate.app" . }}-backup
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- if .Values.backup.enabled }}
@@ -20,22 +20,14 @@ spec:
       {{- include "quorate.backupSelector" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "quorate.backupSelector" . | nindent 8 }}
+      {{- $selector := include "quorate.backupSelector" . | fromYaml }}
+      labels: {{ include "quorate.strings" (list $selector .Values.commonLabels) }}
     spec:
       automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: [{{ range . }}{name: {{ quote . }}}, {{ end }}]
+      {{- with .Values.backup.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
       {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{ toJson . }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{ toJson . }}
-      {{- end }}
+      {{- include "quorate.podSpec" . | nindent 6 }}
       containers:
         - name: backup
           image: {{ include "quorate.image" . | quote }}
@@ -49,16 +41,7 @@ spec:
             - --retain={{ .Values.backup.retain }}
             - --spool-dir=/spool
             - --metrics-addr=0.0.0.0:2382
-            - --endpoints={{ $name }}.{{ .Release.Namespace }}.svc:2379
-            {{- if .Values.tls.secretName }}
-            - --cacert=/etc/quorate/tls/ca.crt
-            - --cert=/etc/quorate/tls/tls.crt
-            - --key=/etc/quorate/tls/tls.key
-            {{- end }}
-            {{- if .Values.rootPassword.secretName }}
-            - --user=root
-            - --password-file=/etc/quorate/root/password
-            {{- end }}
+            {{- include "quorate.clientFlags" . | nindent 12 }}
             {{- if .Values.backup.keySecretName }}
             - --key-file=/etc/quorate/key/key
             {{- end }}
@@ -69,6 +52,10 @@ spec:
           envFrom:
             - secretRef: {name: {{ quote . }}}
           {{- end }}
+          {{- if .Values.backup.extraEnvVars }}
+          env:
+            {{- include "quorate.items" (list . .Values.backup.extraEnvVars) | nindent 12 }}
+          {{- end }}
           ports:
             - {name: metrics, containerPort: 2382}
           readinessProbe:
@@ -76,10 +63,7 @@ spec:
             periodSeconds: 5
           resources:
             {{- toYaml .Values.backup.resources | nindent 12 }}
-          securityContext:
-            readOnlyRootFilesystem: true
-            allowPrivilegeEscalation: false
-            capabilities: {drop: [ALL]}
+          securityContext: {{ include "quorate.containerSecurity" $ }}
           volumeMounts:
             - {name: spool, mountPath: /spool}
             {{- if .Values.backup.claimName }}
@@ -89,6 +73,7 @@ spec:
             - {name: key, mountPath: /etc/quorate/key, readOnly: true}
             {{- end }}
             {{- include "quorate.secretMounts" . | nindent 12 }}
+            {{- include "quorate.items" (list . .Values.backup.extraVolumeMounts) | nindent 12 }}
       volumes:
         - {name: spool, emptyDir: {}}
         {{- with .Values.backup.claimName }}
@@ -100,16 +85,14 @@ spec:
           secret: {secretName: {{ quote . }}}
         {{- end }}
         {{- include "quorate.secretVolumes" . | nindent 8 }}
+        {{- include "quorate.items" (list . .Values.backup.extraVolumes) | nindent 8 }}
 {{- if .Values.serviceMonitor.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $name }}-backup
-  {{- include "quorate.metadata" . | nindent 2 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "quorate.metadataWith" (list . .Values.serviceMonitor) | nindent 2 }}
 spec:
   selector:
     matchLabels:

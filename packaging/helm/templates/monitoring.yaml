@@ -5,10 +5,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ $name }}
-  {{- include "quorate.metadata" . | nindent 2 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "quorate.metadataWith" (list . .Values.serviceMonitor) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -24,10 +21,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
-  {{- include "quorate.metadata" . | nindent 2 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "quorate.metadataWith" (list . .Values.serviceMonitor) | nindent 2 }}
 spec:
   {{- .Files.Get "prometheus-alerts.yml" | replace `job=~".*quorate.*"` (printf "job=%q" $job)
       | replace `job=~".*backup.*"` (printf `job="backup/%s/%s"` .Release.Namespace .Release.Name) | nindent 2 }}

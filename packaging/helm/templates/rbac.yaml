@@ -1,10 +1,13 @@
 {{- $name := include "quorate.name" . }}
+{{- $account := include "quorate.serviceAccount" . | quote }}
+{{- if ne (toString (.Values.serviceAccount).create) "false" }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ $name }}
-  {{- include "quorate.metadata" . | nindent 2 }}
+  name: {{ $account }}
+  {{- include "quorate.metadataWith" (list . .Values.serviceAccount) | nindent 2 }}
 ---
+{{- end }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -23,4 +26,4 @@ metadata:
   {{- include "quorate.metadata" . | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
+  - {kind: ServiceAccount, name: {{ $account }}, namespace: {{ .Release.Namespace | quote }}}

@@ -1,13 +1,24 @@
+{{- $service := .Values.service | default dict }}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "quorate.name" . }}
-  {{- include "quorate.metadata" . | nindent 2 }}
+  {{- include "quorate.metadataWith" (list . $service) | nindent 2 }}
 spec:
+  {{- range $field, $value := omit $service "port" "nodePort" "labels" "annotations" }}
+  {{- if $value }}
+  {{ $field }}: {{ toJson $value }}
+  {{- end }}
+  {{- end }}
   selector:
     {{- include "quorate.selector" . | nindent 4 }}
   ports:
-    - {name: client, port: 2379, targetPort: client}
+    - name: client
+      port: {{ $service.port | default 2379 }}
+      targetPort: client
+      {{- with $service.nodePort }}
+      nodePort: {{ . }}
+      {{- end }}
 ---
 apiVersion: v1
 kind: Service

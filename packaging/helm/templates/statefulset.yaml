@@ -1,7 +1,18 @@
+{{- define "quorate.probes" -}}
+startupProbe: {httpGet: {path: /livez, port: health}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 900}
+livenessProbe: {httpGet: {path: /livez, port: health}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 3}
+{{- end }}
 {{- $name := include "quorate.name" . }}
 {{- if and .Values.tls.requireClientCertificate (not .Values.tls.secretName) }}
 {{- fail "tls.requireClientCertificate needs tls.secretName" }}
 {{- end }}
+{{- $given := list .Values.extraArgs .Values.extraEnvVars | toJson | lower | replace "_" "-" }}
+{{- if and (regexMatch "force-new-cluster(=true)?\"" $given) (gt (int .Values.replicas) 1) }}
+{{- fail "--force-new-cluster would make each pod a cluster of its own; set recovery.survivor instead" }}
+{{- end }}
+{{- $isPersistent := ne (toString .Values.storage.enabled) "false" }}
+{{- $selector := include "quorate.selector" . | fromYaml }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -17,28 +28,20 @@ spec:
       {{- include "quorate.selector" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "quorate.selector" . | nindent 8 }}
-      annotations:
-        checksum/plugins: {{ include "quorate.plugins" . | sha256sum | quote }}
-        {{- with .Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      labels: {{ include "quorate.strings" (list $selector .Values.podLabels .Values.commonLabels) }}
+      {{- $checksum := dict "checksum/plugins" (include "quorate.plugins" . | sha256sum) }}
+      annotations: {{ include "quorate.strings" (list $checksum .Values.podAnnotations) }}
     spec:
-      serviceAccountName: {{ $name }}
-      # A Service named etcd or quorate would set variables that the server takes for flags.
-      enableServiceLinks: false
+      serviceAccountName: {{ include "quorate.serviceAccount" . | quote }}
+      automountServiceAccountToken: true
       terminationGracePeriodSeconds: 60
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: [{{ range . }}{name: {{ quote . }}}, {{ end }}]
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{ toJson . }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{ toJson . }}
+      {{- include "quorate.podSpec" . | nindent 6 }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints:
+        {{- range . }}
+        {{- $members := dict "labelSelector" (.labelSelector | default (dict "matchLabels" $selector)) }}
+        {{- include "quorate.items" (list $ (list (merge $members .))) | nindent 8 }}
+        {{- end }}
       {{- end }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ quote . }}
@@ -56,6 +59,21 @@ spec:
                   matchLabels:
                     {{- include "quorate.selector" . | nindent 20 }}
         {{- end }}
+      {{- if or .Values.initContainers .Values.pluginFiles }}
+      initContainers:
+        {{- range $number, $file := .Values.pluginFiles }}
+        {{- if $file.image }}
+        - name: plugin-{{ $number }}
+          image: {{ quote $file.image }}
+          imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          command: [cp, -f, {{ quote $file.path }}, /quorate-plugins/]
+          resources: {{ toJson $.Values.resources }}
+          securityContext: {{ include "quorate.containerSecurity" $ }}
+          volumeMounts: [{name: quorate-plugins, mountPath: /quorate-plugins}]
+        {{- end }}
+        {{- end }}
+        {{- include "quorate.items" (list . .Values.initContainers) | nindent 8 }}
+      {{- end }}
       containers:
         - name: quorate
           image: {{ include "quorate.image" . | quote }}
@@ -68,6 +86,9 @@ spec:
             - --host={{ $name }}-{n}.{{ include "quorate.domain" . }}
             {{- if .Values.rootPassword.secretName }}
             - --root-password-file=/etc/quorate/root/password
+            {{- end }}
+            {{- with (.Values.recovery).survivor | toString | regexFind "[0-9]" }}
+            - --survivor={{ . }}
             {{- end }}
             - --
             - quorate
@@ -88,6 +109,16 @@ spec:
             - --peer-skip-client-san-verification
             - --peer-cert-allowed-hostname={{ $name }}-0.{{ include "quorate.domain" . }}
             {{- end }}
+            {{- with (.Values.restore).from }}
+            - {{ printf "--restore-from=%s" . | quote }}
+            {{- end }}
+            {{- with (.Values.restore).bumpRevision }}
+            - --bump-revision={{ int64 . }}
+            - --mark-compacted
+            {{- end }}
+            {{- if (.Values.restore).skipHashCheck }}
+            - --skip-hash-check
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
@@ -102,47 +133,66 @@ spec:
             - {name: ETCDCTL_CERT, value: /etc/quorate/tls/tls.crt}
             - {name: ETCDCTL_KEY, value: /etc/quorate/tls/tls.key}
             {{- end }}
+            {{- include "quorate.items" (list . .Values.extraEnvVars) | nindent 12 }}
+          {{- if or .Values.extraEnvVarsCM .Values.extraEnvVarsSecret }}
+          envFrom:
+            {{- with .Values.extraEnvVarsCM }}
+            - configMapRef: {name: {{ tpl . $ | quote }}}
+            {{- end }}
+            {{- with .Values.extraEnvVarsSecret }}
+            - secretRef: {name: {{ tpl . $ | quote }}}
+            {{- end }}
+          {{- end }}
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
             - {name: health, containerPort: 2381}
-          startupProbe:
-            httpGet: {path: /livez, port: health}
-            periodSeconds: 2
-            timeoutSeconds: 5
-            failureThreshold: 900
-          livenessProbe:
-            httpGet: {path: /livez, port: health}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          readinessProbe:
-            httpGet: {path: /readyz, port: health}
-            periodSeconds: 2
-            timeoutSeconds: 5
-            failureThreshold: 3
+          {{- range $kind, $usual := include "quorate.probes" . | fromYaml }}
+          {{- $own := get $.Values $kind | default dict }}
+          {{- if ne (toString $own.enabled) "false" }}
+          {{- if or $own.exec $own.grpc $own.tcpSocket }}{{ $usual = omit $usual "httpGet" }}{{ end }}
+          {{ $kind }}: {{ mergeOverwrite $usual (omit $own "enabled") | toJson }}
+          {{- end }}
+          {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            readOnlyRootFilesystem: true
-            allowPrivilegeEscalation: false
-            capabilities: {drop: [ALL]}
+          securityContext: {{ include "quorate.containerSecurity" $ }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/quorate}
             - {name: config, mountPath: /etc/quorate/config, readOnly: true}
+            - {name: quorate-tmp, mountPath: /var/tmp}
+            {{- range .Values.pluginFiles }}
+            # The file alone, because the loader refuses a folder that everyone may write to.
+            - name: {{ .volume | default "quorate-plugins" | quote }}
+              subPath: {{ empty .volume | ternary (base .path) (trimPrefix "/" .path) | quote }}
+              mountPath: {{ printf "/usr/local/lib/quorate/plugins/%s" (base .path) | quote }}
+              readOnly: true
+            {{- end }}
             {{- include "quorate.secretMounts" . | nindent 12 }}
+            {{- include "quorate.items" (list . .Values.extraVolumeMounts) | nindent 12 }}
+        {{- include "quorate.items" (list . .Values.sidecars) | nindent 8 }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
+        - {name: quorate-tmp, emptyDir: {}}
+        {{- if .Values.pluginFiles }}
+        - {name: quorate-plugins, emptyDir: {}}
+        {{- end }}
+        {{- if not $isPersistent }}
+        - {name: data, emptyDir: {}}
+        {{- end }}
         {{- include "quorate.secretVolumes" . | nindent 8 }}
+        {{- include "quorate.items" (list . .Values.extraVolumes) | nindent 8 }}
+  {{- if $isPersistent }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
+        {{- with include "quorate.storageClass" . }}
+        storageClassName: {{ trimPrefix "-" . | quote }}
         {{- end }}
         resources:
           requests:
             storage: {{ .Values.storage.size | quote }}
+  {{- end }}

@@ -7,12 +7,14 @@
 #include <mutex>
 #include <random>
 
+#include "host/commands/offline.h"
 #include "host/config/config_file.h"
 #include "tools/common/probe_server.h"
 #include "tools/ctl/agent_log.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/statefulset/cluster.h"
 #include "tools/ctl/statefulset/probes.h"
+#include "tools/ctl/statefulset/server_flags.h"
 #include "tools/ctl/statefulset/volume.h"
 #include "tools/ctl/terminal.h"
 
@@ -107,6 +109,7 @@ class Agent {
   int run() {
     root_password();  // a bad Secret stops the pod before it changes anything
     const SignalHandler handler([this](int) { wake(&is_stopping_); });
+    if (!is_survivor_) volume_.set_recovered(false);
     const std::optional<std::string> initial_cluster = become_member();
     if (!initial_cluster) return 0;
 
@@ -143,7 +146,13 @@ class Agent {
         case Step::kFound:
           if (!found()) return std::nullopt;
           return only_this_pod();
+        case Step::kRecover:
+          if (!migrate() || !set_up({"--data-dir=" + volume_.data().string(), "--force-new-cluster"}))
+            return std::nullopt;
+          volume_.set_recovered(true);
+          return only_this_pod();
         case Step::kStart:
+          if (!migrate()) return std::nullopt;
           // The list matters only if a join was interrupted.
           if (!view.cluster || pods_.member_of(ordinal_, *view.cluster) == nullptr) return only_this_pod();
           return pods_.initial_cluster(*view.cluster);
@@ -175,11 +184,13 @@ class Agent {
   View look(std::optional<Cluster>* cluster) {
     View view{ordinal_, volume_.has_data(), volume_.identity()};
     // A pod with data must start even if Kubernetes is down, and three pods are enough to ask.
-    if (!view.has_data) view.replicas = replicas();
+    view.is_survivor = is_survivor_ && !volume_.has_recovered();
+    const bool needs_all = !view.has_data || view.is_survivor;
+    if (needs_all) view.replicas = replicas();
     view.pods = probe_pods(std::clamp(view.replicas.value_or(3), 1, kMaxReplicas));
     // Pods that are still leaving can hold all the data.
     const auto is_running = [](PodState state) { return state == PodState::kRunning; };
-    if (!view.has_data && std::none_of(view.pods.begin(), view.pods.end(), is_running))
+    if (needs_all && std::none_of(view.pods.begin(), view.pods.end(), is_running))
       view.pods = probe_pods(kMaxReplicas);
 
     std::vector<std::string> endpoints;
@@ -211,20 +222,44 @@ class Agent {
     return list;
   }
 
-  // Creates a single-member cluster where no client can reach it, so that none ever sees it without its root
-  // password. False if the pod is stopped first.
+  // Moves the data to the engine that plugins.toml names now. False if the pod is stopped first.
+  bool migrate() {
+    const std::string engine = host::engine_to_migrate_to(flags_.plugins, volume_.data());
+    if (engine.empty()) return true;
+    std::vector<std::string> argv = {flags_.common[0], "migrate", "--to=" + engine,
+                                     "--data-dir=" + volume_.data().string()};
+    if (!flags_.plugins.empty()) argv.push_back("--plugins=" + flags_.plugins);
+    if (!flags_.wal_dir.empty()) argv.push_back("--wal-dir=" + flags_.wal_dir);
+    Server migration(argv, [this] { wake(nullptr); });
+    while (pause(&migration)) continue;
+    if (migration.stop() != 0 && !is_stopping_)
+      throw Failure(kError, "cannot migrate the data to " + engine +
+                                ", and it is unchanged; remove the cause above, or set the engine back");
+    return !is_stopping_;
+  }
+
+  // False if the pod is stopped first.
   bool found() {
-    const std::string socket = "unix://" + (volume_.data().parent_path() / "setup.sock").string();
     // The cluster ID derives from the token, and must differ from that of any earlier cluster in these pods.
     std::random_device random;
     std::vector<std::string> flags = {"--data-dir=" + volume_.scratch().string(),
-                                      "--initial-cluster=" + only_this_pod(), "--initial-cluster-state=new",
-                                      "--initial-cluster-token=" + hex(random()) + hex(random()),
-                                      "--listen-client-urls=" + socket};
+                                      "--initial-cluster-token=" + hex(random()) + hex(random())};
     if (std::filesystem::exists(volume_.snapshot()))
       flags.push_back("--restore-from=" + volume_.snapshot().string());
+    flags.insert(flags.end(), flags_.restore.begin(), flags_.restore.end());
+    if (!set_up(flags)) return false;
+    volume_.commit_scratch();
+    return true;
+  }
+
+  // Runs a single-member cluster once where no client can reach it, so that none ever sees it without its
+  // root password. False if the pod is stopped first.
+  bool set_up(std::vector<std::string> flags) {
+    const std::string socket = "unix://" + (volume_.data().parent_path() / "setup.sock").string();
+    flags.insert(flags.end(), {"--initial-cluster=" + only_this_pod(), "--initial-cluster-state=new",
+                               "--listen-client-urls=" + socket});
     Server server = start(flags);
-    const auto set_up = [&] {
+    const auto prepare = [&] {
       client::Options local = options({socket});
       local.tls = {};
       const Cluster cluster(std::move(local));
@@ -232,11 +267,10 @@ class Agent {
       enable_auth(cluster);
     };
     bool is_done = false;
-    while (!is_done && pause(&server)) is_done = log_.attempt("cannot set the cluster up yet", set_up);
+    while (!is_done && pause(&server)) is_done = log_.attempt("cannot set the cluster up yet", prepare);
     const int exit_code = server.stop();
     if (is_stopping_) return false;
     if (exit_code != 0 || !is_done) throw Failure(kError, "cannot create the cluster; see the server's log");
-    volume_.commit_scratch();
     return true;
   }
 
@@ -248,6 +282,7 @@ class Agent {
     const pb::StatusResponse status = cluster.status();
     const Identity identity{status.header().cluster_id(), status.header().member_id()};
     if (volume_.identity() != identity) volume_.set_identity(identity);
+    if (is_survivor_ && status.leader() != 0) volume_.set_recovered(true);  // so that it is not done later
     if (status.leader() != identity.member_id) return;
 
     enable_auth(cluster);
@@ -294,7 +329,7 @@ class Agent {
   std::string only_this_pod() const { return pods_.name(ordinal_) + "=" + pods_.peer_url(ordinal_); }
 
   Server start(const std::vector<std::string>& flags) {
-    std::vector<std::string> argv = arguments_.operands;
+    std::vector<std::string> argv = flags_.common;
     argv.insert(
         argv.end(),
         {"--name=" + pods_.name(ordinal_), "--advertise-client-urls=" + pods_.client_url(ordinal_),
@@ -317,7 +352,6 @@ class Agent {
   client::Options options(std::vector<std::string> endpoints) const {
     client::Options options{.endpoints = std::move(endpoints), .request_timeout = 5s};
     options.tls = {arguments_.text("cacert"), arguments_.text("cert"), arguments_.text("key")};
-    options.password.clear();
     options.password_file = arguments_.text("root-password-file");
     if (!options.password_file.empty()) options.user = "root";
     return options;
@@ -350,6 +384,8 @@ class Agent {
   const Pods pods_;
   const std::string api_server_;
   const Volume volume_;
+  const ServerFlags flags_{arguments_.operands};
+  const bool is_survivor_ = arguments_.given("survivor") && arguments_.integer("survivor") == ordinal_;
   std::optional<Cluster> own_member_;
   AgentLog log_{"pod-agent"};
   std::mutex mutex_;
@@ -377,6 +413,7 @@ Command agent_command() {
        {"host", kString, "", "Host name of each pod, with {n} for its ordinal (required)"},
        {"volume", kPath, "/var/lib/quorate", "Where the pod's volume is mounted"},
        {"root-password-file", kPath, "", "Keep authentication on, and log in as root with this password"},
+       {"survivor", kInt, "", "Once, if a majority has lost its volumes: go on from the pod with this ordinal"},
        {"listen-ip", kString, "0.0.0.0", "Address to listen at"},
        {"client-port", kInt, "2379", "Port for clients"},
        {"peer-port", kInt, "2380", "Port for the other members"},

@@ -11,6 +11,22 @@ bool is_ours(const Pods& pods, const pb::MemberListResponse& list) {
                      [&](const pb::Member& member) { return pods.ordinal_of(member).has_value(); });
 }
 
+// Only if the other pods show that they cannot form a quorum, so that a mistake cannot make two clusters.
+Step step_of_survivor(const View& view) {
+  if (!view.replicas) return {Step::kWait, "waiting for Kubernetes to report the number of replicas"};
+  int running = 0, absent = 0;
+  for (int ordinal = 0; ordinal < std::ssize(view.pods); ++ordinal) {
+    if (ordinal == view.ordinal) continue;
+    running += view.pods[ordinal] == PodState::kRunning ? 1 : 0;
+    absent += view.pods[ordinal] == PodState::kAbsent && ordinal < *view.replicas ? 1 : 0;
+  }
+  const int needed = std::max(*view.replicas / 2, 1);  // beside this pod
+  if (running >= needed) return {Step::kStart, "not recovering: a majority of the pods has data"};
+  if (running + absent >= needed)
+    return {Step::kWait, "waiting for the lost pods to start with empty volumes"};
+  return {Step::kRecover, "a majority has lost its data; continuing from this pod's"};
+}
+
 // Data is used unless a quorum proves it obsolete: a cluster must be able to start when all pods were down.
 Step step_with_data(const Pods& pods, const View& view) {
   if (!view.identity || !view.cluster || !is_ours(pods, *view.cluster)) return {Step::kStart};
@@ -80,6 +96,7 @@ std::string Pods::initial_cluster(const pb::MemberListResponse& list) const {
 }
 
 Step next_start_step(const Pods& pods, const View& view) {
+  if (view.has_data && view.is_survivor && !view.cluster) return step_of_survivor(view);
   if (view.has_data) return step_with_data(pods, view);
   if (!view.replicas) return {Step::kWait, "waiting for Kubernetes to report the number of replicas"};
   if (view.ordinal >= *view.replicas) return {Step::kWait, "the StatefulSet was scaled down; not joining"};

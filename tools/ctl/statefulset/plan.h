@@ -57,6 +57,7 @@ struct View {
   std::vector<PodState> pods{};        // by ordinal; the pod's own entry is ignored
   // From a linearizable request to the other pods. Unset: no quorum has answered.
   std::optional<pb::MemberListResponse> cluster{};
+  bool is_survivor = false;  // the operator has asked to go on from this pod, and that has not happened yet
 };
 
 struct Step {
@@ -64,6 +65,7 @@ struct Step {
     kWait,          // and look again
     kFound,         // create the cluster
     kStart,         // run the server on the existing data
+    kRecover,       // make the existing data a cluster of its own
     kDiscardData,   // the cluster has removed this data's member
     kRemoveMember,  // `member` has lost its data
     kJoin,          // as a new learner

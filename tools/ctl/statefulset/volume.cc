@@ -53,6 +53,13 @@ void Volume::commit_scratch() const {
   move(scratch_, data_);
 }
 
+bool Volume::has_recovered() const { return fs::exists(root_ / "recovered"); }
+
+void Volume::set_recovered(bool has_recovered) const {
+  if (has_recovered ? fs::create_directory(root_ / "recovered") : fs::remove(root_ / "recovered"))
+    sync(root_);
+}
+
 std::optional<Identity> Volume::identity() const {
   const std::vector<std::string> words = split(host::read_line_file(data_ / kIdentityFile).value_or(""), ' ');
   if (words.size() != 2) return std::nullopt;

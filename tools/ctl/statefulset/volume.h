@@ -26,6 +26,10 @@ class Volume {
   // A snapshot that an operator has put there for a new cluster to start from. It need not exist.
   std::filesystem::path snapshot() const { return root_ / "restore.db"; }
 
+  // Whether the request to recover from this pod has been used up.
+  bool has_recovered() const;
+  void set_recovered(bool has_recovered) const;
+
   std::optional<Identity> identity() const;
   void set_identity(const Identity& identity) const;
 
