@@ -13,6 +13,7 @@ foreach(name z zstd)
     list(APPEND compressors ${QUORATE_STATIC_${name}} -Wl,--exclude-libs,lib${name}.a)
   endif()
 endforeach()
+find_library(QUORATE_STATIC_z libz.a REQUIRED)
 find_library(QUORATE_CRYPT libcrypt.a REQUIRED)
 find_library(QUORATE_YAML_CPP libyaml-cpp.a REQUIRED)
 
@@ -51,7 +52,8 @@ target_link_libraries(quorate_host_offline PUBLIC quorate_host_runtime quorate_c
 # The rest of the server but main(), so that tests link what the binary runs.
 host_library(quorate_host ".*")
 set_property(SOURCE commands/host_metrics.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(quorate_host PUBLIC quorate_host_offline PRIVATE quorate_console ${QUORATE_CRYPT})
+target_link_libraries(quorate_host PUBLIC quorate_host_offline PRIVATE quorate_console ${QUORATE_CRYPT}
+  ${QUORATE_STATIC_z} -Wl,--exclude-libs,libz.a)
 
 find_package(Git QUIET)
 set(git_sha unknown)
@@ -83,3 +85,10 @@ target_link_options(quorate PRIVATE -Wl,--disable-new-dtags)
 set_target_properties(quorate PROPERTIES
   BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/quorate/deps")
 install(TARGETS quorate RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)
+
+# Only for the tarball: see scripts/lower-glibc. It must need no library but the C library.
+add_library(quorate-glibc MODULE ../packaging/glibc_compat.cc)
+target_compile_options(quorate-glibc PRIVATE -fno-sanitize=all -fno-exceptions -fvisibility=default)
+target_link_options(quorate-glibc PRIVATE -fno-sanitize=all -Wl,--as-needed)
+set_target_properties(quorate-glibc PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/packaging)
+add_dependencies(quorate quorate-glibc)

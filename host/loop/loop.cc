@@ -2,6 +2,7 @@
 
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -200,7 +201,9 @@ struct AsioExecutor::Impl final : public Readiness {
     const uint64_t most = deadline == 0 ? kSoon : std::min(kSoon, deadline - now);
     const timespec timeout{0, static_cast<long>(most)};
     next_event = 0;
-    event_count = std::max(0, epoll_pwait2(set.native_handle(), events, kEventsPerTurn, &timeout, nullptr));
+    // glibc 2.34 has no wrapper.
+    event_count = std::max(0, static_cast<int>(syscall(SYS_epoll_pwait2, set.native_handle(), events,
+                                                       kEventsPerTurn, &timeout, nullptr, 0)));
     return event_count != 0;
   }
 

@@ -33,6 +33,14 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
   EXPECT_EQ(output_of("ls 'a b'/lib/quorate/deps").find("libm.so"), std::string::npos)
       << "it must match the system's libc";
 
+  // A later build system makes a tarball for its own glibc.
+  if (!__GLIBC_PREREQ(2, 37)) {
+    EXPECT_EQ(output_of("readelf -WV 'a b'/bin/* 'a b'/lib/quorate/*/* | grep -o 'Name: GLIBC_[^ ]*' | sort "
+                        "-V | tail -n 1"),
+              "Name: GLIBC_2.34\n");
+  }
+  expect_parts(output_of("cat 'a b'/lib/systemd/system/quorate.service"), {"StartLimitIntervalSec=0"});
+
   expect_parts(output_of("dpkg-deb -f *.deb Depends"), {"adduser", "librocksdb", "libssl3"});
   expect_parts(
       output_of(

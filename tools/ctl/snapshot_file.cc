@@ -78,7 +78,10 @@ std::string download_snapshot(client::Stream& stream, const std::function<void(s
 
 std::string default_spool_directory() {
   if (const char* named = getenv("TMPDIR"); named != nullptr && *named != 0) return named;
-  return access("/var/tmp", W_OK) != 0 && access("/tmp", W_OK) == 0 ? "/tmp" : "/var/tmp";
+  // In a container with a read-only root, only the working directory may be a volume.
+  for (const char* path : {"/var/tmp", "/tmp", "."})
+    if (access(path, W_OK) == 0) return std::filesystem::absolute(path).lexically_normal();
+  return "/var/tmp";
 }
 
 void require_ok(const plugin::Status& status) {
