@@ -203,7 +203,14 @@ int main(int argc, char** argv) {
   open_standard_descriptors();
   std::vector<std::string> arguments(argv + (argc > 0 ? 1 : 0), argv + argc);
   quorate::host::ignore_signals();
-  const std::string command = quorate::host::take_command(&arguments, {"plugin", "migrate", "gateway"});
+  const std::string command =
+      quorate::host::take_command(&arguments, {"plugin", "migrate", "gateway", "grpc-proxy"});
+  if (command == "grpc-proxy") {
+    quorate::host::write_error(
+        "quorate: there is no gRPC proxy; connect to the members, or use `quorate gateway start` as a TCP "
+        "proxy\n");
+    return 2;
+  }
   if (command == "plugin") return quorate::host::run_plugin_command(arguments);
   if (command == "migrate") return quorate::host::migrate(arguments);
   if (command == "gateway") return quorate::host::run_gateway(arguments);

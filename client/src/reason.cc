@@ -23,6 +23,7 @@ constexpr Rule kRules[] = {
     {Reason::kInterrupted, kPrefix, "context ", Code::kUnknown},
     {Reason::kInterrupted, kPrefix, "raft", Code::kUnknown},
     {Reason::kInterrupted, kWhole, "Stream removed", Code::kUnknown},
+    {Reason::kInterrupted, kWhole, "No status received", Code::kUnknown},  // a proxy's timeout
     {Reason::kInterrupted, kPart, "RST_STREAM", Code::kInternal},
     {Reason::kNotConnected, kPrefix, "failed to connect to all addresses", Code::kUnavailable},
     {Reason::kTooLargeToSend, kPrefix, "trying to send message larger"},

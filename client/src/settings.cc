@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <cstring>
 
 namespace quorate::client {
 namespace {
@@ -16,7 +17,8 @@ Status invalid_endpoint(const std::string& endpoint, const std::string& why) {
 }
 
 bool consume(std::string_view& text, std::string_view prefix) {
-  if (!text.starts_with(prefix)) return false;
+  if (text.size() < prefix.size() || strncasecmp(text.data(), prefix.data(), prefix.size()) != 0)
+    return false;
   text.remove_prefix(prefix.size());
   return true;
 }
@@ -77,8 +79,9 @@ Result<Address> parse_endpoint(const std::string& endpoint, const TlsOptions& tl
     return parse_socket(endpoint, rest, address);
   }
   if (consume(rest, "http://") || consume(rest, "https://")) {
-    address.tls = endpoint.starts_with("https");
-    rest = rest.substr(0, rest.find('/'));
+    address.tls = endpoint[4] != ':';
+    rest = rest.substr(0, rest.find_first_of("/?#"));
+    rest.remove_prefix(rest.rfind('@') + 1);
   } else if (rest.find("://") != std::string_view::npos) {
     return invalid_endpoint(endpoint, "the scheme must be http, https, unix or unixs");
   }
@@ -94,9 +97,13 @@ Result<Address> parse_endpoint(const std::string& endpoint, const TlsOptions& tl
   const bool bracketed = host.starts_with('[') && host.ends_with(']');
   if (!is_printable(host) || host.find_first_of(bracketed ? " /@,?#" : " /@,?#:[]") != std::string_view::npos)
     return invalid_endpoint(endpoint, "the host must be a name, an IPv4 address or a bracketed IPv6 address");
-  address.target =
-      "dns:///" + percent_encoded(host.empty() ? "localhost" : host) + ":" + std::to_string(port);
   address.host = bracketed ? host.substr(1, host.size() - 2) : host.empty() ? "localhost" : host;
+  if (const size_t zone = address.host.find("%25"); zone != std::string::npos)
+    address.host.erase(zone + 1, 2);
+  // Go takes any host in brackets, and gRPC only an IPv6 address.
+  const bool is_ipv6 = address.host.find(':') != std::string::npos;
+  address.target = "dns:///" + percent_encoded(is_ipv6 ? "[" + address.host + "]" : address.host) + ":" +
+                   std::to_string(port);
   address.port = port;
   return address;
 }

@@ -1,5 +1,8 @@
 #include "host/commands/http_routes.h"
 
+#define ZLIB_CONST
+#include <zlib.h>
+
 #include "console/embed/route.h"
 #include "gateway/json_api.h"
 #include "gateway/monitoring.h"
@@ -7,6 +10,25 @@
 #include "host/base/sha256.h"
 
 namespace quorate::host {
+namespace {
+
+// At the fastest level, because it runs on the loop.
+std::string gzip_page(std::string_view text) {
+  constexpr int kGzipFormat = 16 + MAX_WBITS, kMemoryLevel = 8;
+  z_stream stream{};
+  if (deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kGzipFormat, kMemoryLevel, Z_DEFAULT_STRATEGY) != Z_OK)
+    return {};
+  std::string packed(deflateBound(&stream, text.size()), 0);
+  stream.next_in = reinterpret_cast<const Bytef*>(text.data());
+  stream.avail_in = static_cast<uInt>(text.size());
+  stream.next_out = reinterpret_cast<Bytef*>(packed.data());
+  stream.avail_out = static_cast<uInt>(packed.size());
+  packed.resize(deflate(&stream, Z_FINISH) == Z_STREAM_END ? stream.total_out : 0);
+  deflateEnd(&stream);
+  return packed;
+}
+
+}  // namespace
 
 gateway::AccessOptions http_access(const Config& config) {
   return {config.values.list("cors"), config.values.list("host-whitelist"),
@@ -27,7 +49,7 @@ void add_http_routes(gateway::Router* router, const Config& config, Node* node, 
   const auto write_host_metrics = [host_metrics](telemetry::MetricsWriter* out) mutable {
     host_metrics.write(out);
   };
-  gateway::add_monitoring_routes(router, &node->monitor(), write_host_metrics);
+  gateway::add_monitoring_routes(router, &node->monitor(), write_host_metrics, gzip_page);
   node->monitor().share_metrics(write_host_metrics);
 }
 

@@ -172,11 +172,11 @@ Status prepare_data(const Config& config, const std::string& engine_name, const 
     if (Status s = resolve_path(&options); !s.ok()) return s;
     DataLoader loader(node, engine, log, config.check_only);
     if (!loader.was_restored_from(options)) return loader.restore(options);
-    log->write(
-        LogLevel::kWarn, kCaller,
-        "not restoring: the data came from this file already, and keeps the writes since then. To "
-        "restore again, move the data directory and any --wal-dir away; otherwise remove --restore-from",
-        json_fields({{"from", options.path}, {"data-dir", node.data_directory}}));
+    log->write(LogLevel::kWarn, kCaller,
+               "not restoring: the data came from this file already, and keeps the writes since then. To "
+               "restore again, move the data directory's folder `member` and any --wal-dir away; otherwise "
+               "remove --restore-from",
+               json_fields({{"from", options.path}, {"data-dir", node.data_directory}}));
   }
   const bool imports = needs_import(files, node);
   Status status = imports ? DataLoader(node, engine, log, config.check_only).import()

@@ -35,6 +35,7 @@ Status split_authority(std::string_view authority, Url* out, bool any_port) {
     return malformed;
   }
   out->host = host;
+  if (const size_t zone = host.find("%25"); zone != host.npos) out->host.erase(zone + 1, 2);
   out->port = authority.substr(colon + 1);
   const bool is_digits = out->port.find_first_not_of("0123456789") == std::string::npos;
   if (any_port ? !is_digits : !is_port(out->port))
@@ -44,7 +45,8 @@ Status split_authority(std::string_view authority, Url* out, bool any_port) {
 
 bool is_ip(const std::string& host) {
   unsigned char bytes[sizeof(in6_addr)];
-  return inet_pton(AF_INET, host.c_str(), bytes) == 1 || inet_pton(AF_INET6, host.c_str(), bytes) == 1;
+  return inet_pton(AF_INET, host.c_str(), bytes) == 1 ||
+         inet_pton(AF_INET6, host.substr(0, host.find('%')).c_str(), bytes) == 1;
 }
 
 }  // namespace
@@ -84,13 +86,9 @@ Status parse_url(std::string_view given, Url* out, bool is_only_published) {
   }
   if (!has_authority) return invalid("URL address does not have the form \"host:port\": " + out->text);
   rest.remove_prefix(2);
-  if (is_only_published) {
-    rest = rest.substr(0, rest.find_first_of("?#"));
-    rest.remove_prefix(rest.rfind('@') + 1);
-  }
+  rest = rest.substr(0, rest.find_first_of("?#"));
+  rest.remove_prefix(rest.rfind('@') + 1);
   if (rest.find('/') != std::string_view::npos) return invalid("URL must not contain a path: " + out->text);
-  if (rest.find_first_of("?#@") != std::string_view::npos)
-    return invalid("URL must not contain a user, query or fragment: " + out->text);
   return split_authority(rest, out, is_only_published);
 }
 

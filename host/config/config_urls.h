@@ -26,7 +26,7 @@ struct Url {
   std::string address() const;
 };
 
-// `is_only_published`: the node never connects to it, so a user, a query and any port pass, as in etcd.
+// `is_only_published`: the node never connects to it, so any port passes, as in etcd.
 plugin::Status parse_url(std::string_view text, Url* out, bool is_only_published = false);
 // Comma-separated; sorted, without repetitions. Empty text: none.
 plugin::Status parse_urls(std::string_view text, std::vector<Url>* out, bool is_only_published = false);

@@ -80,7 +80,7 @@ const std::vector<FlagRow> kFlags = {
      "Maximum concurrent calls on one connection. The default allows a gRPC client 100000 watches and 10000 "
      "other calls; more wait in the client."},
     {kMember, "grpc-keepalive-min-time", kDuration, "5s", kHonoured,
-     "A client that pings more often is disconnected."},
+     "A client without TLS that pings more often is disconnected."},
     {kMember, "grpc-keepalive-interval", kDuration, "2h", kHonoured,
      "How often to ping an idle client, at least 1s. 0: never."},
     {kMember, "grpc-keepalive-timeout", kDuration, "20s", kHonoured,

@@ -45,10 +45,8 @@ Status add_rule(const std::string& role, const std::string& text, ProviderOption
 }
 
 Status check_values(const ProviderOptions& provider) {
-  for (const auto& [name, url] : {std::pair{"issuer", &provider.issuer}, {"keys-url", &provider.keys_url}}) {
-    if (!url->empty() && !url->starts_with("https://"))
-      return wrong(name, *url, "does not begin with https://");
-  }
+  if (!provider.keys_url.empty() && !provider.keys_url.starts_with("https://"))
+    return wrong("keys-url", provider.keys_url, "does not begin with https://");
   for (const std::string& algorithm : provider.algorithms) {
     if (!is_supported(algorithm))
       return wrong("algorithms", algorithm, "is not RS, PS or ES followed by 256, 384 or 512");
@@ -98,6 +96,8 @@ Status check_complete(const ProviderOptions& provider) {
     return invalid("no claim is mapped to a role, so every token would be refused; set roles.ROLE");
   if (!provider.keys_url.empty() && !provider.keys_file.empty())
     return invalid("set either the option keys-url or keys-file");
+  if (provider.keys_url.empty() && provider.keys_file.empty() && !provider.issuer.starts_with("https://"))
+    return wrong("issuer", provider.issuer, "does not begin with https://, so set keys-url or keys-file");
   std::set<std::string_view> roles;
   for (const Rule& rule : provider.rules) roles.insert(rule.role);
   return roles.size() > plugin::kMaxGroups ? invalid("the option roles has more than 256 roles") : Status();

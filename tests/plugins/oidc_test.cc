@@ -327,6 +327,10 @@ TEST_F(Oidc, AKeysFileReplacesTheNetworkAndIsReadAgain) {
   save(next);
   EXPECT_EQ(verify(next.sign(claims())), kAnn);
   EXPECT_EQ(issuer_.last_request(), "");
+  for (const char* issuer : {"kubernetes/serviceaccount", "accounts.google.com"}) {
+    use({{"p.keys-file", file}, {"p.issuer", issuer}});
+    EXPECT_EQ(verify(next.sign(claims({{"iss", issuer}}))), kAnn);
+  }
 }
 
 TEST_F(Oidc, WrongOptionsAreNamed) {

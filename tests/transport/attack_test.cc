@@ -130,6 +130,18 @@ TEST(Attack, PingsAreAnsweredUntilTheThirdStrike) {
   EXPECT_TRUE(raw.connection->close_asked());
 }
 
+TEST(Attack, OverTlsOnlyAFloodOfPingsIsCutOff) {
+  RawServer raw;
+  raw.connection->mutable_info().secure = 1;
+  for (int i = 0; i < 100; ++i) {
+    raw.connection->advance(2'000'000'000);
+    raw.send(frame(kPing, 0, 0, "12345678"));
+  }
+  EXPECT_FALSE(raw.connection->close_asked());
+  for (int i = 0; i < 20'000 && !raw.connection->close_asked(); ++i) raw.send(frame(kPing, 0, 0, "12345678"));
+  EXPECT_TRUE(raw.goaway(kEnhanceYourCalm, "too_many_pings"));
+}
+
 TEST(Attack, PingsOfAClientThatKeepsTheRules) {
   RawServer raw;
   raw.send(headers(1, request()));

@@ -183,6 +183,16 @@ class Users(Test):
     def as_root(self, command):
         etcdctl(self.member, "--user=root:secret", *command.split())
 
+    def test_password_at_a_learner(self):
+        self.secure()
+        self.as_root("auth disable")
+        learner = self.member.cluster.add_learner()
+        self.as_root("auth enable")
+        learner.start("--initial-cluster-state=existing")
+        learner.wait_for_log()
+        self.assertEqual(learner.get("/v2/keys/app/file", "client", headers=basic("ann", "pw"))[0], 200)
+        self.assertEqual(learner.get("/v2/keys/app/file", "client", headers=basic("ann", "no"))[0], 401)
+
     def test_paths(self):
         audit = self.enterContext(tempfile.TemporaryDirectory()) + "/audit"
         self.secure(f"--audit-log={audit}")

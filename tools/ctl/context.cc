@@ -124,8 +124,11 @@ Context::Context(const Arguments& arguments, const std::string& destination)
 }
 
 void Context::open(const Arguments& arguments, const std::string& flag_prefix, client::Options options) {
-  for (const std::string& endpoint : endpoints_)
+  for (std::string& endpoint : endpoints_) {
     options.endpoints.push_back(check_endpoint(endpoint, kError));
+    if (endpoint.find('@') != endpoint.npos)
+      endpoint = options.endpoints.back();  // so that no password is printed
+  }
   options.request_timeout = duration_of(arguments, "command-timeout");
   options.dial_timeout = duration_of(arguments, "dial-timeout");
   if (options.dial_timeout.count() == 0) options.dial_timeout = options.request_timeout;

@@ -4,6 +4,7 @@
 
 #include "host/config/srv.h"
 #include "tools/ctl/command.h"
+#include "tools/ctl/terminal.h"
 #include "tools/ctl/text.h"
 
 namespace quorate::ctl {
@@ -33,6 +34,13 @@ std::string check_endpoint(const std::string& endpoint, int exit_code) {
                                                  : "; did you mean " + go_quote(meant) + "?"));
   };
   if (endpoint.starts_with("unix:") || endpoint.starts_with("unixs:")) return endpoint;
+  if (const size_t start = endpoint.find("://") + 3, at = endpoint.rfind('@');
+      endpoint.starts_with("http") && start > 3 && start <= 8 && at > start &&
+      at < endpoint.find('/', start)) {
+    print_error(
+        "Warning: ignoring the user in a URL, as etcdctl does; give it with --user (v2: --username)\n");
+    return check_endpoint(endpoint.substr(0, start) + endpoint.substr(at + 1), exit_code);
+  }
   // First, because the other errors quote the endpoint. A password may contain slashes and at signs.
   if (const size_t at = endpoint.rfind('@'); at != endpoint.npos)
     throw Failure(exit_code, "invalid endpoint " + go_quote("***" + endpoint.substr(at)) +
@@ -52,7 +60,10 @@ std::string check_endpoint(const std::string& endpoint, int exit_code) {
       scheme = meant;
     }
   }
-  address.resize(std::min(address.find('/'), address.size()));  // etcd's clients ignore a path
+  address.resize(std::min(address.find_first_of("/?#"), address.size()));  // etcd's clients ignore a path
+  // Scripts put brackets around any address, in case it is IPv6.
+  if (const size_t end = address.find(']'); address.starts_with('[') && end < address.find(':'))
+    address.erase(end, 1).erase(0, 1);
 
   const size_t colon = address.ends_with(']') ? address.npos : address.rfind(':');
   const std::string host = address.substr(0, colon);

@@ -200,9 +200,16 @@ class Health {
   std::array<Results, kChecks.size()> results_;
 };
 
+bool accepts_gzip(std::string_view header) {
+  const size_t at = header.find("gzip");
+  if (at == header.npos) return false;
+  const std::string_view item = header.substr(at, header.find(',', at) - at);
+  return item.find("q=") == item.npos || item.find_first_of("123456789") != item.npos;
+}
+
 }  // namespace
 
-void add_monitoring_routes(Router* router, Monitor* monitor, const MetricsSource& host_metrics) {
+void add_monitoring_routes(Router* router, Monitor* monitor, const MetricsSource& host_metrics, Gzip gzip) {
   const auto health = std::make_shared<Health>(monitor);
   for (const ListenerRole role : {ListenerRole::kClient, ListenerRole::kMetrics}) {
     router->add(role, "/health", get_only([health](Ref<Exchange> e) { health->serve_health(std::move(e)); }));
@@ -211,7 +218,9 @@ void add_monitoring_routes(Router* router, Monitor* monitor, const MetricsSource
       monitor->write_metrics(&out);
       health->write_metrics(&out);
       host_metrics(&out);
-      exchange->respond(200, telemetry::MetricsWriter::kContentType, out.text());
+      const std::string packed = accepts_gzip(exchange->header("accept-encoding")) ? gzip(out.text()) : "";
+      if (packed.empty()) return exchange->respond(200, telemetry::MetricsWriter::kContentType, out.text());
+      exchange->respond(200, telemetry::MetricsWriter::kContentType, packed, {{"content-encoding", "gzip"}});
     });
     const auto add_checks = [&](std::string_view type, std::string_view name) {
       router->add(role, std::string("/").append(type).append(name.empty() ? "" : "/").append(name),

@@ -14,6 +14,9 @@ namespace quorate::gateway {
 
 // `monitor` must outlive the sessions that use `router`. `host_metrics` adds to each scrape.
 using MetricsSource = std::function<void(telemetry::MetricsWriter*)>;
-void add_monitoring_routes(Router* router, telemetry::Monitor* monitor, const MetricsSource& host_metrics);
+// `gzip` returns nothing if it fails.
+using Gzip = std::string (*)(std::string_view text);
+void add_monitoring_routes(Router* router, telemetry::Monitor* monitor, const MetricsSource& host_metrics,
+                           Gzip gzip);
 
 }  // namespace quorate::gateway

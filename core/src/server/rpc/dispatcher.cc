@@ -94,7 +94,12 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
   if (method == nullptr) method = api::find_own_method(path);
   if (from_peer && method != nullptr && method->id != api::MethodId::kClusterMemberList) method = nullptr;
   if (method == nullptr) return refuse(api::unknown_method(path));
-  if (const auto error = refusal(info, method, from_peer)) return refuse(*error);
+  if (const auto error = refusal(info, method, from_peer)) {
+    // A v2 client sends its password with each request, and so cannot log in at another member.
+    const bool is_v2_login =
+        method->id == api::MethodId::kAuthenticate && writer->query(api::kV2CallerId) != nullptr;
+    if (!is_v2_login || *error != api::rpc_error(api::Error::kNotSupportedForLearner)) return refuse(*error);
+  }
 
   const NewCall call{context_, *method, info, writer, std::move(caller)};
   *out = method->kind == api::MethodKind::kUnary ? new UnaryCall(call) : handlers_.stream(call);

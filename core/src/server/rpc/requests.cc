@@ -82,7 +82,8 @@ void Requests::propose_as_leader(EntryKind kind, std::string_view request, ReadW
 }
 
 void Requests::read_barrier(plugin::Ref<UnaryCall> call, Read read) {
-  if (replica_.is_learner()) return call->finish(api::rpc_error(api::Error::kNotSupportedForLearner));
+  if (replica_.is_learner() && call->method().id != api::MethodId::kAuthenticate)
+    return call->finish(api::rpc_error(api::Error::kNotSupportedForLearner));
   if (replica_.must_proxy()) return relay(std::move(call));
   // Logins and administration must work while a standby's source is lost.
   const api::MethodId method = call->method().id;
