@@ -64,44 +64,62 @@ std::string save_stopped(const host::StoppedPaths& paths, const ScratchDirectory
          std::to_string(saved.last_term) + ", index " + std::to_string(saved.last_index) + "\n";
 }
 
-std::string save_endpoint(const Arguments& arguments, const Append& append) {
+// A file, or standard output for "-".
+class Destination {
+ public:
+  explicit Destination(const std::string& path) : path_(path) {
+    if (path != "-") file_.emplace(path);
+  }
+  Append appender() {
+    return [this](std::string_view bytes) { file_ ? file_->append(bytes) : print(bytes); };
+  }
+  std::string part_path() const { return file_ ? file_->part_path() : ""; }
+  std::string scratch_parent() const {
+    return file_ ? std::filesystem::absolute(path_).parent_path().string() : default_spool_directory();
+  }
+  void commit(const std::string& details) {
+    if (!file_) return print_error(details);
+    file_->commit();
+    print("Snapshot saved at " + path_ + "\n" + details);
+  }
+
+ private:
+  const std::string path_;
+  std::optional<PartFile> file_;
+};
+
+void save_directory(const Arguments& arguments) {
+  Destination destination(arguments.operands[0]);
+  const ScratchDirectory scratch(destination.scratch_parent(), destination.part_path());
+  destination.commit(
+      save_stopped(stopped_paths(arguments, arguments.text("data-dir")), scratch, destination.appender()));
+}
+
+void save_endpoint(const Arguments& arguments) {
   const Context context(arguments);
   if (context.endpoints().size() != 1)
     throw Failure(kInterrupted,
                   "a snapshot comes from one member; choose one of " + join(context.endpoints(), ", "));
   std::stop_source stop;
   const SignalHandler signals([&](int) { stop.request_stop(); });
+  // After the handler, so that no signal leaves a partial file.
+  Destination destination(arguments.operands[0]);
   client::CallOptions options{.stop = stop.get_token()};
   if (arguments.given("command-timeout")) options.timeout = context.connection()->options().request_timeout;
 
   const auto stream =
       value_of(context.stream("Maintenance/Snapshot", pb::SnapshotRequest(), options), kInterrupted);
-  const std::string version = download_snapshot(*stream, append);
-  return version.empty() ? "" : "Server version " + version + "\n";
+  const std::string version = download_snapshot(*stream, destination.appender());
+  destination.commit(version.empty() ? "" : "Server version " + version + "\n");
 }
 
 }  // namespace
 
 int snapshot_save(const Arguments& arguments) {
-  const std::string& path = arguments.operands[0];
-  if (path == "-" && isatty(STDOUT_FILENO) != 0)
+  if (arguments.operands[0] == "-" && isatty(STDOUT_FILENO) != 0)
     throw Failure(kBadArguments, "a snapshot is not for a terminal; redirect the output, or name a file");
   for (const int number : {SIGXFSZ, SIGPIPE}) signal(number, SIG_IGN);  // so that partial files are removed
-  std::optional<PartFile> file;
-  if (path != "-") file.emplace(path);
-  const Append append = [&](std::string_view bytes) { file ? file->append(bytes) : print(bytes); };
-  std::string details;
-  if (arguments.given("data-dir")) {
-    const ScratchDirectory scratch(
-        file ? std::filesystem::absolute(path).parent_path().string() : default_spool_directory(),
-        file ? file->part_path() : "");
-    details = save_stopped(stopped_paths(arguments, arguments.text("data-dir")), scratch, append);
-  } else {
-    details = save_endpoint(arguments, append);
-  }
-  if (!file) return print_error(details), 0;
-  file->commit();
-  print("Snapshot saved at " + path + "\n" + details);
+  arguments.given("data-dir") ? save_directory(arguments) : save_endpoint(arguments);
   return 0;
 }
 
