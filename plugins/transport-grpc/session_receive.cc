@@ -300,12 +300,8 @@ void SessionCore::ping_received(const nghttp2_ping& ping) {
     return;
   }
   if (!server_ || limits_.keepalive_min_time_ns == 0) return;
-  // Over TLS, etcd serves with Go's own HTTP/2, which has no such rules. So only a flood is cut off there.
-  if (connection_->info().secure != 0) {
-    if (!std::exchange(forgive_pings_, false) && !noise_.take(1, now_))
-      goaway(NGHTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
-    return;
-  }
+  // Over TLS, etcd serves with Go's own HTTP/2, which has no such rules. noise() still cuts off a flood.
+  if (connection_->info().secure != 0) return;
   uint64_t least = call_count_ == 0 ? kPingsWithoutCalls : limits_.keepalive_min_time_ns;
   if (std::exchange(forgive_pings_, false)) {
     ping_strikes_ = 0;

@@ -139,7 +139,7 @@ TEST(Attack, OverTlsOnlyAFloodOfPingsIsCutOff) {
   }
   EXPECT_FALSE(raw.connection->close_asked());
   for (int i = 0; i < 20'000 && !raw.connection->close_asked(); ++i) raw.send(frame(kPing, 0, 0, "12345678"));
-  EXPECT_TRUE(raw.goaway(kEnhanceYourCalm, "too_many_pings"));
+  EXPECT_TRUE(raw.goaway(kEnhanceYourCalm, "too_many_useless_frames"));
 }
 
 TEST(Attack, PingsOfAClientThatKeepsTheRules) {
