@@ -1,6 +1,7 @@
 #include "client/session.h"
 
 #include <sys/epoll.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -26,7 +27,9 @@ int wait_for_events(int epoll, std::span<epoll_event> events, uint64_t ns) {
   static bool precise = true;
   if (precise) {
     const timespec timeout{static_cast<time_t>(ns / kSecond), static_cast<long>(ns % kSecond)};
-    const int count = epoll_pwait2(epoll, events.data(), events.size(), &timeout, nullptr);
+    // glibc 2.34 has no wrapper.
+    const int count = static_cast<int>(
+        syscall(SYS_epoll_pwait2, epoll, events.data(), events.size(), &timeout, nullptr, 0));
     if (count >= 0 || (errno != ENOSYS && errno != EPERM)) return count;
     precise = false;
   }
