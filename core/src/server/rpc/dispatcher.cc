@@ -4,11 +4,15 @@
 #include "server/replication/replica.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/service_context.h"
-#include "server/standby/standby.h"
 #include "wire/primitive.h"
 
 namespace quorate::server {
 namespace {
+
+bool lacks_source(ServiceContext& context) {
+  const Upstream* upstream = context.requests().upstream();
+  return upstream != nullptr && !upstream->outage().empty();
+}
 
 std::string_view text_of(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
 
@@ -114,8 +118,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
       return api::rpc_error(api::Error::kInvalidClientAPIVersion);
     // Only once open streams are ended for it, too: an election, or this member's start, is soon over.
     if (name == "hasleader" && value == "true" &&
-        (replica_.cluster->leaderless() ||
-         (api::is_watch(method->id) && !context_.standby().outage().empty())))
+        (replica_.cluster->leaderless() || (api::is_watch(method->id) && lacks_source(context_))))
       return api::rpc_error(api::Error::kNoLeader);
   }
   if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))

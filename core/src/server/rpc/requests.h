@@ -28,6 +28,8 @@ class Upstream {
   // Waits until this member has applied every write that either cluster has acknowledged.
   virtual void read_barrier(ReadWaiter done) = 0;
   virtual void renew(int64_t lease, Renewed done) = 0;
+  // Why this member cannot be current; empty: it is, or was a moment ago.
+  virtual std::string outage() const = 0;
 
  protected:
   ~Upstream() = default;

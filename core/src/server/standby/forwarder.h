@@ -22,6 +22,7 @@ class Forwarder final : public Upstream {
   void forward(plugin::Ref<UnaryCall> call, Task run_locally) override;
   void read_barrier(Requests::ReadWaiter done) override;
   void renew(int64_t lease, Renewed done) override;
+  std::string outage() const override;
 
   // To be called when the standby's state has changed, and once at first.
   void on_state();
@@ -32,8 +33,6 @@ class Forwarder final : public Upstream {
   // The time since this member last had all of the source's revisions, or since it was made.
   uint64_t lag_ns() const { return replica_.now_ns() - current_at_ns_; }
   uint64_t forwarded_calls() const { return forwarded_calls_; }
-  // Why this member cannot be current; empty: it is, or was a moment ago.
-  std::string outage() const;
   const SourceClient* source() const { return source_.get(); }  // may be null
 
  private:
