@@ -116,11 +116,11 @@ Status copy_member(const NodeOptions& node, const std::string& scratch) {
   const std::filesystem::path copy = scratch + "/member";
   try {
     std::filesystem::create_directories(copy / "wal");
-    for (const std::filesystem::path path : std::filesystem::directory_iterator(member))
+    for (const std::filesystem::path& path : std::filesystem::directory_iterator(member))
       if (const std::string name = path.filename();
           server::DataDir::is_engine(name) || name == server::kIdentity)
         copy_writable(path, copy / name);
-    for (const std::filesystem::path path : std::filesystem::directory_iterator(wal))
+    for (const std::filesystem::path& path : std::filesystem::directory_iterator(wal))
       if (path.extension() == ".wal") copy_writable(path, copy / "wal" / path.filename());
   } catch (const std::filesystem::filesystem_error& error) {
     return {Code::kIo,

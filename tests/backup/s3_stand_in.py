@@ -100,7 +100,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         keys = sorted(key for key in objects if key.startswith(self.query["prefix"]) and key > after)
         more = {"IsTruncated": "false"}
         if len(keys) > 1000:
-            more = {"IsTruncated": "true", "NextContinuationToken": "1+/" + base64.b64encode(keys[999].encode()).decode()}
+            token = "1+/" + base64.b64encode(keys[999].encode()).decode()
+            more = {"IsTruncated": "true", "NextContinuationToken": token}
         self.reply(200, xml("ListBucketResult", "".join(xml("Contents", Key=key) for key in keys[:1000]), **more))
 
     def get_object(self, key):

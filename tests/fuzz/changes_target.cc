@@ -62,6 +62,7 @@ void replay(const backup::ChangeBatch& batch) {
   backup::Replay replay(base);
   ASSERT_TRUE(replay.scan_base().ok());
   if (!replay.scan(batch, batch.end.revision, true).ok()) return;
+  for (const auto& [id, key] : replay.leases_without_ttl()) replay.set_ttl({id, 60});  // as a restore must
   file.clear();
   ASSERT_TRUE(
       replay.write_base([&](std::string_view bytes) { return file += bytes, plugin::Status(); }).ok());

@@ -1,4 +1,7 @@
 // A large migration under load, for the soak. QUORATE_STANDBY_SECONDS: its length (600).
+#include <deque>
+#include <set>
+
 #include "standby_e2e/migration.h"
 
 namespace quorate::test {

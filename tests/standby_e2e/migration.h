@@ -18,7 +18,8 @@
 
 namespace quorate::test {
 
-using namespace std::chrono_literals;
+using std::chrono_literals::operator""ms;
+using std::chrono_literals::operator""s;
 namespace pb = etcdserverpb;
 using Words = std::vector<std::string>;
 using std::to_string;

@@ -52,7 +52,8 @@ Findings check_mutants(const Tree& tree) {
       for (size_t at = line.find(kSite); at != line.npos; at = line.find(kSite, at + 1)) {
         const size_t number = number_at(line, at + kSite.size());
         sites.emplace(number, file.path);
-        if (!(starts_with(file.path, "core/src/") || starts_with(file.path, "x509/")) ||
+        if (!(starts_with(file.path, "core/src/") || starts_with(file.path, "x509/") ||
+              starts_with(file.path, "tools/ctl/archive/")) ||
             !ends_with(file.path, ".cc"))
           findings.push_back({file.path, line_number, "mutants", "belongs into a .cc file of the core"});
         if (rows.count(number) == 0)
