@@ -83,10 +83,15 @@ bool FrameGate::is_ignored(const uint8_t* header) {
     is_in_block_ = (header[kFlagsAt] & NGHTTP2_FLAG_END_HEADERS) == 0;
     return false;
   }
+  // grpc-go names a stream of its own in it, which nghttp2 takes for an error. The client then closes.
+  if (frame.type == NGHTTP2_GOAWAY && frame.stream == 0 && frame.length <= kMostInFrame && !is_in_block_) {
+    ++ignored_.others;
+    return true;
+  }
   const bool is_reset = frame.type == NGHTTP2_RST_STREAM;
   if (!is_reset && frame.type != NGHTTP2_WINDOW_UPDATE) return false;
   if (frame.stream <= highest_ || frame.length != kPayloadBytes || is_in_block_) return false;
-  ++(is_reset ? ignored_.resets : ignored_.window_updates);
+  ++(is_reset ? ignored_.resets : ignored_.others);
   return true;
 }
 

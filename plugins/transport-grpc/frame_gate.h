@@ -46,9 +46,9 @@ class FrameGate {
   uint64_t take_dropped() { return std::exchange(dropped_, 0); }
 
   struct Ignored {
-    uint32_t resets = 0, window_updates = 0;
+    uint32_t resets = 0, others = 0;
   };
-  // The frames for idle streams that were dropped since the last call.
+  // The GOAWAY frames, and those for idle streams, that were dropped since the last call.
   Ignored take_ignored() { return std::exchange(ignored_, {}); }
 
  private:

@@ -318,7 +318,7 @@ Status ServerSession::data(plugin::ByteView bytes) {
     if (!status.ok()) return status;
   }
   const FrameGate::Ignored ignored = gate_.take_ignored();
-  count_ignored(ignored.resets, ignored.window_updates);
+  count_ignored(ignored.resets, ignored.others);
   if (!is_gated_) return end_reading();
   return gate_.memory() > kMostWaiting ? let_in(nullptr) : passed();
 }

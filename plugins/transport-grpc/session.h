@@ -133,7 +133,7 @@ class SessionCore {
   void goaway(uint32_t error, std::string_view why);  // and close
   void log_goaway(uint32_t error, std::string_view why);
   // Frames that nghttp2 did not see still count towards the limits on floods.
-  void count_ignored(uint32_t resets, uint32_t window_updates);
+  void count_ignored(uint32_t resets, uint32_t others);
   void reschedule();
   bool closing() const { return closing_ || close_called_; }
   // Something is left that the peer, or the socket, does not take yet.

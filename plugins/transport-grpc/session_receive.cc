@@ -107,7 +107,7 @@ void SessionCore::noise(uint64_t cost) {
 // nghttp2 passes over frames of unknown types without a callback: they are what was fed beyond the known
 // ones.
 void SessionCore::count_skipped() {
-  if (fed_ <= known_) return;
+  if (fed_ < known_ + kFrameHeader) return;  // fewer bytes may be the start of the next frame's header
   // So it does with what the peer had sent before it heard that a call has ended.
   const uint64_t late = std::min(late_, fed_ - known_);
   known_ += late;
@@ -173,9 +173,9 @@ void SessionCore::reset_received(int32_t stream_id) {
   }
 }
 
-void SessionCore::count_ignored(uint32_t resets, uint32_t window_updates) {
+void SessionCore::count_ignored(uint32_t resets, uint32_t others) {
   for (; resets != 0; --resets) count_reset();
-  if (window_updates != 0) noise(window_updates);
+  if (others != 0) noise(others);
 }
 
 void SessionCore::count_reset() {
@@ -236,6 +236,7 @@ int SessionCore::frame_received(const nghttp2_frame& frame) {
   bool end_stream = (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
   switch (frame.hd.type) {
     case NGHTTP2_HEADERS: {
+      header_frame_ = false;  // known_ is only an estimate once frames were skipped
       Call* call = call_of(frame.hd.stream_id);
       if (call == nullptr || closing_) break;
       if (server_ && call->headers_done && !end_stream) {  // neither the first block nor trailers

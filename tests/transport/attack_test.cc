@@ -480,6 +480,20 @@ TEST(Attack, IdleAfterHeadersThatWereIgnored) {
   EXPECT_EQ(raw.handler.count, 2u);
 }
 
+TEST(Attack, IdleAfterLateDataAndAFrameHeaderInTwoParts) {
+  for (const std::string& late : {std::string(), frame(kData, 0, 1, "for a call that is over")}) {
+    RawServer raw;
+    raw.send(headers(1, request()));
+    finish(raw.handler.calls.at(0)->writer.get());
+    raw.connection->turn();
+    const std::string next = headers(3, request());
+    raw.send(late + next.substr(0, 5));
+    raw.send(next.substr(5));
+    raw.connection->advance(60'000'000'000);
+    EXPECT_FALSE(raw.connection->failed()) << raw.connection->failure();
+  }
+}
+
 TEST(Attack, NotHttp2AtAll) {
   for (std::string bytes :
        {std::string("GET / HTTP/1.1\r\n\r\n"), std::string(1000, '\0'), std::string(1000, '\xff')}) {

@@ -24,6 +24,16 @@ TEST(IdleStream, AResetOrAWindowUpdateFailsNoOtherCall) {
   }
 }
 
+TEST(IdleStream, AGoawayThatNamesTheClientsOwnStreamIsNoError) {
+  RawServer raw;
+  raw.handler.hook = [](ServerSide& call) { answer_unary(call, [](const std::string& m) { return m; }); };
+  raw.send(headers(1, request()) + frame(kGoaway, 0, 0, u32(1) + u32(0) + "client transport shutdown") +
+           frame(kData, kEndStream, 1, message("a")));
+  EXPECT_EQ(raw.find(kGoaway), nullptr);
+  ASSERT_NE(raw.answer(1), nullptr);
+  EXPECT_EQ(raw.answer(1)->get("grpc-status"), "0");
+}
+
 TEST(IdleStream, FloodsAreStillCutOff) {
   for (const uint8_t type : {kRstStream, kWindowUpdate}) {
     RawServer raw;
