@@ -51,6 +51,19 @@ TEST_F(SickMember, TheTimeOfLeasesStopsWhileNoWriteCommits) {
   EXPECT_EQ(renew(follower), 3);
 }
 
+TEST_F(SickMember, TheTimeOfLeasesStopsWhileOnlyTheFollowersLogsHang) {
+  for (const size_t i : {follower, (follower + 1) % 3}) {
+    rig.client().open(rig.member(i).client_url, "/etcdserverpb.Watch/Watch");  // or it syncs on its loop
+    rig.member(i).machine->hold(Lane::kWal);
+  }
+  rig.time.run_for(kSecond / 10);
+  EXPECT_FALSE(put(leader, "other", "v"));
+  for (const size_t i : {follower, (follower + 1) % 3}) rig.member(i).machine->release(Lane::kWal);
+  EXPECT_EQ(renew(leader), 3);
+  rig.time.run_for(10 * kSecond);
+  EXPECT_EQ(get(leader, "leased"), "");
+}
+
 TEST_F(SickMember, EquallySlowDisksKeepTheLeaderAndEndAbandonedLeases) {
   const Term term = server(leader).raft->term();
   std::vector<plugin::Ref<RemoteCall>> watches;

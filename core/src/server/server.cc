@@ -163,7 +163,8 @@ bool Server::is_unavailable() const {
   if (!replica_.raft->is_leader()) return replica_.cluster->leaderless();  // for leases with a checkpoint
   const bool holds_writes = replica_.pipeline->applied() < replica_.raft->log().last().index;
   return !replica_.cluster->hears_majority() ||
-         (holds_writes && replica_.pipeline->health().is_waiting_long());
+         (holds_writes &&
+          (replica_.pipeline->health().is_waiting_long() || replica_.cluster->is_commit_late()));
 }
 
 // Clients move to another member only when their calls end.

@@ -644,6 +644,8 @@ bool Cluster::hears_majority() const {
   return raft::joint_vote(config.voters, config.voters_outgoing, was_heard) == raft::VoteResult::kWon;
 }
 
+bool Cluster::is_commit_late() const { return !alone() && now_ns() - last_commit_ns_ > kSecond; }
+
 void Cluster::measure_distance() {
   constexpr uint64_t kDistantNs = 10 * kMillisecond;
   is_distant_ = false;

@@ -99,6 +99,8 @@ class Cluster {
   MemberId successor(bool healthier = false) const;
   // For a leader: whether a majority has answered its last few heartbeats.
   bool hears_majority() const;
+  // For a leader: whether an entry has waited over a second for a majority's logs.
+  bool is_commit_late() const;
   // Whether a round trip to some member takes many milliseconds.
   bool is_distant() const { return is_distant_; }
 
