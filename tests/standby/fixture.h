@@ -35,6 +35,7 @@ class SourceProxy {
 
   std::vector<size_t> hashed;  // the members that were asked
   std::vector<bool> watches;   // whether each asked for fragments
+  int64_t last_watch_start = 0;
 
  private:
   struct Port final : plugin::CallHandler {
@@ -110,8 +111,10 @@ class SourceProxy {
       wire::Arena arena;
       if (api::WatchRequest request;
           call->method.ends_with("/Watch") &&
-          wire::decode(&request, {message.chars(), message.size()}, arena) == wire::DecodeError::kNone)
+          wire::decode(&request, {message.chars(), message.size()}, arena) == wire::DecodeError::kNone) {
         call->port.proxy.watches.push_back(request.create_request->fragment);
+        call->port.proxy.last_watch_start = request.create_request->start_revision;
+      }
       later([message](plugin::StreamReader& reader) { reader.on_message(message); });
     }
     void on_half_close() noexcept override { later(&plugin::StreamReader::on_half_close); }

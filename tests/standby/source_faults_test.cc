@@ -15,6 +15,25 @@ TEST_F(Standby, AsksForFragmentsOnlyToPassAResponseThatIsTooLarge) {
   EXPECT_TRUE(wait([&] { return !front->watches.back(); }));
 }
 
+TEST_F(Standby, LargeRevisionsShortenTheOverlapOfAWatch) {
+  front.emplace(*this);
+  start_standby();
+  std::array<std::string, 128> keys;
+  std::array<api::PutRequest, keys.size()> puts;
+  std::array<api::RequestOp, keys.size()> ops;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    puts[i].key = keys[i] = std::to_string(i);
+    ops[i].set_request_put(&puts[i]);
+  }
+  for (int i = 0; i < 70; ++i)
+    ask<api::TxnResponse>(kStandby, MethodId::kKVTxn, api::TxnRequest{.success = {ops.data(), ops.size()}});
+  const int64_t last = replica(leader(kSource)).store->revision();
+  for (size_t i = kStandby; i < kMembers; ++i) rig.kill(i);
+  for (size_t i = kStandby; i < kMembers; ++i) ASSERT_TRUE(rig.start(i).ok());
+  EXPECT_EQ(put(kStandby, "k2"), last + 1) << error;
+  EXPECT_EQ(front->last_watch_start, last - 63) << "8,192 events";
+}
+
 TEST_F(Standby, FailingWatchesBackOff) {
   front.emplace(*this);
   start_standby();
@@ -81,6 +100,15 @@ TEST_F(Standby, UrlOfAnotherClusterIsSkippedAndReported) {
   start_source();
   EXPECT_NE(put(kStandby, "k1"), 0) << error;
   EXPECT_TRUE(has(errors_of(kStandby), other.client_url + " is skipped"));
+
+  // That cluster may be the source after a restore.
+  for (size_t i = kSource; i < kStandby; ++i) rig.kill(i);
+  EXPECT_TRUE(has(promote({.force = true}), "serves another cluster ID"));
+  rig.kill(kRival);
+  ASSERT_EQ(promote({.force = true}), "");
+  ASSERT_TRUE(rig.start(kRival).ok());
+  rig.time.run_for(15 * kSecond);
+  EXPECT_TRUE(has(errors_of(kStandby), "another cluster serves at the old source's URL"));
 }
 
 TEST_F(Standby, AnotherStandbysPromotionStopsItAtOnceAndIsRemembered) {
@@ -104,6 +132,24 @@ TEST_F(Standby, AnotherStandbysPromotionStopsItAtOnceAndIsRemembered) {
   EXPECT_TRUE(has(errors_of(reader), "another standby was promoted"));
   EXPECT_TRUE(has(promote({.force = true}), "--ignore-fence"));
   EXPECT_EQ(promote({.force = true, .ignore_fence = true}), "");
+}
+
+TEST_F(Standby, WriteThatPassedTheFenceIsReported) {
+  start_standby();
+  ASSERT_EQ(promote({.ignore_clients = true}), "");
+  rig.time.run_for(3 * kSecond);
+  EXPECT_EQ(errors_of(kStandby), "");
+  cut_link();
+  api::AlarmRequest fence{.action = api::AlarmRequest::AlarmAction::kDeactivate,
+                          .memberID = state().fence(),
+                          .alarm = api::AlarmType::kCorrupt};
+  ask<api::AlarmResponse>(kSource, MethodId::kMaintenanceAlarm, fence);
+  ASSERT_NE(put(kSource, "k1"), 0) << error;
+  fence.action = api::AlarmRequest::AlarmAction::kActivate;
+  ask<api::AlarmResponse>(kSource, MethodId::kMaintenanceAlarm, fence);
+  rig.net.unblock_all();
+  rig.time.run_for(15 * kSecond);
+  EXPECT_TRUE(has(errors_of(kStandby), "has accepted writes since the promotion"));
 }
 
 TEST_F(Standby, FenceThatCannotBeLiftedIsNamed) {

@@ -15,6 +15,9 @@ using plugin::Status;
 // Of changes that are received and not applied. The log takes four times as much.
 constexpr uint64_t kMaxPendingBytes = 16u << 20;
 constexpr uint64_t kHistoryStepBytes = 1u << 20;
+// The source sends the overlap again with each watch. An event counts for at least so many bytes, because
+// etcd's time for fragments is quadratic in their number.
+constexpr uint64_t kMaxOverlapBytes = 16u << 20, kMinEventBytes = 2048;
 constexpr uint64_t kRetryNs = 100 * kMillisecond;
 // A watch that delivers nothing for so long, although the source is ahead, is made anew. etcd prepares a long
 // backlog before it sends any of it.
@@ -146,13 +149,15 @@ void Follower::check_keys() {
     // A watch at the compacted revision itself may omit events.
     const int64_t start = std::min(oldest, start_.revision) + 1;
     assembler_.emplace(backup::Position{start - 1});
-    read_history({start, 0}, start);
+    history_bytes_.clear();
+    read_history({start, 0});
   };
   count_keys(session_.source, start_.revision,
              attempt_.guard([this, on_oldest](const api::RpcError& error, int64_t keys) {
                const std::string revision = std::to_string(start_.revision);
                if (error == api::rpc_error(api::Error::kCompacted))
-                 return suspect("the source has compacted the changes after revision " + revision);
+                 return suspect("the source has compacted the changes after revision " + revision +
+                                ", or was restored with a bumped revision");
                if (!error.ok()) return restart(error.text);
                if (keys != start_.keys) {
                  return suspect("at revision " + revision + " the source has " + std::to_string(keys) +
@@ -166,12 +171,13 @@ void Follower::check_keys() {
 }
 
 // Feeds this standby's own last revisions to the assembler, for their digests.
-void Follower::read_history(mvcc::Revision from, int64_t start) {
-  if (from.main > start_.revision) return watch(start);
+void Follower::read_history(mvcc::Revision from) {
+  if (from.main > start_.revision) return watch(start_of_overlap());
   session_.replica.store->history(
-      from, kHistoryStepBytes, false, attempt_.guard([this, start](const mvcc::Store::History& history) {
+      from, kHistoryStepBytes, false, attempt_.guard([this](const mvcc::Store::History& history) {
         if (history.error != mvcc::ReadError::kNone) return restart("cannot read the standby's own history");
         for (const mvcc::Event& event : history.events) {
+          history_bytes_[event.revision.main] += std::max(event.record.size(), kMinEventBytes);
           wire::Arena arena;
           api::KeyValue kv;
           if (wire::decode(&kv, {event.record.chars(), event.record.size()}, arena) !=
@@ -181,8 +187,18 @@ void Follower::read_history(mvcc::Revision from, int64_t start) {
                         std::to_string(event.revision.main));
         }
         (void)assembler_->take();
-        attempt_.after(0, [this, next = history.next, start] { read_history(next, start); });
+        attempt_.after(0, [this, next = history.next] { read_history(next); });
       }));
+}
+
+int64_t Follower::start_of_overlap() const {
+  int64_t start = start_.revision + 1;
+  uint64_t bytes = 0;
+  for (auto at = history_bytes_.rbegin(); at != history_bytes_.rend(); ++at) {
+    if (bytes += at->second; bytes > kMaxOverlapBytes) break;
+    start = at->first;
+  }
+  return start;
 }
 
 void Follower::watch(int64_t start) {

@@ -38,7 +38,8 @@ class Follower {
   void connect();
   void check_revision();
   void check_keys();
-  void read_history(mvcc::Revision from, int64_t start);
+  void read_history(mvcc::Revision from);
+  int64_t start_of_overlap() const;
   void watch(int64_t start);
   void on_message(const plugin::Buffer& message);
   void on_verified();
@@ -52,7 +53,8 @@ class Follower {
   Scope attempt_;  // reset with the watch
   plugin::Ref<SourceCall> watch_;
   std::optional<backup::ChangeAssembler> assembler_;
-  backup::Position start_;  // of this standby, when the attempt began
+  backup::Position start_;                     // of this standby, when the attempt began
+  std::map<int64_t, uint64_t> history_bytes_;  // of its last revisions
   uint64_t watch_number_ = 0;
   uint64_t proposed_bytes_ = 0, proposed_entries_ = 0;  // without an outcome
   uint64_t held_bytes_ = 0;                             // that wait for the TTLs of their leases

@@ -48,7 +48,8 @@ api::RpcError not_connected() {
 api::RpcError superseded(uint64_t fence) {
   return {api::GrpcCode::kUnavailable,
           "etcdserver: this standby is out of date: " + describe_foreign_fence(fence) +
-              ". Move the clients to the new primary, and seed this standby from that"};
+              ". If that standby's status shows the role primary, move the clients there, and seed this one "
+              "from it"};
 }
 
 api::RpcError source_is_behind() {

@@ -213,6 +213,9 @@ void SourceClient::check_server() {
         if (cluster_ == 0) cluster_ = status.header->cluster_id;
         if (cluster_ != status.header->cluster_id) {
           foreign_urls_[options_.urls[url_]] = status.header->cluster_id;
+          // A source that was restored has a new ID, and may be serving its clients.
+          refused_ns_ = now_ns();
+          refusal_ = options_.urls[url_] + " serves another cluster ID, as after a restore";
           return disconnect("it belongs to another cluster, " + api::to_hex(status.header->cluster_id));
         }
         foreign_urls_.erase(options_.urls[url_]);

@@ -99,7 +99,8 @@ class SourceClient {
   void move_on(uint64_t cluster, const std::string& why);
   // The URLs that led to another cluster when they were last tried, with its id.
   const std::map<std::string, uint64_t>& foreign_urls() const { return foreign_urls_; }
-  // When a server last refused the standby's login, permission or certificate, and so showed that it runs.
+  // When a server last refused the standby's login, permission or certificate, or was of another cluster,
+  // and so showed that it runs.
   uint64_t refused_ns() const { return refused_ns_; }
   const std::string& refusal() const { return refusal_; }
 

@@ -28,6 +28,8 @@ void SourceView::read(SourceClient& source, SourceClient::Done<int64_t> done) {
   read_state(source, [this, before = state(), applied = replica_.store->revision(), done = std::move(done)](
                          const api::RpcError& error, const SourceState& found) mutable {
     answers_ = error.ok();
+    has_later_writes_ = before.role == StandbyRole::kPrimary && !before.forced && error.ok() &&
+                        found.revision > before.promoted_revision;
     // A source that was wiped says nothing about the fence that it had.
     if (error.ok() && (found.revision >= applied || !before.follows())) note(before, found.alarms);
     done(error, found.revision);
@@ -115,7 +117,16 @@ std::vector<std::string> SourceView::problems() const {
     all.emplace_back(
         "the source has a NOSPACE alarm, so only reads and deletes work. On the source, compact and "
         "defragment or raise --quota-backend-bytes, and then disarm the alarm there");
-  if (state().role != StandbyRole::kPrimary || !answers_) return all;
+  if (state().role != StandbyRole::kPrimary) return all;
+  if (!answers_ && source_ && !source_->foreign_urls().empty() &&
+      replica_.now_ns() < source_->refused_ns() + 10 * kSecond)
+    all.push_back("another cluster serves at the old source's URL " + source_->foreign_urls().begin()->first +
+                  ", and is not fenced. Stop it, or if that is intended, remove the --standby-* flags");
+  if (!answers_) return all;
+  // On etcd 3.5, a later NOSPACE alarm lets deletes through the fence.
+  if (has_later_writes_ && !was_unfenced_)
+    all.emplace_back(
+        "the old source has accepted writes since the promotion, which this cluster lacks. Stop it");
   if (was_unfenced_)
     all.emplace_back(
         "the old source is running and its fence is gone, so two clusters accept writes. Stop the source");

@@ -142,9 +142,10 @@ std::vector<std::string> Standby::problems() const {
   if (const standby::SourceClient* source = parts_->forwarder.source())
     foreign.insert(source->foreign_urls().begin(), source->foreign_urls().end());
   for (const auto& [url, cluster] : foreign)
-    all.push_back(
-        url + " is skipped, because it belongs to another cluster, " + api::to_hex(cluster) +
-        ". Correct --standby-of; if the source was restored, restore the standby from a new snapshot");
+    all.push_back(url + " is skipped, because it belongs to another cluster, " + api::to_hex(cluster) +
+                  ". Correct --standby-of; if the source was restored, save a snapshot of the standby, which "
+                  "may have later "
+                  "writes, and then restore it from one of the source");
   return all;
 }
 

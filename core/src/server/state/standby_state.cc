@@ -140,8 +140,10 @@ bool advance(const StandbyCommand& command, int64_t revision, StandbyState* stat
 }
 
 api::RpcError standby_is_broken(const StandbyState& state) {
-  return {api::GrpcCode::kUnavailable,
-          "etcdserver: this standby is broken: " + state.cause + "; restore it from a new snapshot"};
+  return {
+      api::GrpcCode::kUnavailable,
+      "etcdserver: this standby is broken: " + state.cause +
+          "; restore it from a new snapshot. If the source has lost writes, run `snapshot save` here first"};
 }
 
 }  // namespace quorate::server
