@@ -59,8 +59,13 @@ Status find_member(const StoppedPaths& paths, Config* config) {
   // etcdutl's scripts name no log.
   const std::string identity =
       server::DataDir::member_of(files, node.data_directory) + "/" + std::string(server::kIdentity);
-  if (server::LogNote note; node.wal_directory.empty() && server::read_note(files, identity, &note).ok())
+  if (server::LogNote note; node.wal_directory.empty() && server::read_note(files, identity, &note).ok()) {
     node.wal_directory = note.log_directory;
+    // A copy of the directory still names the original's log, and nothing tells the two apart.
+    if (!node.wal_directory.empty() && !node.wal_directory.starts_with(node.data_directory + "/"))
+      fprintf(stderr, "Warning: using the log in %s; if --data-dir is a copy, name its log with --wal-dir\n",
+              node.wal_directory.c_str());
+  }
   return {};
 }
 
@@ -123,8 +128,12 @@ Status copy_member(const NodeOptions& node, const std::string& scratch) {
     for (const std::filesystem::path& path : std::filesystem::directory_iterator(wal))
       if (path.extension() == ".wal") copy_writable(path, copy / "wal" / path.filename());
   } catch (const std::filesystem::filesystem_error& error) {
+    // copy_file() reports a full disk as an I/O error.
+    uint64_t free = 0;
+    const bool is_full = files.free_space(scratch.c_str(), &free).ok() && free < (1 << 20);
     return {Code::kIo,
-            "cannot copy " + error.path1().string() + " into " + scratch + ": " + error.code().message()};
+            "cannot copy " + error.path1().string() + " into " + scratch + ": " +
+                (is_full ? "that disk has no space for a copy of the member" : error.code().message())};
   }
   return {};
 }

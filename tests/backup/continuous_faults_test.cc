@@ -57,6 +57,87 @@ TEST_F(Continuous, AWipedClusterDoesNotExpireItsPredecessorEarly) {
   EXPECT_GE(recorded_ns(), 3 * archive::kSecond);
 }
 
+TEST_F(Continuous, AWipedClusterWithAFewNewKeysIsNotRestoredUnasked) {
+  ASSERT_NO_FATAL_FAILURE(start_source());
+  for (const char* key : {"a", "b", "c", "d"}) put(key);
+  const auto running = agent({"--metrics-addr=" + metrics_});
+  ASSERT_TRUE(is_stored(5));
+  Server& server = (*source_)[0];
+  server.kill9();
+  fs::remove_all(server.data_dir());
+  ASSERT_TRUE(server.start());
+  ASSERT_EQ(ctl_at(server.endpoint(), "put leader me").code, 0);
+  ASSERT_TRUE(is_stored(2, 2));
+  for (const Words& flags : {Words{}, {"--time=" + wait_until_current()}})
+    EXPECT_TRUE(has(restore(flags).err, "with few of its keys"));
+  EXPECT_EQ(restored({"--timeline=1"}).size(), 4u);
+}
+
+TEST_F(Continuous, ARestoreThatOnlyBringsUsersBackStartsATimeline) {
+  ASSERT_NO_FATAL_FAILURE(start_source());
+  put("key");
+  ASSERT_EQ(ctl_at(endpoints_[0], "user add annabel:pw").code, 0);
+  Server& server = (*source_)[0];
+  server.stop();
+  fs::copy(server.data_dir(), folder_ / "earlier", fs::copy_options::recursive);
+  ASSERT_TRUE(server.start());
+  ASSERT_EQ(ctl_at(endpoints_[0], "user delete annabel").code, 0);
+  const auto running = agent();
+  ASSERT_TRUE(is_stored(2));
+  server.kill9();
+  fs::remove_all(server.data_dir());
+  fs::copy(folder_ / "earlier", server.data_dir(), fs::copy_options::recursive);
+  ASSERT_TRUE(server.start());
+  ASSERT_TRUE(is_stored(2, 2));
+  EXPECT_TRUE(restore().code == 0 && has(read_text(output_), "annabel"));
+}
+
+TEST_F(Continuous, ATruncatedSnapshotIsReplaced) {
+  ASSERT_NO_FATAL_FAILURE(start_source());
+  std::mt19937 random(1);
+  std::string value(200'000, 0);  // more than a read of the header takes
+  for (char& c : value) c = static_cast<char>(random());
+  put("key", value);
+  const auto running = agent();
+  ASSERT_TRUE(is_stored(2));
+  const archive::Timeline timeline = archive_.timelines().at(0);
+  const std::string name = timeline.snapshot_name(timeline.snapshots.begin()->first);
+  const std::string bytes = get_object(name);
+  if (minio_.empty())
+    fs::resize_file(place_ + "/" + name, bytes.size() - 1);
+  else
+    set_object(name, bytes.substr(0, bytes.size() - 1));
+  ASSERT_TRUE(wait_until(kWait, [&] { return restore().code == 0; }));
+  EXPECT_TRUE(has(running->err(), name));
+}
+
+TEST_F(Continuous, AnOutageOfTheStoreCostsNoTtlAndIsNamedAtAStop) {
+  ASSERT_NO_FATAL_FAILURE(start_source());
+  const auto running = agent({"--metrics-addr=" + metrics_});
+  ASSERT_TRUE(is_stored(1));
+  set_store_up(false);
+  const auto wait_for_a_file = [&] {
+    const double before = metric("queued_bytes");
+    return wait_until(Millis(20'000), [&] { return metric("queued_bytes") > before; });
+  };
+  ASSERT_TRUE(wait_for_a_file());
+  const client::LeaseId lease = client_->grant(std::chrono::seconds(kDaySeconds))->id;
+  ASSERT_TRUE(client_->put("0", "v", {.lease = lease}).ok());
+  ASSERT_TRUE(wait_for_a_file() && wait_for_a_file());
+  ASSERT_TRUE(client_->revoke(lease).ok());
+  set_store_up(true);
+  ASSERT_TRUE(is_stored(3));
+  ASSERT_EQ(restore({"--revision=2"}).code, 0);
+  EXPECT_EQ(count_right_ttls(output_), 1);
+
+  set_store_up(false);
+  put("unsaved");
+  ASSERT_TRUE(wait_for_a_file() && wait_for_a_file());
+  running->signal(SIGTERM);
+  EXPECT_EQ(running->wait(kWait), 1);
+  EXPECT_TRUE(has(running->err(), "the revisions 4 to 4 could not be stored"));
+}
+
 TEST_F(Continuous, EachOfManyNewLeasesKeepsItsTtl) {
   ASSERT_NO_FATAL_FAILURE(start_source());
   const auto running = agent({"--interval=1s", "--metrics-addr=" + metrics_});

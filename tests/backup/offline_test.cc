@@ -47,6 +47,7 @@ TEST(Offline, ASurvivorIsSavedWithoutQuorumOrLoginAndStaysUnchanged) {
     const auto before = contents_of(cluster[i].data_dir());
     const Ended ended = offline(save + cluster[i].data_dir());
     ASSERT_EQ(ended.code, 0) << ended.err;
+    EXPECT_EQ(has(ended.err, "using the log in " + folder / "wal"), i == 0) << ended.err;
     EXPECT_TRUE(keys_in_file(file) == keys) << i;
     EXPECT_EQ(contents_of(cluster[i].data_dir()), before);
   }
@@ -56,6 +57,24 @@ TEST(Offline, ASurvivorIsSavedWithoutQuorumOrLoginAndStaysUnchanged) {
   EXPECT_TRUE(
       wait_until(kWait, [&] { return ctl_at(restored.endpoint(), "--user=root:pw get a").out == "a\n2\n"; }));
   EXPECT_NE(ctl_at(restored.endpoint(), "get a").code, 0);
+}
+
+TEST(Offline, ADamagedLastBatchIsNamed) {
+  Server server(quorate());
+  ASSERT_TRUE(server.start());
+  ASSERT_EQ(ctl_at(server.endpoint(), "put key last-value").code, 0);
+  server.kill9();
+  for (const auto& entry : fs::directory_iterator(server.data_dir() + "/member/wal")) {
+    std::string bytes = read_text(entry.path());
+    const size_t value = bytes.find("last-value");
+    if (value == bytes.npos) continue;
+    // Also the mark that an idle member writes after its last batch.
+    std::fill(bytes.begin() + static_cast<ptrdiff_t>(value), bytes.end(), '\0');
+    write_text(entry.path(), bytes);
+  }
+  const Ended ended =
+      offline("snapshot save " + server.folder() + "/saved.db --data-dir=" + server.data_dir());
+  EXPECT_TRUE(has(ended.err, "incomplete or damaged")) << ended.err;
 }
 
 TEST(Offline, AFileFromStandardOutputHasTheServersHash) {
@@ -84,6 +103,9 @@ TEST(Offline, DefragmentationFreesSpace) {
   ASSERT_TRUE(client.compact(client.put("key", "last")->revision).ok());
   const std::string command = "defrag --data-dir=" + server.data_dir();
   EXPECT_TRUE(has(offline(command).err, "must be stopped"));
+  fs::create_symlink(kCtl, server.folder() + "/etcdutl");
+  EXPECT_TRUE(has(run({{server.folder() + "/etcdutl", "defrag", "--endpoints=" + server.endpoint()}}).err,
+                  "needs --data-dir"));
   server.stop();
   const std::string file = server.data_dir() + "/member/lmdb-0000000000000001/data.mdb";
   ASSERT_GT(fs::file_size(file), 10u << 20);

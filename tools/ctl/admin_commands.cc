@@ -236,6 +236,8 @@ int alarm_disarm(const Arguments& arguments) {
 
 int defrag(const Arguments& arguments) {
   if (arguments.given("data-dir")) return defrag_offline(arguments);
+  if (std::string_view(program_invocation_short_name).starts_with("etcdutl"))
+    throw Failure(kError, "etcdutl defrag needs --data-dir; for a running member, use etcdctl defrag");
   const Context context(arguments);
   int exit_code = 0;
   // One after the other: a member may serve slowly meanwhile.

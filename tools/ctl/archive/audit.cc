@@ -28,6 +28,14 @@ void Restorable::publish(Progress& progress) const {
   progress.snapshot_time_ns = snapshot_time_ns;
 }
 
+void Audit::check_snapshot(const Environment& env) {
+  if (runs_until_snapshot_-- > 0) return void(env.archive.read(snapshot_.name));
+  env.archive.read(snapshot_.name, [&](std::string_view) {
+    if (env.stop.stop_requested()) throw Failure(kInterrupted, "the check was interrupted");
+  });
+  runs_until_snapshot_ = snapshot_.size >> 20;
+}
+
 void Audit::check_chain(const Environment& env, const Timeline& listed, uint64_t end,
                         std::optional<uint64_t>* sequence) {
   constexpr uint64_t kMaxHeaders = 256, kWholeFiles = 8;
@@ -35,7 +43,7 @@ void Audit::check_chain(const Environment& env, const Timeline& listed, uint64_t
     *sequence = number;
     return env.archive.read(timeline_.changes_name(number), sink);
   };
-  env.archive.read(snapshot_.name);
+  check_snapshot(env);
   // A listing may lag, so only a read proves that a file is missing.
   for (uint64_t gap = listed.gap_from(first_); gap < end; gap = listed.gap_from(gap + 1)) read(gap, {});
   for (const uint64_t last = std::min(end, next_header_ + kMaxHeaders);
@@ -59,7 +67,7 @@ Audit::Findings Audit::run(const Environment& env, uint64_t end, uint64_t cluste
     check_chain(env, own() == timelines.end() ? timeline_ : *own(), end, &sequence);
   } catch (const BadObject& error) {
     timelines = env.archive.timelines();
-    if (sequence && own() != timelines.end()) own()->changes.erase(*sequence);
+    if (own() != timelines.end()) sequence ? own()->changes.erase(*sequence) : own()->snapshots.erase(first_);
     return {error.what(), Restorable::find(env, timelines, cluster_id)};
   }
   if (timelines.empty() || timelines.back().number == timeline_.number) return {};

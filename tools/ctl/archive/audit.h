@@ -15,7 +15,8 @@ struct Restorable {
 };
 
 // Of one snapshot and the change files after it. Each run lists them all, reads the headers of the new ones,
-// and reads a few whole, in turn. [serial]
+// and reads a few whole, in turn. The first run reads the whole snapshot, and later ones do so as often as a
+// mebibyte for each run allows. [serial]
 class Audit {
  public:
   // `first`: the sequence number in the snapshot's name.
@@ -33,6 +34,7 @@ class Audit {
   const Header& snapshot() const { return snapshot_; }
 
  private:
+  void check_snapshot(const Environment& env);  // throws BadObject
   // Throws BadObject. *sequence: the change file that it was checking.
   void check_chain(const Environment& env, const Timeline& listed, uint64_t end,
                    std::optional<uint64_t>* sequence);
@@ -41,6 +43,7 @@ class Audit {
   const uint64_t first_;
   const Header snapshot_;
   uint64_t next_header_ = first_, turn_ = 0;
+  int64_t runs_until_snapshot_ = 0;
   std::string previous_ = snapshot_.previous;
 };
 

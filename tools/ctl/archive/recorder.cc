@@ -47,7 +47,12 @@ std::optional<Recorder::End> Recorder::step() {
     last_.clock_stepped = has_stepped;
     tick();
   }
-  if ((is_stopping || steady_ns() >= store_at_) && !store_queued()) return End::kOvertaken;
+  if ((is_stopping || steady_ns() >= store_at_) && !store_queued(is_stopping)) return End::kOvertaken;
+  if (is_stopping && last_.end.revision > stored_.revision)
+    throw Failure(kError,
+                  "the revisions " + std::to_string(stored_.revision + 1) + " to " +
+                      std::to_string(last_.end.revision) +
+                      " could not be stored; the next start fetches them if the cluster still has them");
   if (is_stopping) return End::kStopped;
   if (!broken_.empty() && queue_.empty()) {
     env_.log.warn("timeline " + std::to_string(timeline_.number) + " ends at revision " +
@@ -113,7 +118,10 @@ std::optional<Recorder::Poll> Recorder::poll() {
     poll.auth = source_->auth_version();
     leases_.note_list(source_->leases());
   });
-  return did_poll_fail_ ? std::nullopt : std::optional(poll);
+  if (did_poll_fail_) return std::nullopt;
+  if (poll.auth.revision == 0 || poll.auth.revision >= last_.auth.revision) return poll;
+  broken_ = "the source has earlier users and roles than the backup, so it was restored";
+  return std::nullopt;
 }
 
 // If a compaction reaches a revision before the watch has sent it, the watch omits its deletes without an
@@ -189,21 +197,26 @@ void Recorder::enqueue(backup::ChangeBatch batch) {
   heartbeat_at_ = tick_at_ + (Header::kHeartbeatIntervals - 1) * env_.schedule.interval_ns;
 }
 
-bool Recorder::store_queued() {
-  bool is_ours = true;
-  const auto store_front = [&] {
-    const Queued& queued = queue_.front();
-    const std::unique_ptr<Upload> upload = env_.archive.store->create(queued.name);
-    upload->append(queued.bytes);
-    if (upload->commit()) return;
-    // An earlier attempt may have succeeded without our knowledge.
-    std::string stored;
-    env_.archive.store->read(
-        queued.name, [&](std::string_view bytes) { stored += bytes; }, kMaxHeaderBytes);
-    is_ours = !stored.empty() && queued.bytes.starts_with(stored);
-  };
+bool Recorder::store(const Queued& queued) const {
+  const std::unique_ptr<Upload> upload = env_.archive.store->create(queued.name);
+  upload->append(queued.bytes);
+  if (upload->commit()) return true;
+  // An earlier attempt may have succeeded without our knowledge.
+  std::string stored;
+  env_.archive.store->read(
+      queued.name, [&](std::string_view bytes) { stored += bytes; }, kMaxHeaderBytes);
+  return !stored.empty() && queued.bytes.starts_with(stored);
+}
+
+bool Recorder::store_queued(bool waits) {
+  // The polls and the look-ups of leases must go on while S3's requests are retried.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(100);
   while (!queue_.empty()) {
-    if (!env_.attempt("cannot store the changes; retrying", store_front)) {
+    if (!storing_.valid())
+      storing_ = std::async(env_.launch, &Recorder::store, this, std::cref(queue_.front()));
+    if (!waits && storing_.wait_until(deadline) == std::future_status::timeout) return true;
+    bool is_ours = true;
+    if (!env_.attempt("cannot store the changes; retrying", [&] { is_ours = storing_.get(); })) {
       store_at_ = steady_ns() + std::min(env_.schedule.interval_ns, 2 * kSecond);
       return true;
     }

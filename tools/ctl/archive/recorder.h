@@ -49,8 +49,9 @@ class Recorder {
   bool check_compaction(const Poll& poll, backup::ChangeBatch& batch);
   void match_polls(backup::ChangeBatch& batch, bool has_all_ttls);
   void enqueue(backup::ChangeBatch batch);
-  // False if another agent was first.
-  bool store_queued();
+  // Both are false if another agent was first. Unless `waits`, a slow store goes on in the background.
+  bool store_queued(bool waits);
+  bool store(const Queued& queued) const;  // [thread-safe]
 
   bool is_snapshot_due() const;
   void start_download(bool is_wanted, const Poll& poll);
@@ -94,6 +95,7 @@ class Recorder {
   int snapshot_failures_ = 0;
   std::optional<SnapshotTransfer> transfer_;
   // Last, because their threads use the members above.
+  std::future<bool> storing_;  // the first of queue_
   std::future<void> download_;
   std::future<Header> upload_;
   std::future<Audit::Findings> audit_;

@@ -86,6 +86,19 @@ void require_one_cluster(const Extent& chosen, const Extents& extents, int64_t t
   }
 }
 
+// A cluster that has lost its data soon has a few keys again, because its clients go on.
+void require_not_emptied(const Extent& chosen, const Extents& extents, int64_t time_ns) {
+  for (const Extent& other : extents) {
+    if (other.timeline == chosen.timeline || QUORATE_MUTANT(111)) break;
+    const bool is_replaced = other.last.cluster_id != chosen.last.cluster_id ||
+                             other.last.end.revision > chosen.timeline->snapshots.begin()->second;
+    const bool has_few_keys = 2 * chosen.last.end.keys < other.last.end.keys;
+    if (is_replaced && has_few_keys && (chosen.last.end.keys == 0 || time_ns - other.last.time_ns < kDay))
+      throw ambiguity(chosen.name() + " is of a cluster that came back empty, or with few of its keys",
+                      extents);
+  }
+}
+
 Start start_for_revision(const Extents& extents, int64_t revision) {
   Start start;
   Extents found;
@@ -135,7 +148,11 @@ Start start_for_time(const Extents& extents, int64_t time_ns) {
   }
   if (found.size() > 1 && !QUORATE_MUTANT(111))
     throw ambiguity("several timelines cover " + format_time(time_ns), found);
-  if (!found.empty()) return require_one_cluster(found[0], extents, time_ns), start;
+  if (!found.empty()) {
+    require_one_cluster(found[0], extents, time_ns);
+    require_not_emptied(found[0], extents, time_ns);
+    return start;
+  }
   if (before != nullptr) throw gap_after(*before, extents);
   throw refusal(
       "cannot restore to " + format_time(time_ns) + ":" +
@@ -161,10 +178,9 @@ Start latest_start(const Archive& archive, const Extents& extents) {
     if (overlaps && latest.last.time_ns - other.last.time_ns < kDay)
       throw ambiguity("the timelines overlap in time", extents);
     if (!is_foreign && !went_back) continue;
-    if (latest.last.end.keys == 0 && other.last.end.keys != 0)
-      throw ambiguity("the latest of the timelines is of a cluster that came back empty", extents);
     start.warning = "the source was restored or replaced before " + latest.name() + "; " + other.text();
   }
+  require_not_emptied(latest, extents, latest.last.time_ns);
   return start;
 }
 

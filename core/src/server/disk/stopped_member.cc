@@ -2,6 +2,7 @@
 
 #include "server/disk/log_repair.h"
 #include "snapshot/receiver.h"
+#include "telemetry/log.h"
 
 namespace quorate::server {
 namespace {
@@ -35,6 +36,10 @@ Status StoppedMember::open_log() {
                                          log_.corruption->what + "; nothing was changed");
   }
   if (!status.ok()) return status;
+  if (log_.torn_tail)
+    log_warn(runtime_.log,
+             "the last batch of the write-ahead log is incomplete or damaged, and is left out. After a power "
+             "cut it was never acknowledged");
   return check_own_log(files, directory_.member_directory(), directory_.wal_directory(), log_.metadata);
 }
 
