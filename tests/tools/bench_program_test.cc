@@ -431,9 +431,23 @@ TEST_F(Compare, RunsALargeStoreForEachValueOfAFlag) {
   ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
   EXPECT_EQ(manifest()["servers"][1]["flags"].back(), "--index-records=on");
   const std::string csv = read_text(out_ + "/results.csv");
-  for (const char* figure : {"restart_read_mib", "join_p99_ms", "hashkv_s", "compact_s", "backup_mib"})
+  for (const char* figure :
+       {"restart_read_mib", "join_p99_ms", "hashkv_s", "compact_s", "backup_mib", "restore_s"})
     EXPECT_CONTAINS(csv, format("\"large-store\",\"rocksdb index-records=off\",1,%s,", figure));
   EXPECT_EQ(servers(), 0u);
+}
+
+TEST_F(Compare, PacesLargePodsAtAShareOfTheFirstServersRate) {
+  Command compare = command("--engines=leveldb --members=3 --restart=false --relative-rate=0.5");
+  compare.argv.emplace_back(
+      "--custom=pods=kubernetes --pods=200 --nodes=1 --pod-size=16000 --total=200 --tls");
+  const Ended ended = run(compare, kLimit);
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  EXPECT_CONTAINS(ended.err, "finding the rate of leveldb in pods");
+  const std::string csv = read_text(out_ + "/results.csv"), row = ",1,live_mib,";
+  ASSERT_NE(csv.find(row), csv.npos) << csv;
+  EXPECT_NEAR(std::stod(csv.substr(csv.find(row) + row.size())) * (1 << 20) / 200, 16000, 1000);
+  EXPECT_CONTAINS(run(command("--workloads=put-rate --relative-rate=0.5"), kLimit).err, "has its own");
 }
 
 TEST_F(Compare, AServerThatCannotStartStopsItBeforeAnythingIsWritten) {

@@ -38,8 +38,6 @@ std::vector<int> free_ports(size_t count) {
   return {ports.begin(), ports.end()};
 }
 
-std::string peer_url(int port) { return format("http://127.0.0.1:%d", port); }
-
 std::string tail_of(const std::string& log) {
   std::vector<std::string> lines = split(read_file(log), '\n');
   // What is wrong with a flag stands before the usage text.
@@ -128,11 +126,11 @@ std::string Process::ending() const {
   return format("exited with status %d", WEXITSTATUS(status_));
 }
 
-std::string output_of(const std::vector<std::string>& argv, const std::string& scratch) {
+std::string output_of(const std::vector<std::string>& argv, const std::string& scratch, uint64_t timeout_ns) {
   const ScratchDirectory directory(scratch);
   const std::string log = directory.path() + "/output";
   Process process(argv, log);
-  if (!process.wait(30 * kSecond))
+  if (!process.wait(timeout_ns))
     throw Failure(format("%s %s does not end", argv[0].c_str(), argv[1].c_str()));
   if (process.ending() != "exited with status 0")
     throw Failure(format("%s %s:%s", argv[0].c_str(), process.ending().c_str(), tail_of(log).c_str()));
@@ -140,17 +138,18 @@ std::string output_of(const std::vector<std::string>& argv, const std::string& s
 }
 
 Cluster::Cluster(const Server& server, size_t members, bool tls, const std::string& parent)
-    : binary_(server.binary), directory_(parent) {
+    : binary_(server.binary), is_etcd_(server.plugins.empty()), directory_(parent) {
   const std::string& root = directory_.path();
   const std::vector<int> ports = free_ports(2 * members);
-  for (size_t i = 0; i < members; ++i)
-    peers_ += format("%sm%zu=%s", i == 0 ? "" : ",", i, peer_url(ports[members + i]).c_str());
   flags_ = {"--initial-cluster-token=" + fs::path(root).filename().string()};
   if (tls) {
     certificate_ = root + "/cert.pem";
     write_certificate(certificate_, root + "/key.pem");
-    flags_.insert(flags_.end(), {"--cert-file=" + certificate_, "--key-file=" + root + "/key.pem"});
+    flags_.insert(flags_.end(),
+                  {"--cert-file=" + certificate_, "--key-file=" + root + "/key.pem", "--peer-auto-tls"});
   }
+  for (size_t i = 0; i < members; ++i)
+    peers_ += format("%sm%zu=%s", i == 0 ? "" : ",", i, peer_url(ports[members + i]).c_str());
   if (!server.plugins.empty()) {
     write_file(root + "/plugins.toml", server.plugins);
     chmod((root + "/plugins.toml").c_str(), 0600);  // whatever the umask: the loader checks it
@@ -158,6 +157,10 @@ Cluster::Cluster(const Server& server, size_t members, bool tls, const std::stri
   }
   flags_.insert(flags_.end(), server.flags.begin(), server.flags.end());
   for (size_t i = 0; i < members; ++i) add_member(ports[i], ports[members + i], "new");
+}
+
+std::string Cluster::peer_url(int port) const {
+  return format("%s://127.0.0.1:%d", certificate_.empty() ? "http" : "https", port);
 }
 
 void Cluster::add_member(int client_port, int peer_port, const char* cluster_state) {
@@ -197,6 +200,28 @@ uint64_t Cluster::add_learner() {
   Member& member = members_.back();
   member.process = std::make_unique<Process>(member.argv, member.log);
   return number_of(bytes_of(response, 2), 1);
+}
+
+double Cluster::restore(const std::string& snapshot, uint64_t timeout_ns) {
+  for (const Member& member : members_) fs::remove_all(member.data);
+  members_.clear();
+  (void)device_written_bytes();  // syncs, so that the snapshot's own writes do not count
+  const std::vector<int> ports = free_ports(2);
+  peers_ = "m0=" + peer_url(ports[1]);
+  add_member(ports[0], ports[1], "new");
+  Member& member = members_.back();
+  const uint64_t began = now_ns();
+  if (is_etcd_) {
+    fs::path tool = fs::path(binary_).replace_filename("etcdutl");
+    if (!fs::exists(tool)) tool.replace_filename("etcdctl");  // etcd 3.4
+    output_of({tool, "snapshot", "restore", snapshot, "--name=m0", "--data-dir=" + member.data,
+               "--initial-cluster=" + peers_, "--initial-advertise-peer-urls=" + peer_url(ports[1])},
+              directory_.path(), timeout_ns);
+  } else {
+    member.argv.push_back("--restore-from=" + snapshot);
+  }
+  start(timeout_ns);
+  return to_seconds(now_ns() - began);
 }
 
 double Cluster::start(uint64_t timeout_ns) {

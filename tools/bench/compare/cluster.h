@@ -44,8 +44,9 @@ class Process {
   int status_ = 0;
 };
 
-// What a short command prints. Throws Failure unless it succeeds.
-std::string output_of(const std::vector<std::string>& argv, const std::string& scratch);
+// What a command prints. Throws Failure unless it succeeds in time.
+std::string output_of(const std::vector<std::string>& argv, const std::string& scratch,
+                      uint64_t timeout_ns = 30 * kSecond);
 
 // One of the things that are compared.
 struct Server {
@@ -63,6 +64,11 @@ class Cluster {
   void stop(uint64_t timeout_ns);
   // Adds a learner and starts it, without waiting for it. Returns its id.
   uint64_t add_learner();
+  // A path for a file that is removed with the cluster.
+  std::string scratch_file(const std::string& name) const { return directory_.path() + "/" + name; }
+  // Replaces the stopped cluster by a single member that is restored from `snapshot`, for etcd with the
+  // etcdutl or etcdctl beside it. Returns the seconds until that member has answered a linearizable read.
+  double restore(const std::string& snapshot, uint64_t timeout_ns);
   size_t size() const { return members_.size(); }
   // Waits for background work such as flushes and compactions, at most this long.
   void settle(uint64_t timeout_ns);
@@ -92,8 +98,10 @@ class Cluster {
   };
 
   void add_member(int client_port, int peer_port, const char* cluster_state);
+  std::string peer_url(int port) const;
 
   const std::string binary_;
+  const bool is_etcd_;
   ScratchDirectory directory_;  // before members_: they must end before it is removed
   std::string certificate_;
   std::string peers_;               // as in --initial-cluster

@@ -49,6 +49,9 @@ const std::vector<NamedWorkload>& named_workloads() {
       {"overwrite-4k", "4 KiB overwrites of 20,000 keys, 100 in flight, compacted every 2 s",
        "put --preload --key-space-size=20000 --val-size=4096 --conns=10 --clients=100 --compact-interval=2s "
        "--warmup=1s --duration=6s"},
+      {"overwrite-16k", "16 KiB overwrites of 20,000 keys, 100 in flight, compacted every 4 s",
+       "put --preload --key-space-size=20000 --val-size=16384 --conns=10 --clients=100 --compact-interval=4s "
+       "--warmup=1s --duration=12s"},
       {"get", "Point reads of 100,000 keys from 100 clients", get("100000")},
       {"get-tls", "Point reads of 100,000 keys from 100 clients over TLS", get("100000") + " --tls"},
       {"get-1m", "Point reads of 1 million keys from 100 clients", get("1000000")},
@@ -66,6 +69,9 @@ const std::vector<NamedWorkload>& named_workloads() {
       {"kubernetes", "A Kubernetes-like mix on 30,000 pods: 60,000 operations",
        "kubernetes --pods=30000 --nodes=1000 --total=60000 --compact-every=25000 --compact-index-delta=20000 "
        "--conns=4 --clients=100"},
+      {"kubernetes-16k", "The same with pods of 16 kB, over TLS",
+       "kubernetes --pods=30000 --nodes=1000 --total=60000 --compact-every=25000 --compact-index-delta=20000 "
+       "--conns=4 --clients=100 --pod-size=16000 --tls"},
       ycsb('a', "50 % reads, 50 % updates"),
       ycsb('b', "95 % reads, 5 % updates"),
       ycsb('c', "reads"),
@@ -73,7 +79,7 @@ const std::vector<NamedWorkload>& named_workloads() {
       ycsb('e', "95 % scans, 5 % inserts"),
       ycsb('f', "50 % reads, 50 % read-modify-write"),
       {kLargeStore,
-       "20 GB in 20 million keys: fill, restart, add a member, hash, compact, back up. Not in `all`",
+       "20 GB in 20 million keys: fill, restart, add a member, hash, compact, back up, restore. Not in `all`",
        "put --key-space-size=20000000 --val-size=1000 --conns=10 --clients=1000 --rate=1000 --duration=20s"},
   };
   return workloads;
@@ -268,19 +274,21 @@ class Trial {
   uint64_t restart_read_bytes_ = 0;
 };
 
+// 0 if the sample has none.
+double rate_of(const Sample& sample) {
+  for (const Figure& figure : sample.figures)
+    if (figure.id == "ops_per_s") return figure.value;
+  return 0;
+}
+
 // Sets the rate of get-10m against that of get-1m on the same server in the same round.
 void add_scaling(const Comparison& comparison, Sample& sample) {
-  const auto rate = [](const Sample& of) {
-    for (const Figure& figure : of.figures)
-      if (figure.id == "ops_per_s") return figure.value;
-    return 0.0;
-  };
-  if (comparison.workloads[sample.workload].name != "get-10m" || rate(sample) == 0) return;
+  if (comparison.workloads[sample.workload].name != "get-10m" || rate_of(sample) == 0) return;
   for (const Sample& other : comparison.samples) {
     if (comparison.workloads[other.workload].name == "get-1m" && other.server == sample.server &&
-        other.round == sample.round && rate(other) > 0)
+        other.round == sample.round && rate_of(other) > 0)
       return sample.figures.push_back(
-          {"rate_to_1m", "Rate / own rate in get-1m", rate(sample) / rate(other)});
+          {"rate_to_1m", "Rate / own rate in get-1m", rate_of(sample) / rate_of(other)});
   }
 }
 
@@ -361,7 +369,19 @@ void start_each_once(const std::vector<Server>& servers, const std::string& scra
   }
 }
 
+// The best rate of the first server in a closed loop.
+double baseline_rate(const Comparison& comparison, const NamedWorkload& workload, const Arguments& arguments,
+                     const std::string& scratch) {
+  const Server& server = comparison.servers[0];
+  fprintf(stderr, "finding the rate of %s in %s\n", server.name.c_str(), workload.name.c_str());
+  const Plan plan(workload, arguments, 0);
+  Sample sample{};
+  Trial(plan, arguments, server, scratch).run(sample);
+  return rate_of(sample);
+}
+
 void run_rounds(Comparison& comparison, const Arguments& arguments, const std::string& scratch) {
+  std::map<size_t, double> baseline_rates;  // by workload
   const size_t servers = comparison.servers.size();
   const size_t total = comparison.rounds * comparison.workloads.size() * servers;
   for (size_t i = 0; i < total; ++i) {
@@ -374,7 +394,12 @@ void run_rounds(Comparison& comparison, const Arguments& arguments, const std::s
     fprintf(stderr, "[%zu/%zu] round %zu, %s, %s\n", i + 1, total, sample.round + 1, workload.name.c_str(),
             server.name.c_str());
     try {
-      const Plan plan(workload, arguments, sample.round);
+      Plan plan(workload, arguments, sample.round);
+      if (arguments.given("relative-rate")) {
+        double& rate = baseline_rates[sample.workload];
+        if (rate == 0) rate = baseline_rate(comparison, workload, arguments, scratch);
+        plan.shape.rate = rate * arguments.real("relative-rate");
+      }
       Trial(plan, arguments, server, scratch).run(sample);
     } catch (const Failure& failure) {
       sample.error = failure.what();
@@ -412,6 +437,8 @@ Command compare_command() {
        {"duration", Flag::kDuration, "2s", "Measured time of each workload that has no fixed total"},
        {"warmup", Flag::kDuration, "500ms", "Time under load before that"},
        {"scale", Flag::kReal, "1", "Multiplies the numbers of keys, pods and leases, and fixed totals"},
+       {"relative-rate", Flag::kReal, "1",
+        "Load all servers at a fixed rate: this share of what the first one reaches, as in 0.7"},
        {"settle", Flag::kDuration, "5s", "Longest wait for background work after the preload and the load"},
        {"restart", Flag::kSwitch, "true", "With =false: do not restart the servers"},
        {"work-dir", Flag::kText, "/var/tmp", "The servers' data goes into a temporary directory in it"},
@@ -440,6 +467,9 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
     const Plan plan(workload, arguments, 0);
     plan.arguments.command->make_workload(plan.arguments);
     target_options(plan.arguments);
+    if (arguments.given("relative-rate") && (plan.shape.rate != 0 || !plan.arguments.has("rate")))
+      throw UsageError(
+          format("--relative-rate does not apply to %s, which has its own", workload.name.c_str()));
   }
   const ScratchDirectory scratch(arguments.text("work-dir"));
   comparison.servers = servers_of(arguments, scratch.path());

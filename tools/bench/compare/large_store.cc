@@ -3,6 +3,7 @@
 #include <openssl/evp.h>
 
 #include <array>
+#include <fstream>
 
 #include "client/proto.h"
 #include "workloads/data.h"
@@ -66,10 +67,10 @@ class Overwrites final : public Workload {
   Session* session_ = nullptr;
 };
 
-// Receives a backup, checks its digest, and keeps nothing.
+// Receives a backup into a file, and checks its digest.
 class Backup final : public Call {
  public:
-  Backup() {
+  explicit Backup(const std::string& path) : file_(path, std::ios::binary) {
     method = Method::kSnapshot;
     if (!hash_ || EVP_DigestInit_ex(hash_.get(), EVP_sha256(), nullptr) != 1) throw Failure("no SHA-256");
   }
@@ -80,6 +81,7 @@ class Backup final : public Call {
     session.flush(session.control());
     session.poll_until("the backup", [&] { return has_ended_; });
     if (!error_.empty()) throw Failure("the backup failed: " + error_);
+    if (!file_.flush()) throw Failure("cannot write the backup; check the space in --work-dir");
     std::array<unsigned char, kDigestBytes> digest{};
     EVP_DigestFinal_ex(hash_.get(), digest.data(), nullptr);
     if (stored_digest_ != std::string(digest.begin(), digest.end()))
@@ -96,6 +98,7 @@ class Backup final : public Call {
     const std::string_view blob = bytes_of(message, 3);
     if (bytes == 0) first_byte_ns = now;
     bytes += blob.size();
+    file_ << blob;
     if (blob.size() == kDigestBytes)
       stored_digest_ = blob;
     else
@@ -107,6 +110,7 @@ class Backup final : public Call {
   }
 
   const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> hash_{EVP_MD_CTX_new(), EVP_MD_CTX_free};
+  std::ofstream file_;
   std::string stored_digest_, error_;
   bool has_ended_ = false;
 };
@@ -128,6 +132,7 @@ class LargeStore {
     compact();
     back_up();
     add("peak_rss_mib", "Peak RSS of a member, MiB", cluster_.highest_memory_bytes("VmHWM") / kMebibyte);
+    restore();
     cluster_.check_alive();
     return std::move(figures_);
   }
@@ -144,6 +149,13 @@ class LargeStore {
     std::string read;
     RangeRequest{.key = kAllKeys}.append_to(read);
     return revision_of(session().call(Method::kRange, read));
+  }
+
+  void require_all_keys(const char* step) const {
+    std::string count;
+    RangeRequest{.key = kAllKeys, .end = kAllKeys, .count_only = true}.append_to(count);
+    if (const uint64_t keys = number_of(session().call(Method::kRange, count), 4); keys != data_.keys())
+      throw Failure(format("%lu keys before the %s, but %lu after it", data_.keys(), step, keys));
   }
 
   Result put(const LoadShape& shape, Promotion* promotion) {
@@ -172,10 +184,7 @@ class LargeStore {
     add("restart_s", "Restart, s", cluster_.start(kTimeout));
     add("restart_read_mib", "Read by the restart, MiB", cluster_.read_bytes() / kMebibyte / cluster_.size());
     add("memory_mib", "Memory, MiB", cluster_.memory_bytes("RssAnon") / kMebibyte / cluster_.size());
-    std::string count;
-    RangeRequest{.key = kAllKeys, .end = kAllKeys, .count_only = true}.append_to(count);
-    if (const uint64_t keys = number_of(session().call(Method::kRange, count), 4); keys != data_.keys())
-      throw Failure(format("%lu keys before the restart, but %lu after it", data_.keys(), keys));
+    require_all_keys("restart");
     cluster_.settle(settle_ns_);
   }
 
@@ -227,7 +236,7 @@ class LargeStore {
   }
 
   void back_up() {
-    Backup backup;
+    Backup backup(snapshot_);
     Session reader = session();
     const uint64_t began = now_ns();
     backup.run(reader);
@@ -236,7 +245,14 @@ class LargeStore {
     add("backup_mib", "Backup, MiB", backup.bytes / kMebibyte);
   }
 
+  void restore() {
+    cluster_.stop(kTimeout);
+    add("restore_s", "Restore until it serves, s", cluster_.restore(snapshot_, kTimeout));
+    require_all_keys("restore");
+  }
+
   Cluster& cluster_;
+  const std::string snapshot_ = cluster_.scratch_file("snapshot.db");
   Dataset data_;
   const LoadShape shape_;
   const uint64_t settle_ns_;

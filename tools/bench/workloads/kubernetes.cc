@@ -78,6 +78,12 @@ std::string word(Random& random) {
 }
 
 struct Container {
+  void add(const Container& other) {
+    spec += other.spec;
+    status += other.status;
+    managed += other.managed;
+  }
+
   std::string spec, status, managed;
 };
 
@@ -113,16 +119,9 @@ Container make_container(const std::string& name, Random& random) {
              field_set("limits requests cpu memory").c_str())};
 }
 
-// The pods of one deployment.
-Template pod_template(const std::string& space, const std::string& app, Random& random) {
-  const std::string hash = randomised("~~~~~~~~~~", random), owner = randomised(kUid, random);
+std::string pod_text(const std::string& space, const std::string& app, const std::string& hash,
+                     const std::string& owner, const Container& containers) {
   const std::string replica_set = app + "-" + hash;
-  Container containers = make_container(app, random);
-  if (random.below(3) == 0) {
-    const Container sidecar = make_container(word(random), random);
-    containers = {containers.spec + sidecar.spec, containers.status + sidecar.status,
-                  containers.managed + sidecar.managed};
-  }
   std::string conditions, managed_conditions;
   for (const char* type :
        {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"}) {
@@ -155,7 +154,19 @@ Template pod_template(const std::string& space, const std::string& app, Random& 
                message({"node.kubernetes.io/unreachable", "Exists", "NoExecute"}), "PreemptLowerPriority"});
   const std::string status =
       message({"Running", conditions, "10.0.###.##", "10.244.###.##", kTime, containers.status, "Burstable"});
-  return Template(object("v1", "Pod", message({metadata, spec, status})));
+  return object("v1", "Pod", message({metadata, spec, status}));
+}
+
+// The pods of one deployment. They get more containers until they have about `size` bytes.
+Template pod_template(const std::string& space, const std::string& app, uint64_t size, Random& random) {
+  constexpr uint64_t kHalfContainer = 900;
+  const std::string hash = randomised("~~~~~~~~~~", random), owner = randomised(kUid, random);
+  Container containers = make_container(app, random);
+  if (random.below(3) == 0) containers.add(make_container(word(random), random));
+  for (;; containers.add(make_container(word(random), random))) {
+    std::string text = pod_text(space, app, hash, owner, containers);
+    if (text.size() + kHalfContainer >= size) return Template(std::move(text));
+  }
 }
 
 Template lease_template() {
@@ -186,11 +197,13 @@ class Kubernetes final : public Workload {
   explicit Kubernetes(const Arguments& arguments)
       : prefix_(arguments.text("prefix")),
         pods_(arguments.number("pods")),
+        pod_size_(arguments.number("pod-size")),
         random_(arguments.number("seed")) {
     const uint64_t nodes = arguments.number("nodes");
     if (pods_ + nodes > 10'000'000) throw UsageError("--pods and --nodes must add up to at most 10000000");
     if (pods_ < arguments.number("clients"))
       throw UsageError("--pods must be at least --clients, since no two clients change the same object");
+    if (pod_size_ > 1'000'000) throw UsageError("--pod-size must be at most 1000000");
     objects_.resize(pods_ + nodes);
     std::string space, app;
     for (uint64_t i = 0; i < pods_; ++i) {
@@ -198,7 +211,7 @@ class Kubernetes final : public Workload {
       if (i % kReplicas == 0) {
         app = word(random_);
         app.append("-").append(word(random_));
-        templates_.push_back(pod_template(space, app, random_));
+        templates_.push_back(pod_template(space, app, pod_size_, random_));
       }
       objects_[i] = {format("%spods/%s/%s-%06lx", prefix_.c_str(), space.c_str(), app.c_str(), i),
                      i / kReplicas};
@@ -220,7 +233,7 @@ class Kubernetes final : public Workload {
       order[i] = &objects_[i];
       std::swap(order[i], order[random_.below(i + 1)]);
     }
-    Preload preload{order.size(), 8192, {}, {}};
+    Preload preload{order.size(), std::max<uint64_t>(8192, pod_size_ + 2048), {}, {}};
     preload.make = [&](std::string& put, uint64_t i) {
       append_put(put, order[i]->key, templates_[order[i]->value]);
     };
@@ -367,7 +380,7 @@ class Kubernetes final : public Workload {
   }
 
   const std::string prefix_;
-  const uint64_t pods_;
+  const uint64_t pods_, pod_size_;
   Random random_;
   std::vector<Template> templates_;
   const Template event_ = event_template();
@@ -386,6 +399,8 @@ Command kubernetes_command() {
           0,
           0,
           with_compaction(with_pace({{"pods", Flag::kPositive, "10000", "Pods, 100 per namespace"},
+                                     {"pod-size", Flag::kPositive, "4000",
+                                      "Pods get more containers until they have about this many bytes"},
                                      {"nodes", Flag::kPositive, "1000", "Nodes, each with a lease object"},
                                      prefix_flag("registry")})),
           [](const Arguments& arguments) { return std::make_unique<Kubernetes>(arguments); }};
