@@ -256,6 +256,12 @@ TEST(Status, LogsInOnceForAllMembers) {
     ASSERT_EQ(run(command_for(endpoint, line)).code, 0) << line;
   json output = await_status(endpoint, "even-size", "--user=root:pw");
   EXPECT_EQ(column(output, "state"), "up up");
+  const TempDir folder;
+  for (const char* text : {"pw\n", "pw \n"}) {
+    write_text(folder / "password", text);
+    EXPECT_PRED2(has, outcome(endpoint, "status -wjson --user=root --password-file=" + folder / "password"),
+                 "even-size");
+  }
   EXPECT_PRED2(has, outcome(endpoint, "status --user=root:wrong"),
                "2 Error: etcdserver: authentication failed");
   EXPECT_PRED2(has, outcome(endpoint, "status"), "log in with --user");

@@ -6,6 +6,7 @@
 
 #include "client/internal/address.h"
 #include "client/internal/reason.h"
+#include "host/config/config_file.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/status/metrics.h"
 #include "tools/ctl/status/output.h"
@@ -30,8 +31,17 @@ client::Status log_in(const Context& context, client::Options* options) {
   pb::AuthenticateRequest request;
   request.set_name(std::exchange(options->user, ""));
   request.set_password(std::exchange(options->password, ""));
+  const std::string file = std::exchange(options->password_file, "");
+  if (!file.empty()) request.set_password(host::read_line_file(file).value_or(""));
   pb::AuthenticateResponse response;
-  const client::Status status = context.try_call("Auth/Authenticate", request, response);
+  client::Status status = context.try_call("Auth/Authenticate", request, response);
+  // As the client library does: an editor may have left blanks at the end of the file.
+  const std::string trimmed =
+      request.password().substr(0, request.password().find_last_not_of(" \t\r\n") + 1);
+  if (client::reason_of(status) == Reason::kLoginFailed && !file.empty() && trimmed != request.password()) {
+    request.set_password(trimmed);
+    status = context.try_call("Auth/Authenticate", request, response);
+  }
   check_login(status);
   options->token = response.token();
   return client::reason_of(status) == Reason::kAuthNotEnabled ? client::Status() : status;
