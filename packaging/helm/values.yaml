@@ -55,6 +55,7 @@ service:
 serviceAccount:
   create: true
   name: ""
+  labels: {}
   annotations: {}
 
 storage:
@@ -118,7 +119,7 @@ affinity: {}  # default: prefer a node for each member
 priorityClassName: ""
 topologySpreadConstraints: []  # without a labelSelector, one applies to the members
 podLabels: {}
-# These add to the chart's settings, or replace single ones. `enabled: false` removes a probe.
+# These add to the chart's settings, or replace single ones. `enabled: false` removes one, and also podSecurityContext.
 containerSecurityContext: {}
 startupProbe: {}
 livenessProbe: {}

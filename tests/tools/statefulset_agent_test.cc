@@ -202,6 +202,17 @@ TEST_F(StatefulSet, ASurvivorGoesOnOnlyOnceAndOnlyIfTheMajorityIsEmpty) {
   for (const int ordinal : {0, 1, 2}) start(ordinal);
   ASSERT_TRUE(logs(1, "the write-ahead log was read"));
   EXPECT_EQ(pods_[1]->err().find("continuing from this pod"), std::string::npos);
+  EXPECT_TRUE(logs(1, "recovery.survivor is used up"));
+
+  for (const bool is_asked : {false, true}) {
+    stop(1);
+    fs::remove(folder_ / "db-1.err");
+    agent_flags_.assign(is_asked ? 1 : 0, "--survivor=1");
+    start(1);
+    ASSERT_TRUE(logs(1, "the write-ahead log was read"));
+  }
+  ASSERT_TRUE(has_voters(3));
+  EXPECT_TRUE(has_the_key(2));
 }
 
 TEST_F(StatefulSet, AMissingPermissionOrPasswordIsNamed) {

@@ -64,6 +64,22 @@ TEST(PodPlan, DataIsDeletedOnlyIfItsOwnClusterHasRemovedTheMember) {
   EXPECT_EQ(step(view), Step::kStart);
 }
 
+TEST(PodPlan, ASurvivorGoesOnOnlyIfThePodsThatMayHaveDataAreNoMajority) {
+  for (int replicas = 1; replicas <= 5; ++replicas) {
+    for (int states = 0; states < 3 * 3 * 3 * 3; ++states) {
+      View view{.has_data = true, .replicas = replicas, .pods = {kAbsent}, .is_survivor = true};
+      for (int rest = states; std::ssize(view.pods) < replicas; rest /= 3)
+        view.pods.push_back(PodState{rest % 3});
+      const int64_t with_data = replicas - std::ranges::count(view.pods, kEmpty);
+      EXPECT_EQ(step(view) == Step::kRecover, replicas == 1 || with_data <= replicas / 2)
+          << replicas << " " << states;
+      view.cluster = cluster_of(replicas);
+      EXPECT_EQ(step(view), Step::kStart);
+    }
+  }
+  EXPECT_EQ(step({.has_data = true, .pods = {kAbsent, kEmpty, kEmpty}, .is_survivor = true}), Step::kWait);
+}
+
 TEST(PodPlan, AnUnrelatedClusterBehindAStaleAddressIsLeftAlone) {
   pb::MemberListResponse other = cluster_of(1);
   other.mutable_members(0)->set_peerurls(0, "http://elsewhere:2380");

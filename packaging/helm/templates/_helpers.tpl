@@ -86,11 +86,16 @@ annotations: {{ include "quorate.strings" (list ($own).annotations .Values.commo
 {{- with last . }}{{ tpl (toYaml .) (first $) }}{{ end -}}
 {{- end -}}
 
+{{/* Parent charts switch a security context with the key `enabled`, which Kubernetes would reject. */}}
+{{- define "quorate.unlessDisabled" -}}
+{{ eq (toString .enabled) "false" | ternary dict (omit . "enabled") | toJson }}
+{{- end -}}
+
 {{/* What all of the chart's pods share. */}}
 {{- define "quorate.podSpec" -}}
 # A Service named etcd or quorate would set variables that the programs take for flags.
 enableServiceLinks: false
-securityContext: {{ toJson .Values.podSecurityContext }}
+securityContext: {{ include "quorate.unlessDisabled" (.Values.podSecurityContext | default dict) }}
 {{- with concat ((.Values.global).imagePullSecrets | default list) (.Values.image.pullSecrets | default list) | uniq }}
 imagePullSecrets: [{{ range . }}{{ kindIs "map" . | ternary . (dict "name" .) | toJson }}, {{ end }}]
 {{- end }}
@@ -104,7 +109,7 @@ tolerations: {{ toJson . }}
 
 {{- define "quorate.containerSecurity" -}}
 {{- $usual := fromYaml "{readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}" }}
-{{- mergeOverwrite $usual (.Values.containerSecurityContext | default dict) | toJson }}
+{{- mergeOverwrite $usual (.Values.containerSecurityContext | default dict) | include "quorate.unlessDisabled" }}
 {{- end -}}
 
 {{/* The flags with which quoratectl reaches the Service. */}}
@@ -158,7 +163,12 @@ tolerations: {{ toJson . }}
 {{- define "quorate.secretVolumes" -}}
 {{- with .Values.tls.secretName }}
 - name: tls
-  secret: {secretName: {{ quote . }}}
+  secret:
+    secretName: {{ quote . }}
+    {{- /* The server warns of a key that all users can read. Without fsGroup, it could not read this one. */}}
+    {{- if (include "quorate.unlessDisabled" ($.Values.podSecurityContext | default dict) | fromJson).fsGroup }}
+    defaultMode: 288  # 0440
+    {{- end }}
 {{- end }}
 {{- with .Values.rootPassword.secretName }}
 - name: root

@@ -65,6 +65,8 @@ spec:
             {{- toYaml .Values.backup.resources | nindent 12 }}
           securityContext: {{ include "quorate.containerSecurity" $ }}
           volumeMounts:
+            # The default spool directory, so that `backup verify` and `restore` also work in `kubectl exec`.
+            - {name: spool, mountPath: /var/tmp}
             - {name: spool, mountPath: /spool}
             {{- if .Values.backup.claimName }}
             - {name: backup, mountPath: /backup}

@@ -8,7 +8,8 @@ readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2, timeo
 {{- fail "tls.requireClientCertificate needs tls.secretName" }}
 {{- end }}
 {{- $given := list .Values.extraArgs .Values.extraEnvVars | toJson | lower | replace "_" "-" }}
-{{- if and (regexMatch "force-new-cluster(=true)?\"" $given) (gt (int .Values.replicas) 1) }}
+{{- $given = replace `force-new-cluster","value":"false"` "" $given }}
+{{- if and (regexMatch `force-new-cluster(=true|=t|=1)?"` $given) (gt (int .Values.replicas) 1) }}
 {{- fail "--force-new-cluster would make each pod a cluster of its own; set recovery.survivor instead" }}
 {{- end }}
 {{- $isPersistent := ne (toString .Values.storage.enabled) "false" }}

@@ -110,6 +110,8 @@ class Agent {
     root_password();  // a bad Secret stops the pod before it changes anything
     const SignalHandler handler([this](int) { wake(&is_stopping_); });
     if (!is_survivor_) volume_.set_recovered(false);
+    if (volume_.has_recovered())
+      log_.warn("recovery.survivor is used up; clear it. To recover again, first start this pod without it");
     const std::optional<std::string> initial_cluster = become_member();
     if (!initial_cluster) return 0;
 
