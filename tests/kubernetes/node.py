@@ -108,6 +108,8 @@ class Node:
         return self.api("GET", f"{self.prefix}/persistentvolumeclaims/{volume['persistentVolumeClaim']['claimName']}")
 
     def _files(self, spec, volume):
+        if "emptyDir" in volume:
+            return {}
         if "configMap" in volume:
             return self.api("GET", f"{self.prefix}/configmaps/{volume['configMap']['name']}")["data"]
         if "secret" in volume:

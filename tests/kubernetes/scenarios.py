@@ -19,18 +19,21 @@ import yaml
 
 from containers import GATEWAY, Container, Image, Network, make_bridge, run, wait_until
 from node import Api, Node
+from release import SET, make_certificate, monitoring_definitions
 
 CHART = Path(__file__).resolve().parents[2] / "packaging/helm"
-SET = "db-quorate"
 PASSWORD = secrets.token_hex(8)
+KUBEADM_TLS = [f"--{flag}=/etc/kubernetes/pki/etcd/{file}"
+               for flag, file in (("cacert", "ca.crt"), ("cert", "peer.crt"), ("key", "peer.key"))]
 
 
 def kubeadm(root, name, ip, initial_cluster, *phases):
-    root.mkdir(parents=True, exist_ok=True)
+    (root / "patches").mkdir(parents=True, exist_ok=True)
+    (root / "patches/etcd.yaml").write_text(yaml.dump({"spec": {"containers": [{"name": "etcd", "image": "quorate"}]}}))
     version = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
     (root / "kubeadm.yaml").write_text(yaml.dump_all([
         {**version, "kind": "InitConfiguration", "localAPIEndpoint": {"advertiseAddress": ip},
-         "nodeRegistration": {"name": name, "criSocket": "unix:///none"}},
+         "nodeRegistration": {"name": name, "criSocket": "unix:///none"}, "patches": {"directory": "/patches"}},
         {**version, "kind": "ClusterConfiguration",
          "kubernetesVersion": run("kubeadm", "version", "-o", "short").split("-")[0].strip(),
          "etcd": {"local": {"extraArgs": [{"name": "initial-cluster", "value": initial_cluster}]}}}]))
@@ -49,16 +52,32 @@ def start_kubeadm_members(image, work):
                         ignore=lambda _, files: [file for file in files if not file.startswith("ca.")])
         kubeadm(root, name, network.ip, cluster, "certs etcd-server", "certs etcd-peer", "etcd local")
         spec = yaml.safe_load((root / "etc/kubernetes/manifests/etcd.yaml").read_text())["spec"]
+        assert spec["containers"][0]["image"] == "quorate", "kubeadm has ignored patches.directory"
         volumes = {volume["name"]: root / volume["hostPath"]["path"][1:] for volume in spec["volumes"]}
         run("chown", "-R", "4711:4711", *volumes.values())  # a user that the image does not know
         members.append(Container(image, root, spec["containers"][0], network, volumes, 4711, {}))
     for probe in ("startup", "readiness", "liveness"):
         wait_until(f"the {probe} probes", lambda: all(member.passes(probe) for member in members))
-    pki = "/etc/kubernetes/pki/etcd"
-    health = members[0].execute("etcdctl", f"--cacert={pki}/ca.crt", f"--cert={pki}/peer.crt", f"--key={pki}/peer.key",
-                                "endpoint", "health", "--cluster", "-w", "json")
+    health = members[0].execute("etcdctl", *KUBEADM_TLS, "endpoint", "health", "--cluster", "-w", "json")
     assert [member["health"] for member in json.loads(health)] == [True] * 3, health
     return members
+
+
+def check_backup_commands(image, member):
+    """With their defaults, under a read-only root. The image has the time zones, and a /var/tmp for any user."""
+    assert (image.root / "var/tmp").stat().st_mode & 0o7777 == 0o1777
+    execute = ["runc", "exec", "--env=TZ=Asia/Tokyo", member.name, "quoratectl"]
+    agent = subprocess.Popen([*execute, *KUBEADM_TLS, "backup", "run", "--to=backup", "--interval=1s"])
+    member.execute("quoratectl", *KUBEADM_TLS, "put", "key", "value")
+    in_tokyo = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(time.time() + 9 * 3600 + 30))
+    restore = [*execute, "backup", "restore", "--from=backup", "--output=restored.db", f"--time={in_tokyo}"]
+    # Read as UTC, this time would lie in the future for nine hours.
+    wait_until("a restore to a local time", lambda: subprocess.run(restore, capture_output=True).returncode == 0)
+    agent.terminate()
+    agent.wait()
+    assert "can be restored" in run(*execute, "backup", "verify", "--from=backup")
+    assert json.loads(run(*execute, "snapshot", "status", "restored.db", "-w", "json"))["revision"] == 2
+    assert "hash" in run(*execute, "hashkv", "restored.db", "-w", "json")
 
 
 def start_control_plane(work, members):
@@ -93,23 +112,9 @@ def start_control_plane(work, members):
 def install_chart(work):
     run("kubectl", "create", "namespace", "shop")
     run("kubectl", "label", "namespace", "shop", "pod-security.kubernetes.io/enforce=restricted")
-    new = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
-    run(*new, "-subj", "/CN=ca", "-keyout", work / "ca.key", "-out", work / "ca.crt")
-    run(*new, "-subj", "/CN=db", "-CA", work / "ca.crt", "-CAkey", work / "ca.key", "-keyout", work / "tls.key",
-        "-out", work / "tls.crt", "-addext", "basicConstraints=CA:FALSE",
-        "-addext", f"subjectAltName=DNS:{SET}.shop.svc,DNS:*.{SET}-headless.shop.svc")
-    run("kubectl", "create", "secret", "generic", "db-tls",
-        *(f"--from-file={work / file}" for file in ("ca.crt", "tls.crt", "tls.key")))
+    run("kubectl", "create", "secret", "generic", "db-tls", *make_certificate(work, "shop", days=30))
     run("kubectl", "create", "secret", "generic", "db-root", f"--from-literal=secret={PASSWORD}")
-    # The Prometheus Operator's definitions, without their schemas.
-    run("kubectl", "create", "-f", "-", stdin=yaml.dump_all([{
-        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-        "metadata": {"name": f"{kind.lower()}s.monitoring.coreos.com"},
-        "spec": {"group": "monitoring.coreos.com", "scope": "Namespaced",
-                 "names": {"kind": kind, "plural": f"{kind.lower()}s"},
-                 "versions": [{"name": "v1", "served": True, "storage": True, "schema": {
-                     "openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}}]},
-    } for kind in ("ServiceMonitor", "PodMonitor", "PrometheusRule")]))
+    run("kubectl", "create", "-f", "-", stdin=yaml.dump_all(monitoring_definitions()))
     run("kubectl", "wait", "--for=condition=Established", "crd", "--all")
     values = ("--set=tls.secretName=db-tls,rootPassword.secretName=db-root,rootPassword.key=secret,"
               "serviceMonitor.enabled=true,engineOptions.block_cache=16MiB,engineOptions.open_files=256")
@@ -192,6 +197,8 @@ def main():
     image = Image(sys.argv[1], work / "image")
     members = start_kubeadm_members(image, work)
     print("three containers of kubeadm's etcd pod pass its probes")
+    check_backup_commands(image, members[0])
+    print("the backup commands work in the image")
     node = Node(start_control_plane(work, members), "shop", image, work / "node")
     install_chart(work)
     writer = Writer(node, work / "ca.crt")
