@@ -42,8 +42,11 @@ std::string with_cure(std::string error) {
     return error + "; give user " + std::to_string(geteuid()) +
            " access to the path (chown or chmod), or run as its owner";
   }
+  // A read-only directory that exists fails only later, in the core, whose errors end with the number.
+  const bool is_read_only = error.ends_with(" (errno " + std::to_string(EROFS) + ")");
   for (const Cure& cure : kCures)
-    if (error.ends_with(std::strerror(cure.error))) return error.append("; ").append(cure.text);
+    if (error.ends_with(std::strerror(cure.error)) || (is_read_only && cure.error == EROFS))
+      return error.append("; ").append(cure.text);
   return error;
 }
 

@@ -39,6 +39,16 @@ TEST(Deployment, ErrorsNameTheCure) {
   EXPECT_PRED2(has, host::folder_error("--data-dir", "/srv", EROFS).text(), "ReadWritePaths=");
 }
 
+TEST(Deployment, AReadOnlyDataDirectoryThatExistsNamesTheUnitsSetting) {
+  if (run({{find_program("unshare"), "--mount", "true"}}).code != 0) GTEST_SKIP() << "needs root, to mount";
+  const TempDir folder;
+  const char* script = R"(mount -t tmpfs -o ro tmpfs "$1" && exec "$0" --data-dir "$1" \
+      --listen-client-urls "http://$2" --advertise-client-urls "http://$2" --listen-peer-urls "http://$3")";
+  const Ended ended = run({{find_program("unshare"), "--mount", "sh", "-c", script, quorate().binary,
+                            folder.path(), unused_endpoint(), unused_endpoint()}});
+  EXPECT_PRED2(has, ended.err, "ReadWritePaths=");
+}
+
 TEST(Deployment, WatchesLocksAndElectionsOutlastAProxysTimeout) {
   Server server(quorate());
   ASSERT_TRUE(server.start());
