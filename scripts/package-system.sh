@@ -39,7 +39,7 @@ packages_of() {
 
 # The packages whose code is compiled into the programs, from static libraries or from headers.
 embedded_packages() {
-  packages_of "$sysroot/usr/lib/$triplet"/lib{crypto,crypt,yaml-cpp,boost_program_options}.a \
+  packages_of "$sysroot/usr/lib/$triplet"/lib{crypto,crypt,z,yaml-cpp,boost_program_options}.a \
     "$sysroot"/usr/include/{spdlog/spdlog.h,fmt/format.h,toml++/toml.h,cereal/cereal.hpp,nlohmann/json.hpp}
 }
 
