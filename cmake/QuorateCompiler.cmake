@@ -65,10 +65,12 @@ set(QUORATE_TEST_LAUNCHER "")
 set(QUORATE_TSAN_SUPPRESSIONS ${CMAKE_CURRENT_LIST_DIR}/tsan.supp)
 if(QUORATE_SANITIZE)
   set(tsan_options halt_on_error=1:second_deadlock_stack=1:history_size=5:die_after_fork=0:atexit_sleep_ms=0)
+  # gcc 12 sometimes misjudges where a plugin's thread-local storage lies, and its leak check then crashes.
+  set(asan_options strict_string_checks=1:detect_stack_use_after_return=1:intercept_tls_get_addr=0)
   add_compile_options(-fsanitize=${QUORATE_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${QUORATE_SANITIZE})
   list(APPEND QUORATE_TEST_ENVIRONMENT
-    "ASAN_OPTIONS=strict_string_checks=1:detect_stack_use_after_return=1:check_initialization_order=1:detect_leaks=1"
+    "ASAN_OPTIONS=${asan_options}:check_initialization_order=1:detect_leaks=1"
     "UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1"
     "TSAN_OPTIONS=${tsan_options}:suppressions=${QUORATE_TSAN_SUPPRESSIONS}")
   # Kernels that randomise more address bits than gcc 12's ThreadSanitizer knows make it die at its start.

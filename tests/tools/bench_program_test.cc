@@ -438,7 +438,7 @@ TEST_F(Compare, RunsALargeStoreForEachValueOfAFlag) {
 }
 
 TEST_F(Compare, PacesLargePodsAtAShareOfTheFirstServersRate) {
-  Command compare = command("--engines=leveldb --members=3 --restart=false --relative-rate=0.5");
+  Command compare = command("--engines=leveldb --members=3 --restart=false --relative-rate=0.5 --scale=1");
   compare.argv.emplace_back(
       "--custom=pods=kubernetes --pods=200 --nodes=1 --pod-size=16000 --total=200 --tls");
   const Ended ended = run(compare, kLimit);
