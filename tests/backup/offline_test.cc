@@ -86,6 +86,8 @@ TEST(Offline, AFileFromStandardOutputHasTheServersHash) {
   EXPECT_EQ(offline("snapshot status " + file).code, 0);
   const std::string command = "hashkv -w json " + file;
   for (const std::string revision : {" --rev=0", " --rev=6", " --rev=7"}) {
+    // For the compacted revision, a running etcd returns the hash that it took before the compaction.
+    if (revision == " --rev=6" && !source_kind().ours) continue;
     const auto live =
         nlohmann::json::parse(ctl_at(server.endpoint(), "endpoint hashkv -w json" + revision).out);
     EXPECT_EQ(nlohmann::json::parse(offline(command + revision).out)["hash"], live[0]["HashKV"]["hash"]);
