@@ -144,8 +144,7 @@ std::vector<std::string> Standby::problems() const {
   for (const auto& [url, cluster] : foreign)
     all.push_back(url + " is skipped, because it belongs to another cluster, " + api::to_hex(cluster) +
                   ". Correct --standby-of; if the source was restored, save a snapshot of the standby, which "
-                  "may have later "
-                  "writes, and then restore it from one of the source");
+                  "may have later writes, and then restore it from one of the source");
   return all;
 }
 
