@@ -13,7 +13,15 @@
 namespace quorate::watch {
 namespace {
 
-constexpr uint32_t kLargeReads = 2;  // at a time
+constexpr uint32_t kLargeReads = 2;         // at a time
+constexpr uint64_t kLargeEventsFactor = 6;  // of Options::history_bytes
+
+// A KiB on average.
+bool has_large_events(const mvcc::Store::History& history) {
+  uint64_t bytes = 0;
+  for (const mvcc::Event& event : history.events) bytes += event.record.size();
+  return bytes > history.events.size() * 1024;
+}
 
 EventRef encode(const mvcc::Event& event) {
   auto encoded = std::make_shared<EncodedEvent>();
@@ -441,7 +449,12 @@ void Hub::on_history(mvcc::Store::History history) {
     });
     return;
   }
-  bound_previous(history, options_.history_bytes);
+  // A read takes several turns of the loop, and each turn applies more writes. A watcher that got only a few
+  // large events from each would never catch up.
+  const bool reads_more = blocked_ == 0 && has_large_events(history);
+  scan_bytes_ = std::min(reads_more ? 2 * scan_bytes_ : scan_bytes_,
+                         options_.history_bytes * (reads_more ? kLargeEventsFactor : 1));
+  bound_previous(history, std::max(scan_bytes_, options_.history_bytes));
   std::vector<mvcc::KeyVersion> versions;
   for (const mvcc::Event& event : history.events) {
     if (event.previous) versions.push_back(*event.previous);
@@ -484,7 +497,9 @@ void Hub::deliver_history(mvcc::Store::History& history, std::span<const mvcc::R
   const bool goes_on =
       history.next.sub != 0 &&
       std::any_of(unsynced_.begin(), unsynced_.end(), [](Watcher& w) { return w.scanning && !w.has_enough; });
-  if (goes_on || joins_next_read(history.next.main)) {
+  // What was written while previous values were fetched does not hold the response back.
+  const bool was_last = history.next.main > history.current;
+  if (goes_on || (!was_last && joins_next_read(history.next.main))) {
     runtime_.executor->post([this, alive = alive_, scan = scan_, next = history.next] {
       if (*alive && scan == scan_) this->scan(next, scan_previous_);
     });
@@ -523,8 +538,10 @@ void Hub::stop_at(Watcher& w, int64_t revision) {
 void Hub::end_scan(int64_t next) {
   constexpr uint64_t kLeastBytes = 16u << 10;
   scan_under_way_ = false;
-  scan_bytes_ = scan_events_ >= options_.history_events ? std::max(scan_bytes_ / 2, kLeastBytes)
-                                                        : std::min(scan_bytes_ * 2, options_.history_bytes);
+  if (scan_events_ >= options_.history_events)
+    scan_bytes_ = std::max(scan_bytes_ / 2, kLeastBytes);
+  else if (scan_bytes_ < options_.history_bytes)
+    scan_bytes_ = std::min(scan_bytes_ * 2, options_.history_bytes);
   for (auto at = unsynced_.begin(); at != unsynced_.end();) {
     Watcher& w = *at++;
     if (!w.scanning) continue;
