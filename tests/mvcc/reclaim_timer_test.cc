@@ -39,6 +39,13 @@ TEST_F(ReclaimTimerTest, StepsFollowEachOtherWithoutAPause) {
   EXPECT_EQ(run(ReclaimTimer::kIntervalNs).size(), 21u);
 }
 
+// The write-ahead log recycles its segments there.
+TEST_F(ReclaimTimerTest, StepsDoNotRunOnTheBulkLane) {
+  rig_.executor.hold(Lane::kBulk);
+  EXPECT_FALSE(run(2 * ReclaimTimer::kIntervalNs).empty());
+  rig_.executor.resume(Lane::kBulk);
+}
+
 TEST_F(ReclaimTimerTest, AnErrorIsRetriedLater) {
   rig_.disk->reclaim_error = plugin::Code::kNoSpace;
   EXPECT_EQ(run(ReclaimTimer::kRetryNs - ReclaimTimer::kIntervalNs).size(), 1u);

@@ -8,6 +8,14 @@
 #include "mvcc/store_impl.h"
 
 namespace quorate::mvcc {
+namespace {
+
+// The removals of large records are collected over several slices, and reach the engine in one batch. An LSM
+// engine rewrites the newest values each time that it merges removals, and large values fill a table quickly.
+constexpr uint64_t kLargeRecordBytes = 1024;  // on average
+constexpr uint64_t kMaxCollectedSlices = 64;
+
+}  // namespace
 
 void StoreImpl::compact(Apply& apply, int64_t revision) {
   static_cast<ApplyImpl&>(apply).compact(revision);
@@ -42,22 +50,20 @@ void StoreImpl::schedule_compaction(uint64_t delay_ns) {
 void StoreImpl::compaction_slice() {
   const uint64_t began_ns = writer_.stopwatch().monotonic_ns();
   const uint32_t most = buggify("mvcc: a compaction of one record") ? 1 : options_.compaction_batch;
-  const uint64_t size_before = logical_size_;
-  uint32_t dropped = 0;
-  while (!doomed_.empty() && dropped < most) {
-    writer_.batch().remove_record(doomed_.front().key);
-    logical_size_ -= doomed_.front().size;
-    doomed_.pop_front();
-    ++dropped;
-  }
+  uint32_t dropped = remove_records(&doomed_, most);
   const int64_t due = state_.compacted + (QUORATE_MUTANT(32) ? 1 : 0);
   const int64_t limit = QUORATE_MUTANT(35) ? due : std::min(due, pins_.oldest());
   writer_.ledger().forget_before(limit);
   bool more = !doomed_.empty();
   while (!more && dropped < most && compact_one(limit, &dropped)) {
   }
-  removed_size_ += size_before - logical_size_;
-  if (dropped != 0) writer_.end_changes();
+  const bool are_large = collected_bytes_ >= collected_.size() * kLargeRecordBytes ||
+                         buggify("mvcc: removals of small records are collected", 700'000);
+  const bool collects = dropped >= most && are_large && collected_.size() < kMaxCollectedSlices * most;
+  if (!collects) {
+    remove_records(&collected_, UINT32_MAX);
+    collected_bytes_ = 0;
+  }
   if (dropped != 0 && compaction_progress_) {
     const auto count_due = [due](const std::deque<Superseded>& queue) {
       const auto is_due = [due](const Superseded& item) { return item.due <= due; };
@@ -69,13 +75,25 @@ void StoreImpl::compaction_slice() {
   }
   writer_.metrics().compacted_records += dropped;
   writer_.metrics().compaction_pause.observe(writer_.stopwatch().monotonic_ns() - began_ns);
-  more = more || (!superseded_.empty() && superseded_.front().due <= state_.compacted) ||
+  more = more || !collected_.empty() ||
+         (!superseded_.empty() && superseded_.front().due <= state_.compacted) ||
          (!buried_.empty() && buried_.front().due <= state_.compacted);
   if (more)
     schedule_compaction(options_.compaction_pause_ns *
                         (buggify("mvcc: a compaction takes a break", 500'000) ? 100 : 1));
   else
     compaction_done();
+}
+
+uint32_t StoreImpl::remove_records(std::deque<Doomed>* records, uint32_t most) {
+  uint32_t count = 0;
+  for (; !records->empty() && count < most; records->pop_front(), ++count) {
+    writer_.batch().remove_record(records->front().key);
+    logical_size_ -= records->front().size;
+    removed_size_ += records->front().size;
+  }
+  if (count != 0) writer_.end_changes();
+  return count;
 }
 
 // The oldest due item of the two queues. Of equal ones the superseded version first: the tombstone above it
@@ -90,8 +108,8 @@ bool StoreImpl::compact_one(int64_t limit, uint32_t* dropped) {
   queue.pop_front();
   // Only as far as this item goes: later ones of the same key are still in the queues and must find it.
   index_.trim(item.entry, item.due, [&](const KeyVersion& v) {
-    writer_.batch().remove_record(RecordKey(v.mod, v.tombstone));
-    logical_size_ -= logical_record_size(v);
+    collected_.push_back({RecordKey(v.mod, v.tombstone), logical_record_size(v)});
+    collected_bytes_ += logical_record_size(v);
     cache_.discard(v.ref, v.record_size + kChecksumSize);
     ++*dropped;
   });
@@ -140,7 +158,8 @@ void StoreImpl::begin_engine_compaction(int64_t compacted) {
   const auto is_due = [limit](const std::deque<Superseded>& queue) {
     return !queue.empty() && queue.front().due <= limit;
   };
-  if (compaction_timer_ == 0 || (doomed_.empty() && !is_due(superseded_) && !is_due(buried_)))
+  if (compaction_timer_ == 0 ||
+      (doomed_.empty() && collected_.empty() && !is_due(superseded_) && !is_due(buried_)))
     return writer_.sync_now([this] { compact_next_range(); });
   constexpr uint64_t kPollNs = 10'000'000;
   runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + kPollNs,

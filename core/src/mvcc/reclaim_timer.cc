@@ -46,8 +46,9 @@ void ReclaimTimer::step(EngineWriter::Handle handle) {
     uint32_t more = 0;
   };
   auto job = std::make_shared<Job>(Job{std::move(handle), {}});
+  // Not Lane::kBulk: steps follow each other for seconds, and the log recycles its segments there.
   runtime_.executor->offload(
-      Lane::kBulk,
+      Lane::kRead,
       [job, reclaimer, live = live_bytes_] { job->status = reclaimer->reclaim(live, &job->more); },
       [this, job, alive = std::weak_ptr<bool>(alive_)] {
         job->handle = EngineWriter::Handle();

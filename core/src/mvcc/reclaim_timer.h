@@ -1,5 +1,5 @@
 // Tells an engine that has a SpaceReclaimer how much data is live, once a second, and runs its steps on
-// Lane::kBulk. Does nothing for other engines. [loop]
+// Lane::kRead. Does nothing for other engines. [loop]
 #pragma once
 
 #include <cstdint>

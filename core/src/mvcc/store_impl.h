@@ -138,6 +138,11 @@ class StoreImpl final : public Store {
     KeyEntry* entry;
   };
 
+  struct Doomed {
+    RecordKey key;
+    uint64_t size;
+  };
+
   struct EngineCompaction {
     UniqueFunction<bool()> wanted;
     UniqueFunction<void(plugin::Status)> done;
@@ -181,6 +186,7 @@ class StoreImpl final : public Store {
   void schedule_compaction(uint64_t delay_ns);
   void compaction_slice();
   bool compact_one(int64_t limit, uint32_t* dropped);
+  uint32_t remove_records(std::deque<Doomed>* records, uint32_t most);  // from the engine; returns how many
   void compaction_done();
 
   void forget_events();
@@ -214,13 +220,11 @@ class StoreImpl final : public Store {
 
   std::deque<Superseded> superseded_;  // due ascending
   std::deque<Superseded> buried_;      // tombstones, due ascending
-  struct Doomed {
-    RecordKey key;
-    uint64_t size;
-  };
   // Found superseded at recovery: not in the index. A key's in ascending order, and removed in it: were a
   // tombstone to go before what it buries, a crash between the two would bring the key back.
   std::deque<Doomed> doomed_;
+  std::deque<Doomed> collected_;  // left the index in this compaction, and are still in the engine
+  uint64_t collected_bytes_ = 0;
   int64_t scrubbed_ = -1;  // up to here everything superseded is gone
   TimerId compaction_timer_ = 0;
   uint64_t compactions_done_ = 0;
