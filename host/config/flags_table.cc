@@ -245,7 +245,7 @@ const std::vector<FlagRow> kFlags = {
     {kBehaviour, "compact-hash-check-time", kDuration, "1m", kNoEffect,
      "How often to compare the hashes of compactions.", kComparing},
     {kBehaviour, "compaction-batch-limit", kSigned, "1000", kHonoured,
-     "Revisions deleted in one step of a compaction."},
+     "Revisions deleted in one step of a compaction. Large ones leave the engine 64 steps at a time."},
     {kBehaviour, "compaction-sleep-interval", kDuration, "10ms", kHonoured,
      "Pause between two steps of a compaction."},
     {kBehaviour, "watch-progress-notify-interval", kDuration, "10m", kHonoured,
@@ -334,7 +334,7 @@ const std::vector<FlagRow> kFlags = {
      "one for every 3 CPUs, and 4 at most."},
     {kQuorate, "io-threads-eager", kBool, "false", kHonoured,
      "Give quiet connections to the I/O threads, too. It adds latency, and is meant for testing plugins."},
-    {kQuorate, "snapshot-bytes-per-second", kUnsigned, "134217728", kHonoured,
+    {kQuorate, "snapshot-bytes-per-second", kUnsigned, "268435456", kHonoured,
      "The rate at which this member fetches a snapshot from the leader; at least 65536. 0: no limit."},
     {kQuorate, "storage-call-timeout", kDuration, "2m0s", kHonoured,
      "Exit if a call to the storage plugin or a write of the WAL takes longer. Opening, closing and "

@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "host/loop/lanes.h"
+#include "quorate/plugin/storage_load.h"
 #include "quorate/plugin/storage_space.h"
 
 namespace quorate::host {
@@ -243,6 +244,7 @@ class GuardedView final : public plugin::Counted<plugin::ReadView> {
 
 class GuardedStore final : public plugin::Counted<plugin::Store>,
                            public plugin::SpaceReclaimer,
+                           public plugin::BulkLoader,
                            private plugin::StorageEvents {
  public:
   GuardedStore(std::shared_ptr<Guard> guard, plugin::StorageEvents* events)
@@ -259,10 +261,12 @@ class GuardedStore final : public plugin::Counted<plugin::Store>,
     store_ = Ref<plugin::Store>::adopt(store);
     if (!store_) return guard_->error(Code::kInternal, "open() returned no store");
     reclaimer_ = static_cast<SpaceReclaimer*>(store_->query(SpaceReclaimer::kId));
+    loader_ = static_cast<BulkLoader*>(store_->query(BulkLoader::kId));
     return s;
   }
 
   void* query(const char* id) noexcept override {
+    if (loader_ != nullptr && std::string_view(id) == BulkLoader::kId) return static_cast<BulkLoader*>(this);
     const bool is_offered = reclaimer_ != nullptr && std::string_view(id) == SpaceReclaimer::kId;
     return is_offered ? static_cast<SpaceReclaimer*>(this) : nullptr;
   }
@@ -294,6 +298,12 @@ class GuardedStore final : public plugin::Counted<plugin::Store>,
   }
   Status reclaim(uint64_t live_bytes, uint32_t* more) noexcept override {
     return guard_->run("reclaim()", Pace::kLong, [&] { return reclaimer_->reclaim(live_bytes, more); });
+  }
+  Status load(View<plugin::WriteOp> puts) noexcept override {
+    return guard_->run("load()", Pace::kWrite, [&] { return loader_->load(puts); });
+  }
+  Status finish_load() noexcept override {
+    return guard_->run("finish_load()", Pace::kLong, [&] { return loader_->finish_load(); });
   }
   uint64_t approximate_size() noexcept override {
     const Call call(guard_.get(), "approximate_size()", Pace::kWrite);
@@ -340,6 +350,7 @@ class GuardedStore final : public plugin::Counted<plugin::Store>,
   plugin::StorageEvents* const events_;
   Ref<plugin::Store> store_;
   SpaceReclaimer* reclaimer_ = nullptr;  // of store_; null: it has none
+  BulkLoader* loader_ = nullptr;         // likewise
   bool is_retried_ = false;
 };
 

@@ -27,6 +27,17 @@ std::vector<plugin::TableExtent> tables_of(const Family& family) {
   return tables;
 }
 
+std::string file_name(const std::string& path) { return path.substr(path.rfind('/') + 1); }
+
+// The highest sequence number that all open views can see.
+uint64_t seen_by_all_views(rocksdb::DB& db) {
+  uint64_t views = 0, oldest = 0;
+  const uint64_t latest = db.GetLatestSequenceNumber();
+  if (db.GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &views) && views == 0) return latest;
+  (void)db.GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest);
+  return oldest;
+}
+
 // RocksDB lists blob files by ascending number, which is their age.
 bool has_blob_file_up_to(const Family& family, uint64_t number) {
   return !family.blob_files.empty() && family.blob_files.front().blob_file_number <= number;
@@ -64,6 +75,38 @@ Family Compactor::metadata(uint32_t keyspace) const {
   return family;
 }
 
+void Compactor::note_table(const std::string& path, const rocksdb::TableProperties& properties) {
+  if (properties.num_deletions == 0 && properties.num_range_deletions == 0) return;
+  const std::lock_guard lock(tables_mutex_);
+  tables_with_tombstones_.insert(file_name(path));
+}
+
+void Compactor::note_table_deleted(const std::string& path) {
+  const std::lock_guard lock(tables_mutex_);
+  tables_with_tombstones_.erase(file_name(path));
+}
+
+// The tables of the last level that have tombstones, which no view needs any more.
+std::vector<plugin::TableExtent> Compactor::tables_to_purge(uint32_t keyspace) {
+  const uint64_t sequence = seen_by_all_views(*database_.db);
+  const Family family = metadata(keyspace);
+  std::vector<plugin::TableExtent> tables;
+  const std::lock_guard lock(tables_mutex_);
+  for (const rocksdb::SstFileMetaData& table : family.levels.back().files) {
+    if (table.largest_seqno <= sequence && tables_with_tombstones_.contains(file_name(table.name)))
+      tables.push_back({table.smallestkey, table.largestkey, table.size});
+  }
+  return tables;
+}
+
+rocksdb::Status Compactor::purge(uint32_t keyspace, const plugin::TableExtent& table) {
+  rocksdb::CompactRangeOptions options = manual_compaction();
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  const rocksdb::Slice from(table.first_key);
+  const rocksdb::Slice to(table.last_key);
+  return database_.db->CompactRange(options, database_.families[keyspace], &from, &to);
+}
+
 rocksdb::Status Compactor::reclaim(uint64_t live_bytes, bool* more) {
   const Family family = metadata();
   const uint64_t file_bytes = family.size + family.blob_file_size;
@@ -73,6 +116,10 @@ rocksdb::Status Compactor::reclaim(uint64_t live_bytes, bool* more) {
     rocksdb::Status s = step(0, &*pass_position_, end);
     if (*pass_position_ == end) pass_position_.reset();
     return s;
+  }
+  for (uint32_t keyspace = 0; keyspace < database_.families.size(); ++keyspace) {
+    if (const auto tables = tables_to_purge(keyspace); !tables.empty())
+      return purge(keyspace, tables.front());
   }
   if (!has_blob_file_up_to(family, last_blob_file_) &&
       (!keeps_blobs_ || (trigger_.is_over_limit(file_bytes, live_bytes) && has_much_blob_garbage(family))))
@@ -84,9 +131,14 @@ rocksdb::Status Compactor::reclaim(uint64_t live_bytes, bool* more) {
 }
 
 // In steps, because one manual compaction can need free space for its whole range.
-rocksdb::Status Compactor::compact_tables(uint32_t keyspace, std::string first, const std::string& last) {
-  while (first < last && !database_.closing())
-    if (rocksdb::Status s = step(keyspace, &first, last); !s.ok()) return s;
+rocksdb::Status Compactor::compact_tables(uint32_t keyspace, const std::string& first,
+                                          const std::string& last) {
+  for (std::string position = first; position < last && !database_.closing();)
+    if (rocksdb::Status s = step(keyspace, &position, last); !s.ok()) return s;
+  for (const plugin::TableExtent& table : tables_to_purge(keyspace)) {
+    if (table.last_key < first || table.first_key > last || database_.closing()) continue;
+    if (rocksdb::Status s = purge(keyspace, table); !s.ok()) return s;
+  }
   return rocksdb::Status::OK();
 }
 

@@ -4,8 +4,10 @@
 #include <cstdarg>
 #include <cstdio>
 #include <cstring>
+#include <optional>
 #include <vector>
 
+#include "background_writer.h"
 #include "quorate/plugin/leveldb_log.h"
 
 namespace quorate::rocks {
@@ -88,6 +90,7 @@ class Writable final : public rocksdb::FSWritableFile {
 
   using FSWritableFile::Append;
   IOStatus Append(const Slice& data, const IOOptions&, IODebugContext*) override {
+    if (plugin::Status written = wait(); !written.ok()) return to_rocks(written);
     IOStatus s = to_rocks(file_->append({data.data(), data.size()}));
     if (s.ok()) size_ += data.size();
     return s;
@@ -96,11 +99,13 @@ class Writable final : public rocksdb::FSWritableFile {
   bool use_direct_io() const override { return direct_; }
   using FSWritableFile::PositionedAppend;
   IOStatus PositionedAppend(const Slice& data, uint64_t offset, const IOOptions&, IODebugContext*) override {
-    IOStatus s = to_rocks(file_->write_at(offset, {data.data(), data.size()}));
+    if (!background_) background_.emplace(file_);
+    IOStatus s = to_rocks(background_->write_at(offset, {data.data(), data.size()}));
     if (s.ok()) size_ = offset + data.size();
     return s;
   }
   IOStatus Truncate(uint64_t size, const IOOptions&, IODebugContext*) override {
+    if (plugin::Status written = wait(); !written.ok()) return to_rocks(written);
     // RocksDB says the size of what it wrote when it closes a file; nothing was claimed beyond it.
     if (size == size_) return IOStatus::OK();
     IOStatus s = to_rocks(file_->truncate(size));
@@ -108,12 +113,15 @@ class Writable final : public rocksdb::FSWritableFile {
     return s;
   }
   IOStatus Close(const IOOptions&, IODebugContext*) override {
+    const plugin::Status written = wait();
+    background_.reset();
     file_.reset();
-    return IOStatus::OK();
+    return to_rocks(written);
   }
   IOStatus Flush(const IOOptions&, IODebugContext*) override { return IOStatus::OK(); }
   IOStatus Sync(const IOOptions&, IODebugContext*) override {
-    plugin::Status s = file_->sync();
+    plugin::Status s = wait();
+    if (s.ok()) s = file_->sync();
     if (s.ok() && !entry_of_.empty()) s = files_->sync_dir(entry_of_.c_str());
     if (s.ok()) entry_of_.clear();
     return to_rocks(s);
@@ -124,8 +132,11 @@ class Writable final : public rocksdb::FSWritableFile {
   }
 
  private:
+  plugin::Status wait() { return background_ ? background_->wait() : plugin::Status(); }
+
   const Ref<plugin::Files> files_;
   Ref<plugin::File> file_;
+  std::optional<BackgroundWriter> background_;  // of direct writes
   std::string entry_of_;
   const bool direct_;
   uint64_t size_ = 0;
@@ -276,7 +287,9 @@ class HostFileSystem final : public rocksdb::FileSystem {
   }
   IOStatus LinkFile(const std::string& from, const std::string& to, const IOOptions&,
                     IODebugContext*) override {
-    return to_rocks(files_->link(from.c_str(), to.c_str()));
+    // Not every file system has hard links. RocksDB then copies the file, and so meets any other fault again.
+    const plugin::Status s = files_->link(from.c_str(), to.c_str());
+    return s.ok() ? IOStatus::OK() : IOStatus::NotSupported(s.text());
   }
   IOStatus LockFile(const std::string& path, const IOOptions&, rocksdb::FileLock** lock,
                     IODebugContext*) override {

@@ -3,6 +3,7 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/table.h>
+#include <rocksdb/version.h>
 
 #include <algorithm>
 #include <string>
@@ -33,6 +34,12 @@ class Listener final : public rocksdb::EventListener {
   explicit Listener(RocksStore* store) : store_(store) {}
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo& info) override {
     store_->on_flushed(info.largest_seqno);
+  }
+  void OnTableFileCreated(const rocksdb::TableFileCreationInfo& info) override {
+    if (info.status.ok()) store_->compactor().note_table(info.file_path, info.table_properties);
+  }
+  void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& info) override {
+    store_->compactor().note_table_deleted(info.file_path);
   }
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* s) override {
     store_->on_error(*s);
@@ -65,7 +72,8 @@ rocksdb::DBOptions database_options(const Settings& settings, rocksdb::Env* env,
   o.max_bgerror_resume_count = 0;
   o.avoid_flush_during_shutdown = true;  // close() decides
   o.max_open_files = static_cast<int>(settings.open_files);
-  o.max_background_jobs = 2;
+  // One flush and two compactions. With one, level 0 fills up behind a long merge, and writes stall.
+  o.max_background_jobs = 3;
   o.max_file_opening_threads = 1;
   o.db_write_buffer_size = settings.memtable;  // of all families together
   o.allow_concurrent_memtable_write = false;   // one writer: the plain insert is fastest for ascending keys
@@ -74,6 +82,10 @@ rocksdb::DBOptions database_options(const Settings& settings, rocksdb::Env* env,
   o.stats_persist_period_sec = 0;
   o.max_manifest_file_size = 4 << 20;
   o.delete_obsolete_files_period_micros = 0;
+  // When a view closes, RocksDB rewrites all new tables of the last level, only to clear their sequence
+  // numbers. Compactor rewrites those that have tombstones. In RocksDB 7, with leveled compaction, this
+  // option does nothing but turn the clearing off; later versions have one for the family.
+  o.allow_ingest_behind = ROCKSDB_MAJOR == 7;
   return o;
 }
 
@@ -96,8 +108,12 @@ rocksdb::ColumnFamilyOptions family_options(const Settings& settings, uint32_t k
   constexpr uint64_t kMetaFileSize = 1 << 20;
   o.target_file_size_base = keyspace == 0 ? settings.file_size : kMetaFileSize;
   o.target_file_size_multiplier = 2;
-  o.level0_file_num_compaction_trigger = 4;
+  // Full tables move on by their size. With a lower count, RocksDB merges those that wait among themselves.
+  o.level0_file_num_compaction_trigger = 8;
   o.disable_auto_compactions = true;  // until the first write
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 809
+  if (keyspace == 0) o.bottommost_file_compaction_delay = INT32_MAX;  // seconds; see allow_ingest_behind
+#endif
   rocksdb::BlockBasedTableOptions t;
   t.block_cache = std::move(cache);
   t.block_size = settings.block_size;
@@ -155,13 +171,14 @@ Status check_directory(const plugin::OpenInfo& info, const rocksdb::DBOptions& o
                                          " keyspaces, " + std::to_string(info.keyspaces) + " were asked for");
 }
 
-Status find_deleted_ranges(Database* database) {
+Status find_tombstones(Database* database, Compactor* compactor) {
   for (rocksdb::ColumnFamilyHandle* family : database->families) {
     rocksdb::TablePropertiesCollection tables;
     rocksdb::Status s = database->db->GetPropertiesOfAllTables(family, &tables);
     if (!s.ok()) return to_plugin(s, "open");
     for (const auto& [path, properties] : tables) {
       if (properties->num_range_deletions != 0) database->has_deleted_ranges = true;
+      compactor->note_table(path, *properties);
     }
   }
   return Status();
@@ -231,7 +248,7 @@ Status RocksStore::open(const plugin::OpenInfo& info, const Settings& settings, 
           : rocksdb::DB::Open(options, info.directory, families, &database.families, &db);
   if (!s.ok()) return opened(s);
   database.db.reset(db);
-  if (Status found = find_deleted_ranges(&database); !found.ok()) return found;
+  if (Status found = find_tombstones(&database, &store->compactor_); !found.ok()) return found;
   if (Status whole = check_blob_files(database, store->env_->GetFileSystem().get()); !whole.ok())
     return whole;
   *out = store.detach();
@@ -243,6 +260,7 @@ Status RocksStore::close() noexcept {
     auto lock = database_->begin_close();
     if (database_->db == nullptr) return Status();
     Status result = usable().ok() ? flush() : Status();
+    loaders_.clear();
     database_->release_snapshots();
     for (auto* family : database_->families) (void)database_->db->DestroyColumnFamilyHandle(family);
     database_->families.clear();
@@ -321,6 +339,39 @@ Status RocksStore::fill(plugin::View<plugin::WriteOp> batch) {
     inflows_[op.keyspace].bytes.fetch_add(1 + op.key.size + op.value.size, std::memory_order_relaxed);
   }
   return Status();
+}
+
+Status RocksStore::load(plugin::View<plugin::WriteOp> puts) noexcept {
+  return plugin::guarded([&] {
+    const std::shared_lock lock(database_->gate);
+    if (Status s = usable(); !s.ok()) return s;
+    // The tables are as large as compactions make them in the last level of a large store.
+    for (size_t i = loaders_.size(); i < database_->families.size(); ++i)
+      loaders_.emplace_back(database_->db.get(), database_->families[i],
+                            settings_.file_size * (i == 0 ? 4 : 1));
+    std::string key;
+    for (const plugin::WriteOp& op : puts) {
+      if (Status s = database_->check(op.keyspace); !s.ok()) return s;
+      TableLoader& loader = loaders_[op.keyspace];
+      key.assign(1, kKeyPrefix).append(op.key.chars(), op.key.size);
+      if (op.kind != plugin::WriteKind::kPut || !loader.accepts(key))
+        return Status(Code::kInvalid, "a bulk load takes only puts, with ascending keys");
+      if (const rocksdb::Status s = loader.put(key, {op.value.chars(), op.value.size}); !s.ok())
+        return poison_.set(to_plugin(s, "load"));
+    }
+    return Status();
+  });
+}
+
+Status RocksStore::finish_load() noexcept {
+  return plugin::guarded([&] {
+    const std::shared_lock lock(database_->gate);
+    if (Status s = usable(); !s.ok()) return s;
+    for (TableLoader& loader : std::exchange(loaders_, {})) {
+      if (const rocksdb::Status s = loader.finish_table(); !s.ok()) return poison_.set(to_plugin(s, "load"));
+    }
+    return Status();
+  });
 }
 
 Status RocksStore::sync(Mark mark) noexcept {

@@ -15,7 +15,9 @@
 
 #include "compactor.h"
 #include "quorate/plugin/storage.h"
+#include "quorate/plugin/storage_load.h"
 #include "quorate/plugin/storage_support.h"
+#include "table_loader.h"
 
 namespace quorate::rocks {
 
@@ -44,7 +46,9 @@ struct Database : plugin::SharedDatabase<rocksdb::DB, rocksdb::Snapshot> {
   }
 };
 
-class RocksStore final : public plugin::Counted<plugin::Store>, public plugin::SpaceReclaimer {
+class RocksStore final : public plugin::Counted<plugin::Store>,
+                         public plugin::SpaceReclaimer,
+                         public plugin::BulkLoader {
  public:
   static plugin::Status open(const plugin::OpenInfo& info, const Settings& settings, plugin::Files* files,
                              plugin::Log* log, plugin::StorageEvents* events, plugin::Store** out);
@@ -58,12 +62,16 @@ class RocksStore final : public plugin::Counted<plugin::Store>, public plugin::S
   void statistics(plugin::StatisticsSink* sink) noexcept override;
   plugin::Status close() noexcept override;
   void* query(const char* id) noexcept override {
+    if (std::string_view(id) == BulkLoader::kId) return static_cast<BulkLoader*>(this);
     return std::string_view(id) == SpaceReclaimer::kId ? static_cast<SpaceReclaimer*>(this) : nullptr;
   }
   plugin::Status reclaim(uint64_t live_bytes, uint32_t* more) noexcept override;
+  plugin::Status load(plugin::View<plugin::WriteOp> puts) noexcept override;
+  plugin::Status finish_load() noexcept override;
 
   // From RocksDB's threads.
   void on_flushed(uint64_t sequence);
+  Compactor& compactor() { return compactor_; }
   void on_error(const rocksdb::Status& s);
   void on_stall(rocksdb::WriteStallCondition condition);
 
@@ -94,6 +102,7 @@ class RocksStore final : public plugin::Counted<plugin::Store>, public plugin::S
   std::vector<Inflow> inflows_;       // of each keyspace
   bool compactions_started_ = false;  // of write()
   rocksdb::WriteBatch batch_;         // of write(), kept for its memory
+  std::vector<TableLoader> loaders_;  // of each keyspace, during a bulk load
 };
 
 // A key as it is stored: kKeyPrefix in front. kTie, one byte above it, is the greatest key of every family.

@@ -90,6 +90,7 @@ TEST_P(ShippedStorage, PassesTheChecker) {
   if (target.declares(plugin::kCapVolatile)) not_proved.insert({"reopen", "lock", "kills"});
   if (target.declares(plugin::kCapOwnIo)) not_proved.insert("host-files");
   if (GetParam() == "storage-leveldb") not_proved.insert("read-only");
+  if (GetParam() != "storage-rocksdb") not_proved.insert({"bulk-load", "bulk-load-cuts"});
   expect_pass({"storage", shipped(GetParam())}, not_proved);
 }
 
@@ -123,6 +124,11 @@ TEST(Checker, LsmEnginesPassWithSmallTables) {
     expect_pass({"storage", shipped(name), "memtable=1MiB", "file_size=1MiB", "--only=kills,power-cuts"}, {});
     expect_pass({"storage", shipped(name), "block_size=1KiB", "--only", "bit-flips"}, {});
   }
+}
+
+TEST(Checker, RocksDbLoadsSeveralTablesWithAndWithoutDirectWrites) {
+  for (const char* direct : {"direct_writes=true", "direct_writes=false"})
+    expect_pass({"storage", shipped("storage-rocksdb"), "file_size=1MiB", direct, "--only=bulk-load"}, {});
 }
 
 TEST(Checker, RocksDbPassesWithMostValuesInBlobFiles) {

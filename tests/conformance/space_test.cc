@@ -159,7 +159,7 @@ class Records {
     subject_->must_write(batch_, ++mark_);
     model_.apply(std::exchange(batch_, {}));
     batch_bytes_ = 0;
-    (void)view();  // as the host does; RocksDB looks for tables to rewrite when a view ends
+    (void)view();  // as the host does; by default, RocksDB would now rewrite tables
   }
 
   // So that the engine's own compactions of earlier writes are not counted. Neither engine can be asked.
@@ -253,6 +253,28 @@ TEST_P(LsmSpace, DefragmentationWritesTheDataOnceAndNeedsLittleSpace) {
   EXPECT_LT(cost.extra_space, GetParam().slack);
   EXPECT_LT(records.disk_bytes(), records.live() + records.live() / 16);
   EXPECT_LT(records.defragment().written, records.live() / 8) << "without garbage, nothing is rewritten";
+  records.check_contents();
+}
+
+TEST(RocksDbSpace, ValuesThatStayAreWrittenOnce) {
+  Records records(rocksdb());
+  const Records::Cost cost = records.measure([&] {
+    records.put(800, 64 * kKiB);
+    records.sync_and_reclaim();
+    records.defragment();
+  });
+  EXPECT_LT(cost.written, records.live() + records.live() / 4);
+}
+
+TEST(RocksDbSpace, WhatAViewKeptIsFreedAfterARestart) {
+  Records records(rocksdb());
+  const std::vector<std::string> keys = put_and_choose(records, 500, 16);
+  const auto view = records.view();
+  records.remove(keys);
+  records.defragment();
+  records.reopen(rocksdb());
+  ASSERT_GT(records.disk_bytes(), 10 * records.live());
+  EXPECT_TRUE(records.shrinks_to(records.live() + records.live() / 4)) << records.disk_bytes();
   records.check_contents();
 }
 

@@ -11,9 +11,11 @@ namespace quorate::mvcc {
 namespace {
 constexpr std::string_view kRecordsBucket = "key";  // etcd's name: HashKV begins with it
 constexpr size_t kWalkSlice = 8192;
-constexpr uint64_t kReadAhead = 1u << 20;
 constexpr uint32_t kMaxTries = 5;
 constexpr uint64_t kStepBytes = 8u << 20;  // before others get at the lane: the log's next bytes wait there
+// The chunks of a snapshot take turns with its hash. With steps of their size, the transfer does not wait for
+// the hash, and both read the same pages.
+constexpr uint64_t kFrozenStepBytes = 1u << 20;
 }  // namespace
 
 // etcd's rule (3.7.1, server/storage/mvcc/hash.go): records up to the revision; of those up to the compacted
@@ -54,6 +56,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   void freeze(UniqueFunction<void(const plugin::Status&, Store::Frozen)> frozen) {
     pin_ = store_.pin_reads(std::max<int64_t>(store_.state_.compacted, 0));
     frozen_done_ = std::move(frozen);
+    step_limit_ = kFrozenStepBytes;
     removed_before_ = store_.removed_size_;
     records_before_ = store_.writer_.ledger().contents().records.count;
     store_.writer_.flush();
@@ -61,7 +64,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   }
 
   uint32_t entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept override {
-    if (step_bytes_ >= kStepBytes) {
+    if (step_bytes_ >= step_limit_) {
       paused_ = true;
       return 0;
     }
@@ -252,7 +255,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       options.begin = bytes_of(begin);
       RecordKey end({result_.revision + 1, 0}, false);
       if (!everything_) options.end = end.view();
-      options.read_ahead = kReadAhead;
+      options.read_ahead = step_limit_ / 8;  // the last of it is read in vain
       options.fill_cache = 0;
       status = view_->scan(options, this);
       if (!status.ok() || paused_) return status;
@@ -321,6 +324,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   uint64_t removed_before_ = 0, records_before_ = 0;
   plugin::Ref<plugin::ReadView> view_;
   uint64_t step_bytes_ = 0;
+  uint64_t step_limit_ = kStepBytes;
   bool paused_ = false;
   plugin::Status status_;
   plugin::Status damage_;

@@ -21,6 +21,11 @@ bool is_ours(uint32_t keyspace, ByteView key) {
   return mvcc::parse_record_key(key, &revision, &tombstone);
 }
 
+// Null: the engine has none, or there is no engine.
+plugin::BulkLoader* bulk_loader_of(plugin::Store* store) {
+  return store == nullptr ? nullptr : static_cast<plugin::BulkLoader*>(store->query(plugin::BulkLoader::kId));
+}
+
 }  // namespace
 
 Status Loader::add(ByteView bytes) {
@@ -50,7 +55,10 @@ Status Loader::add_entries(ByteView body) {
     if (!next_entry(&body, &entry)) return damaged("has a malformed entry");
     if (Status s = collect(entry, &batch); !s.ok()) return s;
   }
-  return write(batch.operations);
+  plugin::BulkLoader* const bulk = bulk_loader_of(store_);
+  if (bulk == nullptr) return write(batch.operations);
+  const plugin::View<plugin::WriteOp> puts(batch.operations.data(), batch.operations.size());
+  return index_records_ ? mvcc::load_with_index_records(bulk, puts) : bulk->load(puts);
 }
 
 Status Loader::check_order(const EntryPart& entry) {
@@ -94,6 +102,9 @@ Status Loader::finish(ByteView body) {
   Totals totals;
   if (Status s = read_totals(body, &totals); !s.ok()) return s;
   if (part_of_ != 0 || totals.entries != entries_) return damaged("is incomplete");
+  if (plugin::BulkLoader* const bulk = bulk_loader_of(store_)) {
+    if (Status s = bulk->finish_load(); !s.ok()) return s;
+  }
   // Last of all, and atomic: from here on the engine is a store's.
   mvcc::State state = head_.state;
   state.batch = mark_ + 1;

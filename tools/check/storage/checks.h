@@ -26,6 +26,10 @@ void check_disk_full(const Target& target);
 void check_io_errors(const Target& target);
 void check_bit_flips(const Target& target);
 
+// bulk_load.cc
+void check_bulk_load(const Target& target);
+void check_bulk_load_power_cuts(const Target& target);
+
 // ---- Parts of faults.cc, for tests that know an engine's files ----
 
 // Writes to a store on a simulated disk, injects a fault, and checks the refusal and the recovery.

@@ -289,6 +289,8 @@ Suite storage_suite() {
       {"disk-full", "a full disk refuses writes, keeps reads working and loses nothing", check_disk_full},
       {"io-errors", "a failed write or fsync loses no confirmed batch", check_io_errors},
       {"bit-flips", "a damaged file yields an error or an earlier state, never wrong data", check_bit_flips},
+      {"bulk-load", "a bulk load gives an ordinary store with the same entries", check_bulk_load},
+      {"bulk-load-cuts", "a finished bulk load survives a power cut", check_bulk_load_power_cuts},
   };
   return suite;
 }

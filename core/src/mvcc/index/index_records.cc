@@ -39,6 +39,18 @@ class IndexChanges {
     bytes_.append(kIndexPrefix).append(chars_of(record_key));
     ends_.push_back({bytes_.size(), bytes_.size()});
   }
+  // Follows the changes of records in `batch`.
+  Status follow(plugin::View<WriteOp> batch) {
+    for (const WriteOp& op : batch) {
+      if (op.keyspace != kRecordsKeyspace) continue;
+      if (op.kind != WriteKind::kPut) {
+        if (!QUORATE_MUTANT(98)) remove(op.key);
+      } else if (Status s = put(op.key, {op.value.data, op.value.size - kChecksumSize}); !s.ok()) {
+        return s;
+      }
+    }
+    return {};
+  }
   size_t count() const { return ends_.size(); }
 
   // Writes `others` and then these changes as one batch.
@@ -46,6 +58,11 @@ class IndexChanges {
     std::vector<WriteOp> batch;
     batch.reserve(others.size + ends_.size());
     batch.assign(others.begin(), others.end());
+    append_to(batch);
+    return store->write({batch.data(), batch.size()}, mark);
+  }
+
+  void append_to(std::vector<WriteOp>& batch) const {
     size_t at = 0;
     for (const auto [key_end, end] : ends_) {
       batch.push_back({end == key_end ? WriteKind::kDelete : WriteKind::kPut,
@@ -54,7 +71,6 @@ class IndexChanges {
                        {bytes_.data() + key_end, end - key_end}});
       at = end;
     }
-    return store->write({batch.data(), batch.size()}, mark);
   }
 
  private:
@@ -177,15 +193,19 @@ bool open_index_record(ByteView record_key, ByteView stored, KeyValueView* kv, u
 
 Status write_with_index_records(plugin::Store* store, plugin::View<WriteOp> batch, plugin::Mark mark) {
   IndexChanges changes;
-  for (const WriteOp& op : batch) {
-    if (op.keyspace != kRecordsKeyspace) continue;
-    if (op.kind != WriteKind::kPut) {
-      if (!QUORATE_MUTANT(98)) changes.remove(op.key);
-    } else if (Status s = changes.put(op.key, {op.value.data, op.value.size - kChecksumSize}); !s.ok()) {
-      return s;
-    }
-  }
-  return changes.write(store, batch, mark);
+  const Status status = changes.follow(batch);
+  return status.ok() ? changes.write(store, batch, mark) : status;
+}
+
+// Index records come first: the node's meta records, which may be among `puts`, have higher keys.
+Status load_with_index_records(plugin::BulkLoader* loader, plugin::View<WriteOp> puts) {
+  IndexChanges changes;
+  if (Status s = changes.follow(puts); !s.ok()) return s;
+  std::vector<WriteOp> all;
+  all.reserve(changes.count() + puts.size);
+  changes.append_to(all);
+  all.insert(all.end(), puts.begin(), puts.end());
+  return loader->load({all.data(), all.size()});
 }
 
 Status convert_index_records(const Runtime& runtime, plugin::Store* store, bool rebuild, State* state) {

@@ -11,6 +11,7 @@
 
 #include "mvcc/records.h"
 #include "quorate/plugin/storage.h"
+#include "quorate/plugin/storage_load.h"
 #include "quorate/runtime.h"
 
 namespace quorate::mvcc {
@@ -33,6 +34,9 @@ bool open_index_record(plugin::ByteView record_key, plugin::ByteView stored, Key
 // Errors: corruption (a record is malformed; nothing is written), and the engine's.
 plugin::Status write_with_index_records(plugin::Store* store, plugin::View<plugin::WriteOp> batch,
                                         plugin::Mark mark);
+
+// The same for BulkLoader::load().
+plugin::Status load_with_index_records(plugin::BulkLoader* loader, plugin::View<plugin::WriteOp> puts);
 
 // Removes all index records of a store that nobody else uses, and with `rebuild` makes them anew from the
 // records. *state is what the engine holds, before and after. After a crash or an error the records are
