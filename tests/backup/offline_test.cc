@@ -143,6 +143,7 @@ TEST(Offline, AMemberRestartsAfterItsSnapshotFileWasDeleted) {
 TEST(Offline, AnImportedMemberStartsAfterEtcdsOwnDefragmentation) {
   const bool is_new = !source_kind().ours;
   ServerKind program = is_new ? etcd_371() : etcd_34();
+  if (program.binary.empty()) GTEST_SKIP() << "needs etcd 3.4 or 3.7.1";
   const std::string tool = fs::path(program.binary).parent_path() / (is_new ? "etcdutl" : "etcdctl");
   Server server(program);
   ASSERT_TRUE(server.start());

@@ -56,7 +56,7 @@ TEST(Deployment, WatchesLocksAndElectionsOutlastAProxysTimeout) {
   const std::string front = unused_endpoint();
   write_text(folder / "config",
              "global\nmaxconn 100\nlisten a\nmode http\nlog stderr format raw daemon\noption "
-             "httplog\ntimeout connect 5s\ntimeout client 60s\ntimeout server 1s\nbind " +
+             "httplog\ntimeout connect 5s\ntimeout client 3s\ntimeout server 1s\nbind " +
                  front + " proto h2\nserver a " + server.endpoint() + " proto h2\n");
   const Process proxy({{"/usr/sbin/haproxy", "-db", "-f", folder / "config"}}, folder / "proxy");
   const auto start = [&](const std::string& line, const char* name) {
@@ -68,7 +68,8 @@ TEST(Deployment, WatchesLocksAndElectionsOutlastAProxysTimeout) {
   Process waiter = start("lock name", "waiter");
   // Longer than the lock's lease.
   EXPECT_FALSE(holder.wait(Millis(12'000))) << holder.err();
-  EXPECT_PRED2(has, proxy.err(), " sD");
+  // While a request is open, HAProxy 2 applies the server's timeout, and HAProxy 3 the client's.
+  EXPECT_TRUE(has(proxy.err(), " sD") || has(proxy.err(), " cD")) << proxy.err();
   EXPECT_TRUE(leader.running() && waiter.running() && waiter.out().empty()) << leader.err() << waiter.err();
   outcome(server.endpoint(), "put key value");
   holder.signal(SIGINT);
