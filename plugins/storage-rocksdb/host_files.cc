@@ -338,6 +338,9 @@ class HostLogger final : public rocksdb::Logger {
     // Memtables are small, so every bulk write waits for each flush. That is back-pressure and no fault.
     if (std::strstr(format, "immutable memtables (waiting for flush)") != nullptr)
       return write(plugin::LogLevel::kDebug, format, arguments);
+    // RocksDB 7 records no such ID for a table that was loaded in bulk.
+    if (std::strstr(format, "opened without unique ID") != nullptr)
+      return write(plugin::LogLevel::kDebug, format, arguments);
     write(level >= rocksdb::InfoLogLevel::ERROR_LEVEL  ? plugin::LogLevel::kError
           : level == rocksdb::InfoLogLevel::WARN_LEVEL ? plugin::LogLevel::kWarn
                                                        : plugin::LogLevel::kInfo,

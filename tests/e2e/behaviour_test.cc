@@ -113,7 +113,9 @@ TEST_F(Behaviour, CancelledCallsLeaveNothingBehind) {
     stream.cancel();
   }
   EXPECT_TRUE(put("b", "1").ok());
-  EXPECT_LT(resident(), before + 16 * kMiB);
+  if (!kSanitized) {  // a sanitizer keeps freed memory
+    EXPECT_LT(resident(), before + 16 * kMiB);
+  }
 }
 
 // Twenty clients that do not read, and 16 MiB of events for each of them.
@@ -376,6 +378,7 @@ TEST_F(Behaviour, AnAnswerLargerThanAnyBudgetArrives) {
       ASSERT_EQ(response.kvs(i).value().size(), 1u << 20);
       ASSERT_EQ(response.kvs(i).value()[12345], static_cast<char>('a' + i % 26));
     }
+    if (kSanitized) continue;  // a sanitizer keeps freed memory
     EXPECT_LT(resident(), before + 64 * kMiB) << "the answer was put together as a whole";
   }
 }

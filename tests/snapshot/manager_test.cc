@@ -147,6 +147,10 @@ TEST_P(ManagersOfEngines, ASnapshotArrivesAndIsInstalledAsAStore) {
   wait(follower);
   expect_equal(follower, contents, state_hash);
   EXPECT_FALSE(follower.snapshots->fetching());
+  EXPECT_EQ(std::ranges::count_if(
+                leader.rig.log->lines(),
+                [](const std::string& line) { return line.find("sending a snapshot") != std::string::npos; }),
+            1);
   EXPECT_EQ(leader.snapshots->pinned(), Index(2000)) << "until it is installed";
   leader.in_want.clear();
   executor.advance(2 * kSecond);

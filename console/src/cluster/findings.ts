@@ -69,7 +69,8 @@ function explainAbsence(member: Member): Finding {
   if (member.state === "unreachable")
     return error(`${label} is unreachable.`, member.error && `Cause: ${member.error}.`);
   if (member.state === "older release") return warning(`${label} runs an older release.`, "Finish the upgrade.");
-  const advice = `Start it, or run “quoratectl member remove ${formatId(member.id)}”.`;
+  const remove = `quoratectl member remove ${formatId(member.id)}`;
+  const advice = `Start it, or run “${remove}”. If it is running, its log says why it has no data yet.`;
   return { ...error(`The member ${label} was added but has not started.`, advice), isError: !member.isLearner };
 }
 

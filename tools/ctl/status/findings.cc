@@ -126,7 +126,8 @@ class Inspection {
                          "The member " + hex(member.id) + " (" + printable(join(member.peer_urls, ",")) +
                              ") was added but has not started" +
                              (member.is_learner ? "" : ", and already counts for the quorum") +
-                             ". Start it, or run \"quoratectl member remove " + hex(member.id) + "\"."});
+                             ". Start it, or run \"quoratectl member remove " + hex(member.id) +
+                             "\". If it is running, its log says why it has no data yet."});
   }
 
   void check_raft(const Member& member, const Report& report) {

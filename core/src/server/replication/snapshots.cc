@@ -201,7 +201,9 @@ void Snapshots::Outgoing::ready(const std::shared_ptr<mvcc::Store::Frozen>& froz
 
 void Snapshots::Outgoing::serve(MemberId from, uint64_t number, peer::Answer answer) {
   members_[from].seen_ns = now();
-  members_[from].fetches = true;
+  if (!std::exchange(members_[from].fetches, true))
+    log_info(runtime_.log, "sending a snapshot to a member",
+             {{"remote-peer-id", from}, {"index", meta_.index}});
   const auto waiting = [&](const auto& calls) {
     return std::count_if(calls.begin(), calls.end(), [&](const Call& call) { return call.from == from; });
   };
