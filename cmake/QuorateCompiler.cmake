@@ -64,7 +64,8 @@ set(QUORATE_TEST_ENVIRONMENT "")
 set(QUORATE_TEST_LAUNCHER "")
 set(QUORATE_TSAN_SUPPRESSIONS ${CMAKE_CURRENT_LIST_DIR}/tsan.supp)
 if(QUORATE_SANITIZE)
-  set(tsan_options halt_on_error=1:second_deadlock_stack=1:history_size=5:die_after_fork=0:atexit_sleep_ms=0)
+  # The longest history: a suppression needs the stack of the earlier access, such as a write to a memtable.
+  set(tsan_options halt_on_error=1:second_deadlock_stack=1:history_size=7:die_after_fork=0:atexit_sleep_ms=0)
   # gcc 12 sometimes misjudges where a plugin's thread-local storage lies, and its leak check then crashes.
   set(asan_options strict_string_checks=1:detect_stack_use_after_return=1:intercept_tls_get_addr=0)
   add_compile_options(-fsanitize=${QUORATE_SANITIZE} -fno-sanitize-recover=all)
