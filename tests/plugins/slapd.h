@@ -5,6 +5,7 @@
 #pragma once
 
 #include <signal.h>
+#include <sys/wait.h>
 
 #include <filesystem>
 #include <stdexcept>
@@ -66,7 +67,13 @@ class Slapd {
   }
   void stop() { process_->kill(); }
   // The kernel goes on accepting connections, and nothing answers them.
-  void freeze() { process_->signal(SIGSTOP); }
+  // On a busy machine, threads go on for a while after the signal, so this waits until all have stopped.
+  void freeze() {
+    process_->signal(SIGSTOP);
+    siginfo_t stopped{};
+    if (waitid(P_PID, process_->pid(), &stopped, WSTOPPED | WEXITED | WNOWAIT) != 0)
+      throw std::runtime_error("slapd has ended");
+  }
 
   void modify(const std::string& ldif) const {
     must_run({{find_program("ldapmodify"), "-x", "-H", ldap_url, "-D", "cn=admin,dc=test", "-w", "admin"},
