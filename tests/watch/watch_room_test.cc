@@ -149,5 +149,31 @@ TEST(WatchResponses, ACatchUpIsOneResponseIfItFitsAndOtherwiseItsHeadersRise) {
   EXPECT_EQ(std::adjacent_find(headers.begin(), headers.end(), std::greater_equal<>()), headers.end());
 }
 
+// As a Kubernetes API server that has fallen behind, while 400 kB are written during each of its reads.
+TEST(WatchResponses, AWatcherOfLargeValuesCatchesUpWithSteadyWrites) {
+  NodeRig rig("memory", 3);
+  ASSERT_TRUE(rig.start().ok());
+  WatchClient client(rig);
+  const std::string value(16'000, 'v');
+  int64_t written = 0, events = 0;
+  const auto write = [&](int count) {
+    for (; count > 0; --count) rig.put("pod" + std::to_string(written++ % 10), value);
+    rig.executor.advance(kSecond / 10);
+  };
+  write(300);
+  rig.executor.hold(Lane::kRead);
+  client.create({.key = "p", .range_end = "q", .start_revision = 2, .prev_kv = true});
+  for (int read = 0; read < 30; ++read) {
+    rig.executor.resume(Lane::kRead);
+    while (rig.executor.offloaded(Lane::kRead) != 0) rig.executor.step();
+    rig.executor.hold(Lane::kRead);
+    write(25);
+    while (client.has_response()) events += static_cast<int64_t>(client.take().events.size());
+    client.read_on();
+  }
+  rig.executor.resume(Lane::kRead);
+  EXPECT_LT(written - events, 160) << "one response holds 130 events";
+}
+
 }  // namespace
 }  // namespace quorate::test

@@ -572,30 +572,6 @@ TEST_F(WatchTest, ThousandsThatAreALittleBehindDoNotKeepTheLoopBusy) {
   EXPECT_EQ(events, size_t{kKeys} * kVersions);
 }
 
-// As a Kubernetes API server that has fallen behind, while 400 kB are written during each of its reads.
-TEST_F(WatchTest, AWatcherOfLargeValuesCatchesUpWithSteadyWrites) {
-  const std::string value(16'000, 'v');
-  const int64_t start = revision() + 1;
-  int64_t written = 0, events = 0;
-  const auto write = [&](int count) {
-    for (; count > 0; --count) rig_.put("pod" + std::to_string(written++ % 10), value);
-    settle();
-  };
-  write(300);
-  rig_.executor.hold(Lane::kRead);
-  client_->create({.key = "p", .range_end = "q", .start_revision = start, .prev_kv = true});
-  for (int read = 0; read < 30; ++read) {
-    rig_.executor.resume(Lane::kRead);
-    while (rig_.executor.offloaded(Lane::kRead) != 0) rig_.executor.step();
-    rig_.executor.hold(Lane::kRead);
-    write(25);
-    while (client_->has_response()) events += static_cast<int64_t>(client_->take().events.size());
-    client_->read_on();
-  }
-  rig_.executor.resume(Lane::kRead);
-  EXPECT_LT(written - events, 160) << "one response holds 130 events";
-}
-
 // 8,000 deletes in one revision, with 2 MB of what was before: as they happen, from the batches that the
 // engine has not synced, and from the engine.
 TEST_F(WatchTest, ALargeRevisionComesWholeToEverybody) {
