@@ -1,4 +1,4 @@
-# The client library (docs/client.md), installed as the component "client".
+# The client library (docs/develop/client.md), installed as the component "client".
 #   quorate_client_proto  the messages of etcd's API: "quorate/client/proto/rpc.pb.h", or "rpc.pb.h" in this tree
 #   quorate_client        the library, with the messages
 find_package(Protobuf REQUIRED GLOBAL)

@@ -1,4 +1,4 @@
-# The web console (docs/console.md). esbuild bundles src/ with the system's libraries, and the result is compiled in.
+# The web console (docs/operate/console.md). esbuild bundles src/ with the system's libraries, and the result is compiled in.
 # npm is needed only to check and test it (tests/console).
 find_program(QUORATE_ESBUILD esbuild REQUIRED)
 find_path(QUORATE_NODE_MODULES react-dom/package.json PATHS /usr/share/nodejs NO_CMAKE_FIND_ROOT_PATH REQUIRED)

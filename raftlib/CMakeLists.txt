@@ -1,4 +1,4 @@
-# Raft as a library (docs/raft-library.md), installed as the component "raft". It has the few files of core that it
+# Raft as a library (docs/develop/raft-library.md), installed as the component "raft". It has the few files of core that it
 # needs, and so depends on nothing but the standard library.
 set(core ${PROJECT_SOURCE_DIR}/core/src)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc ${core}/raft/*.cc)

@@ -1,4 +1,4 @@
-# docs/kubernetes.md has the procedures.
+# docs/operate/kubernetes.md has the procedures.
 
 # imageRegistry, imagePullSecrets, storageClass and defaultStorageClass apply, as a parent chart sets them.
 global: {}
@@ -25,7 +25,7 @@ image:
 engine: rocksdb
 # Options of that engine, as its README lists them.
 engineOptions: {}
-# The sections of plugins.toml (docs/plugins-toml.md), in YAML: storage, transport, peer and auth. They end up in a
+# The sections of plugins.toml (docs/reference/plugins-toml.md), in YAML: storage, transport, peer and auth. They end up in a
 # ConfigMap, so name files from extraVolumes for secrets. The probes need transport-http.
 plugins: {}
 # Vendors' plugins, which are added to the plugin directory. Each has a path, and either an image that has `cp`, or a
@@ -74,7 +74,7 @@ rootPassword:
   secretName: ""
   key: password
 
-# Continuous backup (docs/backup.md), to either a bucket or a volume.
+# Continuous backup (docs/operate/backup.md), to either a bucket or a volume.
 backup:
   enabled: false
   to: ""  # s3://BUCKET/PREFIX

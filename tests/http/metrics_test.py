@@ -24,7 +24,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 FAMILIES = f"{HERE}/testdata/families.jsonl"
 RULES = f"{HERE}/../../packaging/helm/prometheus-alerts.yml"
 DASHBOARD = f"{HERE}/../../packaging/grafana-dashboard.json"
-# What docs/monitoring.md lists as absent.
+# What docs/operate/monitoring.md lists as absent.
 ABSENT = ["go_*", "promhttp_*", "process_network_*", "etcd_server_go_version", "etcd_server_feature_enabled",
           "etcd_grpc_proxy_*", "etcd_snap_*", "etcd_debugging_snap_*",
           "etcd_debugging_disk_backend_commit_*", "etcd_mvcc_db_open_read_transactions",
