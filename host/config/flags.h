@@ -1,5 +1,5 @@
 // Every flag of the server: one table that drives the command line, the environment, the YAML file, --help,
-// --check-config and docs/flags.md. Names, defaults and meanings are those of etcd 3.7.1, but for the default
+// --check-config and docs/reference/flags.md. Names, defaults and meanings are those of etcd 3.7.1, but for the default
 // of snapshot-count; the flags that only Quorate has are in the section of that name.
 #pragma once
 
@@ -64,6 +64,6 @@ std::string nearest_flag(std::string_view word);
 
 std::string usage_text();      // a few lines
 std::string help_text();       // every flag
-std::string flags_document();  // docs/flags.md
+std::string flags_document();  // docs/reference/flags.md
 
 }  // namespace quorate::host

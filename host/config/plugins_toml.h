@@ -1,4 +1,4 @@
-// plugins.toml: which plugins a node loads, and what they are told. Its schema is docs/plugins-toml.md.
+// plugins.toml: which plugins a node loads, and what they are told. Its schema is docs/reference/plugins-toml.md.
 #pragma once
 
 #include <string>

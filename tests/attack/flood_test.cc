@@ -1,5 +1,5 @@
 // The server as a process under attack: what each attack costs it at most, what of it is left afterwards, and
-// how long another client waits meanwhile. docs/testing.md has the main figures.
+// how long another client waits meanwhile. docs/develop/testing.md has the main figures.
 // QUORATE_SOAK=1 runs the counts that the project's goals name.
 #include <cstring>
 #include <random>

@@ -41,7 +41,7 @@ TEST_F(AbiTest, PluginsOfSeveralCompilersLiveInOneHost) {
   }
 }
 
-// docs/plugin-guide.md promises a complete engine: its template, docs/examples/storage-plugin.
+// docs/develop/plugin-guide.md promises a complete engine: its template, docs/examples/storage-plugin.
 TEST_F(AbiTest, TheExampleOfTheGuideIsAnEngine) {
   const auto files = plugin::make<quorate::test::FaultFiles>();
   files->make_dirs("/data");

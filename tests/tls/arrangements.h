@@ -19,7 +19,7 @@ struct Arrangement {
   std::string ca_file, cert_file, key_file;  // contents
   std::string host = "127.0.0.1";
   bool is_tls12 = false;
-  // The roles in which our verdict is the opposite of etcd's. docs/compatibility.md must say why.
+  // The roles in which our verdict is the opposite of etcd's. docs/reference/compatibility.md must say why.
   int differences = 0;
 
   TlsClientOptions client() const { return {.cert_pem = chain_pem, .key_pem = key_pem, .alpn = ""}; }

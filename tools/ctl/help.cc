@@ -267,7 +267,7 @@ std::string man_page(const std::vector<const Program*>& programs, std::string_vi
     out.append(heading).append("COMMANDS\n");
     for (const Command& command : program->commands) out += roff_command(*program, command);
   }
-  return out + ".SH SEE ALSO\n.BR quorate (1),\n.I /usr/share/doc/quorate/docs/quoratectl.md\n";
+  return out + ".SH SEE ALSO\n.BR quorate (1),\n.I /usr/share/doc/quorate/docs/reference/quoratectl.md\n";
 }
 
 }  // namespace quorate::ctl

@@ -1,4 +1,4 @@
-// `quoratectl standby`: see docs/standby.md.
+// `quoratectl standby`: see docs/operate/standby.md.
 #pragma once
 
 #include <vector>

@@ -1,4 +1,4 @@
-// How much memory a member's queues and buffers may take, for the memory that the member has. docs/sizing.md
+// How much memory a member's queues and buffers may take, for the memory that the member has. docs/operate/sizing.md
 // has the same as a table. One request is always admitted, however large it is.
 #pragma once
 

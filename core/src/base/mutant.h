@@ -1,4 +1,4 @@
-// Planted bugs: they show that the tests find bugs. docs/testing.md lists them, and who finds which.
+// Planted bugs: they show that the tests find bugs. docs/develop/testing.md lists them, and who finds which.
 //
 // QUORATE_MUTANT(n) is true in a process in which the planted bug of that number was switched on when it
 // began (tests/support/mutant.h). Only the build option QUORATE_MUTANTS compiles them in; without it this is

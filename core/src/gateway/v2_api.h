@@ -1,5 +1,5 @@
 // The routes of etcd's v2 API on client listeners: /v2/keys, /v2/members, /v2/machines and /v2/stats.
-// docs/v2.md. [loop]
+// docs/reference/v2.md. [loop]
 #pragma once
 
 #include "gateway/router.h"

@@ -1,5 +1,5 @@
 // The Raft consensus algorithm as a state machine without I/O. The application supplies the clock, the
-// network and the disk; docs/raft-library.md shows the loop that connects them.
+// network and the disk; docs/develop/raft-library.md shows the loop that connects them.
 //
 // Threads: a Node starts none and takes no lock. Call it from one thread at a time.
 // Ownership: arguments are copied or moved, and results belong to the caller.

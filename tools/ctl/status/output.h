@@ -1,4 +1,4 @@
-// The two output formats of `quoratectl status`. docs/quoratectl.md describes both.
+// The two output formats of `quoratectl status`. docs/reference/quoratectl.md describes both.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// The part of a member that makes its cluster a standby of another one (docs/standby.md). It starts and
+// The part of a member that makes its cluster a standby of another one (docs/operate/standby.md). It starts and
 // stops the Forwarder and the Leader as the replicated role changes. In a cluster that never was a standby
 // it holds neither, and costs one comparison for each entry.
 //
