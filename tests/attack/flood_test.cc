@@ -149,14 +149,20 @@ TEST_F(Attack, SlowLorisInALongField) {
     std::string script = client_hello() + call_of(1, "KV/Put", 0) +
                          frame(kContinuation, 0, 1, std::string("\0\1x\xff\xe1\xd3\3", 7));
     for (int i = 0; i < frames; ++i) script += frame(kContinuation, 0, 1, std::string(12'000, '\0'));
-    attack("500 connections stop in a field after " + std::to_string(12 * frames) + " KB", kLimit, [&] {
-      std::vector<std::unique_ptr<RawClient>> all;
-      for (int i = 0; i < 500; ++i) {
-        all.push_back(std::make_unique<RawClient>(server_->port()));
-        all.back()->send(script);
-      }
-      EXPECT_EQ(all.back()->closed_within(Millis(frames == 2 ? 1000 : 15000)), frames == 4);
-    });
+    // When the clients leave, the member reads and frees the rest of what they sent, 13 MiB, and its
+    // allocator keeps that for a second. The budget shows before that: without it they would take 33 MiB.
+    constexpr uint64_t kWhileOpen = 27 * kMiB, kFreed = 13 * kMiB;
+    attack("500 connections stop in a field after " + std::to_string(12 * frames) + " KB",
+           kWhileOpen + kFreed, [&] {
+             const uint64_t before = footprint().memory;
+             std::vector<std::unique_ptr<RawClient>> all;
+             for (int i = 0; i < 500; ++i) {
+               all.push_back(std::make_unique<RawClient>(server_->port()));
+               all.back()->send(script);
+             }
+             EXPECT_EQ(all.back()->closed_within(Millis(frames == 2 ? 1000 : 15000)), frames == 4);
+             EXPECT_LE(grown_since(before), kWhileOpen);
+           });
   }
 }
 
