@@ -3,23 +3,11 @@
 #include <algorithm>
 #include <filesystem>
 #include <sstream>
-#include <stdexcept>
 
 #include "host/config/config_file.h"
 #include "host/config/flags_values.h"
+#include "host/config/toml_reader.h"
 #include "quorate/plugin/options.h"
-
-namespace quorate::host {
-namespace {
-// Some malformed files, "[=" for one, reach the parser's checks of itself, which would end the process.
-struct ParserFailed : std::logic_error {
-  ParserFailed() : std::logic_error("Error while parsing: a key or a value was expected") {}
-};
-[[noreturn]] void fail_parser() { throw ParserFailed(); }
-}  // namespace
-}  // namespace quorate::host
-#define TOML_ASSERT(expr) (static_cast<bool>(expr) ? void() : ::quorate::host::fail_parser())
-#include <toml++/toml.h>
 
 namespace quorate::host {
 
@@ -46,9 +34,9 @@ PluginChoice builtin(Kind kind, const char* name) {
   return choice;
 }
 
-class Reader {
+class Reader : TomlReader {
  public:
-  Reader(const std::string& file, PluginsConfig* out) : file_(file), out_(out) {}
+  Reader(const std::string& file, PluginsConfig* out) : TomlReader(file), out_(out) {}
 
   Status read(const toml::table& root) {
     if (Status s = check_keys(root, "", {"storage", "transport", "peer", "auth"}); !s.ok()) return s;
@@ -60,39 +48,6 @@ class Reader {
   }
 
  private:
-  std::string place(const toml::source_region& at) const {
-    return at.begin.line == 0 ? file_ : file_ + ":" + std::to_string(at.begin.line);
-  }
-  Status wrong(const toml::source_region& at, const std::string& key, const std::string& what) const {
-    return Status(Code::kInvalid, place(at) + ": " + key + ": " + what);
-  }
-  Status wrong(const toml::node& at, const std::string& key, const std::string& what) const {
-    return wrong(at.source(), key, what);
-  }
-
-  Status check_keys(const toml::table& table, const std::string& prefix,
-                    const std::vector<std::string>& known) const {
-    for (const auto& [key, node] : table) {
-      if (std::find(known.begin(), known.end(), key.str()) != known.end()) continue;
-      std::string near = nearest(key.str(), known);
-      std::string what = "there is no such key";
-      if (!near.empty()) what.append("; did you mean ").append(prefix).append(near).append("?");
-      return wrong(key.source(), prefix + std::string(key.str()), what);
-    }
-    return {};
-  }
-
-  Status read_text(const toml::table& table, const std::string& section, const char* key,
-                   std::string* out) const {
-    const toml::node* node = table.get(key);
-    if (node == nullptr) return {};
-    const toml::value<std::string>* text = node->as_string();
-    if (text == nullptr) return wrong(*node, section + "." + key, "is not a string; put it in quotes");
-    if (text->get().empty()) return wrong(*node, section + "." + key, "is empty");
-    *out = text->get();
-    return {};
-  }
-
   Status read_storage(const toml::table& root) {
     const toml::node* node = root.get("storage");
     if (node == nullptr) return {};
@@ -288,43 +243,8 @@ class Reader {
     if (first != nullptr) out_->peer_transport = full_plugin_name(Kind::kTransport, first->request.name);
   }
 
-  const std::string& file_;
   PluginsConfig* out_;
 };
-
-// Where a ParserFailed came from, which does not say it. The parser reads in order, so it fails with every
-// beginning of the text that has the line, and with none that lacks it.
-size_t line_of_failure(const std::string& toml) {
-  std::vector<size_t> ends;  // of lines
-  for (size_t at = toml.find('\n'); at != std::string::npos; at = toml.find('\n', at + 1))
-    ends.push_back(at + 1);
-  const auto is_before = [&toml](size_t end) {
-    try {
-      (void)toml::parse(std::string_view(toml).substr(0, end));
-    } catch (const ParserFailed&) {
-      return false;
-    } catch (const std::exception&) {  // cut within a value, say
-    }
-    return true;
-  };
-  return std::partition_point(ends.begin(), ends.end(), is_before) - ends.begin() + 1;
-}
-
-// If line `number` is `key = word` without quotes, how to write it, after "; ". Else empty.
-std::string quoting_advice(const std::string& toml, size_t number) {
-  const std::vector<std::string> lines = split_list(toml, '\n');
-  if (number == 0 || number > lines.size()) return {};
-  const std::string_view line = std::string_view(lines[number - 1]).substr(0, lines[number - 1].find('#'));
-  const size_t equals = line.find('=');
-  if (equals == std::string_view::npos) return {};
-  const std::string_view value = trimmed(line.substr(equals + 1));
-  const bool is_bare = !value.empty() && value.find_first_of("\"'[]{}=") == std::string_view::npos &&
-                       value != "true" && value != "false" && !parse_signed(value) &&
-                       std::all_of(value.begin(), value.end(), [](char c) { return c >= ' ' && c <= '~'; });
-  if (!is_bare) return {};
-  return "; the value needs quotes: " + std::string(trimmed(line.substr(0, equals))) + " = " +
-         in_quotes(value);
-}
 
 // Whoever can edit a file that a group may write must not be able to choose the code that the node runs.
 Status check_only_installed(const PluginsConfig& config, const std::string& shared) {
@@ -374,7 +294,6 @@ PluginsConfig builtin_plugins() {
 }
 
 Status parse_plugins(const std::string& toml, const std::string& file, PluginsConfig* out) {
-  const std::string text = with_unix_line_ends(toml);
   *out = builtin_plugins();
   out->source = file;
   // A key may have a table within a table for every two bytes of it, and the parser goes down into each.
@@ -382,18 +301,7 @@ Status parse_plugins(const std::string& toml, const std::string& file, PluginsCo
   if (toml.size() > kMost)
     return Status(Code::kInvalid, file + ": has " + std::to_string(toml.size()) + " bytes; the limit is " +
                                       std::to_string(kMost));
-  try {
-    return Reader(file, out).read(toml::parse(text, file));
-  } catch (const toml::parse_error& error) {
-    return Status(Code::kInvalid, file + ":" + std::to_string(error.source().begin.line) +
-                                      ": is not TOML: " + std::string(error.description()) +
-                                      quoting_advice(text, error.source().begin.line));
-  } catch (const ParserFailed& error) {
-    return Status(Code::kInvalid,
-                  file + ":" + std::to_string(line_of_failure(text)) + ": is not TOML: " + error.what());
-  } catch (const std::exception& error) {
-    return Status(Code::kInvalid, file + ": is not TOML: " + error.what());
-  }
+  return parse_toml(toml, file, [&](const toml::table& root) { return Reader(file, out).read(root); });
 }
 
 Status find_plugins(const std::string& chosen, const std::string& data_directory, PluginsConfig* out) {
