@@ -91,6 +91,13 @@ class Simulation {
     const bool chooses = dice.chance(500'000);
     for (size_t i = 0; chooses && i < rig_.size(); ++i)
       rig_.member(i).options.index_records = dice.chance(700'000);
+    // In a fifth of the runs, members delay and refuse the writes of the clients, who have one address.
+    const bool limits = dice.chance(200'000);
+    for (size_t i = 0; limits && i < rig_.size(); ++i) {
+      rig_.member(i).limits = {
+          {{.subject = CallerLimit::Subject::kAddress, .writes = static_cast<double>(dice.between(5, 40))}},
+          [](std::string_view) { return std::optional<size_t>(0); }};
+    }
   }
 
   // Runs to that time; a violation that shows at once ends it.

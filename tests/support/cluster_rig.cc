@@ -232,6 +232,7 @@ Status ClusterRig::start(size_t i) {
     end_process(m);
     return s;
   }
+  m.node->set_limits(m.limits);
   listen(m);
   m.machine->post([node = m.node.get()] { node->begin(); });
   return {};

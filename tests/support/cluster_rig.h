@@ -69,6 +69,7 @@ class ClusterRig {
     plugin::Ref<SeededRandom> random;
     plugin::Ref<plugin::Log> log;
     NodeOptions options;                        // for the next start
+    CallerLimits limits;                        // for the next start
     std::string engine;                         // the plugin
     plugin::CallHandler* peer_proxy = nullptr;  // borrowed; from the next start on it gets the peers' calls
 

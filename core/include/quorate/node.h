@@ -12,6 +12,7 @@
 
 #include <atomic>
 #include "quorate/base/function.h"
+#include "quorate/caller_limits.h"
 #include "quorate/dialer.h"
 #include "quorate/options.h"
 #include "quorate/plugin/storage.h"
@@ -75,6 +76,8 @@ class Node : public plugin::CallHandler {
   virtual uint64_t cluster_id() const = 0;
   // Health and metrics (telemetry/monitor.h). Lives as long as the node.
   virtual telemetry::Monitor& monitor() = 0;
+  // Replaces the limits on this member's clients. A node starts with none.
+  virtual void set_limits(CallerLimits limits) = 0;
 };
 
 }  // namespace quorate

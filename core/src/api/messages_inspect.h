@@ -46,4 +46,53 @@ struct MemberResponse {
   static const wire::MessageTable kTable;
 };
 
+struct LoadRequest {
+  enum class Order : int32_t { kLoad = 0 };  // the others are in load::Order
+  uint64_t limit = 0;
+  Order order = Order::kLoad;
+  bool totals = false;
+  static const wire::MessageTable kTable;
+};
+
+struct LoadEntry {
+  std::string_view caller;
+  bool is_address = false;
+  std::string_view prefix;
+  bool is_other = false;
+  uint64_t calls = 0;
+  uint64_t reads = 0;
+  uint64_t writes = 0;
+  uint64_t bytes = 0;
+  uint64_t scanned_keys = 0;
+  uint64_t watches = 0;
+  uint64_t events = 0;
+  uint64_t lease_grants = 0;
+  uint64_t time_ns = 0;
+  uint64_t limited = 0;
+  static const wire::MessageTable kTable;
+};
+
+struct LoadGap {
+  uint64_t ID = 0;
+  std::string_view name;
+  std::string_view error;
+  static const wire::MessageTable kTable;
+};
+
+struct LoadResponse {
+  const ResponseHeader* header = nullptr;
+  uint64_t window_seconds = 0;
+  const LoadEntry* total = nullptr;
+  wire::Repeated<LoadEntry> callers;
+  wire::Repeated<LoadEntry> prefixes;
+  wire::Repeated<LoadGap> missing;
+  static const wire::MessageTable kTable;
+};
+
+extern const wire::EnumTable kLoadRequestOrderNames;
+
 }  // namespace quorate::api
+
+template <>
+inline constexpr const quorate::wire::EnumTable* quorate::wire::kEnumTable<quorate::api::LoadRequest::Order> =
+    &quorate::api::kLoadRequestOrderNames;

@@ -128,6 +128,8 @@ constexpr std::array<Method, kOwnMethodCount> kOwnMethods = {{
       "/v3/inspect/usage"),
     M(kInspectMember, "/quoratepb.Inspect/Member", kUnary, kLocal, kYes, MemberRequest, MemberResponse,
       "/v3/inspect/member"),
+    M(kInspectLoad, "/quoratepb.Inspect/Load", kUnary, kLocal, kYes, LoadRequest, LoadResponse,
+      "/v3/inspect/load"),
 }};
 #undef M
 

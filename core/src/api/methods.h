@@ -73,11 +73,12 @@ enum class MethodId : uint8_t {
   kStandbyPromote,
   kInspectUsage,
   kInspectMember,
+  kInspectLoad,
 };
 // Of etcd's RPCs.
 inline constexpr size_t kMethodCount = static_cast<size_t>(MethodId::kHealthWatch) + 1;
 inline constexpr size_t kV2MethodCount = 4;
-inline constexpr size_t kOwnMethodCount = 4;
+inline constexpr size_t kOwnMethodCount = 5;
 inline constexpr bool is_etcd_rpc(MethodId id) { return id < MethodId::kV2Read; }
 inline constexpr bool is_v2(MethodId id) { return id >= MethodId::kV2Read && id <= MethodId::kV2Statistics; }
 inline constexpr bool is_standby(MethodId id) {

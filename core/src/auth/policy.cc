@@ -209,6 +209,7 @@ constexpr Policy kPolicies[] = {
     {Id::kStandbyPromote, Level::kRoot},
     {Id::kInspectUsage, Level::kRoot, reads_all_keys},
     {Id::kInspectMember, Level::kUser},
+    {Id::kInspectLoad, Level::kRoot, reads_all_keys},
 };
 
 constexpr bool lists_every_method() {

@@ -90,7 +90,12 @@ v2::Response key_error(const api::RpcError& error) {
     return v2::make_error(v2::ErrorCode::kUnauthorized, denial);
   if (error == api::rpc_error(Error::kRequestTooLarge))
     return v2::make_error(v2::ErrorCode::kInvalidField, "the request is larger than --max-request-bytes");
-  return v2::make_error(v2::ErrorCode::kInternal, error.text);
+  v2::Response response = v2::make_error(v2::ErrorCode::kInternal, error.text);
+  // A caller's limit. For 500, a v2 client would take the member for broken, and go to the next.
+  if (const api::ErrorInfo& limit = api::info(Error::kRequestTooManyRequests);
+      error.grpc_code == limit.code && error.text == limit.text)
+    response.status = static_cast<uint32_t>(api::http_status(limit.code));
+  return response;
 }
 
 void append_list(const wire::Repeated<std::string_view>& items, std::string* out) {

@@ -72,6 +72,12 @@ struct RangeQuery {
   uint64_t max_bytes = 0;
 
   bool has_bounds() const { return min_mod != 0 || max_mod != 0 || min_create != 0 || max_create != 0; }
+  // How many keys the read looks at, of the `count` in its interval.
+  uint64_t scanned(int64_t count) const {
+    const bool stops =
+        limit > 0 && !has_bounds() && target == SortTarget::kKey && order != SortOrder::kDescend;
+    return static_cast<uint64_t>(stops && limit < count ? limit : count);
+  }
 };
 
 // What a Range finds, before any record is read.

@@ -28,6 +28,8 @@ inline constexpr std::string_view kStateHashMethod = "/quorate.Peer/StateHash";
 inline constexpr std::string_view kContentsMethod = "/quorate.Peer/Contents";
 // Unary: a client's Inspect.Member call, with its messages (api/messages_inspect.h).
 inline constexpr std::string_view kInspectMethod = "/quorate.Peer/Inspect";
+// Unary: a member's own part of Inspect.Load, with the same messages.
+inline constexpr std::string_view kLoadMethod = "/quorate.Peer/Load";
 // Unary: what a member knows against a standby's promotion (server/standby/consent.h).
 inline constexpr std::string_view kConsentMethod = "/quorate.Peer/Consent";
 

@@ -21,6 +21,8 @@ Cluster::Hooks PeerService::cluster_hooks() {
       give_decision(context_, request, std::move(answer));
     } else if (request.method == peer::kInspectMethod) {
       inspect::describe_to_peer(context_, request.message, std::move(answer));
+    } else if (request.method == peer::kLoadMethod) {
+      inspect::report_load_to_peer(context_, request.message, std::move(answer));
     } else if (request.method == peer::kConsentMethod) {
       answer({}, standby::answer_consent(context_, request.message));
     } else {

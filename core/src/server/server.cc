@@ -143,6 +143,10 @@ void Server::housekeeping() {
   replica_.lessor.add_stall(is_unavailable() && !QUORATE_MUTANT(106) ? gap : paused);
   end_stalled_calls();
   confirm_tokens();
+  if (gate_.caught_up()) {
+    context_.authorizer().check_plugins();
+    context_.load().check_identities();
+  }
   sweep_leases();
   checkpointer_.tick();
   sweep_v2_keys();

@@ -95,4 +95,21 @@ bool decode(std::string_view bytes, Request* out) {
   return is_valid(*out);
 }
 
+Outline outline(std::string_view bytes) {
+  constexpr size_t kRefreshBit = 3;
+  static_assert(kFlagMembers[kRefreshBit] == &Request::refresh);
+  Outline outline;
+  Action action = Action::kGet;
+  bool refreshes = false;
+  for (wire::FieldReader fields(bytes); fields.next();) {
+    if (fields.number() == kPath && fields.is_bytes()) outline.path = fields.bytes();
+    if (fields.number() == kActionField && fields.is_varint()) action = static_cast<Action>(fields.varint());
+    if (fields.number() == kFlags && fields.is_varint())
+      refreshes = (fields.varint() >> kRefreshBit & 1) != 0;
+  }
+  outline.is_renewal =
+      refreshes && (action == Action::kSet || action == Action::kUpdate || action == Action::kCompareAndSwap);
+  return outline;
+}
+
 }  // namespace quorate::v2

@@ -72,4 +72,11 @@ std::string encode(const Request& request);
 // False: malformed or not valid.
 bool decode(std::string_view bytes, Request* out);
 
+// What can be told of an encoded request without copying it.
+struct Outline {
+  std::string_view path;
+  bool is_renewal = false;  // it only extends the TTL of a key that exists
+};
+Outline outline(std::string_view bytes);
+
 }  // namespace quorate::v2

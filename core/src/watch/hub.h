@@ -99,6 +99,10 @@ class StreamSink {
   virtual void on_idle() = 0;
   // Memory that the stream's watchers take. False: over the client's budget.
   virtual bool charge(int64_t bytes) = 0;
+  // For counting, with the first key that the watcher watches. None of them may end the stream.
+  virtual void on_watch_opened(std::string_view key) = 0;
+  virtual void on_watch_closed(std::string_view key) = 0;
+  virtual void on_events(std::string_view key, uint64_t count, uint64_t bytes) = 0;
 
  protected:
   ~StreamSink() = default;

@@ -77,9 +77,11 @@ void LargeRevision::on_history(mvcc::Store::History history) {
 void LargeRevision::measure(const mvcc::Store::History& history) {
   seat_ = Seat();
   hub_.sent_events_ += history.events.size();  // here, since a part may be read again while it is sent
+  const uint64_t before = size_;
   for (const mvcc::Event& event : history.events)
     size_ += encoded_event_size(event.is_delete, event.record.size(),
                                 event.previous ? event.previous->record_size : 0);
+  stream_.sink_.on_events(watcher_.group->keys.begin(), history.events.size(), size_ - before);
   if (next_.main == revision_) {
     at_ = next_;
     return read();

@@ -57,6 +57,7 @@ Stream::~Stream() {
   int64_t cost = compacted_ == nullptr ? 0 : kIdBytes * static_cast<int64_t>(compacted_->size());
   watchers_.clear_and_dispose([&](Watcher* watcher) {
     cost += cost_of(*watcher->group);
+    sink_.on_watch_closed(watcher->group->keys.begin());
     hub_.remove(*watcher);
     free(watcher);
   });
@@ -129,6 +130,7 @@ bool Stream::create(const api::WatchCreateRequest& r) {
   w.next = r.start_revision == 0 ? current + 1 : r.start_revision;
   if (QUORATE_MUTANT(47)) w.next = std::min(w.next, current + 1);
   hub_.add(w, interval);
+  sink_.on_watch_opened(w.group->keys.begin());
   respond({.watch_id = w.id, .created = true});
   if (w.next < hub_.next_whole()) {
     hub_.unsync(w);
@@ -146,6 +148,7 @@ void Stream::free(Watcher* w) {
 void Stream::drop(Watcher& w) {
   std::replace(dirty_.begin(), dirty_.end(), &w, static_cast<Watcher*>(nullptr));
   const int64_t cost = cost_of(*w.group);
+  sink_.on_watch_closed(w.group->keys.begin());
   hub_.remove(w);
   watchers_.erase_and_dispose(watchers_.iterator_to(w), [this](Watcher* gone) { free(gone); });
   sink_.charge(-cost);
@@ -250,7 +253,10 @@ void Stream::send_events(Watcher& w) {
   if (w.pending.empty() || w.scanning) return;
   const std::vector<EventRef>& events = w.pending.events();
   w.next = std::max(w.next, events.back()->revision + 1);
-  for (const EventRef& event : events) hub_.sent_events_ += event->count;
+  uint64_t count = 0;
+  for (const EventRef& event : events) count += event->count;
+  hub_.sent_events_ += count;
+  sink_.on_events(w.group->keys.begin(), count, w.pending.bytes());
   w.quiet = false;
   const int64_t current = hub_.store_->revision();
   const int64_t complete = w.synced() ? current : std::min(current, w.next - 1);

@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "api/messages.h"
+#include "auth/identity.h"
 #include "server/state/entry.h"
 #include "server/state/txn.h"
 #include "telemetry/log.h"
@@ -95,7 +96,7 @@ std::string go_duration(uint64_t ns) {
 }
 
 void SlowLog::slow_unary(const api::Method& method, uint64_t took, const plugin::Buffer& request,
-                         const Answer* response, plugin::ByteView remote) {
+                         const Answer* response, plugin::ByteView remote, std::string_view user) {
   int64_t request_count = 0, response_count = 0;
   auto request_size = static_cast<int64_t>(request.size());
   int64_t response_size = response == nullptr ? 0 : static_cast<int64_t>(response->size);
@@ -131,16 +132,18 @@ void SlowLog::slow_unary(const api::Method& method, uint64_t took, const plugin:
             {"request size", request_size},
             {"response count", response_count},
             {"response size", response_size},
-            {"request content", content}});
+            {"request content", content},
+            LogField::if_present("user", user)});
 }
 
 void SlowLog::slow_read(const api::Method& method, uint64_t took, const plugin::Buffer& request,
-                        const Answer* response) {
+                        const Answer* response, std::string_view user) {
   auto size = [&] { return " size:" + std::to_string(response->size); };
   if (method.id == MethodId::kKVRange) {
     const int64_t count = look(response, 2, 4).count + (response == nullptr ? 0 : response->records);
     took_too_long(took, "read-only range ", summary<api::RangeRequest>(view(request)),
-                  response == nullptr ? "" : "range_response_count:" + std::to_string(count) + size(), "");
+                  response == nullptr ? "" : "range_response_count:" + std::to_string(count) + size(), "",
+                  user);
   } else if (method.id == MethodId::kKVTxn) {
     // A request that failed may have been refused for the memory that its decoding takes.
     constexpr size_t kMaxDecodedIfFailed = 256u << 10;
@@ -149,14 +152,16 @@ void SlowLog::slow_read(const api::Method& method, uint64_t took, const plugin::
     if (wire::decode(&txn, view(request), arena) != wire::DecodeError::kNone || !is_read_only(txn)) return;
     const size_t count = look(response, 3, 2).value != 0 ? txn.success.size() : txn.failure.size();
     took_too_long(took, "read-only txn ", wire::to_text(txn, {.sizes_only = true}),
-                  response == nullptr ? "" : "responses:" + std::to_string(count) + size(), "");
+                  response == nullptr ? "" : "responses:" + std::to_string(count) + size(), "", user);
   }
 }
 
 void SlowLog::slow_apply(uint64_t took, const plugin::Buffer& entry,
                          const std::optional<api::RpcError>& error) {
   std::string request = "malformed";
+  auth::Identity identity;
   if (auto decoded = decode_entry(entry)) {
+    if (!auth::decode_identity(decoded->identity, &identity)) identity = {};
     struct {
       EntryKind kind;
       const char* name;
@@ -183,18 +188,19 @@ void SlowLog::slow_apply(uint64_t took, const plugin::Buffer& entry,
       if (kind.summary != nullptr) request += ":{" + kind.summary(decoded->request) + "}";
     }
   }
-  took_too_long(took, "", request, "", error ? error->text : "");
+  took_too_long(took, "", request, "", error ? error->text : "", identity.principal.name);
 }
 
 void SlowLog::took_too_long(uint64_t took, std::string_view prefix, std::string_view request,
-                            std::string_view response, std::string_view error) {
+                            std::string_view response, std::string_view error, std::string_view user) {
   log_warn(&log_, "apply request took too long",
            {{"took", go_duration(took)},
             {"expected-duration", go_duration(apply_ns_)},
             {"prefix", prefix},
             {"request", request},
             {"response", response},
-            LogField::if_present("error", error)});
+            LogField::if_present("error", error),
+            LogField::if_present("user", user)});
 }
 
 }  // namespace quorate::server

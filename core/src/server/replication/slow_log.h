@@ -1,5 +1,6 @@
 // Lines about what was slow: unary calls, and entries that took long to apply. Messages and fields are those
-// of etcd 3.7.1, so that what reads its log reads ours. Keys are shown; of values only the size.
+// of etcd 3.7.1, so that what reads its log reads ours; `user` is added. Keys are shown; of values only the
+// size.
 //
 // [loop] Unless something was slow, a look at the clock is all that this costs.
 #pragma once
@@ -41,10 +42,10 @@ class SlowLog {
   // A unary call is over. `request` and `response` are encoded; no response: it failed. Returns how long it
   // took.
   uint64_t unary(const api::Method& method, uint64_t began_ns, const plugin::Buffer& request,
-                 const Answer* response, plugin::ByteView remote) {
+                 const Answer* response, plugin::ByteView remote, std::string_view user) {
     const uint64_t took = since(began_ns);
-    if (took > unary_ns_) slow_unary(method, took, request, response, remote);
-    if (took > apply_ns_) slow_read(method, took, request, response);
+    if (took > unary_ns_) slow_unary(method, took, request, response, remote, user);
+    if (took > apply_ns_) slow_read(method, took, request, response, user);
     return took;
   }
   // An entry (as it is in the log) was applied. Returns how long that took.
@@ -62,12 +63,13 @@ class SlowLog {
     return now > began_ns ? now - began_ns : 0;
   }
   void slow_unary(const api::Method&, uint64_t took, const plugin::Buffer& request, const Answer* response,
-                  plugin::ByteView remote);
+                  plugin::ByteView remote, std::string_view user);
   // Reads outside the log count as applies in etcd.
-  void slow_read(const api::Method&, uint64_t took, const plugin::Buffer& request, const Answer* response);
+  void slow_read(const api::Method&, uint64_t took, const plugin::Buffer& request, const Answer* response,
+                 std::string_view user);
   void slow_apply(uint64_t took, const plugin::Buffer& entry, const std::optional<api::RpcError>& error);
   void took_too_long(uint64_t took, std::string_view prefix, std::string_view request,
-                     std::string_view response, std::string_view error);
+                     std::string_view response, std::string_view error, std::string_view user);
 
   Log& log_;
   Clock& wall_;

@@ -365,6 +365,19 @@ void Authorizer::audit(const Call& call, std::string_view request, const auth::A
   audit_request(*backend, call, request, revoked, denial);
 }
 
+bool Authorizer::has_inactive_plugin() const {
+  const AuthBackend* backend = replica_.environment.auth;
+  return backend != nullptr && backend->authorizes() && !replica_.auth.enabled();
+}
+
+void Authorizer::check_plugins() {
+  const bool is_inactive = has_inactive_plugin();
+  if (std::exchange(has_warned_of_plugin_, is_inactive) || !is_inactive) return;
+  log_warn(replica_.runtime.log,
+           "an authorizer plugin is loaded, but enforces nothing while authentication is disabled; run "
+           "`quoratectl auth enable`");
+}
+
 // At most one line a second, since any client can cause them.
 void Authorizer::warn(const Call& call, std::string_view message, std::string_view reason,
                       std::string_view user) {

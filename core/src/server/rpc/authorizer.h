@@ -46,6 +46,11 @@ class Authorizer {
   // On the leader: what applying does not check of an entry, whichever member has admitted it.
   Denial check_entry(const EntryView& entry) const;
 
+  // Whether a plugin would deny requests, but is not asked because authentication is disabled.
+  bool has_inactive_plugin() const;
+  // Logs that, once each time that it becomes true.
+  void check_plugins();
+
   // ---- Records
   // An admitted request has failed, which may be by a later check.
   void on_failed(const Call& call, const plugin::Buffer& request, const api::RpcError& error);
@@ -71,6 +76,7 @@ class Authorizer {
   Replica& replica_;
   uint64_t next_warning_ns_ = 0;
   uint64_t suppressed_warnings_ = 0;
+  bool has_warned_of_plugin_ = false;
 };
 
 }  // namespace quorate::server

@@ -34,10 +34,7 @@ Call::Call(const NewCall& call)
   context_.calls().add(*this);
 }
 
-const Caller& Call::caller() const {
-  static constinit const Caller kAnonymousClient(Caller::Origin::kClient);
-  return waits_ != nullptr ? waits_->caller : kAnonymousClient;
-}
+constinit const Caller Call::kAnonymousClient(Caller::Origin::kClient);
 
 telemetry::RpcMetrics* Call::metrics() const {
   return caller().origin == Caller::Origin::kClient && api::is_etcd_rpc(method_) ? &context_.metrics().rpc
@@ -55,7 +52,10 @@ void Call::count_received(const plugin::Buffer& message) {
   metrics()->received_bytes += message.size();
 }
 
+void Call::on_sent(uint64_t bytes) { context_.load().add(*this, {}, {.bytes = bytes}); }
+
 void Call::count_sent(uint64_t bytes) {
+  on_sent(bytes);
   if (metrics() == nullptr) return;
   ++metrics()->of(method().id).sent;
   metrics()->sent_bytes += bytes;
@@ -233,6 +233,7 @@ void UnaryCall::on_message(plugin::Buffer message) noexcept {
   count_received(message);
   began_ns_ = context().now_ns();
   message_ = std::move(message);
+  classify(method_id(), {message_.chars(), message_.size()}, &usage_);
   limit_time();
   context().dispatcher().dispatch(plugin::Ref<UnaryCall>::share(this));
 }
@@ -312,7 +313,11 @@ void UnaryCall::ended_now() {
   const Answer* const response = std::exchange(response_, nullptr);
   if (!dispatched_) return;
   if (answer_) ++context().metrics().failed_proposals;  // timed out or cancelled
-  const uint64_t took = context().slow_log().unary(method(), began_ns_, message_, response, remote_address());
+  const std::string_view user = user_of(caller());
+  const uint64_t took =
+      context().slow_log().unary(method(), began_ns_, message_, response, remote_address(), user);
+  // A lock waits for other clients, and not for the member.
+  context().load().on_request_end(*this, usage_, method().work == api::Work::kComposite ? 0 : took);
   if (metrics() != nullptr) metrics()->on_unary(method(), response != nullptr, took);
 }
 
@@ -348,6 +353,8 @@ void StreamCall::on_decided(plugin::Buffer message, const std::optional<api::Rpc
   denial ? on_denied(std::move(message), *denial) : on_request(std::move(message));
   if (half_closed && !ended()) on_requests_end();
 }
+
+void StreamCall::count_request(const CallUsage& usage) { context().load().on_request_end(*this, usage, 0); }
 
 void StreamCall::on_half_close() noexcept {
   half_close_pending_ = deciding_;

@@ -17,6 +17,7 @@
 #include "api/methods.h"
 #include "quorate/base/function.h"
 #include "quorate/plugin/transport.h"
+#include "server/rpc/call_usage.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/kept_bytes.h"
 
@@ -47,7 +48,8 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   explicit Call(const NewCall& call);
 
   const api::Method& method() const { return api::method(method_); }
-  const Caller& caller() const;
+  api::MethodId method_id() const { return method_; }
+  const Caller& caller() const { return waits_ != nullptr ? waits_->caller : kAnonymousClient; }
   void set_identity(std::shared_ptr<const auth::Identity> identity) {
     waits().caller.identity = std::move(identity);
   }
@@ -124,6 +126,8 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
  protected:
   ~Call() override;
   void count_received(const plugin::Buffer& message);
+  // Counts a response for ClientLoad.
+  virtual void on_sent(uint64_t bytes);
   // Null unless it is a client's RPC.
   telemetry::RpcMetrics* metrics() const;
   // From now on the server's own time limit counts, too: as in etcd, once the request is there.
@@ -157,6 +161,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   void end(const api::RpcError& result);
   bool keep_request();
 
+  static const Caller kAnonymousClient;
   ServiceContext& context_;
 
   const uint64_t started_ns_;
@@ -208,8 +213,11 @@ class UnaryCall final : public Call {
   // the call has ended, and is let go of then.
   void await_outcome(UniqueFunction<void(UnaryCall&, Outcome&)> answer) { answer_ = std::move(answer); }
   void on_outcome(Outcome& outcome);
+  // Counted when the call ends.
+  CallUsage& usage() { return usage_; }
 
  private:
+  void on_sent(uint64_t bytes) override { usage_.response_bytes += bytes; }
   void ended_now() override;
   uint64_t request_size() const override { return message_.size(); }
   void pass_on(const plugin::Buffer& shared, uint64_t sent);
@@ -219,6 +227,7 @@ class UnaryCall final : public Call {
   UniqueFunction<void(UnaryCall&, Outcome&)> answer_;
   UniqueFunction<void()> more_;
   std::shared_ptr<void> work_;
+  CallUsage usage_;
   uint64_t began_ns_ = 0;
   bool dispatched_ = false;
 };
@@ -232,6 +241,9 @@ class StreamCall : public Call {
   void on_half_close() noexcept final;
   // The Dispatcher's decision on a message.
   void on_decided(plugin::Buffer message, const std::optional<api::RpcError>& denial);
+  // The usage of a message that is about to be served. `usage` is borrowed. A call that adds to it counts it
+  // at its end instead.
+  virtual void count_request(const CallUsage& usage);
 
  protected:
   // Passes a message to the Dispatcher. REQUIRES: no other is being decided.

@@ -1,5 +1,6 @@
 #include "server/rpc/dispatcher.h"
 
+#include "base/mutant.h"
 #include "peer/methods.h"
 #include "server/replication/replica.h"
 #include "server/rpc/relay.h"
@@ -135,26 +136,62 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
 
 void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
   if (replica_.halted()) return call->finish(api::rpc_error(api::Error::kStopped));
-  const Handler handler = handlers_.unary(call->method().id);
   call->set_auth_generation(replica_.auth.generation());
-  if (!context_.authorizer().applies_to(*call)) return handler(context_, std::move(call));
-  context_.authorizer().authorize(call, call->message(),
-                                  [this, call, handler](const Authorizer::Denial& denial) {
-                                    if (!denial) return handler(context_, call);
-                                    // This member cannot catch up, and its leader is of a release that
-                                    // decides only on calls that it serves.
-                                    if (*denial == member_is_behind() && can_be_proxied(call->method()))
-                                      return relay(call);
-                                    call->finish(*denial);
-                                  });
+  if (!context_.authorizer().applies_to(*call)) return serve(std::move(call));
+  context_.authorizer().authorize(call, call->message(), [this, call](const Authorizer::Denial& denial) {
+    if (!denial) return serve(call);
+    // This member cannot catch up, and its leader is of a release that decides only on calls that it serves.
+    if (*denial == member_is_behind() && can_be_proxied(call->method())) return relay(call);
+    call->finish(*denial);
+  });
+}
+
+void Dispatcher::serve(plugin::Ref<UnaryCall> call) {
+  const Handler handler = handlers_.unary(call->method_id());
+  if (!context_.load().has_limits()) return handler(context_, std::move(call));
+  within_limits(call, call->message(), &call->usage(),
+                [this, call, handler](const Authorizer::Denial& denial) {
+                  denial ? call->finish(*denial) : handler(context_, call);
+                });
 }
 
 void Dispatcher::dispatch(StreamCall& call, plugin::Buffer message) {
-  if (!context_.authorizer().applies_to(call)) return call.on_decided(std::move(message), std::nullopt);
+  call.set_auth_generation(replica_.auth.generation());
+  if (!context_.authorizer().applies_to(call)) return serve(call, std::move(message), std::nullopt);
   const auto held = plugin::Ref<StreamCall>::share(&call);
-  context_.authorizer().authorize(held, message, [held, message](const Authorizer::Denial& denial) {
-    held->on_decided(message, denial);
+  context_.authorizer().authorize(held, message, [this, held, message](const Authorizer::Denial& denial) {
+    serve(*held, message, denial);
   });
+}
+
+void Dispatcher::serve(StreamCall& call, plugin::Buffer message, const Authorizer::Denial& denial) {
+  CallUsage usage;
+  classify(call.method_id(), {message.chars(), message.size()}, &usage);
+  if (denial || !context_.load().has_limits()) {
+    call.count_request(usage);
+    return call.on_decided(std::move(message), denial);
+  }
+  const auto held = plugin::Ref<StreamCall>::share(&call);
+  const auto kept = std::make_shared<CallUsage>(usage);
+  within_limits(held, message, kept.get(), [held, message, kept](const Authorizer::Denial& refusal) {
+    held->count_request(*kept);
+    held->on_decided(message, refusal);
+  });
+}
+
+// While a call is delayed, the member may stop or lose its state, and the caller may lose a permission.
+void Dispatcher::within_limits(plugin::Ref<Call> call, plugin::Buffer request, CallUsage* usage,
+                               Authorizer::Done done) {
+  auto admitted = [this, call, usage, request = std::move(request),
+                   done = std::move(done)](const Authorizer::Denial& refusal) mutable {
+    if (refusal || !usage->is_limited) return done(refusal);
+    if (replica_.halted()) return call->finish(api::rpc_error(api::Error::kStopped));
+    if (!replica_.state_is_good()) return call->finish(member_is_repairing());
+    const bool is_current = call->authorized_at(replica_.auth.generation()) || QUORATE_MUTANT(121);
+    if (is_current || !context_.authorizer().applies_to(*call)) return done(std::nullopt);
+    context_.authorizer().authorize_again(call, request, std::move(done));
+  };
+  context_.load().admit(std::move(call), usage, std::move(admitted));
 }
 
 }  // namespace quorate::server

@@ -1,5 +1,6 @@
 // The one entrance for calls, whether they come from a client, a peer or the node itself: decides whether a
-// call is served now and is authorized, and passes it to the handler of its method.
+// call is served now, is authorized and is within its caller's limits, and passes it to the handler of its
+// method.
 //
 // [loop]
 #pragma once
@@ -48,6 +49,10 @@ class Dispatcher {
  private:
   std::optional<api::RpcError> refusal(const plugin::CallInfo& info, const api::Method* method,
                                        bool from_peer) const;
+  void serve(plugin::Ref<UnaryCall> call);
+  void serve(StreamCall& call, plugin::Buffer message, const std::optional<api::RpcError>& denial);
+  void within_limits(plugin::Ref<Call> call, plugin::Buffer request, CallUsage* usage,
+                     UniqueFunction<void(const std::optional<api::RpcError>&)> done);
 
   Replica& replica_;
   ServiceContext& context_;

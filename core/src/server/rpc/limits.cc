@@ -44,7 +44,8 @@ int64_t Limits::quota() const {
 }
 
 uint64_t Limits::quota_used() const {
-  const uint64_t logical = replica_.store->logical_size() + replica_.v2.bytes();
+  const uint64_t logical =
+      replica_.store->logical_size() + replica_.v2.bytes() + kLeaseBytes * replica_.lessor.size();
   if (!replica_.engine_is_volatile()) return logical;
   // With a volatile engine the log is never truncated, so its full segments are what fills the disk.
   return std::max(logical, replica_.wal->stats().full_segment_bytes);

@@ -19,6 +19,8 @@ class Limits {
   using Semaphore = std::shared_ptr<Turns>;
   using Counter = std::shared_ptr<uint64_t>;
 
+  static constexpr uint64_t kLeaseBytes = 64;  // of the quota
+
   explicit Limits(Replica& replica);
 
   // In bytes; negative: there is none.

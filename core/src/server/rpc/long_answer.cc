@@ -231,6 +231,7 @@ void LongAnswer::measured(const mvcc::RangeTotals& totals) {
     return call_->finish(context_.to_error(totals.error, totals.text));
   AnswerOp& op = ops_[measured_++];
   if (op.kind == OpOutcome::Kind::kRange) {
+    if (op.count == 0) call_->usage().scanned_keys += op.read->question().scanned(totals.count);
     op.flag = totals.more;
     op.count = totals.count;
   }

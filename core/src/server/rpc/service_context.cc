@@ -10,6 +10,7 @@ ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby&
       standby_(standby),
       calls_(*replica.runtime.executor),
       limits_(replica),
+      load_(replica),
       requests_(replica),
       admin_(replica),
       authorizer_(replica),

@@ -15,6 +15,7 @@
 #include "server/rpc/admin.h"
 #include "server/rpc/authorizer.h"
 #include "server/rpc/call_registry.h"
+#include "server/rpc/client_load.h"
 #include "server/rpc/dispatcher.h"
 #include "server/rpc/limits.h"
 #include "server/rpc/reply.h"
@@ -37,6 +38,7 @@ class ServiceContext {
 
   Requests& requests() { return requests_; }
   Limits& limits() { return limits_; }
+  ClientLoad& load() { return load_; }
   Admin& admin() { return admin_; }
   Authorizer& authorizer() { return authorizer_; }
   CallRegistry& calls() { return calls_; }
@@ -84,6 +86,7 @@ class ServiceContext {
   HeaderWriter header_;
   CallRegistry calls_;
   Limits limits_;
+  ClientLoad load_;
   Requests requests_;
   Admin admin_;
   Authorizer authorizer_;

@@ -49,7 +49,18 @@ bool fit_at_once(UnaryCall& call, const std::vector<mvcc::KeyVersion>& versions,
   return *size <= kMostAtOnce && versions.size() <= kMostRecords && call.has_room_for(*size);
 }
 
+// A postponed range may have no count yet; LongAnswer adds it then.
+uint64_t scanned_keys(const OpOutcome& op) {
+  if (op.kind == OpOutcome::Kind::kRange) return op.query.scanned(op.found.count);
+  auto keys = static_cast<uint64_t>(op.deleted);
+  if (op.txn != nullptr) {
+    for (const OpOutcome& nested : op.txn->ops) keys += scanned_keys(nested);
+  }
+  return keys;
+}
+
 void answer_op(ServiceContext& context, UnaryCall& call, Outcome& outcome) {
+  call.usage().scanned_keys += scanned_keys(outcome.op);
   std::vector<mvcc::KeyVersion> versions;
   uint64_t size = 0;
   if (!collect_records(outcome.op, &versions) || !fit_at_once(call, versions, &size)) {
@@ -76,6 +87,7 @@ const OpOutcome* failed_range(const TxnOutcome& txn) {
 void answer_txn(ServiceContext& context, UnaryCall& call, TxnOutcome outcome, Seat seat) {
   if (const OpOutcome* failed = failed_range(outcome))
     return call.finish(context.to_error(failed->found.error, ""));
+  for (const OpOutcome& op : outcome.ops) call.usage().scanned_keys += scanned_keys(op);
   std::vector<mvcc::KeyVersion> versions;
   uint64_t size = 0;
   const int64_t revision = outcome.revision;
@@ -103,6 +115,7 @@ void read_range(ServiceContext& context, plugin::Ref<UnaryCall> call, mvcc::Rang
   auto answer = [&context, query, call = std::move(call)](const mvcc::RangeResult& result) {
     if (result.error != mvcc::ReadError::kNone)
       return call->finish(context.to_error(result.error, result.text));
+    call->usage().scanned_keys += query.scanned(result.count);
     if (result.cursor != nullptr) return LongAnswer::range(context, call, query, result);
     const uint64_t size = encoded_size(result.records);
     // The client has other answers to read first, however long it takes.

@@ -14,7 +14,8 @@ void grant(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   api::LeaseGrantRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (request.TTL > lease::kMaxTtlSeconds) return call->finish(api::rpc_error(api::Error::kLeaseTTLTooLarge));
-  if (!context.limits().within_quota(64)) return call->finish(api::rpc_error(api::Error::kNoSpace));
+  if (!context.limits().within_quota(Limits::kLeaseBytes))
+    return call->finish(api::rpc_error(api::Error::kNoSpace));
   // What the proposer decides goes into the log, so that every member does the same with it.
   if (request.ID == 0) {
     // Ids begin with the time of the start, which may not be later than that of an earlier one.

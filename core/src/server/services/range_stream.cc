@@ -51,7 +51,22 @@ class RangeStreamCall final : public ServerStreamCall {
     if (const auto denial = context().authorizer().check_read(*this, key_, range_end_)) finish(*denial);
   }
 
+  void count_request(const CallUsage& usage) override {
+    if (usage_) return ServerStreamCall::count_request(usage);
+    prefix_ = load::prefix_of(usage.key);
+    usage_.emplace(usage).key = prefix_;
+  }
+
  private:
+  void on_sent(uint64_t bytes) override {
+    if (usage_) usage_->response_bytes += bytes;
+  }
+  void ended_now() override {
+    if (!usage_) return;
+    usage_->scanned_keys = static_cast<uint64_t>(sent_);
+    context().load().on_request_end(*this, *usage_, 0);
+  }
+
   void begin(const plugin::Buffer& message) override {
     wire::Arena arena(kMostDecoded);
     api::RangeRequest request;
@@ -237,7 +252,8 @@ class RangeStreamCall final : public ServerStreamCall {
   };
   std::unique_ptr<Large> large_;  // is being sent
   mvcc::RangeQuery query_{.interval = api::Interval::all()};
-  std::string key_, range_end_;
+  std::string key_, range_end_, prefix_;
+  std::optional<CallUsage> usage_;
   int64_t total_ = 0, sent_ = 0, header_revision_ = 0;
   bool waiting_ = false;
   const InPieces in_pieces_{context().limits().piecewise_responses};

@@ -77,6 +77,8 @@ Handler handler_of(api::MethodId id) {
       return inspect::usage;
     case Id::kInspectMember:
       return inspect::member;
+    case Id::kInspectLoad:
+      return inspect::cluster_load;
     default:
       return api::method(id).service() == "etcdserverpb.Auth" ? users::serve : nullptr;
   }

@@ -80,6 +80,10 @@ void member(ServiceContext&, plugin::Ref<UnaryCall>);
 // The same for the member that a client has called.
 void describe_to_peer(ServiceContext&, const plugin::Buffer& message,
                       UniqueFunction<void(const api::RpcError&, plugin::Buffer)> respond);
+void cluster_load(ServiceContext&, plugin::Ref<UnaryCall>);
+// This member's part of it, for the member that a client has called.
+void report_load_to_peer(ServiceContext&, const plugin::Buffer& message,
+                         UniqueFunction<void(const api::RpcError&, plugin::Buffer)> respond);
 }  // namespace inspect
 namespace watches {
 plugin::StreamReader* open(const NewCall&);

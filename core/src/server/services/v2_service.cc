@@ -68,6 +68,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
 
   void start() {
     if (!is_allowed()) return;
+    if (!context().load().may_watch(*this, request_.path)) return finish(over_limit());
     v2::Store& store = context().v2();
     ++store.counters().watch_requests;
     const uint64_t since = request_.index != 0 ? request_.index : store.index() + 1;
@@ -80,6 +81,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
     pending_ = watchers().replay(request_.path, request_.recursive, since);
     watchers().add(this, request_.path, request_.recursive, since);
     is_watching_ = true;
+    context().load().open_watch(*this, request_.path, &watches_);
     send(encode(context(), {.index = store.index()}));
     send_pending();
   }
@@ -112,18 +114,23 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
       if (event == nullptr)
         return finish({api::GrpcCode::kUnavailable, "etcdserver: the watcher is too slow"});
       if (has_much_queued()) break;
+      context().load().add(*this, request_.path, {.bytes = event->json.size(), .events = 1});
       send(event->json);
       if (!request_.stream) return finish_ok();
     }
     pending_.erase(pending_.begin(), next);
   }
 
+  void on_sent(uint64_t) override {}  // events are counted with their path
   void ended_now() override {
-    if (std::exchange(is_watching_, false)) watchers().remove(this);
+    if (!std::exchange(is_watching_, false)) return;
+    watchers().remove(this);
+    context().load().close_watch(request_.path, &watches_);
   }
 
   v2::Request request_;
   std::vector<uint64_t> pending_;  // indexes of events that are not sent yet
+  ClientLoad::Watches watches_;
   bool is_watching_ = false;
 };
 

@@ -29,7 +29,9 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     using Case = api::WatchRequest::RequestUnionCase;
     switch (request.request_union_case) {
       case Case::kCreateRequest:
-        if (!stream_->create(*request.create_request)) {
+        if (!context().load().may_watch(*this, request.create_request->key)) {
+          stream_->refuse(api::to_string(over_limit()));
+        } else if (!stream_->create(*request.create_request)) {
           return finish(
               {api::GrpcCode::kResourceExhausted, "etcdserver: too many watches on one connection"});
         }
@@ -135,8 +137,14 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     if (bytes > 0) stay_open();
     return connection_->charge(bytes);
   }
+  void on_watch_opened(std::string_view key) override { context().load().open_watch(*this, key, &watches_); }
+  void on_watch_closed(std::string_view key) override { context().load().close_watch(key, &watches_); }
+  void on_events(std::string_view key, uint64_t count, uint64_t bytes) override {
+    context().load().add(*this, key, {.bytes = bytes, .events = count});
+  }
 
  private:
+  void on_sent(uint64_t) override {}  // on_events() knows the key
   void ended_now() override { stream_.reset(); }
   // Who does not read the answers to its requests is not asked for more of them.
   void ask_for_more() {
@@ -149,6 +157,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   }
   static constexpr uint64_t kSendMark = 256u << 10;
   plugin::Ref<plugin::Connection> connection_;
+  ClientLoad::Watches watches_;  // outlives stream_
   std::unique_ptr<watch::Stream> stream_;
   // What only a call needs whose client does not keep up, or is sent something very large.
   struct Late {

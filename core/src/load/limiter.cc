@@ -1,0 +1,166 @@
+#include "load/limiter.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/mutant.h"
+#include "load/names.h"
+
+namespace quorate::load {
+namespace {
+
+enum Resource : size_t { kReads, kWrites, kBytes };
+constexpr std::array<std::string_view, 3> kResourceNames = {"reads", "writes", "bytes"};
+constexpr std::array kRates = {&CallerLimit::reads, &CallerLimit::writes, &CallerLimit::bytes};
+
+constexpr uint64_t kReportIntervalNs = 60'000'000'000;
+// Keeps sums of times far from overflow, whatever the rate.
+constexpr int64_t kMaxDebtNs = 86'400'000'000'000;
+
+// Adds `amount`, which is negative for a refund, to what the caller has to pay for.
+void charge(int64_t* paid_at_ns, uint64_t now_ns, const CallerLimit& limit, Resource resource,
+            int64_t amount) {
+  const std::optional<double>& rate = limit.*kRates[resource];
+  if (!rate || *rate <= 0) return;
+  const auto now = static_cast<int64_t>(now_ns);
+  const auto max_cost = static_cast<double>(kMaxDebtNs);
+  const auto cost =
+      static_cast<int64_t>(std::clamp(static_cast<double>(amount) * 1e9 / *rate, -max_cost, max_cost));
+  const int64_t earliest = now - static_cast<int64_t>(Limiter::kBurstNs);
+  // A limit that only reports does not slow its caller down, whose debt would grow for as long as that lasts.
+  const int64_t latest = now + (limit.enforce ? kMaxDebtNs : static_cast<int64_t>(Limiter::kMaxDelayNs));
+  *paid_at_ns = std::clamp(std::max(*paid_at_ns, earliest) + cost, earliest, latest);
+}
+
+uint64_t wait_for(int64_t paid_at_ns, uint64_t now_ns, const std::optional<double>& rate) {
+  if (!rate) return 0;
+  if (*rate <= 0) return UINT64_MAX;
+  const auto now = static_cast<int64_t>(now_ns);
+  return paid_at_ns > now ? static_cast<uint64_t>(paid_at_ns - now) : 0;
+}
+
+}  // namespace
+
+void Limiter::set_limits(CallerLimits limits) {
+  *this = Limiter();
+  limits_ = std::move(limits);
+  for (size_t i = 0; i < limits_.limits.size(); ++i) {
+    const CallerLimit& limit = limits_.limits[i];
+    if (limit.subject == CallerLimit::Subject::kUser) users_.emplace(limit.name, i);
+    if (limit.subject == CallerLimit::Subject::kRole) roles_.emplace(limit.name, i);
+  }
+}
+
+Limiter::Bucket& Limiter::Buckets::of(std::string_view caller, uint64_t now_ns) {
+  if (const auto at = named.find(caller); at != named.end()) return at->second;
+  if (named.size() >= kMaxCallers && now_ns >= next_sweep_ns) {
+    next_sweep_ns = now_ns + kBurstNs;
+    std::erase_if(named, [now = static_cast<int64_t>(now_ns)](const auto& item) {
+      return std::ranges::max(item.second.paid_at_ns) <= now;
+    });
+  }
+  return named.size() < kMaxCallers ? named[std::string(caller)] : shared;
+}
+
+// The user's own limit, else the first for one of its roles, else that for any user.
+const CallerLimit* Limiter::find_identity(const Client& client) const {
+  if (client.user.empty()) return nullptr;
+  if (const auto own = users_.find(client.user); own != users_.end()) return &limits_.limits[own->second];
+  size_t first = SIZE_MAX;
+  for (const std::string& role : client.roles) {
+    if (const auto at = roles_.find(role); at != roles_.end()) first = std::min(first, at->second);
+  }
+  if (first != SIZE_MAX) return &limits_.limits[first];
+  const auto any = users_.find(CallerLimit::kAnyUser);
+  return any == users_.end() ? nullptr : &limits_.limits[any->second];
+}
+
+std::array<Limiter::Match, 2> Limiter::match(uint64_t now_ns, const Client& client) {
+  std::array<Match, 2> matches;
+  if (const CallerLimit* limit = find_identity(client))
+    matches[0] = {limit, &buckets_[0].of(client.user.substr(0, kMaxCallerBytes), now_ns)};
+  if (const auto index = limits_.find_address ? limits_.find_address(client.address) : std::nullopt)
+    matches[1] = {&limits_.limits.at(*index), &buckets_[1].of(client.address, now_ns)};
+  return matches;
+}
+
+void Limiter::report(uint64_t now_ns, const Match& match, std::string_view what, Verdict* verdict) {
+  Bucket& bucket = *match.bucket;
+  bucket.exceeded_ns = std::max<uint64_t>(now_ns, 1);
+  bucket.is_enforced = match.limit->enforce;
+  if (verdict->is_news || (verdict->exceeded != nullptr && !match.limit->enforce)) return;
+  verdict->exceeded = match.limit;
+  verdict->what = what;
+  verdict->is_news = bucket.reported_ns == 0 || now_ns >= bucket.reported_ns + kReportIntervalNs;
+  if (verdict->is_news) bucket.reported_ns = bucket.exceeded_ns;
+}
+
+Verdict Limiter::acquire(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t max_wait_ns,
+                         Estimates* estimates) {
+  const std::array<Match, 2> matches = match(now_ns, client);
+  const Resource kind = demand.is_write ? kWrites : kReads;
+  Verdict verdict;
+  for (const Match& match : matches) {
+    if (match.limit == nullptr) continue;
+    for (const Resource resource : {kind, kBytes}) {
+      const uint64_t wait =
+          wait_for(match.bucket->paid_at_ns[resource], now_ns, match.limit->*kRates[resource]);
+      if (wait != 0) report(now_ns, match, kResourceNames[resource], &verdict);
+      if (match.limit->enforce) verdict.wait_ns = std::max(verdict.wait_ns, wait);
+    }
+  }
+  verdict.is_allowed = verdict.wait_ns <= max_wait_ns;
+  if (!verdict.is_allowed && !QUORATE_MUTANT(117)) return verdict;
+
+  for (size_t i = 0; i < matches.size(); ++i) {
+    const auto [limit, bucket] = matches[i];
+    if (limit == nullptr) continue;
+    (*estimates)[i] = static_cast<int64_t>(bucket->response_bytes[demand.is_list ? 1 : 0]);
+    charge(&bucket->paid_at_ns[kind], now_ns, *limit, kind, 1);
+    charge(&bucket->paid_at_ns[kBytes], now_ns, *limit, kBytes,
+           static_cast<int64_t>(demand.request_bytes) + (*estimates)[i]);
+  }
+  return verdict;
+}
+
+void Limiter::settle(uint64_t now_ns, const Client& client, const Demand& demand, const Estimates& estimates,
+                     uint64_t response_bytes) {
+  const std::array<Match, 2> matches = match(now_ns, client);
+  for (size_t i = 0; i < matches.size(); ++i) {
+    const auto [limit, bucket] = matches[i];
+    if (limit == nullptr) continue;
+    // Also from a call that began before the limit, so that a flood's first calls under it are estimated.
+    if (response_bytes != 0) bucket->response_bytes[demand.is_list ? 1 : 0] = response_bytes;
+    if (estimates[i] < 0 || QUORATE_MUTANT(118)) continue;
+    charge(&bucket->paid_at_ns[kBytes], now_ns, *limit, kBytes,
+           static_cast<int64_t>(response_bytes) - estimates[i]);
+  }
+}
+
+Verdict Limiter::check_watch(uint64_t now_ns, const Client& client, uint64_t of_user, uint64_t of_address) {
+  const std::array<Match, 2> matches = match(now_ns, client);
+  const std::array<uint64_t, 2> open = {of_user, of_address};
+  Verdict verdict;
+  for (size_t i = 0; i < matches.size(); ++i) {
+    const CallerLimit* limit = matches[i].limit;
+    if (limit == nullptr || open[i] < limit->watches.value_or(UINT64_MAX)) continue;
+    report(now_ns, matches[i], "watches", &verdict);
+    if (limit->enforce) verdict.is_allowed = false;
+  }
+  return verdict;
+}
+
+uint64_t Limiter::exceeded_since(uint64_t since_ns, bool enforced) const {
+  const auto has_exceeded = [&](const Bucket& bucket) {
+    return bucket.exceeded_ns > since_ns && bucket.is_enforced == enforced;
+  };
+  uint64_t count = 0;
+  for (const Buckets& buckets : buckets_) {
+    count += has_exceeded(buckets.shared) ? 1 : 0;
+    for (const auto& [name, bucket] : buckets.named) count += has_exceeded(bucket) ? 1 : 0;
+  }
+  return count;
+}
+
+}  // namespace quorate::load

@@ -1,0 +1,99 @@
+// Decides whether a caller is within its limits on this member. It only computes; the server does the
+// waiting.
+//
+// Each caller has a token bucket for reads, for writes and for bytes, kept as the time at which it has paid
+// for what it was given. A call reserves its place at once, so waiting calls keep their order. The size of a
+// response is not known then: the caller's previous one stands in for it until settle() is called.
+//
+// [loop]
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "quorate/caller_limits.h"
+
+namespace quorate::load {
+
+// Borrowed for a call of the Limiter.
+struct Client {
+  std::string_view user;  // empty: none
+  std::span<const std::string> roles;
+  std::string_view address;  // without a port
+};
+
+struct Demand {
+  bool is_write = false;
+  bool is_list = false;  // its response may be much larger than others
+  uint64_t request_bytes = 0;
+};
+
+// What acquire() has charged for a response, by limit. Negative: nothing.
+using Estimates = std::array<int64_t, 2>;
+inline constexpr Estimates kNotCharged = {-1, -1};
+
+struct Verdict {
+  bool is_allowed = true;  // after wait_ns
+  uint64_t wait_ns = 0;
+  // Null: the caller is within its limits. Valid until set_limits().
+  const CallerLimit* exceeded = nullptr;
+  std::string_view what;  // "reads", "writes", "bytes" or "watches"
+  bool is_news = false;   // this caller has not been reported in the last minute
+};
+
+class Limiter {
+ public:
+  static constexpr uint64_t kBurstNs = 1'000'000'000;  // so much of an unused allowance is saved
+  static constexpr uint64_t kMaxDelayNs = 500'000'000;
+  static constexpr size_t kMaxCallers = 8192;  // users, and as many addresses; further ones share a bucket
+
+  // Forgets what callers have used.
+  void set_limits(CallerLimits limits);
+  bool is_active() const { return !limits_.limits.empty(); }
+  bool names_identities() const { return !users_.empty() || !roles_.empty(); }
+
+  // Charges the call, unless it would have to wait for longer than `max_wait_ns`.
+  Verdict acquire(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t max_wait_ns,
+                  Estimates* estimates);
+  // Replaces the estimates with the size of the response.
+  void settle(uint64_t now_ns, const Client& client, const Demand& demand, const Estimates& estimates,
+              uint64_t response_bytes);
+  // Whether the client may open another watch, beside those of its user and of its address.
+  Verdict check_watch(uint64_t now_ns, const Client& client, uint64_t of_user, uint64_t of_address);
+
+  // The callers that have exceeded a limit since then.
+  uint64_t exceeded_since(uint64_t since_ns, bool enforced) const;
+
+ private:
+  struct Bucket {
+    std::array<int64_t, 3> paid_at_ns = {INT64_MIN, INT64_MIN, INT64_MIN};  // reads, writes, bytes
+    std::array<uint64_t, 2> response_bytes{};                               // by Demand::is_list
+    uint64_t exceeded_ns = 0, reported_ns = 0;                              // 0: never
+    bool is_enforced = true;
+  };
+  struct Buckets {
+    Bucket& of(std::string_view caller, uint64_t now_ns);
+    std::map<std::string, Bucket, std::less<>> named;
+    Bucket shared;
+    uint64_t next_sweep_ns = 0;
+  };
+  struct Match {
+    const CallerLimit* limit = nullptr;
+    Bucket* bucket = nullptr;
+  };
+
+  // The limit for the client's identity, and that for its address.
+  std::array<Match, 2> match(uint64_t now_ns, const Client& client);
+  const CallerLimit* find_identity(const Client& client) const;
+  static void report(uint64_t now_ns, const Match& match, std::string_view what, Verdict* verdict);
+
+  CallerLimits limits_;
+  std::map<std::string, size_t, std::less<>> users_, roles_;  // indexes in limits_
+  std::array<Buckets, 2> buckets_;                            // as match()
+};
+
+}  // namespace quorate::load

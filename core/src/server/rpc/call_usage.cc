@@ -1,0 +1,106 @@
+#include "server/rpc/call_usage.h"
+
+#include "v2/request.h"
+#include "wire/reader.h"
+
+namespace quorate::server {
+namespace {
+
+using Kind = CallUsage::Kind;
+
+// Of a field that occurs twice, the decoder takes the last.
+std::string_view last_field(std::string_view message, uint32_t number) {
+  std::string_view value;
+  for (wire::FieldReader fields(message); fields.next();) {
+    if (fields.number() == number && fields.is_bytes()) value = fields.bytes();
+  }
+  return value;
+}
+
+void classify_range(std::string_view request, CallUsage* out) {
+  bool has_end = false;
+  for (wire::FieldReader fields(request); fields.next();) {
+    if (fields.number() == 1 && fields.is_bytes()) out->key = fields.bytes();
+    if (fields.number() == 2 && fields.is_bytes()) has_end = !fields.bytes().empty();
+  }
+  // The keys that etcdctl and kube-apiserver read to check a member.
+  const bool is_health_check = out->key == "health" || out->key == "/registry/health";
+  out->kind = has_end ? Kind::kList : is_health_check ? Kind::kUnlimited : Kind::kRead;
+}
+
+// A transaction is a read only if both of its branches hold nothing but ranges.
+void classify_txn(std::string_view request, CallUsage* out) {
+  constexpr uint32_t kCompare = 1, kFailure = 3, kCompareKey = 3, kRange = 1, kNestedTxn = 4;
+  out->kind = Kind::kList;
+  for (wire::FieldReader fields(request); fields.next() && out->kind != Kind::kWrite;) {
+    if (!fields.is_bytes() || fields.number() > kFailure) continue;
+    if (fields.number() == kCompare) {
+      if (out->key.empty()) out->key = last_field(fields.bytes(), kCompareKey);
+      continue;
+    }
+    for (wire::FieldReader op(fields.bytes()); op.next();) {
+      if (!op.is_bytes() || op.number() > kNestedTxn) continue;
+      if (op.number() != kRange) out->kind = Kind::kWrite;
+      if (op.number() != kNestedTxn && out->key.empty()) out->key = last_field(op.bytes(), 1);
+    }
+  }
+}
+
+void classify_watch(std::string_view request, CallUsage* out) {
+  for (wire::FieldReader fields(request); fields.next();) {
+    if (fields.number() != 1 || !fields.is_bytes()) continue;
+    out->kind = Kind::kRead;
+    out->key = last_field(fields.bytes(), 1);
+  }
+}
+
+}  // namespace
+
+void classify(api::MethodId method, std::string_view request, CallUsage* out) {
+  using Id = api::MethodId;
+  out->request_bytes = request.size();
+  const auto set = [out](Kind kind, std::string_view key = {}) {
+    out->kind = kind;
+    out->key = key;
+  };
+  switch (method) {
+    case Id::kKVRange:
+    case Id::kKVRangeStream:
+      return classify_range(request, out);
+    case Id::kKVTxn:
+      return classify_txn(request, out);
+    case Id::kWatch:
+      return classify_watch(request, out);
+    case Id::kKVPut:
+    case Id::kKVDeleteRange:
+    case Id::kLock:
+    case Id::kLockUnlock:
+    case Id::kElectionCampaign:
+      return set(Kind::kWrite, last_field(request, 1));
+    case Id::kElectionProclaim:
+    case Id::kElectionResign:
+      return set(Kind::kWrite, last_field(last_field(request, 1), 1));
+    case Id::kElectionLeader:
+    case Id::kElectionObserve:
+      return set(Kind::kRead, last_field(request, 1));
+    case Id::kLeaseGrant:
+    case Id::kLeaseRevoke:
+      return set(Kind::kWrite);
+    case Id::kLeaseTimeToLive:
+      return set(Kind::kRead);
+    case Id::kLeaseLeases:
+      return set(Kind::kList);
+    case Id::kV2Read:
+      return set(Kind::kList, v2::outline(request).path);
+    case Id::kV2Watch:
+      return set(Kind::kRead, v2::outline(request).path);
+    case Id::kV2Write: {
+      const v2::Outline outline = v2::outline(request);
+      return set(outline.is_renewal ? Kind::kUnlimited : Kind::kWrite, outline.path);
+    }
+    default:
+      return;
+  }
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,29 @@
+// What a request is, as far as counting and limiting go, and what its call has used so far. [thread-safe]
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "api/methods.h"
+#include "load/limiter.h"
+
+namespace quorate::server {
+
+struct CallUsage {
+  // kUnlimited: renewals, health checks, logins, administration, and the cancellation of a watch.
+  enum class Kind : uint8_t { kUnlimited, kRead, kList, kWrite };
+
+  std::string_view key;  // the first that the request names; points into it
+  uint64_t request_bytes = 0, response_bytes = 0, scanned_keys = 0;
+  load::Estimates estimates = load::kNotCharged;
+  Kind kind = Kind::kUnlimited;
+  bool is_limited = false;
+
+  load::Demand demand() const { return {kind == Kind::kWrite, kind == Kind::kList, request_bytes}; }
+};
+
+// Fills in `key`, `kind` and `request_bytes`, without decoding the request. For a stream, `request` is one of
+// its messages.
+void classify(api::MethodId method, std::string_view request, CallUsage* out);
+
+}  // namespace quorate::server

@@ -1,0 +1,216 @@
+#include "server/rpc/client_load.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "auth/policy.h"
+#include "base/mutant.h"
+#include "quorate/plugin/transport_intake.h"
+#include "server/replication/replica.h"
+#include "telemetry/log.h"
+#include "telemetry/metrics.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr uint64_t kLoadSecondNs = 1'000'000'000;
+// An estimate that keeps a call waiting may turn out too high meanwhile.
+constexpr uint64_t kRetryNs = 100'000'000;
+constexpr uint64_t kMaxWaitingBytes = 16u << 20, kWaitingCallBytes = 4096;
+
+bool is_own_client(const Call& call) {
+  return call.caller().origin == Caller::Origin::kClient || QUORATE_MUTANT(119);
+}
+
+load::CallerName caller_name(std::string_view user, std::string_view address) {
+  return {(user.empty() ? address : user).substr(0, load::kMaxCallerBytes), user.empty()};
+}
+
+load::CallerName caller_name(const Call& call) {
+  const std::string_view user = user_of(call.caller());
+  return caller_name(user, user.empty() ? load::without_port(call.remote()) : std::string_view());
+}
+
+}  // namespace
+
+// The code is that of etcd's table of errors, for which its gateway answers 429.
+api::RpcError over_limit() {
+  const api::ErrorInfo& error = api::info(api::Error::kRequestTooManyRequests);
+  return {error.code, std::string(error.text)};
+}
+
+void ClientLoad::set_limits(CallerLimits limits) {
+  limiter_.set_limits(std::move(limits));
+  has_warned_of_identities_ = false;
+}
+
+load::Client ClientLoad::client_of(const Call& call) const {
+  load::Client client{.user = user_of(call.caller()), .address = load::without_port(call.remote())};
+  if (const auto& identity = call.caller().identity)
+    client.roles = auth::roles_of(replica_.auth, identity->principal);
+  return client;
+}
+
+// ---- Admission
+
+struct ClientLoad::Waiting {
+  plugin::Ref<Call> call;
+  CallUsage* usage;
+  uint64_t give_up_ns;
+  Done done;
+  KeptBytes<kMaxWaitingBytes> memory;
+};
+
+void ClientLoad::admit(plugin::Ref<Call> call, CallUsage* usage, Done done) {
+  if (usage->kind == CallUsage::Kind::kUnlimited || !is_own_client(*call)) return done(std::nullopt);
+  const uint64_t now = replica_.now_ns();
+  uint64_t max_delay = load::Limiter::kMaxDelayNs;
+  // The client should learn of the limit, and not only see its deadline pass.
+  if (call->deadline_ns() != 0)
+    max_delay = std::min(max_delay, (std::max(call->deadline_ns(), now) - now) / 2);
+  auto waiting = std::make_unique<Waiting>();
+  waiting->call = std::move(call);
+  waiting->usage = usage;
+  waiting->give_up_ns = now + max_delay;
+  waiting->done = std::move(done);
+  attempt(std::move(waiting));
+}
+
+// A call that is going to be refused waits too. Otherwise a client that retries at once would keep the member
+// busy with refusals.
+void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
+  CallUsage& usage = *waiting->usage;
+  const uint64_t now = replica_.now_ns(), bytes = kWaitingCallBytes + usage.request_bytes;
+  const bool has_memory = waiting->memory.holds() || *waiting_bytes_ + bytes <= kMaxWaitingBytes;
+  // All clients share the transport's memory for large requests.
+  const bool may_wait = has_memory || usage.request_bytes < plugin::Intake::kLargeRequest;
+  const uint64_t max_wait = may_wait ? std::max(waiting->give_up_ns, now) - now : 0;
+  const load::Client client = client_of(*waiting->call);
+  const load::Verdict verdict = limiter_.acquire(now, client, usage.demand(), max_wait, &usage.estimates);
+  if (verdict.exceeded != nullptr) {
+    usage.is_limited = true;
+    log_excess(client, verdict);
+  }
+  if (verdict.wait_ns == 0) {
+    if (usage.is_limited) ++(verdict.exceeded != nullptr ? reported_ : delayed_);
+    return waiting->done(std::nullopt);
+  }
+  if (max_wait == 0) {
+    ++refused_;
+    return waiting->done(over_limit());
+  }
+  // A transport admits few calls of a connection at a time, and the next may be a renewal.
+  if (has_memory && !waiting->memory.holds() && waiting->memory.keep(waiting_bytes_, bytes, 0))
+    waiting->call->writer().request(0);
+  const bool is_allowed = verdict.is_allowed;
+  if (is_allowed) ++delayed_;
+  replica_.runtime.executor->at(now + (is_allowed ? verdict.wait_ns : std::min(max_wait, kRetryNs)),
+                                [this, is_allowed, waiting = std::move(waiting)]() mutable {
+                                  if (waiting->call->ended()) return;
+                                  is_allowed ? waiting->done(std::nullopt) : attempt(std::move(waiting));
+                                });
+}
+
+bool ClientLoad::may_watch(const Call& call, std::string_view key) {
+  if (!has_limits() || !is_own_client(call)) return true;
+  const load::Client client = client_of(call);
+  const auto count = [](const OpenWatches& watches, std::string_view name) -> uint64_t {
+    const auto at = watches.find(name);
+    return at == watches.end() ? 0 : at->second;
+  };
+  const load::Verdict verdict =
+      limiter_.check_watch(replica_.now_ns(), client, count(watches_of_users_, client.user),
+                           count(watches_of_addresses_, client.address));
+  if (verdict.exceeded == nullptr) return true;
+  log_excess(client, verdict);
+  add(call, key, {.limited = 1});
+  ++(verdict.is_allowed ? reported_ : refused_);
+  return verdict.is_allowed;
+}
+
+void ClientLoad::log_excess(const load::Client& client, const load::Verdict& verdict) {
+  constexpr uint64_t kMaxLinesPerSecond = 10;
+  constexpr std::array<std::string_view, 3> kSubjects = {"user ", "role ", "address "};
+  if (!verdict.is_news) return;
+  const uint64_t second = replica_.now_ns() / kLoadSecondNs;
+  if (std::exchange(log_second_, second) != second) lines_in_second_ = 0;
+  if (++lines_in_second_ > kMaxLinesPerSecond) return;
+  const CallerLimit& limit = *verdict.exceeded;
+  log_warn(replica_.runtime.log, "a caller is over its limit",
+           {LogField::if_present("user", client.user.substr(0, load::kMaxCallerBytes)),
+            {"remote", client.address},
+            {"limit", std::string(kSubjects.at(static_cast<size_t>(limit.subject))) + limit.name},
+            {"exceeded", verdict.what},
+            {"enforced", limit.enforce}});
+}
+
+// ---- Counting
+
+void ClientLoad::on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns) {
+  using Kind = CallUsage::Kind;
+  if (!is_own_client(call)) return;
+  const uint64_t now = replica_.now_ns();
+  const bool is_answered = usage.response_bytes != 0;
+  meter_.add(now, caller_name(call), usage.key,
+             {.calls = 1,
+              .reads = usage.kind == Kind::kRead || usage.kind == Kind::kList ? 1u : 0u,
+              .writes = usage.kind == Kind::kWrite ? 1u : 0u,
+              .bytes = usage.request_bytes + usage.response_bytes,
+              .scanned_keys = usage.scanned_keys,
+              .lease_grants = is_answered && call.method_id() == api::MethodId::kLeaseGrant ? 1u : 0u,
+              .time_ns = took_ns,
+              .limited = usage.is_limited ? 1u : 0u});
+  if (has_limits() && usage.kind != Kind::kUnlimited)
+    limiter_.settle(now, client_of(call), usage.demand(), usage.estimates, usage.response_bytes);
+}
+
+void ClientLoad::add(const Call& call, std::string_view key, const load::Counts& counts) {
+  if (is_own_client(call)) meter_.add(replica_.now_ns(), caller_name(call), key, counts);
+}
+
+void ClientLoad::open_watch(const Call& call, std::string_view key, Watches* watches) {
+  if (!is_own_client(call)) return;
+  if (watches->count_++ == 0) {
+    watches->user_ = watches_of_users_.try_emplace(std::string(user_of(call.caller()))).first;
+    watches->address_ =
+        watches_of_addresses_.try_emplace(std::string(load::without_port(call.remote()))).first;
+  }
+  ++watches->user_->second;
+  ++watches->address_->second;
+  meter_.open_watch(replica_.now_ns(), caller_name(watches->user_->first, watches->address_->first), key);
+}
+
+void ClientLoad::close_watch(std::string_view key, Watches* watches) {
+  if (watches->count_ == 0 || QUORATE_MUTANT(120)) return;  // not an own client's
+  --watches->count_;
+  meter_.close_watch(caller_name(watches->user_->first, watches->address_->first), key);
+  if (--watches->user_->second == 0) watches_of_users_.erase(watches->user_);
+  if (--watches->address_->second == 0) watches_of_addresses_.erase(watches->address_);
+}
+
+load::Report ClientLoad::report(load::Order order, bool totals) {
+  return meter_.report(replica_.now_ns(), order, totals);
+}
+
+void ClientLoad::write_metrics(telemetry::MetricsWriter* out) const {
+  constexpr uint64_t kWindowNs = load::Meter::kWindowSeconds * kLoadSecondNs;
+  const uint64_t since = std::max(replica_.now_ns(), kWindowNs) - kWindowNs;
+  out->gauge("quorate_limited_callers", "Callers that were over an enforced limit in the last 10 s.",
+             limiter_.exceeded_since(since, true));
+  out->gauge("quorate_limited_callers_unenforced", "The same for limits that only report.",
+             limiter_.exceeded_since(since, false));
+  for (const auto& [result, count] :
+       {std::pair{"delayed", delayed_}, {"refused", refused_}, {"reported", reported_}})
+    out->counter("quorate_limited_calls_total", "Calls that were over a limit.", count, {{"result", result}});
+}
+
+void ClientLoad::check_identities() {
+  const bool is_in_vain = limiter_.names_identities() && !replica_.auth.enabled();
+  if (std::exchange(has_warned_of_identities_, is_in_vain) || !is_in_vain) return;
+  log_warn(
+      replica_.runtime.log,
+      "authentication is disabled, so limits for roles match nobody, and limits for users match only the "
+      "names in client certificates");
+}
+
+}  // namespace quorate::server

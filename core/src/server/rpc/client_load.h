@@ -1,0 +1,91 @@
+// Counts what this member's own clients ask of it, and holds them to their limits. Calls from peers, and
+// those that a member makes or proxies for a client, pass untouched: they were counted where the client
+// called.
+//
+// [loop]
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "auth/identity.h"
+#include "load/limiter.h"
+#include "load/meter.h"
+#include "server/rpc/call.h"
+
+namespace quorate::telemetry {
+class MetricsWriter;
+}
+
+namespace quorate::server {
+
+struct Replica;
+
+// The error for a caller that is over its limit.
+api::RpcError over_limit();
+
+// The user, else the name in the certificate, else empty.
+inline std::string_view user_of(const Caller& caller) {
+  if (caller.identity) return caller.identity->principal.name;
+  return caller.credentials ? std::string_view(caller.credentials->certificate_name) : std::string_view();
+}
+
+class ClientLoad {
+  using OpenWatches = std::map<std::string, uint64_t, std::less<>>;
+
+ public:
+  using Done = UniqueFunction<void(const std::optional<api::RpcError>&)>;
+
+  // The watches of one call. They keep the caller's name as of the first, which a login may change.
+  class Watches {
+   private:
+    friend class ClientLoad;
+    OpenWatches::iterator user_, address_;
+    uint64_t count_ = 0;
+  };
+
+  explicit ClientLoad(Replica& replica) : replica_(replica) {}
+
+  void set_limits(CallerLimits limits);
+
+  // ---- Admission, of a request that is authorized
+  bool has_limits() const { return limiter_.is_active(); }
+  // `usage` lives until `done` has run or is dropped. `done` may run before this returns, and does not run if
+  // the call ends first. It gets over_limit() if the request is refused.
+  void admit(plugin::Ref<Call> call, CallUsage* usage, Done done);
+  bool may_watch(const Call& call, std::string_view key);
+
+  // ---- Counting
+  // A request has been answered, or has failed. `took_ns`: 0 for a stream.
+  void on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns);
+  // Of an open stream.
+  void add(const Call& call, std::string_view key, const load::Counts& counts);
+  void open_watch(const Call& call, std::string_view key, Watches* watches);
+  void close_watch(std::string_view key, Watches* watches);
+
+  load::Report report(load::Order order, bool totals);
+  void write_metrics(telemetry::MetricsWriter* out) const;
+  // Logs once when limits name users or roles while authentication is disabled.
+  void check_identities();
+
+ private:
+  struct Waiting;
+  load::Client client_of(const Call& call) const;
+  void attempt(std::unique_ptr<Waiting> waiting);
+  void log_excess(const load::Client& client, const load::Verdict& verdict);
+
+  Replica& replica_;
+  load::Meter meter_;
+  load::Limiter limiter_;
+  OpenWatches watches_of_users_, watches_of_addresses_;
+  const std::shared_ptr<uint64_t> waiting_bytes_ = std::make_shared<uint64_t>();
+  uint64_t delayed_ = 0, refused_ = 0, reported_ = 0;
+  uint64_t log_second_ = 0, lines_in_second_ = 0;
+  bool has_warned_of_identities_ = false;
+};
+
+}  // namespace quorate::server
