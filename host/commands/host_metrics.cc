@@ -9,6 +9,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "host/commands/limits_file.h"
 #include "host/net/net.h"
 #include "quorate/plugin/auth_channel.h"
 
@@ -58,8 +59,9 @@ class CertificateWriter final : public plugin::CertificateSink {
 
 }  // namespace
 
-HostMetrics::HostMetrics(const Plugins* plugins, plugin::Channel* channel, const Net* net)
-    : plugins_(plugins), channel_(channel), net_(net), start_unix_s_(start_time()) {}
+HostMetrics::HostMetrics(const Plugins* plugins, plugin::Channel* channel, const Net* net,
+                         const LimitsFile* limits)
+    : plugins_(plugins), channel_(channel), net_(net), limits_(limits), start_unix_s_(start_time()) {}
 
 void HostMetrics::write(MetricsWriter* out) {
   write_process(out);
@@ -67,6 +69,8 @@ void HostMetrics::write(MetricsWriter* out) {
                seconds_of(CLOCK_THREAD_CPUTIME_ID));
   out->gauge("quorate_io_thread_connections", "Client connections that I/O threads serve.",
              net_->connections_on_threads());
+  out->gauge("quorate_limits_file_invalid", "1 while --limits-file is wrong and earlier limits are in force.",
+             limits_->is_invalid());
   out->gauge("quorate_build_info", "Quorate's version.", 1, {{"version", QUORATE_VERSION}});
   for (const LoadedPlugin* loaded : plugins_->loaded()) {
     const DescriptorInfo& info = loaded->info;

@@ -9,12 +9,13 @@
 
 namespace quorate::host {
 
+class LimitsFile;
 class Net;
 
 class HostMetrics {
  public:
   // All are borrowed; `channel` may be null.
-  HostMetrics(const Plugins* plugins, plugin::Channel* channel, const Net* net);
+  HostMetrics(const Plugins* plugins, plugin::Channel* channel, const Net* net, const LimitsFile* limits);
   void write(telemetry::MetricsWriter* out);
 
  private:
@@ -24,6 +25,7 @@ class HostMetrics {
   const Plugins* plugins_;
   plugin::Channel* channel_;
   const Net* net_;
+  const LimitsFile* limits_;
   double start_unix_s_;
   uint64_t open_files_ = 0;
   uint64_t next_count_ns_ = 0;

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "host/commands/data_folders.h"
+#include "host/commands/limits_file.h"
 #include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
 #include "host/commands/main_tls.h"
@@ -165,6 +166,7 @@ int check_config(Config config, const PluginsConfig& plugins, LogSink* log) {
   if (status.ok()) status = check_listening("--listen-peer-urls", config.listen_peer);
   if (status.ok()) status = check_log(config);
   if (status.ok()) status = check_audit_log(config.values.text("audit-log"));
+  if (status.ok()) status = LimitsFile(log).open(config.values.text("limits-file"));
   if (status.ok()) status = check_engine(config.node.data_directory, plugins.storage.request.name);
   Plugins loaded(log);
   if (status.ok()) status = loaded.load(plugins);

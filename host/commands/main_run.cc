@@ -13,6 +13,7 @@
 #include "host/base/sha256.h"
 #include "host/commands/data_folders.h"
 #include "host/commands/http_routes.h"
+#include "host/commands/limits_file.h"
 #include "host/commands/main_check.h"
 #include "host/commands/main_output.h"
 #include "host/commands/main_plugins.h"
@@ -104,6 +105,7 @@ class Run {
 
   Status start() {
     if (Status s = check_folders(config_); !s.ok()) return s;
+    if (Status s = limits_file_.open(config_.values.text("limits-file")); !s.ok()) return s;
     bool is_old = is_initialized(config_);
     const bool discovers = !is_old && needs_discovery(config_);
     if (Status s = is_old ? Status() : prepare_new_member(&config_, sink_); !s.ok()) return s;
@@ -155,9 +157,12 @@ class Run {
     if (!is_old && !addresses.ok()) return addresses;
     // Another process on the same data has the address, too: the data is what is to be named then.
     if (Status s = start_node(); !s.ok()) return s;
+    limits_file_.start([this](CallerLimits limits) {
+      executor_->post([this, limits = std::move(limits)]() mutable { node_->set_limits(std::move(limits)); });
+    });
     net_->serve(node_.get());
     add_http_routes(&router_, config_, node_.get(), executor_.get(),
-                    HostMetrics(&plugins_, channel_.get(), net_.get()));
+                    HostMetrics(&plugins_, channel_.get(), net_.get(), &limits_file_));
     dialer_->use(net_.get());
     if (is_old && addresses.ok()) addresses = listen(config_.listen_peer, ListenerRole::kPeer);
     if (!addresses.ok()) return addresses;
@@ -381,6 +386,7 @@ class Run {
     }
     if (dialer_) dialer_->use(nullptr);
     source_.stop();
+    limits_file_.stop();
     net_.reset();
     channel_.stop();
     source_.channel().stop();
@@ -421,6 +427,7 @@ class Run {
   PeerLimits peer_limits_;
   std::unique_ptr<PeerDialer> dialer_;
   AuditLog audit_log_;
+  LimitsFile limits_file_{sink_};
   std::unique_ptr<HostAuthBackend> auth_;
   std::unique_ptr<Node> node_;
   gateway::Router router_{http_access(config_)};

@@ -49,6 +49,17 @@ class Values(unittest.TestCase):
         self.assertEqual(chart.claim(),
                          {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "10Gi"}}})
 
+    def test_limits_change_without_a_restart(self):
+        limits = [{"user": 'a "b"\n<c>', "reads": 0.5, "bytes": "5 MB", "enforce": False},
+                  {"address": "10.0.0.0/8", "bytes": 50_000_000, "watches": 1_000_000}]
+        chart, empty = Rendered({"limits": limits}), Rendered({"limits": []})
+        self.assertEqual(tomllib.loads(chart.first("ConfigMap")["data"]["limits.toml"]), {"limit": limits})
+        self.assertIn("--limits-file=/etc/quorate/config/limits.toml", chart.server["command"])
+        self.assertEqual(chart.set, empty.set)
+        self.assertNotIn("--limits-file", " ".join(Rendered({}).server["command"]))
+        for wrong in ({"reads": 1}, {"user": "a", "role": "b"}, {"user": "a", "read": 1}, {"role": "a", "bytes": "5"}):
+            self.assertNotEqual(helm_template({"limits": [wrong]}).returncode, 0, wrong)
+
     def test_names(self):
         for values, name in (({"nameOverride": "etcd"}, "db-etcd"), ({"fullnameOverride": "store"}, "store")):
             chart = Rendered({**values, **BACKUP})

@@ -6,3 +6,12 @@ metadata:
 data:
   plugins.toml: |
     {{- include "quorate.plugins" . | nindent 4 }}
+  {{- /* Always there, for pods that still have --limits-file while the value is being removed. */}}
+  limits.toml: |
+    # From the chart's value "limits".
+    {{- range .Values.limits }}
+    [[limit]]
+    {{- range $key, $value := . }}
+    {{ $key }} = {{ toJson $value }}
+    {{- end }}
+    {{- end }}

@@ -95,6 +95,9 @@ spec:
             - quorate
             - --plugins=/etc/quorate/config/plugins.toml
             - --auto-compaction-retention={{ toJson .Values.autoCompactionRetention | trimAll "\"" }}
+            {{- if kindIs "slice" .Values.limits }}
+            - --limits-file=/etc/quorate/config/limits.toml
+            {{- end }}
             {{- if .Values.tls.secretName }}
             - --cert-file=/etc/quorate/tls/tls.crt
             - --key-file=/etc/quorate/tls/tls.key

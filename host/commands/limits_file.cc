@@ -1,0 +1,78 @@
+#include "host/commands/limits_file.h"
+
+#include <chrono>
+#include <condition_variable>
+#include <filesystem>
+#include <mutex>
+#include <utility>
+
+#include "host/config/config_file.h"
+#include "host/config/limits_toml.h"
+#include "host/loop/lanes.h"
+
+namespace quorate::host {
+namespace {
+
+constexpr char kLimitsCaller[] = "host/limits";
+
+}  // namespace
+
+plugin::Status LimitsFile::open(const std::string& path) {
+  path_ = path;
+  const plugin::Status status = path.empty() ? plugin::Status() : parse(read());
+  return status.ok() ? plugin::Status()
+                     : plugin::Status(status.code(), std::string("--limits-file: ") + status.text());
+}
+
+void LimitsFile::start(std::function<void(CallerLimits)> apply) {
+  if (path_.empty()) return;
+  apply_ = std::move(apply);
+  publish();
+  thread_ = std::jthread([this](const std::stop_token& stop) { keep_reloading(stop); });
+}
+
+LimitsFile::Contents LimitsFile::read() const {
+  // A pipe could not be read again.
+  if (std::error_code ignored; std::filesystem::is_other(path_, ignored))
+    return {.error = path_ + ": is not a regular file"};
+  Contents contents;
+  const plugin::Status status = read_text_file(path_, &contents.text);
+  return status.ok() ? contents : Contents{.error = status.text()};
+}
+
+plugin::Status LimitsFile::parse(const Contents& contents) {
+  contents_ = contents;
+  if (!contents.error.empty()) return {plugin::Code::kIo, contents.error};
+  return parse_limits(contents.text, path_, &limits_);
+}
+
+void LimitsFile::publish() {
+  apply_(limits_);
+  log_->write(plugin::LogLevel::kInfo, kLimitsCaller, "loaded the limits",
+              json_fields({{"file", path_}, {"limits", std::to_string(limits_.limits.size())}}));
+}
+
+void LimitsFile::keep_reloading(const std::stop_token& stop) {
+  constexpr std::chrono::milliseconds kInterval(500);
+  become_helper_thread("limits-reload");
+  std::mutex mutex;
+  std::condition_variable_any wake;
+  std::unique_lock lock(mutex);
+  Contents previous = contents_;
+  while (!wake.wait_for(lock, stop, kInterval, [&stop] { return stop.stop_requested(); })) {
+    // Only what is the same twice: a file that is being written may be empty, which would lift all limits.
+    const Contents current = read();
+    if (std::exchange(previous, current) != current || current == contents_) continue;
+    const plugin::Status status = parse(current);
+    is_invalid_ = !status.ok();
+    if (status.ok()) {
+      publish();
+    } else {
+      log_->write(plugin::LogLevel::kError, kLimitsCaller,
+                  "cannot reload the limits; the earlier ones stay in force",
+                  json_fields({{"error", status.text()}}));
+    }
+  }
+}
+
+}  // namespace quorate::host

@@ -1,0 +1,193 @@
+#include "host/config/limits_toml.h"
+
+#include <arpa/inet.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cmath>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+
+#include "host/config/config_file.h"
+#include "host/config/flags_values.h"
+#include "host/config/toml_reader.h"
+
+namespace quorate::host {
+namespace {
+
+using plugin::Status;
+
+// An IPv6 network. IPv4 is mapped into ::ffff:0:0/96.
+struct Network {
+  static constexpr unsigned kAllBits = 128, kMappedBits = 96;
+  std::array<uint8_t, 16> bytes{};
+  unsigned bits = kAllBits;
+
+  Network masked(unsigned length) const {
+    Network network{bytes, length};
+    for (unsigned i = length / 8; i < bytes.size(); ++i)
+      network.bytes[i] &= i == length / 8 ? static_cast<uint8_t>(0xff00u >> length % 8) : 0;
+    return network;
+  }
+  auto operator<=>(const Network&) const = default;
+};
+
+// "10.0.0.1", "10.0.0.0/8" or "fd00::/8".
+std::optional<Network> parse_network(std::string_view text) {
+  const size_t slash = text.find('/');
+  const std::string address(text.substr(0, slash));
+  const bool is_v4 = address.find(':') == std::string::npos;
+  Network network;
+  if (inet_pton(AF_INET6, (is_v4 ? "::ffff:" + address : address).c_str(), network.bytes.data()) != 1 ||
+      (is_v4 && address.find('.') == std::string::npos))
+    return std::nullopt;
+  if (slash == std::string_view::npos) return network;
+  uint8_t length = 0;
+  const auto [end, error] = std::from_chars(text.data() + slash + 1, text.data() + text.size(), length);
+  const unsigned bits = length + (is_v4 ? Network::kMappedBits : 0);
+  if (error != std::errc() || end != text.data() + text.size() || bits > Network::kAllBits)
+    return std::nullopt;
+  return network.masked(bits);
+}
+
+// Finds the narrowest network that holds an address.
+struct Networks {
+  std::optional<size_t> find(std::string_view text) const {
+    const std::optional<Network> address = parse_network(text);
+    if (!address) return std::nullopt;
+    for (const unsigned length : lengths) {
+      if (const auto at = limits.find(address->masked(length)); at != limits.end()) return at->second;
+    }
+    return std::nullopt;
+  }
+  std::map<Network, size_t> limits;
+  std::set<unsigned, std::greater<>> lengths;
+};
+
+// "10 MB", "1.5MiB".
+std::optional<double> parse_size(std::string_view text) {
+  constexpr std::array<std::pair<std::string_view, double>, 8> kUnits = {{{"B", 1},
+                                                                          {"kB", 1e3},
+                                                                          {"KB", 1e3},
+                                                                          {"MB", 1e6},
+                                                                          {"GB", 1e9},
+                                                                          {"KiB", 0x1p10},
+                                                                          {"MiB", 0x1p20},
+                                                                          {"GiB", 0x1p30}}};
+  double number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  const std::string_view name = trimmed({end, text.data() + text.size()});
+  const auto* const unit = std::ranges::find(kUnits, name, [](const auto& known) { return known.first; });
+  if (error != std::errc() || unit == kUnits.end()) return std::nullopt;
+  return number * unit->second;
+}
+
+class LimitsReader : TomlReader {
+ public:
+  explicit LimitsReader(const std::string& file) : TomlReader(file) {}
+
+  Status read(const toml::table& root, CallerLimits* out) {
+    if (Status s = check_keys(root, "", {"limit"}); !s.ok()) return s;
+    if (const toml::node* node = root.get("limit")) {
+      if (!node->is_array_of_tables())
+        return wrong(*node, "limit", "is not a list of tables; write [[limit]]");
+      for (const toml::node& item : *node->as_array())
+        if (Status s = read_limit(*item.as_table()); !s.ok()) return s;
+    }
+    *out = {std::move(limits_), {}};
+    if (!networks_->limits.empty())
+      out->find_address = [networks = networks_](std::string_view address) {
+        return networks->find(address);
+      };
+    return {};
+  }
+
+ private:
+  Status read_limit(const toml::table& table) {
+    CallerLimit limit;
+    Status status = check_keys(table, "limit.",
+                               {"user", "role", "address", "reads", "writes", "bytes", "watches", "enforce"});
+    if (status.ok()) status = read_subject(table, &limit);
+    if (status.ok()) status = read_rate(table, "reads", &limit.reads);
+    if (status.ok()) status = read_rate(table, "writes", &limit.writes);
+    if (status.ok()) status = read_rate(table, "bytes", &limit.bytes);
+    if (!status.ok()) return status;
+    if (const toml::node* node = table.get("watches")) {
+      if (!node->is_integer() || node->as_integer()->get() < 0)
+        return wrong(*node, "limit.watches", "must be a whole number from 0 on, without quotes");
+      limit.watches = node->as_integer()->get();
+    }
+    if (const toml::node* node = table.get("enforce")) {
+      if (!node->is_boolean()) return wrong(*node, "limit.enforce", "must be true or false, without quotes");
+      limit.enforce = node->as_boolean()->get();
+    }
+    limits_.push_back(std::move(limit));
+    return {};
+  }
+
+  Status read_subject(const toml::table& table, CallerLimit* limit) {
+    constexpr std::array kKeys = {"user", "role", "address"};  // as CallerLimit::Subject
+    const auto is_given = [&table](const char* key) { return table.contains(key); };
+    if (std::ranges::count_if(kKeys, is_given) != 1)
+      return wrong(table, "limit", "must name exactly one of user, role and address");
+    const auto* const key = std::ranges::find_if(kKeys, is_given);
+    limit->subject = static_cast<CallerLimit::Subject>(key - kKeys.begin());
+    if (Status s = read_text(table, "limit", *key, &limit->name); !s.ok()) return s;
+
+    const toml::node& node = *table.get(*key);
+    bool is_new = names_.emplace(limit->subject, limit->name).second;
+    if (limit->subject == CallerLimit::Subject::kAddress) {
+      const std::optional<Network> network = parse_network(limit->name);
+      if (!network)
+        return wrong(
+            node, "limit.address",
+            in_quotes(limit->name) + R"( is not of the form "10.0.0.7", "10.0.0.0/8" or "fd00::/8")");
+      is_new = networks_->limits.emplace(*network, limits_.size()).second;
+      networks_->lengths.insert(network->bits);
+    }
+    if (is_new) return {};
+    return wrong(node, std::string("limit.") + *key,
+                 in_quotes(limit->name) + " is listed twice; join the tables");
+  }
+
+  Status read_rate(const toml::table& table, const std::string& key, std::optional<double>* out) const {
+    const toml::node* node = table.get(key);
+    if (node == nullptr) return {};
+    const bool is_size = key == "bytes";
+    *out = is_size && node->is_string() ? parse_size(node->as_string()->get()) : node->value<double>();
+    if (*out && std::isfinite(**out) && **out >= 0) return {};
+    return wrong(*node, "limit." + key,
+                 is_size ? R"(must be the bytes per second, such as 5_000_000, "5 MB" or "5 MiB")"
+                         : "must be the calls per second: a number from 0 on, without quotes");
+  }
+
+  std::vector<CallerLimit> limits_;
+  std::set<std::pair<CallerLimit::Subject, std::string>> names_;
+  const std::shared_ptr<Networks> networks_ = std::make_shared<Networks>();
+};
+
+// The parser recurses for each part of a dotted key, at each of up to 256 levels of nesting.
+Status check_dots(const std::string& text, const std::string& file) {
+  constexpr ptrdiff_t kMaxDots = 32;
+  size_t number = 0;
+  for (const std::string& line : split_list(with_unix_line_ends(text), '\n')) {
+    ++number;
+    if (!trimmed(line).starts_with('#') && std::ranges::count(line, '.') > kMaxDots)
+      return {plugin::Code::kInvalid, file + ":" + std::to_string(number) + ": has more than " +
+                                          std::to_string(kMaxDots) +
+                                          " dots; put each key on a line of its own"};
+  }
+  return {};
+}
+
+}  // namespace
+
+Status parse_limits(const std::string& text, const std::string& file, CallerLimits* out) {
+  if (Status s = check_dots(text, file); !s.ok()) return s;
+  return parse_toml(text, file, [&](const toml::table& root) { return LimitsReader(file).read(root, out); });
+}
+
+}  // namespace quorate::host
