@@ -15,6 +15,7 @@
 #include "tools/ctl/status/command.h"
 #include "tools/ctl/terminal.h"
 #include "tools/ctl/text.h"
+#include "tools/ctl/top_command.h"
 
 namespace quorate::ctl {
 namespace {
@@ -43,15 +44,17 @@ Command lenient(Command command) {
   return command;
 }
 
-// For a command that release 0.2.0 lacks, so that the abbreviations in scripts keep their meaning.
-Command added(Command command) {
-  command.generation = 1;
+// For a command that release 0.2.0 lacks (generation 1) or 0.3.0 too (2), so that the abbreviations in
+// scripts keep their meaning.
+Command added(Command command, int generation = 1) {
+  command.generation = generation;
   return command;
 }
 
 std::vector<Command> backup_commands() {
   std::vector<Command> commands = archive::commands();
-  std::transform(commands.begin(), commands.end(), commands.begin(), added);
+  std::transform(commands.begin(), commands.end(), commands.begin(),
+                 [](Command command) { return added(std::move(command)); });
   return commands;
 }
 
@@ -188,6 +191,7 @@ std::vector<Command> cluster_commands() {
      "quoratectl status\n"
      "quoratectl --endpoints=10.0.0.1:2379 status -w json", {}, status::run}),
     added(du_command()),
+    added(top_command(), 2),
     added(console::command()),
 
     {"member", "", 0, 0, "List and change the members of the cluster"},

@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <utility>
 
@@ -69,6 +70,20 @@ void print(std::string_view text) {
 
 void print_error(std::string_view text) {
   if (!text.empty()) fwrite(text.data(), 1, text.size(), stderr);
+}
+
+size_t terminal_lines() {
+  constexpr size_t kUsualLines = 24;
+  const char* type = std::getenv("TERM");
+  winsize size{};
+  if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || (type != nullptr && std::string_view(type) == "dumb"))
+    return 0;
+  return size.ws_row != 0 ? size.ws_row : kUsualLines;
+}
+
+// Wrapping is turned on again in the same write, so a signal leaves the terminal as it was.
+void redraw(std::string_view text) {
+  print(std::string("\x1b[?7l\x1b[H\x1b[J").append(text).append("\x1b[?7h"));
 }
 
 std::string read_stdin() {

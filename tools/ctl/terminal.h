@@ -16,6 +16,11 @@ namespace quorate::ctl {
 void print(std::string_view text);
 void print_error(std::string_view text);  // to stderr; never throws
 
+// The height of the terminal that is the standard output. 0: it is none, or cannot be redrawn.
+size_t terminal_lines();
+// Replaces what that terminal shows. Lines that are too long are cut.
+void redraw(std::string_view text);
+
 std::string read_stdin();  // all of it
 // The next line without its LF or CRLF, and the first without a byte order mark. Nothing at the end.
 std::optional<std::string> read_line();

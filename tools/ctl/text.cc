@@ -91,10 +91,6 @@ std::string decimal(uint64_t count, uint64_t unit) {
   return std::to_string(count / unit) + (fraction.empty() ? "" : ".") + fraction;
 }
 
-size_t columns_of(std::string_view text) {
-  return std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; });
-}
-
 }  // namespace
 
 std::vector<std::string> split(std::string_view text, char separator) {
@@ -219,6 +215,10 @@ std::string format_fixed(double number, int decimals) {
   char text[64];
   snprintf(text, sizeof text, "%.*f", decimals, number);
   return text;
+}
+
+size_t columns_of(std::string_view text) {
+  return std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; });
 }
 
 std::string format_table(const Row& headings, const std::vector<Row>& rows) {

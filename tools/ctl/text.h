@@ -36,6 +36,8 @@ std::string format_duration(std::chrono::nanoseconds duration);  // 1.5ms, 2m3s
 std::string format_bytes(uint64_t bytes);                        // 25 kB, 2.1 GB
 std::string format_fixed(double number, int decimals);
 
+size_t columns_of(std::string_view text);  // that it takes in a terminal
+
 using Row = std::vector<std::string>;
 // A box with centred headings and right-aligned cells.
 std::string format_table(const Row& headings, const std::vector<Row>& rows);

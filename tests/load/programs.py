@@ -1,0 +1,168 @@
+"""--limits-file and `quoratectl top`, with the real programs.
+
+usage: programs.py BIN_FOLDER [TEST_CLASS...]
+"""
+import base64
+import contextlib
+import fcntl
+import http.client
+import json
+import os
+import pty
+import select
+import struct
+import subprocess
+import sys
+import tempfile
+import termios
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "http"))
+from member import Member, wait_until  # noqa: E402
+
+BIN = sys.argv.pop(1)
+TOO_MANY = "etcdserver: too many requests"
+NO_WRITES = '[[limit]]\naddress = "127.0.0.0/8"\nwrites = 0\n'
+
+
+def b64(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+class MemberTest(unittest.TestCase):
+    FLAGS = []
+
+    def setUp(self):
+        self.file = Path(self.enterContext(tempfile.TemporaryDirectory())) / "limits.toml"
+        self.file.write_text("")
+        self.member = self.enterContext(
+            Member(f"{BIN}/quorate", [f"--limits-file={self.file}", "--enable-v2", "--bcrypt-cost=4", *self.FLAGS]))
+
+    def send(self, method, path, body=None):
+        connection = self.enterContext(
+            contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.member.port, timeout=60)))
+        connection.request(method, path, body, {"content-type": "application/x-www-form-urlencoded"})
+        return connection.getresponse()
+
+    def ask(self, method, path, body=None):
+        response = self.send(method, path, body)
+        return response.status, response.read().decode()
+
+    def put(self, key="k"):
+        return self.ask("POST", "/v3/kv/put", json.dumps({"key": b64(key)}))
+
+    def command(self, *words):
+        return [f"{BIN}/quoratectl", f"--endpoints={self.member.url}", "--command-timeout=60s", "--dial-timeout=60s",
+                *words]
+
+    def ctl(self, *words):
+        done = subprocess.run(self.command(*words), capture_output=True, text=True)
+        return done.stdout + done.stderr
+
+    def change(self, action, message="loaded the limits"):
+        before = self.member.log().count(message)
+        action()
+        wait_until(lambda: self.member.log().count(message) > before, message)
+
+    def limit(self, text):
+        self.change(lambda: self.file.write_text(text))
+
+    def findings(self):
+        return " ".join(finding["message"] for finding in json.loads(self.ctl("status", "-w", "json"))["findings"])
+
+
+class Limits(MemberTest):
+    def test_every_protocol_is_refused_alike(self):
+        self.assertEqual(self.ask("PUT", "/v2/keys/held", "value=1&ttl=600")[0], 201)
+        self.limit(NO_WRITES + "watches = 1\n")
+        for status, body in (self.put(), self.ask("PUT", "/v2/keys/k", "value=1")):
+            self.assertEqual(status, 429)
+            self.assertIn(TOO_MANY, body)
+        etcdctl = subprocess.run(["etcdctl", f"--endpoints={self.member.url}", "--command-timeout=60s",
+                                  "--dial-timeout=60s", "put", "k", "v"],
+                                 capture_output=True, text=True, env={**os.environ, "ETCDCTL_API": "3"})
+        self.assertIn(f"Error: {TOO_MANY}", etcdctl.stderr)
+        self.assertEqual(self.ask("PUT", "/v2/keys/held", "refresh=true&ttl=600&prevExist=true")[0], 200)
+        self.assertEqual(self.ask("GET", "/v2/keys/held")[0], 200)
+        self.assertEqual(self.ask("GET", "/health")[0], 200)
+
+        self.assertEqual(self.send("GET", "/v2/keys/held?wait=true").status, 200)
+        self.assertEqual(self.ask("GET", "/v2/keys/held?wait=true")[0], 429)
+        watch = self.send("POST", "/v3/watch", json.dumps({"create_request": {"key": b64("k")}}))
+        self.assertIn(TOO_MANY, json.loads(watch.readline())["result"]["cancel_reason"])
+        wait_until(lambda: self.put() and "top --sort=limited" in self.findings(), "the finding")
+
+    def test_a_wrong_or_missing_file_leaves_the_last_good_one_in_force(self):
+        self.limit(NO_WRITES)
+        self.change(lambda: self.file.write_text(NO_WRITES + "reads = many\n"), "limits.toml:4: is not TOML")
+        self.assertEqual(self.put()[0], 429)
+        self.assertIn("--limits-file", self.findings())
+        self.change(self.file.unlink, "limits.toml: No such file")
+        self.assertEqual(self.put()[0], 429)
+        # As Kubernetes replaces the files of a ConfigMap.
+        self.file.with_name("new").write_text("# none\n")
+        self.change(lambda: self.file.symlink_to("new"))
+        self.assertEqual(self.put()[0], 200)
+        self.assertIn("\nquorate_limits_file_invalid 0\n", self.ask("GET", "/metrics")[1])
+
+    def test_a_wrong_file_prevents_the_start(self):
+        self.file.write_text("[[limit]]\nusr = 'a'\n")
+        with self.assertRaisesRegex(RuntimeError, "limits.toml:2: limit.usr: .* did you mean limit.user"):
+            Member(f"{BIN}/quorate", [f"--limits-file={self.file}"])
+        check = subprocess.run([f"{BIN}/quorate", "--check-config", f"--data-dir={self.file.parent}/data",
+                                f"--limits-file={self.file}"], capture_output=True, text=True)
+        self.assertEqual(check.returncode, 1)
+        self.assertIn("limits.toml:2", check.stderr)
+
+
+class Top(MemberTest):
+    FLAGS = ["--warning-unary-request-duration=1ns", "--warning-apply-duration=1ns"]
+    USER, KEY = "eve\x1b[2J", "/a\x1b]0;x\x07\n/k"
+
+    def test_names_and_keys_stay_text(self):
+        for step in ("user add root:r", "user grant-role root root", f"user add {self.USER}:e", "role add r",
+                     "role grant-permission r readwrite --prefix /", f"user grant-role {self.USER} r", "auth enable"):
+            self.ctl(*step.split(" "))
+        self.assertEqual(self.ctl(f"--user={self.USER}:e", "put", self.KEY, "v" * 100_000), "OK\n")
+        self.assertIn("permission denied", self.ctl(f"--user={self.USER}:e", "top"))
+
+        lines = self.ctl("--user=root:r", "top", "--totals", "--sort=bytes").splitlines()
+        self.assertRegex(lines[2], r'^"eve\\x1b\[2J" +1 +1 +100 kB .* "/a\\x1b\]0;x\\a\\n/"$')
+        self.assertTrue(all(line.isprintable() for line in lines))
+        report = json.loads(self.ctl("--user=root:r", "top", "--totals", "--sort=writes", "--limit=1", "-w", "json"))
+        self.assertEqual([(row["caller"], row["prefix"], row["writes"]) for row in report["callers"]],
+                         [(self.USER, b64(self.KEY[:-1]), 1)])
+
+        def slow_lines():
+            lines = (json.loads(line) for line in self.member.log().splitlines(keepends=True) if line.endswith("\n"))
+            return {line["msg"] for line in lines if line.get("user") == self.USER}
+        wait_until(lambda: slow_lines() >= {"request stats", "apply request took too long"}, "the slow log")
+
+    def test_refreshes_on_a_terminal_and_outlasts_the_member(self):
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 14, 80, 0, 0))
+        top = self.enterContext(subprocess.Popen(self.command("top", "--totals", "--interval=50ms", "--command-timeout=3s"),
+                                                 stdout=theirs, stderr=theirs, env={**os.environ, "TERM": "xterm"}))
+        self.addCleanup(top.kill)
+        os.close(theirs)
+        output = bytearray()
+
+        def shows(text):
+            while select.select([ours], [], [], 0)[0]:
+                output.extend(os.read(ours, 65536))
+            return text.encode() in output
+
+        wait_until(lambda: shows("CALLER"), "the first screen")
+        for name in "abcdefghh":
+            self.put(f"/{name}/k")
+        wait_until(lambda: shows("\n/h/ "), "a refresh")
+        self.assertLess(max(screen.count(b"\n") for screen in output.split(b"\x1b[H")), 14)
+        self.member.process.kill()
+        wait_until(lambda: shows("Trying again"), "the error")
+        self.assertIsNone(top.poll())
+
+
+if __name__ == "__main__":
+    unittest.main()
