@@ -1,14 +1,19 @@
 // `quoratectl status`, and members given by name.
+#include <google/protobuf/util/json_util.h>
 #include <gtest/gtest.h>
+#include <signal.h>
 
 #include <ctime>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "cluster_e2e/cluster.h"
 #include "tls/pki.h"
 #include "tools/ctl/member_names.h"
 #include "tools/ctl/status/metrics.h"
 #include "tools/ctl/status/output.h"
+#include "tools/ctl/status/read.h"
+#include "tools/ctl/status/response.h"
 #include "tools/ctl_run.h"
 
 namespace quorate::test {
@@ -18,6 +23,68 @@ namespace status = ctl::status;
 using nlohmann::json;
 
 // ---- Without a server
+
+// Such as "unreachable@3!": the kind, its member, and "!" for an error.
+std::vector<std::string> findings_of(const status::Cluster& cluster, int64_t now) {
+  std::vector<std::string> words;
+  for (const status::Finding& f : status::find_problems(cluster, now))
+    words.push_back(f.kind + (f.member == 0 ? "" : "@" + ctl::hex(f.member)) + (f.is_error ? "!" : ""));
+  return words;
+}
+
+// `given`: a member of findings.json, which has a status.
+status::Report report_of(uint64_t id, const json& given) {
+  status::Report report{.metrics_error = "refused"};
+  if (given.contains("metrics")) {
+    std::string page = "etcd_server_id{server_id=\"" + ctl::hex(id) + "\"} 1\n";
+    for (const auto& [name, value] : given["metrics"].items()) page += name + " " + value.dump() + "\n";
+    report = status::parse_metrics(page);
+  }
+  etcdserverpb::StatusResponse response;
+  EXPECT_TRUE(google::protobuf::util::JsonStringToMessage(given["status"].dump(), &response).ok());
+  response.mutable_header()->set_member_id(id);
+  status::add_status(response, &report);
+  report.read_error = given.value("readError", "");
+  return report;
+}
+
+TEST(SharedFindings, AreThoseOfTheConsole) {
+  const json shared = json::parse(read_text(QUORATE_SOURCE_DIR "/tests/tools/testdata/findings.json"));
+  ASSERT_FALSE(shared["cases"].empty());
+  for (const json& one : shared["cases"]) {
+    status::Cluster cluster;
+    std::vector<status::Report> reports;
+    for (const json& patch : one["members"]) {
+      json given = shared["healthy"];
+      given.merge_patch(patch);
+      const uint64_t id = cluster.members.size() + 1;
+      cluster.members.push_back({.id = id,
+                                 .name = given.value("name", ""),
+                                 .is_learner = given.value("isLearner", false),
+                                 .client_urls = given.value("clientURLs", std::vector<std::string>())});
+      if (given.contains("status")) reports.push_back(report_of(id, given));
+    }
+    status::add_reports(reports, &cluster);
+    const std::vector<std::string> found = findings_of(cluster, shared["now"]);
+    EXPECT_EQ(std::multiset(found.begin(), found.end()), one["findings"].get<std::multiset<std::string>>())
+        << one["name"];
+  }
+}
+
+TEST(StatusRead, DoesNotTakeADenialForASuccess) {
+  const client::Status denied{client::Code::kPermissionDenied, "etcdserver: permission denied"},
+      timed_out{client::Code::kUnavailable, "etcdserver: request timed out"};
+  const auto read = [](const client::Status& range, const client::Status& barrier) {
+    return status::try_read([&](const char*, const google::protobuf::Message& request, auto&) {
+      const auto* list = dynamic_cast<const etcdserverpb::MemberListRequest*>(&request);
+      if (list == nullptr) return range;
+      return list->linearizable() ? barrier : client::Status();
+    });
+  };
+  EXPECT_TRUE(read(denied, {}).ok());
+  EXPECT_EQ(read(denied, timed_out).message, timed_out.message);
+  EXPECT_EQ(read(timed_out, {}).message, timed_out.message);
+}
 
 class Findings : public testing::Test {
  protected:
@@ -48,43 +115,12 @@ class Findings : public testing::Test {
     status::add_reports(reports_, &cluster);
     return cluster;
   }
-  // Such as "unreachable@3! no-spare": the kind, its member, and "!" for an error.
-  std::string found() const {
-    std::vector<std::string> words;
-    for (const status::Finding& f : status::find_problems(inspected(), kNow))
-      words.push_back(f.kind + (f.member == 0 ? "" : "@" + ctl::hex(f.member)) + (f.is_error ? "!" : ""));
-    return ctl::join(words, " ");
-  }
+  std::string found() const { return ctl::join(findings_of(inspected(), kNow), " "); }
   std::string text() const { return status::to_text(inspected(), status::find_problems(inspected(), kNow)); }
-  void take_down(size_t i) { reports_[i] = {.endpoint = reports_[i].endpoint, .status_error = "refused"}; }
 
   status::Cluster cluster_{.id = 7};
   std::vector<status::Report> reports_;
 };
-
-TEST_F(Findings, FollowTheLossOfMembers) {
-  EXPECT_EQ(found(), "");
-  take_down(2);
-  EXPECT_EQ(found(), "unreachable@3! no-spare");
-  take_down(1);
-  EXPECT_EQ(found(), "no-quorum! unreachable@2! unreachable@3!");
-  reports_[0].leader = 0;
-  reports_[0].has_leader = reports_[0].is_leader = false;
-  EXPECT_EQ(found(), "no-leader! unreachable@2! unreachable@3!");
-}
-
-TEST_F(Findings, BeginAtTheirThresholds) {
-  reports_[0].used = 84;
-  reports_[1].applied = 4000;
-  reports_[2].expiry = {kNow + 14 * kDay};
-  EXPECT_EQ(found(), "");
-  reports_[0].used = 85;
-  reports_[1].applied = 3999;
-  reports_[2].expiry = {kNow + 14 * kDay - 1};
-  EXPECT_EQ(found(), "quota@1 lag@2 certificate@3");
-  reports_[2].expiry = {kNow};
-  EXPECT_EQ(found(), "certificate@3! quota@1 lag@2");
-}
 
 TEST_F(Findings, NameTheLeaderOfTheLatestTerm) {
   for (const size_t i : {1, 2}) {
@@ -217,6 +253,44 @@ TEST(Status, ShowsAClusterFromOneEndpointWhileItsMembersFail) {
   EXPECT_PRED2(has, outcome(endpoint, "status --command-timeout=300ms"), "1 Error: ");
 }
 
+TEST(Status, ReportsAReadThatHangs) {
+  // The first member leads at once, and takes this long to notice that it has no quorum.
+  const ServerSetup setup{{"--election-timeout=50000", "--strict-reconfig-check=false"}, "storage-memory"};
+  Cluster cluster(quorate(), {setup});
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  ASSERT_EQ(cluster.add(setup), "");
+  const std::string endpoint = cluster[0].endpoint();
+  await_status(endpoint, "even-size");
+  cluster[1].process().signal(SIGSTOP);
+  json output = await_status(endpoint, "no-quorum read-failed unreachable even-size", "--command-timeout=1s");
+  EXPECT_EQ(output["findings"][1]["member"], ctl::hex(cluster.id(0)));
+  cluster[1].process().signal(SIGCONT);
+  await_status(endpoint, "even-size");
+}
+
+// The rule for history relies on what these metrics mean, and on which of them survive a restart.
+TEST(Status, ReadsTheHistoryOfQuorateAndEtcd) {
+  for (const ServerKind* kind : {&quorate(), &etcd_34(), &etcd_371()}) {
+    if (kind->binary.empty()) continue;
+    SCOPED_TRACE(kind->label);
+    const int64_t earliest = std::time(nullptr) - 60;
+    Server server(*kind, quick(""));
+    ASSERT_TRUE(server.start()) << server.log();
+    const auto history = [&] { return status::fetch_metrics(server.endpoint(), {}).history; };
+    for (const char* line : {"put a 1", "put a 2"}) ASSERT_EQ(outcome(server.endpoint(), line), "0 OK\n");
+    EXPECT_TRUE(wait_until(kWait, [&] { return history().revision == 3 && history().keys == 1; }));
+    EXPECT_EQ(history().compacted, 0u);
+    EXPECT_GT(history().start_unix_s, earliest);
+    ASSERT_EQ(run(command_for(server.endpoint(), "compaction --physical 3")).code, 0);
+    if (kind != &etcd_34()) {
+      EXPECT_TRUE(wait_until(kWait, [&] { return history().compaction_unix_s > earliest; }));
+    }
+    server.stop();
+    ASSERT_TRUE(server.start()) << server.log();
+    EXPECT_TRUE(wait_until(kWait, [&] { return history().compacted == 3; }));
+  }
+}
+
 TEST(Status, ShowsTheQuotaAndItsAlarm) {
   ServerSetup setup = quick();
   setup.flags.emplace_back("--quota-backend-bytes=200000");
@@ -256,6 +330,8 @@ TEST(Status, LogsInOnceForAllMembers) {
     ASSERT_EQ(run(command_for(endpoint, line)).code, 0) << line;
   json output = await_status(endpoint, "even-size", "--user=root:pw");
   EXPECT_EQ(column(output, "state"), "up up");
+  ASSERT_EQ(run(command_for(endpoint, "--user=root:pw user add reads-nothing:pw")).code, 0);
+  await_status(endpoint, "even-size", "--user=reads-nothing:pw");
   const TempDir folder;
   for (const char* text : {"pw\n", "pw \n"}) {
     write_text(folder / "password", text);

@@ -22,6 +22,12 @@ struct Expiry {
   std::string file;  // empty: the certificate of the TLS handshake
 };
 
+struct History {
+  uint64_t revision = 0, compacted = 0, keys = 0;  // compacted: a revision; 0: never
+  int64_t start_unix_s = 0;                        // of the process; 0: unknown
+  std::optional<int64_t> compaction_unix_s;        // the last since that start, or 0; etcd 3.4 lacks it
+};
+
 // What one endpoint says of the member behind it, in its Status response or in its metrics.
 struct Report {
   std::string endpoint;
@@ -36,6 +42,10 @@ struct Report {
   std::set<Alarm> alarms;                            // of all members
   std::vector<std::string> errors;                   // other than alarms and a missing leader
   std::optional<Expiry> expiry;                      // the earliest
+  std::string read_error;  // why a linearizable read failed; empty also if none was made
+  History history;
+  uint64_t limited_callers = 0, unenforced_callers = 0;  // over a limit of --limits-file
+  bool has_invalid_limits = false, has_inactive_authorizer = false;
 };
 
 struct Member {

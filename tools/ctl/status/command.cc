@@ -10,6 +10,8 @@
 #include "tools/ctl/context.h"
 #include "tools/ctl/status/metrics.h"
 #include "tools/ctl/status/output.h"
+#include "tools/ctl/status/read.h"
+#include "tools/ctl/status/response.h"
 
 namespace quorate::ctl::status {
 namespace {
@@ -84,29 +86,6 @@ std::vector<std::string> endpoints_to_ask(const Cluster& cluster, std::vector<st
   return endpoints;
 }
 
-void add_status(const pb::StatusResponse& response, Report* report) {
-  if (report->id != 0 && report->id != response.header().member_id()) {  // a load balancer
-    *report = {};
-    report->metrics_error = "another member answered";
-  }
-  report->id = response.header().member_id();
-  report->cluster_id = response.header().cluster_id();
-  report->leader = response.leader();
-  report->term = response.raftterm();
-  report->has_leader = response.leader() != 0;
-  report->is_leader = response.leader() == report->id;
-  report->is_learner = response.islearner();
-  report->committed = response.raftindex();
-  report->applied = response.raftappliedindex();
-  report->api_version = response.version();
-  if (!report->metrics_error.empty()) {
-    report->used = std::max<int64_t>(response.dbsizeinuse(), 0);
-    report->quota = std::max<int64_t>(response.dbsizequota(), 0);
-  }
-  report->alarms.clear();
-  for (const std::string& text : response.errors()) add_status_error(text, report);
-}
-
 // The connection to one endpoint.
 class Probe {
  public:
@@ -145,6 +124,19 @@ class Probe {
     return report;
   }
 
+  // A learner serves no such read, and one without a leader would only wait for the timeout.
+  Report add_read(Report report) const {
+    if (report.is_learner || !report.has_leader) return report;
+    const client::Status status = try_read([&](const char* path, const Message& request, Message& response) {
+      return connection_->call(path, request, response);
+    });
+    // A missing login is no fault of the member, and the missing status already reports it.
+    const bool lacks_login =
+        client::reason_of(status) == Reason::kTokenRefused && !report.status_error.empty();
+    if (!status.ok() && !lacks_login) report.read_error = describe(status);
+    return report;
+  }
+
  private:
   client::Status call_status(pb::StatusResponse* response) const {
     return connection_->call("/etcdserverpb.Maintenance/Status", pb::StatusRequest(), *response);
@@ -172,7 +164,8 @@ Cluster inspect(const Context& context) {
   for (const std::string& endpoint : endpoints_to_ask(cluster, options.endpoints))
     probes.emplace_back(endpoint, options);
   const std::vector<Report> first = ask_all(probes.size(), [&](size_t i) { return probes[i].ask(); });
-  add_reports(ask_all(probes.size(), [&](size_t i) { return probes[i].update_applied(first[i]); }), &cluster);
+  const auto ask_again = [&](size_t i) { return probes[i].add_read(probes[i].update_applied(first[i])); };
+  add_reports(ask_all(probes.size(), ask_again), &cluster);
   return cluster;
 }
 

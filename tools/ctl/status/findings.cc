@@ -1,3 +1,4 @@
+// console/src/cluster/findings.ts has the same rules. tests/tools/testdata/findings.json tests both.
 #include "tools/ctl/status/findings.h"
 
 #include <algorithm>
@@ -15,6 +16,10 @@ constexpr int kQuotaPercent = 85;
 constexpr int64_t kExpiryDays = 14;
 constexpr uint64_t kMaxLag = 5000;
 constexpr int64_t kDay = 86400;
+// No metric has the retention, and automatic compaction waits for all of it after each start. So these are
+// above the usual retentions: a day before the first compaction, and a week once there has been one.
+constexpr uint64_t kMaxOldVersions = 100'000;
+constexpr int64_t kFirstCompactionWait = kDay + 7200, kNextCompactionWait = 8 * kDay;
 
 class Inspection {
  public:
@@ -36,6 +41,8 @@ class Inspection {
       }
       check_raft(member, *member.report);
       check_storage(member, *member.report);
+      if (member.id == leader_) check_history(member.report->history);
+      check_access(member, *member.report);
       check_certificate(member, *member.report);
       check_sources(member, *member.report);
     }
@@ -147,6 +154,10 @@ class Inspection {
            label + " is a learner that has caught up. To give it a vote, run \"quoratectl member promote " +
                hex(member.id) + "\".");
     }
+    if (report.has_leader && !report.read_error.empty())
+      error("read-failed", member.id,
+            "A linearizable read through " + label + " failed: " + printable(report.read_error) +
+                ". Check its log, its disk and its connection to the leader.");
     if (lag > kMaxLag)
       warn("lag", member.id,
            label + " is " + to_string(lag) +
@@ -161,6 +172,41 @@ class Inspection {
            label_of(member) + " uses " + to_string(percent_of_quota(report)) + "% of its quota of " +
                format_bytes(report.quota) + ". " + (report.is_etcd ? "Compact and defragment" : "Compact") +
                ", delete keys, or raise --quota-backend-bytes.");
+  }
+
+  // The leader's, because automatic compaction runs there.
+  void check_history(const History& history) {
+    // Each key accounts for at most one revision that is not history.
+    if (history.revision <= history.compacted + history.keys + kMaxOldVersions) return;
+    const bool is_first = history.compacted == 0;
+    if (history.start_unix_s == 0 || (!is_first && !history.compaction_unix_s)) return;
+    const int64_t since = std::max(history.start_unix_s, history.compaction_unix_s.value_or(0));
+    if (now_ - since <= (is_first ? kFirstCompactionWait : kNextCompactionWait)) return;
+    warn("uncompacted", 0,
+         "The history has " + to_string(history.revision - history.compacted) + " revisions, and " +
+             (is_first ? "has never been compacted" : "has not been compacted since " + format_date(since)) +
+             ". It grows until the quota is full. Set --auto-compaction-retention, or run \"quoratectl "
+             "compaction\" regularly.");
+  }
+
+  void check_access(const Member& member, const Report& report) {
+    const std::string label = label_of(member);
+    const auto over = [&](uint64_t callers, const std::string& limit) {
+      return to_string(callers) + (callers == 1 ? " caller is over " : " callers are over ") + limit +
+             " on " + label + ". Run \"quoratectl top --sort=limited\".";
+    };
+    if (report.limited_callers != 0) warn("limited", member.id, over(report.limited_callers, "a limit"));
+    if (report.unenforced_callers != 0)
+      warn("limited-unenforced", member.id, over(report.unenforced_callers, "an unenforced limit"));
+    if (report.has_invalid_limits)
+      warn("limits-file", member.id,
+           "The --limits-file of " + label +
+               " is invalid, so the last valid one is in force. Correct the line that the member's log "
+               "names.");
+    if (report.has_inactive_authorizer)
+      warn("authorizer-inactive", member.id,
+           "The authorizer plugin of " + label +
+               " enforces nothing, because authentication is off. Run \"quoratectl auth enable\".");
   }
 
   void check_certificate(const Member& member, const Report& report) {

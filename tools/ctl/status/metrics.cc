@@ -153,6 +153,16 @@ Report parse_metrics(std::string_view text) {
   // etcd's quota limits its file, and Quorate's the data.
   report.used = values[report.is_etcd ? "etcd_mvcc_db_total_size_in_bytes" : "quorate_quota_used_bytes"];
   if (report.is_etcd) report.engine = "bbolt";
+  report.history.revision = values["etcd_debugging_mvcc_current_revision"];
+  report.history.compacted = values["etcd_debugging_mvcc_compact_revision"];
+  report.history.keys = values["etcd_debugging_mvcc_keys_total"];
+  report.history.start_unix_s = static_cast<int64_t>(values["process_start_time_seconds"]);
+  if (const auto last = values.find("etcd_debugging_mvcc_db_compaction_last"); last != values.end())
+    report.history.compaction_unix_s = static_cast<int64_t>(last->second);
+  report.limited_callers = values["quorate_limited_callers"];
+  report.unenforced_callers = values["quorate_limited_callers_unenforced"];
+  report.has_invalid_limits = values["quorate_limits_file_invalid"] != 0;
+  report.has_inactive_authorizer = values["quorate_authorizer_inactive"] != 0;
   return report;
 }
 
