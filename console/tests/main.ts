@@ -3,6 +3,7 @@ import { after, describe } from "node:test";
 
 import { accessTests } from "./access_test";
 import { failoverTests } from "./failover_test";
+import { findingsTests } from "./findings_test";
 import { keysTests } from "./keys_test";
 import { markupTests } from "./markup_test";
 import { servingTests } from "./serving_test";
@@ -12,6 +13,7 @@ import { valuesTests } from "./values_test";
 
 const SUITES = {
   values: valuesTests,
+  findings: findingsTests,
   usage: usageTests,
   serving: servingTests,
   keys: keysTests,

@@ -1,39 +1,52 @@
-// What needs attention. The rules and limits are those of `quoratectl status` (tools/ctl/status/findings.cc).
-import { formatBytes, formatCount, formatId, formatPercent } from "../lib/format";
+// What needs attention. tools/ctl/status/findings.cc has the same rules, and the reasons for their limits.
+// tests/tools/testdata/findings.json tests both.
+import { formatBytes, formatCount, formatId, formatPercent, plural } from "../lib/format";
+import { named, type Sample, total } from "./metrics";
 import { type Cluster, labelOf, lagOf, type Member, type Report, reportsOf } from "./model";
 
 export const QUOTA_WARNING = 0.85;
 export const MAX_LAG = 5000;
-const EXPIRY_WARNING_MS = 14 * 86_400_000;
+const DAY_MS = 86_400_000;
+const EXPIRY_WARNING_MS = 14 * DAY_MS;
+const MAX_OLD_VERSIONS = 100_000;
+const [FIRST_COMPACTION_WAIT_MS, NEXT_COMPACTION_WAIT_MS] = [DAY_MS + 7_200_000, 8 * DAY_MS];
 
 export interface Finding {
   /** Something does not work now. Otherwise it is a warning. */
   isError: boolean;
+  /** As `quoratectl status` names it. */
+  kind: string;
+  /** The ID, if it concerns a single member. */
+  member?: string;
   problem: string;
   advice: string;
-  /** The Space page helps with it. */
-  concernsSpace?: boolean;
+  /** The page that helps with it. */
+  page?: "space" | "clients";
 }
 
-const error = (problem: string, advice = ""): Finding => ({ isError: true, problem, advice });
-const warning = (problem: string, advice = ""): Finding => ({ isError: false, problem, advice });
+const error = (kind: string, problem: string, advice = ""): Finding => ({ isError: true, kind, problem, advice });
+const warning = (kind: string, problem: string, advice = ""): Finding => ({ isError: false, kind, problem, advice });
+const formatDate = (unixMs: number) => new Date(unixMs).toISOString().slice(0, 10);
+
+const isLeaderless = ({ leader, members }: Cluster) =>
+  leader === undefined && members.some(({ isLearner, report }) => !isLearner && report);
 
 function* checkQuorum(cluster: Cluster): Generator<Finding> {
   const voters = cluster.members.filter((member) => !member.isLearner);
   const up = voters.filter(({ state }) => state === "up" || state === "older release").length;
   const quorum = Math.floor(voters.length / 2) + 1;
   const count = `${up} of ${voters.length} voting members respond, and a quorum is ${quorum}.`;
-  if (cluster.leader === undefined) {
+  if (isLeaderless(cluster)) {
     const advice = up < quorum ? "Start the others." : "If this lasts, check the network between them.";
-    yield error("The cluster has no leader and accepts no writes.", `${count} ${advice}`);
+    yield error("no-leader", "The cluster has no leader and accepts no writes.", `${count} ${advice}`);
   } else if (up < quorum) {
-    yield error(count, "Unless the others are unreachable only from here, writes fail.");
+    yield error("no-quorum", count, "Unless the others are unreachable only from here, writes fail.");
   } else if (up === quorum && up < voters.length) {
-    yield warning("One more failure would stop the cluster.", count);
+    yield warning("no-spare", "One more failure would stop the cluster.", count);
   }
   if (voters.length % 2 === 0) {
     const problem = `${voters.length} voting members tolerate no more failures than ${voters.length - 1}.`;
-    yield warning(problem, "Add or remove one.");
+    yield warning("even-size", problem, "Add or remove one.");
   }
 }
 
@@ -45,6 +58,7 @@ function* checkAlarms(cluster: Cluster): Generator<Finding> {
   );
   if (fence) {
     yield error(
+      "alarm",
       `The alarm CORRUPT is active for ${formatId(fence.member)}, which is no member.`,
       "A standby has fenced this cluster, which refuses writes. Do not disarm any alarm: if the standby has taken " +
         "over, there would be two primaries. Run “quoratectl standby status” on the standby; if it is the primary, " +
@@ -55,49 +69,104 @@ function* checkAlarms(cluster: Cluster): Generator<Finding> {
   for (const type of new Set(alarms.map((alarm) => alarm.type))) {
     const ids = new Set(alarms.filter((alarm) => alarm.type === type).map((alarm) => alarm.member));
     const labels = [...ids].map((id) => cluster.members.filter((m) => m.id === id).map(labelOf)[0] ?? formatId(id));
-    const concernsSpace = type === "NOSPACE";
-    const advice = concernsSpace
+    const isFull = type === "NOSPACE";
+    const advice = isFull
       ? "The cluster accepts only reads and deletes. Delete keys, compact and defragment, or raise " +
         "--quota-backend-bytes. Then run “quoratectl alarm disarm”."
       : "The data there may be wrong. Read the member's log before you disarm the alarm.";
-    yield { ...error(`The alarm ${type} is active for ${labels.join(", ")}.`, advice), concernsSpace };
+    const problem = `The alarm ${type} is active for ${labels.join(", ")}.`;
+    yield { ...error("alarm", problem, advice), page: isFull ? "space" : undefined };
   }
 }
 
 function explainAbsence(member: Member): Finding {
   const label = labelOf(member);
   if (member.state === "unreachable")
-    return error(`${label} is unreachable.`, member.error && `Cause: ${member.error}.`);
-  if (member.state === "older release") return warning(`${label} runs an older release.`, "Finish the upgrade.");
+    return error("unreachable", `${label} is unreachable.`, member.error && `Cause: ${member.error}.`);
+  if (member.state === "older release")
+    return warning("versions", `${label} runs an older release.`, "Finish the upgrade.");
   const remove = `quoratectl member remove ${formatId(member.id)}`;
   const advice = `Start it, or run “${remove}”. If it is running, its log says why it has no data yet.`;
-  return { ...error(`The member ${label} was added but has not started.`, advice), isError: !member.isLearner };
+  const problem = `The member ${label} was added but has not started.`;
+  return { ...error("not-started", problem, advice), isError: !member.isLearner };
+}
+
+function* checkRaft(cluster: Cluster, member: Member, report: Report): Generator<Finding> {
+  const label = labelOf(member);
+  const lag = lagOf(cluster, report);
+  if (report.leader === undefined) {
+    const advice = "Check that it can reach a quorum of the members.";
+    if (!isLeaderless(cluster)) yield error("no-leader", `${label} has no leader and accepts no writes.`, advice);
+  } else if (report.leader !== cluster.leader) {
+    yield warning("old-leader", `${label} is still in term ${report.term}.`, "If this lasts, check its connections.");
+  } else if (member.isLearner && lag <= MAX_LAG) {
+    const advice = `To give it a vote, run “quoratectl member promote ${formatId(member.id)}”.`;
+    yield warning("learner", `${label} is a learner that has caught up.`, advice);
+  }
+  if (member.id === cluster.self && report.leader !== undefined && cluster.readError !== undefined) {
+    // No name, because `quoratectl console` may have sent the read to another of its endpoints.
+    const advice = `Cause: ${cluster.readError}. Run “quoratectl status”, which reads through each member.`;
+    yield error("read-failed", "A linearizable read failed.", advice);
+  }
+  if (lag > MAX_LAG) {
+    const advice = "If this lasts, check its disk and network.";
+    yield warning("lag", `${label} is ${formatCount(lag)} entries behind.`, advice);
+  }
+}
+
+function* checkHistory(metrics: Sample[], now: number): Generator<Finding> {
+  const compacted = Math.max(total(metrics, "etcd_debugging_mvcc_compact_revision"), 0);
+  const revisions = total(metrics, "etcd_debugging_mvcc_current_revision") - compacted;
+  if (revisions <= total(metrics, "etcd_debugging_mvcc_keys_total") + MAX_OLD_VERSIONS) return;
+  const isFirst = compacted === 0;
+  const start = total(metrics, "process_start_time_seconds");
+  const last = named(metrics, "etcd_debugging_mvcc_db_compaction_last")[0]?.value;
+  if (start === 0 || (!isFirst && last === undefined)) return;
+  const since = 1000 * Math.max(start, last ?? 0);
+  if (now - since <= (isFirst ? FIRST_COMPACTION_WAIT_MS : NEXT_COMPACTION_WAIT_MS)) return;
+  const when = isFirst ? "has never been compacted" : `has not been compacted since ${formatDate(since)}`;
+  const problem = `The history has ${formatCount(revisions)} revisions, and ${when}.`;
+  const advice =
+    "It grows until the quota is full. Set --auto-compaction-retention, or run “quoratectl compaction” regularly.";
+  yield { ...warning("uncompacted", problem, advice), page: "space" };
+}
+
+function* checkAccess(label: string, metrics: Sample[]): Generator<Finding> {
+  for (const [kind, gauge, limit] of [
+    ["limited", "quorate_limited_callers", "a limit"],
+    ["limited-unenforced", "quorate_limited_callers_unenforced", "an unenforced limit"],
+  ] as const) {
+    const callers = total(metrics, gauge);
+    const problem = `${plural(callers, "caller")} ${callers === 1 ? "is" : "are"} over ${limit} on ${label}.`;
+    if (callers > 0) yield { ...warning(kind, problem), page: "clients" };
+  }
+  if (total(metrics, "quorate_limits_file_invalid") > 0) {
+    const advice = "The last valid one is in force. Correct the line that the member's log names.";
+    yield warning("limits-file", `The --limits-file of ${label} is invalid.`, advice);
+  }
+  if (total(metrics, "quorate_authorizer_inactive") > 0) {
+    const problem = `The authorizer plugin of ${label} enforces nothing, because authentication is off.`;
+    yield warning("authorizer-inactive", problem, "Run “quoratectl auth enable”.");
+  }
 }
 
 function* checkMember(cluster: Cluster, member: Member, report: Report, now: number): Generator<Finding> {
   const label = labelOf(member);
-  const lag = lagOf(cluster, report);
-  if (report.leader === undefined && cluster.leader !== undefined) {
-    yield error(`${label} has no leader and accepts no writes.`, "Check that it can reach a quorum of the members.");
-  } else if (report.leader !== cluster.leader) {
-    yield warning(`${label} is still in term ${report.term}.`, "If this lasts, check its connections.");
-  }
-  if (lag > MAX_LAG) {
-    yield warning(`${label} is ${formatCount(lag)} entries behind.`, "If this lasts, check its disk and network.");
-  } else if (member.isLearner) {
-    const advice = `To give it a vote, run “quoratectl member promote ${formatId(member.id)}”.`;
-    yield warning(`${label} is a learner that has caught up.`, advice);
-  }
-  for (const text of report.errors) yield error(`${label} reports: ${text}.`);
+  yield* checkRaft(cluster, member, report);
+  for (const text of report.errors) yield error("member-error", `${label} reports: ${text}.`);
   if (report.quota > 0 && report.used >= QUOTA_WARNING * report.quota) {
     const share = `${formatPercent(report.used, report.quota)} of its quota of ${formatBytes(report.quota)}`;
     const advice = `Compact${report.isEtcd ? " and defragment" : ""}, delete keys, or raise --quota-backend-bytes.`;
-    yield { ...warning(`${label} uses ${share}.`, advice), concernsSpace: true };
+    yield { ...warning("quota", `${label} uses ${share}.`, advice), page: "space" };
   }
   const expiry = report.certificateExpiryMs;
   if (expiry !== undefined && expiry < now + EXPIRY_WARNING_MS) {
-    const when = `${expiry <= now ? "expired" : "expires"} on ${new Date(expiry).toISOString().slice(0, 10)}`;
-    yield { ...warning(`A certificate of ${label} ${when}.`, "Replace it."), isError: expiry <= now };
+    const when = `${expiry <= now ? "expired" : "expires"} on ${formatDate(expiry)}`;
+    yield { ...warning("certificate", `A certificate of ${label} ${when}.`, "Replace it."), isError: expiry <= now };
+  }
+  yield* checkAccess(label, report.metrics);
+  if (report.metrics.length === 0) {
+    yield warning("no-metrics", `Cannot read the metrics of ${label}.`, "Some of its problems may not be shown.");
   }
 }
 
@@ -105,11 +174,15 @@ function* checkMember(cluster: Cluster, member: Member, report: Report, now: num
 export function findProblems(cluster: Cluster, now: number): Finding[] {
   const findings = [...checkQuorum(cluster), ...checkAlarms(cluster)];
   for (const member of cluster.members) {
-    findings.push(...(member.report ? checkMember(cluster, member, member.report, now) : [explainAbsence(member)]));
+    const { id, report } = member;
+    const own = report ? [...checkMember(cluster, member, report, now)] : [explainAbsence(member)];
+    findings.push(...own.map((finding) => ({ ...finding, member: id })));
+    if (report && id === cluster.leader) findings.push(...checkHistory(report.metrics, now));
   }
   const versions = new Set(reportsOf(cluster).flatMap(({ version, metrics }) => (metrics.length > 0 ? version : [])));
   if (versions.size > 1) {
-    findings.push(warning(`The members run different versions: ${[...versions].join(", ")}.`, "Finish the upgrade."));
+    const problem = `The members run different versions: ${[...versions].join(", ")}.`;
+    findings.push(warning("versions", problem, "Finish the upgrade."));
   }
   return findings.sort((a, b) => Number(b.isError) - Number(a.isError));
 }

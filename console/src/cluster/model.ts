@@ -1,12 +1,14 @@
-// One poll of the cluster. IDs are in decimal.
+// What one poll shows of the cluster. No I/O. IDs are in decimal.
 import type { WireHeader } from "../api/kv";
-import { call } from "../api/session";
 import { decodeUtf8, escapeText, fromBase64 } from "../lib/bytes";
 import { formatId } from "../lib/format";
 import { named, parseMetrics, type Sample, total } from "./metrics";
 
-const TIMEOUT_MS = 8000;
-const METRICS = [
+/** The beginnings of the names of the metrics that a poll asks for. */
+export const METRICS = [
+  "etcd_debugging_mvcc_compact_revision",
+  "etcd_debugging_mvcc_current_revision",
+  "etcd_debugging_mvcc_db_compaction_last",
   "etcd_debugging_mvcc_keys_total",
   "etcd_debugging_mvcc_watcher_total",
   "etcd_disk_wal_fsync_duration_seconds_bucket",
@@ -16,8 +18,12 @@ const METRICS = [
   "etcd_server_go_version",
   "etcd_server_quota_backend_bytes",
   "etcd_server_request_duration_seconds",
+  "process_start_time_seconds",
+  "quorate_authorizer_inactive",
   "quorate_build_info",
   "quorate_certificate_expiry_timestamp_seconds",
+  "quorate_limited_callers",
+  "quorate_limits_file_invalid",
   "quorate_plugin_info",
   "quorate_quota_used_bytes",
 ];
@@ -61,10 +67,12 @@ export interface Cluster {
   self: string;
   members: Member[];
   leader?: string;
+  /** Why a linearizable read through `self` failed. */
+  readError?: string;
   time: number;
 }
 
-interface WireMember {
+export interface WireMember {
   ID: string;
   name?: string;
   clientURLs?: string[];
@@ -73,6 +81,14 @@ interface WireMember {
 
 type WireNumbers = "leader" | "raftTerm" | "raftIndex" | "raftAppliedIndex" | "dbSize" | "dbSizeInUse" | "dbSizeQuota";
 type WireStatus = Partial<Record<WireNumbers, string>> & { header: WireHeader; version?: string; errors?: string[] };
+
+/** The response of Inspect.Member. */
+export interface WireInspection {
+  status?: WireStatus;
+  metrics?: string;
+  error?: string;
+  is_older?: boolean;
+}
 
 const textOf = (base64?: string) => decodeUtf8(fromBase64(base64)) ?? fromBase64(base64);
 
@@ -104,11 +120,9 @@ function toReport(status: WireStatus, metrics: Sample[]): Report {
   };
 }
 
-async function inspect(listed: WireMember, signal: AbortSignal): Promise<Member> {
+export function toMember(listed: WireMember, response: WireInspection): Member {
   const { ID: id, name = "", clientURLs: clientUrls = [], isLearner = false } = listed;
   const member = { id, name, clientUrls, isLearner };
-  type Response = { status?: WireStatus; metrics?: string; error?: string; is_older?: boolean };
-  const response = await call<Response>("inspect/member", { ID: id, metrics: METRICS }, signal, TIMEOUT_MS);
   if (response.status) {
     return { ...member, state: "up", report: toReport(response.status, parseMetrics(textOf(response.metrics))) };
   }
@@ -117,26 +131,9 @@ async function inspect(listed: WireMember, signal: AbortSignal): Promise<Member>
 }
 
 /** The leader of the latest term that has one. */
-function leaderOf(members: Member[]): string | undefined {
+export function leaderOf(members: Member[]): string | undefined {
   const reports = members.flatMap(({ report }) => (report?.leader ? [report] : []));
   return reports.sort((a, b) => b.term - a.term)[0]?.leader;
-}
-
-/** Asks `lastLeader` first. Compared with that earlier commit index, the others show only real lag. */
-export async function pollCluster(lastLeader: string | undefined, signal: AbortSignal): Promise<Cluster> {
-  type List = { header: WireHeader; members?: WireMember[] };
-  const { header, members: listed = [] } = await call<List>("cluster/member/list", {}, signal, TIMEOUT_MS);
-  const ask = (isLeader: boolean) =>
-    Promise.all(listed.filter(({ ID }) => (ID === lastLeader) === isLeader).map((one) => inspect(one, signal)));
-  const members = [...(await ask(true)), ...(await ask(false))];
-  members.sort((a, b) => labelOf(a).localeCompare(labelOf(b), "en", { numeric: true }));
-  return {
-    id: header.cluster_id ?? "0",
-    self: header.member_id ?? "0",
-    members,
-    leader: leaderOf(members),
-    time: Date.now(),
-  };
 }
 
 export const labelOf = (member: Member): string => (member.name ? escapeText(member.name) : formatId(member.id));

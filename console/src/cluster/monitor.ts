@@ -4,7 +4,8 @@ import { route } from "../lib/route";
 import { Store } from "../lib/store";
 import { pause } from "../lib/time";
 import { growth, quantile, total } from "./metrics";
-import { bestReport, type Cluster, pollCluster } from "./model";
+import { bestReport, type Cluster } from "./model";
+import { pollCluster } from "./poll";
 
 export const HISTORY_MS = 300_000;
 const [FAST_MS, SLOW_MS] = [2000, 5000];

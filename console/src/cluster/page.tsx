@@ -30,15 +30,16 @@ const ROLE_TONES: Partial<Record<string, string>> = {
   unreachable: "error",
   "not started": "warning",
 };
+const LINKS = { space: "See what holds the space", clients: "See which callers" };
 
 function Findings({ cluster }: { cluster: Cluster }) {
   const findings = findProblems(cluster, Date.now());
   if (findings.length === 0) return <Notice tone="good">Nothing needs attention.</Notice>;
   return (
     <div className="findings">
-      {findings.map(({ isError, problem, advice, concernsSpace }, i) => (
+      {findings.map(({ isError, problem, advice, page }, i) => (
         <Notice key={i} tone={isError ? "error" : "warning"}>
-          <strong>{problem}</strong> {advice} {concernsSpace && <a href={href("space")}>See what holds the space</a>}
+          <strong>{problem}</strong> {advice} {page && <a href={href(page)}>{LINKS[page]}</a>}
         </Notice>
       ))}
     </div>

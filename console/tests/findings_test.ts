@@ -1,0 +1,66 @@
+// What needs attention: the cases that `quoratectl status` must also pass, and the read that the page makes.
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import shared from "../../tests/tools/testdata/findings.json";
+import { findProblems } from "../src/cluster/findings";
+import { leaderOf, METRICS, toMember, type WireInspection, type WireMember } from "../src/cluster/model";
+import { logIn, shows, withPage } from "./support/browser";
+import { withCluster } from "./support/cluster";
+
+type Given = Omit<WireMember, "ID"> & { status?: object; metrics?: Record<string, number>; readError?: string };
+
+/** RFC 7386. */
+function mergePatch(target: unknown, patch: unknown): unknown {
+  if (typeof patch !== "object" || patch === null || Array.isArray(patch)) return patch;
+  const merged = new Map<string, unknown>(Object.entries(target ?? {}));
+  for (const [name, value] of Object.entries(patch)) {
+    if (value === null) merged.delete(name);
+    else merged.set(name, mergePatch(merged.get(name), value));
+  }
+  return Object.fromEntries(merged);
+}
+
+function inspectionOf({ status, metrics = {} }: Given): WireInspection {
+  const lines = Object.entries(metrics).map(([name, value]) => `${name} ${value}\n`);
+  const selected = lines.filter((line) => METRICS.some((name) => line.startsWith(name)));
+  return { status: status && { header: {}, ...status }, metrics: btoa(selected.join("")) };
+}
+
+export function findingsTests() {
+  for (const { name, members: patches, findings } of shared.cases) {
+    it(name, () => {
+      const given = patches.map((patch, i) => ({ ID: `${i + 1}`, ...(mergePatch(shared.healthy, patch) as Given) }));
+      const members = given.map((one) => toMember(one, inspectionOf(one)));
+      const { ID: self = "1", readError } = given.find((one) => one.readError) ?? {};
+      const cluster = { id: "7", self, members, leader: leaderOf(members), readError, time: 0 };
+      const found = findProblems(cluster, shared.now * 1000).map(
+        ({ kind, member, isError }) => kind + (member ? `@${member}` : "") + (isError ? "!" : ""),
+      );
+      assert.deepEqual(found.sort(), [...findings].sort());
+    });
+  }
+
+  it("reports a read that hangs, and does not take a denial for a success", () =>
+    withCluster({}, ({ first }) =>
+      withPage(`${first.url}/console/`, async (page) => {
+        await shows(page, "Nothing needs attention");
+        await page.route("**/kv/range", () => undefined);
+        await shows(page, "A linearizable read failed. Cause: the member does not respond.");
+        await page.unrouteAll();
+        await shows(page, "Nothing needs attention");
+
+        await first.addUser("alice");
+        await first.enableAuth();
+        await logIn(page, "alice");
+        await page.route("**/member/list", (route) =>
+          route.request().postData()?.includes("linearizable")
+            ? route.fulfill({ status: 503, json: { code: 14, message: "etcdserver: request timed out" } })
+            : route.continue(),
+        );
+        await shows(page, "A linearizable read failed. Cause: request timed out.");
+        await page.unrouteAll();
+        await shows(page, "Nothing needs attention");
+      }),
+    ));
+}
