@@ -4,6 +4,7 @@ import { after, describe } from "node:test";
 import { accessTests } from "./access_test";
 import { failoverTests } from "./failover_test";
 import { findingsTests } from "./findings_test";
+import { groupsTests } from "./groups_test";
 import { keysTests } from "./keys_test";
 import { markupTests } from "./markup_test";
 import { servingTests } from "./serving_test";
@@ -15,6 +16,7 @@ const SUITES = {
   values: valuesTests,
   findings: findingsTests,
   usage: usageTests,
+  groups: groupsTests,
   serving: servingTests,
   keys: keysTests,
   markup: markupTests,

@@ -6,6 +6,7 @@
 #include "inspect.pb.h"
 #include "mvcc/usage/tree.h"
 #include "tools/ctl/context.h"
+#include "tools/ctl/du/tree.h"
 #include "tools/ctl/status/cluster.h"
 
 namespace quorate::ctl {
@@ -15,8 +16,6 @@ using quoratepb::UsageEntry;
 using quoratepb::UsageRequest;
 using quoratepb::UsageResponse;
 using std::to_string;
-
-uint64_t bytes_of(const UsageEntry& entry) { return entry.current_bytes() + entry.history_bytes(); }
 
 uint64_t bounded(const Arguments& arguments, const std::string& flag, size_t max) {
   const int64_t value = arguments.integer(flag);
@@ -49,19 +48,33 @@ UsageResponse scan(const Context& context, const UsageRequest& request, const cl
 }
 
 // The first `limit` entries by size, or by writes if they were counted.
-std::vector<UsageEntry> ranked(const UsageResponse& response, size_t limit, bool by_writes) {
+std::vector<UsageEntry> ranked(const UsageResponse& response, size_t limit) {
   std::vector<UsageEntry> entries(response.entries().begin(), response.entries().end());
-  const auto rank = [by_writes](const UsageEntry& entry) {
-    return std::pair(by_writes ? entry.writes() : 0, bytes_of(entry));
-  };
-  std::stable_sort(entries.begin(), entries.end(),
-                   [&](const UsageEntry& a, const UsageEntry& b) { return rank(a) > rank(b); });
+  std::ranges::stable_sort(entries, du::outranks);
   entries.resize(std::min(entries.size(), limit));
   return entries;
 }
 
+// Quoted also if it would look like indentation, a group or a sum.
+std::string label_of(const du::Node& node) {
+  const std::string& name = node.entry.name();
+  const bool is_ambiguous = name.starts_with(' ') || name.starts_with('(') || name.ends_with('*');
+  return (is_ambiguous ? go_quote(name) : status::printable(name)) + (node.is_group ? "*" : "");
+}
+
+using Lines = std::vector<std::pair<std::string, UsageEntry>>;
+
+void add_children(const du::Node& node, const std::string& indent, Lines* lines) {
+  for (const du::Node& child : node.children) {
+    lines->emplace_back(indent + label_of(child), child.entry);
+    if (!child.children.empty()) add_children(child, indent + "  ", lines);
+  }
+  if (const UsageEntry rest = du::rest_of(node); du::bytes_of(rest) != 0)
+    lines->emplace_back(indent + "(other)", rest);
+}
+
 // `seconds`: for how long writes were counted; 0: they were not.
-std::string to_text(std::vector<UsageEntry> entries, const UsageEntry& total, double seconds) {
+std::string to_text(const du::Node& root, double seconds) {
   constexpr size_t kWidth = 11;
   std::string text;
   const auto add_line = [&](const Row& numbers, const std::string& name) {
@@ -70,12 +83,14 @@ std::string to_text(std::vector<UsageEntry> entries, const UsageEntry& total, do
     text.append("  ").append(name).append("\n");
   };
   add_line({"SIZE", "CURRENT", "HISTORY", "KEYS", "WRITES/S"}, "NAME");
-  entries.push_back(total);
-  for (const UsageEntry& entry : entries) {
-    add_line({format_bytes(bytes_of(entry)), format_bytes(entry.current_bytes()),
+  Lines lines;
+  add_children(root, "", &lines);
+  lines.emplace_back("(total)", root.entry);
+  for (const auto& [label, entry] : lines) {
+    add_line({format_bytes(du::bytes_of(entry)), format_bytes(entry.current_bytes()),
               format_bytes(entry.history_bytes()), to_string(entry.keys()),
               seconds > 0 ? format_fixed(static_cast<double>(entry.writes()) / seconds, 1) : ""},
-             entry.name().empty() ? "(total)" : status::printable(entry.name()));
+             label);
   }
   return text;
 }
@@ -88,16 +103,25 @@ std::string to_json(const UsageEntry& entry) {
               "");
 }
 
-std::string to_json(const std::vector<UsageEntry>& entries, const UsageResponse& response) {
+void add_groups(const du::Node& node, std::vector<std::string>* objects) {
+  if (node.is_group) objects->push_back(to_json(node.entry));
+  for (const du::Node& child : node.children) add_groups(child, objects);
+}
+
+std::string to_json(const std::vector<UsageEntry>& entries, const du::Node& root,
+                    const UsageResponse& response) {
+  std::vector<std::string> groups;
+  add_groups(root, &groups);
   std::vector<std::string> objects;
   objects.reserve(entries.size());
   for (const UsageEntry& entry : entries) objects.push_back(to_json(entry));
   return join({"{\"revision\":", to_string(response.header().revision()),
-               ",\"total\":", to_json(response.total()), ",\"entries\":[", join(objects, ","), "]}"},
+               ",\"total\":", to_json(response.total()), ",\"entries\":[", join(objects, ","),
+               "],\"groups\":[", join(groups, ","), "],\"other\":", to_json(du::rest_of(root)), "}"},
               "");
 }
 
-int du(const Arguments& arguments) {
+int run_du(const Arguments& arguments) {
   using Clock = std::chrono::steady_clock;
   UsageRequest request = request_of(arguments);
   const std::chrono::nanoseconds window = arguments.duration("writes");
@@ -118,10 +142,14 @@ int du(const Arguments& arguments) {
     seconds = std::chrono::duration<double>(Clock::now() - start).count();
   }
   const UsageResponse response = scan(context, request, options);
-  const std::vector<UsageEntry> entries = ranked(response, request.limit(), seconds > 0);
+  const std::vector<UsageEntry> entries = ranked(response, request.limit());
+  const auto tree = [&] {
+    return du::make_tree(request, response.total(), entries,
+                         [&](const UsageRequest& further) { return scan(context, further, options); });
+  };
   Printer::Forms forms{.message = &response};
-  forms.simple = forms.table = [&] { return to_text(entries, response.total(), seconds); };
-  forms.json = [&] { return to_json(entries, response); };
+  forms.simple = forms.table = [&] { return to_text(tree(), seconds); };
+  forms.json = [&] { return to_json(entries, tree(), response); };
   context.printer().show(forms);
   return 0;
 }
@@ -133,15 +161,16 @@ Command du_command() {
   using enum FlagType;
   return {"du", "[PREFIX]", 0, 1, "Print which prefixes and keys hold the most bytes",
     "The sizes are those that count against the quota. HISTORY is what a compaction would remove. A prefix "
-    "includes everything below it. Needs the role root, and a server that is Quorate. Has no time limit unless "
+    "includes the lines indented below it, and (other) is what they leave. NAME* stands for many small keys that "
+    "begin with NAME. Needs the role root, and a server that is Quorate. Has no time limit unless "
     "--command-timeout is given.",
     "quoratectl du\n"
     "quoratectl du /registry/ --depth=1\n"
     "quoratectl du --writes=10s",
     {{"depth", kInt, "3", "Levels below PREFIX to list"},
-     {"limit", kInt, "20", "Lines to print"},
+     {"limit", kInt, "20", "Prefixes and keys to list"},
      {"delimiter", kString, "/", "The byte that ends a level"},
-     {"writes", kDuration, "", "Count writes for this long, and print the most written instead"}}, du};
+     {"writes", kDuration, "", "Count writes for this long, and print the most written instead"}}, run_du};
 }
 // clang-format on
 

@@ -11,9 +11,8 @@ import { pause } from "../lib/time";
 import { Breadcrumbs, Card, KeyText, Meter, PageHeader, Stat } from "../ui/layout";
 import { Await, Placeholder } from "../ui/states";
 import { colourOf, linkOf, nameOf, Treemap } from "./treemap";
-import { bytesOf, mostWritten, partsOf, readUsage, type Usage, type UsageNode } from "./usage";
+import { bytesOf, mostWritten, NAMED_PARTS, partsOf, readUsage, type Usage, type UsageNode } from "./usage";
 
-const TABLE_ROWS = 30;
 const WRITTEN_ROWS = 5;
 
 /** `seconds` is the time in which the writes were counted. The first scan counts none. */
@@ -47,22 +46,20 @@ function Largest({ root }: { root: UsageNode }) {
           </tr>
         </thead>
         <tbody>
-          {partsOf(root)
-            .slice(0, TABLE_ROWS)
-            .map((part, i) => (
-              <tr key={i}>
-                <td className="ellipsis" title={escapeBytes(part.path)}>
-                  <span className="swatch" style={colourOf(part, i)} />
-                  <a className={part.kind === "rest" ? "muted" : "mono"} href={linkOf(part)}>
-                    {nameOf(part, root.path)}
-                  </a>
-                </td>
-                <td className="number">{formatCount(part.keys)}</td>
-                <td className="number">{formatBytes(part.current)}</td>
-                <td className="number">{formatBytes(part.history)}</td>
-                <td className="number">{formatPercent(bytesOf(part), bytesOf(root))}</td>
-              </tr>
-            ))}
+          {partsOf(root, NAMED_PARTS).map((part, i) => (
+            <tr key={i}>
+              <td className="ellipsis" title={escapeBytes(part.path)}>
+                <span className="swatch" style={colourOf(part, i)} />
+                <a className={part.kind === "rest" ? "muted" : "mono"} href={linkOf(part)}>
+                  {nameOf(part, root.path)}
+                </a>
+              </td>
+              <td className="number">{formatCount(part.keys)}</td>
+              <td className="number">{formatBytes(part.current)}</td>
+              <td className="number">{formatBytes(part.history)}</td>
+              <td className="number">{formatPercent(bytesOf(part), bytesOf(root))}</td>
+            </tr>
+          ))}
         </tbody>
       </table>
     </Card>

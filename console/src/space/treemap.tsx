@@ -21,8 +21,9 @@ export function linkOf({ kind, path }: UsageNode): string | undefined {
   return kind === "key" ? href("keys", { key: path }) : href("space", { prefix: path });
 }
 
-export function nameOf({ kind, path }: UsageNode, parent: Bytes): string {
-  return kind === "rest" ? "smaller entries" : escapeBytes(path.slice(parent.lastIndexOf("/") + 1) || path);
+export function nameOf({ kind, path, isGroup }: UsageNode, parent: Bytes): string {
+  if (kind === "rest") return "smaller entries";
+  return escapeBytes(path.slice(parent.lastIndexOf("/") + 1) || path) + (isGroup ? "*" : "");
 }
 
 const labelWidth = (text: string) => 12 + 7 * text.length; // roughly, in pixels

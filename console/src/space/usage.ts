@@ -5,6 +5,11 @@ import { type Bytes, fromBase64, toBase64 } from "../lib/bytes";
 
 const LIMIT = 400;
 const DOMINANT_SHARE = 0.8;
+/** Further parts are too small for a label. */
+export const NAMED_PARTS = 30;
+// As in tools/ctl/du/tree.cc.
+const [SEARCH_SHARE, GROUP_SHARE, MAX_STEMS, SAMPLE_LIMIT] = [0.1, 0.05, 8, 1000];
+const STEM = /^[^A-Za-z\x80-\xff]*[A-Za-z\x80-\xff]+\D?/;
 
 export interface Sums {
   keys: number;
@@ -17,6 +22,8 @@ export interface UsageNode extends Sums {
   path: Bytes;
   /** "rest" stands for whatever its parent holds beside the entries that are listed. */
   kind: "prefix" | "key" | "rest";
+  /** A prefix that does not end with "/", but with a stem that many small keys share, such as "session:". */
+  isGroup?: boolean;
   children: UsageNode[];
 }
 
@@ -41,10 +48,56 @@ const toNode = (entry: WireEntry): UsageNode => ({
   children: [],
 });
 
+const largestFirst = (nodes: UsageNode[]) => [...nodes].sort((a, b) => bytesOf(b) - bytesOf(a));
+
 /** Counts the writes after the revision `since`, if that is given. */
 export async function readUsage(prefix: Bytes, since: string | undefined, signal: AbortSignal): Promise<Usage> {
+  const scan = (path: Bytes, options: object) => readTree(path, { since_revision: since, ...options }, signal);
+  const usage = await scan(prefix, { limit: LIMIT });
+  const readLevel = async (path: Bytes, limit: number) => (await scan(path, { depth: 1, limit })).root;
+  const totalBytes = bytesOf(usage.root);
+  // A group costs two scans, and only these prefixes are divided into the page's main parts.
+  for (const node of descendants(usage.root)) {
+    if (bytesOf(node) > DOMINANT_SHARE * totalBytes) await addGroups(node, totalBytes, readLevel);
+  }
+  return usage;
+}
+
+/** The heaviest stems that several children share. None begins with another. */
+function stemsOf({ path, children }: UsageNode): Bytes[] {
+  const samples = new Map<Bytes, { bytes: number; count: number }>();
+  for (const child of children) {
+    const stem = STEM.exec(child.path.slice(path.length))?.[0];
+    if (stem === undefined) continue;
+    const { bytes = 0, count = 0 } = samples.get(path + stem) ?? {};
+    samples.set(path + stem, { bytes: bytes + bytesOf(child), count: count + 1 });
+  }
+  const stems: Bytes[] = [];
+  for (const [stem, { count }] of [...samples].sort(([, a], [, b]) => b.bytes - a.bytes)) {
+    if (count > 1 && !stems.some((other) => other.startsWith(stem) || stem.startsWith(other))) stems.push(stem);
+  }
+  return stems.slice(0, MAX_STEMS);
+}
+
+/** Where the largest children leave much of a prefix unexplained, gathers its small keys by their stems. */
+async function addGroups(
+  node: UsageNode,
+  totalBytes: number,
+  readLevel: (path: Bytes, limit: number) => Promise<UsageNode>,
+): Promise<void> {
+  const named = largestFirst(node.children).slice(0, NAMED_PARTS);
+  if (named.length === 0 || bytesOf(restOf(node, named)) < SEARCH_SHARE * totalBytes) return;
+  for (const stem of stemsOf(await readLevel(node.path, SAMPLE_LIMIT))) {
+    const isWithin = (child: UsageNode) => child.path.startsWith(stem);
+    const group = { ...(await readLevel(stem, 1)), isGroup: true, children: node.children.filter(isWithin) };
+    if (bytesOf(restOf(group, named.filter(isWithin))) < GROUP_SHARE * totalBytes) continue;
+    node.children = [...node.children.filter((child) => !isWithin(child)), group];
+  }
+}
+
+async function readTree(prefix: Bytes, options: object, signal: AbortSignal): Promise<Usage> {
   type Response = { header: WireHeader; total?: WireEntry; entries?: WireEntry[] };
-  const request = { prefix: toBase64(prefix), limit: LIMIT, since_revision: since };
+  const request = { prefix: toBase64(prefix), ...options };
   const { header, total = {}, entries = [] } = await call<Response>("inspect/usage", request, signal, 0);
   const root = { ...toNode(total), path: prefix };
   const open = [root];
@@ -58,29 +111,33 @@ export async function readUsage(prefix: Bytes, since: string | undefined, signal
 
 /** What `parent` holds beside `parts`. */
 export function restOf(parent: UsageNode, parts: UsageNode[]): UsageNode {
-  const rest: UsageNode = { ...parent, kind: "rest", children: [] };
+  const rest: UsageNode = { ...parent, kind: "rest", isGroup: false, children: [] };
   for (const part of parts) {
-    for (const field of ["keys", "current", "history", "writes"] as const) rest[field] -= part[field];
+    // A group is from a later scan, so it may have outgrown its parent.
+    for (const field of ["keys", "current", "history", "writes"] as const) {
+      rest[field] = Math.max(rest[field] - part[field], 0);
+    }
   }
   return rest;
 }
 
 /**
  * Divides a prefix into parts, the largest first. A child that holds nearly everything, as /registry/ does, tells
- * nothing, so its own children take its place.
+ * nothing, so its own children take its place. Parts beyond `limit` count for the rest.
  */
-export function partsOf(node: UsageNode): UsageNode[] {
+export function partsOf(node: UsageNode, limit = Infinity): UsageNode[] {
   if (node.children.length === 0) return [];
   const expand = (child: UsageNode): UsageNode[] =>
-    child.children.length > 0 && bytesOf(child) > DOMINANT_SHARE * bytesOf(node) && !isMostlyUnlisted(child)
+    !child.isGroup && bytesOf(child) > DOMINANT_SHARE * bytesOf(node) && !isMostlyUnnamed(child)
       ? child.children.flatMap(expand)
       : [child];
-  const parts = node.children.flatMap(expand).sort((a, b) => bytesOf(b) - bytesOf(a));
+  const parts = largestFirst(node.children.flatMap(expand)).slice(0, limit);
   const rest = restOf(node, parts);
   return bytesOf(rest) > 0 ? [...parts, rest] : parts;
 }
 
-const isMostlyUnlisted = (node: UsageNode) => bytesOf(restOf(node, node.children)) > bytesOf(node) / 2;
+const isMostlyUnnamed = (node: UsageNode) =>
+  bytesOf(restOf(node, largestFirst(node.children).slice(0, NAMED_PARTS))) > bytesOf(node) / 2;
 
 const descendants = (node: UsageNode): UsageNode[] => [node, ...node.children.flatMap(descendants)];
 
