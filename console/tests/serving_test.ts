@@ -4,8 +4,8 @@ import { rmSync } from "node:fs";
 import { it } from "node:test";
 
 import { click, go, hasTexts, shows, treeItems, withPage } from "./support/browser";
-import { http, PASSWORD, temporaryFolder, withCluster, withProxy } from "./support/cluster";
-import { eventually, QUORATE, run } from "./support/process";
+import { http, type Member, PASSWORD, temporaryFolder, withCluster, withProxy } from "./support/cluster";
+import { eventually, freePorts, QUORATE, run } from "./support/process";
 
 /** Writes FOLDER/NAME.crt and .key. Each but "ca" is signed by that. */
 async function makeCertificate(folder: string, name: string) {
@@ -34,6 +34,17 @@ export function servingTests() {
     });
     const refused = await run(QUORATE, "--enable-console", "--enable-grpc-gateway=false", "--check-config");
     assert.match(refused.stderr, /--enable-console needs the JSON gateway/);
+  });
+
+  it("logs the URL of the page, on the port that serves HTTP", async () => {
+    const logs = (member: Member, url: string) =>
+      eventually(() => assert.deepEqual(member.log.match(/http:[^"]*\/console\//g), [url]));
+    await withCluster({}, ({ first }) => logs(first, `${first.url}/console/`));
+    const url = `http://127.0.0.1:${(await freePorts(1)).join()}`;
+    await withCluster({ flags: ["--enable-console", `--listen-client-http-urls=${url}`] }, async ({ first }) => {
+      await logs(first, `${url}/console/`);
+      assert.equal((await http(`${url}/console/`)).status, 200);
+    });
   });
 
   it("has no route without the flag, and quoratectl refuses a request without its secret or from elsewhere", () =>

@@ -35,6 +35,20 @@ gateway::AccessOptions http_access(const Config& config) {
           config.values.boolean("client-cert-auth") || !config.values.text("trusted-ca-file").empty()};
 }
 
+std::vector<std::string> console_urls(const Config& config) {
+  // --listen-client-http-urls takes HTTP away from the advertised URLs.
+  const bool is_separate = !config.listen_client_http.empty();
+  std::vector<std::string> urls;
+  for (const std::string& text :
+       is_separate ? texts_of(config.listen_client_http) : config.node.client_urls) {
+    Url url;
+    if (!parse_url(text, &url, true).ok() || url.is_unix()) continue;
+    if (url.host.empty() || url.host == "0.0.0.0" || url.host == "::") url.host = "localhost";
+    urls.push_back(url.scheme + "://" + url.address() + "/console/");
+  }
+  return urls;
+}
+
 void add_http_routes(gateway::Router* router, const Config& config, Node* node, Executor* executor,
                      HostMetrics host_metrics) {
   if (config.values.boolean("enable-grpc-gateway"))

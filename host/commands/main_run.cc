@@ -301,6 +301,14 @@ class Run {
     for (const std::string& address : secure_)
       say(LogLevel::kInfo, "serving client traffic securely",
           json_fields({{"traffic", client_traffic()}, {"address", address}}));
+    if (config_.values.boolean("enable-console")) {
+      const std::vector<std::string> urls = console_urls(config_);
+      for (const std::string& url : urls)
+        say(LogLevel::kInfo, "serving the web console; open it in a browser", json_fields({{"url", url}}));
+      if (urls.empty())
+        say(LogLevel::kInfo,
+            "a browser cannot open the web console at a Unix socket; run quoratectl console");
+    }
     if (!notify_systemd("READY=1"))
       say(LogLevel::kWarn, "failed to notify systemd of readiness; check NOTIFY_SOCKET");
   }

@@ -68,6 +68,7 @@ class LocalCluster : public testing::Test {
 TEST_F(LocalCluster, RunsUntilInterruptedAndKeepsItsData) {
   ASSERT_TRUE(start("--engines=rocksdb,lmdb"));
   EXPECT_EQ(ctl("put a 1"), "0 OK\n");
+  EXPECT_PRED2(has, process_->out(), "run \"quoratectl console\"");
   const std::string status = ctl("status");
   for (const char* part : {" n3 ", " rocksdb ", " lmdb ", "Nothing needs attention"})
     EXPECT_PRED2(has, status, part);

@@ -42,6 +42,10 @@ export class Member {
     await this.process.waitFor(/ready to serve client requests/);
   }
 
+  get log(): string {
+    return this.process?.stderr ?? "";
+  }
+
   async kill(): Promise<void> {
     const code = await this.process?.stop();
     assert.equal(code, null, `${this.name} ended by itself:\n${this.process?.stderr ?? ""}`);

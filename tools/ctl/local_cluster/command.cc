@@ -101,7 +101,9 @@ std::string greeting(const Plan& plan, const Directory& directory) {
   return format_table({"NAME", "ENGINE", "ENDPOINT", "LOG"}, rows) +
          "The cluster is ready. In another shell, run:\n\n  export ETCDCTL_ENDPOINTS=" + plan.endpoints() +
          "\n" + (plan.tls ? "  export ETCDCTL_CACERT=" + shell_quote(directory.certificate()) + "\n" : "") +
-         "  quoratectl status\n\nCtrl-C stops the cluster and keeps its data.\n";
+         "  quoratectl status\n\nTo see it in a browser, run \"quoratectl console\" there, and open the URL "
+         "that it prints.\n"
+         "Ctrl-C stops the cluster and keeps its data.\n";
 }
 
 }  // namespace
