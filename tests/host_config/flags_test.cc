@@ -75,9 +75,9 @@ TEST(Table, IsSound) {
     EXPECT_EQ(flag_index(removed.name), kNoFlag) << removed.name;
 }
 
-// docs/flags.md is the table; `quorate --help` shows it, too.
+// docs/reference/flags.md is the table; `quorate --help` shows it, too.
 TEST(Table, IsDocumented) {
-  const char kFile[] = QUORATE_SOURCE_DIR "/docs/flags.md";
+  const char kFile[] = QUORATE_SOURCE_DIR "/docs/reference/flags.md";
   if (std::getenv("QUORATE_WRITE_DOCS") != nullptr) {
     std::ofstream(kFile) << flags_document();
     GTEST_SKIP() << "wrote " << kFile;

@@ -21,7 +21,7 @@ TEST(Install, APrefixMayBeMoved) {
   const std::string text = read_file(out);
   for (const char* part : {"/lib/quorate/plugins/libstorage-rocksdb.so", "/etc/quorate/plugins.toml"})
     EXPECT_NE(text.find(moved + part), std::string::npos) << part << "\n" << text;
-  for (const char* document : {"NOTICE", "docs/operations.md", "plugins/storage-rocksdb/README.md"})
+  for (const char* document : {"NOTICE", "docs/operate/operations.md", "plugins/storage-rocksdb/README.md"})
     EXPECT_TRUE(std::filesystem::exists(moved + "/share/doc/quorate/" + document)) << document;
   for (const char* file : {"prometheus-alerts.yml", "grafana-dashboard.json"})
     EXPECT_TRUE(std::filesystem::exists(moved + "/share/quorate/monitoring/" + file)) << file;

@@ -1,5 +1,5 @@
 // The layout rules of the project, each a pure function of the tree. What they forbid is written down in
-// docs/testing.md; the unit tests feed every rule something that breaks it.
+// docs/develop/testing.md; the unit tests feed every rule something that breaks it.
 #pragma once
 
 #include <vector>
@@ -29,9 +29,9 @@ Findings check_words(const Tree& tree);
 // Documents, plugins, scripts.
 Findings check_links(const Tree& tree);
 Findings check_plugins(const Tree& tree);
-// docs/plugin-guide.md lists every text of the loader's table of refusals, in its order.
+// docs/develop/plugin-guide.md lists every text of the loader's table of refusals, in its order.
 Findings check_refusals(const Tree& tree);
-// docs/simulator.md lists the planted bugs that the core has, and no others.
+// docs/develop/simulator.md lists the planted bugs that the core has, and no others.
 Findings check_mutants(const Tree& tree);
 // Runs `bash -n` on every script; `root` is where the tree lies on the disk.
 Findings check_scripts(const Tree& tree, const std::string& root);

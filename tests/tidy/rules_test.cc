@@ -271,21 +271,21 @@ TEST(Refusals, TheGuideListsThemInOrder) {
   auto judge_guide = [&](const std::string& guide) {
     Tree tree;
     tree.add("host/loader/loader_refusals.cc", table);
-    tree.add("docs/plugin-guide.md", guide);
+    tree.add("docs/develop/plugin-guide.md", guide);
     return check_refusals(tree);
   };
   EXPECT_TRUE(judge_guide("| `is {}` | x |\n| `a \"long\" text` | |\n").empty());
   EXPECT_EQ(judge_guide("| `a \"long\" text` | |\n| `is {}` | |\n").size(), 1u) << "another order";
   EXPECT_EQ(judge_guide("| `is {} now` | |\n| `a \"long\" text` | |\n").size(), 1u);
   EXPECT_EQ(judge_guide("").size(), 2u);
-  EXPECT_EQ(judge(check_refusals, "docs/plugin-guide.md", "").size(), 1u) << "no table";
+  EXPECT_EQ(judge(check_refusals, "docs/develop/plugin-guide.md", "").size(), 1u) << "no table";
   EXPECT_EQ(judge(check_refusals, "host/loader/loader_refusals.cc", table).size(), 1u) << "no guide";
 }
 
 TEST(Mutants, AreListedAndPlanted) {
   auto judge_tree = [](const std::string& rows, const std::string& path, const std::string& code) {
     Tree tree;
-    tree.add("docs/simulator.md", "| 9 | another table |\n## Mutants\n" + rows + "## Next\n| 7 | also |\n");
+    tree.add("docs/develop/simulator.md", "| 9 | another table |\n## Mutants\n" + rows + "## Next\n| 7 | also |\n");
     tree.add(path, code);
     return check_mutants(tree).size();
   };

@@ -46,9 +46,9 @@ struct Word {
 // Put together from parts, so that the rule does not find itself.
 const std::vector<Word>& banned_words() {
   static const std::vector<Word> words = {
-      {std::string("TO") + "DO", "finish it, or write it into docs/compatibility.md"},
-      {std::string("FIX") + "ME", "finish it, or write it into docs/compatibility.md"},
-      {std::string("XX") + "X", "finish it, or write it into docs/compatibility.md"},
+      {std::string("TO") + "DO", "finish it, or write it into docs/reference/compatibility.md"},
+      {std::string("FIX") + "ME", "finish it, or write it into docs/reference/compatibility.md"},
+      {std::string("XX") + "X", "finish it, or write it into docs/reference/compatibility.md"},
   };
   return words;
 }
