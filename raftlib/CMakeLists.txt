@@ -1,5 +1,5 @@
-# Raft as a library (docs/develop/raft-library.md), installed as the component "raft". It has the few files of core that it
-# needs, and so depends on nothing but the standard library.
+# Raft as a library (docs/develop/raft-library.md), installed as the component "raft". It has the few files of core
+# that it needs, and so depends on nothing but the standard library.
 set(core ${PROJECT_SOURCE_DIR}/core/src)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc ${core}/raft/*.cc)
 list(REMOVE_ITEM sources ${core}/raft/invariants.cc)

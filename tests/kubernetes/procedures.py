@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the procedures of docs/operate/kubernetes.md for the Helm chart under writes, and requires that none loses a write.
+"""Runs the procedures of docs/operate/kubernetes.md for the Helm chart under writes, and requires that none is lost.
 
 Give it a throw-away cluster with a default storage class, whose nodes have the image. It works in a new namespace,
 and adds the Prometheus Operator's kinds to the cluster if they are missing. Needs helm 4, kubectl and openssl.
