@@ -237,4 +237,12 @@ Status Node::status() const {
           membership_of(core.config())};
 }
 
+std::optional<uint64_t> Node::match_index(NodeId node) const {
+  const raft::Leader* leader = impl_->core.as_leader();
+  if (leader == nullptr) return std::nullopt;
+  const auto progress = leader->members.find(MemberId(node));
+  if (progress == leader->members.end()) return std::nullopt;
+  return progress->second.match.value;
+}
+
 }  // namespace quorate::raftlib

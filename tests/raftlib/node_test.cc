@@ -110,6 +110,38 @@ TEST(RaftLibrary, RefusedProposalsSayWhy) {
   EXPECT_TRUE(cluster.run_until([&] { return cluster.members.at(7).applied == 4; }));
 }
 
+TEST(RaftLibrary, TheLeaderShowsWhenALearnerHasCaughtUp) {
+  Cluster cluster(1, {1});
+  Node& leader = cluster.node(1);
+  const auto commit = [&](const Proposal& proposal) {
+    return proposal.error == Error::kNone &&
+           cluster.run_until([&] { return leader.status().applied_index >= proposal.index; });
+  };
+  ASSERT_TRUE(cluster.run_until([&] { return leader.status().applied_index == 2; }));
+  EXPECT_EQ(leader.match_index(1), std::nullopt);
+  EXPECT_EQ(leader.match_index(2), std::nullopt);
+
+  ASSERT_TRUE(commit(leader.propose(Change{Change::Type::kAddLearner, 2})));
+  ASSERT_TRUE(commit(leader.propose("before it runs;")));
+  EXPECT_EQ(leader.match_index(2), 0u);
+  cluster.start(2);
+  ASSERT_TRUE(cluster.run_until([&] { return leader.match_index(2) == 4u; }));
+  const StoredState& disk = cluster.members.at(2).disk;
+  EXPECT_EQ(disk.snapshot.index + disk.entries.size(), 4u);
+  EXPECT_EQ(cluster.node(2).match_index(1), std::nullopt);
+
+  cluster.isolated = 2;
+  ASSERT_TRUE(commit(leader.propose("sent, but not received;")));
+  EXPECT_EQ(leader.match_index(2), 4u);
+  cluster.isolated = 0;
+  ASSERT_TRUE(cluster.run_until([&] { return leader.match_index(2) == leader.status().commit_index; }));
+
+  ASSERT_TRUE(commit(leader.propose(Change{Change::Type::kAddVoter, 2})));
+  EXPECT_TRUE(cluster.run_until([&] { return leader.match_index(2) == 6u; }));
+  ASSERT_TRUE(commit(leader.propose(Change{Change::Type::kRemove, 2})));
+  EXPECT_TRUE(cluster.run_until([&] { return !leader.match_index(2); }));
+}
+
 TEST(RaftLibrary, WrongOptionsAndStatesThrow) {
   const StoredState good = bootstrap({1, 2});
   for (const Options& options : {Options{0, 1}, Options{1, 0}, Options{1, 1, 0}, Options{1, 1, 10, 29},

@@ -166,6 +166,10 @@ class Node {
   void advance();
 
   Status status() const;
+  // On the leader: the index up to which `node` is known to have stored the leader's log. It starts at 0 with
+  // each new leader. A learner has caught up once this reaches a recent Status::commit_index.
+  // None: this node does not lead, or `node` is not another voter or learner.
+  std::optional<uint64_t> match_index(NodeId node) const;
 
  private:
   class Impl;
