@@ -1,4 +1,5 @@
 # Prometheus alerting rules for Quorate. They expect one scrape job for each cluster, with "quorate" in its name.
+# Each runbook_url names the page that the Debian package installs. If you publish that page, replace its address.
 groups:
   - name: quorate-availability
     rules:
@@ -9,6 +10,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped."
           description: Check the process and its log. The cluster tolerates one failure fewer.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratememberdown
       - alert: QuorateNoLeader
         expr: etcd_server_has_leader{job=~".*quorate.*"} == 0
         for: 1m
@@ -16,6 +18,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no leader."
           description: It serves no writes or linearizable reads. Check that a majority is running and connected.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratenoleader
       - alert: QuorateQuorumLost
         expr: >-
           sum by (job) (up{job=~".*quorate.*"}) <= count by (job) (up{job=~".*quorate.*"}) / 2
@@ -24,6 +27,7 @@ groups:
         annotations:
           summary: "No majority of {{ $labels.job }} can be scraped."
           description: Restart the missing members. Learners count as members here.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratequorumlost
       - alert: QuorateFrequentElections
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*quorate.*"}[15m])) > 4
         for: 5m
@@ -31,6 +35,7 @@ groups:
         annotations:
           summary: "The leader of {{ $labels.job }} changes often."
           description: Look for slow disks, CPU starvation or packet loss.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratefrequentelections
       - alert: QuoratePeerDisconnected
         expr: etcd_network_active_peers{job=~".*quorate.*"} == 0
         for: 5m
@@ -38,6 +43,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach member {{ $labels.Remote }}."
           description: The member's log gives the reason. Check peer URLs, firewalls and certificates.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratepeerdisconnected
       - alert: QuorateRequestsFailing
         expr: >-
           sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary",
@@ -48,6 +54,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
           description: The labels of grpc_server_handled_total show which methods and codes.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoraterequestsfailing
       - alert: QuorateCertificateExpiresSoon
         expr: quorate_certificate_expiry_timestamp_seconds{job=~".*quorate.*"} - time() < 14 * 86400
         for: 10m
@@ -55,6 +62,7 @@ groups:
         annotations:
           summary: "A certificate in {{ $labels.path }} on {{ $labels.instance }} expires within 14 days."
           description: Replace the file; the member reloads it without a restart.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratecertificateexpiressoon
 
   - name: quorate-storage
     rules:
@@ -64,6 +72,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has the alarm {{ $labels.alarm_type }} and refuses writes."
           description: Remove the cause, then run quoratectl alarm disarm.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratealarmactive
       - alert: QuorateQuotaNearlyUsed
         expr: >-
           quorate_quota_used_bytes{job=~".*quorate.*"} / (etcd_server_quota_backend_bytes > 0) > 0.85
@@ -72,6 +81,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
           description: Delete keys and compact, or raise --quota-backend-bytes.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratequotanearlyused
       - alert: QuorateStorageRefusesWrites
         expr: quorate_disk_full{job=~".*quorate.*"} == 1 or quorate_engine_healthy{job=~".*quorate.*"} == 0
         for: 1m
@@ -79,6 +89,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is full or failing."
           description: Free space or replace the disk. The member's log names the error.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratestoragerefuseswrites
       - alert: QuorateDiskStalled
         expr: quorate_disk_delay_seconds{job=~".*quorate.*"} > 1
         for: 30s
@@ -86,6 +97,7 @@ groups:
         annotations:
           summary: "The {{ $labels.disk }} disk of {{ $labels.instance }} is slow or hangs."
           description: The member's log names the directory. Check the device, and what else uses it.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratediskstalled
       - alert: QuorateStateInvalid
         expr: quorate_state_valid{job=~".*quorate.*"} == 0
         for: 10m
@@ -93,6 +105,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses clients because its state is or may be wrong."
           description: It has not been able to repair itself. Read its log.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratestateinvalid
       - alert: QuorateDataDamaged
         expr: >-
           increase(quorate_storage_damage_total{job=~".*quorate.*"}[1h]) > 0
@@ -101,6 +114,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found damaged or diverged data."
           description: Check its disk and memory. A single member cannot repair itself; restore it from a backup.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratedatadamaged
 
   - name: quorate-latency
     rules:
@@ -112,6 +126,7 @@ groups:
         annotations:
           summary: "1% of the WAL syncs on {{ $labels.instance }} take over {{ $value | humanizeDuration }}."
           description: Every write waits for a sync. Give --wal-dir a faster or less busy disk.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateslowwalsync
       - alert: QuorateSlowPeerLink
         expr: >-
           histogram_quantile(0.9, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*quorate.*"}[5m])) > 0.1
@@ -120,6 +135,7 @@ groups:
         annotations:
           summary: "Round trips from {{ $labels.instance }} to member {{ $labels.To }} are slow."
           description: Check the network, or raise --heartbeat-interval and --election-timeout.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateslowpeerlink
       - alert: QuorateWatchersBehind
         expr: quorate_watch_lag_revisions{job=~".*quorate.*"} > 10000
         for: 10m
@@ -127,6 +143,7 @@ groups:
         annotations:
           summary: "A watcher on {{ $labels.instance }} is {{ $value }} revisions behind."
           description: Its client reads too slowly. A compaction past its position cancels the watch.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratewatchersbehind
       - alert: QuorateStandbyBroken
         expr: max by (job) (quorate_standby_role{job=~".*quorate.*", role="broken"}) == 1
         for: 1m
@@ -134,6 +151,7 @@ groups:
         annotations:
           summary: "The standby {{ $labels.job }} is broken and serves no keys."
           description: quoratectl standby status names the cause. Restore it from a new snapshot of its source.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratestandbybroken
       - alert: QuorateStandbyNeedsAttention
         expr: max by (job) (quorate_standby_problems{job=~".*quorate.*"}) > 0
         for: 2m
@@ -141,6 +159,7 @@ groups:
         annotations:
           summary: "The standby {{ $labels.job }} reports a problem with its source."
           description: quoratectl status names the cause and the cure.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratestandbyneedsattention
       - alert: QuorateStandbyBehind
         expr: quorate_standby_lag_seconds{job=~".*quorate.*"} > 30
         for: 1m
@@ -148,6 +167,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been behind its source for {{ $value | humanizeDuration }}."
           description: Check the source and the link, before the source compacts what the standby lacks.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratestandbybehind
 
   # For `quoratectl backup run`. Its job has "backup" in its name, and not "quorate", because it is no member.
   - name: quorate-backup
@@ -159,6 +179,7 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old."
           description: The agent's log says whether the cluster or the store fails.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratebackupbehind
       - alert: QuorateBackupAgentGone
         expr: >-
           count by (job) (last_over_time(quorate_backup_age_seconds{job=~".*backup.*"}[1d]))
@@ -168,3 +189,4 @@ groups:
         annotations:
           summary: "No backup agent of {{ $labels.job }} can be scraped."
           description: Start it again before the cluster compacts the changes that it has missed.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratebackupagentgone

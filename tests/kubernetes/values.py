@@ -147,6 +147,17 @@ class Values(unittest.TestCase):
         self.assertEqual(json.dumps(tomllib.loads(text["plugins.toml"]), sort_keys=True), json.dumps(
             {**plugins, "storage": {"plugin": "storage-lmdb", "options": {"a": True}}}, sort_keys=True))
 
+    def test_each_alert_links_to_its_runbook(self):
+        published = "https://wiki.example.org/quorate/runbooks"
+        for values, page in (({}, "file:///usr/share/doc/quorate/docs/operate/runbooks.md"),
+                             ({"runbookURL": published}, published)):
+            rules = Rendered({"serviceMonitor": {"enabled": True, **values}}).first("PrometheusRule")
+            alerts = [alert for group in rules["spec"]["groups"] for alert in group["rules"]]
+            self.assertGreater(len(alerts), 20)
+            for alert in alerts:
+                self.assertEqual(alert["annotations"]["runbook_url"], f"{page}#{alert['alert'].lower()}")
+        self.assertIn("runbookURL", helm_template({"serviceMonitor": {"runbookURL": published + "#top"}}).stderr)
+
     def test_only_the_survivor_may_force_a_new_cluster(self):
         for values in ({"extraArgs": ["--force-new-cluster"]},
                        {"extraEnvVars": [{"name": "ETCD_FORCE_NEW_CLUSTER", "value": "true"}]}):

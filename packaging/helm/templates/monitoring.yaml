@@ -1,6 +1,7 @@
 {{- if .Values.serviceMonitor.enabled }}
 {{- $name := include "quorate.name" . }}
 {{- $job := printf "quorate/%s/%s" .Release.Namespace .Release.Name }}
+{{- $runbooks := "file:///usr/share/doc/quorate/docs/operate/runbooks.md" }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -24,5 +25,6 @@ metadata:
   {{- include "quorate.metadataWith" (list . .Values.serviceMonitor) | nindent 2 }}
 spec:
   {{- .Files.Get "prometheus-alerts.yml" | replace `job=~".*quorate.*"` (printf "job=%q" $job)
+      | replace $runbooks (.Values.serviceMonitor.runbookURL | default $runbooks)
       | replace `job=~".*backup.*"` (printf `job="backup/%s/%s"` .Release.Namespace .Release.Name) | nindent 2 }}
 {{- end }}
