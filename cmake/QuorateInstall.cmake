@@ -16,6 +16,8 @@ foreach(folder plugins x509 packaging scripts/soak.d)
   get_filename_component(parent share/doc/quorate/${folder} DIRECTORY)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/${folder} DESTINATION ${parent} FILES_MATCHING PATTERN README.md)
 endforeach()
+# Their imports resolve with `protoc -I PREFIX/share/doc`.
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/client/proto DESTINATION share/doc/quorate/client)
 # The SDK, for plugins that are built outside this tree.
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/core/include/quorate/plugin DESTINATION include/quorate COMPONENT sdk
   FILES_MATCHING PATTERN "*.h")
