@@ -28,6 +28,12 @@ Findings check_words(const Tree& tree);
 
 // Documents, plugins, scripts.
 Findings check_links(const Tree& tree);
+// Every page below docs/ that a file names exists, and so does every .proto file that a page names.
+Findings check_named_files(const Tree& tree);
+// docs/README.md links to every page of its sections.
+Findings check_index(const Tree& tree);
+// Every alert links to a runbook of its own, and every runbook has an alert.
+Findings check_runbooks(const Tree& tree);
 Findings check_plugins(const Tree& tree);
 // docs/develop/plugin-guide.md lists every text of the loader's table of refusals, in its order.
 Findings check_refusals(const Tree& tree);

@@ -241,6 +241,48 @@ TEST(Links, FilesAndHeadingsExist) {
   EXPECT_TRUE(refuses(check_links, "docs/a.md", "[x](/etc/hosts)\n"));
 }
 
+TEST(NamedFiles, PagesAndProtoFilesExist) {
+  Tree tree;
+  tree.add("docs/start/a.md", "See `client/proto/a.proto`. The `.proto` files.\n");
+  tree.add("client/proto/a.proto", "// docs/start/a.md, and /usr/share/doc/quorate/docs/start/a.md.\n");
+  tree.add("CONTRIBUTING.md", "Write docs/adr/NNNN-title.md into docs/.\n");
+  EXPECT_TRUE(check_named_files(tree).empty());
+  EXPECT_TRUE(refuses(check_named_files, "host/a.h", "\n// The schema is in docs/a.md.\n", 2));
+  EXPECT_TRUE(refuses(check_named_files, "tools/a.cc", "\"/usr/share/doc/quorate/docs/a.md\\n\"\n"));
+  EXPECT_TRUE(refuses(check_named_files, "docs/a.md", "docs/a.md and docs/b.md\n"));
+  EXPECT_TRUE(refuses(check_named_files, "docs/a.md", "Call `client/proto/b.proto`.\n"));
+}
+
+TEST(Index, ListsEveryPage) {
+  Tree tree;
+  tree.add("docs/README.md", "[A](start/a.md) [Decisions](adr/README.md)\n");
+  for (const char* page : {"docs/start/a.md", "docs/adr/0001-a.md", "docs/examples/a/README.md"})
+    tree.add(page, "");
+  EXPECT_TRUE(check_index(tree).empty());
+  tree.add("docs/operate/b.md", "");
+  EXPECT_EQ(check_index(tree).size(), 1u);
+  EXPECT_EQ(check_index(Tree()).size(), 1u);
+}
+
+TEST(Runbooks, EachAlertHasItsOwn) {
+  const auto findings = [](const std::string& rules, const std::string& page) {
+    Tree tree;
+    tree.add("packaging/helm/prometheus-alerts.yml", rules);
+    tree.add("docs/operate/runbooks.md", page);
+    return check_runbooks(tree).size();
+  };
+  const std::string url = "    runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#";
+  const std::string one = "  - alert: One\n" + url + "one\n", two = "  - alert: Two\n" + url + "two\n";
+  const std::string both = "# Runbooks\n## Group\n### One\n\nDo this.\n### Two\nDo that.\n";
+  EXPECT_EQ(findings(one + two, both), 0u);
+  EXPECT_EQ(findings("  - alert: One\n" + two, both), 1u) << "no link";
+  EXPECT_EQ(findings(one + "  - alert: Two\n" + url + "one\n", both), 1u) << "the link of another alert";
+  EXPECT_EQ(findings(one + two, "### One\nDo this.\n"), 1u) << "no runbook";
+  EXPECT_EQ(findings(one + two, "### One\n\n## Group\nText.\n### Two\nDo that.\n"), 1u) << "an empty runbook";
+  EXPECT_EQ(findings(one, both), 1u) << "no alert";
+  EXPECT_EQ(findings("", ""), 1u);
+}
+
 Tree plugin_tree() {
   Tree tree;
   tree.add("cmake/QuoratePlugin.cmake", "-Wl,--version-script=x\n");
@@ -285,7 +327,8 @@ TEST(Refusals, TheGuideListsThemInOrder) {
 TEST(Mutants, AreListedAndPlanted) {
   auto judge_tree = [](const std::string& rows, const std::string& path, const std::string& code) {
     Tree tree;
-    tree.add("docs/develop/simulator.md", "| 9 | another table |\n## Mutants\n" + rows + "## Next\n| 7 | also |\n");
+    tree.add("docs/develop/simulator.md",
+             "| 9 | another table |\n## Mutants\n" + rows + "## Next\n| 7 | also |\n");
     tree.add(path, code);
     return check_mutants(tree).size();
   };

@@ -1,6 +1,7 @@
 // Every rule, run on the tree as it is.
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -39,10 +40,27 @@ TEST(Tree, Sizes) { expect_none(check_sizes(tree())); }
 TEST(Tree, Blanks) { expect_none(check_blanks(tree())); }
 TEST(Tree, Words) { expect_none(check_words(tree())); }
 TEST(Tree, Links) { expect_none(check_links(tree())); }
+TEST(Tree, NamedFiles) { expect_none(check_named_files(tree())); }
+TEST(Tree, Index) { expect_none(check_index(tree())); }
+TEST(Tree, Runbooks) { expect_none(check_runbooks(tree())); }
 TEST(Tree, Plugins) { expect_none(check_plugins(tree())); }
 TEST(Tree, Refusals) { expect_none(check_refusals(tree())); }
 TEST(Tree, Mutants) { expect_none(check_mutants(tree())); }
 TEST(Tree, Scripts) { expect_none(check_scripts(tree(), QUORATE_SOURCE_DIR)); }
+
+// LOCAL_ONLY runs just the rules of cmake/QuorateInstall.cmake, which need no program to be built.
+TEST(InstalledDocs, HaveNoDeadLink) {
+  std::string prefix = std::filesystem::temp_directory_path() / "quorate-docs.XXXXXX";
+  ASSERT_NE(mkdtemp(prefix.data()), nullptr);
+  const std::string install = "cmake -DCMAKE_INSTALL_LOCAL_ONLY=ON -DCMAKE_INSTALL_PREFIX='" + prefix +
+                              "' -P '" QUORATE_BINARY_DIR "/cmake_install.cmake' >/dev/null";
+  EXPECT_EQ(std::system(install.c_str()), 0);
+  const Tree installed = read_tree(prefix + "/share/doc/quorate");
+  std::filesystem::remove_all(prefix);
+  EXPECT_TRUE(installed.has("docs/operate/runbooks.md"));
+  expect_none(check_links(installed));
+  expect_none(check_named_files(installed));
+}
 
 std::string content_of(const std::filesystem::path& path) {
   std::ostringstream text;
