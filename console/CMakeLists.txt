@@ -1,5 +1,5 @@
-# The web console (docs/operate/console.md). esbuild bundles src/ with the system's libraries, and the result is compiled in.
-# npm is needed only to check and test it (tests/console).
+# The web console (docs/operate/console.md). esbuild bundles src/ with the system's libraries, and the result is
+# compiled in. npm is needed only to check and test it (tests/console).
 find_program(QUORATE_ESBUILD esbuild REQUIRED)
 find_path(QUORATE_NODE_MODULES react-dom/package.json PATHS /usr/share/nodejs NO_CMAKE_FIND_ROOT_PATH REQUIRED)
 find_file(QUORATE_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED)

@@ -105,6 +105,7 @@ serviceMonitor:
   enabled: false
   interval: 30s
   labels: {}
+  runbookURL: ""  # where you serve docs/operate/runbooks.md; default: the installed file
 
 resources:
   requests: {cpu: 100m, memory: 256Mi}
