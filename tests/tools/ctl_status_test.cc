@@ -281,6 +281,7 @@ TEST(Status, ReadsTheHistoryOfQuorateAndEtcd) {
     EXPECT_TRUE(wait_until(kWait, [&] { return history().revision == 3 && history().keys == 1; }));
     EXPECT_EQ(history().compacted, 0u);
     EXPECT_GT(history().start_unix_s, earliest);
+    EXPECT_EQ(history().compacts_itself, kind->ours ? std::optional(false) : std::nullopt);
     ASSERT_EQ(run(command_for(server.endpoint(), "compaction --physical 3")).code, 0);
     if (kind != &etcd_34()) {
       EXPECT_TRUE(wait_until(kWait, [&] { return history().compaction_unix_s > earliest; }));

@@ -118,12 +118,15 @@ function* checkHistory(metrics: Sample[], now: number): Generator<Finding> {
   const compacted = Math.max(total(metrics, "etcd_debugging_mvcc_compact_revision"), 0);
   const revisions = total(metrics, "etcd_debugging_mvcc_current_revision") - compacted;
   if (revisions <= total(metrics, "etcd_debugging_mvcc_keys_total") + MAX_OLD_VERSIONS) return;
+  const compactsItself = named(metrics, "quorate_auto_compaction")[0]?.value;
+  if (compactsItself === 1) return;
   const isFirst = compacted === 0;
   const start = total(metrics, "process_start_time_seconds");
   const last = named(metrics, "etcd_debugging_mvcc_db_compaction_last")[0]?.value;
   if (start === 0 || (!isFirst && last === undefined)) return;
   const since = 1000 * Math.max(start, last ?? 0);
-  if (now - since <= (isFirst ? FIRST_COMPACTION_WAIT_MS : NEXT_COMPACTION_WAIT_MS)) return;
+  const isCertain = isFirst && compactsItself === 0;
+  if (!isCertain && now - since <= (isFirst ? FIRST_COMPACTION_WAIT_MS : NEXT_COMPACTION_WAIT_MS)) return;
   const when = isFirst ? "has never been compacted" : `has not been compacted since ${formatDate(since)}`;
   const problem = `The history has ${formatCount(revisions)} revisions, and ${when}.`;
   const advice =

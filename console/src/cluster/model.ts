@@ -20,6 +20,7 @@ export const METRICS = [
   "etcd_server_request_duration_seconds",
   "process_start_time_seconds",
   "quorate_authorizer_inactive",
+  "quorate_auto_compaction",
   "quorate_build_info",
   "quorate_certificate_expiry_timestamp_seconds",
   "quorate_limited_callers",

@@ -110,6 +110,8 @@ void write_store(const Replica& replica, ServiceContext& context, MetricsWriter*
                applies(*replica.metrics, EntryKind::kTxn).succeeded.count());
   out->gauge("etcd_debugging_mvcc_current_revision", "The current revision.", store.revision());
   out->gauge("etcd_debugging_mvcc_compact_revision", "The compacted revision.", store.compacted());
+  out->gauge("quorate_auto_compaction", "1 if --auto-compaction-retention is set.",
+             replica.options.compaction_retention != 0);
   out->gauge("etcd_debugging_mvcc_keys_total", "Live keys.", store.keys());
   const uint64_t in_use = store.logical_size() + 4096;  // both sizes as Maintenance.Status has them
   out->gauge("etcd_mvcc_db_total_size_in_bytes", "Disk space of the storage engine.",

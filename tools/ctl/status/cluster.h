@@ -26,6 +26,7 @@ struct History {
   uint64_t revision = 0, compacted = 0, keys = 0;  // compacted: a revision; 0: never
   int64_t start_unix_s = 0;                        // of the process; 0: unknown
   std::optional<int64_t> compaction_unix_s;        // the last since that start, or 0; etcd 3.4 lacks it
+  std::optional<bool> compacts_itself;             // etcd does not say
 };
 
 // What one endpoint says of the member behind it, in its Status response or in its metrics.

@@ -178,10 +178,12 @@ class Inspection {
   void check_history(const History& history) {
     // Each key accounts for at most one revision that is not history.
     if (history.revision <= history.compacted + history.keys + kMaxOldVersions) return;
+    if (history.compacts_itself == true) return;
     const bool is_first = history.compacted == 0;
     if (history.start_unix_s == 0 || (!is_first && !history.compaction_unix_s)) return;
     const int64_t since = std::max(history.start_unix_s, history.compaction_unix_s.value_or(0));
-    if (now_ - since <= (is_first ? kFirstCompactionWait : kNextCompactionWait)) return;
+    const bool is_certain = is_first && history.compacts_itself == false;
+    if (!is_certain && now_ - since <= (is_first ? kFirstCompactionWait : kNextCompactionWait)) return;
     warn("uncompacted", 0,
          "The history has " + to_string(history.revision - history.compacted) + " revisions, and " +
              (is_first ? "has never been compacted" : "has not been compacted since " + format_date(since)) +

@@ -159,6 +159,8 @@ Report parse_metrics(std::string_view text) {
   report.history.start_unix_s = static_cast<int64_t>(values["process_start_time_seconds"]);
   if (const auto last = values.find("etcd_debugging_mvcc_db_compaction_last"); last != values.end())
     report.history.compaction_unix_s = static_cast<int64_t>(last->second);
+  if (const auto set = values.find("quorate_auto_compaction"); set != values.end())
+    report.history.compacts_itself = set->second != 0;
   report.limited_callers = values["quorate_limited_callers"];
   report.unenforced_callers = values["quorate_limited_callers_unenforced"];
   report.has_invalid_limits = values["quorate_limits_file_invalid"] != 0;
