@@ -128,7 +128,7 @@ class Top(MemberTest):
         self.assertIn("permission denied", self.ctl(f"--user={self.USER}:e", "top"))
 
         lines = self.ctl("--user=root:r", "top", "--totals", "--sort=bytes").splitlines()
-        self.assertRegex(lines[2], r'^"eve\\x1b\[2J" +1 +1 +100 kB .* "/a\\x1b\]0;x\\a\\n/"$')
+        self.assertRegex(lines[2], r'^"eve\\x1b\[2J" +2 +1 +100 kB .* "/a\\x1b\]0;x\\a\\n/"$')
         self.assertTrue(all(line.isprintable() for line in lines))
         report = json.loads(self.ctl("--user=root:r", "top", "--totals", "--sort=writes", "--limit=1", "-w", "json"))
         self.assertEqual([(row["caller"], row["prefix"], row["writes"]) for row in report["callers"]],

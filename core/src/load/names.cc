@@ -17,15 +17,20 @@ std::string_view without_port(std::string_view remote) {
 
 std::string_view prefix_of(std::string_view key) {
   key = key.substr(0, kMaxPrefixBytes);
-  size_t end = 0, levels = 0;
-  // A leading slash ends no level.
-  for (size_t at = 1; at < key.size(); ++at) {
-    if (!ends_level(key[at])) continue;
-    const bool is_group = levels == 1 && key.substr(end, at - end).find('.') != std::string_view::npos;
+  if (key.empty()) return key;
+  const char* end = nullptr;
+  size_t levels = 0;
+  bool has_dot = false;
+  // A leading slash ends no level. This runs for every call, so a letter costs one comparison.
+  for (const char* at = key.begin() + 1; at != key.end(); ++at) {
+    if (*at > ':') continue;
+    has_dot = has_dot || *at == '.';
+    if (!ends_level(*at)) continue;
     end = at + 1;
-    if (++levels >= 2 && !is_group) break;
+    if (++levels == 3 || (levels == 2 && !has_dot)) break;
+    has_dot = false;
   }
-  if (end != 0 || key.empty()) return key.substr(0, end);
+  if (end != nullptr) return {key.begin(), end};
   const auto varies = [](unsigned char c) { return (c >= '0' && c <= '9') || c < ' '; };
   return {key.begin(), std::find_if(key.begin() + 1, key.end(), varies)};
 }

@@ -17,7 +17,18 @@ std::string_view last_field(std::string_view message, uint32_t number) {
   return value;
 }
 
+// A short key that is the first field, as every client encodes it. Empty: the request has to be searched.
+std::string_view leading_key(std::string_view request) {
+  const bool is_short = request.size() > 2 && request[0] == '\x0a' && (request[1] & 0x80) == 0;
+  return is_short ? request.substr(2, static_cast<size_t>(request[1])) : std::string_view();
+}
+
 void classify_range(std::string_view request, CallUsage* out) {
+  out->key = leading_key(request);
+  if (!out->key.empty() && !out->key.ends_with("health")) {
+    out->kind = request.substr(2 + out->key.size()).starts_with('\x12') ? Kind::kList : Kind::kRead;
+    return;
+  }
   bool has_end = false;
   for (wire::FieldReader fields(request); fields.next();) {
     if (fields.number() == 1 && fields.is_bytes()) out->key = fields.bytes();
@@ -72,6 +83,8 @@ void classify(api::MethodId method, std::string_view request, CallUsage* out) {
     case Id::kWatch:
       return classify_watch(request, out);
     case Id::kKVPut:
+      if (const std::string_view key = leading_key(request); !key.empty()) return set(Kind::kWrite, key);
+      [[fallthrough]];
     case Id::kKVDeleteRange:
     case Id::kLock:
     case Id::kLockUnlock:
