@@ -104,18 +104,6 @@ export function keysTests() {
     });
   });
 
-  it("shows the history with differences, back to a compaction", async () => {
-    await cluster.first.put("/history", "gone");
-    await cluster.first.call("kv/compaction", { revision: await cluster.first.put("/history", '{"a":1,"b":0}') });
-    for (let b = 1; b <= 11; b++) await cluster.first.put("/history", `{"a":1,"b":${b}}`);
-    await open("keys?key=/history&view=history", async (page) => {
-      await hasTexts(page.getByLabel("Version 13").locator("del, ins"), ['"b": 10', '"b": 11']);
-      await click(page, "Show older versions");
-      await shows(page, "earlier versions have been compacted");
-      assert.equal(await page.locator(".version").count(), 12);
-    });
-  });
-
   it("creates a key, but not over one that exists", () =>
     open("keys?prefix=/new/&view=new", async (page) => {
       await page.getByLabel("Key", { exact: true }).fill("/new/k");

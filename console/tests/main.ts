@@ -3,6 +3,7 @@ import { after, describe } from "node:test";
 
 import { accessTests } from "./access_test";
 import { failoverTests } from "./failover_test";
+import { historyTests } from "./history_test";
 import { keysTests } from "./keys_test";
 import { markupTests } from "./markup_test";
 import { servingTests } from "./serving_test";
@@ -15,6 +16,7 @@ const SUITES = {
   usage: usageTests,
   serving: servingTests,
   keys: keysTests,
+  history: historyTests,
   markup: markupTests,
   access: accessTests,
   failover: failoverTests,

@@ -120,6 +120,10 @@ export function servingTests() {
           await hasTexts(page.locator(".toolbar [role=status]"), ["Live"]);
           await first.put("/c", "new");
           await hasTexts(page.locator(".change .key-text"), ["/c"]);
+          await first.call("kv/compaction", { revision: await first.put("/c", "last") });
+          await first.delete("/c");
+          await go(page, "#/keys?key=/c&view=history");
+          await hasTexts(page.getByLabel("Value", { exact: true }), ["last"]);
           await click(page, "Space");
           await shows(page, "This server cannot sum sizes by prefix");
         }),

@@ -67,9 +67,18 @@ export async function list(range: KeyRange, limit: number, signal?: AbortSignal,
   return { keys: kvs.map(toKeyValue), count: Number(count), revision: revision || BigInt(header.revision ?? 0) };
 }
 
-export async function get(key: Bytes, signal: AbortSignal, revision = 0n): Promise<KeyValue | undefined> {
-  const { kvs = [] } = await call<WireRange>("kv/range", { key: toBase64(key), revision: `${revision}` }, signal);
-  return kvs.map(toKeyValue)[0];
+/** The key at `revision`, if it existed then. Revision 0 is the current one. */
+export async function get(
+  key: Bytes,
+  signal: AbortSignal,
+  revision = 0n,
+): Promise<{ kv?: KeyValue; revision: bigint }> {
+  const { header, kvs = [] } = await call<WireRange>(
+    "kv/range",
+    { key: toBase64(key), revision: `${revision}` },
+    signal,
+  );
+  return { kv: kvs.map(toKeyValue)[0], revision: revision || BigInt(header.revision ?? 0) };
 }
 
 /** A write that was refused, because the key is no longer as it was read. Without `current`, it was deleted. */

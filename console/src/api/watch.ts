@@ -15,11 +15,18 @@ export interface Change {
 }
 
 export interface WatchListener {
-  onConnected(): void;
-  onDisconnected(): void;
+  onConnected?(): void;
+  onDisconnected?(): void;
   onChanges(changes: Change[]): void;
   /** Changes up to this revision were compacted before the watch could resume, and may be missing. */
   onGap(revision: bigint): void;
+}
+
+/** Fields of a WatchCreateRequest. By default a watch reports all changes from now on, with the previous values. */
+export interface WatchOptions {
+  start_revision?: string;
+  filters?: string[];
+  prev_kv?: boolean;
 }
 
 interface WireWatch {
@@ -32,11 +39,16 @@ interface WireWatch {
 }
 
 /**
- * Reports every change from now on, once and in order. If the stream breaks, it resumes at the next revision.
+ * Reports every change once and in order. If the stream breaks, it resumes at the next revision.
  * Returns when `signal` is aborted, and throws if the server refuses the watch.
  */
-export async function watch(range: KeyRange, listener: WatchListener, signal: AbortSignal): Promise<void> {
-  let next = 0n;
+export async function watch(
+  range: KeyRange,
+  listener: WatchListener,
+  signal: AbortSignal,
+  options: WatchOptions = {},
+): Promise<void> {
+  let next = BigInt(options.start_revision ?? 0);
 
   // Returns false if the stream has ended.
   const handle = (result: WireWatch): boolean => {
@@ -55,7 +67,7 @@ export async function watch(range: KeyRange, listener: WatchListener, signal: Ab
     const last = changes.at(-1);
     if (result.created) {
       next ||= revision + 1n;
-      listener.onConnected();
+      listener.onConnected?.();
     } else if (last) {
       next = last.kv.modRevision + 1n;
       listener.onChanges(changes);
@@ -66,7 +78,13 @@ export async function watch(range: KeyRange, listener: WatchListener, signal: Ab
   };
 
   const stream = async (credentials: Record<string, string>) => {
-    const request = { ...toWireRange(range), start_revision: `${next}`, prev_kv: true, progress_notify: true };
+    const request = {
+      ...toWireRange(range),
+      prev_kv: true,
+      progress_notify: true,
+      ...options,
+      start_revision: `${next}`,
+    };
     // Otherwise a member that is cut off from the cluster would keep the stream open and silent.
     const headers = { ...credentials, "grpc-metadata-hasleader": "true" };
     for await (const line of lines(await post("watch", { create_request: request }, { headers, signal }))) {
@@ -82,7 +100,7 @@ export async function watch(range: KeyRange, listener: WatchListener, signal: Ab
       await authorized(stream);
     } catch (thrown) {
       if (!toApiError(thrown).isTransient) throw thrown;
-      listener.onDisconnected();
+      listener.onDisconnected?.();
       await sleep(RETRY_MS, signal);
     }
   }

@@ -82,7 +82,8 @@ export function DeletePrefixDialog({ prefix, onClose }: { prefix: Bytes; onClose
         <Await loaded={counted}>
           {({ count }) => (
             <p>
-              This deletes <strong>{plural(count, "key")}</strong>, and cannot be undone.
+              This deletes <strong>{plural(count, "key")}</strong>. Until the next compaction, each can be put back from
+              its history, if you know its name.
             </p>
           )}
         </Await>

@@ -1,40 +1,52 @@
 import { useCallback, useState } from "react";
 
-import { Code, toApiError } from "../api/error";
-import { get, type KeyValue } from "../api/kv";
-import { formatBytes, formatCount } from "../lib/format";
+import type { KeyValue } from "../api/kv";
+import type { Bytes } from "../lib/bytes";
+import { formatBytes, formatCount, formatId } from "../lib/format";
 import { useLoad } from "../lib/load";
-import { Await } from "../ui/states";
+import { Await, Failure } from "../ui/states";
 import { decodeValue } from "../values/decode";
 import { ValueDiff } from "../values/diff";
 import { ValueView } from "../values/view";
+import { readTimeline, type Search, type Step, useSearch } from "./timeline";
 
-const PAGE_VERSIONS = 10;
+const PAGE_STEPS = 10;
 
-/** `latest` and the versions before it, back to the key's creation or to the last compaction. */
-async function readVersions(latest: KeyValue, signal: AbortSignal): Promise<KeyValue[]> {
-  const versions = [latest];
-  for (let last = latest; last.version > 1 && versions.length <= PAGE_VERSIONS;) {
-    const previous = await get(last.key, signal, last.modRevision - 1n).catch((thrown: unknown) => {
-      if (toApiError(thrown).code !== Code.outOfRange) throw thrown;
-    });
-    if (!previous) break;
-    versions.push((last = previous));
-  }
-  return versions;
+interface HistoryProps {
+  name: Bytes;
+  /** The history ends here. */
+  revision: bigint;
+  /** The key at that revision, if it existed. */
+  current?: KeyValue;
+  /** Undefined if the user may not write the key. */
+  onRestore?: (old: KeyValue) => void;
 }
 
-function Version({ kv, previous }: { kv: KeyValue; previous?: KeyValue }) {
+function Version({ kv, previous, onRestore }: { kv: KeyValue; previous?: KeyValue } & Pick<HistoryProps, "onRestore">) {
+  const [showsValue, setShowsValue] = useState(false);
   return (
-    <section className="version" aria-label={`Version ${kv.version}`}>
-      <h3>
-        Version {formatCount(kv.version)}
-        <span className="muted">
-          revision {formatCount(kv.modRevision)} · {formatBytes(kv.value.length)}
-          {!previous && (kv.version === 1 ? " · created" : " · earlier versions have been compacted")}
-        </span>
-      </h3>
-      {previous ? (
+    <section className="version" aria-label={`Version ${kv.version} at revision ${kv.modRevision}`}>
+      <header>
+        <h3 className="grow">
+          Version {formatCount(kv.version)}
+          <span className="muted">
+            revision {formatCount(kv.modRevision)} · {formatBytes(kv.value.length)}
+            {kv.lease && ` · lease ${formatId(kv.lease)}`}
+            {kv.version === 1 && " · created"}
+          </span>
+        </h3>
+        {previous && (
+          <button className="button" onClick={() => setShowsValue(!showsValue)}>
+            {showsValue ? "Show changes" : "Show value"}
+          </button>
+        )}
+        {onRestore && (
+          <button className="button" onClick={() => onRestore(kv)}>
+            Put back
+          </button>
+        )}
+      </header>
+      {previous && !showsValue ? (
         <ValueDiff name={kv.key} before={previous.value} after={kv.value} />
       ) : (
         <ValueView value={decodeValue(kv.key, kv.value)} />
@@ -43,19 +55,65 @@ function Version({ kv, previous }: { kv: KeyValue; previous?: KeyValue }) {
   );
 }
 
-export function History({ latest }: { latest: KeyValue }) {
-  const loaded = useLoad(useCallback((signal: AbortSignal) => readVersions(latest, signal), [latest]));
-  const [showsOlder, setShowsOlder] = useState(false);
+function Deletion({ revision }: Step) {
   return (
-    <Await loaded={loaded}>
-      {(versions) => {
-        const older = versions[PAGE_VERSIONS];
+    <section className="version deletion" aria-label={`Deleted at revision ${revision}`}>
+      <h3>
+        Deleted<span className="muted">revision {formatCount(revision)}</span>
+      </h3>
+    </section>
+  );
+}
+
+/** Without `onSearch`, the search is running. */
+type PageProps = HistoryProps & { search: Search; onSearch?: () => void };
+
+function SearchState({ search: { compacted, error }, onSearch }: PageProps) {
+  if (error) return <Failure error={error} />;
+  return onSearch ? (
+    <button className="button" onClick={onSearch}>
+      Search before this creation
+    </button>
+  ) : (
+    <p className="muted" role="status">
+      No earlier version has been found so far. The search of a long history can take a minute.{" "}
+      {compacted && `History before revision ${formatCount(compacted)} has been compacted.`}
+    </p>
+  );
+}
+
+/** Some steps, followed by the next page once the user asks for it. */
+function Page(props: PageProps) {
+  const { name, revision, current, onRestore, search } = props;
+  const [showsOlder, setShowsOlder] = useState(false);
+  // One step more than is shown, for the differences of the last one.
+  const load = useCallback(
+    (signal: AbortSignal) => readTimeline(name, revision, search.deletions, PAGE_STEPS + 1, signal),
+    [name, revision, search.deletions],
+  );
+  return (
+    <Await loaded={useLoad(load)}>
+      {({ steps, before }) => {
+        const older = steps[PAGE_STEPS];
         return (
           <>
-            {versions.slice(0, PAGE_VERSIONS).map((kv, i) => (
-              <Version key={kv.version} kv={kv} previous={versions[i + 1]} />
-            ))}
-            {older && showsOlder && <History latest={older} />}
+            {steps
+              .slice(0, PAGE_STEPS)
+              .map(({ revision, kv }, i) =>
+                kv ? (
+                  <Version
+                    key={revision}
+                    kv={kv}
+                    previous={steps[i + 1]?.kv}
+                    onRestore={revision === current?.modRevision ? undefined : onRestore}
+                  />
+                ) : (
+                  <Deletion key={revision} revision={revision} />
+                ),
+              )}
+            {before === "compacted" && <p className="muted">Earlier versions have been compacted.</p>}
+            {before === "nothing known" && <SearchState {...props} />}
+            {older && showsOlder && <Page {...props} revision={older.revision} />}
             {older && !showsOlder && (
               <button className="button" onClick={() => setShowsOlder(true)}>
                 Show older versions
@@ -66,4 +124,11 @@ export function History({ latest }: { latest: KeyValue }) {
       }}
     </Await>
   );
+}
+
+export function History(props: HistoryProps) {
+  // The search is costly for the server, so it waits for the user if there is something to show without it.
+  const [isSearching, setSearching] = useState(props.current === undefined);
+  const search = useSearch(props.name, props.revision, isSearching);
+  return <Page {...props} search={search} onSearch={isSearching ? undefined : () => setSearching(true)} />;
 }

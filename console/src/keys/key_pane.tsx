@@ -15,6 +15,7 @@ import { DeleteKeyDialog } from "./delete";
 import { Editor } from "./editor";
 import { History } from "./history";
 import { LiveView } from "./live";
+import { RestoreDialog } from "./restore";
 
 function Facts({ kv, value }: { kv: KeyValue; value: Decoded }) {
   return (
@@ -33,7 +34,8 @@ function Facts({ kv, value }: { kv: KeyValue; value: Decoded }) {
 export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
   const { link, version } = useKeys();
   const [deleting, setDeleting] = useState<KeyValue>();
-  const load = useCallback(async (signal: AbortSignal) => ({ kv: await get(name, signal) }), [name]);
+  const [restoring, setRestoring] = useState<{ old: KeyValue; read?: KeyValue }>();
+  const load = useCallback((signal: AbortSignal) => get(name, signal), [name]);
   // Another tab may have shown a newer version, so each tab reads the key again.
   const loaded = useLoad(load, { version: `${version} ${view ?? ""}` });
   const kv = loaded.data?.kv;
@@ -41,9 +43,19 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
   // An edit without the schema would damage these.
   const isEditable = value && value.format !== "protobuf" && value.format !== "encrypted";
 
-  const body = () => {
-    if (!kv || !value) return <Placeholder icon="key" title="This key does not exist" />;
-    if (view === "history") return <History key={kv.modRevision} latest={kv} />;
+  const body = ({ revision }: { revision: bigint }) => {
+    if (view === "history") {
+      const onRestore = (old: KeyValue) => setRestoring({ old, read: kv });
+      return <History key={revision} name={name} revision={revision} current={kv} onRestore={onRestore} />;
+    }
+    if (!kv || !value) {
+      return (
+        <Placeholder icon="key" title="This key does not exist">
+          If it was deleted after the last compaction, <a href={link({ key: name, view: "history" })}>its history</a>{" "}
+          has its versions.
+        </Placeholder>
+      );
+    }
     if (view !== "edit" || !isEditable) return <ValueView value={value} />;
     return (
       <Masked isSecret={value.isSecret}>
@@ -58,7 +70,10 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
           <h2>
             <Breadcrumbs path={name} link={(prefix) => link({ prefix })} />
           </h2>
-          <p className="muted facts">{kv && value && <Facts kv={kv} value={value} />}</p>
+          <p className="muted facts">
+            {kv && value && <Facts kv={kv} value={value} />}
+            {loaded.data && !kv && <span className="badge">does not exist</span>}
+          </p>
         </div>
         {isEditable && view !== "edit" && (
           <a className="button" href={link({ key: name, view: "edit" })}>
@@ -88,6 +103,7 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
         )}
       </div>
       {deleting && <DeleteKeyDialog read={deleting} onClose={() => setDeleting(undefined)} />}
+      {restoring && <RestoreDialog {...restoring} onClose={() => setRestoring(undefined)} />}
     </>
   );
 }

@@ -79,7 +79,11 @@ const ChangeRow = memo(function ChangeRow({ row: { isDelete, kv, previous, time 
       {isOpen && (
         <div className="stack">
           <ValueDiff name={kv.key} before={previous?.value} after={isDelete ? undefined : kv.value} />
-          {!isDelete && <a href={link({ key: kv.key })}>Open this key</a>}
+          {isDelete ? (
+            <a href={link({ key: kv.key, view: "history" })}>Open its history</a>
+          ) : (
+            <a href={link({ key: kv.key })}>Open this key</a>
+          )}
         </div>
       )}
     </details>

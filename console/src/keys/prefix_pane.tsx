@@ -18,7 +18,16 @@ const LISTED = 50;
 
 function KeyTable({ prefix, listing: { keys, count } }: { prefix: Bytes; listing: Listing }) {
   const { link } = useKeys();
-  if (count === 0) return <Placeholder icon="key" title="There are no keys here" />;
+  // What the user has typed may be the name of a deleted key, which no listing has.
+  const history = prefix !== "" && keys[0]?.key !== prefix && (count === 0 || !prefix.endsWith("/")) && (
+    <a href={link({ key: prefix, view: "history" })}>Look for a deleted key of this name</a>
+  );
+  if (count === 0)
+    return (
+      <Placeholder icon="key" title="There are no keys here">
+        {history}
+      </Placeholder>
+    );
   return (
     <>
       <table className="fixed">
@@ -44,6 +53,7 @@ function KeyTable({ prefix, listing: { keys, count } }: { prefix: Bytes; listing
       {count > keys.length && (
         <p className="muted footnote">The tree has the other {plural(count - keys.length, "key")}.</p>
       )}
+      {history && <p className="footnote">{history}</p>}
     </>
   );
 }

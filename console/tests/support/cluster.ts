@@ -63,6 +63,12 @@ export class Member {
     return Number((await this.call<{ header: { revision: string } }>("kv/put", request)).header.revision);
   }
 
+  /** Returns the revision. */
+  async delete(key: Bytes): Promise<number> {
+    const request = { key: toBase64(key) };
+    return Number((await this.call<{ header: { revision: string } }>("kv/deleterange", request)).header.revision);
+  }
+
   /** In transactions of up to 128 different keys. */
   async putAll(keys: Bytes[], value: Bytes = "v"): Promise<void> {
     for (let at = 0; at < keys.length; at += 128) {
