@@ -2,6 +2,7 @@
 import { after, describe } from "node:test";
 
 import { accessTests } from "./access_test";
+import { differenceTests } from "./difference_test";
 import { failoverTests } from "./failover_test";
 import { historyTests } from "./history_test";
 import { keysTests } from "./keys_test";
@@ -17,6 +18,7 @@ const SUITES = {
   serving: servingTests,
   keys: keysTests,
   history: historyTests,
+  difference: differenceTests,
   markup: markupTests,
   access: accessTests,
   failover: failoverTests,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { growth, parseMetrics, quantile } from "../src/cluster/metrics";
-import { encodeUtf8, escapeBytes, unescapeBytes } from "../src/lib/bytes";
+import { crc32, encodeUtf8, escapeBytes, unescapeBytes } from "../src/lib/bytes";
 import { clip, covers, prefixRange, union } from "../src/lib/ranges";
 import { decodeValue } from "../src/values/decode";
 import { field, kubernetesValue } from "./support/kubernetes";
@@ -12,13 +12,16 @@ import { SEEDED, seededRandom } from "./support/random";
 export function valuesTests() {
   it(`escapes any key reversibly ${SEEDED}`, () => {
     assert.equal(escapeBytes(encodeUtf8("grüß\u202e\n") + "\xff\\"), "grüß\\xe2\\x80\\xae\\x0a\\xff\\\\");
+    assert.equal(escapeBytes(encodeUtf8(" a b\u00a0\ufe0f ")), "\\x20a b\\xc2\\xa0\\xef\\xb8\\x8f\\x20");
     const random = seededRandom();
-    const pieces = ["\\", "x", "41", "\xc3", "\xa4", "\xed\xa0\x80", "\xef\xbb\xbf", "\0", "\xf0\x9f\x99\x82"];
+    const pieces = [" ", "\\", "x", "41", "\xc3", "\xa4", "\xed\xa0\x80", "\xef\xbb\xbf", "\0", "\xf0\x9f\x99\x82"];
     for (let round = 0; round < 2000; round++) {
       const key = Array.from({ length: random(8) }, () => pieces[random(pieces.length)]).join("");
       assert.equal(unescapeBytes(escapeBytes(key)), key);
     }
   });
+
+  it("computes the check value of CRC-32", () => assert.equal(crc32("123456789"), "cbf43926"));
 
   it("merges and clips ranges", () => {
     assert.deepEqual(prefixRange("a\xff"), { begin: "a\xff", end: "b" });

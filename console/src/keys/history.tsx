@@ -1,4 +1,4 @@
-import { useCallback, useState } from "react";
+import { useCallback, useMemo, useState } from "react";
 
 import type { KeyValue } from "../api/kv";
 import type { Bytes } from "../lib/bytes";
@@ -24,6 +24,7 @@ interface HistoryProps {
 
 function Version({ kv, previous, onRestore }: { kv: KeyValue; previous?: KeyValue } & Pick<HistoryProps, "onRestore">) {
   const [showsValue, setShowsValue] = useState(false);
+  const value = useMemo(() => decodeValue(kv.key, kv.value), [kv]);
   return (
     <section className="version" aria-label={`Version ${kv.version} at revision ${kv.modRevision}`}>
       <header>
@@ -49,7 +50,7 @@ function Version({ kv, previous, onRestore }: { kv: KeyValue; previous?: KeyValu
       {previous && !showsValue ? (
         <ValueDiff name={kv.key} before={previous.value} after={kv.value} />
       ) : (
-        <ValueView value={decodeValue(kv.key, kv.value)} />
+        <ValueView value={value} />
       )}
     </section>
   );
@@ -92,7 +93,7 @@ function Page(props: PageProps) {
     [name, revision, search.deletions],
   );
   return (
-    <Await loaded={useLoad(load)}>
+    <Await loaded={useLoad(load, { version: search.found })}>
       {({ steps, before }) => {
         const older = steps[PAGE_STEPS];
         return (

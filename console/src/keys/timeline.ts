@@ -49,8 +49,9 @@ export async function readTimeline(
 }
 
 export interface Search {
-  /** In ascending order. */
+  /** In ascending order. The array stays the same one while it grows. */
   deletions: bigint[];
+  found: number;
   /** The server no longer has the changes before this revision. */
   compacted?: bigint;
   error?: ApiError;
@@ -58,19 +59,20 @@ export interface Search {
 
 /** Finds the deletions of `key` up to `revision`. A watch does not report that it has caught up, so this has no end. */
 export function useSearch(key: Bytes, revision: bigint, isOn: boolean): Search {
-  const [shown, setShown] = useState<Search>({ deletions: [] });
+  const [shown, setShown] = useState<Search>({ deletions: [], found: 0 });
+  const { deletions } = shown;
   useEffect(() => {
     if (!isOn) return;
     const controller = new AbortController();
-    let search: Search = { deletions: [] };
+    let search: Search = { deletions, found: 0 };
     const update = (change: Partial<Search>) => {
       search = { ...search, ...change };
     };
     const timer = setInterval(() => setShown(search), RENDER_MS);
     const listener = {
       onChanges: (changes: Change[]) => {
-        const found = changes.map(({ kv }) => kv.modRevision).filter((deletion) => deletion <= revision);
-        if (found.length > 0) update({ deletions: search.deletions.concat(found) });
+        for (const { kv } of changes) if (kv.modRevision <= revision) deletions.push(kv.modRevision);
+        update({ found: deletions.length });
       },
       onGap: (compacted: bigint) => update({ compacted }),
     };
@@ -82,6 +84,6 @@ export function useSearch(key: Bytes, revision: bigint, isOn: boolean): Search {
       controller.abort();
       clearInterval(timer);
     };
-  }, [key, revision, isOn]);
+  }, [key, revision, isOn, deletions]);
   return shown;
 }

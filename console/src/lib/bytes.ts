@@ -31,10 +31,12 @@ export function fromHex(text: string): Bytes | undefined {
   return digits.replace(/../g, (pair) => String.fromCharCode(parseInt(pair, 16)));
 }
 
-const SPECIAL = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -[\]-~]/g;
-const INVISIBLE = /[\p{C}\p{Zl}\p{Zp}]/u;
+const SPECIAL = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[^ -[\]-~]|^ | $/g;
 
-/** One line of text, with `\xNN` for what is invisible or not UTF-8, and `\\` for a backslash. */
+/** Characters that are drawn as nothing or as white space. U+2800 is the empty Braille pattern. */
+export const INVISIBLE = /[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]/u;
+
+/** One line, with `\xNN` for what is invisible, a blank at either end or not UTF-8, and `\\` for a backslash. */
 export function escapeBytes(bytes: Bytes): string {
   return bytes.replace(SPECIAL, (sequence) => {
     if (sequence === "\\") return "\\\\";
@@ -52,3 +54,15 @@ export function unescapeBytes(text: string): Bytes {
 
 /** For names, which could otherwise hide characters or reverse the text around them. */
 export const escapeText = (text: string): string => escapeBytes(encodeUtf8(text));
+
+const CRC_TABLE = Int32Array.from({ length: 256 }, (_, crc) => {
+  for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0xedb88320 : 0);
+  return crc;
+});
+
+/** In hexadecimal, as gzip computes it. The browser's own digests are missing on a page that is served over http. */
+export function crc32(bytes: Bytes): string {
+  let crc = -1;
+  for (let at = 0; at < bytes.length; at++) crc = (crc >>> 8) ^ (CRC_TABLE[(crc ^ bytes.charCodeAt(at)) & 0xff] ?? 0);
+  return (~crc >>> 0).toString(16).padStart(8, "0");
+}

@@ -1,9 +1,12 @@
 // Decides how a value is shown.
-import { type Bytes, decodeUtf8, toHex } from "../lib/bytes";
+import { type Bytes, decodeUtf8, escapeBytes, toHex } from "../lib/bytes";
 import { indentJson, parseJson } from "./json";
 import { fromJson, fromProtobuf, type KubernetesObject } from "./kubernetes";
 
+const SUMMARY_BYTES = 200;
+
 export interface Decoded {
+  bytes: Bytes;
   format: "text" | "JSON" | "binary" | "protobuf" | "encrypted";
   /** The lines to show. This takes time for a large value. */
   toText: () => string;
@@ -11,7 +14,7 @@ export interface Decoded {
   isSecret: boolean;
 }
 
-function hexDump(bytes: Bytes): string {
+export function hexDump(bytes: Bytes): string {
   const lines = [];
   for (let at = 0; at < bytes.length; at += 16) {
     const row = bytes.slice(at, at + 16);
@@ -30,7 +33,7 @@ export function plainText(value: Bytes): string | undefined {
   return text === undefined || /[^\P{Cc}\t\n\r]/u.test(text) ? undefined : text;
 }
 
-function classify(value: Bytes): Omit<Decoded, "isSecret"> {
+function classify(value: Bytes): Omit<Decoded, "bytes" | "isSecret"> {
   if (value.startsWith("k8s:enc:")) return { format: "encrypted", toText: () => hexDump(value) };
   const message = fromProtobuf(value);
   if (message) return { format: "protobuf", toText: message.format, object: message.object };
@@ -44,12 +47,13 @@ function classify(value: Bytes): Omit<Decoded, "isSecret"> {
 export function decodeValue(key: Bytes, value: Bytes): Decoded {
   const decoded = classify(value);
   const isSecret = decoded.object?.kind === "Secret" || /^\/[^/]+\/secrets\//.test(key);
-  return { ...decoded, isSecret: isSecret && decoded.format !== "encrypted" };
+  return { ...decoded, bytes: value, isSecret: isSecret && decoded.format !== "encrypted" };
 }
 
 /** One line for a list of changes. */
-export function summarize({ format, toText, object, isSecret }: Decoded): string {
+export function summarize({ bytes, format, object, isSecret }: Decoded): string {
   if (object) return `${object.kind} ${object.name}`;
   if (isSecret) return "masked";
-  return format === "text" || format === "JSON" ? toText().slice(0, 400).replace(/\s+/g, " ") : format;
+  if (format !== "text" && format !== "JSON") return format;
+  return escapeBytes(bytes.slice(0, SUMMARY_BYTES)) + (bytes.length > SUMMARY_BYTES ? "…" : "");
 }

@@ -1,14 +1,17 @@
 import { diffArrays } from "diff";
-import { useMemo } from "react";
+import { useMemo, useState } from "react";
 
-import type { Bytes } from "../lib/bytes";
-import { plural } from "../lib/format";
-import { decodeValue } from "./decode";
+import { type Bytes, toHex } from "../lib/bytes";
+import { formatCount, plural } from "../lib/format";
+import { type Decoded, decodeValue } from "./decode";
+import { type Form, FormBar, formsOf, textOf } from "./forms";
+import { boundary, LongText } from "./text";
 import { Masked } from "./view";
 
-const CONTEXT_LINES = 3;
+const [CONTEXT_LINES, CONTEXT_CHARACTERS] = [3, 60];
 // The comparison takes quadratic time, and the document grows with the lines.
-const [MAX_COMPARED_LINES, MAX_SHOWN_LINES] = [3000, 1000];
+const [MAX_COMPARED_LINES, PAGE_LINES, LINE_CHARACTERS] = [3000, 1000, 300];
+const QUOTED_BYTES = 4;
 
 interface Run {
   value: string[];
@@ -33,39 +36,125 @@ function compare(before: string[], after: string[]): Run[] {
   return runs.filter((run) => run.value.length > 0);
 }
 
-function Lines({ run, isFirst, isLast }: { run: Run; isFirst: boolean; isLast: boolean }) {
-  const Line = run.added ? "ins" : run.removed ? "del" : "span";
-  const [head, tail] =
-    Line === "span" ? [isFirst ? 0 : CONTEXT_LINES, isLast ? 0 : CONTEXT_LINES] : [MAX_SHOWN_LINES, 0];
-  const skipped = run.value.length - head - tail;
-  const render = (lines: string[]) => lines.map((line, i) => <Line key={i}>{line}</Line>);
-  if (skipped < 2) return render(run.value);
+function commonLength(a: string, b: string): number {
+  let length = 0;
+  while (length < a.length && a[length] === b[length]) length++;
+  return length;
+}
+
+/** A long line begins shortly before it differs from `other`, which it replaces or is replaced by. */
+function LineText({ line, other = "" }: { line: string; other?: string }) {
+  const [showsStart, setShowsStart] = useState(false);
+  const common = commonLength(line, other);
+  if (common < LINE_CHARACTERS - CONTEXT_CHARACTERS) return <LongText text={line} limit={LINE_CHARACTERS} />;
+  if (showsStart) return <LongText text={line} />;
+  const start = boundary(line, common - CONTEXT_CHARACTERS);
   return (
     <>
-      {render(run.value.slice(0, head))}
-      <span className="skipped">{plural(skipped, Line === "span" ? "unchanged line" : "more line")}</span>
-      {render(run.value.slice(head + skipped))}
+      <button type="button" className="unfold" onClick={() => setShowsStart(true)}>
+        {plural(start, "equal character")}
+      </button>
+      <LongText text={line.slice(start)} limit={LINE_CHARACTERS} />
     </>
+  );
+}
+
+function Changed({ run, other }: { run: Run; other?: Run }) {
+  const [shown, setShown] = useState(PAGE_LINES);
+  const Line = run.added ? "ins" : "del";
+  return (
+    <>
+      {run.value.slice(0, shown).map((line, i) => (
+        <Line key={i} className={line === "" ? "empty" : undefined}>
+          <LineText line={line} other={other?.value[i]} />
+        </Line>
+      ))}
+      {run.value.length > shown && (
+        <span>
+          <button type="button" className="unfold" onClick={() => setShown(shown + PAGE_LINES)}>
+            {plural(run.value.length - shown, run.added ? "more added line" : "more removed line")}
+          </button>
+        </span>
+      )}
+    </>
+  );
+}
+
+function Unchanged({ lines, isFirst, isLast }: { lines: string[]; isFirst: boolean; isLast: boolean }) {
+  const [head, tail] = [isFirst ? 0 : CONTEXT_LINES, isLast ? 0 : CONTEXT_LINES];
+  const skipped = lines.length - head - tail;
+  const render = (some: string[]) =>
+    some.map((line, i) => (
+      <span key={i}>
+        <LineText line={line} />
+      </span>
+    ));
+  if (skipped < 2) return render(lines);
+  return (
+    <>
+      {render(lines.slice(0, head))}
+      <span className="skipped">{plural(skipped, "unchanged line")}</span>
+      {render(lines.slice(head + skipped))}
+    </>
+  );
+}
+
+/** Tells apart even what looks alike in every form but bytes. */
+function firstDifference(before: Bytes, after: Bytes): string {
+  const at = commonLength(before, after);
+  const quote = (value: Bytes) => toHex(value.slice(at, at + QUOTED_BYTES)) || "the end";
+  return `First difference at byte ${formatCount(at)}: ${quote(before)} → ${quote(after)}`;
+}
+
+const isChange = (run?: Run) => Boolean(run?.added || run?.removed);
+
+function Differences({ before, after }: { before?: Decoded; after?: Decoded }) {
+  const [chosen, setChosen] = useState<Form>();
+  // A form in which the two values are equal is not offered.
+  const forms = useMemo(
+    () =>
+      formsOf([before ?? [], after ?? []].flat()).filter(
+        (form) => form !== "Decoded" || before?.toText() !== after?.toText(),
+      ),
+    [before, after],
+  );
+  const form = forms.find((one) => one === chosen) ?? forms[0] ?? "Bytes";
+  const runs = useMemo(() => {
+    const [old = [], current = []] = [before, after].map((side) => side && textOf(side, form).split("\n"));
+    return compare(old, current);
+  }, [before, after, form]);
+  const note = before && after ? firstDifference(before.bytes, after.bytes) : "";
+  return (
+    <div>
+      <pre key={form} className={`code diff ${form === "Bytes" ? "binary" : ""}`} tabIndex={0} aria-label="Differences">
+        {runs.map((run, i) =>
+          isChange(run) ? (
+            <Changed key={i} run={run} other={[runs[i - 1], runs[i + 1]].find(isChange)} />
+          ) : (
+            <Unchanged key={i} lines={run.value} isFirst={i === 0} isLast={i === runs.length - 1} />
+          ),
+        )}
+      </pre>
+      <FormBar note={note} forms={forms} form={form} onChange={setChosen} />
+    </div>
   );
 }
 
 /** The differences between two values of the key `name`. A value that is undefined does not exist. */
 export function ValueDiff({ name, before, after }: { name: Bytes; before?: Bytes; after?: Bytes }) {
-  const { runs, isSecret } = useMemo(() => {
-    const sides = [before, after].map((value) => (value === undefined ? undefined : decodeValue(name, value)));
-    const [old = [], current = []] = sides.map((side) => side?.toText().split("\n"));
-    return { runs: compare(old, current), isSecret: sides.some((side) => side?.isSecret) };
-  }, [name, before, after]);
-  if (!runs.some((run) => run.added || run.removed)) {
-    return <p className="muted">{before === after ? "The value is the same." : "The values differ only in form."}</p>;
+  const [old, current] = useMemo(
+    () => [before, after].map((value) => (value === undefined ? undefined : decodeValue(name, value))),
+    [name, before, after],
+  );
+  if (before === after) {
+    return <p className="muted">{before === undefined ? "The value is not known." : "The value is the same."}</p>;
   }
   return (
-    <Masked isSecret={isSecret}>
-      <pre className="code diff" tabIndex={0} aria-label="Differences">
-        {runs.map((run, i) => (
-          <Lines key={i} run={run} isFirst={i === 0} isLast={i === runs.length - 1} />
-        ))}
-      </pre>
+    <Masked
+      isSecret={Boolean(old?.isSecret) || Boolean(current?.isSecret)}
+      note={old && current && "The values differ."}
+    >
+      <Differences before={old} after={current} />
     </Masked>
   );
 }

@@ -2,21 +2,24 @@ import "./values.css";
 
 import { type ReactNode, useMemo, useState } from "react";
 
-import { formatCount } from "../lib/format";
+import { crc32 } from "../lib/bytes";
 import { Placeholder } from "../ui/states";
 import type { Decoded } from "./decode";
+import { type Form, FormBar, formsOf, textOf } from "./forms";
 import { JSON_TOKEN } from "./json";
 import type { KubernetesObject } from "./kubernetes";
+import { LongText, withMarks } from "./text";
 
-const MAX_CHARACTERS = 100_000;
+const MAX_HIGHLIGHTED = 100_000; // characters
 
 /** Until the user asks, the children of a Secret are not in the document at all. */
-export function Masked({ isSecret, children }: { isSecret: boolean; children: ReactNode }) {
+export function Masked({ isSecret, note, children }: { isSecret: boolean; note?: string; children: ReactNode }) {
   const [isRevealed, setRevealed] = useState(false);
   if (!isSecret || isRevealed) return children;
   return (
     <div className="masked">
       <Placeholder icon="lock" title="This Secret is masked">
+        {note && <p>{note}</p>}
         <button type="button" className="button" onClick={() => setRevealed(true)}>
           Reveal
         </button>
@@ -34,7 +37,7 @@ function highlightJson(json: string): ReactNode[] {
     nodes.push(
       json.slice(end, index),
       <span key={index} className={`json-${kind}`}>
-        {token}
+        {withMarks(token)}
       </span>,
     );
     end = index + token.length;
@@ -42,26 +45,22 @@ function highlightJson(json: string): ReactNode[] {
   return [...nodes, json.slice(end)];
 }
 
+/** The checksum tells values apart whose difference is decoded away, is out of sight, or is between look-alikes. */
 function Code({ value }: { value: Decoded }) {
-  const text = useMemo(() => value.toText(), [value]);
-  const [showsAll, setShowsAll] = useState(false);
-  const isLong = text.length > MAX_CHARACTERS;
-  if (text === "") return <Placeholder icon="file" title="The value is empty" />;
+  const [chosen, setChosen] = useState<Form>();
+  const forms = formsOf([value]);
+  const form = forms.find((one) => one === chosen) ?? forms[0] ?? "Bytes";
+  const text = useMemo(() => textOf(value, form), [value, form]);
+  const checksum = useMemo(() => crc32(value.bytes), [value]);
+  if (value.bytes === "") return <Placeholder icon="file" title="The value is empty" />;
+  const isHighlighted = form === "Decoded" && value.format === "JSON" && text.length <= MAX_HIGHLIGHTED;
   return (
-    <>
-      <pre className={`code ${value.format}`} tabIndex={0} aria-label="Value">
-        {isLong && !showsAll
-          ? text.slice(0, MAX_CHARACTERS)
-          : value.format === "JSON" && !isLong
-            ? highlightJson(text)
-            : text}
+    <div>
+      <pre className={`code ${form === "Bytes" ? "binary" : value.format}`} tabIndex={0} aria-label="Value">
+        {isHighlighted ? highlightJson(text) : <LongText text={text} />}
       </pre>
-      {isLong && !showsAll && (
-        <button className="button" onClick={() => setShowsAll(true)}>
-          Show the other {formatCount(text.length - MAX_CHARACTERS)} characters
-        </button>
-      )}
-    </>
+      <FormBar note={`CRC-32 ${checksum}`} forms={forms} form={form} onChange={setChosen} />
+    </div>
   );
 }
 
