@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import type { Page } from "playwright-core";
 
+import { crc32 } from "../src/lib/bytes";
 import { click, go, hasTexts, shows, treeItems, withPage } from "./support/browser";
 import { Cluster } from "./support/cluster";
 import { field, kubernetesValue } from "./support/kubernetes";
@@ -119,6 +120,33 @@ export function keysTests() {
       await click(page, "Overwrite");
       await shows(page, "version 2");
       assert.equal(await valueOf("/new/k"), "\0\xff");
+    }));
+
+  it("keeps the line ends of pasted text, or says that it changes them", () =>
+    open("keys?prefix=/pasted&view=new", async (page) => {
+      await page.context().grantPermissions(["clipboard-write"]);
+      const paste = async (place: string, text: string) => {
+        await page.getByRole("textbox", { name: "Value" }).press(place);
+        await page.evaluate((copied) => navigator.clipboard.writeText(copied), text);
+        await page.keyboard.press("Control+V");
+      };
+      const savesAs = async (value: string) => {
+        await click(page, "Save");
+        await shows(page, `CRC-32 ${crc32(value)}`);
+        assert.equal(await valueOf("/pasted"), value);
+        await click(page, "Edit");
+      };
+      await paste("Control+A", "a\r\nb\r\n");
+      await savesAs("a\r\nb\r\n");
+      await paste("Control+End", "c\n");
+      await shows(page, "All will be saved as CRLF");
+      await savesAs("a\r\nb\r\nc\r\n");
+      await paste("Control+A", "d\ne");
+      await savesAs("d\ne");
+      await paste("Control+A", "f\rg");
+      await shows(page, "All will be saved as LF");
+      await page.getByLabel("CRLF line ends").check();
+      await savesAs("f\r\ng");
     }));
 
   it("refuses an edit and a delete after a concurrent change, and shows the difference", async () => {

@@ -1,7 +1,7 @@
 import { type FormEvent, useEffect, useState } from "react";
 
 import { type Conflict, type KeyValue, put } from "../api/kv";
-import { type Bytes, encodeUtf8, escapeBytes, fromHex, toHex, unescapeBytes } from "../lib/bytes";
+import { type Bytes, escapeBytes, unescapeBytes } from "../lib/bytes";
 import { formatCount } from "../lib/format";
 import { useAction } from "../lib/load";
 import { navigate } from "../lib/route";
@@ -10,19 +10,7 @@ import { plainText } from "../values/decode";
 import { ValueDiff } from "../values/diff";
 import { indentJson, parseJson } from "../values/json";
 import { useKeys } from "./context";
-
-interface Draft {
-  text: string;
-  isHex: boolean;
-}
-
-const asHex = (value: Bytes): Draft => ({ text: toHex(value).replace(/(.{47}) /g, "$1\n"), isHex: true });
-
-/** Undefined also for text with a carriage return, which a text area would change. */
-function asText(value: Bytes): Draft | undefined {
-  const text = value.includes("\r") ? undefined : plainText(value);
-  return text === undefined ? undefined : { text, isHex: false };
-}
+import { asHex, asText, type Draft, isCrlfAfter, valueOf } from "./draft";
 
 interface ConflictProps {
   name: Bytes;
@@ -73,10 +61,11 @@ export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
     if (draft !== initial.draft) unsaved.set(id, { base, keyText, draft });
   }, [id, initial, base, keyText, draft]);
   const [conflict, setConflict] = useState<Conflict>();
+  const [hasChangedLineEnds, setChangedLineEnds] = useState(false);
   const { run, busy, error } = useAction();
 
   const key = unescapeBytes(keyText);
-  const value = draft.isHex ? fromHex(draft.text) : encodeUtf8(draft.text);
+  const value = valueOf(draft);
   const otherForm = () => (value === undefined ? undefined : draft.isHex ? asText(value) : asHex(value));
   const indented = !draft.isHex && parseJson(draft.text) ? indentJson(draft.text) : undefined;
   const breaksJson = !draft.isHex && base && indented === undefined && parseJson(plainText(base.value) ?? "");
@@ -90,6 +79,12 @@ export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
       refresh();
       navigate(link({ key }));
     });
+  const onInsert = (data: DataTransfer, start: number, end: number) => {
+    if (draft.isHex) return;
+    const isCrlf = isCrlfAfter(draft, start, end, data.getData("text/plain"));
+    if (isCrlf === undefined) setChangedLineEnds(true);
+    else setDraft({ ...draft, isCrlf });
+  };
   const submit = (event: FormEvent) => {
     event.preventDefault();
     save(base);
@@ -119,16 +114,26 @@ export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
         placeholder="Value"
         rows={conflict ? 7 : 14}
         value={draft.text}
-        onChange={(event) => setDraft({ ...draft, text: event.target.value })}
+        onChange={({ target: { value: text } }) => setDraft((old) => ({ ...old, text }))}
+        onPaste={({ clipboardData, currentTarget: area }) =>
+          onInsert(clipboardData, area.selectionStart, area.selectionEnd)
+        }
+        onDrop={({ dataTransfer }) => onInsert(dataTransfer, 0, 0)}
         spellCheck={false}
         autoFocus={base !== undefined}
       />
       {value === undefined && <Notice tone="warning">Write each byte as two hexadecimal digits.</Notice>}
+      {hasChangedLineEnds && !draft.isHex && (
+        <Notice tone="warning">
+          The pasted text left line ends of different kinds. All will be saved as {draft.isCrlf ? "CRLF" : "LF"}. To mix
+          them, edit the value as hexadecimal.
+        </Notice>
+      )}
       {breaksJson && <Notice tone="warning">The stored value is JSON, and this is not.</Notice>}
       {conflict && <ConflictView name={key} conflict={conflict} base={base} value={value} />}
       <WriteFailure error={error} />
       <div className="actions">
-        <label className="inline grow">
+        <label className="inline">
           <input
             type="checkbox"
             checked={draft.isHex}
@@ -137,6 +142,17 @@ export function Editor({ name, read }: { name: Bytes; read?: KeyValue }) {
           />
           Hexadecimal
         </label>
+        {!draft.isHex && (
+          <label className="inline">
+            <input
+              type="checkbox"
+              checked={draft.isCrlf}
+              onChange={() => setDraft({ ...draft, isCrlf: !draft.isCrlf })}
+            />
+            CRLF line ends
+          </label>
+        )}
+        <span className="grow" />
         {indented !== undefined && indented !== draft.text && (
           <button type="button" className="button" onClick={() => setDraft({ ...draft, text: indented })}>
             Indent
