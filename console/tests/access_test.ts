@@ -96,6 +96,31 @@ export function accessTests() {
     });
   });
 
+  it("offers no change that the user's roles forbid", async () => {
+    await cluster.first.addUser("reader", [["/app/b/", "/app/b0"]]);
+    const perm = { permType: "READ", key: btoa("\0"), range_end: btoa("\0") };
+    await cluster.first.call("auth/role/grant", { name: "reader", perm });
+    await cluster.first.putAll(["/app/b/1", "/shared/flag"]);
+    await withPage(`${cluster.first.url}/console/#/keys`, async (page) => {
+      await logIn(page, "reader");
+      const changes = page.locator(".pane .button", { hasText: /Edit|Delete|New key|Put back|Save/ });
+      const views: [string, string, string[]][] = [
+        ["key=/app/b/1&view=history", "Version 1", ["Edit", "Delete", "Put back"]],
+        ["key=/shared/flag&view=history", "Version 1", []],
+        ["key=/shared/x/1&view=edit", "read-only", []],
+        ["prefix=/app/b/", "1 key", ["New key", "Delete prefix"]],
+        ["prefix=/app/", "3 keys", ["New key"]],
+        ["prefix=/shared/", "4 keys", []],
+      ];
+      for (const [view, text, offered] of views) {
+        await go(page, `#/keys?${view}`);
+        await hasTexts(page.locator(".pane h2"), [/=([^&]*)/.exec(view)?.[1] ?? ""]);
+        await shows(page, text);
+        await hasTexts(changes, offered);
+      }
+    });
+  });
+
   it("resumes the live view without a gap after a restart has dropped the token", () =>
     withPage(`${cluster.first.url}/console/#/keys?prefix=/app/&view=live`, async (page) => {
       await logIn(page, "alice");

@@ -25,23 +25,35 @@ export async function permissionsOf(role: string, signal: AbortSignal): Promise<
   });
 }
 
-/**
- * The keys that the user may read. The server refuses a whole range if one key of it is not permitted, so listings
- * must stay within these. If the roles are unknown, as those of an external user are, the result is all keys.
- */
-export async function readableRanges(signal: AbortSignal): Promise<KeyRange[]> {
+/** Sorted ranges that do not touch. */
+export interface Permitted {
+  /** The server refuses a whole range if one key of it is not permitted, so listings must stay within these. */
+  readable: KeyRange[];
+  writable: KeyRange[];
+}
+
+/** If the roles are unknown, as those of an external user are, the result is all keys, and the server decides. */
+export async function permittedRanges(signal: AbortSignal): Promise<Permitted> {
+  const all = { readable: [ALL_KEYS], writable: [ALL_KEYS] };
+  const unlessDenied = <T>(request: Promise<T>) =>
+    request.catch((thrown: unknown) => {
+      if (!toApiError(thrown).isDenied) throw thrown;
+    });
+  // This comes first, because it waits for the login.
+  const readsAll = (await unlessDenied(list(ALL_KEYS, 0, signal))) !== undefined;
   try {
-    await list(ALL_KEYS, 0, signal);
-    return [ALL_KEYS];
-  } catch (thrown) {
-    if (!toApiError(thrown).isDenied) throw thrown;
-  }
-  try {
-    const roles = await rolesOf(await identify(signal), signal);
-    const permissions = await Promise.all(roles.map((role) => permissionsOf(role, signal)));
-    return union(permissions.flat().flatMap(({ range, read }) => (read ? [range] : [])));
+    const user = await identify(signal);
+    if (user === "") return all;
+    // A certificate names a user even while authentication is off. etcd denies this call only while it is on.
+    const status = await unlessDenied(call<{ enabled?: boolean }>("auth/status", {}, signal));
+    if (status && !status.enabled) return all;
+    const roles = await rolesOf(user, signal);
+    const permissions = (await Promise.all(roles.map((role) => permissionsOf(role, signal)))).flat();
+    const rangesFor = (kind: "read" | "write") =>
+      union(permissions.filter((one) => one[kind]).map(({ range }) => range));
+    return { readable: readsAll ? all.readable : rangesFor("read"), writable: rangesFor("write") };
   } catch (thrown) {
     if (toApiError(thrown).isTransient) throw thrown;
-    return [ALL_KEYS];
+    return all;
   }
 }

@@ -1,12 +1,11 @@
 import { createContext, useContext } from "react";
 
+import type { Permitted } from "../api/auth";
 import type { Bytes } from "../lib/bytes";
-import type { KeyRange } from "../lib/ranges";
 import { href } from "../lib/route";
 
 /** What the parts of the Keys page share. */
-export interface KeysScope {
-  readable: KeyRange[];
+export interface KeysScope extends Permitted {
   /** The prefix at which the tree begins. */
   search: Bytes;
   /** Changes with each refresh. */
@@ -14,7 +13,13 @@ export interface KeysScope {
   refresh: () => void;
 }
 
-export const KeysContext = createContext<KeysScope>({ readable: [], search: "", version: 0, refresh: () => undefined });
+export const KeysContext = createContext<KeysScope>({
+  readable: [],
+  writable: [],
+  search: "",
+  version: 0,
+  refresh: () => undefined,
+});
 
 export type Target = { key?: Bytes; prefix?: Bytes; view?: "history" | "live" | "edit" | "new" };
 

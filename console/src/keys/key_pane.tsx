@@ -4,7 +4,7 @@ import { get, type KeyValue } from "../api/kv";
 import type { Bytes } from "../lib/bytes";
 import { formatBytes, formatCount, formatId } from "../lib/format";
 import { useLoad } from "../lib/load";
-import { keyRange } from "../lib/ranges";
+import { covers, keyRange } from "../lib/ranges";
 import { href } from "../lib/route";
 import { Breadcrumbs, Tabs } from "../ui/layout";
 import { Await, Placeholder } from "../ui/states";
@@ -32,7 +32,7 @@ function Facts({ kv, value }: { kv: KeyValue; value: Decoded }) {
 }
 
 export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
-  const { link, version } = useKeys();
+  const { link, version, writable } = useKeys();
   const [deleting, setDeleting] = useState<KeyValue>();
   const [restoring, setRestoring] = useState<{ old: KeyValue; read?: KeyValue }>();
   const load = useCallback((signal: AbortSignal) => get(name, signal), [name]);
@@ -40,12 +40,13 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
   const loaded = useLoad(load, { version: `${version} ${view ?? ""}` });
   const kv = loaded.data?.kv;
   const value = useMemo(() => kv && decodeValue(kv.key, kv.value), [kv]);
+  const isWritable = covers(writable, keyRange(name));
   // An edit without the schema would damage these.
-  const isEditable = value && value.format !== "protobuf" && value.format !== "encrypted";
+  const isEditable = isWritable && value && value.format !== "protobuf" && value.format !== "encrypted";
 
   const body = ({ revision }: { revision: bigint }) => {
     if (view === "history") {
-      const onRestore = (old: KeyValue) => setRestoring({ old, read: kv });
+      const onRestore = isWritable ? (old: KeyValue) => setRestoring({ old, read: kv }) : undefined;
       return <History key={revision} name={name} revision={revision} current={kv} onRestore={onRestore} />;
     }
     if (!kv || !value) {
@@ -80,7 +81,8 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
             Edit
           </a>
         )}
-        {kv && (
+        {loaded.data && !isWritable && <span className="badge">read-only</span>}
+        {kv && isWritable && (
           <button className="button danger" onClick={() => setDeleting(kv)}>
             Delete
           </button>

@@ -2,10 +2,9 @@ import "./keys.css";
 
 import { useEffect, useMemo, useState } from "react";
 
-import { readableRanges } from "../api/auth";
+import { type Permitted, permittedRanges } from "../api/auth";
 import { escapeBytes, unescapeBytes } from "../lib/bytes";
 import { useLoad } from "../lib/load";
-import type { KeyRange } from "../lib/ranges";
 import { href, navigate, type Route } from "../lib/route";
 import { Icon } from "../ui/icon";
 import { PageHeader } from "../ui/layout";
@@ -42,12 +41,12 @@ function Search() {
   );
 }
 
-function Browser({ params, readable }: { params: Route["params"]; readable: KeyRange[] }) {
+function Browser({ params, permitted }: { params: Route["params"]; permitted: Permitted }) {
   const { search = "", key, prefix = search, view } = params;
   const [version, setVersion] = useState(0);
   const scope = useMemo(
-    () => ({ readable, search, version, refresh: () => setVersion((old) => old + 1) }),
-    [readable, search, version],
+    () => ({ ...permitted, search, version, refresh: () => setVersion((old) => old + 1) }),
+    [permitted, search, version],
   );
   return (
     <KeysContext.Provider value={scope}>
@@ -65,11 +64,11 @@ function Browser({ params, readable }: { params: Route["params"]; readable: KeyR
 }
 
 export function KeysPage({ params }: Pick<Route, "params">) {
-  const readable = useLoad(readableRanges);
+  const permitted = useLoad(permittedRanges);
   return (
     <>
       <PageHeader title="Keys" />
-      <Await loaded={readable}>{(ranges) => <Browser params={params} readable={ranges} />}</Await>
+      <Await loaded={permitted}>{(ranges) => <Browser params={params} permitted={ranges} />}</Await>
     </>
   );
 }

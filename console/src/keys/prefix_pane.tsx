@@ -78,7 +78,7 @@ function Restricted({ parts }: { parts: KeyRange[] }) {
 }
 
 export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
-  const { link, readable, version } = useKeys();
+  const { link, readable, writable, version } = useKeys();
   const [isDeleting, setDeleting] = useState(false);
   const isReadable = covers(readable, prefixRange(prefix));
   const load = useCallback(
@@ -93,11 +93,13 @@ export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
           <h2>{prefix ? <Breadcrumbs path={prefix} link={(parent) => link({ prefix: parent })} /> : "All keys"}</h2>
           <p className="muted facts">{listing.data && plural(listing.data.count, "key")}</p>
         </div>
-        <a className="button" href={link({ prefix, view: "new" })}>
-          <Icon name="plus" />
-          New key
-        </a>
-        {prefix && isReadable && (
+        {clip(writable, prefixRange(prefix)).length > 0 && (
+          <a className="button" href={link({ prefix, view: "new" })}>
+            <Icon name="plus" />
+            New key
+          </a>
+        )}
+        {prefix && isReadable && covers(writable, prefixRange(prefix)) && (
           <button className="button danger" onClick={() => setDeleting(true)}>
             Delete prefix
           </button>
