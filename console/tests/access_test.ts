@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 
 import { click, go, hasTexts, logIn, shows, treeItems, withPage } from "./support/browser";
-import { Cluster, PASSWORD } from "./support/cluster";
+import { Cluster, PASSWORD, withCluster } from "./support/cluster";
+import { eventually } from "./support/process";
 
 export function accessTests() {
   const cluster = new Cluster();
@@ -131,6 +132,27 @@ export function accessTests() {
       await cluster.first.putAll(["/app/missed", "/hidden/missed"]);
       await logIn(page);
       await hasTexts(page.locator(".change .key-text"), ["/app/missed"]);
+    }));
+
+  it("names the lost quorum when a login fails for it", () =>
+    withCluster({ size: 2 }, async ({ first, members: [, second] }) => {
+      assert(second);
+      await first.enableAuth();
+      await second.kill();
+      await withPage(`${first.url}/console/`, async (page) => {
+        await page.getByLabel("User name").fill("root");
+        await page.getByLabel("Password").fill(PASSWORD);
+        for (let text = ""; !text.includes("This member has no leader");) {
+          await click(page, "Log in");
+          await page.locator("dialog .primary:enabled").waitFor();
+          text = await page.getByRole("alert").innerText();
+          assert.match(text, /A login needs a quorum/);
+        }
+        await second.start();
+        await eventually(() => first.logIn("root"));
+        await logIn(page);
+        await shows(page, "Healthy");
+      });
     }));
 
   it("gives sizes only to root, and a member's status only to a user", async () => {

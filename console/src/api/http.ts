@@ -6,6 +6,9 @@ export interface WireError {
   message?: string;
 }
 
+/** With this header, a member that has no leader refuses a call, and ends a stream, instead of waiting in silence. */
+export const REQUIRE_LEADER = { "grpc-metadata-hasleader": "true" };
+
 export const lostMember = (): ApiError => new ApiError(Code.unavailable, "the member does not respond");
 
 async function errorOf(response: Response): Promise<ApiError> {

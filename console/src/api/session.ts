@@ -1,7 +1,7 @@
 // Who the page acts as. The token is only ever in this module's memory, and the password is not kept.
 import { Store } from "../lib/store";
 import { toApiError } from "./error";
-import { postJson } from "./http";
+import { postJson, REQUIRE_LEADER } from "./http";
 
 const TIMEOUT_MS = 20_000;
 
@@ -27,7 +27,8 @@ export async function identify(signal: AbortSignal): Promise<string> {
 }
 
 export async function logIn(name: string, password: string): Promise<void> {
-  ({ token } = await postJson<{ token: string }>("auth/authenticate", { name, password }, {}, TIMEOUT_MS));
+  const init = { headers: REQUIRE_LEADER };
+  ({ token } = await postJson<{ token: string }>("auth/authenticate", { name, password }, init, TIMEOUT_MS));
   session.set({ user: name, hasToken: true, needsLogin: false });
 }
 

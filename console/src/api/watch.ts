@@ -1,7 +1,7 @@
 import type { KeyRange } from "../lib/ranges";
 import { sleep } from "../lib/time";
 import { ApiError, Code, toApiError } from "./error";
-import { lines, lostMember, post, type WireError } from "./http";
+import { lines, lostMember, post, REQUIRE_LEADER, type WireError } from "./http";
 import { type KeyValue, toKeyValue, toWireRange, type WireHeader, type WireKeyValue } from "./kv";
 import { authorized } from "./session";
 
@@ -85,8 +85,7 @@ export async function watch(
       ...options,
       start_revision: `${next}`,
     };
-    // Otherwise a member that is cut off from the cluster would keep the stream open and silent.
-    const headers = { ...credentials, "grpc-metadata-hasleader": "true" };
+    const headers = { ...credentials, ...REQUIRE_LEADER };
     for await (const line of lines(await post("watch", { create_request: request }, { headers, signal }))) {
       const { result, error } = JSON.parse(line) as { result?: WireWatch; error?: WireError };
       if (error) throw new ApiError(error.code ?? Code.unknown, error.message ?? "");

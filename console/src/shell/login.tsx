@@ -1,10 +1,19 @@
 import { type FormEvent, useState } from "react";
 
+import type { ApiError } from "../api/error";
 import { logIn, logOut, session } from "../api/session";
 import { useAction } from "../lib/load";
 import { useStore } from "../lib/store";
 import { Dialog } from "../ui/dialog";
 import { Notice, sentence } from "../ui/states";
+
+function explain({ message }: ApiError): string {
+  const advice = "A login needs a quorum: most members must be running and reach each other. Check their logs.";
+  if (message === "no leader") return `This member has no leader. ${advice}`;
+  // A member takes some seconds to notice that it has lost the others.
+  if (message.startsWith("request timed out")) return `The cluster did not confirm the login in time. ${advice}`;
+  return sentence(message);
+}
 
 /** After a token has expired, the same user continues where the page was. */
 export function LoginDialog() {
@@ -43,7 +52,7 @@ export function LoginDialog() {
             required
           />
         </label>
-        {error && <Notice tone="error">{sentence(error.message)}</Notice>}
+        {error && <Notice tone="error">{explain(error)}</Notice>}
         <div className="actions">
           {hasToken && (
             <button type="button" className="button" onClick={logOut}>
