@@ -5,7 +5,7 @@ import type { Page } from "playwright-core";
 
 import { crc32 } from "../src/lib/bytes";
 import { click, go, hasTexts, shows, treeItems, withPage } from "./support/browser";
-import { Cluster } from "./support/cluster";
+import { Cluster, withCluster } from "./support/cluster";
 import { field, kubernetesValue } from "./support/kubernetes";
 import { eventually } from "./support/process";
 import { SEEDED, seededRandom } from "./support/random";
@@ -225,4 +225,31 @@ export function keysTests() {
       await shows(page, "expired or revoked");
     });
   });
+
+  it("lists 20,000 leases once, and then polls only the rows that it shows", () =>
+    withCluster({}, async ({ first }) => {
+      let granted = 0;
+      const grant = async () => {
+        while (granted < 20_000) await first.call("lease/grant", { ID: ++granted, TTL: 3600 });
+      };
+      await Promise.all(Array.from({ length: 64 }, grant));
+      await withPage(`${first.url}/console/#/leases`, async (page) => {
+        await shows(page, "20,000 leases");
+        let [lists, rows] = [0, 0];
+        page.on("request", (request) => {
+          if (request.url().endsWith("/lease/leases")) lists++;
+          if (request.url().endsWith("/lease/timetolive")) rows++;
+        });
+        await click(page, "Next");
+        await page.getByRole("link", { name: "15", exact: true }).waitFor();
+        await first.call("lease/revoke", { ID: 0x15 });
+        await shows(page, "expired or revoked");
+        // Each row of both pages asks twice at first, so the rest are two rounds of polls.
+        await eventually(() => assert(rows >= 120));
+        assert.equal(lists, 0);
+        await click(page, "Refresh");
+        await shows(page, "19,999 leases");
+        assert.equal(lists, 1);
+      });
+    }));
 }

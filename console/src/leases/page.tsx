@@ -4,7 +4,7 @@ import { useCallback, useState } from "react";
 
 import { call } from "../api/session";
 import { type Bytes, escapeBytes, fromBase64 } from "../lib/bytes";
-import { formatCount, formatDuration, formatId, plural } from "../lib/format";
+import { formatClock, formatCount, formatDuration, formatId, plural } from "../lib/format";
 import { useLoad } from "../lib/load";
 import { href, type Route } from "../lib/route";
 import { useNow } from "../lib/time";
@@ -14,6 +14,7 @@ import { Await, Placeholder } from "../ui/states";
 const POLL_MS = 3000;
 const PAGE_LEASES = 20;
 const PAGE_KEYS = 200;
+const LEASES_PER_POLL = 100;
 
 interface WireLease {
   TTL?: string;
@@ -28,11 +29,20 @@ interface Term {
   receivedMs: number;
 }
 
-async function listLeases(signal: AbortSignal): Promise<string[]> {
+interface Listing {
+  ids: string[];
+  time: number;
+}
+
+async function listLeases(signal: AbortSignal): Promise<Listing> {
   const { leases = [] } = await call<{ leases?: { ID: string }[] }>("lease/leases", {}, signal);
   // The server sorts by expiry, which would make the rows jump with each renewal.
-  return leases.map(({ ID }) => ID).sort((a, b) => a.length - b.length || Number(a > b) - Number(a < b));
+  const ids = leases.map(({ ID }) => ID).sort((a, b) => a.length - b.length || Number(a > b) - Number(a < b));
+  return { ids, time: Date.now() };
 }
+
+/** The API can only list all leases. A longer list is read less often, so that its cost per second does not grow. */
+const listPause = ({ ids }: Listing) => POLL_MS * Math.max(ids.length / LEASES_PER_POLL, 1);
 
 /** Polls the time, but reads the keys only once, because a lease may have very many. */
 function useLease(id: string) {
@@ -87,7 +97,7 @@ function LeaseRow({ id }: { id: string }) {
   );
 }
 
-function LeaseTable({ ids, page: parameter }: { ids: string[]; page?: string }) {
+function LeaseTable({ ids, time, page: parameter, onRefresh }: Listing & { page?: string; onRefresh: () => void }) {
   if (ids.length === 0) {
     return (
       <Placeholder icon="clock" title="There are no leases">
@@ -96,8 +106,16 @@ function LeaseTable({ ids, page: parameter }: { ids: string[]; page?: string }) 
     );
   }
   const page = pageOf(parameter, PAGE_LEASES, ids.length);
+  const age = ids.length > LEASES_PER_POLL && (
+    <div className="toolbar">
+      <span className="muted">Listed at {formatClock(time)}</span>
+      <button className="button" onClick={onRefresh}>
+        Refresh
+      </button>
+    </div>
+  );
   return (
-    <Card title={plural(ids.length, "lease")}>
+    <Card title={plural(ids.length, "lease")} aside={age}>
       <table className="fixed leases">
         <thead>
           <tr>
@@ -119,10 +137,11 @@ function LeaseTable({ ids, page: parameter }: { ids: string[]; page?: string }) 
 }
 
 function LeaseList({ page }: { page?: string }) {
+  const [version, setVersion] = useState(0);
   const denied = "Listing the leases needs permission to read all of their keys. Each key links to its own lease.";
   return (
-    <Await loaded={useLoad(listLeases, { everyMs: POLL_MS })} denied={denied}>
-      {(ids) => <LeaseTable ids={ids} page={page} />}
+    <Await loaded={useLoad(listLeases, { everyMs: listPause, version })} denied={denied}>
+      {(listing) => <LeaseTable {...listing} page={page} onRefresh={() => setVersion(version + 1)} />}
     </Await>
   );
 }

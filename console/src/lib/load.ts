@@ -11,15 +11,15 @@ export interface Loaded<T> {
   error?: ApiError;
 }
 
-export interface LoadOptions {
-  /** Loads again this long after each result. */
-  everyMs?: number;
+export interface LoadOptions<T> {
+  /** Loads again this long after each result. A function must be memoized. */
+  everyMs?: number | ((data: T) => number);
   /** Loads again when this changes, and shows the old result meanwhile. */
   version?: number | string;
 }
 
 /** Runs `load`, which must be memoized, and starts over when it changes. Retries after transient errors. */
-export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, options: LoadOptions = {}): Loaded<T> {
+export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, options: LoadOptions<T> = {}): Loaded<T> {
   const [state, setState] = useState<Loaded<T> & { load?: typeof load }>({});
   const { everyMs, version } = options;
   useEffect(() => {
@@ -29,7 +29,7 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, options: L
       try {
         const data = await load(signal);
         if (!signal.aborted) setState({ load, data });
-        return everyMs;
+        return typeof everyMs === "function" ? everyMs(data) : everyMs;
       } catch (thrown) {
         const error = toApiError(thrown);
         if (!signal.aborted) setState((old) => ({ ...(error.isTransient && old.load === load && old), load, error }));

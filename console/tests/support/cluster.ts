@@ -1,7 +1,7 @@
 // Members on free loopback ports, and the tests' own client of the JSON gateway.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type IncomingHttpHeaders, request } from "node:http";
+import { Agent, type IncomingHttpHeaders, request } from "node:http";
 import { text } from "node:stream/consumers";
 
 import { type Bytes, toBase64 } from "../../src/lib/bytes";
@@ -15,10 +15,13 @@ export interface HttpResponse {
   body: string;
 }
 
+// A connection for each call would use up the ports in a test with many calls.
+const agent = new Agent({ keepAlive: true });
+
 /** A POST if there is a body. Unlike fetch, this can set any header. */
 export function http(url: string, headers: Record<string, string> = {}, body?: object): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
-    request(url, { method: body ? "POST" : "GET", headers }, (response) => {
+    request(url, { method: body ? "POST" : "GET", headers, agent }, (response) => {
       text(response).then((body) => resolve({ status: response.statusCode, headers: response.headers, body }), reject);
     })
       .on("error", reject)
