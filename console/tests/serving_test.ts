@@ -5,7 +5,8 @@ import { it } from "node:test";
 
 import { click, go, hasTexts, shows, treeItems, withPage } from "./support/browser";
 import { http, PASSWORD, temporaryFolder, withCluster, withProxy } from "./support/cluster";
-import { eventually, QUORATE, run } from "./support/process";
+import { withNginx } from "./support/nginx";
+import { eventually, QUORATE, run, WAIT_MS } from "./support/process";
 
 /** Writes FOLDER/NAME.crt and .key. Each but "ca" is signed by that. */
 async function makeCertificate(folder: string, name: string) {
@@ -106,6 +107,31 @@ export function servingTests() {
       );
     });
   });
+
+  it("streams the live view and v2 watches through nginx", () =>
+    withCluster({ flags: ["--enable-console", "--enable-v2"] }, async ({ first }) => {
+      await withNginx(first.url, async (url) => {
+        await withPage(`${url}/console/#/keys?view=live`, async (page) => {
+          await hasTexts(page.locator(".toolbar [role=status]"), ["Live"]);
+          await first.put("/proxied", "v");
+          await hasTexts(page.locator(".change .key-text"), ["/proxied"]);
+        });
+        const signal = AbortSignal.timeout(WAIT_MS);
+        const events = (await fetch(`${url}/v2/keys/a?wait=true&stream=true`, { signal })).body?.getReader();
+        await fetch(`${url}/v2/keys/a?value=streamed`, { method: "PUT" });
+        assert.match(new TextDecoder().decode((await events?.read())?.value), /"value":"streamed"/);
+        await events?.cancel();
+      });
+      // A browser cannot come this way with only proxy_pass, because its Origin would differ from the Host.
+      await withProxy([first], [], (direct) =>
+        withNginx(direct, async (url) => {
+          const request = { method: "POST", body: '{"create_request":{}}', signal: AbortSignal.timeout(WAIT_MS) };
+          const events = (await fetch(new URL("../v3/watch", url), request)).body?.getReader();
+          assert.match(new TextDecoder().decode((await events?.read())?.value), /"created":true/);
+          await events?.cancel();
+        }),
+      );
+    }));
 
   it("shows a real etcd through quoratectl, and says that it cannot sum sizes", () =>
     withCluster({ program: process.env.QUORATE_ETCD ?? "etcd", flags: [] }, async ({ first }) => {

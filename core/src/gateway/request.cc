@@ -23,6 +23,8 @@ void send_head(plugin::HttpWriter* writer, std::string_view allow_origin, uint32
     add("access-control-allow-origin", allow_origin);
     if (allow_origin != "*") add("vary", "Origin");
   }
+  // Otherwise nginx holds back the events of a watch until its buffer is full.
+  if (body_size == plugin::HttpWriter::kStreamed) add("x-accel-buffering", "no");
   for (const Field& field : fields) add(field.name, field.value);
   writer->respond(status, {headers.data(), headers.size()}, body_size);
 }

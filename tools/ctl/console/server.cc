@@ -114,9 +114,11 @@ class Exchange {
     }
     const int socket = MHD_get_connection_info(connection_, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     auto* body = new WatchBody(server_.api_.watch(body_, server_.stop_.get_token()), socket);
-    return queue(200, kJson,
-                 MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 64u << 10, WatchBody::read, body,
-                                                   WatchBody::destroy));
+    MHD_Response* response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 64u << 10, WatchBody::read,
+                                                               body, WatchBody::destroy);
+    // Otherwise nginx holds back the events until its buffer is full.
+    if (response != nullptr) MHD_add_response_header(response, "x-accel-buffering", "no");
+    return queue(200, kJson, response);
   }
 
   MHD_Result send(page::Response response) {
