@@ -111,10 +111,14 @@ export function differenceTests() {
       await click(page, "200,003 more characters");
       await page.getByLabel("Value", { exact: true }).filter({ hasText: "xoldx" }).waitFor();
 
+      await openHistory(page, "many marks", ["\t".repeat(1_000_000)]);
+      await click(page, "997,000 more characters");
+      await shows(page, "994,000 more characters");
+
       const lines = (word: string) => Array.from({ length: 1600 }, (_, i) => `${word} ${i}`).join("\n");
       await openHistory(page, "many lines", [lines("old"), lines("new")]);
-      await click(page, "600 more added lines");
-      await hasTexts(page.locator("ins").last(), ["new 1599"]);
+      await click(page, "1,400 more added lines");
+      await hasTexts(page.locator("ins").last(), ["new 399"]);
     }));
 
   it("says whether masked values differ, and gives nothing else away", () =>

@@ -77,8 +77,8 @@ function SearchState({ search: { compacted, error }, onSearch }: PageProps) {
     </button>
   ) : (
     <p className="muted" role="status">
-      No earlier version has been found so far. The search of a long history can take a minute.{" "}
-      {compacted && `History before revision ${formatCount(compacted)} has been compacted.`}
+      No earlier version has been found so far. The search of a long history takes a while.{" "}
+      {compacted !== undefined && `History before revision ${formatCount(compacted)} has been compacted.`}
     </p>
   );
 }

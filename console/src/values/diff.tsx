@@ -1,7 +1,7 @@
 import { diffArrays } from "diff";
 import { useMemo, useState } from "react";
 
-import { type Bytes, toHex } from "../lib/bytes";
+import { type Bytes, crc32, toHex } from "../lib/bytes";
 import { formatCount, plural } from "../lib/format";
 import { type Decoded, decodeValue } from "./decode";
 import { type Form, FormBar, formsOf, textOf } from "./forms";
@@ -10,7 +10,7 @@ import { Masked } from "./view";
 
 const [CONTEXT_LINES, CONTEXT_CHARACTERS] = [3, 60];
 // The comparison takes quadratic time, and the document grows with the lines.
-const [MAX_COMPARED_LINES, PAGE_LINES, LINE_CHARACTERS] = [3000, 1000, 300];
+const [MAX_COMPARED_LINES, PAGE_LINES, LINE_CHARACTERS] = [3000, 200, 300];
 const QUOTED_BYTES = 4;
 
 interface Run {
@@ -123,7 +123,11 @@ function Differences({ before, after }: { before?: Decoded; after?: Decoded }) {
     const [old = [], current = []] = [before, after].map((side) => side && textOf(side, form).split("\n"));
     return compare(old, current);
   }, [before, after, form]);
-  const note = before && after ? firstDifference(before.bytes, after.bytes) : "";
+  const note = useMemo(
+    () =>
+      before && after ? firstDifference(before.bytes, after.bytes) : `CRC-32 ${crc32((before ?? after)?.bytes ?? "")}`,
+    [before, after],
+  );
   return (
     <div>
       <pre key={form} className={`code diff ${form === "Bytes" ? "binary" : ""}`} tabIndex={0} aria-label="Differences">

@@ -4,14 +4,14 @@ import { type ReactNode, useState } from "react";
 import { INVISIBLE } from "../lib/bytes";
 import { plural } from "../lib/format";
 
-const PAGE_CHARACTERS = 100_000;
+const [PAGE_CHARACTERS, PAGE_MARKS] = [100_000, 3000];
 const MAX_NAMED = 16;
 const SYMBOLS: Partial<Record<string, string>> = { "\t": "→", "\r": "CR", "\n": "LF" };
 
 const HIDDEN = `(?![ \\n])${INVISIBLE.source}`;
-// Each lookbehind keeps a long run from being scanned once for each of its characters.
+// The lookbehind keeps a long run of blanks from being scanned once for each of them.
 const SPECIAL = new RegExp(
-  `(?<blanks>(?<! ) +(?=\\r?\\n|$))|(?<ends>(?<!\\n)\\n+$)|(?<hidden>${HIDDEN})|(?:(?!${HIDDEN})[^\\0-\\x7f])+`,
+  `(?<blanks>(?<! ) +(?=\\r?(?:\\n|$)))|(?<ends>\\n{1,8}$)|(?<hidden>${HIDDEN})|(?:(?!${HIDDEN})[^\\0-\\x7f])+`,
   "gu",
 );
 
@@ -55,15 +55,24 @@ export function withMarks(text: string): ReactNode[] {
 /** `at`, or the place before it if that is within a surrogate pair. */
 export const boundary = (text: string, at: number): number => (/[\udc00-\udfff]/.test(text.charAt(at)) ? at - 1 : at);
 
+/** Each mark is an element, so a page with many of them has fewer characters. */
+function pageEnd(text: string, start: number, limit: number): number {
+  let marks = 0;
+  for (const { index } of text.slice(start, start + limit).matchAll(SPECIAL)) {
+    if (++marks > PAGE_MARKS) return start + index;
+  }
+  return boundary(text, start + limit);
+}
+
 /** The first `limit` characters, and a button for more. */
 export function LongText({ text, limit = PAGE_CHARACTERS }: { text: string; limit?: number }) {
-  const [pages, setPages] = useState(0);
-  const end = boundary(text, limit + pages * PAGE_CHARACTERS);
+  const [unfolded, setUnfolded] = useState(0);
+  const end = Math.max(unfolded, pageEnd(text, 0, limit));
   return (
     <>
       {withMarks(text.slice(0, end))}
       {end < text.length && (
-        <button type="button" className="unfold" onClick={() => setPages(pages + 1)}>
+        <button type="button" className="unfold" onClick={() => setUnfolded(pageEnd(text, end, PAGE_CHARACTERS))}>
           {plural(text.length - end, "more character")}
         </button>
       )}
