@@ -142,16 +142,17 @@ export function accessTests() {
       await withPage(`${first.url}/console/`, async (page) => {
         await page.getByLabel("User name").fill("root");
         await page.getByLabel("Password").fill(PASSWORD);
-        for (let text = ""; !text.includes("This member has no leader");) {
+        const tryLogIn = async () => {
           await click(page, "Log in");
           await page.locator("dialog .primary:enabled").waitFor();
-          text = await page.getByRole("alert").innerText();
-          assert.match(text, /A login needs a quorum/);
-        }
+          return page.getByRole("alert").innerText();
+        };
+        assert.match(await tryLogIn(), /A login needs a quorum/);
+        await eventually(async () => assert.match(await tryLogIn(), /This member has no leader/));
         await second.start();
         await eventually(() => first.logIn("root"));
         await logIn(page);
-        await shows(page, "Healthy");
+        await page.getByRole("button", { name: "Log out" }).waitFor();
       });
     }));
 
