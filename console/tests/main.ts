@@ -2,8 +2,10 @@
 import { after, describe } from "node:test";
 
 import { accessTests } from "./access_test";
+import { clientsTests } from "./clients_test";
 import { differenceTests } from "./difference_test";
 import { failoverTests } from "./failover_test";
+import { floodTests } from "./flood_test";
 import { historyTests } from "./history_test";
 import { keysTests } from "./keys_test";
 import { markupTests } from "./markup_test";
@@ -21,6 +23,8 @@ const SUITES = {
   difference: differenceTests,
   markup: markupTests,
   access: accessTests,
+  clients: clientsTests,
+  flood: floodTests,
   failover: failoverTests,
 };
 

@@ -133,7 +133,7 @@ export function servingTests() {
       );
     }));
 
-  it("shows a real etcd through quoratectl, and says that it cannot sum sizes", () =>
+  it("shows a real etcd through quoratectl, and says which calls it lacks", () =>
     withCluster({ program: process.env.QUORATE_ETCD ?? "etcd", flags: [] }, async ({ first }) => {
       await first.putAll(["/a/1", "/a/2", "/b"]);
       assert.match((await first.ctl("du")).stderr, /cannot sum sizes by prefix/);
@@ -152,6 +152,8 @@ export function servingTests() {
           await hasTexts(page.getByLabel("Value", { exact: true }), ["last"]);
           await click(page, "Space");
           await shows(page, "This server cannot sum sizes by prefix");
+          await click(page, "Clients");
+          await shows(page, "This server does not count load by caller");
         }),
       );
     }));

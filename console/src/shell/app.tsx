@@ -4,6 +4,7 @@ import { Component, type ReactNode, useEffect, useRef } from "react";
 
 import { AccessPage } from "../access/page";
 import { identify, logOut, session } from "../api/session";
+import { ClientsPage } from "../clients/page";
 import { findProblems } from "../cluster/findings";
 import { monitor, runMonitor } from "../cluster/monitor";
 import { ClusterPage } from "../cluster/page";
@@ -24,6 +25,7 @@ const PAGES = [
   { id: "cluster", title: "Cluster", icon: "cluster", View: ClusterPage },
   { id: "keys", title: "Keys", icon: "key", View: KeysPage },
   { id: "space", title: "Space", icon: "space", View: SpacePage },
+  { id: "clients", title: "Clients", icon: "pulse", View: ClientsPage },
   { id: "leases", title: "Leases", icon: "clock", View: LeasesPage },
   { id: "access", title: "Access", icon: "user", View: AccessPage },
 ] as const;
