@@ -97,7 +97,7 @@ export function keysTests() {
         ["Value", 1],
       ] as const) {
         await click(page, view);
-        await hasTexts(page.locator(".masked h3"), Array<string>(masks).fill("This Secret is masked"));
+        await hasTexts(page.locator(".masked strong"), Array<string>(masks).fill("This Secret is masked"));
         assert.doesNotMatch(await page.content(), /hunter/);
       }
       await click(page, "Reveal");

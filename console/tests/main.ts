@@ -2,6 +2,7 @@
 import { after, describe } from "node:test";
 
 import { accessTests } from "./access_test";
+import { accessibilityTests } from "./accessibility_test";
 import { clientsTests } from "./clients_test";
 import { differenceTests } from "./difference_test";
 import { failoverTests } from "./failover_test";
@@ -25,6 +26,7 @@ const SUITES = {
   access: accessTests,
   clients: clientsTests,
   flood: floodTests,
+  accessibility: accessibilityTests,
   failover: failoverTests,
 };
 

@@ -10,6 +10,9 @@ import { useKeys } from "./context";
 import { type Entry, listLevel } from "./level";
 
 const MAX_INDENT = 12;
+// A tree may contain only items, so a message is one too. It takes no focus.
+const NOTE = { role: "treeitem", "aria-disabled": true };
+const ITEMS = "[role=treeitem][tabindex]";
 
 export type Selection = Pick<Entry, "path" | "isPrefix">;
 
@@ -93,8 +96,17 @@ function Level({ from, ...level }: LevelProps & { from: Bytes }) {
   const entries = data?.entries ?? early;
 
   if (isRoot && entries.length === 0) {
-    if (data) return <Placeholder icon="search" title={prefix ? "No keys with this prefix" : "No keys"} />;
-    return error ? <Failure error={error} denied="Search for a prefix that you may read." /> : <Loading />;
+    return (
+      <div {...NOTE}>
+        {data ? (
+          <Placeholder icon="search" title={prefix ? "No keys with this prefix" : "No keys"} />
+        ) : error ? (
+          <Failure error={error} denied="Search for a prefix that you may read." />
+        ) : (
+          <Loading />
+        )}
+      </div>
+    );
   }
   const showMore = (item: Element) => {
     // This item is about to disappear, and the focus would leave the tree.
@@ -107,7 +119,7 @@ function Level({ from, ...level }: LevelProps & { from: Bytes }) {
         <Item key={entry.path} entry={entry} isOnly={data?.entries.length === 1 && from === ""} {...level} />
       ))}
       {!data && (
-        <div className="tree-note" style={indent(depth + 1)} role="status">
+        <div className="tree-note" style={indent(depth + 1)} {...NOTE}>
           {error ? error.message : "Loading…"}
         </div>
       )}
@@ -132,7 +144,7 @@ function Level({ from, ...level }: LevelProps & { from: Bytes }) {
 }
 
 function moveFocus(event: KeyboardEvent<HTMLElement>) {
-  const items = [...event.currentTarget.querySelectorAll<HTMLElement>("[role=treeitem]")];
+  const items = [...event.currentTarget.querySelectorAll<HTMLElement>(ITEMS)];
   const at = items.findIndex((item) => item === document.activeElement);
   const level = (item?: HTMLElement) => Number(item?.getAttribute("aria-level"));
   const targets: Partial<Record<string, HTMLElement>> = {
@@ -163,7 +175,7 @@ export function Tree({ selection }: { selection: Selection }) {
       onFocus={({ target, currentTarget: tree }) => {
         setHasFocus(true);
         if (target !== tree || !tree.matches(":focus-visible")) return;
-        (tree.querySelector<HTMLElement>("[aria-selected=true]") ?? tree.querySelector("[role=treeitem]"))?.focus();
+        (tree.querySelector<HTMLElement>("[aria-selected=true]") ?? tree.querySelector(ITEMS))?.focus();
       }}
     >
       <Level key={search} prefix={search} from="" depth={0} selection={selection} />

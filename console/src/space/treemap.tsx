@@ -62,9 +62,7 @@ function Rectangle({ tile, parent, style }: { tile: Tile; parent: Bytes; style: 
         className={isGroup ? "tile group" : "tile"}
         style={{ ...style, left: x0, top: y0, width, height }}
         href={linkOf(data)}
-        role={linkOf(data) ? undefined : "img"}
         title={title}
-        aria-label={title}
         tabIndex={-1}
       >
         {!isGroup && <span className="hatch" style={{ height: `${(100 * data.history) / bytesOf(data)}%` }} />}

@@ -9,7 +9,7 @@ export function Placeholder({ icon, title, children }: { icon: IconName; title: 
   return (
     <div className="placeholder">
       <Icon name={icon} />
-      <h3>{title}</h3>
+      <strong>{title}</strong>
       {children && <div>{children}</div>}
     </div>
   );

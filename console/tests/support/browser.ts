@@ -87,4 +87,4 @@ export function hasTexts(elements: Locator, expected: string[]): Promise<void> {
   });
 }
 
-export const treeItems = (page: Page): Locator => page.locator("[role=treeitem]");
+export const treeItems = (page: Page): Locator => page.locator("[role=treeitem]:not([aria-disabled])");
