@@ -6,7 +6,9 @@ import { accessibilityTests } from "./accessibility_test";
 import { clientsTests } from "./clients_test";
 import { differenceTests } from "./difference_test";
 import { failoverTests } from "./failover_test";
+import { findingsTests } from "./findings_test";
 import { floodTests } from "./flood_test";
+import { groupsTests } from "./groups_test";
 import { historyTests } from "./history_test";
 import { keysTests } from "./keys_test";
 import { markupTests } from "./markup_test";
@@ -17,7 +19,9 @@ import { valuesTests } from "./values_test";
 
 const SUITES = {
   values: valuesTests,
+  findings: findingsTests,
   usage: usageTests,
+  groups: groupsTests,
   serving: servingTests,
   keys: keysTests,
   history: historyTests,

@@ -49,6 +49,17 @@ class Values(unittest.TestCase):
         self.assertEqual(chart.claim(),
                          {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "10Gi"}}})
 
+    def test_limits_change_without_a_restart(self):
+        limits = [{"user": 'a "b"\n<c>', "reads": 0.5, "bytes": "5 MB", "enforce": False},
+                  {"address": "10.0.0.0/8", "bytes": 50_000_000, "watches": 1_000_000}]
+        chart, empty = Rendered({"limits": limits}), Rendered({"limits": []})
+        self.assertEqual(tomllib.loads(chart.first("ConfigMap")["data"]["limits.toml"]), {"limit": limits})
+        self.assertIn("--limits-file=/etc/quorate/config/limits.toml", chart.server["command"])
+        self.assertEqual(chart.set, empty.set)
+        self.assertNotIn("--limits-file", " ".join(Rendered({}).server["command"]))
+        for wrong in ({"reads": 1}, {"user": "a", "role": "b"}, {"user": "a", "read": 1}, {"role": "a", "bytes": "5"}):
+            self.assertNotEqual(helm_template({"limits": [wrong]}).returncode, 0, wrong)
+
     def test_names(self):
         for values, name in (({"nameOverride": "etcd"}, "db-etcd"), ({"fullnameOverride": "store"}, "store")):
             chart = Rendered({**values, **BACKUP})
@@ -146,6 +157,17 @@ class Values(unittest.TestCase):
         # As JSON, in which an integer differs from a float.
         self.assertEqual(json.dumps(tomllib.loads(text["plugins.toml"]), sort_keys=True), json.dumps(
             {**plugins, "storage": {"plugin": "storage-lmdb", "options": {"a": True}}}, sort_keys=True))
+
+    def test_each_alert_links_to_its_runbook(self):
+        published = "https://wiki.example.org/quorate/runbooks"
+        for values, page in (({}, "file:///usr/share/doc/quorate/docs/operate/runbooks.md"),
+                             ({"runbookURL": published}, published)):
+            rules = Rendered({"serviceMonitor": {"enabled": True, **values}}).first("PrometheusRule")
+            alerts = [alert for group in rules["spec"]["groups"] for alert in group["rules"]]
+            self.assertGreater(len(alerts), 20)
+            for alert in alerts:
+                self.assertEqual(alert["annotations"]["runbook_url"], f"{page}#{alert['alert'].lower()}")
+        self.assertIn("runbookURL", helm_template({"serviceMonitor": {"runbookURL": published + "#top"}}).stderr)
 
     def test_only_the_survivor_may_force_a_new_cluster(self):
         for values in ({"extraArgs": ["--force-new-cluster"]},

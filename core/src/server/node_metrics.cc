@@ -110,6 +110,8 @@ void write_store(const Replica& replica, ServiceContext& context, MetricsWriter*
                applies(*replica.metrics, EntryKind::kTxn).succeeded.count());
   out->gauge("etcd_debugging_mvcc_current_revision", "The current revision.", store.revision());
   out->gauge("etcd_debugging_mvcc_compact_revision", "The compacted revision.", store.compacted());
+  out->gauge("quorate_auto_compaction", "1 if --auto-compaction-retention is set.",
+             replica.options.compaction_retention != 0);
   out->gauge("etcd_debugging_mvcc_keys_total", "Live keys.", store.keys());
   const uint64_t in_use = store.logical_size() + 4096;  // both sizes as Maintenance.Status has them
   out->gauge("etcd_mvcc_db_total_size_in_bytes", "Disk space of the storage engine.",
@@ -276,6 +278,10 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_v2(replica_.v2, out);
   write_peers(replica_, out);
   write_integrity(replica_, repair_.self_check(), out);
+  context_.load().write_metrics(out);
+  out->gauge("quorate_authorizer_inactive",
+             "1 if an authorizer plugin is loaded and authentication is disabled.",
+             context_.authorizer().has_inactive_plugin());
   context_.standby().write_metrics(out);
   if (!replica_.halted()) replica_.store->refresh_engine_statistics();
 }

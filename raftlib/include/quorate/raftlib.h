@@ -1,5 +1,5 @@
 // The Raft consensus algorithm as a state machine without I/O. The application supplies the clock, the
-// network and the disk; docs/raft-library.md shows the loop that connects them.
+// network and the disk; docs/develop/raft-library.md shows the loop that connects them.
 //
 // Threads: a Node starts none and takes no lock. Call it from one thread at a time.
 // Ownership: arguments are copied or moved, and results belong to the caller.
@@ -166,6 +166,10 @@ class Node {
   void advance();
 
   Status status() const;
+  // On the leader: the index up to which `node` is known to have stored the leader's log. It starts at 0 with
+  // each new leader. A learner has caught up once this reaches a recent Status::commit_index.
+  // None: this node does not lead, or `node` is not another voter or learner.
+  std::optional<uint64_t> match_index(NodeId node) const;
 
  private:
   class Impl;
