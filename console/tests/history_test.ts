@@ -4,7 +4,7 @@ import { after, before, it } from "node:test";
 import type { Page } from "playwright-core";
 
 import { click, go, hasTexts, shows, withPage } from "./support/browser";
-import { Cluster } from "./support/cluster";
+import { Cluster, http } from "./support/cluster";
 import { eventually } from "./support/process";
 
 export function historyTests() {
@@ -44,6 +44,11 @@ export function historyTests() {
       await hasTexts(page.getByLabel("Value", { exact: true }), ["d", "c", "b", "a"]);
       await go(page, "#/keys?key=/never&view=history");
       await shows(page, "No earlier version has been found");
+      const watchers = async () =>
+        /^etcd_debugging_mvcc_watcher_total (.*)/m.exec((await http(`${cluster.first.url}/metrics`)).body)?.[1];
+      await eventually(async () => assert.equal(await watchers(), "1"));
+      await click(page, "Value");
+      await eventually(async () => assert.equal(await watchers(), "0"));
     });
   });
 
