@@ -27,10 +27,15 @@ export function clientsTests() {
         "batch limited most on /registry/pods/ 12.3K 12K 2.5 578 MB 9.87M 10K 400 0.1 250 ms 7",
         "10.0.0.7 address 3 0 0 0 0 0 0 0 0 0",
         "<img src=x>\\xe2\\x80\\xae\\x1b most on /\\xff &# 2 0 0 0 0 0 0 0 0 0",
-        "other callers 1 0 0 0 0 0 0 0 0 0",
+        "(other) 1 0 0 0 0 0 0 0 0 0",
         "Total 13K 12.5K 401 579 MB 0 10K 0 0 0 7",
       ]);
-      await hasTexts(rows(page, "Prefixes").locator("th"), ["/registry/pods/ most by batch", "no prefix", "Total"]);
+      await hasTexts(rows(page, "Prefixes").locator("th"), [
+        "/registry/pods/ most by batch",
+        "(no prefix)",
+        "(all keys)",
+        "Total",
+      ]);
       await hasTexts(page.locator(".notice"), [
         "The clients of member-3 are not counted. It did not respond.",
         "The clients of ab are not counted.",
@@ -50,7 +55,7 @@ export function clientsTests() {
       await page.reload();
       await hasTexts(page.locator("[aria-sort]"), ["Scanned", "Scanned"]);
       await asksFor({ order: "SCANNED_KEYS", totals: true });
-      await click(page, "Prefix");
+      await click(page, "Prefix, by cost");
       await asksFor({ order: "LOAD", totals: true });
     }));
 

@@ -1,10 +1,11 @@
 // The Clients page, with a real cluster that one user floods.
 import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
 import { after, before, it } from "node:test";
 
 import { toBase64 } from "../src/lib/bytes";
-import { click, logIn, shows, withPage } from "./support/browser";
-import { Cluster, type Member } from "./support/cluster";
+import { logIn, shows, withPage } from "./support/browser";
+import { Cluster, type Member, temporaryFolder, withCluster } from "./support/cluster";
 import { eventually } from "./support/process";
 
 const NAMED_MS = 10_000;
@@ -81,7 +82,7 @@ export function floodTests() {
       const token = await flooded.logIn(user);
       await withPage(`${shown.url}/console/#/clients`, async (page) => {
         await logIn(page, "root");
-        await click(page, column);
+        await page.getByRole("main").getByRole("link", { name: column }).first().click();
         const controller = new AbortController();
         const flood = async () => {
           for (let round = 0; !controller.signal.aborted; round++)
@@ -100,6 +101,19 @@ export function floodTests() {
       });
     });
   }
+
+  it("marks a caller that is over its limit, and finds it in the totals", async (test) => {
+    const folder = temporaryFolder();
+    test.after(() => rmSync(folder, { recursive: true }));
+    writeFileSync(`${folder}/limits`, '[[limit]]\naddress = "127.0.0.1"\nwrites = 0\nenforce = false\n');
+    await withCluster({ flags: ["--enable-console", `--limits-file=${folder}/limits`] }, async ({ first }) => {
+      for (let i = 0; i < 7; i++) await first.put(`/app/limited/${i}`, "v");
+      await withPage(`${first.url}/console/#/clients?totals=1`, async (page) => {
+        await page.getByRole("row", { name: /^127\.0\.0\.1 address limited .* 7$/ }).waitFor();
+        await page.getByRole("row", { name: /^\/app\/limited\/ most by 127\.0\.0\.1 address 7 0 7 / }).waitFor();
+      });
+    });
+  });
 
   it("is only for root", () =>
     withPage(`${cluster.first.url}/console/#/clients`, async (page) => {

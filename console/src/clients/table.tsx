@@ -1,5 +1,6 @@
 import { escapeBytes } from "../lib/bytes";
 import { formatBytes, formatCount, formatDuration, formatLatency } from "../lib/format";
+import { ALL_KEYS } from "../lib/ranges";
 import { href } from "../lib/route";
 import { Card, KeyText } from "../ui/layout";
 import type { Count, Entry, Load } from "./load";
@@ -33,7 +34,7 @@ const COLUMNS: { count: Count; label: string; meaning: string; format?: (value: 
 ];
 
 function Caller({ entry: { caller, isAddress } }: { entry: Entry }) {
-  if (caller === "") return <span className="muted">unknown</span>;
+  if (caller === "") return <span className="muted">(unknown)</span>;
   return (
     <>
       <span className="ellipsis" title={escapeBytes(caller)}>
@@ -46,7 +47,8 @@ function Caller({ entry: { caller, isAddress } }: { entry: Entry }) {
 
 // As a search, because the tree has no level for a prefix that was cut or is a whole key.
 function Prefix({ entry: { prefix } }: { entry: Entry }) {
-  if (prefix === "") return <span className="muted">no prefix</span>;
+  if (prefix === "") return <span className="muted">(no prefix)</span>;
+  if (prefix === ALL_KEYS.begin) return <a href={href("keys")}>(all keys)</a>;
   return (
     <a href={href("keys", { search: prefix })}>
       <KeyText name={prefix} />
@@ -92,7 +94,11 @@ export function LoadTable({ kind, load, order, link }: TableProps) {
         <table className="fixed">
           <thead>
             <tr>
-              {heading(undefined, isCallers ? "Caller" : "Prefix", "Sort by an estimate of the cost, from all counts")}
+              {heading(
+                undefined,
+                isCallers ? "Caller, by cost" : "Prefix, by cost",
+                "Sort by an estimate of the cost, from all counts",
+              )}
               {COLUMNS.map(({ count, label, meaning }) => heading(count, label, meaning))}
             </tr>
           </thead>
@@ -101,7 +107,7 @@ export function LoadTable({ kind, load, order, link }: TableProps) {
               <tr key={`${entry.isOther} ${isCallers ? `${entry.isAddress} ${entry.caller}` : entry.prefix}`}>
                 <th scope="row">
                   <div>
-                    {entry.isOther ? <span className="muted">other {kind}</span> : <Name entry={entry} />}
+                    {entry.isOther ? <span className="muted">(other)</span> : <Name entry={entry} />}
                     {isCallers && Number(entry.counts.limited) > 0 && <span className="badge warning">limited</span>}
                   </div>
                   {(isCallers ? entry.prefix : entry.caller) !== "" && (

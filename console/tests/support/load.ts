@@ -23,7 +23,11 @@ export const LOAD = {
     { caller: btoa("<img src=x>\xe2\x80\xae\x1b"), prefix: btoa("/\xff &#"), calls: "20" },
     { is_other: true, calls: "10" },
   ],
-  prefixes: [{ prefix: btoa("/registry/pods/"), caller: btoa("batch"), calls: "123456" }, { calls: "30" }],
+  prefixes: [
+    { prefix: btoa("/registry/pods/"), caller: btoa("batch"), calls: "123456" },
+    { calls: "30" },
+    { prefix: btoa("\0"), calls: "5" },
+  ],
   missing: [{ ID: "255", name: btoa("member-3"), error: btoa("it did not respond") }, { ID: "171" }],
 };
 
