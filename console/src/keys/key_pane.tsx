@@ -52,8 +52,8 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
     if (!kv || !value) {
       return (
         <Placeholder icon="key" title="This key does not exist">
-          If it was deleted after the last compaction, <a href={link({ key: name, view: "history" })}>its history</a>{" "}
-          has its versions.
+          If it was deleted and not yet compacted, <a href={link({ key: name, view: "history" })}>its history</a> has
+          its versions.
         </Placeholder>
       );
     }
