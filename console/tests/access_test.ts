@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 
 import { click, go, hasTexts, logIn, shows, treeItems, withPage } from "./support/browser";
-import { Cluster, PASSWORD } from "./support/cluster";
+import { Cluster, PASSWORD, withCluster } from "./support/cluster";
+import { eventually } from "./support/process";
 
 export function accessTests() {
   const cluster = new Cluster();
@@ -96,6 +97,31 @@ export function accessTests() {
     });
   });
 
+  it("offers no change that the user's roles forbid", async () => {
+    await cluster.first.addUser("reader", [["/app/b/", "/app/b0"]]);
+    const perm = { permType: "READ", key: btoa("\0"), range_end: btoa("\0") };
+    await cluster.first.call("auth/role/grant", { name: "reader", perm });
+    await cluster.first.putAll(["/app/b/1", "/shared/flag"]);
+    await withPage(`${cluster.first.url}/console/#/keys`, async (page) => {
+      await logIn(page, "reader");
+      const changes = page.locator(".pane .button", { hasText: /Edit|Delete|New key|Put back|Save/ });
+      const views: [string, string, string[]][] = [
+        ["key=/app/b/1&view=history", "Version 1", ["Edit", "Delete", "Put back"]],
+        ["key=/shared/flag&view=history", "Version 1", []],
+        ["key=/shared/x/1&view=edit", "read-only", []],
+        ["prefix=/app/b/", "1 key", ["New key", "Delete prefix"]],
+        ["prefix=/app/", "3 keys", ["New key"]],
+        ["prefix=/shared/", "4 keys", []],
+      ];
+      for (const [view, text, offered] of views) {
+        await go(page, `#/keys?${view}`);
+        await hasTexts(page.locator(".pane h2"), [/=([^&]*)/.exec(view)?.[1] ?? ""]);
+        await shows(page, text);
+        await hasTexts(changes, offered);
+      }
+    });
+  });
+
   it("resumes the live view without a gap after a restart has dropped the token", () =>
     withPage(`${cluster.first.url}/console/#/keys?prefix=/app/&view=live`, async (page) => {
       await logIn(page, "alice");
@@ -106,6 +132,28 @@ export function accessTests() {
       await cluster.first.putAll(["/app/missed", "/hidden/missed"]);
       await logIn(page);
       await hasTexts(page.locator(".change .key-text"), ["/app/missed"]);
+    }));
+
+  it("names the lost quorum when a login fails for it", () =>
+    withCluster({ size: 2 }, async ({ first, members: [, second] }) => {
+      assert(second);
+      await first.enableAuth();
+      await second.kill();
+      await withPage(`${first.url}/console/`, async (page) => {
+        await page.getByLabel("User name").fill("root");
+        await page.getByLabel("Password").fill(PASSWORD);
+        const tryLogIn = async () => {
+          await click(page, "Log in");
+          await page.locator("dialog .primary:enabled").waitFor();
+          return page.getByRole("alert").innerText();
+        };
+        assert.match(await tryLogIn(), /A login needs a quorum/);
+        await eventually(async () => assert.match(await tryLogIn(), /This member has no leader/));
+        await second.start();
+        await eventually(() => first.logIn("root"));
+        await logIn(page);
+        await page.getByRole("button", { name: "Log out" }).waitFor();
+      });
     }));
 
   it("gives sizes only to root, and a member's status only to a user", async () => {

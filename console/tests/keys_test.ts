@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import type { Page } from "playwright-core";
 
+import { crc32 } from "../src/lib/bytes";
 import { click, go, hasTexts, shows, treeItems, withPage } from "./support/browser";
-import { Cluster } from "./support/cluster";
+import { Cluster, withCluster } from "./support/cluster";
 import { field, kubernetesValue } from "./support/kubernetes";
 import { eventually } from "./support/process";
 import { SEEDED, seededRandom } from "./support/random";
@@ -96,23 +97,11 @@ export function keysTests() {
         ["Value", 1],
       ] as const) {
         await click(page, view);
-        await hasTexts(page.locator(".masked h3"), Array<string>(masks).fill("This Secret is masked"));
+        await hasTexts(page.locator(".masked strong"), Array<string>(masks).fill("This Secret is masked"));
         assert.doesNotMatch(await page.content(), /hunter/);
       }
       await click(page, "Reveal");
       await shows(page, "hunter2");
-    });
-  });
-
-  it("shows the history with differences, back to a compaction", async () => {
-    await cluster.first.put("/history", "gone");
-    await cluster.first.call("kv/compaction", { revision: await cluster.first.put("/history", '{"a":1,"b":0}') });
-    for (let b = 1; b <= 11; b++) await cluster.first.put("/history", `{"a":1,"b":${b}}`);
-    await open("keys?key=/history&view=history", async (page) => {
-      await hasTexts(page.getByLabel("Version 13").locator("del, ins"), ['"b": 10', '"b": 11']);
-      await click(page, "Show older versions");
-      await shows(page, "earlier versions have been compacted");
-      assert.equal(await page.locator(".version").count(), 12);
     });
   });
 
@@ -131,6 +120,33 @@ export function keysTests() {
       await click(page, "Overwrite");
       await shows(page, "version 2");
       assert.equal(await valueOf("/new/k"), "\0\xff");
+    }));
+
+  it("keeps the line ends of pasted text, or says that it changes them", () =>
+    open("keys?prefix=/pasted&view=new", async (page) => {
+      await page.context().grantPermissions(["clipboard-write"]);
+      const paste = async (place: string, text: string) => {
+        await page.getByRole("textbox", { name: "Value" }).press(place);
+        await page.evaluate((copied) => navigator.clipboard.writeText(copied), text);
+        await page.keyboard.press("Control+V");
+      };
+      const savesAs = async (value: string) => {
+        await click(page, "Save");
+        await shows(page, `CRC-32 ${crc32(value)}`);
+        assert.equal(await valueOf("/pasted"), value);
+        await click(page, "Edit");
+      };
+      await paste("Control+A", "a\r\nb\r\n");
+      await savesAs("a\r\nb\r\n");
+      await paste("Control+End", "c\n");
+      await shows(page, "All will be saved as CRLF");
+      await savesAs("a\r\nb\r\nc\r\n");
+      await paste("Control+A", "d\ne");
+      await savesAs("d\ne");
+      await paste("Control+A", "f\rg");
+      await shows(page, "All will be saved as LF");
+      await page.getByLabel("CRLF line ends").check();
+      await savesAs("f\r\ng");
     }));
 
   it("refuses an edit and a delete after a concurrent change, and shows the difference", async () => {
@@ -209,4 +225,31 @@ export function keysTests() {
       await shows(page, "expired or revoked");
     });
   });
+
+  it("lists 20,000 leases once, and then polls only the rows that it shows", () =>
+    withCluster({}, async ({ first }) => {
+      let granted = 0;
+      const grant = async () => {
+        while (granted < 20_000) await first.call("lease/grant", { ID: ++granted, TTL: 3600 });
+      };
+      await Promise.all(Array.from({ length: 64 }, grant));
+      await withPage(`${first.url}/console/#/leases`, async (page) => {
+        await shows(page, "20,000 leases");
+        let [lists, rows] = [0, 0];
+        page.on("request", (request) => {
+          if (request.url().endsWith("/lease/leases")) lists++;
+          if (request.url().endsWith("/lease/timetolive")) rows++;
+        });
+        await click(page, "Next");
+        await page.getByRole("link", { name: "15", exact: true }).waitFor();
+        await first.call("lease/revoke", { ID: 0x15 });
+        await shows(page, "expired or revoked");
+        // Each row of both pages asks twice at first, so the rest are two rounds of polls.
+        await eventually(() => assert(rows >= 120));
+        assert.equal(lists, 0);
+        await click(page, "Refresh");
+        await shows(page, "19,999 leases");
+        assert.equal(lists, 1);
+      });
+    }));
 }

@@ -2,9 +2,14 @@
 import { after, describe } from "node:test";
 
 import { accessTests } from "./access_test";
+import { accessibilityTests } from "./accessibility_test";
+import { clientsTests } from "./clients_test";
+import { differenceTests } from "./difference_test";
 import { failoverTests } from "./failover_test";
 import { findingsTests } from "./findings_test";
+import { floodTests } from "./flood_test";
 import { groupsTests } from "./groups_test";
+import { historyTests } from "./history_test";
 import { keysTests } from "./keys_test";
 import { markupTests } from "./markup_test";
 import { servingTests } from "./serving_test";
@@ -19,8 +24,13 @@ const SUITES = {
   groups: groupsTests,
   serving: servingTests,
   keys: keysTests,
+  history: historyTests,
+  difference: differenceTests,
   markup: markupTests,
   access: accessTests,
+  clients: clientsTests,
+  flood: floodTests,
+  accessibility: accessibilityTests,
   failover: failoverTests,
 };
 

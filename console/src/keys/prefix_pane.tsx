@@ -18,7 +18,16 @@ const LISTED = 50;
 
 function KeyTable({ prefix, listing: { keys, count } }: { prefix: Bytes; listing: Listing }) {
   const { link } = useKeys();
-  if (count === 0) return <Placeholder icon="key" title="There are no keys here" />;
+  // What the user has typed may be the name of a deleted key, which no listing has.
+  const history = prefix !== "" && keys[0]?.key !== prefix && (count === 0 || !prefix.endsWith("/")) && (
+    <a href={link({ key: prefix, view: "history" })}>Look for a deleted key of this name</a>
+  );
+  if (count === 0)
+    return (
+      <Placeholder icon="key" title="There are no keys here">
+        {history}
+      </Placeholder>
+    );
   return (
     <>
       <table className="fixed">
@@ -44,6 +53,7 @@ function KeyTable({ prefix, listing: { keys, count } }: { prefix: Bytes; listing
       {count > keys.length && (
         <p className="muted footnote">The tree has the other {plural(count - keys.length, "key")}.</p>
       )}
+      {history && <p className="footnote">{history}</p>}
     </>
   );
 }
@@ -68,7 +78,7 @@ function Restricted({ parts }: { parts: KeyRange[] }) {
 }
 
 export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
-  const { link, readable, version } = useKeys();
+  const { link, readable, writable, version } = useKeys();
   const [isDeleting, setDeleting] = useState(false);
   const isReadable = covers(readable, prefixRange(prefix));
   const load = useCallback(
@@ -83,11 +93,13 @@ export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
           <h2>{prefix ? <Breadcrumbs path={prefix} link={(parent) => link({ prefix: parent })} /> : "All keys"}</h2>
           <p className="muted facts">{listing.data && plural(listing.data.count, "key")}</p>
         </div>
-        <a className="button" href={link({ prefix, view: "new" })}>
-          <Icon name="plus" />
-          New key
-        </a>
-        {prefix && isReadable && (
+        {clip(writable, prefixRange(prefix)).length > 0 && (
+          <a className="button" href={link({ prefix, view: "new" })}>
+            <Icon name="plus" />
+            New key
+          </a>
+        )}
+        {prefix && isReadable && covers(writable, prefixRange(prefix)) && (
           <button className="button danger" onClick={() => setDeleting(true)}>
             Delete prefix
           </button>

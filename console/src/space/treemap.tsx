@@ -64,7 +64,6 @@ function Rectangle({ tile, parent, style }: { tile: Tile; parent: Bytes; style: 
         style={{ ...style, left: x0, top: y0, width, height }}
         href={linkOf(data)}
         title={title}
-        aria-label={title}
         tabIndex={-1}
       >
         {!isGroup && <span className="hatch" style={{ height: `${(100 * data.history) / bytesOf(data)}%` }} />}
