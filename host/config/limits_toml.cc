@@ -91,7 +91,8 @@ class LimitsReader : TomlReader {
 
   Status read(const toml::table& root, CallerLimits* out) {
     if (Status s = check_keys(root, "", {"limit"}); !s.ok()) return s;
-    if (const toml::node* node = root.get("limit")) {
+    const toml::node* node = root.get("limit");
+    if (node != nullptr && !(node->is_array() && node->as_array()->empty())) {
       if (!node->is_array_of_tables())
         return wrong(*node, "limit", "is not a list of tables; write [[limit]]");
       for (const toml::node& item : *node->as_array())

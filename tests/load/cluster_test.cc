@@ -129,6 +129,11 @@ TEST_F(Load, CountsTheKeysThatEachKindOfReadScans) {
       "");
   EXPECT_EQ(scanned(), 100u);
   EXPECT_EQ(of("mallory").reads, 4u);
+  const api::WatchCreateRequest replay{.key = "other", .start_revision = 2};
+  api::WatchRequest request;
+  request.set_create_request(&replay);
+  ASSERT_EQ(as(mallory, Id::kWatch, request), "");
+  EXPECT_EQ(of("mallory").scanned_keys - before, 101u);
   EXPECT_GT(of("mallory").bytes, 400'000u);
 }
 

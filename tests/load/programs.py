@@ -143,8 +143,9 @@ class Top(MemberTest):
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
         fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 14, 80, 0, 0))
-        top = self.enterContext(subprocess.Popen(self.command("top", "--totals", "--interval=50ms", "--command-timeout=3s"),
-                                                 stdout=theirs, stderr=theirs, env={**os.environ, "TERM": "xterm"}))
+        command = self.command("top", "--totals", "--interval=50ms", "--command-timeout=3s")
+        top = self.enterContext(
+            subprocess.Popen(command, stdout=theirs, stderr=theirs, env={**os.environ, "TERM": "xterm"}))
         self.addCleanup(top.kill)
         os.close(theirs)
         output = bytearray()

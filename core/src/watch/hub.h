@@ -99,8 +99,9 @@ class StreamSink {
   virtual void on_idle() = 0;
   // Memory that the stream's watchers take. False: over the client's budget.
   virtual bool charge(int64_t bytes) = 0;
-  // For counting, with the first key that the watcher watches. None of them may end the stream.
-  virtual void on_watch_opened(std::string_view key) = 0;
+  // For counting, with the first key that the watcher watches. None of them may end the stream. `is_only`:
+  // the stream has no other watcher. `past_revisions`: it has to read so much history.
+  virtual void on_watch_opened(std::string_view key, bool is_only, uint64_t past_revisions) = 0;
   virtual void on_watch_closed(std::string_view key) = 0;
   virtual void on_events(std::string_view key, uint64_t count, uint64_t bytes) = 0;
 

@@ -116,6 +116,7 @@ bool Stream::create(const api::WatchCreateRequest& r) {
   Watcher& w = *new (hub_.watcher_memory_.take(sizeof(Watcher))) Watcher;
   w.stream = this;
   w.id = id;
+  const bool is_only = watchers_.empty();
   watchers_.insert(w);
   w.previous = r.prev_kv;
   w.fragment = r.fragment;
@@ -130,7 +131,9 @@ bool Stream::create(const api::WatchCreateRequest& r) {
   w.next = r.start_revision == 0 ? current + 1 : r.start_revision;
   if (QUORATE_MUTANT(47)) w.next = std::min(w.next, current + 1);
   hub_.add(w, interval);
-  sink_.on_watch_opened(w.group->keys.begin());
+  const bool reads_history = w.next <= current && w.next >= hub_.store_->compacted();
+  sink_.on_watch_opened(w.group->keys.begin(), is_only,
+                        reads_history ? static_cast<uint64_t>(current + 1 - w.next) : 0);
   respond({.watch_id = w.id, .created = true});
   if (w.next < hub_.next_whole()) {
     hub_.unsync(w);

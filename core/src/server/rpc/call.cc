@@ -71,8 +71,8 @@ void Call::end(const api::RpcError& result) {
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
   if (OpenHook::is_linked()) OpenHook::unlink();
   ended_now();
-  if (charged_ != 0 && connection_ != nullptr) connection_->charge(-static_cast<int64_t>(charged_));
-  charged_ = 0;
+  if (waits_ != nullptr && waits_->charged != 0 && connection_ != nullptr)
+    connection_->charge(-static_cast<int64_t>(std::exchange(waits_->charged, 0)));
   if (stays_open_ && connection_ != nullptr) room_of(connection_)->keep_calls(-1);
   if (waits_ != nullptr && waits_->remembered != 0 && connection_ != nullptr)
     room_of(connection_)->forget(std::exchange(waits_->remembered, 0));
@@ -101,7 +101,7 @@ bool Call::may_take_long(UniqueFunction<void()> again) {
 
 void Call::charge(uint64_t bytes) {
   if (connection_ == nullptr || ended_) return;
-  charged_ += bytes;
+  waits().charged += bytes;
   connection_->charge(static_cast<int64_t>(bytes));
 }
 

@@ -150,6 +150,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   struct Waits {
     uint64_t since_ns = 0;  // for room; 0: it has not
     uint64_t to_remember = 0, remembered = 0;
+    uint64_t charged = 0;
     KeptRequest request;
     Caller caller{Caller::Origin::kClient};               // unless it is an anonymous client
     std::unique_ptr<std::deque<plugin::Buffer>> backlog;  // null: empty
@@ -169,7 +170,6 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   plugin::Connection* connection_;    // borrowed from the transport until on_end; may be null
   uint64_t clients_deadline_ns_ = 0;  // 0: none
   uint64_t deadline_ns_ = 0;          // the nearest of all
-  uint64_t charged_ = 0;
   std::unique_ptr<Waits> waits_;
   // Packed, with StreamCall's flags, into eight bytes: the next size class of the allocator is 32 bytes
   // larger.

@@ -168,24 +168,30 @@ void ClientLoad::add(const Call& call, std::string_view key, const load::Counts&
   if (is_own_client(call)) meter_.add(replica_.now_ns(), caller_name(call), key, counts);
 }
 
-void ClientLoad::open_watch(const Call& call, std::string_view key, Watches* watches) {
-  if (!is_own_client(call)) return;
-  if (watches->count_++ == 0) {
-    watches->user_ = watches_of_users_.try_emplace(std::string(user_of(call.caller()))).first;
-    watches->address_ =
-        watches_of_addresses_.try_emplace(std::string(load::without_port(call.remote()))).first;
+ClientLoad::WatchOwner ClientLoad::open_watch(const Call& call, std::string_view key, WatchOwner owner) {
+  if (!is_own_client(call)) return nullptr;
+  if (owner == nullptr) {
+    const load::Client client = client_of(call);
+    owner = &*watch_owners_.try_emplace({std::string(client.user), std::string(client.address)}).first;
   }
-  ++watches->user_->second;
-  ++watches->address_->second;
-  meter_.open_watch(replica_.now_ns(), caller_name(watches->user_->first, watches->address_->first), key);
+  const auto& [user, address] = owner->first;
+  ++owner->second;
+  ++watches_of_users_[user];
+  ++watches_of_addresses_[address];
+  meter_.open_watch(replica_.now_ns(), caller_name(user, address), key);
+  return owner;
 }
 
-void ClientLoad::close_watch(std::string_view key, Watches* watches) {
-  if (watches->count_ == 0 || QUORATE_MUTANT(120)) return;  // not an own client's
-  --watches->count_;
-  meter_.close_watch(caller_name(watches->user_->first, watches->address_->first), key);
-  if (--watches->user_->second == 0) watches_of_users_.erase(watches->user_);
-  if (--watches->address_->second == 0) watches_of_addresses_.erase(watches->address_);
+void ClientLoad::close_watch(std::string_view key, WatchOwner owner) {
+  if (owner == nullptr || QUORATE_MUTANT(120)) return;
+  const auto count_down = [](auto& counts, const auto& name) {
+    if (const auto at = counts.find(name); --at->second == 0) counts.erase(at);
+  };
+  const auto& [user, address] = owner->first;
+  meter_.close_watch(caller_name(user, address), key);
+  count_down(watches_of_users_, user);
+  count_down(watches_of_addresses_, address);
+  count_down(watch_owners_, owner->first);
 }
 
 load::Report ClientLoad::report(load::Order order, bool totals) {

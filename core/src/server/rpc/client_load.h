@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "auth/identity.h"
 #include "load/limiter.h"
@@ -36,17 +37,14 @@ inline std::string_view user_of(const Caller& caller) {
 
 class ClientLoad {
   using OpenWatches = std::map<std::string, uint64_t, std::less<>>;
+  using WatchOwners = std::map<std::pair<std::string, std::string>, uint64_t>;  // by user and address
 
  public:
   using Done = UniqueFunction<void(const std::optional<api::RpcError>&)>;
 
-  // The watches of one call. They keep the caller's name as of the first, which a login may change.
-  class Watches {
-   private:
-    friend class ClientLoad;
-    OpenWatches::iterator user_, address_;
-    uint64_t count_ = 0;
-  };
+  // Whose watches a call has: its caller as of the first, since a login may change the name. Valid while one
+  // is open. Only a pointer, because every watch may have a call of its own.
+  using WatchOwner = WatchOwners::value_type*;
 
   explicit ClientLoad(Replica& replica) : replica_(replica) {}
 
@@ -64,8 +62,9 @@ class ClientLoad {
   void on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns);
   // Of an open stream.
   void add(const Call& call, std::string_view key, const load::Counts& counts);
-  void open_watch(const Call& call, std::string_view key, Watches* watches);
-  void close_watch(std::string_view key, Watches* watches);
+  // `owner` is what this returned for the call's other open watches, or null if it has none.
+  WatchOwner open_watch(const Call& call, std::string_view key, WatchOwner owner);
+  void close_watch(std::string_view key, WatchOwner owner);
 
   load::Report report(load::Order order, bool totals);
   void write_metrics(telemetry::MetricsWriter* out) const;
@@ -81,6 +80,7 @@ class ClientLoad {
   Replica& replica_;
   load::Meter meter_;
   load::Limiter limiter_;
+  WatchOwners watch_owners_;
   OpenWatches watches_of_users_, watches_of_addresses_;
   const std::shared_ptr<uint64_t> waiting_bytes_ = std::make_shared<uint64_t>();
   uint64_t delayed_ = 0, refused_ = 0, reported_ = 0;

@@ -81,7 +81,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
     pending_ = watchers().replay(request_.path, request_.recursive, since);
     watchers().add(this, request_.path, request_.recursive, since);
     is_watching_ = true;
-    context().load().open_watch(*this, request_.path, &watches_);
+    owner_ = context().load().open_watch(*this, request_.path, nullptr);
     send(encode(context(), {.index = store.index()}));
     send_pending();
   }
@@ -125,12 +125,12 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
   void ended_now() override {
     if (!std::exchange(is_watching_, false)) return;
     watchers().remove(this);
-    context().load().close_watch(request_.path, &watches_);
+    context().load().close_watch(request_.path, owner_);
   }
 
   v2::Request request_;
   std::vector<uint64_t> pending_;  // indexes of events that are not sent yet
-  ClientLoad::Watches watches_;
+  ClientLoad::WatchOwner owner_ = nullptr;
   bool is_watching_ = false;
 };
 

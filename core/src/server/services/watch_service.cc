@@ -137,8 +137,11 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     if (bytes > 0) stay_open();
     return connection_->charge(bytes);
   }
-  void on_watch_opened(std::string_view key) override { context().load().open_watch(*this, key, &watches_); }
-  void on_watch_closed(std::string_view key) override { context().load().close_watch(key, &watches_); }
+  void on_watch_opened(std::string_view key, bool is_only, uint64_t past_revisions) override {
+    owner_ = context().load().open_watch(*this, key, is_only ? nullptr : owner_);
+    if (past_revisions != 0) context().load().add(*this, key, {.scanned_keys = past_revisions});
+  }
+  void on_watch_closed(std::string_view key) override { context().load().close_watch(key, owner_); }
   void on_events(std::string_view key, uint64_t count, uint64_t bytes) override {
     context().load().add(*this, key, {.bytes = bytes, .events = count});
   }
@@ -157,7 +160,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   }
   static constexpr uint64_t kSendMark = 256u << 10;
   plugin::Ref<plugin::Connection> connection_;
-  ClientLoad::Watches watches_;  // outlives stream_
+  ClientLoad::WatchOwner owner_ = nullptr;
   std::unique_ptr<watch::Stream> stream_;
   // What only a call needs whose client does not keep up, or is sent something very large.
   struct Late {
