@@ -6,7 +6,6 @@ Every round runs all loads; the figures are medians. h2load (Debian's nghttp2-cl
 usage: benchmark.py BIN_FOLDER [ROUNDS]
 """
 import base64
-import concurrent.futures
 import contextlib
 import json
 import re
@@ -21,7 +20,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "http"))
 from member import Member, free_ports, wait_until  # noqa: E402
 
-SECONDS, WARM_UP = 5, 3
+SECONDS = 10  # so the second that a caller may save up adds 10 %
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 # Name, method, the request's first two fields, and the limit.
 FLOODS = [("lists of 1 MB", "Range", (b"/big/", b"/big0"), "bytes", 5_000_000),
@@ -41,7 +40,7 @@ def b64(data):
 def h2load(member, token, method, fields, name, *flags):
     message = b"".join(bytes([tag, len(field)]) + field for tag, field in zip(b"\x0a\x12", fields))
     Path(member.folder, name).write_bytes(struct.pack(">BI", 0, len(message)) + message)
-    return subprocess.Popen(["h2load", f"-D{SECONDS}", f"--warm-up-time={WARM_UP}", "-d", f"{member.folder}/{name}",
+    return subprocess.Popen(["h2load", "-d", f"{member.folder}/{name}",
                              "-H", "content-type: application/grpc", "-H", "te: trailers", "-H", f"token: {token}",
                              *flags, f"{member.url}/etcdserverpb.KV/{method}"], stdout=subprocess.PIPE, text=True)
 
@@ -49,18 +48,23 @@ def h2load(member, token, method, fields, name, *flags):
 def bystander_p99_us(member, token):
     log = Path(member.folder, "latencies")
     log.unlink(missing_ok=True)
-    h2load(member, token, "Put", (b"/quiet/k", b"v"), "quiet", "--rps=400", f"--log-file={log}").communicate()
+    h2load(member, token, "Put", (b"/quiet/k", b"v"), "quiet", f"-D{SECONDS}", "--rps=400",
+           f"--log-file={log}").communicate()
     return statistics.quantiles([int(line.split()[2]) for line in log.read_text().splitlines()], n=100)[98]
+
+
+class Founder(Member):
+    def is_ready(self):
+        return True  # not before the others have started
 
 
 def start_cluster(stack, binary, limits):
     peers = [f"http://127.0.0.1:{port}" for port in free_ports(3)]
     cluster = ",".join(f"m{n}={url}" for n, url in enumerate(peers))
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        started = [pool.submit(Member, binary, [f"--name=m{n}", f"--initial-cluster={cluster}",
-                                                f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}",
-                                                f"--limits-file={limits}"]) for n, url in enumerate(peers)]
-    members = [stack.enter_context(member.result()) for member in started]
+    members = [stack.enter_context(Founder(binary, [f"--name=m{n}", f"--initial-cluster={cluster}",
+                                                    f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}",
+                                                    f"--limits-file={limits}"])) for n, url in enumerate(peers)]
+    wait_until(lambda: all(Member.is_ready(member) for member in members), "the cluster")
     statuses = [call(member, "maintenance/status") for member in members]
     return next(m for m, status in zip(members, statuses) if status["leader"] == status["header"]["member_id"])
 
@@ -86,11 +90,11 @@ def main(folder, rounds="3"):
 
         def flood(method, fields):
             """The bystander's p99, and the flooder's successful calls and bytes per second."""
-            process = h2load(leader, flooder, method, fields, "flood", "-c8", "-m8")
+            process = h2load(leader, flooder, method, fields, "flood", f"-D{SECONDS}", "-c8", "-m8")
             p99 = bystander_p99_us(leader, root)
             data = int(re.search(r"\((\d+)\) data", process.communicate()[0])[1]) / SECONDS
             # h2load does not know gRPC's errors, which have no data.
-            probe = h2load(leader, root, method, fields, "flood", "-D0", "--warm-up-time=0", "-n1").communicate()[0]
+            probe = h2load(leader, root, method, fields, "flood", "-n1").communicate()[0]
             return p99, data / int(re.search(r"\((\d+)\) data", probe)[1]), data
 
         figures = {name: [] for name, *_ in FLOODS}

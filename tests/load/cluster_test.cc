@@ -227,6 +227,16 @@ TEST_F(Load, ListsCostTheirSize) {
   }
 }
 
+TEST_F(Load, TheFirstListsUnderALimitDoNotAllBeginAtOnce) {
+  fill(20, 1000);
+  limit({.bytes = 200'000});
+  EXPECT_LT(flood(mallory, Id::kKVRange, list, 200, 1).bytes, 500'000u);
+  limit({.bytes = 200'000});
+  const Flood small = flood(mallory, Id::kKVRange, api::RangeRequest{.key = "a", .range_end = "b"}, 200, 1);
+  EXPECT_GT(small.served, 200u);
+  EXPECT_EQ(small.refused, 0u);
+}
+
 TEST_F(Load, ALimitThatIsNotEnforcedOnlyReports) {
   limit({.writes = 10, .watches = 0, .enforce = false});
   const Flood found = flood(mallory, Id::kKVPut, api::PutRequest{.key = "k"}, 4, 2);

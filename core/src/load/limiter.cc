@@ -40,6 +40,13 @@ uint64_t wait_for(int64_t paid_at_ns, uint64_t now_ns, const std::optional<doubl
   return paid_at_ns > now ? static_cast<uint64_t>(paid_at_ns - now) : 0;
 }
 
+// Until one of a caller's lists has been answered, only a few begin at once.
+int64_t estimate(const CallerLimit& limit, const Demand& demand, uint64_t previous_bytes) {
+  constexpr double kFirstListsPerSecond = 8, kMaxGuess = 1e12;
+  if (previous_bytes != 0 || !demand.is_list || !limit.enforce) return static_cast<int64_t>(previous_bytes);
+  return static_cast<int64_t>(std::min(limit.bytes.value_or(0) / kFirstListsPerSecond, kMaxGuess));
+}
+
 }  // namespace
 
 void Limiter::set_limits(CallerLimits limits) {
@@ -116,7 +123,7 @@ Verdict Limiter::acquire(uint64_t now_ns, const Client& client, const Demand& de
   for (size_t i = 0; i < matches.size(); ++i) {
     const auto [limit, bucket] = matches[i];
     if (limit == nullptr) continue;
-    (*estimates)[i] = static_cast<int64_t>(bucket->response_bytes[demand.is_list ? 1 : 0]);
+    (*estimates)[i] = estimate(*limit, demand, bucket->response_bytes[demand.is_list ? 1 : 0]);
     charge(&bucket->paid_at_ns[kind], now_ns, *limit, kind, 1);
     charge(&bucket->paid_at_ns[kBytes], now_ns, *limit, kBytes,
            static_cast<int64_t>(demand.request_bytes) + (*estimates)[i]);
