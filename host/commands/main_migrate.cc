@@ -105,14 +105,14 @@ int migrate_data(const Config& config, const PluginsConfig& plugins, const std::
   }
   if (done.was_there) {
     log->write(LogLevel::kInfo, kCaller, "the data already uses this engine", json_fields({{"engine", to}}));
-    return 0;
+  } else {
+    log->write(LogLevel::kInfo, kCaller, "the migration is complete",
+               json_fields({{"from", done.from},
+                            {"to", to},
+                            {"keys", std::to_string(done.keys)},
+                            {"revision", std::to_string(done.revision)},
+                            {"log-entries-for-the-next-start", std::to_string(done.log_entries)}}));
   }
-  log->write(LogLevel::kInfo, kCaller, "the migration is complete",
-             json_fields({{"from", done.from},
-                          {"to", to},
-                          {"keys", std::to_string(done.keys)},
-                          {"revision", std::to_string(done.revision)},
-                          {"log-entries-for-the-next-start", std::to_string(done.log_entries)}}));
   if (plugins.storage.request.name != to) {
     log->write(LogLevel::kWarn, kCaller,
                "the next start would use another engine; put the lines printed on stdout into plugins.toml",

@@ -56,6 +56,7 @@ TEST(MigrateCommand, FollowsTheRefusalOfAForeignDataDirectory) {
   EXPECT_STREQ(host::parse_plugins(moved.out, "hint", &hint).text(), "");
   EXPECT_EQ(hint.storage.request.name, "leveldb") << moved.out;
   EXPECT_FALSE(contains(moved.err, "default name")) << moved.err;
+  EXPECT_EQ(node.migrate("leveldb", "rocksdb").out, moved.out);
   node.serve_once("leveldb");
   Result again = node.migrate("storage-leveldb", "leveldb");
   EXPECT_EQ(again.code, 0) << again.err;
