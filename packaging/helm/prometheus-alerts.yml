@@ -71,7 +71,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has the alarm {{ $labels.alarm_type }} and refuses writes."
-          description: Remove the cause, then run quoratectl alarm disarm.
+          description: Run quoratectl status, and do as it says. Do not disarm the alarm if a standby has raised it.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratealarmactive
       - alert: QuorateQuotaNearlyUsed
         expr: >-
