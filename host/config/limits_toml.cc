@@ -139,6 +139,8 @@ class LimitsReader : TomlReader {
     if (Status s = read_text(table, "limit", *key, &limit->name); !s.ok()) return s;
 
     const toml::node& node = *table.get(*key);
+    if (limit->subject == CallerLimit::Subject::kRole && limit->name == CallerLimit::kAnyUser)
+      return wrong(node, "limit.role", R"(has no wildcard; write user = "*")");
     bool is_new = names_.emplace(limit->subject, limit->name).second;
     if (limit->subject == CallerLimit::Subject::kAddress) {
       const std::optional<Network> network = parse_network(limit->name);

@@ -237,6 +237,38 @@ TEST_F(Load, TheFirstListsUnderALimitDoNotAllBeginAtOnce) {
   EXPECT_EQ(small.refused, 0u);
 }
 
+TEST_F(Load, ASmallListDoesNotLetManyLargeOnesThrough) {
+  fill(20, 1000);
+  limit({.bytes = 200'000});
+  ASSERT_EQ(get(mallory, "a", "b"), "");
+  EXPECT_LT(flood(mallory, Id::kKVRange, list, 200, 1).bytes, 700'000u);
+  rig.time.run_for(kSecond);
+  EXPECT_EQ(put(mallory, "k"), "");
+}
+
+TEST_F(Load, ALargeValueIsNoHealthCheck) {
+  ASSERT_EQ(as(bob, Id::kKVPut, api::PutRequest{.key = "health", .value = std::string(20'000, 'v')}), "");
+  limit({.bytes = 200'000});
+  EXPECT_LT(flood(mallory, Id::kKVRange, api::RangeRequest{.key = "health"}, 4, 1).bytes, 700'000u);
+}
+
+TEST_F(Load, WatchesAndReleasesAreDelayedButNotRefused) {
+  lease_with_key(1, "lock/1");
+  lease_with_key(2, "lock/2");
+  ASSERT_EQ(put(bob, "plain"), "");
+  limit({.reads = 0, .writes = 0});
+  const uint64_t began = rig.time.now();
+  EXPECT_EQ(watch(mallory, "k"), "");
+  EXPECT_EQ(as(mallory, Id::kKVDeleteRange, api::DeleteRangeRequest{.key = "lock/1", .range_end = "z"}),
+            kTooMany);
+  EXPECT_EQ(as(mallory, Id::kKVDeleteRange, api::DeleteRangeRequest{.key = "plain"}), kTooMany);
+  EXPECT_EQ(as(mallory, Id::kKVDeleteRange, api::DeleteRangeRequest{.key = "lock/1"}), "");
+  EXPECT_EQ(as(mallory, Id::kLockUnlock, api::UnlockRequest{.key = "lock/2"}), "");
+  EXPECT_EQ(as(mallory, Id::kLeaseRevoke, api::LeaseRevokeRequest{.ID = 1}), "");
+  EXPECT_GE(rig.time.now() - began, 3 * kSecond);
+  EXPECT_FALSE(has(rig.logs(), "request stats")) << "a delay is not logged as slowness";
+}
+
 TEST_F(Load, ALimitThatIsNotEnforcedOnlyReports) {
   limit({.writes = 10, .watches = 0, .enforce = false});
   const Flood found = flood(mallory, Id::kKVPut, api::PutRequest{.key = "k"}, 4, 2);

@@ -42,6 +42,7 @@ TEST(LimitsFile, AWrongOneIsRefusedWithItsLine) {
       {"\n[[limit]]\nreads=1", "l.toml:2: limit: must name exactly one of"},
       {"[[limit]]\nuser='a'\nrole='b'", "l.toml:1: limit: must name exactly one of"},
       {"[[limit]]\nuser = bob", "l.toml:2: is not TOML"},
+      {"[[limit]]\nrole='*'", "l.toml:2: limit.role: has no wildcard"},
       {"[[limit]]\nuser=''", "l.toml:2: limit.user: is empty"},
       {"[[limit]]\nuser='a'\nread=1",
        "l.toml:3: limit.read: there is no such key; did you mean limit.reads?"},

@@ -52,13 +52,15 @@ class MemberTest(unittest.TestCase):
     def put(self, key="k"):
         return self.ask("POST", "/v3/kv/put", json.dumps({"key": b64(key)}))
 
-    def command(self, *words):
-        return [f"{BIN}/quoratectl", f"--endpoints={self.member.url}", "--command-timeout=60s", "--dial-timeout=60s",
-                *words]
+    def command(self, endpoints, *words):
+        return [f"{BIN}/quoratectl", f"--endpoints={endpoints}", "--command-timeout=60s", "--dial-timeout=60s", *words]
+
+    def ctl_at(self, endpoints, *words):
+        done = subprocess.run(self.command(endpoints, *words), capture_output=True, text=True)
+        return done.stdout + done.stderr
 
     def ctl(self, *words):
-        done = subprocess.run(self.command(*words), capture_output=True, text=True)
-        return done.stdout + done.stderr
+        return self.ctl_at(self.member.url, *words)
 
     def change(self, action, message="loaded the limits"):
         before = self.member.log().count(message)
@@ -139,11 +141,17 @@ class Top(MemberTest):
             return {line["msg"] for line in lines if line.get("user") == self.USER}
         wait_until(lambda: slow_lines() >= {"request stats", "apply request took too long"}, "the slow log")
 
+    def test_tries_another_endpoint_if_one_lacks_the_call(self):
+        with Member("etcd") as older:
+            self.assertIn("does not count its callers", self.ctl_at(older.url, "top"))
+            for _ in range(5):
+                self.assertIn("CALLER", self.ctl_at(f"{older.url},{self.member.url}", "top"))
+
     def test_refreshes_on_a_terminal_and_outlasts_the_member(self):
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
         fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 14, 80, 0, 0))
-        command = self.command("top", "--totals", "--interval=50ms", "--command-timeout=3s")
+        command = self.command(self.member.url, "top", "--totals", "--interval=50ms", "--command-timeout=3s")
         top = self.enterContext(
             subprocess.Popen(command, stdout=theirs, stderr=theirs, env={**os.environ, "TERM": "xterm"}))
         self.addCleanup(top.kill)

@@ -37,8 +37,15 @@ LoadRequest load_request_of(const Arguments& arguments) {
 
 LoadResponse fetch_load(const Context& context, const LoadRequest& request) {
   LoadResponse response;
-  const client::Status status =
-      context.connection()->call("/quoratepb.Inspect/Load", request, response, {.require_leader = false});
+  const auto ask = [&](const Context& asked) {
+    return asked.connection()->call("/quoratepb.Inspect/Load", request, response, {.require_leader = false});
+  };
+  const client::Status status = ask(context);
+  // During an upgrade, another member may have the call.
+  if (status.code == client::Code::kUnimplemented && context.endpoints().size() > 1) {
+    for (const std::string& endpoint : context.endpoints())
+      if (ask(context.at(endpoint)).ok()) return response;
+  }
   if (status.code == client::Code::kUnimplemented)
     throw Failure(
         kError,

@@ -131,6 +131,30 @@ Verdict Limiter::acquire(uint64_t now_ns, const Client& client, const Demand& de
   return verdict;
 }
 
+Verdict Limiter::revise(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t response_bytes,
+                        Estimates* estimates) {
+  const std::array<Match, 2> matches = match(now_ns, client);
+  const auto bytes = static_cast<int64_t>(response_bytes);
+  const auto is_underestimated = [&](size_t i) {
+    return matches[i].limit != nullptr && (*estimates)[i] >= 0 && bytes > 2 * (*estimates)[i];
+  };
+  Verdict verdict;
+  for (size_t i = 0; i < matches.size(); ++i) {
+    if (!is_underestimated(i)) continue;
+    const auto [limit, bucket] = matches[i];
+    bucket->response_bytes[demand.is_list ? 1 : 0] = response_bytes;
+    if (!limit->enforce || wait_for(bucket->paid_at_ns[kBytes], now_ns, limit->bytes) <= kBurstNs) continue;
+    report(now_ns, matches[i], kResourceNames[kBytes], &verdict);
+    verdict.is_allowed = false;
+  }
+  for (size_t i = 0; verdict.is_allowed && i < matches.size(); ++i) {
+    if (!is_underestimated(i)) continue;
+    charge(&matches[i].bucket->paid_at_ns[kBytes], now_ns, *matches[i].limit, kBytes,
+           bytes - std::exchange((*estimates)[i], bytes));
+  }
+  return verdict;
+}
+
 void Limiter::settle(uint64_t now_ns, const Client& client, const Demand& demand, const Estimates& estimates,
                      uint64_t response_bytes) {
   const std::array<Match, 2> matches = match(now_ns, client);

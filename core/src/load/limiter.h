@@ -59,6 +59,10 @@ class Limiter {
   // Charges the call, unless it would have to wait for longer than `max_wait_ns`.
   Verdict acquire(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t max_wait_ns,
                   Estimates* estimates);
+  // Raises the estimates to the size of a response that is not sent yet. Refuses it if it is far larger than
+  // estimated, and such responses have used up the allowance meanwhile.
+  Verdict revise(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t response_bytes,
+                 Estimates* estimates);
   // Replaces the estimates with the size of the response.
   void settle(uint64_t now_ns, const Client& client, const Demand& demand, const Estimates& estimates,
               uint64_t response_bytes);

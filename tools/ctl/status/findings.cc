@@ -155,9 +155,10 @@ class Inspection {
                hex(member.id) + "\".");
     }
     if (report.has_leader && !report.read_error.empty())
-      error("read-failed", member.id,
-            "A linearizable read through " + label + " failed: " + printable(report.read_error) +
-                ". Check its log, its disk and its connection to the leader.");
+      error(
+          "read-failed", member.id,
+          "A linearizable read through " + label + " failed: " + printable(report.read_error) +
+              ". Check its log, its disk, and its connection to the leader or, on a standby, to the source.");
     if (lag > kMaxLag)
       warn("lag", member.id,
            label + " is " + to_string(lag) +

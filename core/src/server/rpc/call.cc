@@ -314,8 +314,9 @@ void UnaryCall::ended_now() {
   if (!dispatched_) return;
   if (answer_) ++context().metrics().failed_proposals;  // timed out or cancelled
   const std::string_view user = user_of(caller());
-  const uint64_t took =
-      context().slow_log().unary(method(), began_ns_, message_, response, remote_address(), user);
+  // A limit's delay is no slowness of the member.
+  const uint64_t took = context().slow_log().unary(method(), began_ns_ + usage_.delayed_ns, message_,
+                                                   response, remote_address(), user);
   // A lock waits for other clients, and not for the member.
   context().load().on_request_end(*this, usage_, method().work == api::Work::kComposite ? 0 : took);
   if (metrics() != nullptr) metrics()->on_unary(method(), response != nullptr, took);

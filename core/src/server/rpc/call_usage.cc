@@ -7,6 +7,7 @@ namespace quorate::server {
 namespace {
 
 using Kind = CallUsage::Kind;
+using Refusable = CallUsage::Refusable;
 
 // Of a field that occurs twice, the decoder takes the last.
 std::string_view last_field(std::string_view message, uint32_t number) {
@@ -61,6 +62,7 @@ void classify_watch(std::string_view request, CallUsage* out) {
   for (wire::FieldReader fields(request); fields.next();) {
     if (fields.number() != 1 || !fields.is_bytes()) continue;
     out->kind = Kind::kRead;
+    out->refusable = Refusable::kNo;
     out->key = last_field(fields.bytes(), 1);
   }
 }
@@ -70,8 +72,9 @@ void classify_watch(std::string_view request, CallUsage* out) {
 void classify(api::MethodId method, std::string_view request, CallUsage* out) {
   using Id = api::MethodId;
   out->request_bytes = request.size();
-  const auto set = [out](Kind kind, std::string_view key = {}) {
+  const auto set = [out](Kind kind, std::string_view key = {}, Refusable refusable = Refusable::kYes) {
     out->kind = kind;
+    out->refusable = refusable;
     out->key = key;
   };
   switch (method) {
@@ -85,20 +88,25 @@ void classify(api::MethodId method, std::string_view request, CallUsage* out) {
     case Id::kKVPut:
       if (const std::string_view key = leading_key(request); !key.empty()) return set(Kind::kWrite, key);
       [[fallthrough]];
-    case Id::kKVDeleteRange:
     case Id::kLock:
-    case Id::kLockUnlock:
     case Id::kElectionCampaign:
       return set(Kind::kWrite, last_field(request, 1));
+    case Id::kKVDeleteRange:
+      return set(Kind::kWrite, last_field(request, 1),
+                 last_field(request, 2).empty() ? Refusable::kUnlessLeased : Refusable::kYes);
+    case Id::kLockUnlock:
+      return set(Kind::kWrite, last_field(request, 1), Refusable::kUnlessLeased);
     case Id::kElectionProclaim:
-    case Id::kElectionResign:
       return set(Kind::kWrite, last_field(last_field(request, 1), 1));
+    case Id::kElectionResign:
+      return set(Kind::kWrite, last_field(last_field(request, 1), 2), Refusable::kUnlessLeased);
     case Id::kElectionLeader:
     case Id::kElectionObserve:
       return set(Kind::kRead, last_field(request, 1));
     case Id::kLeaseGrant:
-    case Id::kLeaseRevoke:
       return set(Kind::kWrite);
+    case Id::kLeaseRevoke:
+      return set(Kind::kWrite, {}, Refusable::kNo);
     case Id::kLeaseTimeToLive:
       return set(Kind::kRead);
     case Id::kLeaseLeases:

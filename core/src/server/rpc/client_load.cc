@@ -96,19 +96,45 @@ void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
     return waiting->done(std::nullopt);
   }
   if (max_wait == 0) {
-    ++refused_;
-    return waiting->done(over_limit());
+    const bool refuses = !may_wait || is_refusable(usage);
+    ++(refuses ? refused_ : delayed_);
+    return waiting->done(refuses ? std::optional(over_limit()) : std::nullopt);
   }
   // A transport admits few calls of a connection at a time, and the next may be a renewal.
   if (has_memory && !waiting->memory.holds() && waiting->memory.keep(waiting_bytes_, bytes, 0))
     waiting->call->writer().request(0);
   const bool is_allowed = verdict.is_allowed;
   if (is_allowed) ++delayed_;
-  replica_.runtime.executor->at(now + (is_allowed ? verdict.wait_ns : std::min(max_wait, kRetryNs)),
-                                [this, is_allowed, waiting = std::move(waiting)]() mutable {
-                                  if (waiting->call->ended()) return;
-                                  is_allowed ? waiting->done(std::nullopt) : attempt(std::move(waiting));
-                                });
+  const uint64_t delay = is_allowed ? verdict.wait_ns : std::min(max_wait, kRetryNs);
+  usage.delayed_ns += delay;
+  replica_.runtime.executor->at(now + delay, [this, is_allowed, waiting = std::move(waiting)]() mutable {
+    if (waiting->call->ended()) return;
+    is_allowed ? waiting->done(std::nullopt) : attempt(std::move(waiting));
+  });
+}
+
+bool ClientLoad::is_refusable(const CallUsage& usage) const {
+  if (usage.refusable != CallUsage::Refusable::kUnlessLeased)
+    return usage.refusable == CallUsage::Refusable::kYes;
+  const auto version = replica_.store->get(usage.key);
+  return !version || version->lease == 0;
+}
+
+bool ClientLoad::fits_limits(const Call& call, CallUsage* usage, uint64_t bytes) {
+  constexpr uint64_t kSmallResponse = 4096;
+  if (bytes <= kSmallResponse || !is_own_client(call)) return true;
+  if (usage->kind == CallUsage::Kind::kUnlimited) {  // so large a response is no health check
+    usage->kind = CallUsage::Kind::kRead;
+    usage->estimates = {0, 0};
+  }
+  const load::Client client = client_of(call);
+  const load::Verdict verdict =
+      limiter_.revise(replica_.now_ns(), client, usage->demand(), bytes, &usage->estimates);
+  if (verdict.is_allowed) return true;
+  usage->is_limited = true;
+  log_excess(client, verdict);
+  ++refused_;
+  return false;
 }
 
 bool ClientLoad::may_watch(const Call& call, std::string_view key) {
@@ -158,7 +184,7 @@ void ClientLoad::on_request_end(const Call& call, const CallUsage& usage, uint64
               .bytes = usage.request_bytes + usage.response_bytes,
               .scanned_keys = usage.scanned_keys,
               .lease_grants = is_answered && call.method_id() == api::MethodId::kLeaseGrant ? 1u : 0u,
-              .time_ns = took_ns,
+              .time_ns = took_ns + usage.delayed_ns,
               .limited = usage.is_limited ? 1u : 0u});
   if (has_limits() && usage.kind != Kind::kUnlimited)
     limiter_.settle(now, client_of(call), usage.demand(), usage.estimates, usage.response_bytes);

@@ -55,10 +55,14 @@ class ClientLoad {
   // `usage` lives until `done` has run or is dropped. `done` may run before this returns, and does not run if
   // the call ends first. It gets over_limit() if the request is refused.
   void admit(plugin::Ref<Call> call, CallUsage* usage, Done done);
+  // A read has found the size of its response. False: it is to be refused with over_limit().
+  bool may_respond(const Call& call, CallUsage* usage, uint64_t bytes) {
+    return !has_limits() || fits_limits(call, usage, bytes);
+  }
   bool may_watch(const Call& call, std::string_view key);
 
   // ---- Counting
-  // A request has been answered, or has failed. `took_ns`: 0 for a stream.
+  // A request has been answered, or has failed. `took_ns`: without a limit's delay; 0 for a stream.
   void on_request_end(const Call& call, const CallUsage& usage, uint64_t took_ns);
   // Of an open stream.
   void add(const Call& call, std::string_view key, const load::Counts& counts);
@@ -74,6 +78,8 @@ class ClientLoad {
  private:
   struct Waiting;
   load::Client client_of(const Call& call) const;
+  bool fits_limits(const Call& call, CallUsage* usage, uint64_t bytes);
+  bool is_refusable(const CallUsage& usage) const;
   void attempt(std::unique_ptr<Waiting> waiting);
   void log_excess(const load::Client& client, const load::Verdict& verdict);
 

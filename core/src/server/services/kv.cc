@@ -116,8 +116,9 @@ void read_range(ServiceContext& context, plugin::Ref<UnaryCall> call, mvcc::Rang
     if (result.error != mvcc::ReadError::kNone)
       return call->finish(context.to_error(result.error, result.text));
     call->usage().scanned_keys += query.scanned(result.count);
+    const uint64_t size = result.cursor != nullptr ? result.bytes : encoded_size(result.records);
+    if (!context.load().may_respond(*call, &call->usage(), size)) return call->finish(over_limit());
     if (result.cursor != nullptr) return LongAnswer::range(context, call, query, result);
-    const uint64_t size = encoded_size(result.records);
     // The client has other answers to read first, however long it takes.
     if (!call->has_room_for(size)) {
       return call->wait_for_room(
