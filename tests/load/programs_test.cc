@@ -7,9 +7,9 @@ namespace quorate::test {
 namespace {
 
 void expect_programs_pass(const std::string& test_class) {
-  const Ended ended = run({{"/usr/bin/python3", "-B", QUORATE_SOURCE_DIR "/tests/load/programs.py",
-                            QUORATE_BINARY_DIR "/bin", test_class}},
-                          Millis(200'000));
+  const std::string script = QUORATE_SOURCE_DIR "/tests/load/programs.py",
+                    programs = QUORATE_BINARY_DIR "/bin";
+  const Ended ended = run({{"/usr/bin/python3", "-B", script, programs, test_class}}, Millis(200'000));
   EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
 }
 

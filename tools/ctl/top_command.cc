@@ -72,7 +72,8 @@ Row load_row(std::string name, const LoadEntry& entry, uint64_t window_seconds, 
     const double value = static_cast<double>(count) / seconds;
     return format_fixed(value, window_seconds != 0 && count != 0 && value < 10 ? 1 : 0);
   };
-  const double wait_ms = entry.calls() == 0 ? 0 : static_cast<double>(entry.time_ns() / entry.calls()) / 1e6;
+  const double wait_ms =
+      static_cast<double>(entry.time_ns()) / 1e6 / static_cast<double>(std::max<uint64_t>(entry.calls(), 1));
   return {std::move(name),
           rate(entry.calls()),
           rate(entry.writes()),
