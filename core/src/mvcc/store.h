@@ -143,6 +143,29 @@ struct Event {
   std::optional<KeyVersion> previous;
 };
 
+// The changes to some keys from a revision on.
+struct ChangeQuery {
+  api::Interval interval;
+  Revision from;
+  bool puts = true, deletes = true, with_previous = false;
+  uint64_t max_bytes = 1;  // of the records, and some overhead for each; the last change may exceed it
+};
+
+// Like Event, with both records. `previous` is empty if it is absent, compacted or not asked for.
+struct Change {
+  Revision revision;
+  bool is_delete = false;
+  Record record, previous;
+};
+
+struct Changes {
+  ReadError error = ReadError::kNone;
+  std::string text;
+  std::span<const Change> changes;  // all of [from, next), oldest first
+  Revision next;                    // may lie within a revision; {current + 1, 0}: there are no more
+  int64_t current = 0;              // when it was asked
+};
+
 // How far a walk over the keys may go at once, and where it then goes on.
 struct Walk {
   uint64_t left = UINT64_MAX;       // keys that may still be looked at, deleted ones included
@@ -325,6 +348,11 @@ class Store {
   };
   virtual void history(Revision from, uint64_t max_bytes, bool with_previous,
                        UniqueFunction<void(History)> done) = 0;
+  // Costs what it returns, plus the cheaper of a walk over the interval's keys and a scan of the revisions
+  // that it covers. `done` may be called before this returns. The query's keys are copied.
+  virtual void changes(const ChangeQuery&, UniqueFunction<void(const Changes&)> done) = 0;
+  // Roughly the `max_bytes` that would return all of them, in bounded time. 0 only if there are none.
+  virtual uint64_t estimate_changes(const ChangeQuery&) const = 0;
 
   // ---- Compaction: logical now (inside an apply, through `apply`), physical in slices.
   // REQUIRES: called within `body` of apply(); compacted() < revision <= this->revision().

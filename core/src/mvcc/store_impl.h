@@ -85,6 +85,8 @@ class StoreImpl final : public Store {
   void fetch(std::vector<KeyVersion> versions, UniqueFunction<void(const Fetched&)> done) override;
   void history(Revision from, uint64_t max_bytes, bool with_previous,
                UniqueFunction<void(History)> done) override;
+  void changes(const ChangeQuery& query, UniqueFunction<void(const Changes&)> done) override;
+  uint64_t estimate_changes(const ChangeQuery& query) const override;
   void compact(Apply& apply, int64_t revision) override;
   void when_scrubbed(Task done) override;
   void hash_kv(int64_t revision, UniqueFunction<void(const Hash&)> done,
@@ -128,6 +130,7 @@ class StoreImpl final : public Store {
   friend class ValueOrder;
   friend class FetchOp;
   friend class HistoryOp;
+  friend class ChangesOp;
   friend class HashOp;
   friend class Recovery;
   friend class UsageScan;
@@ -179,6 +182,7 @@ class StoreImpl final : public Store {
   const uint8_t* find_in_memory(FoundKey& item);
   void remember(FoundKey& item, plugin::ByteView record);
   ReadError check_revision(int64_t* revision) const;
+  uint64_t mean_record_size() const { return logical_size_ / (index_.entries() + superseded_.size() + 1); }
 
   // compaction.cc
   void superseded(KeyEntry* entry, int64_t due) { superseded_.push_back({due, entry}); }

@@ -2,8 +2,10 @@
 // it.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstring>
+#include <optional>
 #include <string_view>
 
 #include "mvcc/types.h"
@@ -82,19 +84,21 @@ struct KeyEntry {
   }
   // The live version right before the one of `revision`; false: none.
   bool before(Revision revision, KeyVersion* out) const {
-    if (newest().mod < revision) {
-      if (live()) *out = newest();
-      return live();
-    }
-    if (older == nullptr) return false;
-    for (uint32_t i = older->end; i > older->begin; --i) {
-      const OldVersion& v = *older->at(i - 1);
-      if (Revision{v.main, v.sub} >= revision) continue;
-      if (v.tombstone == 0)
-        *out = {{v.main, v.sub}, v.create_main, v.version, v.lease, v.record_size, false, v.ref};
-      return v.tombstone == 0;
-    }
-    return false;
+    const uint32_t i = lower_bound(revision);
+    if (i == 0 || nth(i - 1).tombstone) return false;
+    *out = nth(i - 1);
+    return true;
+  }
+  // All versions, tombstones included, numbered from the oldest. A compaction renumbers them.
+  uint32_t versions() const { return older == nullptr ? 1 : older->end - older->begin + 1; }
+  KeyVersion nth(uint32_t i) const;
+  // The number of the first version at or after `revision`; versions() if there is none.
+  uint32_t lower_bound(Revision revision) const {
+    if (Revision{main, sub} < revision) return versions();
+    if (older == nullptr) return 0;
+    const auto is_before = [revision](const OldVersion& v) { return Revision{v.main, v.sub} < revision; };
+    OldVersion* const first = older->at(older->begin);
+    return static_cast<uint32_t>(std::partition_point(first, older->at(older->end), is_before) - first);
   }
 
  private:
@@ -110,6 +114,17 @@ inline bool visible(const KeyEntry& entry, Revision position, KeyVersion* out) {
 
 inline KeyVersion version_of(const OldVersion& v) {
   return {{v.main, v.sub}, v.create_main, v.version, v.lease, v.record_size, v.tombstone != 0, v.ref};
+}
+
+inline KeyVersion KeyEntry::nth(uint32_t i) const {
+  return i + 1 == versions() ? newest() : version_of(*older->at(older->begin + i));
+}
+
+// The previous version that watchers get with the change at `revision`, as when it was applied (ApplyImpl).
+inline std::optional<KeyVersion> replaced_by(const KeyEntry& entry, Revision revision, bool is_delete) {
+  KeyVersion version;
+  const bool found = is_delete ? entry.at(revision.main - 1, &version) : entry.before(revision, &version);
+  return found ? std::optional(version) : std::nullopt;
 }
 
 inline bool KeyEntry::find_older(int64_t revision, KeyVersion* out) const {

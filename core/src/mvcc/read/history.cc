@@ -174,12 +174,7 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   void find_previous(Event& event) const {
     if (event.revision.main - 1 < store_.state_.compacted) return;
     const KeyEntry* entry = store_.index_.find(event.key);
-    KeyVersion version;
-    if (entry == nullptr) return;
-    // As when the event came (ApplyImpl).
-    const bool found = event.is_delete ? entry->at(event.revision.main - 1, &version)
-                                       : entry->before(event.revision, &version);
-    if (found) event.previous = version;
+    if (entry != nullptr) event.previous = replaced_by(*entry, event.revision, event.is_delete);
   }
 
   StoreImpl& store_;

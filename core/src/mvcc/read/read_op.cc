@@ -65,8 +65,9 @@ void ReadOp::own_borrowed() {
 
 void ReadOp::fetch_missing() {
   std::vector<ColdReader::Want> wants;
-  wants.reserve(missing_.size());
-  for (size_t i : missing_)
+  const auto batch = std::span(missing_).first(std::min(missing_.size(), max_cold_batch_));
+  wants.reserve(batch.size());
+  for (size_t i : batch)
     wants.push_back({items_[i].version.mod, items_[i].version.tombstone, items_[i].version.record_size});
   store_.cold_.read(std::move(wants),
                     [self = shared_from_this(), this](std::vector<ColdReader::Answer> answers) {
@@ -97,6 +98,8 @@ void ReadOp::arrived(std::vector<ColdReader::Answer> answers) {
     }
     return resolved(ReadError::kEngine, status.text());
   }
+  missing_.erase(missing_.begin(), missing_.begin() + std::ssize(answers));
+  if (!missing_.empty()) return fetch_missing();
   resolved(ReadError::kNone, {});
 }
 

@@ -40,6 +40,7 @@ class ReadOp : public std::enable_shared_from_this<ReadOp> {
   std::vector<FoundKey> items_;
   std::vector<Record> records_;
   bool absent_is_ok_ = false;
+  size_t max_cold_batch_ = SIZE_MAX;  // records that are read from the engine at a time
 
  private:
   void own_borrowed();
