@@ -71,6 +71,9 @@ void HostMetrics::write(MetricsWriter* out) {
              net_->connections_on_threads());
   out->gauge("quorate_limits_file_invalid", "1 while --limits-file is wrong and earlier limits are in force.",
              limits_->is_invalid());
+  out->counter("quorate_stalled_connections_closed_total",
+               "Client connections closed for holding buffers that others needed.",
+               net_->closed_as_stalled());
   out->gauge("quorate_build_info", "Quorate's version.", 1, {{"version", QUORATE_VERSION}});
   for (const LoadedPlugin* loaded : plugins_->loaded()) {
     const DescriptorInfo& info = loaded->info;

@@ -41,7 +41,6 @@ constexpr uint64_t kLittleUnread = 4u << 10;  // what any client may have to rea
 // stop reading before there is much of each.
 constexpr uint32_t kYoung = 256u << 10;
 constexpr uint64_t kYoungRead = 4u << 10;
-constexpr uint64_t kLargeAnswer = 8u << 10;
 constexpr uint64_t kCallSize = 1700;  // bytes that one takes with its request, if that is small
 constexpr uint64_t kOpenCall = 1024;  // the same, once the request is read
 constexpr int kProbeSeconds = 30;  // of silence before the kernel asks whether the other side is still there
@@ -274,6 +273,7 @@ bool SocketConnection::charge(int64_t bytes) noexcept {
   all += static_cast<uint64_t>(bytes);
   count_unread();
   const NetOptions& o = hub_->options;
+  if (is_client_ && all > o.total_budget) hub_->review_budgets_soon(true);
   const uint64_t kept = std::min(kept_, charged_);
   return charged_ - kept <= budget() && kept <= std::max(budget(), kMostKept) &&
          (all <= (to_peer() ? std::max(o.total_budget, o.min_peer_budget) : o.total_budget) ||
@@ -290,6 +290,8 @@ uint64_t SocketConnection::much_unread() const {
 
 void SocketConnection::count_unread() {
   const uint64_t now = much_unread();
+  if (now == unread_) return;
+  reader_.observe(now);
   hub_->unread += now - std::exchange(unread_, now);
 }
 
@@ -325,9 +327,7 @@ bool SocketConnection::has_room(uint64_t bytes) noexcept {
   // It is about to go, and its calls with it: thousands that wait must not make their answers before.
   if (state_ != State::kOpen) return false;
   const NetOptions& o = hub_->options;
-  if (charged_by_all() + bytes > o.total_budget && charged_ + bytes > o.fair_share) return false;
-  if (bytes >= kLargeAnswer && hub_->unread > o.unread_budget && (blocked_ || much_unread() != 0))
-    return false;
+  if (!shared_budgets_allow(bytes)) return false;
   // However much is kept, who has nothing to read gets an answer: else it would wait for ever.
   const uint64_t kept = std::min(kept_, charged_), unread = charged_ - kept;
   const uint64_t most = std::max(budget() - std::min(kept, budget()), budget() / 4);
@@ -645,6 +645,7 @@ void SocketConnection::write_out() {
 void SocketConnection::drop_sent(uint64_t bytes) {
   add_queued(-bytes);
   out_.drop(bytes);
+  reader_.sent += bytes;
   if (is_client_) hub_->sent += bytes;
 }
 

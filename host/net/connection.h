@@ -23,6 +23,7 @@
 #include "host/net/net.h"
 #include "host/net/net_log.h"
 #include "host/net/read_pace.h"
+#include "host/net/reader_state.h"
 #include "host/net/send_helper.h"
 #include "quorate/plugin/transport_close.h"
 #include "quorate/plugin/transport_intake.h"
@@ -54,6 +55,8 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   void add(SocketConnection* c);                   // takes over one reference
   void remove(SocketConnection* c);                // the reference goes at the end of the turn
   void close_all();
+  // A shared budget has refused a client. `is_short`: it was NetOptions::total_budget.
+  void review_budgets_soon(bool is_short);
   uint64_t now_ns() const { return executor->clock().monotonic_ns(); }
   SendHelper* helper() { return helper_.get(); }         // null until it is of use
   IoThreads* io_threads() { return io_threads_.get(); }  // null: there are none
@@ -76,6 +79,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   uint64_t clients = 0;     // connections of client listeners
   uint64_t peers = 0;       // accepted by peer listeners, or offered to other members
   uint64_t metrics = 0;     // accepted by metrics listeners
+  uint64_t closed_as_stalled = 0;
   ReadPace pace;
   std::vector<SocketConnection*> all;
   std::function<void()> on_removed;              // a connection is gone: there may be room for another
@@ -94,6 +98,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   void move_working_to_threads(uint64_t sent_bytes);
   void on_thread_reports();
   void review_threads();
+  void review_budgets();
   bool has_helper();
   void collect_sent();
   void run_again(bool all_of_them);
@@ -111,6 +116,8 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   std::unique_ptr<IoThreads> io_threads_;   // with them there is no helper
   IoThreads::Sockets reports_;              // kept for its capacity
   TimerId review_timer_ = 0;
+  TimerId budget_timer_ = 0;
+  bool is_short_of_memory_ = false;  // from a refusal until half of the total budget is free
 };
 
 class SocketConnection final : public plugin::Counted<plugin::Connection>,
@@ -179,6 +186,16 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void on_thread_report();
   uint64_t take_traffic();  // about the system calls since the last call. REQUIRES: is_on_thread().
 
+  // For the hub's review of the budgets; in shared_budgets.cc.
+  struct Review {
+    SocketConnection* connection = nullptr;
+    uint64_t unread = 0, charged = 0;
+    uint32_t stalled_reviews = 0, throttled_reviews = 0;
+  };
+  Review review();
+  void raise_allowance();
+  void close_as_stalled();
+
   // For AuthOffload.
   void on_filter_job_begun();
   void on_filter_job_done();
@@ -204,6 +221,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   }
   uint64_t much_unread() const;
   void count_unread();
+  bool shared_budgets_allow(uint64_t bytes);
   uint64_t budget() const;
   // What one recv() gave.
   struct Received {
@@ -292,6 +310,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   uint64_t charged_ = 0;
   uint64_t kept_ = 0;    // of them: what no reading frees
   uint64_t unread_ = 0;  // counted in Hub::unread
+  ReaderState reader_;
   uint64_t remembered_ = 0;
   uint32_t kept_calls_ = 0;
   uint64_t deadline_ = 0;  // what it means depends on the state; 0: none

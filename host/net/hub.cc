@@ -36,6 +36,7 @@ void Hub::stop() {
   on_turn_end();
   executor->remove_turn_end(this);
   executor->cancel(std::exchange(review_timer_, 0));
+  executor->cancel(std::exchange(budget_timer_, 0));
   helper_.reset();
   io_threads_.reset();
 }

@@ -368,5 +368,6 @@ uint64_t Net::connections_on_threads() const {
   return threads == nullptr ? 0 : threads->sockets();
 }
 uint64_t Net::charged_bytes() const { return impl_->hub->charged + impl_->hub->charged_by_peers; }
+uint64_t Net::closed_as_stalled() const { return impl_->hub->closed_as_stalled; }
 
 }  // namespace quorate::host

@@ -42,6 +42,9 @@ struct NetOptions {
   // What waits for clients to read it, all together. Once it is more, large answers are made only for those
   // who have little to read: a crowd that reads nothing holds no more than that and a little for each.
   uint64_t unread_budget = 2u << 20;
+  // How often clients are reviewed while a shared budget is used up. Those that hold the most of the total
+  // are closed after 20 reviews without progress.
+  uint64_t budget_review_ns = 250'000'000;
   plugin::Log* log = nullptr;  // borrowed; may be null
   Resolver::Lookup lookup = resolve;
   // What the channels were given as their Offload service. Borrowed; may be null.
@@ -137,6 +140,7 @@ class Net {
   uint64_t connections() const;  // open ones, dialled ones too
   uint64_t connections_on_threads() const;
   uint64_t charged_bytes() const;  // what charge() counts, of all
+  uint64_t closed_as_stalled() const;
 
  private:
   struct Impl;

@@ -27,6 +27,7 @@ class CauseLog {
     kMostCalls,
     kTls,
     kProtocol,
+    kStalled,
     kCount
   };
   // Writes "message {remote, error}", or counts it as left out; the next line of its cause tells how many

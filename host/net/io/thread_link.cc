@@ -85,6 +85,7 @@ void SocketConnection::drop_link() {
 
 void SocketConnection::take_news(const IoSocket::News& news) {
   add_queued(-news.sent);
+  reader_.sent += news.sent;
   link_->traffic += news.sent / kBytesPerTraffic;
   if (news.needs_thread) hub_->io_threads()->schedule(link_->socket);
   if (news.has_stopped) return_to_loop();
