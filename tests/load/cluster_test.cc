@@ -159,6 +159,21 @@ TEST_F(Load, ShowsLeakedWatchesUntilTheyEnd) {
   EXPECT_EQ(top().total->watches, 0u);
 }
 
+TEST_F(Load, NamesWhoseWatchIsBehind) {
+  const CallRef stalled = open(mallory, Id::kWatch), reading = open(bob, Id::kWatch);
+  stalled->stops_reading = true;
+  stalled->write(watch_request("/app/big/", "/app/big0"));
+  for (int n = 0; n < 2; ++n) reading->write(watch_request("/app/big/", "/app/big0"));
+  fill(40, 100'000);
+  const api::LoadResponse response = top(load::Order::kBehind);
+  EXPECT_EQ(response.callers[0].caller, "mallory");
+  EXPECT_EQ(response.callers[0].prefix, "/app/big/");
+  EXPECT_EQ(std::pair(of("mallory").behind, of("bob").behind), std::pair(1ul, 0ul));
+  stalled->cancel();
+  rig.time.run_for(kSecond);
+  EXPECT_EQ(top().total->behind, 0u);
+}
+
 TEST_F(Load, NamesWhoGrantsLeases) {
   for (int64_t id = 1; id <= 30; ++id) {
     ASSERT_EQ(as(mallory, Id::kLeaseGrant, api::LeaseGrantRequest{.TTL = 3600, .ID = id}), "");

@@ -132,6 +132,7 @@ class Top(MemberTest):
         lines = self.ctl("--user=root:r", "top", "--totals", "--sort=bytes").splitlines()
         self.assertRegex(lines[2], r'^"eve\\x1b\[2J" +2 +1 +100 kB .* "/a\\x1b\]0;x\\a\\n/"$')
         self.assertTrue(all(line.isprintable() for line in lines))
+        self.assertIn("BEHIND", self.ctl("--user=root:r", "top", "--sort=behind"))
         report = json.loads(self.ctl("--user=root:r", "top", "--totals", "--sort=writes", "--limit=1", "-w", "json"))
         self.assertEqual([(row["caller"], row["prefix"], row["writes"]) for row in report["callers"]],
                          [(self.USER, b64(self.KEY[:-1]), 1)])

@@ -35,7 +35,7 @@ void RemoteCall::on_message(plugin::Buffer message) noexcept {
   } else {
     messages.emplace_back(message.chars(), message.size());
   }
-  if (writer_) writer_->request(1);
+  if (writer_ && !stops_reading) writer_->request(1);
 }
 
 void RemoteCall::on_end(const plugin::End& e) noexcept {

@@ -210,6 +210,7 @@ void Machine::run_lane(size_t lane) {
   // While it runs the lane is not idle, whatever it offloads.
   state.has_returning = true;
   next.work();
+  if (lane == static_cast<size_t>(Lane::kRead)) spend(read_ns);
   next.work = nullptr;  // what it holds goes before `done` runs, as with a real thread
   state.returning = std::move(next.done);
   state.next_ns = time_->now_ + spent_;

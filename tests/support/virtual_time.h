@@ -82,6 +82,7 @@ class Machine final : public Executor {
   // ---- What things cost
   uint64_t turn_ns = 3'000;        // a turn of the loop, on average
   uint64_t lane_delay_ns = 5'000;  // until a helper begins, on average
+  uint64_t read_ns = 0;            // added to each task of Lane::kRead
   // What runs now takes so much longer: called by the disk. Outside of an event: does nothing.
   void spend(uint64_t ns) { spent_ += ns; }
   uint64_t spent() const { return spent_; }

@@ -19,7 +19,7 @@ using LoadEntries = google::protobuf::RepeatedPtrField<LoadEntry>;
 constexpr int64_t kMaxTopRows = 100;
 // In the order of LoadRequest.Order.
 constexpr std::string_view kSortChoices =
-    "load calls reads writes bytes scanned watches events leases wait limited";
+    "load calls reads writes bytes scanned watches events leases wait limited behind";
 
 LoadRequest load_request_of(const Arguments& arguments) {
   const std::vector<std::string> choices = split(kSortChoices, ' ');
@@ -84,12 +84,13 @@ Row load_row(std::string name, const LoadEntry& entry, uint64_t window_seconds, 
           rate(entry.lease_grants()),
           rate(entry.limited()),
           format_fixed(wait_ms, wait_ms < 10 ? 1 : 0) + "ms",
+          std::to_string(entry.behind()),
           std::move(other_name)};
 }
 
 Row load_headings(const char* first, const char* last) {
   return {first,    "CALLS",  "WRITES",  "BYTES", "SCANNED", "WATCHES",
-          "EVENTS", "LEASES", "LIMITED", "WAIT",  last};
+          "EVENTS", "LEASES", "LIMITED", "WAIT",  "BEHIND",  last};
 }
 
 // Names stand at the left, numbers at the right. An empty row is a blank line.
@@ -147,7 +148,8 @@ std::string load_json(const LoadEntry& entry) {
                                     {"events", entry.events()},
                                     {"lease_grants", entry.lease_grants()},
                                     {"time_ns", entry.time_ns()},
-                                    {"limited", entry.limited()}})
+                                    {"limited", entry.limited()},
+                                    {"behind", entry.behind()}})
     json.append(",\"").append(name).append("\":").append(std::to_string(count));
   return json + "}";
 }

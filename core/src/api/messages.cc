@@ -46,7 +46,8 @@ NAMES(PermissionType, {0, "READ"}, {1, "WRITE"}, {2, "READWRITE"})
 NAMES(HealthCheckResponseServingStatus, {0, "UNKNOWN"}, {1, "SERVING"}, {2, "NOT_SERVING"},
       {3, "SERVICE_UNKNOWN"})
 NAMES(LoadRequestOrder, {0, "LOAD"}, {1, "CALLS"}, {2, "READS"}, {3, "WRITES"}, {4, "BYTES"},
-      {5, "SCANNED_KEYS"}, {6, "WATCHES"}, {7, "EVENTS"}, {8, "LEASE_GRANTS"}, {9, "TIME"}, {10, "LIMITED"})
+      {5, "SCANNED_KEYS"}, {6, "WATCHES"}, {7, "EVENTS"}, {8, "LEASE_GRANTS"}, {9, "TIME"}, {10, "LIMITED"},
+      {11, "BEHIND"})
 
 // ---- mvccpb -----------------------------------------------------------------------------------------------
 
@@ -229,7 +230,7 @@ TABLE(MemberResponse, "quoratepb.MemberResponse", F(1, status), F(2, metrics), F
 TABLE(LoadRequest, "quoratepb.LoadRequest", F(1, limit), F(2, order), F(3, totals))
 TABLE(LoadEntry, "quoratepb.LoadEntry", F(1, caller), F(2, is_address), F(3, prefix), F(4, is_other),
       F(5, calls), F(6, reads), F(7, writes), F(8, bytes), F(9, scanned_keys), F(10, watches), F(11, events),
-      F(12, lease_grants), F(13, time_ns), F(14, limited))
+      F(12, lease_grants), F(13, time_ns), F(14, limited), F(15, behind))
 TABLE(LoadGap, "quoratepb.LoadGap", F(1, ID), F(2, name), F(3, error))
 TABLE(LoadResponse, "quoratepb.LoadResponse", F(1, header), F(2, window_seconds), F(3, total), F(4, callers),
       F(5, prefixes), F(6, missing))

@@ -69,6 +69,7 @@ struct LoadEntry {
   uint64_t lease_grants = 0;
   uint64_t time_ns = 0;
   uint64_t limited = 0;
+  uint64_t behind = 0;
   static const wire::MessageTable kTable;
 };
 

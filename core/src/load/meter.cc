@@ -75,16 +75,28 @@ void Meter::open_watch(uint64_t now_ns, CallerName caller, std::string_view key)
 }
 
 void Meter::close_watch(CallerName caller, std::string_view key) {
-  const auto close_first = [](std::initializer_list<Row*> rows) {
+  for (Row* row : rows_of_watch(caller, key)) {
+    if (row != nullptr) --row->watches;
+  }
+}
+
+void Meter::count_behind(CallerName caller, std::string_view key) {
+  for (Row* row : rows_of_watch(caller, key)) {
+    if (row != nullptr) ++row->behind;
+  }
+}
+
+std::array<Meter::Row*, 3> Meter::rows_of_watch(CallerName caller, std::string_view key) {
+  const auto first = [](std::initializer_list<Row*> rows) {
     const auto* const at = std::find_if(rows.begin(), rows.end(),
                                         [](const Row* row) { return row != nullptr && row->watches != 0; });
-    if (at != rows.end()) --(*at)->watches;
+    return at == rows.end() ? nullptr : *at;
   };
   const std::string_view prefix = prefix_of(key), level = first_level(prefix);
   const RowName name(caller, prefix);
-  close_first({callers_.find(name.of_caller()), &callers_.other});
-  close_first({prefixes_.find(prefix), prefixes_.find(level), &prefixes_.other});
-  close_first({pairs_.find(name.of_pair()), pairs_.find(RowName(caller, level).of_pair())});
+  return {first({callers_.find(name.of_caller()), &callers_.other}),
+          first({prefixes_.find(prefix), prefixes_.find(level), &prefixes_.other}),
+          first({pairs_.find(name.of_pair()), pairs_.find(RowName(caller, level).of_pair())})};
 }
 
 Meter::Rows Meter::rows_for(uint64_t now_ns, CallerName caller, std::string_view key, const Counts& counts) {
@@ -186,6 +198,7 @@ void Meter::prune(Table& table, size_t keep, bool only_idle) {
 Counts Meter::sum(const Row& row, uint64_t now_ns, bool totals) const {
   Counts counts = totals ? row.earlier : Counts();
   counts.watches = row.watches;
+  counts.behind = row.behind;
   // As much of the oldest second is outside the window as has passed of the current one.
   const size_t oldest = (slot_ + 1) % row.seconds.size();
   const double share = static_cast<double>(next_second_ns_ - now_ns) / kMeterSecondNs;
@@ -232,6 +245,10 @@ Report Meter::report(uint64_t now_ns, Order order, bool totals) {
   };
   Report report{.callers = list(callers_), .prefixes = list(prefixes_)};
   for (const Entry& entry : report.callers) report.total += entry.counts;
+  for (Table* table : {&callers_, &prefixes_, &pairs_}) {
+    table->other.behind = 0;
+    for (auto& [name, row] : table->rows) row.behind = 0;
+  }
   return report;
 }
 

@@ -28,6 +28,8 @@ class Meter {
   // Each watch is closed with the arguments with which it was opened.
   void open_watch(uint64_t now_ns, CallerName caller, std::string_view key);
   void close_watch(CallerName caller, std::string_view key);
+  // Counts an open watch as behind, in the next report only.
+  void count_behind(CallerName caller, std::string_view key);
 
   // Every row that has counts, in no particular order. `order` chooses each caller's prefix, and each
   // prefix's caller. `totals`: since the start, and not only in the window.
@@ -38,7 +40,7 @@ class Meter {
     std::string_view name;
     Row* caller = nullptr;  // of a pair
     Row* prefix = nullptr;  // of a pair; null: no key
-    uint64_t watches = 0;
+    uint64_t watches = 0, behind = 0;
     bool is_dropped = false;
     Counts earlier;  // than `seconds`
     std::array<Counts, kWindowSeconds + 1> seconds;
@@ -58,6 +60,7 @@ class Meter {
   };
 
   Rows rows_for(uint64_t now_ns, CallerName caller, std::string_view key, const Counts& counts);
+  std::array<Row*, 3> rows_of_watch(CallerName caller, std::string_view key);  // each may be null
   Rows add_rows(CallerName caller, std::string_view prefix, uint64_t load);
   Row* find_or_sample(Table& table, std::string_view name, uint64_t load);
   void advance(uint64_t now_ns);

@@ -10,9 +10,10 @@ namespace quorate::load {
 namespace {
 
 uint64_t count_of(const Counts& counts, Order order) {
-  constexpr std::array kFields = {
-      &Counts::calls,   &Counts::reads,  &Counts::writes,       &Counts::bytes,   &Counts::scanned_keys,
-      &Counts::watches, &Counts::events, &Counts::lease_grants, &Counts::time_ns, &Counts::limited};
+  constexpr std::array kFields = {&Counts::calls,   &Counts::reads,        &Counts::writes,
+                                  &Counts::bytes,   &Counts::scanned_keys, &Counts::watches,
+                                  &Counts::events,  &Counts::lease_grants, &Counts::time_ns,
+                                  &Counts::limited, &Counts::behind};
   return order == Order::kLoad ? counts.load() : counts.*kFields.at(static_cast<size_t>(order) - 1);
 }
 

@@ -11,7 +11,7 @@ namespace quorate::load {
 
 struct Counts {
   uint64_t calls = 0, reads = 0, writes = 0, bytes = 0, scanned_keys = 0, watches = 0, events = 0,
-           lease_grants = 0, time_ns = 0, limited = 0;
+           lease_grants = 0, time_ns = 0, limited = 0, behind = 0;
 
   Counts& operator+=(const Counts& other) {
     calls += other.calls;
@@ -24,6 +24,7 @@ struct Counts {
     lease_grants += other.lease_grants;
     time_ns += other.time_ns;
     limited += other.limited;
+    behind += other.behind;
     return *this;
   }
   // A rough cost, in which a small read is 1.
@@ -45,6 +46,7 @@ enum class Order : int32_t {
   kLeaseGrants,
   kTime,
   kLimited,
+  kBehind,
 };
 
 // Whether `a` comes before `b`. The load decides between equal counts.

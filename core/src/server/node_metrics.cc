@@ -157,6 +157,8 @@ void write_leases_and_watches(const Replica& replica, MetricsWriter* out) {
   out->gauge("etcd_debugging_mvcc_pending_events_total", "Events that await the next round of sending.",
              hub.pending_events());
   out->gauge("quorate_watch_lag_revisions", "How far the slowest watcher is behind.", hub.lag());
+  out->gauge("quorate_watch_lag_seconds", "The longest time for which a watcher has not caught up.",
+             static_cast<double>(hub.lag_ns()) / 1e9);
 }
 
 void write_peers(const Replica& replica, MetricsWriter* out) {

@@ -3,11 +3,11 @@
 // A hash finds the watchers of a single key and an interval tree those of ranges; each event is encoded once
 // and shared by all who get it; a stream gets one response per watcher and round. Every stream's queue is
 // bounded: a watcher whose stream is full, or that starts in the past, is *unsynced*, remembers the next
-// revision it needs and reads history from there; unsynced watchers share one scan. So a slow client costs
+// revision it needs and reads history from there when it has its turn (catch_up.h). So a slow client costs
 // bounded memory and never slows a write.
 //
 //   publish ─▶ index ─▶ pending of synced watchers ─▶ (end of round) ─▶ one response each
-//   unsynced ─▶ recent events in memory, else Store::history ─▶ caught up ─▶ synced
+//   unsynced ─▶ recent events in memory, else Store::changes ─▶ caught up ─▶ synced
 //
 // What every watcher is promised: its events come ordered by revision, without gaps and without duplicates,
 // all events of one revision in one response (or its fragments). Of a revision that is applied in parts
@@ -37,10 +37,14 @@
 #include "mvcc/store.h"
 #include "quorate/runtime.h"
 #include "runtime/turns.h"
+#include "watch/catch_up.h"
 #include "watch/interval_tree.h"
 #include "wire/writer.h"
 
 namespace quorate::watch {
+
+// A response of this size needs no share of the budget of all connections.
+inline constexpr uint64_t kSmallResponseBytes = 64u << 10;
 
 struct Options {
   uint64_t progress_interval_ns = 600'000'000'000;
@@ -59,11 +63,6 @@ struct Options {
   // So many looks at those events, by all watchers together, in so long: some ms of CPU.
   uint64_t recent_looks = 100'000;
   uint64_t recent_looks_ns = 50'000'000;
-  uint64_t history_bytes = 256u << 10;  // read at once for those further behind
-  // What one reading of it gives all of them together: beyond, each goes on from where it is.
-  uint64_t history_events = 128u << 10;
-  // A scan joins at most so many reads of history into one response.
-  uint64_t joined_reads = 64;
   // What all clients together may watch with keys of more than a kilobyte: bytes beyond that one.
   uint64_t long_keys_bytes = 4u << 20;
   // The node's counter for InPieces.
@@ -80,6 +79,8 @@ struct EncodedEvent {
   plugin::Buffer with_previous;  // empty until a watcher asked for it, and where it equals `plain`
 };
 using EventRef = std::shared_ptr<EncodedEvent>;
+// Joins events of one revision, in the form with or without previous values.
+EventRef pack(std::span<const EventRef> events, bool previous);
 
 // Where a stream's responses go: a call.
 class StreamSink {
@@ -89,6 +90,8 @@ class StreamSink {
   // Whether the client may be given so much more, beside what it has to read on other streams. False:
   // Stream::on_writable follows when it may.
   virtual bool has_room(uint64_t bytes) = 0;
+  // Whether there is memory for small responses and for pieces now, but not for a large response.
+  virtual bool takes_only_pieces() = 0;
   // One message of that size, whose bytes follow in pieces. Until all of them have come nothing else is sent.
   // False: the client may not hold so much; the stream has ended, and is gone.
   virtual bool begin(uint64_t size) = 0;
@@ -104,6 +107,7 @@ class StreamSink {
   virtual void on_watch_opened(std::string_view key, bool is_only, uint64_t past_revisions) = 0;
   virtual void on_watch_closed(std::string_view key) = 0;
   virtual void on_events(std::string_view key, uint64_t count, uint64_t bytes) = 0;
+  virtual void on_behind(std::string_view key) = 0;  // see Hub::report_behind
 
  protected:
   ~StreamSink() = default;
@@ -114,7 +118,6 @@ class LargeRevision;
 class Stream;
 struct Group;
 
-using ListHook = boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
 using GroupHook = boost::intrusive::list_base_hook<boost::intrusive::tag<struct GroupTag>>;
 using IdHook = boost::intrusive::set_base_hook<boost::intrusive::tag<struct IdTag>,
                                                boost::intrusive::optimize_size<true>>;
@@ -161,20 +164,21 @@ class Pending {
 };
 
 // 100,000 of them are a common client: each byte here counts.
-// On the hub's list of unsynced watchers, or on none; on its group's; among those of its stream.
-struct Watcher : ListHook, GroupHook, IdHook {
+// On its group's list; among those of its stream.
+struct Watcher : GroupHook, IdHook {
   Stream* stream = nullptr;
   const Group* group = nullptr;
   bool wants_puts = true, wants_deletes = true, previous = false, fragment = false, progress = false;
-  bool quiet = false;       // nothing was sent since the stream's last progress tick
-  bool scanning = false;    // takes part in the history scan that is under way,
-  bool has_enough = false;  // but gets no more from it: `next` is where it goes on
+  bool quiet = false;          // nothing was sent since the stream's last progress tick
+  bool is_dirty = false;       // in Stream::dirty_
+  bool keeps_pending = false;  // it has waited its turn for them, so a full stream does not drop them
   int64_t id = 0;
   int64_t start = 0;  // the revision that it asked for: no progress is told before; 0: none
   int64_t next = 0;   // the first revision it still needs
   Pending pending;
+  std::unique_ptr<Lag> lag;  // null: synced
   bool has_begun(int64_t revision) const { return start <= revision && next <= revision + 1; }
-  bool synced() const { return !ListHook::is_linked(); }
+  bool synced() const { return lag == nullptr; }
 };
 
 // Watchers of the same keys.
@@ -211,10 +215,14 @@ class Stream {
   void on_writable();
 
  private:
+  friend class CatchUp;
   friend class Hub;
   friend class LargeRevision;
   bool full() const { return sink_.queued_bytes() >= buffer_limit(); }
   uint64_t buffer_limit() const;
+  uint64_t pending_limit() const;
+  uint64_t response_limit() const;
+  void count_sent(uint64_t bytes);
   bool is_taken(int64_t id) const {
     return watchers_.find(id) != watchers_.end() || (compacted_ != nullptr && compacted_->contains(id));
   }
@@ -224,6 +232,7 @@ class Stream {
   void block(bool blocked);
   void send_dirty();
   void put_off(bool also_little);
+  void rewind(Watcher& watcher);
   void send_events(Watcher& watcher);
   plugin::Buffer head_of_events(const Watcher& watcher, int64_t revision, bool more);
   void start_large(Watcher& watcher);
@@ -250,12 +259,14 @@ class Stream {
   std::unique_ptr<std::unordered_set<int64_t>> compacted_;
   std::vector<Watcher*> dirty_;  // have pending events
   int64_t next_id_ = 0;
-  uint64_t unsynced_ = 0;
+  std::unique_ptr<StreamQueues> queues_;  // only while a watcher is unsynced
   TimerId progress_timer_ = 0;
+  uint32_t unsynced_ = 0;
+  uint32_t dirty_at_ = 0;    // in Hub::dirty_, if it is on that list
+  uint32_t sent_bytes_ = 0;  // saturates
   bool on_dirty_list_ = false;
-  bool blocked_ = false;  // waits for on_writable
-  Watcher* large_watcher_ = nullptr;
-  std::shared_ptr<LargeRevision> large_;  // being sent to it; the stream is blocked meanwhile
+  bool blocked_ = false;                  // waits for on_writable
+  std::shared_ptr<LargeRevision> large_;  // being sent; the stream is blocked meanwhile
 };
 
 class Hub {
@@ -274,17 +285,20 @@ class Hub {
   void replace_store(mvcc::Store& store);
 
   uint64_t watchers() const { return watcher_count_; }
-  uint64_t unsynced() const { return unsynced_.size(); }
+  uint64_t unsynced() const { return unsynced_count_; }
   uint64_t sent_events() const { return sent_events_; }
   uint64_t pending_events() const;  // that the next round sends
   int64_t lag() const;              // revisions that the slowest watcher has not been given
+  uint64_t lag_ns() const;  // the longest time for which a watcher has been behind without catching up
+  // Calls StreamSink::on_behind for each watcher that has been behind for a second.
+  void report_behind();
 
  private:
+  friend class CatchUp;
   friend class LargeRevision;
   friend class Stream;
-  using UnsyncedList = boost::intrusive::list<Watcher, boost::intrusive::base_hook<ListHook>,
-                                              boost::intrusive::constant_time_size<false>>;
 
+  uint64_t now_ns() const { return runtime_.executor->clock().monotonic_ns(); }
   const Group& group_of(const api::Interval& interval);
   bool has_room_for(const api::Interval& interval) const;
   void add(Watcher& watcher, const api::Interval& interval);
@@ -308,17 +322,7 @@ class Hub {
   void schedule_round();
   void round();
 
-  void schedule_catch_up();
-  void catch_up();
   bool from_recent(Watcher& watcher);
-  void scan(mvcc::Revision from, bool with_previous);
-  void give_up_scan();
-  void on_history(mvcc::Store::History history);
-  void deliver_history(mvcc::Store::History& history, std::span<const mvcc::Record> previous);
-  bool joins_next_read(int64_t next) const;
-  bool has_too_much(const Watcher& watcher) const;
-  void stop_at(Watcher& watcher, int64_t revision);
-  void end_scan(int64_t next);
   void cancel_compacted(Watcher& watcher);
 
   const Runtime runtime_;
@@ -340,7 +344,9 @@ class Hub {
   IntervalTree<Group> ranges_;
   uint64_t watcher_count_ = 0;
   uint64_t long_keys_bytes_ = 0;
-  UnsyncedList unsynced_;
+  LinkedList<Lag, &Lag::in_hub> unsynced_;
+  uint64_t unsynced_count_ = 0;
+  CatchUp catch_up_{*this};
   const std::shared_ptr<Turns> large_reads_;  // of large revisions, whose parts may have megabytes
   uint64_t blocked_ = 0;                      // streams
   std::vector<Stream*> dirty_;
@@ -372,13 +378,6 @@ class Hub {
   };
   std::vector<Pack> packs_;
 
-  uint64_t scan_ = 0;  // which one is under way: answers to others are of a store that was replaced
-  bool scan_under_way_ = false;
-  bool scan_previous_ = false;
-  uint64_t scan_events_ = 0;  // that it has given
-  uint64_t scan_reads_ = 0;   // that it has made
-  uint64_t scan_bytes_;       // that it reads: less where there are many to give them to
-  bool catch_up_scheduled_ = false;
   uint64_t kept_bytes_ = 0;  // by large revisions that wait for their clients
 };
 

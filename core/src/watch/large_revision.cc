@@ -23,7 +23,10 @@ LargeRevision::LargeRevision(Hub& hub, Stream& stream, Watcher& watcher, int64_t
       at_{revision, 0},
       in_pieces_(hub.options_.piecewise_responses) {}
 
-LargeRevision::~LargeRevision() { hub_.kept_bytes_ -= kept_; }
+LargeRevision::~LargeRevision() {
+  hub_.kept_bytes_ -= kept_;
+  hub_.runtime_.executor->cancel(release_timer_);
+}
 
 template <typename F>
 auto LargeRevision::answer(F f) {
@@ -149,6 +152,14 @@ void LargeRevision::offer() {
 void LargeRevision::wait_for_client() {
   waiting_ = true;
   keep_or_let_go();
+  if (kept_ == 0) return;
+  // Clients that do read need this memory, or they read their parts again for each piece.
+  constexpr uint64_t kKeepNs = 500'000'000;
+  release_timer_ = hub_.runtime_.executor->at(hub_.now_ns() + kKeepNs, [this] {
+    release_timer_ = 0;
+    part_ = plugin::Buffer();
+    hub_.kept_bytes_ -= std::exchange(kept_, 0);
+  });
 }
 
 void LargeRevision::keep_or_let_go() {
@@ -164,6 +175,7 @@ void LargeRevision::keep_or_let_go() {
 }
 
 void LargeRevision::on_writable() {
+  hub_.runtime_.executor->cancel(std::exchange(release_timer_, 0));
   if (std::exchange(waiting_, false)) go_on();
 }
 

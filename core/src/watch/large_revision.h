@@ -29,6 +29,7 @@ class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
   // Begins, or asks again where it was: the hub's store is another one. Goes on in a turn of its own.
   void read();
   void on_writable();
+  Watcher& watcher() const { return watcher_; }
 
  private:
   // Goes on with what the store answers, unless it was asked something else meanwhile.
@@ -63,6 +64,7 @@ class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
   bool is_begun_ = false;  // as a fragment
   uint64_t sent_ = 0;      // of it, or of what it was when it was let go of
   const InPieces in_pieces_;
+  TimerId release_timer_ = 0;
   Seat seat_;          // to read a part
   uint64_t kept_ = 0;  // of the bytes that all of them may keep while they wait
 };

@@ -62,7 +62,7 @@ Stream::~Stream() {
     free(watcher);
   });
   sink_.charge(-cost);
-  std::replace(hub_.dirty_.begin(), hub_.dirty_.end(), this, static_cast<Stream*>(nullptr));
+  if (on_dirty_list_) hub_.dirty_[dirty_at_] = nullptr;
 }
 
 void Stream::block(bool blocked) {
@@ -70,6 +70,22 @@ void Stream::block(bool blocked) {
 }
 
 uint64_t Stream::buffer_limit() const { return hub_.options_.stream_buffer_bytes; }
+
+// Many clients that do not read could each hold a large response that nobody else needs. So while several
+// streams are full, only a client that has taken more than its socket can buffer gets large ones.
+uint64_t Stream::pending_limit() const {
+  constexpr uint32_t kSocketBytes = 8u << 20;
+  const bool is_trusted = hub_.blocked_ <= 1 || sent_bytes_ > kSocketBytes;
+  return is_trusted ? hub_.options_.pending_bytes : kSmallResponseBytes;
+}
+
+uint64_t Stream::response_limit() const {
+  return sink_.takes_only_pieces() ? kSmallResponseBytes : pending_limit();
+}
+
+void Stream::count_sent(uint64_t bytes) {
+  sent_bytes_ = static_cast<uint32_t>(std::min<uint64_t>(sent_bytes_ + bytes, UINT32_MAX));
+}
 
 void Stream::respond(const api::WatchResponse& response) {
   wire::Writer out;
@@ -135,10 +151,7 @@ bool Stream::create(const api::WatchCreateRequest& r) {
   sink_.on_watch_opened(w.group->keys.begin(), is_only,
                         reads_history ? static_cast<uint64_t>(current + 1 - w.next) : 0);
   respond({.watch_id = w.id, .created = true});
-  if (w.next < hub_.next_whole()) {
-    hub_.unsync(w);
-    hub_.schedule_catch_up();
-  }
+  if (w.next < hub_.next_whole()) hub_.unsync(w);
   if (w.progress) arm_progress();
   return true;
 }
@@ -149,7 +162,7 @@ void Stream::free(Watcher* w) {
 }
 
 void Stream::drop(Watcher& w) {
-  std::replace(dirty_.begin(), dirty_.end(), &w, static_cast<Watcher*>(nullptr));
+  if (w.is_dirty) std::replace(dirty_.begin(), dirty_.end(), &w, static_cast<Watcher*>(nullptr));
   const int64_t cost = cost_of(*w.group);
   sink_.on_watch_closed(w.group->keys.begin());
   hub_.remove(w);
@@ -189,7 +202,6 @@ void Stream::cancel(int64_t id) {
   // What it was already owed goes first: a client that resumes elsewhere counts on it.
   // But no part of a revision.
   Pending& pending = at->pending;
-  if (at->scanning) pending.clear();
   pending.take_back(hub_.store_->revision() + 1);
   send_events(*at);
   drop(*at);
@@ -216,32 +228,48 @@ void Stream::request_progress() {
 void Stream::send_dirty() {
   if (hub_.held_back()) return hub_.mark_dirty(*this);
   size_t sent = 0;
+  bool has_room = true;
   for (; sent < dirty_.size() && !blocked_; ++sent) {
     Watcher* const w = dirty_[sent];
-    if (w == nullptr || w->pending.empty() || w->scanning) continue;
-    if (!sink_.has_room(w->pending.bytes())) return put_off(true);
-    send_events(*w);
+    if (w == nullptr) continue;
+    if (!w->synced() && std::exchange(w->lag->needs_pieces, false)) {
+      start_large(*w);
+    } else if (w->pending.bytes() > kSmallResponseBytes && sink_.takes_only_pieces()) {
+      rewind(*w);
+    } else if (!w->pending.empty()) {
+      has_room = sink_.has_room(w->pending.bytes());
+      if (!has_room) break;
+      send_events(*w);
+    }
+    w->is_dirty = w->keeps_pending = false;
   }
   dirty_.erase(dirty_.begin(), dirty_.begin() + static_cast<ptrdiff_t>(sent));
-  if (blocked_ && !dirty_.empty()) put_off(false);
+  if (!dirty_.empty()) put_off(!has_room);
 }
 
 // A client may have thousands of streams, or of watchers, with little to read on each: all of it together
-// counts. What there is no room for comes from history, later, and is not kept; but what a scan has found so
-// far stays with it.
+// counts. What there is no room for comes from history, later, and is not kept.
 void Stream::put_off(bool also_little) {
   constexpr size_t kFewEvents = 16;
   constexpr uint64_t kLittle = 16u << 10;  // bytes
   block(true);
   std::erase_if(dirty_, [&](Watcher* w) {
-    if (w == nullptr || w->pending.empty() || w->scanning) return true;
-    const Pending& pending = w->pending;
-    if (!also_little && pending.events().size() <= kFewEvents && pending.bytes() <= kLittle) return false;
-    w->next = pending.events().front()->revision;
-    w->pending.clear();
-    hub_.unsync(*w);
+    if (w == nullptr) return true;
+    if (w->keeps_pending || (!w->synced() && w->lag->needs_pieces)) return false;
+    if (const Pending& pending = w->pending; !pending.empty()) {
+      if (!also_little && pending.events().size() <= kFewEvents && pending.bytes() <= kLittle) return false;
+      rewind(*w);
+    }
+    w->is_dirty = false;
     return true;
   });
+}
+
+// Drops the pending events, which the watcher then reads again.
+void Stream::rewind(Watcher& w) {
+  w.next = w.pending.events().front()->revision;
+  w.pending.clear();
+  hub_.unsync(w);
 }
 
 plugin::Buffer Stream::head_of_events(const Watcher& w, int64_t revision, bool more) {
@@ -253,13 +281,14 @@ plugin::Buffer Stream::head_of_events(const Watcher& w, int64_t revision, bool m
 }
 
 void Stream::send_events(Watcher& w) {
-  if (w.pending.empty() || w.scanning) return;
+  if (w.pending.empty()) return;
   const std::vector<EventRef>& events = w.pending.events();
   w.next = std::max(w.next, events.back()->revision + 1);
   uint64_t count = 0;
   for (const EventRef& event : events) count += event->count;
   hub_.sent_events_ += count;
   sink_.on_events(w.group->keys.begin(), count, w.pending.bytes());
+  count_sent(w.pending.bytes());
   w.quiet = false;
   const int64_t current = hub_.store_->revision();
   const int64_t complete = w.synced() ? current : std::min(current, w.next - 1);
@@ -280,39 +309,41 @@ void Stream::send_events(Watcher& w) {
   message.clear();
   w.pending.clear();
   if (full()) block(true);
-  if (!w.synced() && !blocked_) hub_.schedule_catch_up();
+  if (!w.synced()) hub_.catch_up_.add(w);
 }
 
 void Stream::on_writable() {
   if (large_ != nullptr) return large_->on_writable();
   block(false);
   send_dirty();
-  if (unsynced_ != 0 && !blocked_) hub_.schedule_catch_up();
+  if (dirty_.empty() || !blocked_) hub_.catch_up_.resume(*this);
 }
 
 // ---- A revision that is too large to be kept
 // ----------------------------------------------------------------------------------
 
 void Stream::start_large(Watcher& w) {
-  if (blocked_) return;  // it is found again once there is room
   block(true);
-  large_watcher_ = &w;
   large_ = std::make_shared<LargeRevision>(hub_, *this, w, w.next);
   large_->read();
 }
 
 void Stream::begin_long(const Watcher& w, uint64_t size, bool more) {
   const plugin::Buffer head = head_of_events(w, w.next, more);
+  count_sent(size);
   if (sink_.begin(head.size() + size)) sink_.piece(head);
 }
 
 void Stream::end_large(int64_t next) {
-  large_watcher_->next = next;
-  large_watcher_->quiet = false;
-  large_watcher_ = nullptr;
+  Watcher& w = large_->watcher();
+  w.next = next;
+  w.quiet = false;
+  hub_.catch_up_.add(w);
   large_ = nullptr;
   block(full());
-  if (!blocked_) on_writable();
+  // Not on_writable(), which could begin the next large revision before a waiting request is served.
+  hub_.mark_dirty(*this);
+  if (!blocked_) hub_.catch_up_.resume(*this);
   sink_.on_idle();
 }
 

@@ -220,7 +220,12 @@ void ClientLoad::close_watch(std::string_view key, WatchOwner owner) {
   count_down(watch_owners_, owner->first);
 }
 
+void ClientLoad::count_behind(std::string_view key, WatchOwner owner) {
+  if (owner != nullptr) meter_.count_behind(caller_name(owner->first.first, owner->first.second), key);
+}
+
 load::Report ClientLoad::report(load::Order order, bool totals) {
+  if (replica_.hub != nullptr) replica_.hub->report_behind();
   return meter_.report(replica_.now_ns(), order, totals);
 }
 

@@ -69,6 +69,7 @@ class ClientLoad {
   // `owner` is what this returned for the call's other open watches, or null if it has none.
   WatchOwner open_watch(const Call& call, std::string_view key, WatchOwner owner);
   void close_watch(std::string_view key, WatchOwner owner);
+  void count_behind(std::string_view key, WatchOwner owner);  // for the next report
 
   load::Report report(load::Order order, bool totals);
   void write_metrics(telemetry::MetricsWriter* out) const;

@@ -23,7 +23,7 @@ std::optional<api::RpcError> decode_load_request(const plugin::Buffer& message, 
   if (request->limit > kMaxLoadEntries)
     return api::RpcError{api::GrpcCode::kInvalidArgument,
                          "etcdserver: limit must be at most " + std::to_string(kMaxLoadEntries)};
-  if (order_of(*request) < load::Order::kLoad || order_of(*request) > load::Order::kLimited)
+  if (order_of(*request) < load::Order::kLoad || order_of(*request) > load::Order::kBehind)
     return api::RpcError{api::GrpcCode::kInvalidArgument, "etcdserver: this member does not know that order"};
   return std::nullopt;
 }
@@ -40,6 +40,7 @@ void copy_counts(const auto& from, auto* to) {
   to->lease_grants = from.lease_grants;
   to->time_ns = from.time_ns;
   to->limited = from.limited;
+  to->behind = from.behind;
 }
 
 // `response` has the fields that are not the report's.

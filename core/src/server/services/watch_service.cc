@@ -118,18 +118,23 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   uint64_t queued_bytes() override { return ended() ? 0 : writer().queued_bytes(); }
   // Large events leave some room to what else the client asks for, and to streams that have little to say.
   bool has_room(uint64_t bytes) override {
-    constexpr uint64_t kLittle = 4096, kMuch = 1u << 20, kForOthers = 1u << 20;
+    constexpr uint64_t kLittle = 4096;
     if (ended() || (late_ != nullptr && late_->waits_for_room)) return ended();
     const bool is_little = bytes <= kLittle && writer().queued_bytes() <= kLittle;
-    const uint64_t wanted = is_little ? bytes : std::min(bytes, kMuch) + kForOthers;
+    uint64_t wanted = is_little ? bytes : bytes <= watch::kSmallResponseBytes ? kRoomForSmall : kRoomForLarge;
     if (has_room_for(wanted)) return true;
     late().waits_for_room = true;
     const auto again = [this] {
       late_->waits_for_room = false;
       stream_->on_writable();
     };
+    if (long_message() != nullptr) wanted = std::min(wanted, kRoomForSmall);
     wait_for_room(wanted, again, api::RpcError(), UINT64_MAX);
     return false;
+  }
+  bool takes_only_pieces() override {
+    return !ended() && !has_room_for(kRoomForLarge) && long_message() != nullptr &&
+           has_room_for(kRoomForSmall);
   }
   bool charge(int64_t bytes) override {
     if (!connection_) return true;
@@ -145,6 +150,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   void on_events(std::string_view key, uint64_t count, uint64_t bytes) override {
     context().load().add(*this, key, {.bytes = bytes, .events = count});
   }
+  void on_behind(std::string_view key) override { context().load().count_behind(key, owner_); }
 
  private:
   void on_sent(uint64_t) override {}  // on_events() knows the key
@@ -159,6 +165,8 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     }
   }
   static constexpr uint64_t kSendMark = 256u << 10;
+  // The first is within what a connection may hold when the budget of all connections is used up.
+  static constexpr uint64_t kRoomForSmall = 512u << 10, kRoomForLarge = 2u << 20;
   plugin::Ref<plugin::Connection> connection_;
   ClientLoad::WatchOwner owner_ = nullptr;
   std::unique_ptr<watch::Stream> stream_;

@@ -1,0 +1,261 @@
+#include "watch/catch_up.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/buggify.h"
+#include "base/mutant.h"
+#include "telemetry/log.h"
+#include "watch/hub.h"
+#include "watch/replay.h"
+
+namespace quorate::watch {
+namespace {
+
+// The largest estimates of the first two lanes. A lane starts reads until their estimates reach the first.
+constexpr uint64_t kNearBytes = 256u << 10, kMiddleBytes = 8u << 20;
+constexpr uint64_t kMinReadEstimate = 1024;
+constexpr uint64_t kReadBytes = 3u << 19;  // of values, and as much of previous values
+constexpr size_t kStepsPerIteration = 256;
+// What one read gives to other watchers than those whose turn it is.
+constexpr size_t kMaxSharers = 1024, kMaxSharedEvents = 128u << 10;
+constexpr uint64_t kRetryNs = 100'000'000;
+
+void dequeue(Lag& lag) {
+  lag.in_queue.unlink();
+  lag.in_index.unlink();
+}
+
+}  // namespace
+
+struct CatchUp::Read {
+  Position position;
+  uint64_t began_ns = 0;
+  uint64_t estimate = 0;
+  LagQueue watchers;               // whose turn it is
+  std::shared_ptr<Replay> replay;  // null: finished
+};
+
+CatchUp::Position CatchUp::PositionOf::operator()(const Lag& lag) const {
+  const Watcher& w = lag.watcher;
+  const int options = (w.previous ? 4 : 0) + (w.wants_puts ? 2 : 0) + (w.wants_deletes ? 1 : 0);
+  return {reinterpret_cast<uintptr_t>(w.group), options, w.next};
+}
+
+void CatchUp::add(Watcher& watcher) {
+  QUORATE_ASSERT(watcher.pending.empty() && !watcher.lag->in_queue.is_linked(), "a watcher is queued once");
+  arrivals_.push_back(*watcher.lag);
+  schedule();
+}
+
+void CatchUp::resume(Stream& stream) {
+  for (size_t i = 0; stream.queues_ != nullptr && i < kCatchUpLanes; ++i) {
+    StreamQueue& queue = (*stream.queues_)[i];
+    if (queue.watchers.empty()) continue;
+    queue.has_credit = true;
+    if (!queue.in_lane.is_linked()) lanes_[i].streams.push_back(queue);
+    schedule();
+  }
+}
+
+void CatchUp::restart() {
+  for (Lane& lane : lanes_) {
+    for (const auto& read : lane.reads) arrivals_.splice(arrivals_.end(), read->watchers);
+    lane.reads.clear();
+  }
+  schedule();
+}
+
+void CatchUp::schedule() {
+  if (std::exchange(is_scheduled_, true)) return;
+  hub_.runtime_.executor->post([this, alive = hub_.alive_] {
+    if (*alive) run();
+  });
+}
+
+void CatchUp::run() {
+  is_scheduled_ = false;
+  if (hub_.held_back()) return;
+  for (size_t step = 0; step < kStepsPerIteration && !arrivals_.empty(); ++step) {
+    Lag& lag = arrivals_.front();
+    dequeue(lag);
+    if (const uint64_t estimate = settle_or_estimate(lag.watcher)) enqueue(lag, lane_for(lag, estimate));
+  }
+  if (!arrivals_.empty()) schedule();
+  for (Lane& lane : lanes_) serve(lane);
+}
+
+void CatchUp::serve(Lane& lane) {
+  // A read from memory finishes at once. It counts until here, which bounds the work of a loop iteration.
+  std::erase_if(lane.reads, [](const auto& read) { return read->replay == nullptr; });
+  lane.bytes = 0;
+  for (const auto& read : lane.reads) lane.bytes += read->estimate;
+
+  for (size_t step = 0; !lane.streams.empty() && lane.bytes < kNearBytes; ++step) {
+    if (step == kStepsPerIteration) return schedule();
+    StreamQueue& queue = lane.streams.front();
+    queue.in_lane.unlink();
+    const bool has_credit = std::exchange(queue.has_credit, false) && !QUORATE_MUTANT(126);
+    if (queue.watchers.empty()) continue;
+    Lag& lag = queue.watchers.front();
+    Stream& stream = *lag.watcher.stream;
+    if (stream.blocked_ && !has_credit) continue;  // until resume()
+    lane.streams.push_back(queue);
+
+    const uint64_t estimate = settle_or_estimate(lag.watcher);
+    if (estimate == 0) continue;
+    if (Lane& other = lane_for(lag, estimate); &other != &lane) {
+      enqueue(lag, other);
+    } else if (stream.sink_.has_room(std::min(estimate, kSmallResponseBytes))) {
+      start_read(lag, lane, estimate);
+    } else {
+      stream.block(true);
+    }
+  }
+}
+
+// Returns the bytes to read for the watcher. 0: it needed no read, and is now synced or cancelled.
+uint64_t CatchUp::settle_or_estimate(Watcher& watcher) {
+  const mvcc::Store& store = *hub_.store_;
+  if (watcher.next < store.compacted() && QUORATE_MUTANT(48)) watcher.next = store.compacted();
+  if (watcher.next < store.compacted()) {
+    if (watcher.stream->is_busy()) return kMinReadEstimate;
+    hub_.cancel_compacted(watcher);
+    return 0;
+  }
+  if (!watcher.stream->blocked_ && hub_.from_recent(watcher)) return 0;
+  const uint64_t estimate = store.estimate_changes(WatchedChanges(watcher).query());
+  if (estimate == 0) hub_.sync(watcher);
+  return estimate;
+}
+
+CatchUp::Lane& CatchUp::lane_for(const Lag& lag, uint64_t estimate) {
+  if (estimate > kMiddleBytes || QUORATE_MUTANT(123)) return lanes_[2];
+  return lanes_[estimate > kNearBytes || lag.is_underestimated ? 1 : 0];
+}
+
+void CatchUp::enqueue(Lag& lag, Lane& lane) {
+  dequeue(lag);
+  std::unique_ptr<StreamQueues>& queues = lag.watcher.stream->queues_;
+  if (queues == nullptr) queues = std::make_unique<StreamQueues>();
+  StreamQueue& queue = (*queues)[static_cast<size_t>(&lane - lanes_.data())];
+  queue.watchers.push_back(lag);
+  waiting_.insert(lag);
+  if (!queue.in_lane.is_linked()) lane.streams.push_back(queue);
+  schedule();
+}
+
+void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
+  dequeue(lag);
+  const Watcher& watcher = lag.watcher;
+  if (QUORATE_MUTANT(122) && std::any_of(hub_.unsynced_.begin(), hub_.unsynced_.end(), [&](const Lag& other) {
+        return other.watcher.next < watcher.next && !other.watcher.stream->blocked_;
+      })) {
+    LagQueue postponed;
+    postponed.push_back(lag);
+    return retry_later(postponed);
+  }
+  const bool is_near = &lane == lanes_.data();
+  estimate = is_near ? std::max(estimate, kMinReadEstimate) : kNearBytes;
+  lane.bytes += estimate;
+  const Position position = PositionOf()(lag);
+  for (const auto& read : lane.reads) {
+    // Without watchers, the group that the position names may be gone.
+    if (read->watchers.empty() || read->position != position) continue;
+    read->estimate += estimate;
+    return read->watchers.push_back(lag);
+  }
+
+  Read& read = *lane.reads.emplace_back(std::make_shared<Read>());
+  read.position = position;
+  read.began_ns = hub_.now_ns();
+  read.estimate = estimate;
+  read.watchers.push_back(lag);
+  const Replay::Limits limits{
+      .total_bytes = std::min(watcher.stream->response_limit(), is_near ? kNearBytes : UINT64_MAX),
+      .read_bytes = kReadBytes * (watcher.previous ? 2 : 1)};
+  const auto may_continue = [&lane, &read] {
+    const auto waits = [](const StreamQueue& queue) { return !queue.watchers.empty(); };
+    return !read.watchers.empty() && std::none_of(lane.streams.begin(), lane.streams.end(), waits);
+  };
+  read.replay = std::make_shared<Replay>(*hub_.runtime_.executor, *hub_.store_, watcher, limits, may_continue,
+                                         [this, &read] { finish_read(read); });
+  read.replay->start();
+}
+
+void CatchUp::finish_read(Read& read) {
+  if (!read.replay->error().empty()) {
+    if (failed_.empty())
+      log_error(hub_.runtime_.log, "watchers cannot read history", {{"error", read.replay->error()}});
+    retry_later(read.watchers);
+  } else if (!read.watchers.empty()) {
+    const std::vector<Watcher*> sharers = find_sharers(read);
+    while (!read.watchers.empty()) deliver(read, read.watchers.front().watcher, true);
+    for (Watcher* sharer : sharers) {
+      if (!sharer->stream->blocked_) deliver(read, *sharer, false);
+    }
+  }
+  read.replay = nullptr;
+  schedule();
+}
+
+// The waiting watchers whose next revision the read covers.
+std::vector<Watcher*> CatchUp::find_sharers(const Read& read) {
+  const auto [group, options, from] = read.position;
+  const Position end{group, options, read.replay->end()};
+  const size_t limit = std::min(kMaxSharers, kMaxSharedEvents / (read.replay->events().size() + 1));
+  std::vector<Watcher*> sharers;
+  for (auto at = waiting_.lower_bound({group, options, std::max(from, hub_.store_->compacted())});
+       at != waiting_.end() && PositionOf()(*at) < end && sharers.size() < limit; ++at)
+    sharers.push_back(&at->watcher);
+  return sharers;
+}
+
+// Gives the watcher as many whole revisions as fit into one response.
+void CatchUp::deliver(const Read& read, Watcher& watcher, bool is_its_turn) {
+  const Replay& replay = *read.replay;
+  Stream& stream = *watcher.stream;
+  Lag& lag = *watcher.lag;
+  const std::span<const EventRef> events = replay.events();
+  const auto first = std::partition_point(events.begin(), events.end(),
+                                          [&](const EventRef& e) { return e->revision < watcher.next; });
+  const uint64_t limit = stream.response_limit();
+  uint64_t bytes = 0;
+  const auto excess = std::find_if(first, events.end(), [&](const EventRef& event) {
+    return (bytes += event->plain.size()) > limit || buggify("watch: a large revision");
+  });
+  // A sharer keeps its place in the queue unless it is served now.
+  if (!is_its_turn && !stream.sink_.has_room(std::min(bytes, limit))) return stream.block(true);
+
+  dequeue(lag);
+  const int64_t end = excess == events.end() ? replay.end() : (*excess)->revision;
+  for (auto at = first; at != events.end() && (*at)->revision < end; ++at)
+    watcher.pending.push_back(*at, (*at)->plain.size());
+  watcher.keeps_pending = is_its_turn && !watcher.pending.empty();
+  watcher.next = std::max(watcher.next, end);
+  lag.needs_pieces = excess != events.end() && watcher.pending.empty();
+  lag.is_underestimated = end <= replay.current();
+  if (end > replay.current()) lag.since_ns = std::max(lag.since_ns, read.began_ns);
+
+  const bool has_response = lag.needs_pieces || !watcher.pending.empty();
+  if (watcher.next >= hub_.next_whole() || QUORATE_MUTANT(42))
+    hub_.sync(watcher);
+  else if (!has_response)
+    add(watcher);
+  if (!has_response) return;
+  hub_.mark_dirty(watcher);
+  if (!stream.blocked_) stream.send_dirty();
+}
+
+void CatchUp::retry_later(LagQueue& watchers) {
+  const bool has_timer = !failed_.empty();
+  failed_.splice(failed_.end(), watchers);
+  if (has_timer) return;
+  hub_.runtime_.executor->at(hub_.now_ns() + kRetryNs, [this, alive = hub_.alive_] {
+    if (!*alive) return;
+    arrivals_.splice(arrivals_.end(), failed_);
+    schedule();
+  });
+}
+
+}  // namespace quorate::watch

@@ -1,0 +1,108 @@
+// Decides which of the watchers that are behind is served next (ADR 30).
+//
+// A watcher waits in one of three lanes, by the bytes that it still needs. Each lane has reads of its own, so
+// a short replay never queues behind a long one. Within a lane the streams take turns, and within a stream
+// its watchers do. A turn yields at most one response.
+//
+// [loop] Internal to watch. Owned by the hub, which outlives every stream and watcher.
+#pragma once
+
+#include <array>
+#include <boost/intrusive/list.hpp>
+#include <boost/intrusive/set.hpp>
+#include <cstdint>
+#include <memory>
+#include <tuple>
+#include <vector>
+
+namespace quorate::watch {
+
+class Hub;
+class Replay;
+class Stream;
+struct Watcher;
+
+using AutoUnlink = boost::intrusive::link_mode<boost::intrusive::auto_unlink>;
+using Link = boost::intrusive::list_member_hook<AutoUnlink>;
+template <typename T, Link T::*kLink>
+using LinkedList = boost::intrusive::list<T, boost::intrusive::member_hook<T, Link, kLink>,
+                                          boost::intrusive::constant_time_size<false>>;
+
+// What only a watcher that is behind needs. Destroying it takes the watcher out of every queue and read.
+struct Lag {
+  using IndexLink = boost::intrusive::set_member_hook<AutoUnlink, boost::intrusive::optimize_size<true>>;
+
+  Lag(Watcher& of, uint64_t now_ns) : watcher(of), since_ns(now_ns) {}
+
+  Watcher& watcher;
+  uint64_t since_ns;  // when it was created, or last had everything
+  Link in_hub;
+  Link in_queue;  // or in a read. Unlinked while its stream has something to send for it
+  IndexLink in_index;
+  bool is_underestimated = false;  // one read of the first lane was not enough
+  bool needs_pieces = false;       // its next revision is a LargeRevision
+};
+using LagQueue = LinkedList<Lag, &Lag::in_queue>;
+
+inline constexpr size_t kCatchUpLanes = 3;
+
+// The watchers of one stream that wait in one lane.
+struct StreamQueue {
+  Link in_lane;
+  LagQueue watchers;
+  // The client has read since this queue's last turn. It gets a turn even if the stream's other watchers have
+  // filled the stream again.
+  bool has_credit = false;
+};
+using StreamQueues = std::array<StreamQueue, kCatchUpLanes>;
+
+class CatchUp {
+ public:
+  explicit CatchUp(Hub& hub) : hub_(hub) {}
+
+  // Queues a watcher that is behind and has nothing pending. Its `next` must not change while it is queued.
+  void add(Watcher& watcher);
+  // The stream's client has read.
+  void resume(Stream& stream);
+  // Abandons the reads under way, because the store was replaced.
+  void restart();
+  // Serves the queues in a later loop iteration.
+  void schedule();
+
+ private:
+  struct Read;
+  struct Lane {
+    LinkedList<StreamQueue, &StreamQueue::in_lane> streams;
+    std::vector<std::shared_ptr<Read>> reads;
+    uint64_t bytes = 0;  // the estimates of `reads`
+  };
+  // The keys, the options and the next revision. Watchers that agree in the first two can share events.
+  using Position = std::tuple<uintptr_t, int, int64_t>;
+  struct PositionOf {
+    using type = Position;
+    Position operator()(const Lag& lag) const;
+  };
+
+  void run();
+  void serve(Lane& lane);
+  uint64_t settle_or_estimate(Watcher& watcher);
+  Lane& lane_for(const Lag& lag, uint64_t estimate);
+  void enqueue(Lag& lag, Lane& lane);
+  void start_read(Lag& lag, Lane& lane, uint64_t estimate);
+  void finish_read(Read& read);
+  std::vector<Watcher*> find_sharers(const Read& read);
+  void deliver(const Read& read, Watcher& watcher, bool is_its_turn);
+  void retry_later(LagQueue& watchers);
+
+  Hub& hub_;
+  LagQueue arrivals_;  // have no lane yet
+  LagQueue failed_;    // wait for retry_later()'s timer
+  std::array<Lane, kCatchUpLanes> lanes_;
+  boost::intrusive::multiset<Lag, boost::intrusive::member_hook<Lag, Lag::IndexLink, &Lag::in_index>,
+                             boost::intrusive::key_of_value<PositionOf>,
+                             boost::intrusive::constant_time_size<false>>
+      waiting_;  // in any lane
+  bool is_scheduled_ = false;
+};
+
+}  // namespace quorate::watch
