@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <iostream>
+#include <set>
 
 #include "cluster_e2e/cluster.h"
 #include "cluster_e2e/load.h"
@@ -56,6 +58,7 @@ class Upgrade : public testing::Test {
     ASSERT_EQ(version.code, 0) << version.err;
     has_users_ = !version.out.starts_with("quorate 0.1.0\n");
     has_checkpoints_ = has_users_ && !version.out.starts_with("quorate 0.2.0\n");
+    allows_rollback_ = has_checkpoints_ && !version.out.starts_with("quorate 0.3.0\n");
   }
   void TearDown() override { set_default_token(""); }
 
@@ -118,11 +121,36 @@ class Upgrade : public testing::Test {
       EXPECT_EQ(call_v2(cluster[i], "root", "GET", everything), tree);
   }
 
+  void restart_each_member(Cluster& cluster, Load& load, const std::string& binary,
+                           const std::set<size_t>& killed) {
+    // Backwards: the clients of a stopped member go to the next one, so that restarted members get load.
+    for (size_t i = cluster.size(); i-- > 0;) {
+      SCOPED_TRACE("restarted " + cluster.name(i));
+      if (killed.contains(i))
+        cluster[i].kill9();
+      else
+        EXPECT_EQ(cluster[i].stop(), 0) << cluster[i].log();
+      ASSERT_TRUE(load.progress(300)) << cluster.log();
+      ASSERT_TRUE(restart(cluster, i)) << cluster.log();
+      ASSERT_TRUE(std::filesystem::equivalent("/proc/" + std::to_string(cluster[i].process().pid()) + "/exe",
+                                              binary));
+      // Each version leads the other.
+      for (size_t leader = 0; leader < cluster.size(); ++leader) {
+        SCOPED_TRACE("led by " + cluster.name(leader));
+        ASSERT_TRUE(cluster.caught_up()) << cluster.log();
+        ASSERT_EQ(cluster.move_leader(leader), "") << cluster.log();
+        ASSERT_TRUE(load.progress(300)) << cluster.log();
+        check_users_and_v2_keys(cluster);
+      }
+    }
+  }
+
   void check_released_auth_plugins() const;
 
   const std::string old_build_ = env_or("QUORATE_OLD_BUILD", "");
   bool has_users_ = false;        // and v2 keys, HTTP, LMDB and auth plugins
   bool has_checkpoints_ = false;  // of leases, and index records
+  bool allows_rollback_ = false;
   int v2_keys_ = 0;
 };
 
@@ -134,26 +162,15 @@ TEST_F(Upgrade, MembersOneByOneUnderLoad) {
   Load load(cluster.endpoints(), {.patience = Millis(10000)});
   ASSERT_TRUE(load.progress(500)) << cluster.log();
   check_users_and_v2_keys(cluster);
-  kind.binary = quorate().binary;
-  // Backwards: the clients of a stopped member go to the next one, so that upgraded members get load.
-  for (size_t i = cluster.size(); i-- > 0;) {
-    SCOPED_TRACE("upgraded " + cluster.name(i));
-    if (i == 1)
-      cluster[i].kill9();
-    else
-      EXPECT_EQ(cluster[i].stop(), 0) << cluster[i].log();
-    ASSERT_TRUE(load.progress(300)) << cluster.log();
-    ASSERT_TRUE(restart(cluster, i)) << cluster.log();
-    ASSERT_TRUE(std::filesystem::equivalent("/proc/" + std::to_string(cluster[i].process().pid()) + "/exe",
-                                            quorate().binary));
-    // Each version leads the other.
-    for (size_t leader = 0; leader < cluster.size(); ++leader) {
-      SCOPED_TRACE("led by " + cluster.name(leader));
-      ASSERT_TRUE(cluster.caught_up()) << cluster.log();
-      ASSERT_EQ(cluster.move_leader(leader), "") << cluster.log();
-      ASSERT_TRUE(load.progress(300)) << cluster.log();
-      check_users_and_v2_keys(cluster);
-    }
+  // A binary, and the members that are killed instead of stopped before they change to it.
+  std::vector<std::pair<std::string, std::set<size_t>>> steps = {{quorate().binary, {1}}};
+  // Two rollbacks, so that the release opens each engine after a clean stop and after a crash.
+  if (allows_rollback_)
+    steps.insert(steps.end(), {{old_binary(), {0, 2}}, {quorate().binary, {0, 3}}, {old_binary(), {1, 3}}});
+  for (const auto& [binary, killed] : steps) {
+    std::cout << "changing every member to " << binary << '\n';
+    kind.binary = binary;
+    ASSERT_NO_FATAL_FAILURE(restart_each_member(cluster, load, binary, killed));
   }
   load.stop();
   EXPECT_EQ(load.unexpected_errors(), "");
