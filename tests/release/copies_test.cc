@@ -1,4 +1,4 @@
-// Standbys and continuous backups that 0.3.0 wrote give the answers that their source gave. With
+// Standbys and continuous backups that releases wrote give the answers that their source gave. With
 // QUORATE_MAKE_DATA (see make-data) each test writes its archive instead.
 #include <gtest/gtest.h>
 #include <signal.h>
@@ -11,13 +11,20 @@
 namespace quorate::test {
 namespace {
 
-class ReleasedCopy : public testing::TestWithParam<std::string> {
+struct CopyFixture {
+  std::string release, name;
+};
+
+std::ostream& operator<<(std::ostream& out, const CopyFixture& fixture) { return out << fixture.name; }
+
+class ReleasedCopy : public testing::TestWithParam<CopyFixture> {
  protected:
   void TearDown() override { set_default_token(""); }
 
-  static bool is_recording() { return env_or("QUORATE_MAKE_DATA", "") == "0.3.0"; }
+  static bool is_recording() { return env_or("QUORATE_MAKE_DATA", "") == GetParam().release; }
   static std::string archive() {
-    return QUORATE_SOURCE_DIR "/tests/release/testdata/0.3.0/" + GetParam() + ".tar.gz";
+    return QUORATE_SOURCE_DIR "/tests/release/testdata/" + GetParam().release + "/" + GetParam().name +
+           ".tar.gz";
   }
 
   // Paths and Unix sockets are relative to the folder, so that the data names no port.
@@ -72,7 +79,7 @@ class ReleasedCopy : public testing::TestWithParam<std::string> {
 
 class ReleasedStandby : public ReleasedCopy {
  protected:
-  static bool is_promoted() { return GetParam() == "standby_promoted"; }
+  static bool is_promoted() { return GetParam().name == "standby_promoted"; }
 
   std::unique_ptr<Server> start_standby(std::vector<std::string> flags = {}) const {
     write_text(folder_ / "password", password_of("root"));
@@ -128,7 +135,9 @@ TEST_P(ReleasedStandby, OpensWholeAndKeepsItsRole) {
 
 class ReleasedBackup : public ReleasedCopy {
  protected:
-  static std::string place() { return GetParam() == "backup_encrypted" ? "backup --key-file=key" : "backup"; }
+  static std::string place() {
+    return GetParam().name == "backup_encrypted" ? "backup --key-file=key" : "backup";
+  }
 
   // Empty: the backup cannot be restored.
   std::string restored_contents() {
@@ -174,11 +183,21 @@ TEST_P(ReleasedBackup, RestoresWholeAndIsContinued) {
   EXPECT_FALSE(std::filesystem::exists(folder_ / "backup/timeline-000002"));
 }
 
-INSTANTIATE_TEST_SUITE_P(Release_0_3_0, ReleasedStandby,
-                         testing::Values("standby_following", "standby_promoted"),
-                         [](const auto& test) { return test.param; });
-INSTANTIATE_TEST_SUITE_P(Release_0_3_0, ReleasedBackup, testing::Values("backup_plain", "backup_encrypted"),
-                         [](const auto& test) { return test.param; });
+std::vector<CopyFixture> standbys(const std::string& release) {
+  return {{release, "standby_following"}, {release, "standby_promoted"}};
+}
+std::vector<CopyFixture> backups(const std::string& release) {
+  return {{release, "backup_plain"}, {release, "backup_encrypted"}};
+}
+
+INSTANTIATE_TEST_SUITE_P(Release_0_3_0, ReleasedStandby, testing::ValuesIn(standbys("0.3.0")),
+                         testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Release_0_3_0, ReleasedBackup, testing::ValuesIn(backups("0.3.0")),
+                         testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Release_0_4_0, ReleasedStandby, testing::ValuesIn(standbys("0.4.0")),
+                         testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Release_0_4_0, ReleasedBackup, testing::ValuesIn(backups("0.4.0")),
+                         testing::PrintToStringParamName());
 
 }  // namespace
 }  // namespace quorate::test

@@ -2,6 +2,7 @@
 // release gave. With QUORATE_MAKE_DATA (see make-data) each test first writes its directories and records the
 // answers.
 #include <gtest/gtest.h>
+#include <signal.h>
 
 #include <filesystem>
 #include <fstream>
@@ -24,7 +25,7 @@ struct Variant {
   bool has_users() const { return release != "0.1.0"; }  // and v2 keys
   // Only this value makes 0.2.0 write a segment of version 2, so its clusters have users in version 1.
   bool has_huge_value() const { return release == "0.2.0" && members == 1; }
-  bool has_checkpoints() const { return release == "0.3.0"; }  // of leases, and index records
+  bool has_checkpoints() const { return has_users() && release != "0.2.0"; }  // of leases, and index records
   std::string engine_of(int member) const {
     return engine == "mixed" ? std::array{"rocksdb", "leveldb", "lmdb"}.at(member - 1) : engine;
   }
@@ -162,6 +163,9 @@ class ReleasedData : public testing::TestWithParam<Variant> {
       if (GetParam().has_users() && !std::filesystem::exists(GetParam().snapshot()))
         save_snapshot(*servers_[0], GetParam().snapshot());
       stop();
+    } else {
+      // kill9() waits for each exit, which would give the other engines time to store their entries.
+      for (size_t i = servers_.size(); i-- > 0;) servers_[i]->process().signal(SIGKILL);
     }
     for (const auto& server : servers_) server->kill9();
     pack(folder, "m?", GetParam().archive());
@@ -313,6 +317,11 @@ INSTANTIATE_TEST_SUITE_P(Release_0_3_0, ReleasedData,
                          testing::ValuesIn(variants("0.3.0", {"rocksdb"}, {"mixed"})),
                          [](const auto& test) { return test.param.name(); });
 INSTANTIATE_TEST_SUITE_P(Release_0_3_0, ReleasedSnapshot, testing::Values(Variant{"0.3.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_4_0, ReleasedData,
+                         testing::ValuesIn(variants("0.4.0", {"rocksdb"}, {"mixed"})),
+                         [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_4_0, ReleasedSnapshot, testing::Values(Variant{"0.4.0", "rocksdb"}),
                          [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Releases, ConvertedData,
                          testing::Values(Variant{"0.1.0", "rocksdb", true}, Variant{"0.1.0", "leveldb"},
