@@ -7,9 +7,15 @@
 #include <set>
 
 #include "abi_fixture.h"
+#include "quorate/plugin/auth_channel.h"
 #include "quorate/plugin/auth_policy.h"
 #include "quorate/plugin/http.h"
 #include "quorate/plugin/options.h"
+#include "quorate/plugin/storage_load.h"
+#include "quorate/plugin/storage_space.h"
+#include "quorate/plugin/transport_close.h"
+#include "quorate/plugin/transport_intake.h"
+#include "quorate/plugin/transport_room.h"
 #include "sdk_source.h"
 
 namespace quorate::host::test {
@@ -243,16 +249,42 @@ std::vector<Layout> auth_layouts() {
   };
 }
 
+// Optional interfaces, which query() returns.
+std::vector<Layout> optional_layouts() {
+  return {
+      {LAYOUT(CertificateInfo),
+       {FIELD(CertificateInfo, struct_size), FIELD(CertificateInfo, option), FIELD(CertificateInfo, path),
+        FIELD(CertificateInfo, subject), FIELD(CertificateInfo, not_after_unix_s)},
+       {}},
+      {LAYOUT(CertificateSink), {}, {SLOT(CertificateSink, certificate)}},
+      {LAYOUT(Certificates), {}, {SLOT(Certificates, list)}},
+      {LAYOUT(ChannelFiles),
+       {},
+       {SLOT(ChannelFiles, load), SLOT(ChannelFiles, reload_interval_ns), SLOT(ChannelFiles, reload)}},
+      {LAYOUT(FilterEnd), {}, {SLOT(FilterEnd, has_ended)}},
+      {LAYOUT(MovableFilter), {}, {SLOT(MovableFilter, can_move)}},
+      {LAYOUT(HostNames), {}, {SLOT(HostNames, address_has_name)}},
+      {LAYOUT(BulkLoader), {}, {SLOT(BulkLoader, load), SLOT(BulkLoader, finish_load)}},
+      {LAYOUT(SpaceReclaimer), {}, {SLOT(SpaceReclaimer, reclaim)}},
+      {LAYOUT(CloseLog), {}, {SLOT(CloseLog, log_close)}},
+      {LAYOUT(UploadBudget), {}, {SLOT(UploadBudget, upload_bytes)}},
+      {LAYOUT(Room),
+       {},
+       {SLOT(Room, has_room), SLOT(Room, keep), SLOT(Room, remember), SLOT(Room, forget),
+        SLOT(Room, keep_calls), SLOT(Room, most_calls)}},
+  };
+}
+
 std::vector<Layout> all_layouts() {
   std::vector<Layout> all;
   for (auto part : {base_layouts, host_layouts, storage_layouts, transport_values, http_layouts,
-                    transport_interfaces, auth_layouts})
+                    transport_interfaces, auth_layouts, optional_layouts})
     for (Layout& l : part()) all.push_back(std::move(l));
   return all;
 }
 
 // Types whose members are private: only their size can be seen, and base.h asserts it.
-const std::set<std::string> kOpaque = {"Buffer", "Status", "KeyRange", "OptionTable"};
+const std::set<std::string> kOpaque = {"Buffer", "Status", "KeyRange", "OptionTable", "Intake"};
 
 std::string dump(const SdkSource& source) {
   std::string out = "Buffer size " + std::to_string(sizeof(Buffer)) + "\nStatus size " +

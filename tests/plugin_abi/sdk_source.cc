@@ -135,8 +135,10 @@ const SdkType* SdkSource::find(const std::string& name) const {
 
 SdkSource read_sdk_source(const std::string& source_dir) {
   SdkSource out;
-  for (const char* header : {"base.h", "abi.h", "host.h", "storage.h", "transport.h", "http.h", "auth.h",
-                             "auth_policy.h", "options.h"}) {
+  for (const char* header :
+       {"base.h", "abi.h", "host.h", "storage.h", "transport.h", "http.h", "auth.h", "auth_policy.h",
+        "options.h", "auth_channel.h", "storage_load.h", "storage_space.h", "transport_close.h",
+        "transport_intake.h", "transport_room.h"}) {
     std::string text = contents_of(source_dir + "/core/include/quorate/plugin/" + header);
     EXPECT_FALSE(text.empty()) << header;
     read_text(stripped(text), &out);
