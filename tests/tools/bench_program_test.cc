@@ -158,6 +158,46 @@ TEST(Load, CompactsTheHistory) {
   EXPECT_EQ(member.ctl("get x --rev=90").code, 0);
 }
 
+TEST(Load, ReplaysAHistoryOnQuorateAndEtcd) {
+  const std::pair<const char*, int> cases[] = {
+      {"", 3}, {"--watched-keys=4 --clients=2", 12}, {"--watched-keys=0 --prevkv --val-size=100000", 60}};
+  for (const std::string& binary : {std::string(kQuorate), etcd_binary()}) {
+    const Member member(binary);
+    for (const auto& [flags, events] : cases) {
+      const uint64_t before = member.revision();
+      json result =
+          member.result(format("watch-replay --keys=20 --versions=3 --hot-puts=7 --total=3 %s", flags));
+      EXPECT_EQ(result["operations"], 3) << flags;
+      EXPECT_EQ(result["events_per_replay"], events) << flags;
+      EXPECT_EQ(member.revision(), before + 67);
+    }
+  }
+}
+
+TEST(Load, NamesTheCompactionThatCancelledAWatch) {
+  const Member member(kQuorate);
+  const TempDir dir;
+  Process load(
+      command_of(kBench, "watch-replay --keys=1 --rate=20 --duration=10m --endpoints=" + member.url()),
+      dir / "log");
+  ASSERT_TRUE(wait_until(kLimit, [&] { return member.revision() == 11; }));
+  ASSERT_EQ(member.ctl("compaction 9").code, 0);
+  EXPECT_EQ(load.wait(kLimit), 1);
+  EXPECT_CONTAINS(load.err(), "cancelled a watch: it was behind the compaction at revision 9");
+}
+
+TEST(Load, NamesTheServersReasonForCancellingAWatch) {
+  const TempDir dir;
+  write_text(dir / "limits.toml", "[[limit]]\naddress = '127.0.0.1'\nwatches = 0\n");
+  const Member member(kQuorate, "--limits-file=" + dir / "limits.toml");
+  for (const char* protocol : {"grpc", "json"}) {
+    const Ended ended = member.bench(format("watch-latency --protocol=%s", protocol));
+    EXPECT_EQ(ended.code, 1);
+    EXPECT_CONTAINS(ended.err, "the server cancelled a watch: ");
+    EXPECT_CONTAINS(ended.err, "too many requests");
+  }
+}
+
 TEST(Load, RespectsTheServersLimitOnStreams) {
   const Member member(kQuorate, "--max-concurrent-streams=2");
   EXPECT_EQ(member.result("put --clients=20 --total=60")["operations"], 60);
@@ -349,6 +389,7 @@ TEST(Usage, ErrorsNameTheCause) {
       {"range", "range needs KEY [END]"},
       {"--prefix range", "range needs KEY [END]"},  // a switch of range, but with a value in put
       {"--prefix range put --warmup=1s", "--warmup needs --duration"},
+      {"watch-replay --protocol=json", "needs --protocol=grpc"},
       {"ycsb G", "the YCSB mixes are A to F"},
       {"txn-put --txn-ops=2", "cannot put a key twice"}};
   const std::string endpoint = format("--endpoints=127.0.0.1:%d ", free_port());
@@ -385,6 +426,17 @@ class Compare : public testing::Test {
   const TempDir dir_;
   const std::string work_ = dir_ / "work", out_ = dir_ / "out";
 };
+
+TEST_F(Compare, MeasuresEachWatchReplay) {
+  const Ended ended = run(command("--engines=rocksdb --restart=false --workloads=watch-replay"), kLimit);
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  const std::string csv = read_text(out_ + "/results.csv");
+  for (const auto& [name, events] :
+       {std::pair("key", 10), {"prefix", 160}, {"all", 400}, {"prevkv", 400}, {"hot-key", 10}}) {
+    EXPECT_CONTAINS(csv, format(R"("replay-%s","rocksdb",1,events_per_replay,%d,)", name, events));
+    EXPECT_CONTAINS(csv, format(R"("replay-%s","rocksdb",1,server_cpu_us,)", name));
+  }
+}
 
 TEST_F(Compare, RunsEveryDurableEngineAndEtcdInAlternatingOrder) {
   write_text(work_ + "/mine", "kept");

@@ -108,8 +108,14 @@ class Driver final : public Recorder {
 
   struct Client final : Call {
     Client(Driver& owner, Connection& link) : driver(owner), connection(link) {}
-    void on_message(std::string_view message, uint64_t) override { driver.check(*this, message); }
-    void on_end(const std::string& error, uint64_t now) override { driver.complete(*this, error, now); }
+    void on_message(std::string_view message, uint64_t now) override {
+      driver.check(*this, message);
+      if (method == Method::kWatch) driver.advance_watch(*this, now);
+    }
+    void on_end(const std::string& error, uint64_t now) override {
+      if (method == Method::kWatch) throw Failure("a watch stream ended: " + error);
+      driver.complete(*this, error, now);
+    }
 
     Driver& driver;
     Connection& connection;
@@ -225,6 +231,14 @@ class Driver final : public Recorder {
     } catch (const WrongAnswer& wrong) {
       client.wrong = wrong.what();
     }
+  }
+
+  // A watch is complete with its last expected event, and the client's next watch reuses the stream.
+  void advance_watch(Client& client, uint64_t now) {
+    if (!client.wrong.empty())
+      throw Failure(client.wrong);  // its other events would count for the next watch
+    last_response_ = now;
+    if (client.busy && !client.operation.continues) complete(client, "", now);
   }
 
   void complete(Client& client, const std::string& error, uint64_t now) {

@@ -44,7 +44,7 @@ struct Operation {
   Method method = Method::kRange;
   Order order = kAny;
   std::string request;
-  bool continues = false;
+  bool continues = false;       // for a watch: more events are expected
   uint64_t key = 0, count = 0;  // for the workload
 };
 

@@ -53,6 +53,7 @@ const Schema kWatchResponse = {kHeader,
                                {2, "watch_id"},
                                {3, "created", kBool},
                                {4, "canceled", kBool},
+                               {5, "compact_revision"},
                                {6, "cancel_reason", kText},
                                {11, "events", kMessages, &kEvent}};
 const Schema kLeaseResponse = {kHeader, {2, "ID"}, {3, "TTL"}};

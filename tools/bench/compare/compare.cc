@@ -38,6 +38,9 @@ const std::vector<NamedWorkload>& named_workloads() {
                          format("YCSB %c on 100,000 keys: %s", toupper(mix), description),
                          format("ycsb %c --conns=10 --clients=100", mix)};
   };
+  const auto replay = [](const char* flags) {
+    return format("watch-replay --keys=10000 --val-size=10000 --timeout=10m %s", flags);
+  };
   static const std::vector<NamedWorkload> workloads = {
       {"put", "256-byte puts from 100 clients", put("--conns=100 --clients=100")},
       {"put-1", "256-byte puts from one client", put("--conns=1 --clients=1")},
@@ -78,11 +81,25 @@ const std::vector<NamedWorkload>& named_workloads() {
       ycsb('d', "95 % reads of recent keys, 5 % inserts"),
       ycsb('e', "95 % scans, 5 % inserts"),
       ycsb('f', "50 % reads, 50 % read-modify-write"),
+      {"replay-key", "A watch replays one key of ten versions, from 1 GB of history", replay("--total=5")},
+      {"replay-prefix", "A watch replays 16 adjacent keys, from 1 GB of history",
+       replay("--total=5 --watched-keys=16")},
+      {"replay-all", "A watch replays 1 GB of history", replay("--total=1 --watched-keys=0")},
+      {"replay-prevkv", "A watch replays 1 GB of history with prev_kv",
+       replay("--total=1 --watched-keys=0 --prevkv")},
+      {"replay-hot-key", "A watch replays one key with prev_kv, after 100,000 puts of another",
+       "watch-replay --keys=1 --hot-puts=100000 --val-size=256 --timeout=10m --total=3 --prevkv"},
       {kLargeStore,
        "20 GB in 20 million keys: fill, restart, add a member, hash, compact, back up, restore. Not in `all`",
        "put --key-space-size=20000000 --val-size=1000 --conns=10 --clients=1000 --rate=1000 --duration=20s"},
   };
   return workloads;
+}
+
+// The name that selects a workload together with others. The slow ones are not in `all`.
+std::string_view group_of(const NamedWorkload& workload) {
+  if (workload.name == kLargeStore) return kLargeStore;
+  return workload.name.starts_with("replay-") ? "watch-replay" : "all";
 }
 
 std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
@@ -91,8 +108,7 @@ std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
     for (const std::string& name : split(arguments.text("workloads"), ',')) {
       const size_t before = chosen.size();
       for (const NamedWorkload& workload : named_workloads())
-        if (workload.name == name || (name == "all" && workload.name != kLargeStore))
-          chosen.push_back(workload);
+        if (workload.name == name || group_of(workload) == name) chosen.push_back(workload);
       if (chosen.size() == before) throw UsageError(format("unknown workload '%s'", name.c_str()));
     }
   }
@@ -112,7 +128,7 @@ struct Plan {
       : arguments(parse(workload, round)),
         is_large_store(workload.name == kLargeStore && arguments.command->name == "put") {
     for (const char* flag : {"keys", "key-space-size", "pods", "nodes", "leases", "total", "put-total",
-                             "compact-every", "compact-index-delta"})
+                             "compact-every", "compact-index-delta", "hot-puts"})
       arguments.scale(flag, compare.real("scale"));
     shape = shape_of(arguments);
     if (!arguments.has("duration") || arguments.given("total") || arguments.given("put-total")) return;
@@ -431,7 +447,8 @@ Command compare_command() {
        {"quorate-flag", Flag::kRepeated, "", "A flag for Quorate only"},
        {"vary", Flag::kText, "", "A flag of Quorate with values to compare, as in --vary=--io-threads=0,2"},
        {"etcd-flag", Flag::kRepeated, "", "A flag for etcd only"},
-       {"workloads", Flag::kText, kDefaultWorkloads, "Names from the list below, or all"},
+       {"workloads", Flag::kText, kDefaultWorkloads,
+        "Names from the list below; watch-replay for replay-*; or all, which omits those"},
        {"custom", Flag::kRepeated, "", "NAME=COMMAND: a load command with its flags; --tls turns TLS on"},
        {"rounds", Flag::kPositive, "3", "How often each workload runs on each server"},
        {"duration", Flag::kDuration, "2s", "Measured time of each workload that has no fixed total"},

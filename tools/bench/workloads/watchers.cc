@@ -8,13 +8,22 @@
 
 namespace quorate::bench {
 
-std::string Watchers::request(std::string_view key, std::string_view end, bool previous_value) {
+std::string Watchers::request(std::string_view key, std::string_view end, bool previous_value,
+                              uint64_t start_revision) {
   std::string create, request;
   append_bytes(create, 1, key);
   if (!end.empty()) append_bytes(create, 2, end);
+  if (start_revision != 0) append_number(create, 3, start_revision);
   if (previous_value) append_number(create, 6, 1);
   append_bytes(request, 1, create);
   return request;
+}
+
+Failure Watchers::cancellation(std::string_view response) {
+  std::string reason = printable(bytes_of(response, 6));
+  if (const uint64_t compacted = number_of(response, 5); compacted != 0)
+    reason += format("%sit was behind the compaction at revision %lu", reason.empty() ? "" : "; ", compacted);
+  return Failure{"the server cancelled a watch: " + (reason.empty() ? "no reason given" : reason)};
 }
 
 void Watchers::open(Session& session, Connection& connection, Recorder& recorder,
@@ -41,8 +50,7 @@ void Watchers::WatchStream::on_message(std::string_view message, uint64_t now) {
   for (FieldReader reader(message); reader.next();) {
     if (reader.field == 2) id = reader.number;
     if (reader.field == 3) owner.created_ += reader.number;
-    if (reader.field == 4 && reader.number != 0)
-      throw Failure("the server cancelled a watch: " + printable(bytes_of(message, 6)));
+    if (reader.field == 4 && reader.number != 0) throw cancellation(message);
     if (reader.field != 11) continue;
     const KeyValue entry(bytes_of(reader.bytes, 2));
     uint64_t& last = revisions[id];
@@ -181,6 +189,7 @@ std::vector<Command> watch_commands() {
          return std::make_unique<Watch>(a, Watch::Options{a.number("watchers-per-stream"), 1, 1,
                                                           a.number("val-size"), true, a.on("prevkv")});
        }},
+      watch_replay_command(),
   };
 }
 

@@ -17,7 +17,10 @@ class Watchers {
   std::function<void(const KeyValue& entry, uint64_t now)> on_event;
 
   // An encoded request that creates a watch. An empty `end` watches one key.
-  static std::string request(std::string_view key, std::string_view end, bool previous_value);
+  static std::string request(std::string_view key, std::string_view end, bool previous_value,
+                             uint64_t start_revision = 0);
+  // The error for a WatchResponse that cancels a watch, with the server's reason.
+  static Failure cancellation(std::string_view response);
 
   // Opens a stream with the watches of these requests. Over JSON, a stream needs its own connection.
   void open(Session& session, Connection& connection, Recorder& recorder,
