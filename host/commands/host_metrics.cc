@@ -67,6 +67,9 @@ void HostMetrics::write(MetricsWriter* out) {
   write_process(out);
   out->counter("quorate_event_loop_cpu_seconds_total", "CPU time of the event loop's thread.",
                seconds_of(CLOCK_THREAD_CPUTIME_ID));
+  out->gauge("quorate_client_connections", "Open client connections.", net_->client_connections());
+  out->gauge("quorate_client_connections_limit", "The number of client connections at which new ones wait.",
+             net_->client_connection_limit());
   out->gauge("quorate_io_thread_connections", "Client connections that I/O threads serve.",
              net_->connections_on_threads());
   out->gauge("quorate_limits_file_invalid", "1 while --limits-file is wrong and earlier limits are in force.",

@@ -31,6 +31,12 @@ constexpr int kAcceptsPerTurn = 64;
 // Connections that are accepted however many clients there are. They come out of the reserve.
 constexpr uint64_t kGuaranteedPeers = 64, kGuaranteedMetrics = 8;
 
+// Peer and metrics connections that count against the clients' limit.
+uint64_t beyond_guarantees(const Hub& hub) {
+  return hub.peers - std::min(hub.peers, kGuaranteedPeers) + hub.metrics -
+         std::min(hub.metrics, kGuaranteedMetrics);
+}
+
 Protocol::endpoint endpoint_of(const SocketAddress& a) { return Protocol::endpoint(a.raw(), a.size); }
 
 SocketAddress address_of(const Protocol::endpoint& e) {
@@ -145,9 +151,7 @@ class Listener : public std::enable_shared_from_this<Listener> {
   bool is_full() const {
     if (role() == plugin::ListenerRole::kPeer && hub_->peers < kGuaranteedPeers) return false;
     if (role() == plugin::ListenerRole::kMetrics && hub_->metrics < kGuaranteedMetrics) return false;
-    const uint64_t counted = hub_->clients + (hub_->peers - std::min(hub_->peers, kGuaranteedPeers)) +
-                             (hub_->metrics - std::min(hub_->metrics, kGuaranteedMetrics));
-    return counted >= max_connections_;
+    return hub_->clients + beyond_guarantees(*hub_) >= max_connections_;
   }
 
   void accept() {
@@ -363,6 +367,10 @@ void Net::close_all() {
 }
 
 uint64_t Net::connections() const { return impl_->hub->all.size(); }
+uint64_t Net::client_connections() const { return impl_->hub->clients; }
+uint64_t Net::client_connection_limit() const {
+  return impl_->max_connections - std::min(impl_->max_connections, beyond_guarantees(*impl_->hub));
+}
 uint64_t Net::connections_on_threads() const {
   const IoThreads* threads = impl_->hub->io_threads();
   return threads == nullptr ? 0 : threads->sockets();

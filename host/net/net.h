@@ -138,6 +138,8 @@ class Net {
   void close_all();
 
   uint64_t connections() const;  // open ones, dialled ones too
+  uint64_t client_connections() const;
+  uint64_t client_connection_limit() const;  // at this many, new clients wait
   uint64_t connections_on_threads() const;
   uint64_t charged_bytes() const;  // what charge() counts, of all
   uint64_t closed_as_stalled() const;
