@@ -55,6 +55,14 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
           description: The labels of grpc_server_handled_total show which methods and codes.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoraterequestsfailing
+      - alert: QuorateConnectionsNearLimit
+        expr: quorate_client_connections{job=~".*quorate.*"} / quorate_client_connections_limit >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its client connections."
+          description: At the limit, new clients wait. Raise the hard limit on open files.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateconnectionsnearlimit
       - alert: QuorateCertificateExpiresSoon
         expr: quorate_certificate_expiry_timestamp_seconds{job=~".*quorate.*"} - time() < 14 * 86400
         for: 10m
@@ -137,12 +145,15 @@ groups:
           description: Check the network, or raise --heartbeat-interval and --election-timeout.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateslowpeerlink
       - alert: QuorateWatchersBehind
-        expr: quorate_watch_lag_revisions{job=~".*quorate.*"} > 10000
-        for: 10m
+        # Members before 0.5.0 report only the revisions.
+        expr: >-
+          quorate_watch_lag_seconds{job=~".*quorate.*"} >= 10
+          or min_over_time(quorate_watch_lag_revisions{job=~".*quorate.*"}[9m]) > 10000
+        for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A watcher on {{ $labels.instance }} is {{ $value }} revisions behind."
-          description: Its client reads too slowly. A compaction past its position cancels the watch.
+          summary: "A watcher on {{ $labels.instance }} is not catching up."
+          description: quoratectl top names its client. A compaction past its position cancels the watch.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratewatchersbehind
       - alert: QuorateStandbyBroken
         expr: max by (job) (quorate_standby_role{job=~".*quorate.*", role="broken"}) == 1

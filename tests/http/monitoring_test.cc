@@ -20,5 +20,12 @@ TEST(Metrics, CountWhatClientsDo) { expect_success("metrics_test.py", "Counts");
 TEST(Metrics, ServeEtcdctlCheckDatascale) { expect_success("metrics_test.py", "Datascale"); }
 TEST(Kubeadm, ClusterIsProbedAndScraped) { expect_success("metrics_test.py", "Kubeadm"); }
 
+TEST(Alerts, FireOnlyBeyondTheirThresholds) {
+  const Ended ended =
+      run({{find_program("promtool"), "test", "rules", QUORATE_SOURCE_DIR "/tests/http/testdata/alerts.yml"}},
+          Millis(200'000));
+  EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
+}
+
 }  // namespace
 }  // namespace quorate::test

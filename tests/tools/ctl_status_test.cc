@@ -15,6 +15,7 @@
 #include "tools/ctl/status/read.h"
 #include "tools/ctl/status/response.h"
 #include "tools/ctl_run.h"
+#include "tools/socket.h"
 
 namespace quorate::test {
 namespace {
@@ -302,6 +303,40 @@ TEST(Status, ShowsTheQuotaAndItsAlarm) {
   json output = await_status(server.endpoint(), "alarm quota");
   EXPECT_EQ(column(output, "alarms"), R"(["NOSPACE"])");
   EXPECT_EQ(column(output, "quotaBytes"), "200000");
+}
+
+TEST(Status, WarnsBeforeAClientWaitsForAConnection) {
+  const std::string metrics_url = "http://" + unused_endpoint();
+  Server server(quorate(), {.flags = {"--listen-metrics-urls=" + metrics_url},
+                            .launcher = {find_program("prlimit"), "--nofile=1024:1024"}});
+  ASSERT_TRUE(server.start()) << server.log();
+  const std::string endpoint = server.endpoint();
+  const auto metrics = [&] { return status::fetch_metrics(metrics_url, {}); };
+  std::vector<Socket> clients;
+  const auto connect = [&]() -> const Socket& {
+    clients.push_back(Socket::connect(std::stoi(endpoint.substr(endpoint.rfind(':') + 1))));
+    clients.back().send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + std::string("\0\0\0\4\0\0\0\0\0", 9));
+    return clients.back();
+  };
+  const auto grow_to = [&](size_t count) {
+    while (clients.size() < count) ASSERT_EQ(connect().receive(1).size(), 1u) << clients.size();
+    ASSERT_TRUE(wait_until(kWait, [&] { return metrics().connections == count; }));
+  };
+  ASSERT_EQ(metrics().connection_limit, 256u);
+  ASSERT_NO_FATAL_FAILURE(grow_to(180));
+  await_status(endpoint, "");
+  ASSERT_NO_FATAL_FAILURE(grow_to(205));
+  EXPECT_PRED2(has, await_status(endpoint, "connections").dump(), "new ones wait at 256");
+
+  // The reported limit is exact: the next client waits until another leaves.
+  ASSERT_NO_FATAL_FAILURE(grow_to(256));
+  const Socket& waiting = connect();
+  EXPECT_EQ(metrics().connections, 256u);
+  EXPECT_FALSE(waiting.is_ready(POLLIN, Millis(100)));
+  clients.front().close();
+  EXPECT_EQ(waiting.receive(1).size(), 1u);
+  clients.clear();
+  await_status(endpoint, "");
 }
 
 TEST(Status, ShowsTheCertificateThatExpiresFirst) {

@@ -6,6 +6,8 @@ import { type Cluster, labelOf, lagOf, type Member, type Report, reportsOf } fro
 
 export const QUOTA_WARNING = 0.85;
 export const MAX_LAG = 5000;
+const CONNECTION_PERCENT = 80;
+const WATCH_LAG_SECONDS = 10;
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 14 * DAY_MS;
 const MAX_OLD_VERSIONS = 100_000;
@@ -134,6 +136,20 @@ function* checkHistory(metrics: Sample[], now: number): Generator<Finding> {
   yield { ...warning("uncompacted", problem, advice), page: "space" };
 }
 
+function* checkClients(label: string, metrics: Sample[]): Generator<Finding> {
+  const open = total(metrics, "quorate_client_connections");
+  const limit = total(metrics, "quorate_client_connections_limit");
+  if (limit > 0 && 100 * open >= CONNECTION_PERCENT * limit) {
+    const problem = `${label} has ${formatCount(open)} client connections, and new ones wait at ${formatCount(limit)}.`;
+    yield warning("connections", problem, "Raise its hard limit on open files (LimitNOFILE=, ulimit -Hn).");
+  }
+  const lag = Math.floor(total(metrics, "quorate_watch_lag_seconds"));
+  if (lag >= WATCH_LAG_SECONDS) {
+    const problem = `A watch on ${label} has been behind for ${formatCount(lag)} s.`;
+    yield warning("watch-lag", problem, "Run “quoratectl top”, and see the column BEHIND.");
+  }
+}
+
 function* checkAccess(label: string, metrics: Sample[]): Generator<Finding> {
   for (const [kind, gauge, limit] of [
     ["limited", "quorate_limited_callers", "a limit"],
@@ -167,6 +183,7 @@ function* checkMember(cluster: Cluster, member: Member, report: Report, now: num
     const when = `${expiry <= now ? "expired" : "expires"} on ${formatDate(expiry)}`;
     yield { ...warning("certificate", `A certificate of ${label} ${when}.`, "Replace it."), isError: expiry <= now };
   }
+  yield* checkClients(label, report.metrics);
   yield* checkAccess(label, report.metrics);
   if (report.metrics.length === 0) {
     yield warning("no-metrics", `Cannot read the metrics of ${label}.`, "Some of its problems may not be shown.");

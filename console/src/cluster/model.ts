@@ -23,10 +23,12 @@ export const METRICS = [
   "quorate_auto_compaction",
   "quorate_build_info",
   "quorate_certificate_expiry_timestamp_seconds",
+  "quorate_client_connections",
   "quorate_limited_callers",
   "quorate_limits_file_invalid",
   "quorate_plugin_info",
   "quorate_quota_used_bytes",
+  "quorate_watch_lag_seconds",
 ];
 
 export interface Report {

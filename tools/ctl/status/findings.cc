@@ -11,9 +11,11 @@ namespace {
 
 using std::to_string;
 
-// The first two are those of the alert rules in packaging/.
+// The first four are those of the alert rules in packaging/.
 constexpr int kQuotaPercent = 85;
 constexpr int64_t kExpiryDays = 14;
+constexpr uint64_t kConnectionPercent = 80;
+constexpr uint64_t kWatchLagSeconds = 10;
 constexpr uint64_t kMaxLag = 5000;
 constexpr int64_t kDay = 86400;
 // No metric has the retention, and automatic compaction waits for all of it after each start. So these are
@@ -42,6 +44,7 @@ class Inspection {
       check_raft(member, *member.report);
       check_storage(member, *member.report);
       if (member.id == leader_) check_history(member.report->history);
+      check_clients(member, *member.report);
       check_access(member, *member.report);
       check_certificate(member, *member.report);
       check_sources(member, *member.report);
@@ -190,6 +193,19 @@ class Inspection {
              (is_first ? "has never been compacted" : "has not been compacted since " + format_date(since)) +
              ". It grows until the quota is full. Set --auto-compaction-retention, or run \"quoratectl "
              "compaction\" regularly.");
+  }
+
+  void check_clients(const Member& member, const Report& report) {
+    if (report.connection_limit != 0 &&
+        100 * report.connections / report.connection_limit >= kConnectionPercent)
+      warn("connections", member.id,
+           label_of(member) + " has " + to_string(report.connections) +
+               " client connections, and new ones wait at " + to_string(report.connection_limit) +
+               ". Raise its hard limit on open files (LimitNOFILE=, ulimit -Hn).");
+    if (report.watch_lag_s >= kWatchLagSeconds)
+      warn("watch-lag", member.id,
+           "A watch on " + label_of(member) + " has been behind for " + to_string(report.watch_lag_s) +
+               " s. Run \"quoratectl top\", and see the column BEHIND.");
   }
 
   void check_access(const Member& member, const Report& report) {

@@ -165,6 +165,9 @@ Report parse_metrics(std::string_view text) {
   report.unenforced_callers = values["quorate_limited_callers_unenforced"];
   report.has_invalid_limits = values["quorate_limits_file_invalid"] != 0;
   report.has_inactive_authorizer = values["quorate_authorizer_inactive"] != 0;
+  report.connections = values["quorate_client_connections"];
+  report.connection_limit = values["quorate_client_connections_limit"];
+  report.watch_lag_s = values["quorate_watch_lag_seconds"];
   return report;
 }
 

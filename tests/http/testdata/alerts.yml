@@ -1,0 +1,47 @@
+# For `promtool test rules`. The series have one sample a minute.
+rule_files: [../../../packaging/helm/prometheus-alerts.yml]
+tests:
+  - name: connections near the limit
+    interval: 1m
+    input_series:
+      - {series: 'quorate_client_connections{job="quorate", instance="near"}', values: 10 205 205 10}
+      - {series: 'quorate_client_connections_limit{job="quorate", instance="near"}', values: 256+0x3}
+      - {series: 'quorate_client_connections{job="quorate", instance="below"}', values: 204+0x3}
+      - {series: 'quorate_client_connections_limit{job="quorate", instance="below"}', values: 256+0x3}
+      - {series: 'quorate_client_connections{job="quorate", instance="burst"}', values: 10 10 250 10}
+      - {series: 'quorate_client_connections_limit{job="quorate", instance="burst"}', values: 256+0x3}
+    promql_expr_test:
+      - expr: &firing count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="QuorateConnectionsNearLimit", instance="near"}', value: 1}]
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+
+  - name: a watcher that stays behind, even by one revision
+    interval: 1m
+    input_series:
+      - {series: 'quorate_watch_lag_seconds{job="quorate", instance="stuck"}', values: 0 10 70 0}
+      - {series: 'quorate_watch_lag_revisions{job="quorate", instance="stuck"}', values: 0 1 1 0}
+      - {series: 'quorate_watch_lag_seconds{job="quorate", instance="busy"}', values: 9+0x3}
+      - {series: 'quorate_watch_lag_seconds{job="quorate", instance="replay"}', values: 0 0 40 0}
+      - {series: 'quorate_watch_lag_revisions{job="quorate", instance="replay"}', values: 0 90000 20000 0}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="QuorateWatchersBehind", instance="stuck"}', value: 1}]
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+
+  - name: a watcher that is many revisions behind, on members with and without the lag in seconds
+    interval: 1m
+    input_series:
+      - {series: 'quorate_watch_lag_revisions{job="quorate", instance="old"}', values: 0 20000+0x11}
+      - {series: 'quorate_watch_lag_revisions{job="quorate", instance="new"}', values: 0 20000+0x11}
+      - {series: 'quorate_watch_lag_seconds{job="quorate", instance="new"}', values: 0+60x12}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: [{labels: '{alertname="QuorateWatchersBehind", instance="new"}', value: 1}]
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="QuorateWatchersBehind", instance="new"}', value: 1}
+          - {labels: '{alertname="QuorateWatchersBehind", instance="old"}', value: 1}
