@@ -25,7 +25,8 @@ endforeach()
 
 add_library(quorate_tsan_grpc_client OBJECT EXCLUDE_FROM_ALL support/tsan/grpc_client.cc)
 if(QUORATE_SANITIZE MATCHES "thread")
-  foreach(client quoratectl test_backup test_cluster_e2e test_e2e test_faults test_standby_e2e test_tools)
+  foreach(client quoratectl test_backup test_bystander test_cluster_e2e test_e2e test_faults test_standby_e2e
+                 test_tools)
     target_link_libraries(${client} PRIVATE quorate_tsan_grpc_client)
   endforeach()
 endif()
