@@ -36,7 +36,7 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, public 
   void keep(int64_t bytes) noexcept override { kept_ += bytes; }
   bool remember(uint64_t) noexcept override { return true; }
   void forget(uint64_t) noexcept override {}
-  void keep_calls(int64_t) noexcept override {}
+  void keep_calls(int64_t calls) noexcept override { kept_calls_ += calls; }
   uint64_t most_calls() const noexcept override { return 0; }
   void close(plugin::CloseMode mode) noexcept override;
 
@@ -70,6 +70,7 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, public 
   int64_t charged() const { return charged_; }
   int64_t peak_charge() const { return peak_charge_; }
   int64_t kept() const { return kept_; }
+  int64_t kept_calls() const { return kept_calls_; }
   void set_budget(int64_t bytes) { budget_ = bytes; }
   plugin::ConnectionInfo& mutable_info() { return info_; }
   const plugin::TransportLimits& limits() const { return limits_; }
@@ -83,6 +84,7 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, public 
   uint64_t now_ = 1'000'000'000;
   std::deque<std::string> outgoing_;
   uint64_t outgoing_size_ = 0;
+  int64_t kept_calls_ = 0;
   bool above_mark_ = false;
   bool flush_requested_ = false;
   bool paused_ = false;

@@ -146,7 +146,10 @@ namespace {
 // nothing.
 class KeepAliveCall final : public StreamCall {
  public:
-  explicit KeepAliveCall(const NewCall& call) : StreamCall(call) { ++*streams_; }
+  explicit KeepAliveCall(const NewCall& call) : StreamCall(call) {
+    ++*streams_;
+    stay_open();
+  }
   ~KeepAliveCall() override { --*streams_; }
 
   void on_request(plugin::Buffer message) override {

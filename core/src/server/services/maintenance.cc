@@ -191,6 +191,7 @@ class WatchCall final : public ServerStreamCall {
     auto error = wire::decode(&request, {message.chars(), message.size()}, arena);
     if (error != wire::DecodeError::kNone)
       return finish(api::undecodable_stream_message(wire::text_of(error)));
+    stay_open();
     tell(request.service.empty() ? status_of(context()) : Serving::kServiceUnknown);
   }
   void tell(Serving status) {
