@@ -38,5 +38,25 @@ TEST(Waiters, ItsEntryFindsWhoWaits) {
   EXPECT_FALSE(waiters.take({Term(2), Index(8), raft::EntryType::kNormal, marked.entry}).has_value());
 }
 
+TEST(OverdueWaiters, AreKeptWithinLimitsOfMemoryTimeAndTerm) {
+  Waiters waiters(1, 1);
+  const auto forward = [&](size_t bytes) {
+    Pending pending{.entry = encode_entry(EntryKind::kTxn, std::string(bytes, 'x')),
+                    .expires_ns = 1,
+                    .awaits_late_outcome = true};
+    return waiters.handed_over(Term(1), std::move(pending)).request;
+  };
+  const uint64_t request = forward(10);
+  EXPECT_TRUE(waiters.expired(1).empty());
+  EXPECT_FALSE(waiters.again(request)) << "an expired request was forwarded again";
+  EXPECT_TRUE(waiters.lost(Term(1)).empty());
+  EXPECT_EQ(waiters.lost(Term(2)).size(), 1u);
+
+  for (int i = 0; i < 10; ++i) forward(1'000'000);
+  EXPECT_EQ(waiters.expired(1).size(), 2u);
+  EXPECT_EQ(waiters.expired(601'000'000'000).size(), 8u);
+  EXPECT_FALSE(waiters.has_overdue());
+}
+
 }  // namespace
 }  // namespace quorate::server

@@ -108,12 +108,12 @@ std::optional<api::RpcError> Pipeline::refusal() const {
 }
 
 std::optional<api::RpcError> Pipeline::propose(plugin::Buffer entry, Waiter waiter, bool own_only,
-                                               const Uses& uses) {
+                                               const Uses& uses, bool awaits_late_outcome) {
   if (auto error = refusal()) return error;
   if (own_only && !parts_.raft.is_leader()) return api::rpc_error(api::Error::kNotLeader);
   queued_bytes_ += entry.size();
   queue_.push_back({std::move(entry), std::move(waiter), now_ns() + parts_.patience_ns,
-                    own_only ? parts_.raft.term() : Term(), uses});
+                    own_only ? parts_.raft.term() : Term(), uses, awaits_late_outcome});
   schedule();
   return std::nullopt;
 }
@@ -590,7 +590,7 @@ bool Pipeline::fetch(std::vector<mvcc::KeyVersion> missing) {
 void Pipeline::apply(const raft::Entry& entry, bool in_slices) {
   if (entry.term > applied_term_ && !QUORATE_MUTANT(55)) {
     applied_term_ = entry.term;
-    if (waiters_.size() != 0) queue_again(waiters_.lost(entry.term));
+    if (waiters_.size() != 0 || waiters_.has_overdue()) queue_again(waiters_.lost(entry.term));
   }
   std::optional<Waiter> waiter = waiters_.take(entry);
   if (in_slices) {

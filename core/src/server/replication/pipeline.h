@@ -103,9 +103,9 @@ class Pipeline {
 
   // Queues a request for the log; `waiter` learns its outcome, once, unless the node stops before. An error
   // means that nothing was queued. `own_only`: it makes sense while this member leads, and is refused
-  // otherwise.
+  // otherwise. For the other parameters, see Pending.
   std::optional<api::RpcError> propose(plugin::Buffer entry, Waiter waiter, bool own_only = false,
-                                       const Uses& uses = {});
+                                       const Uses& uses = {}, bool awaits_late_outcome = false);
   // Why propose() would refuse now.
   std::optional<api::RpcError> refusal() const;
   // A membership change; the caller leads and has checked it. `waiter` learns its outcome as above.

@@ -50,14 +50,13 @@ std::optional<Waiter> Waiters::take(const raft::Entry& entry) {
     prefetch_next();
     return waiter;
   }
-  if (handed_.empty()) return std::nullopt;
+  if (handed_.empty() && overdue_.empty()) return std::nullopt;
   const Origin origin = origin_of(entry.data);
   if (origin.member != self_) return std::nullopt;
-  auto at = handed_.find(origin.request);
-  if (at == handed_.end()) return std::nullopt;
-  Waiter waiter = std::move(at->second.pending.waiter);
-  handed_.erase(at);
-  return waiter;
+  auto found = handed_.extract(origin.request);
+  if (found.empty()) found = overdue_.extract(origin.request);
+  if (found.empty()) return std::nullopt;
+  return std::move(found.mapped().pending.waiter);
 }
 
 void Waiters::prefetch_next() const {
@@ -76,6 +75,8 @@ std::vector<Pending> Waiters::lost(Term applied) {
     gone.push_back(std::move(own_.front().pending));
     own_.pop_front();
   }
+  while (!overdue_.empty() && overdue_.begin()->second.term < applied)
+    gone.push_back(std::move(overdue_.extract(overdue_.begin()).mapped().pending));
   for (auto at = handed_.begin(); at != handed_.end();) {
     if (at->second.term >= applied) {
       ++at;
@@ -91,8 +92,24 @@ std::vector<Pending> Waiters::expired(uint64_t now_ns) {
   std::vector<Pending> gone;
   // Numbers ascend, and so does the time at which they came; one that was proposed again may be older.
   for (auto at = handed_.begin(); at != handed_.end() && at->second.pending.expires_ns <= now_ns;) {
+    if (at->second.pending.awaits_late_outcome) {
+      overdue_.insert(handed_.extract(at++));
+      continue;
+    }
     gone.push_back(std::move(at->second.pending));
     at = handed_.erase(at);
+  }
+  constexpr uint64_t kMaxOverdueNs = 600'000'000'000, kMaxOverdueBytes = 16u << 20, kCallBytes = 2048;
+  uint64_t bytes = 0;
+  for (auto at = overdue_.begin(); at != overdue_.end();) {
+    Pending& pending = at->second.pending;
+    bytes += kCallBytes + 2 * pending.entry.size();
+    if (bytes <= kMaxOverdueBytes && now_ns < pending.expires_ns + kMaxOverdueNs) {
+      ++at;
+      continue;
+    }
+    gone.push_back(std::move(pending));
+    at = overdue_.erase(at);
   }
   return gone;
 }

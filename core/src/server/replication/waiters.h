@@ -36,6 +36,8 @@ struct Pending {
   uint64_t expires_ns = 0;  // from then on it is not proposed (again); on the loop's clock
   Term only_in;             // not 0: for this leadership only
   Uses uses{};
+  // If it expires after it was forwarded, its waiter is kept for some minutes, since it may still be applied.
+  bool awaits_late_outcome = false;
 };
 
 class Waiters {
@@ -71,6 +73,7 @@ class Waiters {
   // Everyone, e.g. because the node stops or a snapshot hides what became of them.
   std::vector<Pending> all();
   size_t size() const { return own_.size() + handed_.size(); }
+  bool has_overdue() const { return !overdue_.empty(); }
 
  private:
   struct Own {
@@ -91,6 +94,7 @@ class Waiters {
   uint64_t first_of_term_ = 0;
   std::deque<Own> own_;  // ascending by term, then index
   std::map<uint64_t, Handed> handed_;
+  std::map<uint64_t, Handed> overdue_;  // expired, and awaiting a late outcome; not forwarded again
 };
 
 }  // namespace quorate::server

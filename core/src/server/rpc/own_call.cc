@@ -7,6 +7,8 @@
 
 namespace quorate::server {
 
+constexpr const char* kOwnCallId = "quorate.server.own-call";
+
 OwnCall::OwnCall(Executor* executor, Reader reader, const Client& client)
     : executor_(executor),
       reader_(std::make_shared<Reader>(std::move(reader))),
@@ -40,7 +42,14 @@ void OwnCall::write(plugin::View<plugin::Buffer> message) noexcept {
   if (size == 0) deliver({});
 }
 
+OnApplied OwnCall::take_on_applied(plugin::ServerWriter& writer) {
+  auto* const call = static_cast<OwnCall*>(writer.query(kOwnCallId));
+  if (call == nullptr || call->reader_ == nullptr) return nullptr;
+  return std::exchange(call->reader_->applied, nullptr);
+}
+
 void* OwnCall::query(const char* id) noexcept {
+  if (std::strcmp(id, kOwnCallId) == 0) return this;
   // Where somebody pays for it, the answer waits until there is room for all of it.
   const bool takes_parts = passed_to_ ? passed_to_->query(id) != nullptr : !connection_;
   return takes_parts && std::strcmp(id, plugin::LongMessage::kId) == 0

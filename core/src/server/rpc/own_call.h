@@ -17,6 +17,11 @@
 namespace quorate::server {
 
 class ServiceContext;
+struct Outcome;
+
+// Gets the outcome of an internal call's entry when this member applies it, even after the call has timed
+// out. It runs within the apply, so it must start nothing. It is destroyed once no outcome can come.
+using OnApplied = UniqueFunction<void(const Outcome&)>;
 
 class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugin::LongMessage {
  public:
@@ -24,6 +29,7 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
   struct Reader {
     UniqueFunction<void(const plugin::Buffer& message)> message;
     UniqueFunction<void(const api::RpcError&)> end;
+    OnApplied applied;  // optional
   };
   // `connection` pays for the memory; `passed_to`: messages are not put together, since the reader hands them
   // to that writer: it is given their pieces at once, and they wait while that one's client does not read.
@@ -36,6 +42,9 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
   };
   static plugin::Ref<OwnCall> start(ServiceContext& context, Caller caller, api::MethodId method,
                                     const plugin::Buffer& request, Reader reader, const Client& client);
+
+  // Takes Reader::applied from a call's writer. Empty if it has none, or is no OwnCall.
+  static OnApplied take_on_applied(plugin::ServerWriter& writer);
 
   // The reader hears nothing any more. A change that was proposed already is made all the same.
   void cancel();
@@ -80,7 +89,8 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
 template <typename Response, typename Request>
 plugin::Ref<OwnCall> ask(ServiceContext& context, const Caller& caller, api::MethodId method,
                          const Request& request, plugin::Connection* connection,
-                         UniqueFunction<void(const api::RpcError&, const Response&)> done) {
+                         UniqueFunction<void(const api::RpcError&, const Response&)> done,
+                         OnApplied applied = nullptr) {
   auto answer = std::make_shared<plugin::Buffer>();
   return OwnCall::start(context, caller.internal(), method, wire::encode_to_buffer(request),
                         {[answer](const plugin::Buffer& message) { *answer = message; },
@@ -94,7 +104,8 @@ plugin::Ref<OwnCall> ask(ServiceContext& context, const Caller& caller, api::Met
                            if (error.ok() && !whole)
                              return done(api::untranslated("etcdserver: undecodable answer"), Response());
                            done(error, response);
-                         }},
+                         },
+                         std::move(applied)},
                         {.connection = connection});
 }
 

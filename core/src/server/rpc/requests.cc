@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "server/replication/replica.h"
+#include "server/rpc/own_call.h"
 #include "server/rpc/relay.h"
 #include "server/rpc/request_limits.h"
 #include "server/rpc/service_context.h"
@@ -30,6 +31,14 @@ Requests::ReadWaiter waiter_for(plugin::Ref<UnaryCall> call, Requests::Read read
         call, call->message(), [call, read = std::move(read)](const Authorizer::Denial& denial) mutable {
           denial ? call->finish(*denial) : read(*call);
         });
+  };
+}
+
+Waiter outcome_waiter(const plugin::Ref<UnaryCall>& call, OnApplied applied) {
+  if (!applied) return [call](Outcome& outcome) { call->on_outcome(outcome); };
+  return [call, applied = std::move(applied)](Outcome& outcome) mutable {
+    if (!outcome.error) applied(outcome);
+    call->on_outcome(outcome);
   };
 }
 
@@ -64,10 +73,14 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
   }
   call->await_outcome(std::move(answer));
   const auto& identity = call->caller().identity;
+  OnApplied applied;
+  if (call->caller().origin == Caller::Origin::kInternal) applied = OwnCall::take_on_applied(call->writer());
+  const bool awaits_late_outcome = static_cast<bool>(applied);
   auto error = pipeline.propose(encode_entry(kind, {request.chars(), request.size()},
                                              identity ? auth::encode_identity(*identity) : std::string()),
-                                [call](Outcome& outcome) { call->on_outcome(outcome); }, false,
-                                {call.get(), &call->writer(), call->connection(), call->message().data()});
+                                outcome_waiter(call, std::move(applied)), false,
+                                {call.get(), &call->writer(), call->connection(), call->message().data()},
+                                awaits_late_outcome);
   if (!error) return admit_next_call(*call);
   Outcome refused{.error = std::move(error)};
   call->on_outcome(refused);
