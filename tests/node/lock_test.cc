@@ -66,6 +66,19 @@ TEST_F(Locks, WhoLeavesAtOnceLeavesNothingBehind) {
   EXPECT_TRUE(lock(3)->ok());
 }
 
+TEST_F(Locks, AClientWhoseConnectionClosesDuringTheWriteLeavesNoKey) {
+  const auto first = lock(1);
+  const auto connection = plugin::make<FakeConnection>();
+  const auto second = rig_.open("/v3lockpb.Lock/Lock", {}, 0, connection.get());
+  second->send(api::LockRequest{.name = "m", .lease = 2});
+  connection->set_budget(-100);  // a closed connection has no room for a response
+  second->cancel();
+  rig_.executor.run_until_idle();
+  EXPECT_FALSE(rig_.get("m/2"));
+  rig_.executor.advance(10 * kSecond);
+  EXPECT_EQ(connection->charged(), 0);
+}
+
 // Who holds a lock may ask for it again, and give up asking at any moment: it has it all the same.
 TEST_F(Locks, AskingAgainLosesNothing) {
   const auto first = lock(1);

@@ -70,6 +70,7 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
 
 // Whatever may hold a call goes first, since a call that ends uses the context.
 Server::~Server() {
+  context_.lock_cleaner().close();
   standby_.close();
   context_.limits().drop_waiters();
   if (replica_.store) mvcc::Store::retire(std::move(replica_.store))();
@@ -162,7 +163,8 @@ void Server::begin() {
 
 void Server::drain(Task done) {
   drained_ = std::move(done);
-  if (replica_.joining || replica_.failed) return end_calls();
+  context_.lock_cleaner().drain();
+  if (replica_.joining || replica_.failed) return finish_locks();
   if (!removed_) return transfer_leadership();
   // The others must hear from it that it knows, and its clients what was decided before.
   drain_timer_ =
@@ -173,8 +175,17 @@ void Server::drain(Task done) {
 void Server::transfer_leadership() {
   const MemberId target = replica_.cluster->successor();
   const uint64_t deadline_ns = replica_.now_ns() + replica_.options.election_ms * 1'000'000;
-  const bool moves = target && replica_.cluster->transfer(target, deadline_ns, [this](bool) { end_calls(); });
-  if (!moves) end_calls();
+  const bool moves =
+      target && replica_.cluster->transfer(target, deadline_ns, [this](bool) { finish_locks(); });
+  if (!moves) finish_locks();
+}
+
+// The keys of the locks' waiters are removed by calls, so the member serves until that is done.
+void Server::finish_locks() {
+  const uint64_t now = replica_.now_ns();
+  const uint64_t timeout_ns = removed_ ? 0 : 5 * kSecond;  // the others do not respond to a removed member
+  context_.lock_cleaner().finish(replica_.failed ? now : now + timeout_ns / 2,
+                                 [this, deadline_ns = now + timeout_ns] { end_calls(deadline_ns); });
 }
 
 namespace {
@@ -195,7 +206,7 @@ void finish_log(Replica& replica, TimerId& timer, uint64_t deadline_ns, Task don
 
 }  // namespace
 
-void Server::end_calls() {
+void Server::end_calls(uint64_t deadline_ns) {
   replica_.stopping = true;
   if (!replica_.joining && !replica_.failed && !replica_.cluster->alone() &&
       !replica_.pipeline->out_of_space())
@@ -207,8 +218,7 @@ void Server::end_calls() {
                api::is_standby(call.method().id);
       },
       api::rpc_error(api::Error::kStopped));
-  const uint64_t timeout_ns = removed_ ? 0 : 5 * kSecond;  // the others do not respond to a removed member
-  drain_timer_ = replica_.runtime.executor->at(replica_.now_ns() + timeout_ns, [this] {
+  drain_timer_ = replica_.runtime.executor->at(deadline_ns, [this] {
     while (!context_.calls().empty())
       context_.calls().finish_if([](const Call&) { return true; }, api::rpc_error(api::Error::kStopped));
   });
@@ -221,6 +231,7 @@ void Server::end_calls() {
 
 Status Server::close() {
   replica_.stopping = true;
+  context_.lock_cleaner().close();
   monitor_.close();
   standby_.close();
   bootstrap_.cancel_join();

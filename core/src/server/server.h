@@ -55,7 +55,8 @@ class Server final : public Node {
   // ---- lifecycle.cc
   void assemble();
   void transfer_leadership();
-  void end_calls();
+  void finish_locks();
+  void end_calls(uint64_t deadline_ns);
 
   // ---- server.cc
   Pipeline::Events pipeline_events();

@@ -18,6 +18,7 @@
 #include "server/rpc/client_load.h"
 #include "server/rpc/dispatcher.h"
 #include "server/rpc/limits.h"
+#include "server/rpc/lock_cleaner.h"
 #include "server/rpc/reply.h"
 #include "server/rpc/requests.h"
 #include "telemetry/node_metrics.h"
@@ -43,6 +44,7 @@ class ServiceContext {
   Authorizer& authorizer() { return authorizer_; }
   CallRegistry& calls() { return calls_; }
   Dispatcher& dispatcher() { return dispatcher_; }
+  LockCleaner& lock_cleaner() { return lock_cleaner_; }
   Standby& standby() { return standby_; }
   std::weak_ptr<ServiceContext> weak() const { return self_; }
 
@@ -91,6 +93,7 @@ class ServiceContext {
   Admin admin_;
   Authorizer authorizer_;
   Dispatcher dispatcher_;
+  LockCleaner lock_cleaner_{*this};
 };
 
 // The most memory that a decoded request may take beside its bytes: an empty element of two bytes decodes to

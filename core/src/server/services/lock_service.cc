@@ -29,17 +29,19 @@ std::string key_of(std::string_view name, int64_t lease) {
   return below(name) + hex;
 }
 
+api::Compare created_at(std::string_view key, int64_t revision) {
+  api::Compare compare{.target = api::Compare::CompareTarget::kCreate, .key = key};
+  compare.set_create_revision(revision);
+  return compare;
+}
+
 // Does `then` if the key was created by that revision, 0: if there is none; and else `otherwise`. What the
 // requests refer to lives as long as `arena`.
 api::TxnRequest if_created(wire::Arena& arena, std::string_view key, int64_t revision,
                            std::initializer_list<RequestOp> then,
                            std::initializer_list<RequestOp> otherwise = {}) {
-  api::Compare compare;
-  compare.target = api::Compare::CompareTarget::kCreate;
-  compare.key = key;
-  compare.set_create_revision(revision);
   api::TxnRequest txn;
-  txn.compare.push_back(arena, compare);
+  txn.compare.push_back(arena, created_at(key, revision));
   for (const RequestOp& op : then) txn.success.push_back(arena, op);
   for (const RequestOp& op : otherwise) txn.failure.push_back(arena, op);
   return txn;
@@ -56,24 +58,6 @@ api::RangeRequest first_below(std::string_view prefix, std::string_view prefix_e
   range.sort_order = oldest ? api::RangeRequest::SortOrder::kAscend : api::RangeRequest::SortOrder::kDescend;
   range.max_create_revision = created_by;
   return range;
-}
-
-template <typename Response>
-void forget(const api::RpcError&, const Response&) {}
-
-// Removes the key that a call has made for itself. The caller may have lost its permission since, and would
-// then hold the lock without knowing it.
-void remove_created(ServiceContext& context, Caller caller, std::string_view key, int64_t revision) {
-  if (caller.identity) {
-    caller.identity = std::make_shared<const auth::Identity>(auth::Identity{
-        .principal = caller.identity->principal, .system = true, .method = caller.identity->method});
-  }
-  wire::Arena arena;
-  const api::DeleteRangeRequest remove{.key = key};
-  RequestOp op;
-  op.set_request_delete_range(&remove);
-  ask<api::TxnResponse>(context, caller, MethodId::kKVTxn, if_created(arena, key, revision, {op}), nullptr,
-                        forget<api::TxnResponse>);
 }
 
 // ---- Calls that are made of others
@@ -145,6 +129,7 @@ void start(ServiceContext& context, plugin::Ref<UnaryCall> call, const Arguments
 
 // ---- Waiting for one's turn
 
+// Follows the rules in lock_cleaner.h.
 class Contender final : public Work<Contender> {
  public:
   // `value`: of a candidate, who is told another answer than who wants a lock. Both lie in the call's
@@ -158,17 +143,21 @@ class Contender final : public Work<Contender> {
     lease_ = lease;
     call_->charge(call_->message().size() + name_.size());
   }
-  // The client has left, or was told that it failed: others must not wait for it. A key that another call of
-  // its lease has made, or that is the oldest, may be one that it was told to hold: that stays.
   ~Contender() {
     if (watch_) watch_->cancel();
-    if (waits_with_ != 0) remove_created(context_, call_->caller(), key_, waits_with_);
   }
-  void start() { with_lease(lease_, &Contender::enter); }
+  void start() {
+    if (context_.lock_cleaner().is_draining()) return call_->finish(api::rpc_error(api::Error::kStopped));
+    with_lease(lease_, &Contender::open_claim);
+  }
 
  private:
-  void enter() {
+  void open_claim() {
     key_ = key_of(name_, lease_);
+    claim_ = context_.lock_cleaner().open_claim(call_->caller(), key_);
+    enter();
+  }
+  void enter() {
     const std::string end = api::prefix_end(prefix());
     wire::Arena arena;
     const api::PutRequest put{.key = key_, .value = value_, .lease = lease_};
@@ -179,19 +168,27 @@ class Contender final : public Work<Contender> {
     make.set_request_put(&put);
     look.set_request_range(&get);
     before.set_request_range(&youngest);
-    // Heard to the end even when the client is gone: then it may have made a key that nobody wants.
-    ask<api::TxnResponse>(context_, call_->caller(), MethodId::kKVTxn,
-                          if_created(arena, key_, 0, {before, make}, {look}), call_->connection(),
-                          [weak = weak_from_this(), home = context_.weak(), caller = call_->caller(),
-                           key = key_](const auto& error, const auto& response) {
-                            if (const auto self = weak.lock())
-                              return error.ok() ? self->entered(response) : self->fail(error.text);
-                            const auto context = home.lock();
-                            if (context == nullptr || !error.ok() || !response.succeeded) return;
-                            if (!before_of(response).kvs.empty())
-                              remove_created(*context, caller, key, response.header->revision);
-                          });
+    write_undoably(if_created(arena, key_, 0, {before, make}, {look}), &Contender::entered);
   }
+  // The claim learns of the write even if the client's call ends first: from the entry, or from the response
+  // if the transaction is proxied.
+  void write_undoably(const api::TxnRequest& txn, void (Contender::*next)(const api::TxnResponse&)) {
+    // The first of them drops the claim: a response can wait for seconds on a closed connection.
+    const auto record = [open = std::make_shared<decltype(claim_)>(claim_)](bool succeeded,
+                                                                            int64_t revision) {
+      const auto claim = std::exchange(*open, nullptr);
+      if (claim && succeeded) claim->revision = revision;
+    };
+    ask<api::TxnResponse>(
+        context_, call_->caller(), MethodId::kKVTxn, txn, call_->connection(),
+        [weak = weak_from_this(), record, next](const api::RpcError& error,
+                                                const api::TxnResponse& response) {
+          if (error.ok()) record(response.succeeded, response.header->revision);
+          if (const auto self = weak.lock()) error.ok() ? ((*self).*next)(response) : self->fail(error.text);
+        },
+        [record](const Outcome& outcome) { record(outcome.txn.succeeded, outcome.txn.revision); });
+  }
+  bool has_written() const { return claim_->revision != 0; }
   // Who was there when the key was made, if it was.
   static const api::RangeResponse& before_of(const api::TxnResponse& response) {
     return *response.responses[0].response_range;
@@ -201,19 +198,44 @@ class Contender final : public Work<Contender> {
     header_ = *response.header;
     if (response.succeeded) {
       created_ = header_.revision;
-      if (before_of(response).kvs.empty()) return win();
-      waits_with_ = created_;
+      if (before_of(response).kvs.empty()) return win(created_);
       return wait_for(before_of(response).kvs[0].key, created_);
     }
     // This lease has a key already, and the place that goes with it.
     const api::KeyValue& kv = response.responses[0].response_range->kvs[0];
     created_ = kv.create_revision;
-    if (campaigns_ && kv.value != value_) return proclaim(key_, created_, value_, &Contender::proclaimed);
+    const bool has_new_value = campaigns_ && kv.value != value_;
+    if (!has_new_value && context_.lock_cleaner().was_granted(kv.mod_revision)) return win(kv.mod_revision);
     wait();
   }
-  void proclaimed(const api::TxnResponse& response) {
-    if (!response.succeeded) return fail("election: not leader");
-    wait();
+
+  // Another call of this lease wrote the key last, and its member may be about to remove it. A write prevents
+  // that.
+  api::TxnRequest rewrite(wire::Arena& arena, api::PutRequest* put) const {
+    *put = {.key = key_, .lease = lease_, .ignore_value = !campaigns_ || has_written()};
+    if (!put->ignore_value) put->value = value_;
+    RequestOp op;
+    op.set_request_put(put);
+    return if_created(arena, key_, created_, {op});
+  }
+  void take_over_behind(const api::KeyValue& older) {
+    wire::Arena arena;
+    api::PutRequest put;
+    api::TxnRequest txn = rewrite(arena, &put);
+    txn.compare.push_back(arena, created_at(older.key, older.create_revision));
+    write_undoably(txn, &Contender::took_over_behind);
+  }
+  void took_over_behind(const api::TxnResponse& response) { response.succeeded ? wait() : enter(); }
+  // Never undone: the other call may have succeeded.
+  void take_over_as_holder() {
+    wire::Arena arena;
+    api::PutRequest put;
+    then(MethodId::kKVTxn, rewrite(arena, &put), &Contender::took_over_as_holder);
+  }
+  void took_over_as_holder(const api::TxnResponse& response) {
+    if (!response.succeeded) return has_written() ? fail_without_key() : enter();
+    if (!campaigns_) header_ = *response.header;
+    win(response.header->revision);
   }
 
   // The youngest of those before this one: when it is gone, the others mostly are, too.
@@ -224,12 +246,12 @@ class Contender final : public Work<Contender> {
     then(MethodId::kKVRange, before, &Contender::found);
   }
   void found(const api::RangeResponse& response) {
-    if (response.kvs.empty()) return waited_ && !campaigns_ ? look_again() : win();
+    if (response.kvs.empty()) return has_written() ? look_again() : take_over_as_holder();
+    if (!has_written()) return take_over_behind(response.kvs[0]);
     wait_for(response.kvs[0].key, response.header->revision);
   }
   // Until the key that was there at that revision is gone.
   void wait_for(std::string_view key, int64_t revision) {
-    waited_ = true;
     call_->writer().request(0);  // who is before this one may have to leave on the same connection
     wire::Arena arena;
     api::WatchCreateRequest create{.key = key, .start_revision = revision + 1};
@@ -261,13 +283,17 @@ class Contender final : public Work<Contender> {
     then(MethodId::kKVRange, api::RangeRequest{.key = key_, .keys_only = true}, &Contender::seen);
   }
   void seen(const api::RangeResponse& response) {
-    if (response.kvs.empty()) return fail("mutex: session is expired");
-    header_ = *response.header;
-    win();
+    if (response.kvs.empty() || response.kvs[0].create_revision != created_) return fail_without_key();
+    if (response.kvs[0].mod_revision != claim_->revision) return take_over_as_holder();
+    if (!campaigns_) header_ = *response.header;
+    win(claim_->revision);
   }
+  void fail_without_key() { fail(campaigns_ ? "election: session is expired" : "mutex: session is expired"); }
 
-  void win() {
-    waits_with_ = 0;
+  // `written`: the revision of the key's last write.
+  void win(int64_t written) {
+    claim_->is_granted = true;
+    context_.lock_cleaner().note_granted(written);
     if (!campaigns_) return answer(api::LockResponse{.header = &header_, .key = key_});
     const api::LeaderKey leader{.name = name_, .key = key_, .rev = created_, .lease = lease_};
     answer(api::CampaignResponse{.header = &header_, .leader = &leader});
@@ -279,11 +305,10 @@ class Contender final : public Work<Contender> {
   const bool campaigns_;
   const std::string_view value_;
   std::string key_;
-  int64_t created_ = 0;     // the revision that made the key
-  int64_t waits_with_ = 0;  // the same, if this call made it and others were there before
+  int64_t created_ = 0;  // the revision that made the key
+  std::shared_ptr<LockCleaner::Claim> claim_;
   api::ResponseHeader header_;
   plugin::Ref<OwnCall> watch_;
-  bool waited_ = false;
 };
 
 // ---- The others
