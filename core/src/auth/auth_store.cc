@@ -50,6 +50,10 @@ bool has_role(const User& user, std::string_view role) {
   return std::binary_search(user.roles.begin(), user.roles.end(), role);
 }
 
+bool has_group(const Principal& principal, std::string_view group) {
+  return std::find(principal.groups.begin(), principal.groups.end(), group) != principal.groups.end();
+}
+
 }  // namespace
 
 const User* AuthStore::find_user(std::string_view name) const {
@@ -57,19 +61,31 @@ const User* AuthStore::find_user(std::string_view name) const {
   return at == users_.end() ? nullptr : &at->second;
 }
 
-Grants AuthStore::grants_of(const std::vector<std::string>& roles) const {
-  if (std::find(roles.begin(), roles.end(), kRoot) != roles.end()) return {.root = true};
-  Grants grants;
-  for (const std::string& name : roles) {
-    const auto role = roles_.find(name);
-    if (role == roles_.end()) continue;
-    grants.read.add(role->second.keys().read);
-    grants.write.add(role->second.keys().write);
-  }
-  return grants;
+Grants AuthStore::grants_of(const Principal& principal) const {
+  if (principal.external)
+    return has_group(principal, kRoot) ? Grants{.root = true} : grants_.of_groups(principal.groups);
+  const User* user = find_user(principal.name);
+  if (user == nullptr) return {};
+  return has_role(*user, kRoot) ? Grants{.root = true} : grants_.of_user(principal.name, user->roles);
+}
+
+bool AuthStore::may_have_revoked(uint64_t since, const Principal& principal) const {
+  const Revocation& last = revocation_;
+  if (last.generation <= since) return false;
+  if (last.previous > since || (last.users.empty() && last.role.empty())) return true;
+  if (principal.external) return has_group(principal, last.role);
+  if (std::binary_search(last.users.begin(), last.users.end(), principal.name)) return true;
+  const User* user = find_user(principal.name);
+  return user != nullptr && has_role(*user, last.role);
+}
+
+void AuthStore::note_revocation(std::vector<std::string> users, std::string_view role) {
+  revocation_ = {generation_ + 1, revocation_.generation, std::move(users), std::string(role)};
 }
 
 void AuthStore::clear() {
+  grants_.clear();
+  note_revocation();
   enabled_ = false;
   revision_ = 1;
   users_.clear();
@@ -78,6 +94,8 @@ void AuthStore::clear() {
 }
 
 bool AuthStore::restore(std::string_view key, std::string_view value) {
+  grants_.clear();
+  note_revocation();
   ++generation_;
   wire::Arena arena;
   if (key == kEnabledRecord) {
@@ -157,6 +175,7 @@ AuthStore::Result AuthStore::enable(const WriteRecord& write) {
   if (!has_role(*root, kRoot)) return Error::kRootRoleNotExist;
   enabled_ = true;
   write(kEnabledRecord, "1");
+  note_revocation();
   ++generation_;
   return std::nullopt;
 }
@@ -184,6 +203,8 @@ AuthStore::Result AuthStore::change(const api::AuthUserDeleteRequest& request, c
   if (enabled_ && request.name == kRoot) return Error::kInvalidAuthMgmt;
   const auto user = users_.find(request.name);
   if (user == users_.end()) return Error::kUserNotFound;
+  grants_.forget_user(user->first);
+  note_revocation({user->first});
   users_.erase(user);
   write(record_key(kUserRecord, request.name), "");
   return commit(write);
@@ -206,6 +227,7 @@ AuthStore::Result AuthStore::change(const api::AuthUserGrantRoleRequest& request
   if (has_role(user->second, request.role)) return std::nullopt;
   std::vector<std::string>& roles = user->second.roles;
   roles.emplace(std::lower_bound(roles.begin(), roles.end(), request.role), request.role);
+  grants_.forget_user(user->first);
   save(user->first, user->second, write);
   return commit(write);
 }
@@ -215,6 +237,8 @@ AuthStore::Result AuthStore::change(const api::AuthUserRevokeRoleRequest& reques
   const auto user = users_.find(request.name);
   if (user == users_.end()) return Error::kUserNotFound;
   if (std::erase(user->second.roles, request.role) == 0) return Error::kRoleNotGranted;
+  grants_.forget_user(user->first);
+  note_revocation({user->first});
   save(user->first, user->second, write);
   return commit(write);
 }
@@ -232,11 +256,17 @@ AuthStore::Result AuthStore::change(const api::AuthRoleDeleteRequest& request, c
   if (enabled_ && request.role == kRoot) return Error::kInvalidAuthMgmt;
   const auto role = roles_.find(request.role);
   if (role == roles_.end()) return Error::kRoleNotFound;
+  grants_.forget_role(role->first);
   roles_.erase(role);
   write(record_key(kRoleRecord, request.role), "");
+  std::vector<std::string> holders;
   for (auto& [name, user] : users_) {
-    if (std::erase(user.roles, request.role) != 0 && !QUORATE_MUTANT(66)) save(name, user, write);
+    if (!has_role(user, request.role)) continue;
+    std::erase(user.roles, request.role);
+    holders.push_back(name);
+    if (!QUORATE_MUTANT(66)) save(name, user, write);
   }
+  note_revocation(std::move(holders), request.role);
   return commit(write);
 }
 
@@ -251,7 +281,11 @@ AuthStore::Result AuthStore::change(const api::AuthRoleGrantPermissionRequest& r
   if (role->second.key_bytes() + wanted.key.size() + wanted.range_end.size() > kMaxRoleBytes &&
       !role->second.has(wanted.key, wanted.range_end))
     return Error::kRequestTooLarge;
+  // It replaces the type of a permission with the same range.
+  if (role->second.has(wanted.key, wanted.range_end) && !QUORATE_MUTANT(130))
+    note_revocation({}, role->first);
   role->second.grant(wanted);
+  grants_.forget_role(role->first);
   save(role->first, role->second, write);
   return commit(write);
 }
@@ -261,6 +295,8 @@ AuthStore::Result AuthStore::change(const api::AuthRoleRevokePermissionRequest& 
   const auto role = roles_.find(request.role);
   if (role == roles_.end()) return Error::kRoleNotFound;
   if (!role->second.revoke(request.key, request.range_end)) return Error::kPermissionNotGranted;
+  grants_.forget_role(role->first);
+  note_revocation({}, role->first);
   save(role->first, role->second, write);
   return commit(write);
 }

@@ -14,7 +14,9 @@
 
 #include "api/errors.h"
 #include "api/messages.h"
+#include "auth/grant_cache.h"
 #include "auth/role.h"
+#include "quorate/auth.h"
 
 namespace quorate::auth {
 
@@ -33,13 +35,6 @@ struct User {
   uint64_t password_id = 0;   // password_id_of() that
   bool no_password = false;
   std::vector<std::string> roles;  // sorted
-};
-
-// The union of what some roles allow.
-struct Grants {
-  bool root = false;
-  KeySetUnion read;
-  KeySetUnion write;
 };
 
 // The kinds of change. The numbers are in the log; each is followed by etcd's request of that name.
@@ -62,7 +57,7 @@ class AuthStore {
   // Writes a state record; an empty value deletes it.
   using WriteRecord = std::function<void(std::string_view key, std::string_view value)>;
   using Users = std::map<std::string, User, std::less<>>;
-  using Roles = std::map<std::string, Role, std::less<>>;
+  using Roles = GrantCache::Roles;
 
   bool enabled() const { return enabled_; }
   uint64_t revision() const { return revision_; }
@@ -72,8 +67,12 @@ class AuthStore {
   const Roles& roles() const { return roles_; }
   const User* find_user(std::string_view name) const;
 
-  // What these roles allow, valid until the next change. Unknown roles allow nothing.
-  Grants grants_of(const std::vector<std::string>& roles) const;
+  // What the principal's roles allow, valid until the next call or change. Unknown roles allow nothing.
+  Grants grants_of(const Principal& principal) const;
+  // False if the changes after that generation have surely taken no permission from anybody, or from this
+  // principal.
+  bool may_have_revoked(uint64_t since) const { return revocation_.generation > since; }
+  bool may_have_revoked(uint64_t since, const Principal& principal) const;
 
   // Applies a change. After an error nothing has changed.
   std::optional<api::RpcError> apply(Change change, std::string_view request, const WriteRecord& write);
@@ -83,6 +82,16 @@ class AuthStore {
   bool restore(std::string_view key, std::string_view value);
 
  private:
+  // The last change that may have taken a permission away. Without a user or a role, it concerns everybody.
+  struct Revocation {
+    uint64_t generation = 0;
+    uint64_t previous = 0;           // the generation of the one before
+    std::vector<std::string> users;  // sorted
+    std::string role;
+  };
+  // Called before the change raises the generation.
+  void note_revocation(std::vector<std::string> users = {}, std::string_view role = {});
+
   using Result = std::optional<api::Error>;
   Result enable(const WriteRecord& write);
   Result disable(const WriteRecord& write);
@@ -104,6 +113,8 @@ class AuthStore {
   uint64_t generation_ = 0;
   Users users_;
   Roles roles_;
+  mutable GrantCache grants_{roles_};
+  Revocation revocation_;
 };
 
 }  // namespace quorate::auth

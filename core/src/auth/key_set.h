@@ -29,6 +29,8 @@ class KeySet {
 class KeySetUnion {
  public:
   void add(const KeySet& set) { sets_.push_back(&set); }
+  // The number of sets, each of which a check may search.
+  size_t size() const { return sets_.size(); }
   // Whether every key of the interval is in the union. True for an empty interval.
   bool covers(const api::Interval& interval) const;
   // The same for single keys. The time depends on the number of intervals, not on that of the keys.

@@ -268,13 +268,13 @@ std::optional<Error> check(const AuthStore& store, const lease::Lessor& lessor, 
   if (identity == nullptr) return Error::kUserEmpty;
   if (identity->system) return std::nullopt;
   const Principal& principal = identity->principal;
-  const std::vector<std::string>& roles = roles_of(store, principal);
-  const Grants grants = store.grants_of(roles);
+  const Grants grants = store.grants_of(principal);
   if (grants.root) return std::nullopt;
 
   if (access.level == Level::kRoot) {
     const User* user = principal.external ? nullptr : store.find_user(principal.name);
     if (!principal.external && user == nullptr) return Error::kUserNotFound;
+    const std::vector<std::string>& roles = roles_of(store, principal);
     const bool is_subject = (user != nullptr && access.user == principal.name) ||
                             std::find(roles.begin(), roles.end(), access.role) != roles.end();
     return access.allows_subject && is_subject ? std::nullopt : std::optional(Error::kPermissionDenied);

@@ -36,11 +36,12 @@ Role::Role(std::string_view name) : record_(wire::encode_to_string(api::Role{.na
 api::Permission Role::permission(size_t i) const { return decode_permission(record_, offsets_[i]); }
 
 const Role::Keys& Role::keys() const {
-  if (!keys_) {
-    keys_.emplace();
-    for (size_t i = 0; i < size(); ++i) allow(permission(i), &*keys_);
-  }
+  if (!keys_) add_to(&keys_.emplace());
   return *keys_;
+}
+
+void Role::add_to(Keys* keys) const {
+  for (size_t i = 0; i < size(); ++i) allow(permission(i), keys);
 }
 
 size_t Role::position_of(std::string_view key, std::string_view range_end) const {

@@ -35,6 +35,8 @@ class Role {
   size_t key_bytes() const { return key_bytes_; }
   // Valid until the next change.
   const Keys& keys() const;
+  // Adds the keys that it allows to those of other roles.
+  void add_to(Keys* keys) const;
 
   bool has(std::string_view key, std::string_view range_end) const;
   // Adds the permission, or changes the type of the one with the same range. It must not point into the role.

@@ -112,8 +112,16 @@ void Server::on_members_changed() {
 }
 
 void Server::on_auth_changed() {
-  auth_generation_ = replica_.auth.generation();
-  context_.calls().for_each([](Call& call) { call.on_auth_change(); });
+  const auth::AuthStore& auth = replica_.auth;
+  const uint64_t since = std::exchange(auth_generation_, auth.generation());
+  // A plugin may deny for any reason, such as a role that the caller has gained.
+  const bool has_plugin = context_.auth_backend() != nullptr && context_.auth_backend()->authorizes();
+  if (!has_plugin && !auth.may_have_revoked(since)) return;
+  context_.calls().for_each([&](Call& call) {
+    const auth::Identity* identity = call.caller().identity.get();
+    if (has_plugin || identity == nullptr || auth.may_have_revoked(since, identity->principal))
+      call.on_auth_change();
+  });
 }
 
 // A standby's leases end on its source.

@@ -115,7 +115,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   virtual bool answers_slowly() const { return false; }
   // The member has begun to serve, or has stopped to: for who watches just that.
   virtual void on_health() {}
-  // Users or roles have changed: for a stream that goes on reading keys.
+  // Its caller may have lost a permission: for a stream that goes on reading keys.
   virtual void on_auth_change() {}
 
   void on_headers(plugin::View<plugin::Header>) noexcept override {}
