@@ -70,15 +70,27 @@ Limiter::Bucket& Limiter::Buckets::of(std::string_view caller, uint64_t now_ns) 
   return named.size() < kMaxCallers ? named[std::string(caller)] : shared;
 }
 
-// The user's own limit, else the first for one of its roles, else that for any user.
-const CallerLimit* Limiter::find_identity(const Client& client) const {
-  if (client.user.empty()) return nullptr;
-  if (const auto own = users_.find(client.user); own != users_.end()) return &limits_.limits[own->second];
+size_t Limiter::find_role(const Client& client) {
+  constexpr size_t kFewRoles = 4;
+  if (roles_.empty()) return SIZE_MAX;
+  const bool is_cached = client.roles_version != 0 && client.roles.size() > kFewRoles;
+  if (is_cached) {
+    if (std::exchange(roles_version_, client.roles_version) != client.roles_version) found_roles_.clear();
+    if (const auto at = found_roles_.find(client.user); at != found_roles_.end()) return at->second;
+  }
   size_t first = SIZE_MAX;
   for (const std::string& role : client.roles) {
     if (const auto at = roles_.find(role); at != roles_.end()) first = std::min(first, at->second);
   }
-  if (first != SIZE_MAX) return &limits_.limits[first];
+  if (is_cached) found_roles_.emplace(client.user, first);
+  return first;
+}
+
+// The user's own limit, else the first for one of its roles, else that for any user.
+const CallerLimit* Limiter::find_identity(const Client& client) {
+  if (client.user.empty()) return nullptr;
+  if (const auto own = users_.find(client.user); own != users_.end()) return &limits_.limits[own->second];
+  if (const size_t first = find_role(client); first != SIZE_MAX) return &limits_.limits[first];
   const auto any = users_.find(CallerLimit::kAnyUser);
   return any == users_.end() ? nullptr : &limits_.limits[any->second];
 }

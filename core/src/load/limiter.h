@@ -24,6 +24,8 @@ struct Client {
   std::string_view user;  // empty: none
   std::span<const std::string> roles;
   std::string_view address;  // without a port
+  // While it stays the same, so do the roles of each user. 0: they may differ from call to call.
+  uint64_t roles_version = 0;
 };
 
 struct Demand {
@@ -92,12 +94,17 @@ class Limiter {
 
   // The limit for the client's identity, and that for its address.
   std::array<Match, 2> match(uint64_t now_ns, const Client& client);
-  const CallerLimit* find_identity(const Client& client) const;
+  const CallerLimit* find_identity(const Client& client);
+  // The index of the first limit for one of the client's roles, or SIZE_MAX.
+  size_t find_role(const Client& client);
   static void report(uint64_t now_ns, const Match& match, std::string_view what, Verdict* verdict);
 
   CallerLimits limits_;
   std::map<std::string, size_t, std::less<>> users_, roles_;  // indexes in limits_
   std::array<Buckets, 2> buckets_;                            // as match()
+  // Results of find_role() for users with many roles, as of roles_version_.
+  std::map<std::string, size_t, std::less<>> found_roles_;
+  uint64_t roles_version_ = 0;
 };
 
 }  // namespace quorate::load

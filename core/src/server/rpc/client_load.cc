@@ -46,8 +46,10 @@ void ClientLoad::set_limits(CallerLimits limits) {
 
 load::Client ClientLoad::client_of(const Call& call) const {
   load::Client client{.user = user_of(call.caller()), .address = load::without_port(call.remote())};
-  if (const auto& identity = call.caller().identity)
+  if (const auto& identity = call.caller().identity) {
     client.roles = auth::roles_of(replica_.auth, identity->principal);
+    if (!identity->principal.external) client.roles_version = replica_.auth.generation();
+  }
   return client;
 }
 
