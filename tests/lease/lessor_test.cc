@@ -1,6 +1,7 @@
 #include "lease/lessor.h"
 
 #include <gtest/gtest.h>
+#include <malloc.h>
 
 #include <map>
 #include <random>
@@ -195,6 +196,21 @@ TEST(HeldLease, ExpiresOnlyAfterItsLastRelease) {
   EXPECT_TRUE(lessor.take_expired(kLate, 10).empty());
   lessor.release(7);
   EXPECT_EQ(lessor.take_expired(2 * kLate, 10), std::vector<LeaseId>{7});
+}
+
+TEST(Lessor, RevokedLeasesTakeNoMemoryUntilTheirDeadlines) {
+  const auto allocated = [] { return mallinfo2().uordblks + mallinfo2().hblkhd; };
+  Lessor lessor(2);
+  lessor.lead(0);
+  lessor.grant(1, 5, 0);
+  const size_t before = allocated();
+  for (LeaseId id = 2; id < 100'000; ++id) {
+    lessor.grant(id, 86'400, 0);
+    lessor.revoke(id);
+  }
+  EXPECT_LT(allocated(), before + 200'000);
+  EXPECT_TRUE(lessor.take_expired(5 * kSecond - 1, 10).empty());
+  EXPECT_EQ(lessor.take_expired(5 * kSecond, 10), std::vector<LeaseId>{1});
 }
 
 }  // namespace

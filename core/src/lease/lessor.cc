@@ -49,6 +49,13 @@ void Lessor::revoke(LeaseId id) {
   QUORATE_ASSERT(removed == 1, "an unknown lease is revoked");
   keys_change(id);
   list_in_use_.reset();
+  // Its entry stays in the heap until its deadline, which may be years away.
+  constexpr size_t kSpareEntries = 1024;
+  if (due_.size() <= 4 * leases_.size() + kSpareEntries) return;
+  due_ = {};
+  for (const LeaseId live : ids()) {
+    if (const Lease& lease = leases_.at(live); !lease.revoking) due_.push({lease.deadline_ns, live});
+  }
 }
 
 void Lessor::move_key(std::string_view key, LeaseId from, LeaseId to) {
