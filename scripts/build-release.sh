@@ -1,7 +1,8 @@
 # shellcheck shell=bash
-# build_release COMMIT [TARGET...]: builds the server and plugins of that commit, and any further targets, in
-# build/COMMIT/build/release. Call it from the root of the repository. QUORATE_JOBS limits the parallel jobs.
-build_release() {
+# Call these from the root of the repository.
+
+# check_out COMMIT: puts the sources of that commit into build/COMMIT.
+check_out() {
   local commit=$1 source_dir=build/$1
   if [[ ! -d $source_dir ]]; then
     if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
@@ -16,6 +17,13 @@ build_release() {
       chmod -R go-w "$source_dir.part" &&
       mv "$source_dir.part" "$source_dir" || return
   fi
+}
+
+# build_release COMMIT [TARGET...]: builds the server and plugins of that commit, and any further targets, in
+# build/COMMIT/build/release. QUORATE_JOBS limits the parallel jobs.
+build_release() {
+  local source_dir=build/$1
+  check_out "$1" || return
   cmake -S "$source_dir" --preset release -D QUORATE_TESTS=OFF >/dev/null || return
   cmake --build "$source_dir/build/release" -j "${QUORATE_JOBS:-$(nproc)}" --target quorate_node "${@:2}" >/dev/null
 }

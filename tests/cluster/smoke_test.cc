@@ -106,16 +106,13 @@ TEST_P(Cluster, TheSameSeedIsTheSameRun) {
   uint64_t first = 0;
   for (int round = 0; round < 2; ++round) {
     ClusterRig twin({.seed = 11, .members = GetParam().members, .transport = GetParam().transport});
-    twin.net.on_carried = [&](const std::string&, const std::string&, plugin::ByteView bytes) {
-      for (uint64_t i = 0; i < bytes.size; ++i) twin.time.mix(bytes.data[i]);
-    };
     twin.start_all();
     ASSERT_TRUE(twin.run_until_ready());
     for (int i = 0; i < 10; ++i) {
       (void)twin.call(0, "/etcdserverpb.KV/Put", api::PutRequest{.key = "key", .value = std::to_string(i)});
     }
-    if (round == 0) first = twin.time.trace();
-    EXPECT_EQ(twin.time.trace(), first);
+    if (round == 0) first = twin.time.trace().hash();
+    EXPECT_EQ(twin.time.trace().hash(), first);
   }
 }
 

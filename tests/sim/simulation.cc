@@ -9,7 +9,6 @@
 #include "consensus.h"
 #include "nemesis.h"
 #include "no_clocks.h"
-#include "quorate/plugin/crc32c.h"
 #include "raft/invariants.h"
 #include "resources.h"
 #include "server/server.h"
@@ -27,14 +26,14 @@ class Simulation {
       : plan_(plan),
         sites_(plan.seed),
         dice_(plan.seed ^ 0x73696d),
-        rig_({.seed = dice_.next(), .members = plan.members, .transport = plan.transport}),
+        rig_({.seed = dice_.next(),
+              .members = plan.members,
+              .transport = plan.transport,
+              .traced_seed = plan.seed}),
         nemesis_(&rig_, dice_.next()),
         workload_(&rig_, dice_.next()),
         watched_(plan.members),
         consensus_(plan.members) {
-    rig_.net.on_carried = [this](const std::string&, const std::string&, plugin::ByteView bytes) {
-      rig_.time.mix(plugin::crc32c(bytes.data, bytes.size));
-    };
     if (!plan.buggify) sites_.end();
     turn_knobs();
   }
@@ -328,7 +327,7 @@ class Simulation {
   Result report(std::string violation) {
     Result r;
     r.violation = std::move(violation);
-    r.trace = rig_.time.trace();
+    r.trace = rig_.time.trace().hash();
     r.virtual_ns = rig_.time.now();
     r.events = rig_.time.events();
     r.operations = workload_.history.operations;

@@ -70,6 +70,7 @@ class RigSourceDialer final : public SourceDialer {
 }  // namespace
 
 void Timeline::add(const std::string& who, std::string_view what) {
+  time_->trace().add(who, "log", what);
   const uint64_t us = time_->now() / 1000;
   std::string at = std::to_string(us / 1000) + "." + std::to_string(1000 + us % 1000).substr(1);
   lines_.push_back(at + " ms " + who + ": " + std::string(what));
@@ -93,7 +94,13 @@ plugin::TransportLimits ClusterRig::peer_limits() {
 }
 
 ClusterRig::ClusterRig(Options options)
-    : time(options.seed), net(options.seed), options_(std::move(options)), dice_(options_.seed) {
+    : time(options.seed, options.traced_seed),
+      net(options.seed),
+      options_(std::move(options)),
+      dice_(options_.seed) {
+  net.on_carried = [this](const std::string& from, const std::string& to, plugin::ByteView bytes) {
+    time.trace().add(to, "receive from", from, {bytes.chars(), bytes.size});
+  };
   for (size_t i = 0; i < options_.members; ++i) new_machine();
   std::vector<std::pair<std::string, std::vector<std::string>>> cluster;
   for (auto& m : members_) cluster.push_back({m->name, {m->peer_url}});
@@ -147,9 +154,13 @@ void ClusterRig::set_disk(size_t i, Ref<FaultFiles> files) {
   m.files = std::move(files);
   m.files->make_dirs("/data");
   m.files->set_hook([this, &m](FileOp op, const std::string& path) { spend_on_disk(m, op, path); });
+  m.files->set_write_hook([this, &m](const std::string& path, plugin::ByteView bytes) {
+    if (m.engine == "log") time.trace().add(m.name, "data for", path, {bytes.chars(), bytes.size});
+  });
 }
 
 void ClusterRig::spend_on_disk(Member& m, FileOp op, const std::string& path) {
+  if (m.engine == "log") time.trace().add(m.name, file_op_name(op), path);
   uint64_t ns = 0;
   switch (op) {
     case FileOp::kSync:
@@ -178,6 +189,7 @@ uint64_t ClusterRig::make_engine(Member& m) {
         make_log_engine(m.files.get(), create<plugin::Engine>("storage-memory", m.host.get()), &m.lies);
     return kLogEngineCapabilities;
   }
+  time.trace().set_unrepeatable();
   m.engine_object = create<plugin::Engine>("storage-" + m.engine, m.host.get());
   return load_plugin(plugin_path(QUORATE_BINARY_DIR, "storage-" + m.engine)).capabilities;
 }

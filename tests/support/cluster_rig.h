@@ -24,13 +24,13 @@ namespace quorate::test {
 // What the machines of a cluster say, in one order and with true time. Only the newest lines are kept.
 class Timeline {
  public:
-  explicit Timeline(const VirtualTime* time) : time_(time) {}
+  explicit Timeline(VirtualTime* time) : time_(time) {}
   void add(const std::string& who, std::string_view what);
   std::string text() const;
 
  private:
   static constexpr size_t kLines = 4000;
-  const VirtualTime* const time_;
+  VirtualTime* const time_;
   std::deque<std::string> lines_;
 };
 
@@ -43,6 +43,7 @@ class ClusterRig {
     // Of every member: a storage plugin, or "log" (log_engine.h), which alone gives repeatable runs and keeps
     // its data.
     std::string engine = "log";
+    uint64_t traced_seed = 0;  // names the run, if `seed` was derived from it
   };
 
   // What a member's disk costs it, in virtual time.

@@ -39,7 +39,7 @@ bool VirtualTime::step(uint64_t until) {
   now_ = std::max(now_, at);
   ++events_;
   last_ = next;
-  mix(now_ + next->number_);
+  trace_.add_event(now_, next->number_, next->name_);
   next->run_next();
   return true;
 }

@@ -16,6 +16,7 @@
 
 #include "quorate/runtime.h"
 #include "support/dice.h"
+#include "support/trace.h"
 
 namespace quorate::test {
 
@@ -23,7 +24,8 @@ class Machine;
 
 class VirtualTime {
  public:
-  explicit VirtualTime(uint64_t seed) : dice_(seed) {}
+  explicit VirtualTime(uint64_t seed, uint64_t traced_seed = 0)
+      : trace_(traced_seed != 0 ? traced_seed : seed), dice_(seed) {}
 
   static constexpr uint64_t kNever = ~uint64_t{0};
   uint64_t now() const { return now_; }  // true time, nanoseconds
@@ -41,9 +43,7 @@ class VirtualTime {
   }
   uint64_t events() const { return events_; }
   const Machine* last() const { return last_; }  // whose event the last one was
-  // A number made of every event so far: two runs that differ in one differ in it.
-  uint64_t trace() const { return trace_; }
-  void mix(uint64_t value) { trace_ = (trace_ ^ value) * 0x9fb21c651e98df25 + (trace_ >> 29); }
+  Trace& trace() { return trace_; }
 
  private:
   friend class Machine;
@@ -51,7 +51,7 @@ class VirtualTime {
   const Machine* last_ = nullptr;
   uint64_t now_ = 1'000'000'000;
   uint64_t events_ = 0;
-  uint64_t trace_ = 0;
+  Trace trace_;
   Dice dice_;
 };
 

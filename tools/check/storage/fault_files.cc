@@ -18,7 +18,6 @@ namespace {
 constexpr uint64_t kPage = 4096;
 constexpr uint64_t kSectorsPerPage = kPage / FaultFiles::kSector;
 using PageBytes = std::array<uint8_t, kPage>;
-
 const PageBytes kZeroPage{};
 
 bool all_zero(const uint8_t* p, uint64_t n) {
@@ -385,6 +384,7 @@ class FaultFile final : public plugin::Counted<File> {
         files_->write(inode_.get(), offset, {bytes.data, bytes.size / 2});
       return s;
     }
+    if (files_->write_hook_) files_->write_hook_(path_, bytes);
     uint64_t done = files_->write(inode_.get(), offset, bytes);
     files_->counters_.bytes_written += done;
     if (done < bytes.size) return failure(Code::kNoSpace, FileOp::kWrite, path_, "no space left");

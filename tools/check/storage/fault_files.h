@@ -186,6 +186,11 @@ class FaultFiles final : public plugin::Counted<plugin::Files> {
     Lock lock(mutex_);
     hook_ = std::move(hook);
   }
+  // Called with the bytes of each write. It must not use this object.
+  void set_write_hook(std::function<void(const std::string& path, plugin::ByteView)> hook) {
+    Lock lock(mutex_);
+    write_hook_ = std::move(hook);
+  }
 
   // ---- Convenience: for tests, durable at once, never failing or counted
   void make_dirs(const std::string& path);
@@ -242,6 +247,7 @@ class FaultFiles final : public plugin::Counted<plugin::Files> {
   std::vector<Change> changes_;                         // of directories, pending, in order
   std::vector<std::pair<FileFault, uint64_t>> faults_;  // and how many operations matched
   std::function<void(FileOp, const std::string&)> hook_;
+  std::function<void(const std::string&, plugin::ByteView)> write_hook_;
   FaultCounters counters_;
   uint64_t next_inode_ = 1;
   uint64_t boot_ = 1;        // handles of an earlier boot are dead
