@@ -46,7 +46,10 @@ class Scenario {
 
   // What went wrong first. Empty: nothing.
   std::string run() {
-    for (size_t i = 0; i < rig_.size(); ++i) rig_.member(i).options.cache_bytes = dice_.below(3) << 16;
+    for (size_t i = 0; i < rig_.size(); ++i) {
+      rig_.member(i).options.cache_bytes = dice_.below(3) << 16;
+      rig_.member(i).options.max_request_bytes = 128 << 10;
+    }
     rig_.start_all();
     if (!rig_.run_until_ready(30 * kSecond)) return "the cluster did not start";
     write_history();
@@ -91,7 +94,8 @@ class Scenario {
   }
   void write_history() {
     for (uint64_t n = dice_.between(600, 1200); n != 0; --n) {
-      dice_.chance(100'000) ? put(own_key(), 100, [] {}) : put(bulk_key(), dice_.heavy(200, 9), [] {});
+      dice_.chance(100'000) ? put(own_key(), 100, [] {})
+                            : put(bulk_key(), std::min<size_t>(dice_.heavy(200, 9), 100'000), [] {});
       rig_.time.run_until([&] { return writes_.back().ended_ns != UINT64_MAX; }, 10 * kSecond);
     }
     rig_.time.run_for(6 * kSecond);  // the engine is synced, and memory has only the cache

@@ -469,6 +469,7 @@ TEST_F(WatchTest, NoProgressIsReportedThatIsNotTrue) {
 TEST_F(WatchTest, ProgressOnRequestSpeaksForTheWholeStream) {
   client_->ask_progress();
   expect_silence();  // there is no watch
+  for (int i = 0; i < 300; ++i) rig_.put("a/" + std::to_string(i), "");
   const int64_t first = rig_.put("a", "1");
   create({.key = "a"});
   create({.key = "b", .range_end = "c"});
@@ -483,7 +484,7 @@ TEST_F(WatchTest, ProgressOnRequestSpeaksForTheWholeStream) {
   rig_.executor.hold(Lane::kRead);
   rig_.executor.advance(20 * kSecond);  // the log's entries have left the writer's memory
   rig_.put("c", std::string(1 << 10, 'x'));
-  const int64_t behind = create({.key = "a", .start_revision = first});
+  const int64_t behind = create({.key = "a", .range_end = "b", .start_revision = first});
   client_->ask_progress();
   rig_.executor.resume(Lane::kRead);
   EXPECT_EQ(next_events(behind), "a=1");
