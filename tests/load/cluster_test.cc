@@ -164,7 +164,7 @@ TEST_F(Load, NamesWhoseWatchIsBehind) {
   stalled->stops_reading = true;
   stalled->write(watch_request("/app/big/", "/app/big0"));
   for (int n = 0; n < 2; ++n) reading->write(watch_request("/app/big/", "/app/big0"));
-  fill(40, 100'000);
+  fill(80, 50'000);
   const api::LoadResponse response = top(load::Order::kBehind);
   EXPECT_EQ(response.callers[0].caller, "mallory");
   EXPECT_EQ(response.callers[0].prefix, "/app/big/");

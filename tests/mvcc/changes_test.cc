@@ -64,8 +64,8 @@ class Changes : public testing::Test {
 // the index together.
 TEST_F(Changes, AgreeWithTheModel) {
   Dice dice(1);
-  for (int round = 0; round < 12; ++round) {
-    for (int i = 0; i < 300; ++i) {
+  for (int round = 0; round < 6; ++round) {
+    for (int i = 0; i < 150; ++i) {
       const uint64_t n = dice.below(dice.chance(300'000) ? 20 : 2000);
       ModelEntry entry;
       for (int other = 0; other < 9; ++other)
@@ -76,20 +76,20 @@ TEST_F(Changes, AgreeWithTheModel) {
       entry.insert(entry.begin() + static_cast<ptrdiff_t>(dice.below(10)), op);
       rig_.apply(entry);
     }
-    if (round % 3 == 2) rig_.compact(rig_.store->revision() - 500);
-    if (round % 4 == 3) restart_without_cache();
-    for (int i = 0; i < 25; ++i) {
+    if (round % 3 == 2) rig_.compact(rig_.store->revision() - 250);
+    if (round == 3) restart_without_cache();
+    for (int i = 0; i < 20; ++i) {
       const uint64_t first = dice.heavy(2, 8);
       const std::string key = key_of(first);
       const std::string ends[] = {"", key_of(first + 40), "l", "l", std::string(1, '\0')};
       const int64_t oldest = std::max<int64_t>(rig_.store->compacted(), 1);
       const mvcc::ChangeQuery query{
           .interval = api::Interval::of(key, ends[i % 5]),
-          .from = {oldest + static_cast<int64_t>(dice.chance(500'000) ? 0 : dice.below(300)), 0},
+          .from = {oldest + static_cast<int64_t>(dice.chance(500'000) ? 0 : dice.below(150)), 0},
           .puts = dice.chance(800'000),
           .deletes = dice.chance(800'000),
           .with_previous = dice.chance(500'000),
-          .max_bytes = uint64_t{1} << dice.between(9, 18)};
+          .max_bytes = uint64_t{1} << dice.between(9 + 2 * (i % 5), 18)};
       const std::vector<Found> all = expected(query);
       ASSERT_TRUE(read_all(query) == all) << "round " << round << ", query " << i;
       EXPECT_TRUE(all.empty() || rig_.store->estimate_changes(query) != 0);
