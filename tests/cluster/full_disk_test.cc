@@ -68,7 +68,7 @@ TEST_F(NoRoomTest, TheLeadGoesToWhoHasRoomAndStaysThere) {
 TEST_F(NoRoomTest, AFullMemberDoesNotTakeTheLead) {
   fill({low}, kEngine);
   ASSERT_TRUE(server(leader).raft->transfer_leadership(id(low)));
-  server(leader).pipeline->schedule();
+  server(leader).scheduler->schedule();
   EXPECT_FALSE(runs_until([&] { return rig.leader() != leader; }, 2 * kSecond)) << rig.logs();
   EXPECT_TRUE(put(high, "key", "after")) << last_text;
 }
@@ -114,7 +114,7 @@ TEST_F(NoRoomTest, TheLeadersOwnLimitsDoNotApplyToAProxiedRequest) {
   start_all();
   if (rig.leader() == low) {
     ASSERT_TRUE(server(low).raft->transfer_leadership(id(leader)));
-    server(low).pipeline->schedule();
+    server(low).scheduler->schedule();
     ASSERT_TRUE(runs_until([&] { return rig.leader() == leader; }));
   }
   ASSERT_TRUE(put(low, "key", "connected")) << last_text;

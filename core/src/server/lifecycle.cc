@@ -106,35 +106,8 @@ void Server::assemble() {
                                               [this](wire::Writer& out, int64_t revision) {
                                                 context_.header().write(out, revision, context_.term());
                                               });
-  uint32_t first_request = 0;
-  runtime.random->fill(&first_request, sizeof first_request);
-  replica_.pipeline = std::make_unique<Pipeline>(
-      Pipeline::Parts{.runtime = runtime,
-                      .raft = *replica_.raft,
-                      .wal = *replica_.wal,
-                      .applier = replica_.applier.get(),
-                      .store = replica_.store.get(),
-                      .slow = replica_.slow_log,
-                      .metrics = *replica_.metrics,
-                      .budget = options.budget,
-                      .health = DiskHealth(runtime.log, options.election_ms * 1'000'000,
-                                           replica_.data_dir.wal_directory(), options.data_directory),
-                      .patience_ns = replica_.request_timeout_ns(),
-                      .first_request = uint64_t{first_request} << 24,
-                      .retained_log_bytes = options.retained_log_bytes},
-      pipeline_events());
-  // A copy of the log matters only if other members rely on what it acknowledged, and it is not known to be
-  // lost.
-  const bool copy_matters = replica_.membership.members().size() > 1 && replica_.metadata.config != kRelearns;
-  replica_.stamp = std::make_unique<Stamp>(runtime, replica_.data_dir.wal_directory(), copy_matters);
-  Cluster::Hooks hooks = peer_service_.cluster_hooks();
-  hooks.on_removed = [this] { on_removed(); };
-  hooks.on_fatal = [this](const std::string& why) { fatal(why); };
-  replica_.cluster = std::make_unique<Cluster>(
-      Cluster::Parts{runtime, replica_.environment.dialer, *replica_.raft, *replica_.pipeline, *replica_.wal,
-                     replica_.membership, options, *replica_.metrics, replica_.metadata.node_id,
-                     replica_.metadata.config, replica_.stamp->is_copy()},
-      std::move(hooks));
+  assemble_pipeline();
+  assemble_cluster();
   repair_.assemble(bootstrap_.result().replay_until, bootstrap_.result().damaged_store);
   compactor_ = std::make_unique<Compactor>(*runtime.executor, options.compaction_mode,
                                            options.compaction_retention, compactor_hooks(replica_));
@@ -153,7 +126,7 @@ void Server::begin() {
   last_housekeeping_ns_ = replica_.now_ns();
   replica_.cluster->begin();
   repair_.ask_for_snapshot();
-  replica_.pipeline->schedule();
+  replica_.scheduler->schedule();
   gate_.catch_up();
   housekeeping();
   compactor_->start();

@@ -100,7 +100,7 @@ Snapshots::Hooks StateRepair::snapshot_hooks() {
   hooks.offer = [this](MemberId member, const raft::SnapshotMeta& meta) { offer_snapshot(member, meta); };
   hooks.refuse = [this](MemberId member) {
     replica_.raft->report_snapshot(member, false);
-    replica_.pipeline->schedule();
+    replica_.scheduler->schedule();
   };
   hooks.wants = [this](MemberId member) {
     const raft::Leader* leader = replica_.raft->as_leader();
@@ -117,7 +117,7 @@ Snapshots::Hooks StateRepair::snapshot_hooks() {
   };
   hooks.failed = [this](const raft::SnapshotOffer& offer) {
     replica_.raft->snapshot_failed(offer.from, offer.snapshot);
-    replica_.pipeline->schedule();
+    replica_.scheduler->schedule();
   };
   hooks.install = [this](Received received) { install(std::move(received)); };
   hooks.store_events = hooks_.store_events;
@@ -132,12 +132,12 @@ void StateRepair::offer_snapshot(MemberId member, const raft::SnapshotMeta& meta
   }
   replica_.raft->offer_snapshot(member, meta);
   replica_.pipeline->pin(replica_.snapshots->pinned());
-  replica_.pipeline->schedule();
+  replica_.scheduler->schedule();
 }
 
 void StateRepair::install(Received received) {
   if (!replica_.raft->install_snapshot(received.meta)) {
-    replica_.pipeline->schedule();
+    replica_.scheduler->schedule();
     return replica_.snapshots->discard(std::move(received.store), std::move(received.directory));
   }
   // Reads that are under way are of a state that is gone, and so are answers that leave bit by bit.
@@ -303,7 +303,7 @@ void StateRepair::on_snapshot_request(MemberId member, std::string_view log) {
   std::from_chars(log.data(), log.data() + log.size(), known.value);  // an older version says nothing
   if (lost_log) {
     replica_.raft->log_lost(member, known);
-    return replica_.pipeline->schedule();
+    return replica_.scheduler->schedule();
   }
   helping_[member] = replica_.now_ns();
   replica_.snapshots->need(member, known);

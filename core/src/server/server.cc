@@ -59,10 +59,7 @@ Pipeline::Events Server::pipeline_events() {
     repair_.self_check().applied(entry.index, replica_.store->state_hash());
     if (gate_.caught_up()) context_.limits().check_applied(entry);
   };
-  events.send = [this](raft::Envelope envelope) { replica_.cluster->send(std::move(envelope)); };
-  events.begin = [this] { replica_.cluster->count_idle_ticks(); };
-  events.flush = [this] {
-    replica_.cluster->flush();
+  events.on_flushed = [this] {
     if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
   };
   events.has_clients = [this] { return !context_.calls().empty(); };

@@ -58,6 +58,10 @@ class Server final : public Node {
   void finish_locks();
   void end_calls(uint64_t deadline_ns);
 
+  // ---- assembly.cc
+  void assemble_pipeline();
+  void assemble_cluster();
+
   // ---- server.cc
   Pipeline::Events pipeline_events();
   mvcc::Store::Events store_events();

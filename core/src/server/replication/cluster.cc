@@ -91,12 +91,12 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     promises_.heard(from);
     count_idle_ticks();
     parts_.raft.peer_connection_lost(from);
-    parts_.pipeline.schedule();
+    parts_.scheduler.schedule();
   };
   hooks.on_doubted = [this](MemberId from) { promises_.will_say(from, now_ns()); };
   hooks.on_unreachable = [this](MemberId from) {
     parts_.raft.report_unreachable(from);
-    parts_.pipeline.schedule();
+    parts_.scheduler.schedule();
   };
   // The other side may have been forced to go on alone, and take everybody else for removed. Who has a leader
   // belongs to a majority that knows better; during an election a majority of the others must say it. Whoever
@@ -154,7 +154,7 @@ void Cluster::begin() {
   members_changed();
   if (alone()) {
     parts_.raft.campaign();
-    return parts_.pipeline.schedule();
+    return parts_.scheduler.schedule();
   }
   std::set<MemberId> others;
   for (const auto& [id, info] : parts_.membership.members()) {
@@ -254,7 +254,7 @@ void Cluster::tick() {
   restrict_core(now);
   if (noted_owed_ ? !promises_.owes() : now >= note_due_ns_ && !parts_.pipeline.out_of_space()) take_note();
   parts_.pipeline.tick();
-  parts_.pipeline.schedule();
+  parts_.scheduler.schedule();
   watch_leader(now);
   watch_disk(now);
   watch_commits(now);
@@ -329,7 +329,7 @@ void Cluster::watch_disk(uint64_t now) {
                   : "the disk is full; transferring leadership",
            {{"transferee-member-id", target}});
   parts_.raft.transfer_leadership(target);
-  parts_.pipeline.schedule();
+  parts_.scheduler.schedule();
 }
 
 // There are networks where large packets alone are lost. Heartbeats arrive there, so nobody else calls an
@@ -352,7 +352,7 @@ void Cluster::watch_commits(uint64_t now) {
   yields_until_ns_ = now + 5 * parts_.options.election_ms * kMillisecond;
   restrict_core(now);
   parts_.raft.resign();
-  parts_.pipeline.schedule();
+  parts_.scheduler.schedule();
 }
 
 // Without this member, whose log is longer than theirs: it votes for none of them. A member that declines
@@ -404,7 +404,7 @@ void Cluster::on_message(MemberId from, raft::Message message) {
   const uint64_t conflicts = parts_.raft.counters().conflict_committed;
   if (!has_to_wait(message)) parts_.raft.step(from, std::move(message));
   if (parts_.raft.counters().conflict_committed != conflicts) hooks_.on_contradicted();
-  parts_.pipeline.schedule();
+  parts_.scheduler.schedule();
 }
 
 // What everybody has acknowledged to the leader outlives it so. A leader that has committed an entry of its
@@ -452,7 +452,7 @@ void Cluster::tell_log(MemberId member, peer::Welcome* welcome) const {
 void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
   if (hello.lane != plugin::Lane::kControl) return;
   parts_.raft.recheck_log(from, hello.last_index);
-  parts_.pipeline.schedule();
+  parts_.scheduler.schedule();
 }
 
 void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
@@ -483,7 +483,7 @@ void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
   if (!promises_.owes()) return;
   count_idle_ticks();
   parts_.raft.learn_term(promises_.told());
-  parts_.pipeline.schedule();
+  parts_.scheduler.schedule();
 }
 
 // kRelearns stays, alone, until nothing is owed.
@@ -630,7 +630,7 @@ bool Cluster::transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<voi
   if (at == leader->members.end() || at->second.declines) return false;
   if (!parts_.raft.transfer_leadership(target)) return false;
   transfers_.push_back({target, deadline_ns, std::move(done)});
-  parts_.pipeline.schedule();
+  parts_.scheduler.schedule();
   return true;
 }
 

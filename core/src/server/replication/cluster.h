@@ -22,7 +22,7 @@
 
 namespace quorate::server {
 
-class Cluster {
+class Cluster final : public Outbox {
  public:
   static constexpr uint32_t kTickMs = 10;  // of the raft core
   // At most, without a wake-up. What tick() looks after besides the core may come so much later.
@@ -32,6 +32,7 @@ class Cluster {
     Runtime runtime;
     Dialer* dialer = nullptr;  // null: there are no others
     raft::RaftCore& raft;
+    Scheduler& scheduler;
     Pipeline& pipeline;
     wal::Wal& wal;
     Membership& membership;
@@ -70,8 +71,9 @@ class Cluster {
   // ---- Of the pipeline.
   // Makes up for ticks that were slept through: before anything is fed to the core that depends on its time.
   void count_idle_ticks();
-  void send(raft::Envelope envelope);
-  void flush();
+  void begin_step() override { count_idle_ticks(); }
+  void send(raft::Envelope envelope) override;
+  void flush() override;
   void hand_over(MemberId leader, Term term, uint64_t first_request, std::vector<plugin::Buffer> entries,
                  HandedOver done);
   void on_role(const raft::SoftState& role);

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "quorate/plugin/prefetch.h"
 #include "server/disk/rollback_guard.h"
+#include "server/replication/single_member.h"
 #include "server/state/change_log.h"
 #include "telemetry/log.h"
 #include "wire/codec.h"
@@ -52,7 +53,7 @@ Pipeline::Pipeline(Parts parts, Events events)
           parts.runtime, parts.raft, parts.wal,
           {.max_bytes = [this] { return std::max(parts_.retained_log_bytes, parts_.store->logical_size()); },
            .out_of_space = [this] { return out_of_space(); },
-           .on_fed = [this] { schedule(); }}) {
+           .on_fed = [this] { parts_.scheduler.schedule(); }}) {
   const raft::RaftLog& log = parts_.raft.log();
   for (Index i = std::max(log.base().index, parts_.raft.applied_index()) + 1; i <= log.last().index;
        i = i + 1)
@@ -61,11 +62,6 @@ Pipeline::Pipeline(Parts parts, Events events)
 
 Pipeline::~Pipeline() {
   for (TimerId timer : {retry_timer_, tell_timer_}) parts_.runtime.executor->cancel(timer);
-}
-
-bool Pipeline::lone() const {
-  const raft::Config& config = parts_.raft.config();
-  return config.voters.size() == 1 && !config.joint() && config.learners.empty();
 }
 
 bool Pipeline::engine_full() const { return parts_.store->engine_state() == mvcc::EngineState::kNoSpace; }
@@ -93,7 +89,7 @@ void Pipeline::sample_disks() {
 // Whether there is room for a write is for the leader to say; a follower must be able to apply it, since that
 // is how it learns the outcome.
 std::optional<api::RpcError> Pipeline::refusal() const {
-  if (stopped_) return stopped_;
+  if (parts_.scheduler.stop_error()) return parts_.scheduler.stop_error();
   if (parts_.store->engine_state() == mvcc::EngineState::kFailed) return api::rpc_error(api::Error::kStopped);
   if (log_full() || (engine_full() && (much_kept() || parts_.raft.is_leader())))
     return api::rpc_error(api::Error::kNoSpace);
@@ -114,7 +110,7 @@ std::optional<api::RpcError> Pipeline::propose(plugin::Buffer entry, Waiter wait
   queued_bytes_ += entry.size();
   queue_.push_back({std::move(entry), std::move(waiter), now_ns() + parts_.patience_ns,
                     own_only ? parts_.raft.term() : Term(), uses, awaits_late_outcome});
-  schedule();
+  parts_.scheduler.schedule();
   return std::nullopt;
 }
 
@@ -123,7 +119,7 @@ raft::Proposed Pipeline::propose_change(const raft::ConfChange& change, Waiter w
   if (!proposed.ok()) return proposed;
   // It was checked against this leader's state: another one must check it anew.
   waiters_.proposed(proposed.first, proposed.term, {{}, std::move(waiter), 0, proposed.term});
-  schedule();
+  parts_.scheduler.schedule();
   return proposed;
 }
 
@@ -131,7 +127,7 @@ HandOver Pipeline::propose_for(MemberId member, std::vector<plugin::Buffer> entr
   if (auto error = refusal()) return {HandOver::Kind::kRefused, *error};
   const raft::Proposed proposed = parts_.raft.propose(std::move(entries));
   parts_.raft.tell_commit(parts_.raft.log().last().index, member);
-  schedule();
+  parts_.scheduler.schedule();
   switch (proposed.error) {
     case raft::ProposeError::kNone:
       return {HandOver::Kind::kTaken, {}};
@@ -166,42 +162,33 @@ void Pipeline::note_appended(const raft::Entry& entry) {
     lease_changes_.add(entry.index, request.ID);
 }
 
-void Pipeline::schedule() {
-  if (scheduled_ || in_turn_) return;
-  scheduled_ = true;
-  parts_.runtime.executor->defer([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
-    scheduled_ = false;
-    turn();
-  });
-}
-
 // What happens within a turn (an inline fsync, an apply that answers a client) feeds the core again: the loop
 // goes on until nothing is left, so that a whole round trip of a lone voter takes one turn.
-void Pipeline::turn() {
-  in_turn_ = true;
-  if (events_.begin) events_.begin();
+void Pipeline::turn(Outbox& outbox) {
+  outbox.begin_step();
   apply_soon();  // what waited for records, or for the engine
-  if (held_ack_ && !stopped_ && !has_apply_backlog()) events_.send(*std::exchange(held_ack_, std::nullopt));
-  while (!stopped_) {
+  if (held_ack_ && !parts_.scheduler.stop_error() && !has_apply_backlog())
+    outbox.send(*std::exchange(held_ack_, std::nullopt));
+  while (!parts_.scheduler.stop_error()) {
     const bool proposed = propose_queue();
     const bool asked = ask_reads();
     if (!proposed && !asked && !parts_.raft.has_ready()) break;
-    while (parts_.raft.has_ready()) handle(parts_.raft.take_ready());
+    while (parts_.raft.has_ready()) handle(parts_.raft.take_ready(), outbox);
   }
-  in_turn_ = false;
-  if (events_.flush) events_.flush();
+  parts_.scheduler.on_drained();
+  outbox.flush();
+  events_.on_flushed();
   tell_commit_soon();
 }
 
 void Pipeline::tell_commit_soon() {
-  if (tell_timer_ != 0 || !parts_.raft.is_leader() || lone()) return;
+  if (tell_timer_ != 0 || !parts_.raft.is_leader() || is_single_member(parts_.raft)) return;
   if (parts_.raft.commit_index() <= told_commit_) return;
   told_commit_ = parts_.raft.commit_index();
   tell_timer_ = parts_.runtime.executor->at(now_ns() + kTellCommitNs, [this] {
     tell_timer_ = 0;
     parts_.raft.tell_commit(told_commit_);
-    schedule();
+    parts_.scheduler.schedule();
   });
 }
 
@@ -237,7 +224,8 @@ bool Pipeline::propose_queue() {
   if (others_first_ && !sliced_ && queue_.size() < kMostGathered) return false;
   // What was queued before this member led waits for room, or for a leader that has some.
   if (const raft::Leader* leader = parts_.raft.as_leader())
-    return !leader->transfer_to && (lone() || (!out_of_space() && !has_unapplied_auth_change())) &&
+    return !leader->transfer_to &&
+           (is_single_member(parts_.raft) || (!out_of_space() && !has_unapplied_auth_change())) &&
            propose_own();
   return parts_.raft.leader() && now_ns() >= hand_over_after_ns_ && hand_over_queue();
 }
@@ -252,7 +240,7 @@ bool Pipeline::propose_own() {
     if (pending.only_in && pending.only_in != parts_.raft.term())
       error = api::rpc_error(api::Error::kNotLeader);
     // It may have been admitted by older users and roles, even as a follower.
-    if (!pending.only_in && !lone()) error = events_.check_entry(pending.entry);
+    if (!pending.only_in && !is_single_member(parts_.raft)) error = events_.check_entry(pending.entry);
     if (!error) return false;
     Outcome outcome{.error = std::move(error)};
     pending.waiter(outcome);
@@ -323,7 +311,7 @@ void Pipeline::hand_over(std::vector<Waiters::Marked> batch) {
                      requests = std::move(requests)](const HandOver& result) {
                       if (alive.expired()) return;
                       handing_over_bytes_ -= bytes;
-                      if (!stopped_) on_handed_over(requests, result);
+                      if (!parts_.scheduler.stop_error()) on_handed_over(requests, result);
                     });
 }
 
@@ -365,14 +353,14 @@ void Pipeline::queue_again(std::vector<Pending> pending) {
     queued_bytes_ += at->entry.size();
     queue_.push_front(std::move(*at));
   }
-  schedule();
+  parts_.scheduler.schedule();
 }
 
 // ---- What the core wants done
 // --------------------------------------------------------------------------------------
 
-void Pipeline::handle(raft::Ready ready) {
-  for (raft::Envelope& envelope : ready.messages) send(std::move(envelope));
+void Pipeline::handle(raft::Ready ready, Outbox& outbox) {
+  for (raft::Envelope& envelope : ready.messages) send(std::move(envelope), outbox);
   if (ready.append) append(std::move(*ready.append));
   for (raft::Entry& entry : ready.committed) {
     committed_bytes_ += entry.bytes();
@@ -394,7 +382,7 @@ void Pipeline::handle(raft::Ready ready) {
 
 // A leader can send entries faster than they are applied here, and they wait in memory. To delay their
 // acknowledgement stops it at its window. Each acknowledgement includes the ones before it.
-void Pipeline::send(raft::Envelope envelope) {
+void Pipeline::send(raft::Envelope envelope, Outbox& outbox) {
   const auto* ack = std::get_if<raft::AppendResponse>(&envelope.message);
   if (ack != nullptr && !ack->rejected) {
     catching_up_ = catching_up_ && ack->index <= parts_.raft.commit_index();
@@ -404,7 +392,7 @@ void Pipeline::send(raft::Envelope envelope) {
       return;
     }
   }
-  events_.send(std::move(envelope));
+  outbox.send(std::move(envelope));
 }
 
 // Not while the disk is full or the state is lost: the cluster may need this member's log for its majority.
@@ -443,7 +431,8 @@ void Pipeline::append(raft::AppendTask task) {
 void Pipeline::choose_log_thread() {
   constexpr uint64_t kBusyNs = 5 * kMillisecond;
   const bool is_busy = now_ns() < last_write_ns_ + kBusyNs;
-  parts_.wal.allow_inline(lone() || (is_busy && !parts_.raft.is_leader() && !events_.has_clients()));
+  parts_.wal.allow_inline(is_single_member(parts_.raft) ||
+                          (is_busy && !parts_.raft.is_leader() && !events_.has_clients()));
 }
 
 void Pipeline::write(const Append& append) {
@@ -455,7 +444,7 @@ void Pipeline::write(const Append& append) {
   parts_.wal.append(append.batch, [this, id = append.id, base](const plugin::Status& status,
                                                                const wal::Appended&) {
     --writes_in_flight_;
-    if (stopped_) return;
+    if (parts_.scheduler.stop_error()) return;
     if (status.ok()) {
       if (std::exchange(log_was_full_, false))
         log_info(parts_.runtime.log, "the disk of the write-ahead log has space again; writes are served");
@@ -465,7 +454,7 @@ void Pipeline::write(const Append& append) {
         events_.on_base(*base);
       }
       parts_.raft.on_append_done(id);
-      return schedule();
+      return parts_.scheduler.schedule();
     }
     if (status.code() != plugin::Code::kNoSpace) {
       return events_.on_fatal(std::string("the write-ahead log failed: ") + status.text());
@@ -485,7 +474,7 @@ void Pipeline::retry_later() {
   Executor& executor = *parts_.runtime.executor;
   executor.cancel(retry_timer_);
   retry_timer_ = executor.at(executor.clock().monotonic_ns() + kRetryNs, [this] {
-    if (stopped_) return;
+    if (parts_.scheduler.stop_error()) return;
     log_full_ = false;
     for (const Append& append : appends_) write(append);
   });
@@ -494,7 +483,7 @@ void Pipeline::retry_later() {
 void Pipeline::on_synced(Index index) {
   // A directory that no Base names yet does not count: a start would go on from the one before.
   if (!installing_) parts_.wal.release(std::min(index, parts_.wal.durable().index));
-  if (!committed_.empty()) schedule();  // may have been paused
+  if (!committed_.empty()) parts_.scheduler.schedule();  // may have been paused
 }
 
 void Pipeline::pin(Index index) {
@@ -513,7 +502,7 @@ bool Pipeline::paused() const {
 // In a cluster the messages of this turn go out first: other members write their logs, or hear that this one
 // has, while it applies.
 void Pipeline::apply_soon() {
-  if (lone()) return apply_committed();
+  if (is_single_member(parts_.raft)) return apply_committed();
   answer_reads();
   if ((committed_.empty() && !sliced_) || std::exchange(applies_soon_, true)) return;
   parts_.runtime.executor->post([this, alive = std::weak_ptr<bool>(alive_)] {
@@ -527,17 +516,18 @@ void Pipeline::apply_committed(uint64_t waited_ns) {
   const uint64_t last_answer =
       answered_ +
       (buggify("server: answers leave one by one") ? 1 : kAnswersAtOnce * (1 + waited_ns / kLongTurnNs));
-  while (fetching_ == 0 && !others_first_ && !stopped_) {
+  while (fetching_ == 0 && !others_first_ && !parts_.scheduler.stop_error()) {
     if (sliced_) {
       apply_slice();
       continue;
     }
     if (committed_.empty() || paused()) break;
-    if (answered_ >= last_answer && !lone()) {
+    if (answered_ >= last_answer && !is_single_member(parts_.raft)) {
       let_others_first();
       break;
     }
-    if (!lone() && buggify("server: entries are applied later", 500'000)) break;  // the next turn comes soon
+    if (!is_single_member(parts_.raft) && buggify("server: entries are applied later", 500'000))
+      break;  // the next turn comes soon
     const raft::Entry& next = committed_.front();
     Applier::Needs needs;
     if (next.type == raft::EntryType::kNormal) needs = parts_.applier->needs(next.data);
@@ -558,7 +548,7 @@ void Pipeline::let_others_first() {
     if (alive.expired()) return;
     others_first_ = false;
     apply_committed(now_ns() - since);
-    schedule();
+    parts_.scheduler.schedule();
   });
 }
 
@@ -571,7 +561,7 @@ bool Pipeline::fetch(std::vector<mvcc::KeyVersion> missing) {
   parts_.store->fetch(std::move(versions), [this, fetch, missing = std::move(missing)](
                                                const mvcc::Store::Fetched& fetched) {
     if (fetching_ != fetch) return;  // the state machine is another by now
-    if (stopped_) return;
+    if (parts_.scheduler.stop_error()) return;
     for (size_t i = 0; i < missing.size(); ++i) {
       if (fetched.error == mvcc::ReadError::kNone && parts_.applier->resolve(missing[i], fetched.records[i]))
         continue;
@@ -581,7 +571,7 @@ bool Pipeline::fetch(std::vector<mvcc::KeyVersion> missing) {
                                    std::to_string(missing[i].mod.sub) + ": " + fetched.text);
     }
     fetching_ = 0;
-    if (!fetch_returns_) schedule();  // else the caller goes on by itself
+    if (!fetch_returns_) parts_.scheduler.schedule();  // else the caller goes on by itself
   });
   fetch_returns_ = false;
   return fetching_ == 0;
@@ -626,7 +616,7 @@ void Pipeline::applied(const raft::Entry& entry, std::optional<Waiter>& waiter, 
   lease_changes_.on_applied(entry.index);
   events_.on_applied(entry);
   trim_log(entry.index);
-  if ((held_ack_ && !has_apply_backlog()) || entry.index == last_auth_change_) schedule();
+  if ((held_ack_ && !has_apply_backlog()) || entry.index == last_auth_change_) parts_.scheduler.schedule();
   const raft::Leader* leader = parts_.raft.as_leader();
   if (leader != nullptr && !leading_ && entry.index >= leader->first_own) {
     leading_ = true;
@@ -673,7 +663,7 @@ void Pipeline::record_apply(const raft::Entry& entry, uint64_t began_ns, const O
 
 // Entries that nobody will ask for leave memory.
 void Pipeline::trim_log(Index applied) {
-  if (lone()) return parts_.raft.compact(applied);
+  if (is_single_member(parts_.raft)) return parts_.raft.compact(applied);
   const raft::RaftLog& log = parts_.raft.log();
   if (buggify("server: the log leaves memory early", 10'000)) return parts_.raft.compact(applied);
   if (retention_.active() && buggify("server: a member catches up from the disk", 900'000))
@@ -724,11 +714,11 @@ void Pipeline::install(Installed installed, Applier* applier, mvcc::Store* store
   }
   auto waiting = std::exchange(when_applied_, {});
   for (Applied& applied : waiting) when_applied(applied.index, std::move(applied.task));
-  schedule();
+  parts_.scheduler.schedule();
 }
 
 void Pipeline::stop(const api::RpcError& error) {
-  stopped_ = error;
+  parts_.scheduler.stop(error);
   auto queue = std::exchange(queue_, {});
   auto waiting = waiters_.all();
   auto read_queue = std::exchange(read_queue_, {});

@@ -32,6 +32,8 @@
 #include "server/replication/disk_health.h"
 #include "server/replication/lease_changes.h"
 #include "server/replication/log_retention.h"
+#include "server/replication/pipeline/outbox.h"
+#include "server/replication/scheduler.h"
 #include "server/replication/slow_log.h"
 #include "server/replication/waiters.h"
 #include "server/state/applier.h"
@@ -60,6 +62,7 @@ class Pipeline {
 
   struct Parts {
     Runtime runtime;
+    Scheduler& scheduler;
     raft::RaftCore& raft;
     wal::Wal& wal;
     Applier* applier;
@@ -84,11 +87,9 @@ class Pipeline {
     std::function<void()> on_change;                            // a membership change was applied
     std::function<void(const raft::Entry&)> on_applied;         // every entry
     std::function<void(Index)> on_base;                         // the log's Base of that index is durable
+    std::function<void()> on_flushed;
 
     // ---- Towards other members; never called in a cluster of one.
-    std::function<void()> begin;  // of a turn
-    std::function<void(raft::Envelope)> send;
-    std::function<void()> flush;  // the turn is over: what was sent may leave
     std::function<void(MemberId leader, Term, uint64_t first_request, std::vector<plugin::Buffer>,
                        HandedOver)>
         hand_over;
@@ -125,7 +126,7 @@ class Pipeline {
   // have acknowledged one of them already, so a leader judges no caller before that.
   void when_auth_is_applied(Task task);
   // Lets the raft core's outputs happen; called at the end of every turn in which something was fed to it.
-  void schedule();
+  void turn(Outbox& outbox);
   // To be called now and then in a cluster of several: gives up what has waited for too long.
   void tick();
   // Nothing is under way that waits for another member, a disk or its time.
@@ -192,7 +193,6 @@ class Pipeline {
   };
 
   uint64_t now_ns() const { return parts_.runtime.executor->clock().monotonic_ns(); }
-  void turn();
   // Whether anything was fed to the raft core or to the leader.
   bool propose_queue();
   bool propose_own();
@@ -204,8 +204,8 @@ class Pipeline {
   void queue_again(std::vector<Pending> pending);
   bool ask_reads();
   void expire_reads();
-  void handle(raft::Ready ready);
-  void send(raft::Envelope envelope);
+  void handle(raft::Ready ready, Outbox& outbox);
+  void send(raft::Envelope envelope, Outbox& outbox);
   bool has_apply_backlog() const;
   void handle_reads(raft::Ready& ready);
   void append(raft::AppendTask task);
@@ -218,8 +218,6 @@ class Pipeline {
   void apply_committed(uint64_t waited_ns = 0);
   void let_others_first();
   void tell_commit_soon();
-  // Nobody else has to be told anything.
-  bool lone() const;
   bool fetch(std::vector<mvcc::KeyVersion> missing);
   void apply(const raft::Entry& entry, bool in_slices);
   void apply_slice();
@@ -234,9 +232,6 @@ class Pipeline {
   Parts parts_;
   Events events_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  std::optional<api::RpcError> stopped_;
-  bool scheduled_ = false;
-  bool in_turn_ = false;
   bool leading_ = false;
   uint64_t fetching_ = 0;  // not 0: the next entry waits for records that decide it; which fetch that is
   uint64_t fetches_ = 0;

@@ -11,9 +11,9 @@ constexpr uint64_t kSlowReadIndexNs = 500'000'000;
 void Pipeline::read_index(ReadWaiter waiter) { read_lease(0, std::move(waiter)); }
 
 void Pipeline::read_lease(lease::LeaseId lease, ReadWaiter waiter) {
-  if (stopped_) return waiter(stopped_);
+  if (parts_.scheduler.stop_error()) return waiter(parts_.scheduler.stop_error());
   read_queue_.push_back({std::move(waiter), now_ns() + parts_.patience_ns, lease});
-  schedule();
+  parts_.scheduler.schedule();
 }
 
 size_t Pipeline::waiting_reads() const {
@@ -33,7 +33,7 @@ void Pipeline::expire_reads() {
 }
 
 bool Pipeline::ask_reads() {
-  if (read_queue_.empty() || stopped_) return false;
+  if (read_queue_.empty() || parts_.scheduler.stop_error()) return false;
   const uint64_t context = ++next_read_;
   if (!parts_.raft.read_index(context)) return false;  // no leader yet: asked again when there is one
   reads_.push_back({context, std::nullopt, std::exchange(read_queue_, {})});

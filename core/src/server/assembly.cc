@@ -1,0 +1,53 @@
+// Builds the components of replication, each after those that it uses, and connects their events.
+#include "server/server.h"
+
+namespace quorate::server {
+
+void Server::assemble_pipeline() {
+  Replica& r = replica_;
+  r.scheduler = std::make_unique<Scheduler>(*r.runtime.executor, [&r] { r.pipeline->turn(*r.cluster); });
+  uint32_t first_request = 0;
+  r.runtime.random->fill(&first_request, sizeof first_request);
+  r.pipeline = std::make_unique<Pipeline>(
+      Pipeline::Parts{.runtime = r.runtime,
+                      .scheduler = *r.scheduler,
+                      .raft = *r.raft,
+                      .wal = *r.wal,
+                      .applier = r.applier.get(),
+                      .store = r.store.get(),
+                      .slow = r.slow_log,
+                      .metrics = *r.metrics,
+                      .budget = r.options.budget,
+                      .health = DiskHealth(r.runtime.log, r.options.election_ms * 1'000'000,
+                                           r.data_dir.wal_directory(), r.options.data_directory),
+                      .patience_ns = r.request_timeout_ns(),
+                      .first_request = uint64_t{first_request} << 24,
+                      .retained_log_bytes = r.options.retained_log_bytes},
+      pipeline_events());
+}
+
+void Server::assemble_cluster() {
+  Replica& r = replica_;
+  // A copy of the log matters only if other members rely on what it acknowledged, and it is not known to be
+  // lost.
+  const bool copy_matters = r.membership.members().size() > 1 && r.metadata.config != kRelearns;
+  r.stamp = std::make_unique<Stamp>(r.runtime, r.data_dir.wal_directory(), copy_matters);
+  Cluster::Hooks hooks = peer_service_.cluster_hooks();
+  hooks.on_removed = [this] { on_removed(); };
+  hooks.on_fatal = [this](const std::string& why) { fatal(why); };
+  r.cluster = std::make_unique<Cluster>(Cluster::Parts{.runtime = r.runtime,
+                                                       .dialer = r.environment.dialer,
+                                                       .raft = *r.raft,
+                                                       .scheduler = *r.scheduler,
+                                                       .pipeline = *r.pipeline,
+                                                       .wal = *r.wal,
+                                                       .membership = r.membership,
+                                                       .options = r.options,
+                                                       .metrics = *r.metrics,
+                                                       .node_id = r.metadata.node_id,
+                                                       .note = r.metadata.config,
+                                                       .copy = r.stamp->is_copy()},
+                                        std::move(hooks));
+}
+
+}  // namespace quorate::server
