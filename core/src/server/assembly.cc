@@ -6,11 +6,14 @@ namespace quorate::server {
 void Server::assemble_pipeline() {
   Replica& r = replica_;
   r.scheduler = std::make_unique<Scheduler>(*r.runtime.executor, [&r] { r.pipeline->turn(*r.cluster); });
+  r.reads = std::make_unique<ReadBarriers>(
+      ReadBarriers::Parts{*r.scheduler, *r.raft, *r.metrics, r.request_timeout_ns()});
   uint32_t first_request = 0;
   r.runtime.random->fill(&first_request, sizeof first_request);
   r.pipeline = std::make_unique<Pipeline>(
       Pipeline::Parts{.runtime = r.runtime,
                       .scheduler = *r.scheduler,
+                      .reads = *r.reads,
                       .raft = *r.raft,
                       .wal = *r.wal,
                       .applier = r.applier.get(),

@@ -81,6 +81,7 @@ Server::~Server() {
   bootstrap_.cancel_join();
   replica_.cluster.reset();
   replica_.pipeline.reset();
+  replica_.reads.reset();
 }
 
 Status Server::open() {

@@ -70,11 +70,10 @@ LeaderAnswer PeerService::log_end() const {
 
 // The member that asks may not vote, so it does not count towards the quorum that confirms the read index.
 void PeerService::confirm_log_end(Cluster::Answered done) {
-  replica_.pipeline->read_index(
-      [this, done = std::move(done)](const std::optional<api::RpcError>& error) mutable {
-        done(!error && replica_.raft->is_leader() ? log_end()
-                                                  : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
-      });
+  replica_.reads->wait([this, done = std::move(done)](const std::optional<api::RpcError>& error) mutable {
+    done(!error && replica_.raft->is_leader() ? log_end()
+                                              : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
+  });
 }
 
 // Makes the log longer than `index`, or moves it some way there, with entries that change nothing.

@@ -21,7 +21,7 @@ void ReadyGate::catch_up() {
 }
 
 void ReadyGate::first_read(uint64_t attempt) {
-  replica_.pipeline->read_index([this, attempt](const std::optional<api::RpcError>& error) {
+  replica_.reads->wait([this, attempt](const std::optional<api::RpcError>& error) {
     if (replica_.halted() || attempt != attempts_) return;
     if (error) return first_read(attempt);
     replica_.tokens.confirm(replica_.now_ns());

@@ -199,7 +199,7 @@ void Server::confirm_tokens() {
   if (!replica_.auth.enabled() || replica_.cluster->alone()) return replica_.tokens.confirm(now);
   if (!replica_.tokens.needs_confirmation(now) || replica_.halted()) return;
   confirming_tokens_ = true;
-  replica_.pipeline->read_index([this, now](const std::optional<api::RpcError>& error) {
+  replica_.reads->wait([this, now](const std::optional<api::RpcError>& error) {
     confirming_tokens_ = false;
     if (!error) replica_.tokens.confirm(now);
   });

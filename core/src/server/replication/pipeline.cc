@@ -10,7 +10,6 @@
 #include "server/replication/single_member.h"
 #include "server/state/change_log.h"
 #include "telemetry/log.h"
-#include "wire/codec.h"
 
 namespace quorate::server {
 namespace {
@@ -56,8 +55,10 @@ Pipeline::Pipeline(Parts parts, Events events)
            .on_fed = [this] { parts_.scheduler.schedule(); }}) {
   const raft::RaftLog& log = parts_.raft.log();
   for (Index i = std::max(log.base().index, parts_.raft.applied_index()) + 1; i <= log.last().index;
-       i = i + 1)
+       i = i + 1) {
     note_appended(log.at(i));
+    parts_.reads.on_append({&log.at(i), 1});
+  }
 }
 
 Pipeline::~Pipeline() {
@@ -153,13 +154,6 @@ void Pipeline::note_appended(const raft::Entry& entry) {
   const std::optional<EntryView> view = decode_entry(entry.data);
   if (!view) return;
   if (view->kind == EntryKind::kAuthChange) last_auth_change_ = entry.index;
-  if (view->kind == EntryKind::kAuthChange || view->kind == EntryKind::kLeaseCheckpoint)
-    lease_changes_.add(entry.index, LeaseChanges::kAllLeases);
-  if (view->kind != EntryKind::kLeaseRevoke || QUORATE_MUTANT(108)) return;
-  wire::Arena arena;
-  api::LeaseRevokeRequest request;
-  if (wire::decode(&request, view->request, arena) == wire::DecodeError::kNone)
-    lease_changes_.add(entry.index, request.ID);
 }
 
 // What happens within a turn (an inline fsync, an apply that answers a client) feeds the core again: the loop
@@ -171,7 +165,7 @@ void Pipeline::turn(Outbox& outbox) {
     outbox.send(*std::exchange(held_ack_, std::nullopt));
   while (!parts_.scheduler.stop_error()) {
     const bool proposed = propose_queue();
-    const bool asked = ask_reads();
+    const bool asked = parts_.reads.submit();
     if (!proposed && !asked && !parts_.raft.has_ready()) break;
     while (parts_.raft.has_ready()) handle(parts_.raft.take_ready(), outbox);
   }
@@ -206,13 +200,12 @@ void Pipeline::tick() {
     Outcome outcome{.error = timeout()};
     pending.waiter(outcome);
   }
-  expire_reads();
+  parts_.reads.expire();
 }
 
 bool Pipeline::at_rest() const {
-  return queue_.empty() && hand_over_again_.empty() && waiters_.size() == 0 && read_queue_.empty() &&
-         reads_.empty() && appends_.empty() && committed_.empty() && !sliced_ && fetching_ == 0 &&
-         !out_of_space();
+  return queue_.empty() && hand_over_again_.empty() && waiters_.size() == 0 && parts_.reads.is_idle() &&
+         appends_.empty() && committed_.empty() && !sliced_ && fetching_ == 0 && !out_of_space();
 }
 
 // ---- Proposals
@@ -367,7 +360,7 @@ void Pipeline::handle(raft::Ready ready, Outbox& outbox) {
     committed_.push_back(std::move(entry));
   }
   for (raft::ConfigApplied& change : ready.config_changes) changes_.push_back(std::move(change));
-  handle_reads(ready);
+  parts_.reads.on_ready(ready, applied());
   if (ready.soft_state) retention_.update();
   for (MemberId member : ready.need_snapshot) events_.need_snapshot(member, retention_.begin(member));
   for (const raft::EntriesWanted& wanted : ready.entries_wanted) retention_.read(wanted);
@@ -408,7 +401,7 @@ void Pipeline::append(raft::AppendTask task) {
   // An append may replace the end of the log.
   if (!task.entries.empty()) {
     last_auth_change_ = std::min(last_auth_change_, task.entries.front().index - 1);
-    lease_changes_.truncate(task.entries.front().index);
+    parts_.reads.on_append(task.entries);
   }
   for (const raft::Entry& entry : task.entries) note_appended(entry);
   wal::Batch batch;
@@ -503,7 +496,7 @@ bool Pipeline::paused() const {
 // has, while it applies.
 void Pipeline::apply_soon() {
   if (is_single_member(parts_.raft)) return apply_committed();
-  answer_reads();
+  parts_.reads.release(applied());
   if ((committed_.empty() && !sliced_) || std::exchange(applies_soon_, true)) return;
   parts_.runtime.executor->post([this, alive = std::weak_ptr<bool>(alive_)] {
     if (alive.expired()) return;
@@ -538,7 +531,7 @@ void Pipeline::apply_committed(uint64_t waited_ns) {
     if (!committed_.empty()) prefetch(committed_.front());
     apply(entry, needs.slices);
   }
-  answer_reads();
+  parts_.reads.release(applied());
 }
 
 // Apply goes on in the next turn of the loop.
@@ -613,7 +606,7 @@ void Pipeline::applied(const raft::Entry& entry, std::optional<Waiter>& waiter, 
     (*waiter)(outcome);
   }
   parts_.raft.on_applied(entry.index);
-  lease_changes_.on_applied(entry.index);
+  parts_.reads.on_applied(entry.index);
   events_.on_applied(entry);
   trim_log(entry.index);
   if ((held_ack_ && !has_apply_backlog()) || entry.index == last_auth_change_) parts_.scheduler.schedule();
@@ -721,8 +714,6 @@ void Pipeline::stop(const api::RpcError& error) {
   parts_.scheduler.stop(error);
   auto queue = std::exchange(queue_, {});
   auto waiting = waiters_.all();
-  auto read_queue = std::exchange(read_queue_, {});
-  auto reads = std::exchange(reads_, {});
   when_applied_.clear();
   if (sliced_ && sliced_->waiter) {
     Outcome outcome{.error = error};
@@ -736,10 +727,7 @@ void Pipeline::stop(const api::RpcError& error) {
     Outcome outcome{.error = error};
     pending.waiter(outcome);
   }
-  for (Read& read : read_queue) read.waiter(error);
-  for (Reads& r : reads) {
-    for (Read& read : r.waiters) read.waiter(error);
-  }
+  parts_.reads.fail_all(error);
 }
 
 }  // namespace quorate::server

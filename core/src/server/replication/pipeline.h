@@ -30,9 +30,9 @@
 #include "quorate/runtime.h"
 #include "raft/raft.h"
 #include "server/replication/disk_health.h"
-#include "server/replication/lease_changes.h"
 #include "server/replication/log_retention.h"
 #include "server/replication/pipeline/outbox.h"
+#include "server/replication/pipeline/read_barriers.h"
 #include "server/replication/scheduler.h"
 #include "server/replication/slow_log.h"
 #include "server/replication/waiters.h"
@@ -58,11 +58,11 @@ using HandedOver = UniqueFunction<void(const HandOver&)>;
 class Pipeline {
  public:
   using Waiter = server::Waiter;
-  using ReadWaiter = UniqueFunction<void(const std::optional<api::RpcError>&)>;
 
   struct Parts {
     Runtime runtime;
     Scheduler& scheduler;
+    ReadBarriers& reads;
     raft::RaftCore& raft;
     wal::Wal& wal;
     Applier* applier;
@@ -113,12 +113,6 @@ class Pipeline {
   raft::Proposed propose_change(const raft::ConfChange& change, Waiter waiter);
   // Entries of another member, marked with their origin, which takes the outcome from its own log.
   HandOver propose_for(MemberId member, std::vector<plugin::Buffer> entries);
-  // Calls `waiter` when everything that was committed before this call has been applied. A new leader is
-  // asked again.
-  void read_index(ReadWaiter waiter);
-  // As read_index(), for the renewal of a lease that is known here. Of what was committed, it waits only for
-  // the entries that bear on that renewal, and so usually for no disk.
-  void read_lease(lease::LeaseId lease, ReadWaiter waiter);
   // Calls `task` once the entry at `index` has been applied here; at once if it has, unless another one is
   // half applied: what is not in the store (leases, members) shows that.
   void when_applied(Index index, Task task);
@@ -149,7 +143,6 @@ class Pipeline {
   Index applied() const { return parts_.store->applied(); }
   bool leading() const { return leading_; }
   size_t pending() const { return queue_.size() + waiters_.size(); }  // proposals without an outcome
-  size_t waiting_reads() const;
   DiskHealth& health() { return parts_.health; }
   void sample_disks();
   // A follower whose engine does not keep up applies nothing for now.
@@ -167,16 +160,6 @@ class Pipeline {
   void stop(const api::RpcError& error);
 
  private:
-  struct Read {
-    ReadWaiter waiter;
-    uint64_t expires_ns = 0;
-    lease::LeaseId lease = 0;  // of read_lease()
-  };
-  struct Reads {
-    uint64_t context = 0;
-    std::optional<Index> index;  // known: waits for the apply
-    std::vector<Read> waiters;
-  };
   struct Append {
     raft::AppendId id;
     wal::Batch batch;
@@ -202,12 +185,9 @@ class Pipeline {
   void hand_over(std::vector<Waiters::Marked> batch);
   void on_handed_over(const std::vector<uint64_t>& requests, const HandOver& result);
   void queue_again(std::vector<Pending> pending);
-  bool ask_reads();
-  void expire_reads();
   void handle(raft::Ready ready, Outbox& outbox);
   void send(raft::Envelope envelope, Outbox& outbox);
   bool has_apply_backlog() const;
-  void handle_reads(raft::Ready& ready);
   void append(raft::AppendTask task);
   void write(const Append& append);
   void choose_log_thread();
@@ -225,8 +205,6 @@ class Pipeline {
   void applied(const raft::Entry& entry, std::optional<Waiter>& waiter, Outcome& outcome);
   void record_apply(const raft::Entry& entry, uint64_t began_ns, const Outcome& outcome);
   void trim_log(Index applied);
-  void answer_reads();
-  void answer_lease_reads(Reads& reads);
   bool much_kept() const;
 
   Parts parts_;
@@ -257,7 +235,6 @@ class Pipeline {
   Term applied_term_;
   std::deque<raft::Entry> committed_;
   uint64_t committed_bytes_ = 0;
-  LeaseChanges lease_changes_;
   bool applies_soon_ = false;
   std::deque<raft::ConfigApplied> changes_;  // of entries that are committed and not applied yet
   std::optional<Installed> installing_;      // its Base is not durable yet
@@ -266,10 +243,7 @@ class Pipeline {
   // Since its start or its last snapshot, this member has acknowledged only entries that were committed.
   bool catching_up_ = true;
   std::optional<raft::Envelope> held_ack_;  // see send()
-  std::vector<Read> read_queue_;
-  std::deque<Reads> reads_;
   std::vector<Applied> when_applied_;
-  uint64_t next_read_ = 0;
 };
 
 }  // namespace quorate::server

@@ -203,7 +203,7 @@ void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
 }
 
 void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwise) {
-  replica_.pipeline->read_index(
+  replica_.reads->wait(
       [this, pending = std::move(pending), otherwise = std::move(otherwise)](const Denial& failed) mutable {
         if (pending->call->ended()) return;
         if (failed && (!otherwise || replica_.halted())) return pending->call->finish(*failed);

@@ -116,11 +116,11 @@ Upstream* Requests::upstream() const {
   return upstream_ != nullptr && replica_.standby.is_standby() ? upstream_ : nullptr;
 }
 
-void Requests::read_index(ReadWaiter waiter) { replica_.pipeline->read_index(std::move(waiter)); }
+void Requests::read_index(ReadWaiter waiter) { replica_.reads->wait(std::move(waiter)); }
 
 void Requests::read_lease(int64_t lease, ReadWaiter waiter) {
   if (!replica_.lessor.exists(lease)) return read_index(std::move(waiter));  // its grant may be unapplied
-  replica_.pipeline->read_lease(lease, std::move(waiter));
+  replica_.reads->wait_for_lease(lease, std::move(waiter));
 }
 
 // A transport lets few calls of a connection be worked on at a time. Between distant members that would limit
@@ -129,7 +129,7 @@ void Requests::read_lease(int64_t lease, ReadWaiter waiter) {
 void Requests::admit_next_call(UnaryCall& call) {
   constexpr uint64_t kCallBytes = 4096;
   if (!replica_.cluster->is_distant() || call.message().size() >= kCallBytes) return;
-  const size_t waiting = replica_.pipeline->pending() + replica_.pipeline->waiting_reads();
+  const size_t waiting = replica_.pipeline->pending() + replica_.reads->size();
   if (waiting * kCallBytes < replica_.options.budget.proposals()) call.writer().request(0);
 }
 

@@ -140,7 +140,7 @@ void Forwarder::read_barrier(Requests::ReadWaiter done) {
                            }});
   ask_revision();
   if (QUORATE_MUTANT(90)) return barrier->pass({});
-  replica_.pipeline->read_index([barrier](const Failure& failure) { barrier->pass(failure); });
+  replica_.reads->wait([barrier](const Failure& failure) { barrier->pass(failure); });
 }
 
 // One request at a time, for all reads that came before it.
@@ -190,7 +190,7 @@ void Forwarder::forward(Ref<UnaryCall> call, Task run_locally) {
     failure ? forward->call->finish(*failure) : send(forward);
   };
   // A fenced source still answers these, so the member must learn first whether it has been promoted.
-  if (is_lease_query(*call)) return replica_.pipeline->read_index(scope_.guard(then_send));
+  if (is_lease_query(*call)) return replica_.reads->wait(scope_.guard(then_send));
   if (!replica_.auth.enabled() || !involves_leases(*call)) return send(forward);
   // The permission for a lease depends on its keys, and the source will not check this caller.
   read_barrier(scope_.guard([this, call, then_send](const Failure& failure) {
@@ -227,7 +227,7 @@ void Forwarder::send(const Shared& forward) {
 
 // The write has had no effect. This member may not know yet that the fence is its own cluster's.
 void Forwarder::on_refused(const Shared& forward) {
-  replica_.pipeline->read_index(scope_.guard([this, forward](const Failure& failure) {
+  replica_.reads->wait(scope_.guard([this, forward](const Failure& failure) {
     if (failure) return forward->call->finish(*failure);
     if (state().role != StandbyRole::kFollowing) return send(forward);
     if (state().attempts == 0 || ++forward->refusals > kMaxRefusals)
@@ -315,7 +315,7 @@ void Forwarder::renew(int64_t lease, Renewed done) {
       renewal->pass(error);
     });
   };
-  QUORATE_MUTANT(92) ? at_source({}) : replica_.pipeline->read_index(scope_.guard(at_source));
+  QUORATE_MUTANT(92) ? at_source({}) : replica_.reads->wait(scope_.guard(at_source));
 }
 
 // Each has a stream of its own, because a fenced etcd never answers for a lease that has expired.
