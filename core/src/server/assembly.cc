@@ -8,12 +8,21 @@ void Server::assemble_pipeline() {
   r.scheduler = std::make_unique<Scheduler>(*r.runtime.executor, [&r] { r.pipeline->turn(*r.cluster); });
   r.reads = std::make_unique<ReadBarriers>(
       ReadBarriers::Parts{*r.scheduler, *r.raft, *r.metrics, r.request_timeout_ns()});
+  r.appender = std::make_unique<LogAppender>(
+      LogAppender::Parts{.scheduler = *r.scheduler,
+                         .log = r.runtime.log,
+                         .raft = *r.raft,
+                         .wal = *r.wal,
+                         .has_clients = [this] { return !context_.calls().empty(); },
+                         .on_base_durable = [this] { repair_.on_base(); },
+                         .on_fatal = [this](const std::string& why) { fatal(why); }});
   uint32_t first_request = 0;
   r.runtime.random->fill(&first_request, sizeof first_request);
   r.pipeline = std::make_unique<Pipeline>(
       Pipeline::Parts{.runtime = r.runtime,
                       .scheduler = *r.scheduler,
                       .reads = *r.reads,
+                      .appender = *r.appender,
                       .raft = *r.raft,
                       .wal = *r.wal,
                       .applier = r.applier.get(),

@@ -41,7 +41,6 @@ Pipeline::Events Server::pipeline_events() {
     lead_leases();
     standby_.update();
   };
-  events.on_fatal = [this](const std::string& why) { fatal(why); };
   events.on_state_lost = [this](const std::string& why) {
     replica_.cluster->alone() ? fatal(why) : repair_.rebuild(why, replica_.pipeline->applied());
   };
@@ -51,7 +50,6 @@ Pipeline::Events Server::pipeline_events() {
     batch.members = encode_changed_members(replica_.membership, replica_.store->applied());
     replica_.wal->append(std::move(batch), [](const Status&, const wal::Appended&) {});
   };
-  events.on_base = [this](Index) { repair_.on_base(); };
   events.on_applied = [this](const raft::Entry& entry) {
     if (replica_.auth.generation() != auth_generation_) on_auth_changed();
     standby_.on_applied();
@@ -62,7 +60,6 @@ Pipeline::Events Server::pipeline_events() {
   events.on_flushed = [this] {
     if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
   };
-  events.has_clients = [this] { return !context_.calls().empty(); };
   events.check_entry = [this](const plugin::Buffer& entry) -> std::optional<api::RpcError> {
     const std::optional<EntryView> view = replica_.auth.enabled() ? decode_entry(entry) : std::nullopt;
     return view ? context_.authorizer().check_entry(*view) : std::nullopt;

@@ -6,16 +6,13 @@
 #include "base/buggify.h"
 #include "base/mutant.h"
 #include "quorate/plugin/prefetch.h"
-#include "server/disk/rollback_guard.h"
 #include "server/replication/single_member.h"
 #include "server/state/change_log.h"
-#include "telemetry/log.h"
 
 namespace quorate::server {
 namespace {
 
 constexpr uint64_t kMillisecond = 1'000'000;
-constexpr uint64_t kRetryNs = 200 * kMillisecond;  // after the disk of the log was full
 // Handed to the leader in one call, and without an answer so far.
 constexpr uint64_t kHandOverBytes = 1u << 20;
 constexpr uint64_t kMaxHandingOver = 16u << 20;
@@ -61,9 +58,7 @@ Pipeline::Pipeline(Parts parts, Events events)
   }
 }
 
-Pipeline::~Pipeline() {
-  for (TimerId timer : {retry_timer_, tell_timer_}) parts_.runtime.executor->cancel(timer);
-}
+Pipeline::~Pipeline() { parts_.runtime.executor->cancel(tell_timer_); }
 
 bool Pipeline::engine_full() const { return parts_.store->engine_state() == mvcc::EngineState::kNoSpace; }
 
@@ -187,7 +182,7 @@ void Pipeline::tell_commit_soon() {
 }
 
 void Pipeline::tick() {
-  choose_log_thread();  // others write to the log too
+  parts_.appender.choose_sync_thread();  // others write to the log too
   const uint64_t now = now_ns();
   for (Pending& pending : waiters_.expired(now)) {
     Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToConnectionLost)};
@@ -205,7 +200,7 @@ void Pipeline::tick() {
 
 bool Pipeline::at_rest() const {
   return queue_.empty() && hand_over_again_.empty() && waiters_.size() == 0 && parts_.reads.is_idle() &&
-         appends_.empty() && committed_.empty() && !sliced_ && fetching_ == 0 && !out_of_space();
+         parts_.appender.is_idle() && committed_.empty() && !sliced_ && fetching_ == 0 && !out_of_space();
 }
 
 // ---- Proposals
@@ -397,85 +392,17 @@ bool Pipeline::has_apply_backlog() const {
 // ---------------------------------------------------------------------------------------------------------
 
 void Pipeline::append(raft::AppendTask task) {
-  parts_.wal.require_version(wal_version_for_entries(task.entries));
   // An append may replace the end of the log.
   if (!task.entries.empty()) {
     last_auth_change_ = std::min(last_auth_change_, task.entries.front().index - 1);
     parts_.reads.on_append(task.entries);
   }
   for (const raft::Entry& entry : task.entries) note_appended(entry);
-  wal::Batch batch;
-  batch.hard_state = task.hard_state;
-  batch.entries = std::move(task.entries);
-  if (task.base) {
-    QUORATE_ASSERT(installing_ && installing_->meta.index == task.base->index, "a base was installed");
-    batch.base = wal::Base{.index = task.base->index,
-                           .term = task.base->term,
-                           .members = installing_->members,
-                           .directory = installing_->directory};
-  }
-  appends_.push_back({task.id, std::move(batch)});
-  if (!log_full_) write(appends_.back());
-}
-
-// A sync on the loop is cheaper than one on a worker thread, but a member cannot respond while it hangs. A
-// leader must, and so must a follower with clients. Under a light load the saving is not worth that risk
-// either.
-void Pipeline::choose_log_thread() {
-  constexpr uint64_t kBusyNs = 5 * kMillisecond;
-  const bool is_busy = now_ns() < last_write_ns_ + kBusyNs;
-  parts_.wal.allow_inline(is_single_member(parts_.raft) ||
-                          (is_busy && !parts_.raft.is_leader() && !events_.has_clients()));
-}
-
-void Pipeline::write(const Append& append) {
-  ++writes_in_flight_;
-  choose_log_thread();
-  last_write_ns_ = now_ns();
-  const std::optional<Index> base =
-      append.batch.base ? std::optional<Index>(append.batch.base->index) : std::nullopt;
-  parts_.wal.append(append.batch, [this, id = append.id, base](const plugin::Status& status,
-                                                               const wal::Appended&) {
-    --writes_in_flight_;
-    if (parts_.scheduler.stop_error()) return;
-    if (status.ok()) {
-      if (std::exchange(log_was_full_, false))
-        log_info(parts_.runtime.log, "the disk of the write-ahead log has space again; writes are served");
-      while (!appends_.empty() && appends_.front().id.number <= id.number) appends_.pop_front();
-      if (base && installing_ && installing_->meta.index == *base) {
-        installing_.reset();
-        events_.on_base(*base);
-      }
-      parts_.raft.on_append_done(id);
-      return parts_.scheduler.schedule();
-    }
-    if (status.code() != plugin::Code::kNoSpace) {
-      return events_.on_fatal(std::string("the write-ahead log failed: ") + status.text());
-    }
-    // Nothing was written. What was proposed already is neither done nor refused: it is
-    // written again once there is space, and its clients wait until then or until their
-    // time is over. New requests are refused meanwhile.
-    log_full_ = true;
-    if (!std::exchange(log_was_full_, true))
-      log_error(parts_.runtime.log,
-                "the disk of the write-ahead log is full; writes are refused until there is space");
-    if (writes_in_flight_ == 0) retry_later();
-  });
-}
-
-void Pipeline::retry_later() {
-  Executor& executor = *parts_.runtime.executor;
-  executor.cancel(retry_timer_);
-  retry_timer_ = executor.at(executor.clock().monotonic_ns() + kRetryNs, [this] {
-    if (parts_.scheduler.stop_error()) return;
-    log_full_ = false;
-    for (const Append& append : appends_) write(append);
-  });
+  parts_.appender.append(std::move(task));
 }
 
 void Pipeline::on_synced(Index index) {
-  // A directory that no Base names yet does not count: a start would go on from the one before.
-  if (!installing_) parts_.wal.release(std::min(index, parts_.wal.durable().index));
+  parts_.appender.on_engine_synced(index);
   if (!committed_.empty()) parts_.scheduler.schedule();  // may have been paused
 }
 
@@ -699,7 +626,8 @@ void Pipeline::install(Installed installed, Applier* applier, mvcc::Store* store
   changes_.clear();
   catching_up_ = true;
   applied_term_ = std::max(applied_term_, installed.meta.term);
-  installing_ = std::move(installed);
+  parts_.appender.expect_base(
+      {installed.meta.index, installed.meta.term, installed.members, installed.directory});
   // Their entries may be in the snapshot, or not: nobody can tell any more.
   for (Pending& pending : waiters_.all()) {
     Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToLeaderFail)};

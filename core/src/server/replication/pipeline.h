@@ -31,6 +31,7 @@
 #include "raft/raft.h"
 #include "server/replication/disk_health.h"
 #include "server/replication/log_retention.h"
+#include "server/replication/pipeline/log_appender.h"
 #include "server/replication/pipeline/outbox.h"
 #include "server/replication/pipeline/read_barriers.h"
 #include "server/replication/scheduler.h"
@@ -63,6 +64,7 @@ class Pipeline {
     Runtime runtime;
     Scheduler& scheduler;
     ReadBarriers& reads;
+    LogAppender& appender;
     raft::RaftCore& raft;
     wal::Wal& wal;
     Applier* applier;
@@ -82,11 +84,9 @@ class Pipeline {
     std::function<void(std::span<const mvcc::Event>)> on_events;  // of an entry that changed keys
     std::function<void(const raft::SoftState&)> on_role;
     std::function<void()> on_leading;                           // the leader has applied its own first entry
-    std::function<void(const std::string& why)> on_fatal;       // the log cannot be trusted any more
     std::function<void(const std::string& why)> on_state_lost;  // apply cannot go on with what is there
     std::function<void()> on_change;                            // a membership change was applied
     std::function<void(const raft::Entry&)> on_applied;         // every entry
-    std::function<void(Index)> on_base;                         // the log's Base of that index is durable
     std::function<void()> on_flushed;
 
     // ---- Towards other members; never called in a cluster of one.
@@ -95,7 +95,6 @@ class Pipeline {
         hand_over;
     std::function<void(MemberId, Index least)> need_snapshot;  // see Snapshots::need
     std::function<void(const raft::SnapshotOffer&)> snapshot_offer;
-    std::function<bool()> has_clients;  // some call of theirs is open here
     // Why the caller that an entry names may not have it appended, if so.
     std::function<std::optional<api::RpcError>(const plugin::Buffer& entry)> check_entry;
   };
@@ -148,7 +147,7 @@ class Pipeline {
   // A follower whose engine does not keep up applies nothing for now.
   bool paused() const;
   // The log's disk is full: nothing is appended for now.
-  bool log_full() const { return log_full_ || log_was_full_; }
+  bool log_full() const { return parts_.appender.is_full(); }
   // The engine's disk is full: what is applied is kept in memory for now.
   bool engine_full() const;
   // A leader refuses writes for want of space, the log's or the engine's.
@@ -160,10 +159,6 @@ class Pipeline {
   void stop(const api::RpcError& error);
 
  private:
-  struct Append {
-    raft::AppendId id;
-    wal::Batch batch;
-  };
   struct Applied {
     Index index;
     Task task;
@@ -189,9 +184,6 @@ class Pipeline {
   void send(raft::Envelope envelope, Outbox& outbox);
   bool has_apply_backlog() const;
   void append(raft::AppendTask task);
-  void write(const Append& append);
-  void choose_log_thread();
-  void retry_later();
 
   void apply_soon();
   // `waited_ns`: for others, since it stopped.
@@ -222,12 +214,6 @@ class Pipeline {
   std::deque<uint64_t> hand_over_again_;  // requests whose hand-over had no answer
   uint64_t handing_over_bytes_ = 0;
   uint64_t hand_over_after_ns_ = 0;  // not before
-  std::deque<Append> appends_;       // not durable yet, in order
-  uint64_t writes_in_flight_ = 0;
-  uint64_t last_write_ns_ = 0;
-  bool log_full_ = false;      // nothing is appended for now
-  bool log_was_full_ = false;  // and was told; until an append succeeds
-  TimerId retry_timer_ = 0;
   TimerId tell_timer_ = 0;
   Index told_commit_;       // to the other members, at the latest when tell_timer_ is due
   Index last_auth_change_;  // the log has no change of users or roles after it
@@ -237,7 +223,6 @@ class Pipeline {
   uint64_t committed_bytes_ = 0;
   bool applies_soon_ = false;
   std::deque<raft::ConfigApplied> changes_;  // of entries that are committed and not applied yet
-  std::optional<Installed> installing_;      // its Base is not durable yet
   Index pinned_ = Index(UINT64_MAX);
   LogRetention retention_;
   // Since its start or its last snapshot, this member has acknowledged only entries that were committed.
