@@ -16,6 +16,15 @@ void Server::assemble_pipeline() {
                          .has_clients = [this] { return !context_.calls().empty(); },
                          .on_base_durable = [this] { repair_.on_base(); },
                          .on_fatal = [this](const std::string& why) { fatal(why); }});
+  const auto is_connected = [&r](MemberId member) { return r.cluster->connected_since_ns(member) != 0; };
+  const auto call_member = [&r](plugin::Lane lane, MemberId member, std::string_view method,
+                                plugin::Buffer request, uint64_t deadline_ns, peer::Reply done) {
+    if (r.cluster->peers() == nullptr) return done(api::rpc_error(api::Error::kNoLeader), {});
+    r.cluster->peers()->call_on(lane, member, method, std::move(request), deadline_ns, std::move(done));
+  };
+  r.leader_client = std::make_unique<LeaderClient>(
+      LeaderClient::Parts{*r.runtime.executor, *r.raft, is_connected, call_member,
+                          std::bind_front(&PeerService::answer_as_leader, &peer_service_)});
   uint32_t first_request = 0;
   r.runtime.random->fill(&first_request, sizeof first_request);
   r.pipeline = std::make_unique<Pipeline>(
@@ -51,6 +60,7 @@ void Server::assemble_cluster() {
                                                        .dialer = r.environment.dialer,
                                                        .raft = *r.raft,
                                                        .scheduler = *r.scheduler,
+                                                       .leader = *r.leader_client,
                                                        .pipeline = *r.pipeline,
                                                        .wal = *r.wal,
                                                        .membership = r.membership,

@@ -79,6 +79,7 @@ Server::~Server() {
   replica_.hub.reset();
   replica_.snapshots.reset();
   bootstrap_.cancel_join();
+  replica_.leader_client.reset();
   replica_.cluster.reset();
   replica_.pipeline.reset();
   replica_.reads.reset();
@@ -211,6 +212,7 @@ Status Server::close() {
   bootstrap_.cancel_join();
   if (replica_.pipeline) replica_.pipeline->stop(api::rpc_error(api::Error::kStopped));
   if (replica_.snapshots) replica_.snapshots->stop();
+  if (replica_.leader_client) replica_.leader_client->stop();
   if (replica_.cluster) replica_.cluster->stop(api::rpc_error(api::Error::kStopped));
   for (TimerId timer : {housekeeping_timer_, sweep_timer_, drain_timer_})
     replica_.runtime.executor->cancel(timer);

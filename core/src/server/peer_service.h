@@ -16,9 +16,9 @@ class PeerService {
 
   // The hooks for the Cluster, except on_removed and on_fatal, which concern the whole node.
   Cluster::Hooks cluster_hooks();
+  void answer_as_leader(const AskCall& call, Cluster::Answered done);
 
  private:
-  void answer_as_leader(const AskCall& call, Cluster::Answered done);
   LeaderAnswer log_end() const;
   void confirm_log_end(Cluster::Answered done);
   void extend_log(Index index);

@@ -272,13 +272,13 @@ void StateRepair::ask_for_snapshot() {
   const std::string log =
       lost_log ? std::string(kRelearns) + " " + std::to_string(replica_.raft->durable_index().value)
                : std::to_string(replica_.raft->log().base().index.value);
-  replica_.cluster->ask_leader({Question::kSnapshot, replica_.membership.self, log},
-                               replica_.now_ns() + kAskAgain, true, [this](const LeaderAnswer& answer) {
-                                 if (answer.kind != LeaderAnswer::Kind::kDone) return;
-                                 const Term term(static_cast<uint64_t>(answer.number));
-                                 replica_.cluster->owe({term, answer.index});
-                                 if (term >= replica_.raft->term()) ask_to_be_passed({answer.index, term});
-                               });
+  replica_.leader_client->ask({Question::kSnapshot, replica_.membership.self, log},
+                              replica_.now_ns() + kAskAgain, true, [this](const LeaderAnswer& answer) {
+                                if (answer.kind != LeaderAnswer::Kind::kDone) return;
+                                const Term term(static_cast<uint64_t>(answer.number));
+                                replica_.cluster->owe({term, answer.index});
+                                if (term >= replica_.raft->term()) ask_to_be_passed({answer.index, term});
+                              });
 }
 
 // What is committed never goes back, here or in Raft. So a member of another history, which has committed
@@ -289,8 +289,8 @@ void StateRepair::ask_to_be_passed(raft::RaftLog::Position leaders) {
   if (leaders.index > commit ||
       (leaders.index == commit && replica_.raft->log().term_at(commit) == leaders.term))
     return;
-  replica_.cluster->ask_leader({Question::kPass, commit.value, {}}, replica_.now_ns() + kAskAgain, false,
-                               [](const LeaderAnswer&) {});
+  replica_.leader_client->ask({Question::kPass, commit.value, {}}, replica_.now_ns() + kAskAgain, false,
+                              [](const LeaderAnswer&) {});
 }
 
 // This member leads, and `member` has asked, and said from where on it has a log. Who has lost it is sent a

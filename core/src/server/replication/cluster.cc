@@ -274,11 +274,13 @@ void Cluster::ask_how_much() {
   if (const auto longest = promises_.longest(parts_.raft))
     return settle({parts_.raft.term(), longest->index});
   if (!parts_.raft.leader() || std::exchange(asks_how_much_, true)) return;
-  ask_leader({Question::kLogEnd, 0, {}}, now_ns() + kAskPatience, true, [this](const LeaderAnswer& answer) {
-    asks_how_much_ = false;
-    const Term term(static_cast<uint64_t>(answer.number));
-    if (answer.kind == LeaderAnswer::Kind::kDone && term >= parts_.raft.term()) settle({term, answer.index});
-  });
+  parts_.leader.ask({Question::kLogEnd, 0, {}}, now_ns() + kAskPatience, true,
+                    [this](const LeaderAnswer& answer) {
+                      asks_how_much_ = false;
+                      const Term term(static_cast<uint64_t>(answer.number));
+                      if (answer.kind == LeaderAnswer::Kind::kDone && term >= parts_.raft.term())
+                        settle({term, answer.index});
+                    });
 }
 
 void Cluster::settle(const peer::Promised& most) {
@@ -592,13 +594,6 @@ void Cluster::hand_over(MemberId leader, Term term, uint64_t first_request,
                    return done({HandOver::Kind::kNotLeader, {}});
                  done({HandOver::Kind::kRefused, answer.error});
                });
-}
-
-void Cluster::call_leader(std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
-                          peer::Reply done) {
-  const MemberId leader = parts_.raft.leader();
-  if (!peers_ || !leader) return done(api::rpc_error(api::Error::kNoLeader), {});
-  peers_->call(leader, method, std::move(request), deadline_ns, std::move(done));
 }
 
 // ---- Leadership

@@ -14,6 +14,7 @@
 #include "quorate/options.h"
 #include "raft/raft.h"
 #include "server/replication/leader_call.h"
+#include "server/replication/leader_client.h"
 #include "server/replication/pipeline.h"
 #include "server/replication/promises.h"
 #include "server/replication/receipts.h"
@@ -33,6 +34,7 @@ class Cluster final : public Outbox {
     Dialer* dialer = nullptr;  // null: there are no others
     raft::RaftCore& raft;
     Scheduler& scheduler;
+    LeaderClient& leader;
     Pipeline& pipeline;
     wal::Wal& wal;
     Membership& membership;
@@ -82,12 +84,6 @@ class Cluster final : public Outbox {
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out);
   peer::Peers* peers() { return peers_.get(); }
 
-  // Asks whoever leads, again where that is safe: what has surely had no effect, and everything that is
-  // `repeatable`. Ends with an error at `deadline_ns` at the latest. `done` may run before this returns.
-  void ask_leader(AskCall call, uint64_t deadline_ns, bool repeatable, Answered done);
-
-  // Calls a method of the leader. An error, too, if there is none, or it cannot be reached.
-  void call_leader(std::string_view method, plugin::Buffer request, uint64_t deadline_ns, peer::Reply done);
   // How much a member that relearns has to get back, as a leader says; see Promises::owe.
   void owe(const peer::Promised& everything);
   const Promises& promises() const { return promises_; }
@@ -153,17 +149,10 @@ class Cluster final : public Outbox {
   bool on_request(peer::Request request, peer::Answer answer);
   LeaderAnswer propose_for(MemberId from, const plugin::Buffer& message);
   void measure_distance();
-  // cluster_ask.cc
-  struct Asking;
-  MemberId whom_to_ask(const Asking& asking) const;
-  void try_ask(const std::shared_ptr<Asking>& asking);
-  void ask_again(const std::shared_ptr<Asking>& asking, uint64_t pause_ns);
-  void finish_ask(Asking& asking, const LeaderAnswer& answer);
 
   Parts parts_;
   Hooks hooks_;
   std::unique_ptr<peer::Peers> peers_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   bool stopped_ = false;
   bool is_distant_ = false;
   TimerId timer_ = 0;

@@ -56,6 +56,9 @@ struct LeaderAnswer {
   api::RpcError error;
   int64_t number = 0;
   Index index;  // what the answer speaks of is known to who has applied this
+
+  static LeaderAnswer not_leader() { return {Kind::kNotLeader, {}, 0, {}}; }
+  static LeaderAnswer failed(const api::RpcError& error) { return {Kind::kFailed, error, 0, {}}; }
 };
 plugin::Buffer encode(const LeaderAnswer&);
 bool decode(const plugin::Buffer& from, LeaderAnswer* out);

@@ -67,6 +67,7 @@ struct Replica {
   std::unique_ptr<Scheduler> scheduler;
   std::unique_ptr<ReadBarriers> reads;
   std::unique_ptr<LogAppender> appender;
+  std::unique_ptr<LeaderClient> leader_client;
   std::unique_ptr<Pipeline> pipeline;
   std::unique_ptr<Cluster> cluster;
   std::unique_ptr<Snapshots> snapshots;

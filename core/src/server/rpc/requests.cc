@@ -152,12 +152,12 @@ bool Requests::must_proxy() const { return replica_.must_proxy(); }
 void Requests::ask_leader(const Call& call, AskCall ask, bool repeatable,
                           UniqueFunction<void(const LeaderAnswer&)> done) {
   if (!QUORATE_MUTANT(63) || !must_proxy()) ask.caller = encode_caller(call.caller(), call.remote());
-  replica_.cluster->ask_leader(std::move(ask), replica_.now_ns() + timeout_ns(), repeatable, std::move(done));
+  replica_.leader_client->ask(std::move(ask), replica_.now_ns() + timeout_ns(), repeatable, std::move(done));
 }
 
 void Requests::call_leader(std::string_view method, plugin::Buffer request, uint64_t timeout_ns,
                            UniqueFunction<void(const api::RpcError&, plugin::Buffer)> done) {
-  replica_.cluster->call_leader(method, std::move(request), replica_.now_ns() + timeout_ns, std::move(done));
+  replica_.leader_client->call(method, std::move(request), replica_.now_ns() + timeout_ns, std::move(done));
 }
 
 uint64_t Requests::timeout_ns() const { return replica_.request_timeout_ns(); }

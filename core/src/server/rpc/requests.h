@@ -66,7 +66,7 @@ class Requests {
   // Runs `task` once the entry at `index` is applied; at once if it is.
   void when_applied(Index index, Task task);
 
-  // Asks the leader on behalf of the call's caller, within the request timeout. See Cluster::ask_leader.
+  // Asks the leader on behalf of the call's caller, within the request timeout. See LeaderClient::ask.
   void ask_leader(const Call& call, AskCall ask, bool repeatable,
                   UniqueFunction<void(const LeaderAnswer&)> done);
   // For relay.h.
