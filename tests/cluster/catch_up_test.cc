@@ -101,7 +101,7 @@ TEST_F(CatchUpTest, TheLogGoesWithTheMember) {
 
 TEST_F(CatchUpTest, TheLogGoesWithTheLeadership) {
   ASSERT_NO_FATAL_FAILURE(fall_behind());
-  const api::MoveLeaderRequest request{.targetID = server(leader).cluster->successor().value};
+  const api::MoveLeaderRequest request{.targetID = server(leader).member_health->successor().value};
   (void)ask<api::MoveLeaderResponse>(leader, "/etcdserverpb.Maintenance/MoveLeader", request);
   ASSERT_EQ(last_code, api::GrpcCode::kOk) << last_text;
   expect_freed(kSecond);

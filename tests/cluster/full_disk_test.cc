@@ -24,7 +24,7 @@ class NoRoomTest : public RigTest {
     if (id(high) < id(low)) std::swap(low, high);
   }
   MemberId id(size_t i) { return server(i).raft->id(); }
-  bool is_full(size_t i) { return server(i).pipeline->out_of_space(); }
+  bool is_full(size_t i) { return server(i).member_health->is_out_of_space(); }
 
   // Takes the room from their disks, and writes until they have noticed.
   void fill(const std::vector<size_t>& members, const char* part) {
@@ -233,8 +233,9 @@ class NoRoomForASnapshotTest : public NoRoomTest {
     fresh = add(false, leader);
     leave_room();
     ASSERT_TRUE(rig.start(fresh).ok());
-    ASSERT_TRUE(runs_until([&] { return rig.member(fresh).joined() && server(fresh).lacks_snapshot_room(); }))
-        << rig.logs();
+    ASSERT_TRUE(runs_until([&] {
+      return rig.member(fresh).joined() && server(fresh).member_health->lacks_snapshot_space();
+    })) << rig.logs();
   }
   // For some of it. What failed before and was deleted still counts, since no directory was synced.
   void leave_room() {

@@ -74,7 +74,7 @@ TEST_F(SickMember, EquallySlowDisksKeepTheLeaderAndEndAbandonedLeases) {
   for (size_t i = 0; i < 3; ++i) rig.member(i).disk.slow_sync_ns = (12 + i) * kSecond / 10;
   for (uint64_t round = 0; round < 30; ++round) {
     ASSERT_TRUE(put(round % 3, "key", "v")) << last_text << rig.logs();
-    EXPECT_FALSE(server(follower).must_proxy());
+    EXPECT_FALSE(server(follower).member_health->must_proxy());
     rig.time.run_for(round % 5 == 0 ? 9 * kSecond : 0);
   }
   EXPECT_EQ(server(leader).raft->term(), term) << rig.logs();
@@ -90,12 +90,12 @@ TEST_F(SickMember, AFollowerWithASlowLogProxiesUntilItHasRecovered) {
   for (int round = 0; round < 100; ++round) {
     ASSERT_TRUE(put(leader, "key", "v"));
     rig.time.run_for(kSecond / 10);
-    ASSERT_TRUE(round < 15 || server(follower).must_proxy()) << round;
+    ASSERT_TRUE(round < 15 || server(follower).member_health->must_proxy()) << round;
   }
   rig.member(follower).disk.slow_sync_ns = 0;
   rig.time.run_for(10 * kSecond);
-  EXPECT_FALSE(server(follower).must_proxy());
-  EXPECT_TRUE(server(follower).pipeline->health().errors().empty());
+  EXPECT_FALSE(server(follower).member_health->must_proxy());
+  EXPECT_TRUE(server(follower).member_health->disks().errors().empty());
 }
 
 TEST_F(SickMember, DistantMembersTakeManyCallsOfOneConnectionInOneRoundTrip) {

@@ -242,9 +242,9 @@ TEST_F(V2Cluster, AFollowerWithAFullDiskAsksTheLeader) {
   FaultFiles& files = *rig.member(follower).files;
   files.set_quota(files.used());
   const std::string value(8 << 10, 'v');
-  for (int i = 0; i < 1500 && !replica(follower).must_proxy(); ++i)
+  for (int i = 0; i < 1500 && !replica(follower).member_health->must_proxy(); ++i)
     rig.call(leader, "/etcdserverpb.KV/Put", api::PutRequest{.key = "big", .value = value});
-  ASSERT_TRUE(replica(follower).must_proxy());
+  ASSERT_TRUE(replica(follower).member_health->must_proxy());
   EXPECT_EQ(set(follower, "/a"), "");
   EXPECT_EQ(replica(leader).v2.nodes(), 1u);
 }

@@ -25,26 +25,29 @@ void Server::assemble_pipeline() {
   r.leader_client = std::make_unique<LeaderClient>(
       LeaderClient::Parts{*r.runtime.executor, *r.raft, is_connected, call_member,
                           std::bind_front(&PeerService::answer_as_leader, &peer_service_)});
+  r.member_health = std::make_unique<MemberHealth>(
+      MemberHealth::Parts{r.runtime.executor->clock(), r.options, *r.raft, r.membership, *r.wal, *r.appender,
+                          r.store, r.snapshots, is_connected},
+      DiskHealth(r.runtime.log, r.options.election_ms * 1'000'000, r.data_dir.wal_directory(),
+                 r.options.data_directory));
   uint32_t first_request = 0;
   r.runtime.random->fill(&first_request, sizeof first_request);
-  r.pipeline = std::make_unique<Pipeline>(
-      Pipeline::Parts{.runtime = r.runtime,
-                      .scheduler = *r.scheduler,
-                      .reads = *r.reads,
-                      .appender = *r.appender,
-                      .raft = *r.raft,
-                      .wal = *r.wal,
-                      .applier = r.applier.get(),
-                      .store = r.store.get(),
-                      .slow = r.slow_log,
-                      .metrics = *r.metrics,
-                      .budget = r.options.budget,
-                      .health = DiskHealth(r.runtime.log, r.options.election_ms * 1'000'000,
-                                           r.data_dir.wal_directory(), r.options.data_directory),
-                      .patience_ns = r.request_timeout_ns(),
-                      .first_request = uint64_t{first_request} << 24,
-                      .retained_log_bytes = r.options.retained_log_bytes},
-      pipeline_events());
+  r.pipeline = std::make_unique<Pipeline>(Pipeline::Parts{.runtime = r.runtime,
+                                                          .scheduler = *r.scheduler,
+                                                          .reads = *r.reads,
+                                                          .appender = *r.appender,
+                                                          .health = *r.member_health,
+                                                          .raft = *r.raft,
+                                                          .wal = *r.wal,
+                                                          .applier = r.applier.get(),
+                                                          .store = r.store.get(),
+                                                          .slow = r.slow_log,
+                                                          .metrics = *r.metrics,
+                                                          .budget = r.options.budget,
+                                                          .patience_ns = r.request_timeout_ns(),
+                                                          .first_request = uint64_t{first_request} << 24,
+                                                          .retained_log_bytes = r.options.retained_log_bytes},
+                                          pipeline_events());
 }
 
 void Server::assemble_cluster() {
@@ -61,6 +64,7 @@ void Server::assemble_cluster() {
                                                        .raft = *r.raft,
                                                        .scheduler = *r.scheduler,
                                                        .leader = *r.leader_client,
+                                                       .health = *r.member_health,
                                                        .pipeline = *r.pipeline,
                                                        .wal = *r.wal,
                                                        .membership = r.membership,

@@ -148,7 +148,7 @@ void Server::drain(Task done) {
 
 // A leader transfers leadership first and serves until that is done, so that no election is needed.
 void Server::transfer_leadership() {
-  const MemberId target = replica_.cluster->successor();
+  const MemberId target = replica_.member_health->successor();
   const uint64_t deadline_ns = replica_.now_ns() + replica_.options.election_ms * 1'000'000;
   const bool moves =
       target && replica_.cluster->transfer(target, deadline_ns, [this](bool) { finish_locks(); });
@@ -184,7 +184,7 @@ void finish_log(Replica& replica, TimerId& timer, uint64_t deadline_ns, Task don
 void Server::end_calls(uint64_t deadline_ns) {
   replica_.stopping = true;
   if (!replica_.joining && !replica_.failed && !replica_.cluster->alone() &&
-      !replica_.pipeline->out_of_space())
+      !replica_.member_health->is_out_of_space())
     replica_.cluster->take_note();
   // Streams, locks and elections end now; other calls get their response.
   context_.calls().finish_if(

@@ -99,7 +99,7 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
   out->gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", wal.bytes_written);
   out->gauge("quorate_wal_size_bytes", "Disk space of the WAL's segments and spares.", wal.bytes_on_disk);
   out->gauge("quorate_disk_full", "1 while the disk of the WAL or of the engine is full.",
-             replica.pipeline->out_of_space());
+             replica.member_health->is_out_of_space());
 }
 
 void write_store(const Replica& replica, ServiceContext& context, MetricsWriter* out) {
@@ -121,7 +121,7 @@ void write_store(const Replica& replica, ServiceContext& context, MetricsWriter*
   out->gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.", store.is_compacting_engine());
   out->gauge("etcd_server_quota_backend_bytes", "The storage quota; negative: none.", limits.quota());
   out->gauge("quorate_quota_used_bytes", "What counts against the storage quota.", limits.quota_used());
-  const DiskHealth& health = replica.pipeline->health();
+  const DiskHealth& health = replica.member_health->disks();
   for (const DiskHealth::Disk* disk : {&health.wal(), &health.engine()})
     out->gauge("quorate_disk_delay_seconds", "The longest wait for the disk in the last few seconds.",
                static_cast<double>(disk->delay_ns) / 1e9, {{"disk", disk->label}});

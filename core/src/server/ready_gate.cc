@@ -56,13 +56,14 @@ void ReadyGate::arm_early_timer() {
   early_timer_ = executor.at(replica_.now_ns() + kLeaderWaitNs, [this] {
     early_timer_ = 0;
     // These watches came before it was known how far behind the member is.
-    if (replica_.must_proxy()) {
+    if (replica_.member_health->must_proxy()) {
       context_.calls().finish_if([](const Call& call) { return api::is_watch(call.method().id); },
                                  member_is_behind());
     }
     // While no client is admitted, client libraries use the other members. That is better where this member
     // has a leader and much to apply, or is cut off from members that may have one.
-    if (replica_.must_proxy() || (!replica_.raft->leader() && !replica_.cluster->others_may_lead()))
+    if (replica_.member_health->must_proxy() ||
+        (!replica_.raft->leader() && !replica_.cluster->others_may_lead()))
       admit_clients();
     const bool readable = replica_.metadata.config != kRelearns && !may_lack_writes();
     context_.requests().allow_local_reads(readable);

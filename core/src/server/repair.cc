@@ -264,7 +264,7 @@ void StateRepair::ask_for_snapshot() {
     ask_for_snapshot();
   });
   // Again and again: the others may not have been able to take over.
-  if (const MemberId target = replica_.cluster->successor())
+  if (const MemberId target = replica_.member_health->successor())
     replica_.cluster->transfer(target, replica_.now_ns() + kSecond, [](bool) {});
   // Who has lost its log asks also while it gets a snapshot: until it knows how much it has to get back, it
   // does not vote, and the next one may be lost meanwhile.

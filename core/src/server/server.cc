@@ -141,8 +141,9 @@ void Server::housekeeping() {
   // The loop stood still (a paused process, a stopped machine): keep-alives could not come in, so leases
   // wait, too.
   const uint64_t paused = gap > 2 * kHousekeeping ? gap - kHousekeeping : 0;
-  replica_.pipeline->sample_disks();
-  replica_.lessor.add_stall(is_unavailable() && !QUORATE_MUTANT(106) ? gap : paused);
+  replica_.member_health->sample_disks();
+  replica_.lessor.add_stall(replica_.member_health->must_pause_leases() && !QUORATE_MUTANT(106) ? gap
+                                                                                                : paused);
   end_stalled_calls();
   confirm_tokens();
   if (gate_.caught_up()) {
@@ -163,20 +164,9 @@ void Server::housekeeping() {
   housekeeping_timer_ = replica_.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });
 }
 
-// Whether clients may be unable to renew their leases. Many wait for a write before they send the next
-// renewal.
-bool Server::is_unavailable() const {
-  if (!replica_.raft->is_leader()) return replica_.cluster->leaderless();  // for leases with a checkpoint
-  const bool holds_writes = replica_.pipeline->applied() < replica_.raft->log().last().index;
-  return !replica_.cluster->hears_majority() ||
-         (holds_writes &&
-          (replica_.pipeline->health().is_waiting_long() || replica_.cluster->is_commit_late()));
-}
-
-// Clients move to another member only when their calls end.
 void Server::end_stalled_calls() {
-  const DiskHealth& health = replica_.pipeline->health();
-  if (!health.is_stalled() || !replica_.pipeline->cannot_follow()) return;
+  const DiskHealth& health = replica_.member_health->disks();
+  if (!replica_.member_health->must_end_calls()) return;
   context_.calls().for_each([&](Call& call) {
     const api::MethodId id = call.method().id;
     if (id == api::MethodId::kLeaseKeepAlive || id == api::MethodId::kHealthWatch ||

@@ -70,7 +70,6 @@ class Server final : public Node {
   void on_removed();
   void lead_leases();
   void housekeeping();
-  bool is_unavailable() const;
   void end_stalled_calls();
   void confirm_tokens();
   void sweep_leases();

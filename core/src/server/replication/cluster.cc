@@ -5,7 +5,6 @@
 #include <variant>
 
 #include "api/ids.h"
-#include "base/buggify.h"
 #include "base/mutant.h"
 #include "peer/methods.h"
 #include "telemetry/log.h"
@@ -20,21 +19,6 @@ constexpr uint64_t kTickNs = Cluster::kTickMs * kMillisecond;
 constexpr uint64_t kMaxTicks = 5;
 constexpr uint64_t kAskPatience = 1 * kSecond;  // for one answer
 constexpr uint64_t kHandOverPatience = 2 * kSecond;
-// So long a leader that others answer may commit nothing, and a second more for so many bytes of the entry
-// that comes next: the way to the others may be slow.
-constexpr uint64_t kCommitPatience = 10 * kSecond;
-constexpr uint64_t kSlowestWay = 64 << 10;
-
-// A successor needs a majority that can persist its votes. Without one, a transfer would only depose a leader
-// that can still renew leases. The leader's own vote counts if only its engine is slow.
-bool has_faster_majority(const raft::RaftCore& raft, const DiskHealth& health) {
-  const auto is_fast = [&](MemberId id) {
-    return std::optional<bool>(id == raft.id() ? 3 * health.wal().delay_ns < health.engine().delay_ns
-                                               : health.is_healthier(id));
-  };
-  const raft::Config& config = raft.config();
-  return raft::joint_vote(config.voters, config.voters_outgoing, is_fast) == raft::VoteResult::kWon;
-}
 
 constexpr uint64_t kNoteInterval = 1 * kSecond;  // for what is remembered of others: a sync each
 
@@ -114,7 +98,7 @@ peer::Peers::Hooks Cluster::peer_hooks() {
       ++others;
       agree += by.count(MemberId(id));
     }
-    const bool forsaken = leaderless_since_ns_ != 0 && now_ns() - leaderless_since_ns_ > kLongestElection;
+    const bool forsaken = parts_.health.time_without_leader_ns() > kLongestElection;
     if (2 * agree > others || forsaken) return hooks_.on_removed();
     if (std::exchange(told, true)) return;
     log_warn(parts_.runtime.log,
@@ -178,7 +162,7 @@ void Cluster::members_changed() {
   members_since_ = parts_.raft.commit_index();
   for (const auto& [id, shared] : parts_.membership.removed()) {
     remembered_.forget(MemberId(id));
-    parts_.pipeline.health().forget(MemberId(id));
+    parts_.health.disks().forget(MemberId(id));
   }
   if (peers_) {
     for (const auto& [id, info] : parts_.membership.members()) peers_->set(MemberId(id), info.peer_urls);
@@ -228,16 +212,12 @@ void Cluster::count_idle_ticks() {
   restrict_core(now);
 }
 
-// Who has no room in its log, is behind with applying or has lost its state leads nobody. Without room for
-// the engine it can still answer reads, where nobody else leads.
 void Cluster::restrict_core(uint64_t now) {
   parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted_ : MemberId());
   const bool may_vote = promises_.may_vote(parts_.raft, now);  // first: it decides what may_elect() says
-  parts_.raft.restrict(
-      may_vote && left_behind_since_ns_ == 0,
-      !parts_.pipeline.paused() && !parts_.pipeline.log_full() && !parts_.raft.rebuilding() &&
-          promises_.may_elect(parts_.raft.log().last(), now),
-      parts_.pipeline.out_of_space() || parts_.pipeline.health().is_blocked() || now < yields_until_ns_);
+  parts_.raft.restrict(may_vote && left_behind_since_ns_ == 0,
+                       parts_.health.may_campaign() && promises_.may_elect(parts_.raft.log().last(), now),
+                       parts_.health.declines_leadership());
 }
 
 void Cluster::tick() {
@@ -249,14 +229,14 @@ void Cluster::tick() {
   last_tick_ns_ = due > kMaxTicks ? now : last_tick_ns_ + due * kTickNs;
   for (uint64_t i = std::min(due, kMaxTicks); i > 0; --i) parts_.raft.tick();
   if (promises_.in_doubt()) ask_how_much();
-  parts_.pipeline.sample_disks();
+  parts_.health.sample_disks();
   measure_distance();
   restrict_core(now);
-  if (noted_owed_ ? !promises_.owes() : now >= note_due_ns_ && !parts_.pipeline.out_of_space()) take_note();
+  if (noted_owed_ ? !promises_.owes() : now >= note_due_ns_ && !parts_.health.is_out_of_space()) take_note();
   parts_.pipeline.tick();
   parts_.scheduler.schedule();
   watch_leader(now);
-  watch_disk(now);
+  watch_disk();
   watch_commits(now);
   for (size_t i = 0; i < transfers_.size();) {
     if (transfers_[i].deadline_ns > now) {
@@ -292,83 +272,40 @@ void Cluster::settle(const peer::Promised& most) {
 }
 
 void Cluster::watch_leader(uint64_t now) {
-  if (parts_.raft.leader()) {
-    leaderless_since_ns_ = 0;
-    leaderless_told_ = false;
-    left_behind_since_ns_ = 0;
-    return;
-  }
+  if (parts_.raft.leader()) left_behind_since_ns_ = 0;
   if (left_behind_since_ns_ != 0 && now - left_behind_since_ns_ >= kLeftBehindPatience) {
     left_behind_since_ns_ = now;  // once is enough
     hooks_.on_removed();
   }
-  if (leaderless_since_ns_ == 0) leaderless_since_ns_ = now;
-  if (leaderless_told_ || now - leaderless_since_ns_ < 3 * parts_.options.election_ms * kMillisecond) return;
-  leaderless_told_ = true;
-  hooks_.on_leaderless();
+  if (parts_.health.sample_leader()) hooks_.on_leaderless();
 }
 
-// Followers have what this leader has sent, whatever its own disks do: one of them can go on at once. But not
-// where too many logs are full for what was sent to be committed: a new leader could not even serve reads.
-void Cluster::watch_disk(uint64_t now) {
-  if (!parts_.raft.is_leader()) return;
-  const DiskHealth& health = parts_.pipeline.health();
-  const bool can_move =
-      health.is_blocked() && (QUORATE_MUTANT(106) || has_faster_majority(parts_.raft, health));
-  const MemberId healthier = can_move ? successor(!QUORATE_MUTANT(106)) : MemberId();
-  const bool stalls = healthier || buggify("server: the log's disk seems to stall", 200);
-  if (!stalls && !parts_.pipeline.out_of_space()) return;
-  if (!stalls && parts_.pipeline.log_full() && parts_.raft.commit_index() < parts_.raft.log().last().index)
-    return;
-  // Raft gives a hand-over up after one election timeout.
-  const uint64_t pause = QUORATE_MUTANT(106) ? 30 * kSecond : 2 * parts_.options.election_ms * kMillisecond;
-  if (last_hand_over_ns_ != 0 && now - last_hand_over_ns_ < pause) return;
-  const MemberId target = healthier ? healthier : successor();
+void Cluster::watch_disk() {
+  const auto [reason, target] = parts_.health.wanted_transfer();
   if (!target) return;
-  last_hand_over_ns_ = now;
+  const bool stalls = reason == health_rules::TransferReason::kSlowDisk;
+  parts_.health.on_transfer_started();
   log_warn(parts_.runtime.log,
-           stalls ? health.slowest().name + " is stalled; transferring leadership"
+           stalls ? parts_.health.disks().slowest().name + " is stalled; transferring leadership"
                   : "the disk is full; transferring leadership",
            {{"transferee-member-id", target}});
   parts_.raft.transfer_leadership(target);
   parts_.scheduler.schedule();
 }
 
-// There are networks where large packets alone are lost. Heartbeats arrive there, so nobody else calls an
-// election, and entries do not. Another member's ways may be better.
 void Cluster::watch_commits(uint64_t now) {
+  parts_.health.sample_commits();
+  if (!parts_.health.must_resign()) return;
   const raft::RaftLog& log = parts_.raft.log();
   const Index commit = parts_.raft.commit_index();
-  if (!parts_.raft.is_leader() || commit == log.last().index || commit != last_commit_) {
-    last_commit_ = commit;
-    last_commit_ns_ = now;
-    return;
-  }
-  const uint64_t bytes = log.at(commit + 1).bytes();
-  if (now - last_commit_ns_ < kCommitPatience + bytes * kSecond / kSlowestWay || !others_can_elect()) return;
   log_warn(parts_.runtime.log, "no entry commits although followers respond; stepping down as leader",
            {{"commit-index", commit},
             {"last-index", log.last().index},
             {"action", "check the MTU between the members, and the size limits of any proxy there"}});
-  last_commit_ns_ = now;
-  yields_until_ns_ = now + 5 * parts_.options.election_ms * kMillisecond;
+  parts_.health.on_resigned();
   restrict_core(now);
   parts_.raft.resign();
   parts_.scheduler.schedule();
-}
-
-// Without this member, whose log is longer than theirs: it votes for none of them. A member that declines
-// leadership may be unable to persist a vote.
-bool Cluster::others_can_elect() const {
-  const raft::Leader* leader = parts_.raft.as_leader();
-  const auto would_vote = [leader](MemberId id) {
-    const auto at = leader->members.find(id);
-    return std::optional<bool>(at != leader->members.end() && at->second.recent_active &&
-                               !at->second.declines);
-  };
-  const raft::Config& config = parts_.raft.config();
-  return successor() &&
-         raft::joint_vote(config.voters, config.voters_outgoing, would_vote) == raft::VoteResult::kWon;
 }
 
 // ---- Messages
@@ -378,8 +315,8 @@ void Cluster::send(raft::Envelope envelope) {
   if (std::holds_alternative<raft::AppendEntries>(envelope.message)) ++parts_.metrics.sent_appends;
   if (uint64_t* delay = disk_delay_of(envelope.message)) {
     // A sync may have blocked the loop since the last tick.
-    if (parts_.wal.stats().last_sync_ns > kTickNs) parts_.pipeline.sample_disks();
-    *delay = parts_.pipeline.health().delay_ms();
+    if (parts_.wal.stats().last_sync_ns > kTickNs) parts_.health.sample_disks();
+    *delay = parts_.health.disks().delay_ms();
   }
   if (peers_) peers_->send(std::move(envelope));
 }
@@ -396,8 +333,7 @@ void Cluster::on_message(MemberId from, raft::Message message) {
   if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected)
     remembered_.add(from, {m->term, m->index});
   if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(*m);
-  if (const uint64_t* delay = disk_delay_of(message))
-    parts_.pipeline.health().on_report(from, *delay, now_ns());
+  if (const uint64_t* delay = disk_delay_of(message)) parts_.health.disks().on_report(from, *delay, now_ns());
   if (const auto* m = std::get_if<raft::AppendEntries>(&message);
       m != nullptr && m->term >= parts_.raft.term())
     led_in_[from] = m->term;
@@ -629,18 +565,6 @@ bool Cluster::transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<voi
   return true;
 }
 
-bool Cluster::hears_majority() const {
-  const uint64_t recently = std::max(3 * parts_.options.heartbeat_ms * kMillisecond, kSecond / 2);
-  const auto was_heard = [&](MemberId id) {
-    return std::optional<bool>(id == parts_.raft.id() ||
-                               parts_.pipeline.health().reported_at_ns(id) + recently > now_ns());
-  };
-  const raft::Config& config = parts_.raft.config();
-  return raft::joint_vote(config.voters, config.voters_outgoing, was_heard) == raft::VoteResult::kWon;
-}
-
-bool Cluster::is_commit_late() const { return !alone() && now_ns() - last_commit_ns_ > kSecond; }
-
 void Cluster::measure_distance() {
   constexpr uint64_t kDistantNs = 10 * kMillisecond;
   is_distant_ = false;
@@ -648,22 +572,6 @@ void Cluster::measure_distance() {
     if (const telemetry::PeerMetrics* peer = peers_ ? peers_->metrics(id) : nullptr)
       is_distant_ |= std::min(peer->recent_round_trips[0], peer->recent_round_trips[1]) >= kDistantNs;
   }
-}
-
-MemberId Cluster::successor(bool healthier) const {
-  const raft::Leader* leader = parts_.raft.as_leader();
-  if (leader == nullptr) return MemberId();
-  MemberId best;
-  Index match;
-  for (const auto& [id, progress] : leader->members) {
-    if (!parts_.raft.config().voters.contains(id) || connected_since_ns(id) == 0 || progress.declines)
-      continue;
-    if (healthier && !parts_.pipeline.health().is_healthier(id)) continue;
-    if (best && progress.match <= match) continue;
-    best = id;
-    match = progress.match;
-  }
-  return best;
 }
 
 api::RpcError Cluster::timeout_error(uint64_t since_ns) const {

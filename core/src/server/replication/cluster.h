@@ -35,6 +35,7 @@ class Cluster final : public Outbox {
     raft::RaftCore& raft;
     Scheduler& scheduler;
     LeaderClient& leader;
+    MemberHealth& health;
     Pipeline& pipeline;
     wal::Wal& wal;
     Membership& membership;
@@ -66,7 +67,6 @@ class Cluster final : public Outbox {
   // Who is a member, or where, has changed.
   void members_changed();
   bool alone() const { return parts_.membership.members().size() == 1; }
-  bool leaderless() const { return leaderless_told_; }  // since Hooks::on_leaderless
   // Whether there may be a leader that this member does not know: so many others are not known to be down.
   bool others_may_lead() const;
 
@@ -92,13 +92,6 @@ class Cluster final : public Outbox {
 
   // Hands leadership to `target`; `done` learns whether it leads now. False: not possible.
   bool transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done);
-  // The voter that would take over soonest: reachable, willing, and with the longest log. 0: none.
-  // `healthier`: only one whose disks are much faster than this member's.
-  MemberId successor(bool healthier = false) const;
-  // For a leader: whether a majority has answered its last few heartbeats.
-  bool hears_majority() const;
-  // For a leader: whether an entry has waited over a second for a majority's logs.
-  bool is_commit_late() const;
   // Whether a round trip to some member takes many milliseconds.
   bool is_distant() const { return is_distant_; }
 
@@ -140,9 +133,8 @@ class Cluster final : public Outbox {
   void ask_how_much();
   void settle(const peer::Promised& most);
   void watch_leader(uint64_t now);
-  void watch_disk(uint64_t now);
+  void watch_disk();
   void watch_commits(uint64_t now);
-  bool others_can_elect() const;
   void on_message(MemberId from, raft::Message message);
   void on_greeted(MemberId from, const peer::Hello& hello);
   void on_welcome(MemberId from, const peer::Welcome& welcome);
@@ -160,14 +152,8 @@ class Cluster final : public Outbox {
   uint32_t idle_ticks_ = 0;    // that are left until timer_ is due, and still to be counted
   MemberId leader_;            // known now, or last
   uint64_t leader_since_ns_ = 0;
-  uint64_t leaderless_since_ns_ = 0;
   uint64_t left_behind_since_ns_ = 0;  // as it seems; 0: it does not
   bool others_had_leader_ = false;     // since they started
-  bool leaderless_told_ = false;
-  uint64_t last_hand_over_ns_ = 0;  // because of the disk
-  Index last_commit_;
-  uint64_t last_commit_ns_ = 0;   // when it was seen to move, or when nothing was left to commit
-  uint64_t yields_until_ns_ = 0;  // after it gave up the lead
   Promises promises_;
   bool asks_how_much_ = false;
   Remembered remembered_;

@@ -48,7 +48,7 @@ Pipeline::Pipeline(Parts parts, Events events)
       retention_(
           parts.runtime, parts.raft, parts.wal,
           {.max_bytes = [this] { return std::max(parts_.retained_log_bytes, parts_.store->logical_size()); },
-           .out_of_space = [this] { return out_of_space(); },
+           .out_of_space = [this] { return parts_.health.is_out_of_space(); },
            .on_fed = [this] { parts_.scheduler.schedule(); }}) {
   const raft::RaftLog& log = parts_.raft.log();
   for (Index i = std::max(log.base().index, parts_.raft.applied_index()) + 1; i <= log.last().index;
@@ -60,39 +60,13 @@ Pipeline::Pipeline(Parts parts, Events events)
 
 Pipeline::~Pipeline() { parts_.runtime.executor->cancel(tell_timer_); }
 
-bool Pipeline::engine_full() const { return parts_.store->engine_state() == mvcc::EngineState::kNoSpace; }
-
-bool Pipeline::much_kept() const {
-  return parts_.store->retained_bytes() >= parts_.budget.unsynced_writes() / 4 * 3;
-}
-
-// It applies what its log has taken, and memory keeps what the engine does not take: that much there must be.
-bool Pipeline::cannot_follow() const {
-  if (!parts_.raft.leader() || parts_.raft.is_leader()) return false;
-  return log_full() || (engine_full() && much_kept()) ||
-         (parts_.health.is_lagging() && parts_.health.is_healthier(parts_.raft.leader()));
-}
-
-void Pipeline::sample_disks() {
-  const wal::Stats log = parts_.wal.stats();
-  parts_.health.update({.now_ns = now_ns(),
-                        .log_blocked_since_ns = log.waiting_since_ns != 0 ? log.waiting_since_ns : UINT64_MAX,
-                        .engine_blocked_since_ns = parts_.store->blocked_since_ns(),
-                        .slow_log_syncs = log.slow_syncs,
-                        .last_slow_log_sync_ns = log.last_slow_sync_ns});
-}
-
-// Whether there is room for a write is for the leader to say; a follower must be able to apply it, since that
-// is how it learns the outcome.
 std::optional<api::RpcError> Pipeline::refusal() const {
   if (parts_.scheduler.stop_error()) return parts_.scheduler.stop_error();
-  if (parts_.store->engine_state() == mvcc::EngineState::kFailed) return api::rpc_error(api::Error::kStopped);
-  if (log_full() || (engine_full() && (much_kept() || parts_.raft.is_leader())))
-    return api::rpc_error(api::Error::kNoSpace);
-  // The followers commit without a leader whose disk hangs, and it keeps all that they commit.
-  const bool is_overrun = parts_.health.is_blocked() && parts_.raft.is_leader() &&
-                          parts_.raft.log().bytes() > 2 * parts_.budget.lagging_log();
-  if (much_kept() || is_overrun || queued_bytes_ > parts_.budget.proposals() ||
+  using health_rules::Admission;
+  const Admission admission = parts_.health.admit_write();
+  if (admission == Admission::kStopped) return api::rpc_error(api::Error::kStopped);
+  if (admission == Admission::kNoSpace) return api::rpc_error(api::Error::kNoSpace);
+  if (admission == Admission::kBusy || queued_bytes_ > parts_.budget.proposals() ||
       buggify("server: a write is refused for now")) {
     return api::rpc_error(api::Error::kRequestTooManyRequests);
   }
@@ -200,7 +174,8 @@ void Pipeline::tick() {
 
 bool Pipeline::at_rest() const {
   return queue_.empty() && hand_over_again_.empty() && waiters_.size() == 0 && parts_.reads.is_idle() &&
-         parts_.appender.is_idle() && committed_.empty() && !sliced_ && fetching_ == 0 && !out_of_space();
+         parts_.appender.is_idle() && committed_.empty() && !sliced_ && fetching_ == 0 &&
+         !parts_.health.is_out_of_space();
 }
 
 // ---- Proposals
@@ -213,7 +188,8 @@ bool Pipeline::propose_queue() {
   // What was queued before this member led waits for room, or for a leader that has some.
   if (const raft::Leader* leader = parts_.raft.as_leader())
     return !leader->transfer_to &&
-           (is_single_member(parts_.raft) || (!out_of_space() && !has_unapplied_auth_change())) &&
+           (is_single_member(parts_.raft) ||
+            (!parts_.health.is_out_of_space() && !has_unapplied_auth_change())) &&
            propose_own();
   return parts_.raft.leader() && now_ns() >= hand_over_after_ns_ && hand_over_queue();
 }
@@ -383,9 +359,8 @@ void Pipeline::send(raft::Envelope envelope, Outbox& outbox) {
   outbox.send(std::move(envelope));
 }
 
-// Not while the disk is full or the state is lost: the cluster may need this member's log for its majority.
 bool Pipeline::has_apply_backlog() const {
-  return committed_bytes_ > parts_.budget.apply_backlog() && !engine_full() && !parts_.raft.rebuilding();
+  return committed_bytes_ > parts_.budget.apply_backlog() && parts_.health.may_delay_acks();
 }
 
 // ---- The log
@@ -414,11 +389,6 @@ void Pipeline::pin(Index index) {
 // ---- Apply
 // -----------------------------------------------------------------------------------------------------------
 
-// What a leader proposed still applies, so that its clients are answered; it refuses new requests before.
-bool Pipeline::paused() const {
-  return !parts_.raft.is_leader() && parts_.store->retained_bytes() >= parts_.budget.unsynced_writes();
-}
-
 // In a cluster the messages of this turn go out first: other members write their logs, or hear that this one
 // has, while it applies.
 void Pipeline::apply_soon() {
@@ -441,7 +411,7 @@ void Pipeline::apply_committed(uint64_t waited_ns) {
       apply_slice();
       continue;
     }
-    if (committed_.empty() || paused()) break;
+    if (committed_.empty() || parts_.health.must_pause_apply()) break;
     if (answered_ >= last_answer && !is_single_member(parts_.raft)) {
       let_others_first();
       break;

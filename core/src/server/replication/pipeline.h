@@ -29,8 +29,8 @@
 #include "quorate/memory_budget.h"
 #include "quorate/runtime.h"
 #include "raft/raft.h"
-#include "server/replication/disk_health.h"
 #include "server/replication/log_retention.h"
+#include "server/replication/member_health.h"
 #include "server/replication/pipeline/log_appender.h"
 #include "server/replication/pipeline/outbox.h"
 #include "server/replication/pipeline/read_barriers.h"
@@ -65,16 +65,14 @@ class Pipeline {
     Scheduler& scheduler;
     ReadBarriers& reads;
     LogAppender& appender;
+    const MemberHealth& health;
     raft::RaftCore& raft;
     wal::Wal& wal;
     Applier* applier;
     mvcc::Store* store;
     SlowLog& slow;
     telemetry::NodeMetrics& metrics;
-    // Of its unsynced writes: at three quarters proposals are refused, and a follower
-    // stops applying at the whole.
     MemoryBudget budget;
-    DiskHealth health;
     uint64_t patience_ns = 0;         // after which a request is not proposed (again)
     uint64_t first_request = 0;       // see Waiters
     uint64_t retained_log_bytes = 0;  // see NodeOptions
@@ -142,19 +140,6 @@ class Pipeline {
   Index applied() const { return parts_.store->applied(); }
   bool leading() const { return leading_; }
   size_t pending() const { return queue_.size() + waiters_.size(); }  // proposals without an outcome
-  DiskHealth& health() { return parts_.health; }
-  void sample_disks();
-  // A follower whose engine does not keep up applies nothing for now.
-  bool paused() const;
-  // The log's disk is full: nothing is appended for now.
-  bool log_full() const { return parts_.appender.is_full(); }
-  // The engine's disk is full: what is applied is kept in memory for now.
-  bool engine_full() const;
-  // A leader refuses writes for want of space, the log's or the engine's.
-  bool out_of_space() const { return log_full() || engine_full(); }
-  // This member does not learn what is committed, for want of space or since its disk does not answer, and
-  // another one leads.
-  bool cannot_follow() const;
   // Every waiter gets this error, now and from now on.
   void stop(const api::RpcError& error);
 
@@ -197,7 +182,6 @@ class Pipeline {
   void applied(const raft::Entry& entry, std::optional<Waiter>& waiter, Outcome& outcome);
   void record_apply(const raft::Entry& entry, uint64_t began_ns, const Outcome& outcome);
   void trim_log(Index applied);
-  bool much_kept() const;
 
   Parts parts_;
   Events events_;

@@ -33,16 +33,6 @@ bool Replica::is_learner() const {
   return self != nullptr && self->is_learner;
 }
 
-bool Replica::lacks_snapshot_room() const {
-  const Index index = snapshots->no_room_for();
-  return index > store->applied() || (index != Index() && raft->rebuilding());
-}
-
-bool Replica::must_proxy() const {
-  const bool is_behind = lacks_snapshot_room() || snapshots->fetching();
-  return pipeline->cannot_follow() || (is_behind && raft->leader() && !raft->is_leader());
-}
-
 wal::Options Replica::wal_options() const {
   return {.directory = data_dir.wal_directory(),
           .segment_bytes = options.wal_segment_bytes,

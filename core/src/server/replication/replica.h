@@ -68,6 +68,7 @@ struct Replica {
   std::unique_ptr<ReadBarriers> reads;
   std::unique_ptr<LogAppender> appender;
   std::unique_ptr<LeaderClient> leader_client;
+  std::unique_ptr<MemberHealth> member_health;
   std::unique_ptr<Pipeline> pipeline;
   std::unique_ptr<Cluster> cluster;
   std::unique_ptr<Snapshots> snapshots;
@@ -100,11 +101,6 @@ struct Replica {
   bool is_learner() const;
   bool can_reach_source() const { return environment.source != nullptr && !options.standby.urls.empty(); }
   bool engine_is_volatile() const { return (environment.engine_capabilities & plugin::kCapVolatile) != 0; }
-  // The member needs a snapshot to continue, and its disk has no space for it.
-  bool lacks_snapshot_room() const;
-  // The member cannot follow the log (no disk space, a slow disk, or a snapshot is on its way), so the leader
-  // must serve its clients' requests.
-  bool must_proxy() const;
 
   wal::Options wal_options() const;
   mvcc::StoreOptions store_options() const;

@@ -84,7 +84,7 @@ bool Authorizer::applies_to(const Call& call) const {
   const AuthBackend* backend = replica_.environment.auth;
   // In the last two cases the leader may know that authentication was enabled.
   const bool active = replica_.auth.enabled() || state_may_be_stale(call) ||
-                      (backend != nullptr && backend->audits()) || replica_.must_proxy() ||
+                      (backend != nullptr && backend->audits()) || replica_.member_health->must_proxy() ||
                       is_local_administration(call.method());
   // The peer port has its own guard, and serves only MemberList.
   return active && call.caller().origin != Caller::Origin::kPeer &&
@@ -104,7 +104,7 @@ bool Authorizer::has_other_leader() const { return replica_.raft->leader() && !r
 bool Authorizer::needs_leader(const Call& call, const auth::Access& access) const {
   // The leader checks each renewal anyway.
   if (call.method().id == api::MethodId::kLeaseKeepAlive) return state_may_be_stale(call);
-  if (replica_.must_proxy() || is_local_administration(call.method())) return true;
+  if (replica_.member_health->must_proxy() || is_local_administration(call.method())) return true;
   // Plugins are not asked when an entry is applied, so they must see the lease's current keys now.
   const AuthBackend* backend = replica_.environment.auth;
   return !access.leases.empty() && replica_.auth.enabled() && backend != nullptr && backend->authorizes();
@@ -140,7 +140,7 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
   const Expanded request(replica_, call, pending->request);
   if (request.access.level == auth::Level::kPublic) return pending->done(std::nullopt);
 
-  const bool is_behind = replica_.must_proxy();
+  const bool is_behind = replica_.member_health->must_proxy();
   const bool can_catch_up = !pending->state_is_current && !is_behind;
   const bool can_ask = !pending->state_is_current && !pending->asked_leader && has_other_leader();
   const bool is_stale = !pending->state_is_current && state_may_be_stale(call);

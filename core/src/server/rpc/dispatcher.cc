@@ -119,7 +119,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
       return api::rpc_error(api::Error::kInvalidClientAPIVersion);
     // Only once open streams are ended for it, too: an election, or this member's start, is soon over.
     if (name == "hasleader" && value == "true" &&
-        (replica_.cluster->leaderless() || (api::is_watch(method->id) && lacks_source(context_))))
+        (replica_.member_health->is_leaderless() || (api::is_watch(method->id) && lacks_source(context_))))
       return api::rpc_error(api::Error::kNoLeader);
   }
   if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))
@@ -128,7 +128,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     return standby_is_broken(replica_.standby);
   if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
-  if (api::is_watch(method->id) && replica_.must_proxy()) return member_is_behind();
+  if (api::is_watch(method->id) && replica_.member_health->must_proxy()) return member_is_behind();
   if (method->kind == api::MethodKind::kUnary && handlers_.unary(method->id) == nullptr)
     return not_implemented(*method);
   return std::nullopt;

@@ -54,7 +54,7 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
   if (proposed_size(request.size(), replica_.membership.self) >
       max_request_bytes(replica_.options, call->caller()))
     return call->finish(api::rpc_error(api::Error::kRequestTooLarge));
-  if (replica_.must_proxy()) return relay(std::move(call));
+  if (replica_.member_health->must_proxy()) return relay(std::move(call));
   if (Upstream* source = upstream(); source != nullptr && kind <= EntryKind::kLeaseRevoke) {
     return source->forward(call, [this, kind, request, call, answer = std::move(answer)]() mutable {
       propose(kind, std::move(request), std::move(call), std::move(answer));
@@ -97,7 +97,7 @@ void Requests::propose_as_leader(EntryKind kind, std::string_view request, ReadW
 void Requests::read_barrier(plugin::Ref<UnaryCall> call, Read read) {
   if (replica_.is_learner() && call->method().id != api::MethodId::kAuthenticate)
     return call->finish(api::rpc_error(api::Error::kNotSupportedForLearner));
-  if (replica_.must_proxy()) return relay(std::move(call));
+  if (replica_.member_health->must_proxy()) return relay(std::move(call));
   // Logins and administration must work while a standby's source is lost.
   const api::MethodId method = call->method().id;
   admit_next_call(*call);
@@ -147,7 +147,7 @@ void Requests::when_applied(Index index, Task task) {
   replica_.pipeline->when_applied(index, std::move(task));
 }
 
-bool Requests::must_proxy() const { return replica_.must_proxy(); }
+bool Requests::must_proxy() const { return replica_.member_health->must_proxy(); }
 
 void Requests::ask_leader(const Call& call, AskCall ask, bool repeatable,
                           UniqueFunction<void(const LeaderAnswer&)> done) {

@@ -66,15 +66,16 @@ Index Admin::last_index() const { return replica_.raft->log().last().index; }
 uint64_t Admin::disk_size() const { return replica_.store->disk_size() + replica_.store->retained_bytes(); }
 
 std::vector<std::string> Admin::disk_errors() const {
-  std::vector<std::string> errors = replica_.pipeline->health().errors();
-  if (replica_.pipeline->log_full()) errors.emplace_back("the disk of the write-ahead log is full");
-  if (replica_.pipeline->engine_full()) errors.emplace_back("the storage engine has no space");
+  std::vector<std::string> errors = replica_.member_health->disks().errors();
+  if (replica_.member_health->facts().log_is_full)
+    errors.emplace_back("the disk of the write-ahead log is full");
+  if (replica_.member_health->facts().engine_is_full) errors.emplace_back("the storage engine has no space");
   if (replica_.store->engine_state() == mvcc::EngineState::kRecovering)
     errors.push_back("the storage engine storage-" + replica_.options.engine_name +
                      " has failed and is being reopened; see the log");
   if (!replica_.known_damage.empty())
     errors.push_back("the storage engine has lost data: " + replica_.known_damage);
-  if (replica_.lacks_snapshot_room())
+  if (replica_.member_health->lacks_snapshot_space())
     errors.emplace_back("the disk has no room for the snapshot that this member needs");
   return errors;
 }

@@ -1,0 +1,171 @@
+#include "server/replication/member_health.h"
+
+#include <algorithm>
+
+#include "base/buggify.h"
+#include "base/mutant.h"
+#include "server/replication/snapshots.h"
+
+namespace quorate::server {
+namespace {
+
+namespace rules = health_rules;
+
+template <typename Predicate>
+bool holds_for_majority(const raft::Config& config, const Predicate& predicate) {
+  const auto vote = [&](MemberId id) { return std::optional<bool>(predicate(id)); };
+  return raft::joint_vote(config.voters, config.voters_outgoing, vote) == raft::VoteResult::kWon;
+}
+
+}  // namespace
+
+MemberHealth::MemberHealth(Parts parts, DiskHealth disks)
+    : parts_(std::move(parts)),
+      election_ns_(parts_.options.election_ms * 1'000'000),
+      max_unsynced_bytes_(parts_.options.budget.unsynced_writes()),
+      max_log_bytes_(2 * parts_.options.budget.lagging_log()),
+      disks_(std::move(disks)) {}
+
+void MemberHealth::sample_disks() {
+  const wal::Stats log = parts_.wal.stats();
+  disks_.update({.now_ns = now_ns(),
+                 .log_blocked_since_ns = log.waiting_since_ns != 0 ? log.waiting_since_ns : UINT64_MAX,
+                 .engine_blocked_since_ns = parts_.store->blocked_since_ns(),
+                 .slow_log_syncs = log.slow_syncs,
+                 .last_slow_log_sync_ns = log.last_slow_sync_ns});
+  QUORATE_ASSERT(disks_.is_blocked() || !disks_.is_waiting_long(), "a slow disk counts as blocked");
+  QUORATE_ASSERT(disks_.is_waiting_long() || !disks_.is_stalled(), "a stalled disk counts as slow");
+}
+
+void MemberHealth::sample_commits() {
+  const Index commit = parts_.raft.commit_index();
+  if (parts_.raft.is_leader() && commit != parts_.raft.log().last().index && commit == last_commit_) return;
+  last_commit_ = commit;
+  last_commit_ns_ = now_ns();
+}
+
+bool MemberHealth::sample_leader() {
+  if (parts_.raft.leader()) {
+    no_leader_since_ns_ = 0;
+    is_leaderless_ = false;
+    return false;
+  }
+  if (no_leader_since_ns_ == 0) no_leader_since_ns_ = now_ns();
+  return time_without_leader_ns() >= 3 * election_ns_ && !std::exchange(is_leaderless_, true);
+}
+
+void MemberHealth::on_resigned() { resigned_ns_ = last_commit_ns_ = now_ns(); }
+
+uint64_t MemberHealth::time_without_leader_ns() const {
+  return no_leader_since_ns_ == 0 ? 0 : now_ns() - no_leader_since_ns_;
+}
+
+bool MemberHealth::lacks_snapshot_space() const {
+  const Index index = parts_.snapshots ? parts_.snapshots->no_room_for() : Index();
+  return index && (index > parts_.store->applied() || parts_.raft.rebuilding());
+}
+
+rules::Facts MemberHealth::facts() const {
+  const raft::RaftCore& raft = parts_.raft;
+  const MemberId leader = raft.leader();
+  const mvcc::EngineState engine = parts_.store->engine_state();
+  const uint64_t unsynced = parts_.store->retained_bytes();
+  return {.is_leader = raft.is_leader(),
+          .knows_leader = static_cast<bool>(leader),
+          .is_leaderless = is_leaderless_,
+          .has_just_resigned = resigned_ns_ != 0 && now_ns() < resigned_ns_ + 5 * election_ns_,
+          .log_is_full = parts_.appender.is_full(),
+          .engine_is_full = engine == mvcc::EngineState::kNoSpace,
+          .engine_has_failed = engine == mvcc::EngineState::kFailed,
+          .unsynced_is_high = unsynced >= max_unsynced_bytes_ / 4 * 3,
+          .unsynced_is_at_limit = unsynced >= max_unsynced_bytes_,
+          .log_memory_is_high = raft.log().bytes() > max_log_bytes_,
+          .disk_is_blocked = disks_.is_blocked(),
+          .disk_is_slow = disks_.is_waiting_long(),
+          .disk_is_stalled = disks_.is_stalled(),
+          .is_slower_than_leader = disks_.is_lagging() && disks_.is_healthier(leader),
+          .state_is_lost = raft.rebuilding(),
+          .awaits_snapshot = lacks_snapshot_space() || (parts_.snapshots && parts_.snapshots->fetching())};
+}
+
+rules::LeaderFacts MemberHealth::leader_facts() const {
+  const raft::RaftCore& raft = parts_.raft;
+  const raft::Leader* leader = raft.as_leader();
+  if (leader == nullptr) return {};
+  const uint64_t now = now_ns();
+  const uint64_t recently_ns = std::max<uint64_t>(3 * parts_.options.heartbeat_ms, 500) * 1'000'000;
+  const auto was_heard = [&](MemberId id) {
+    return id == raft.id() || disks_.reported_at_ns(id) + recently_ns > now;
+  };
+  // The leader's own vote counts if only its engine is slow.
+  const auto is_fast = [&](MemberId id) {
+    return id == raft.id() ? 3 * disks_.wal().delay_ns < disks_.engine().delay_ns : disks_.is_healthier(id);
+  };
+  // The leader has the longest log, and votes for nobody. A member that declines may be unable to persist a
+  // vote.
+  const auto would_vote = [leader](MemberId id) {
+    const auto at = leader->members.find(id);
+    return at != leader->members.end() && at->second.recent_active && !at->second.declines;
+  };
+  // Raft gives a transfer up after one election timeout.
+  const uint64_t pause_ns = QUORATE_MUTANT(106) ? 30'000'000'000 : 2 * election_ns_;
+  const bool has_successor = static_cast<bool>(successor());
+  const Index commit = raft.commit_index(), last = raft.log().last().index;
+  return {.hears_majority = holds_for_majority(raft.config(), was_heard),
+          .has_successor = has_successor,
+          .has_faster_successor = static_cast<bool>(successor(true)),
+          .has_faster_majority = holds_for_majority(raft.config(), is_fast) || QUORATE_MUTANT(106),
+          .others_can_elect = has_successor && holds_for_majority(raft.config(), would_vote),
+          .has_just_transferred = last_transfer_ns_ != 0 && now - last_transfer_ns_ < pause_ns,
+          .has_uncommitted = commit < last,
+          .has_unapplied = parts_.store->applied() < last,
+          // A single member takes no samples.
+          .commit_wait_ns = parts_.membership.members().size() == 1 ? 0 : now - last_commit_ns_,
+          .entry_bytes = commit < last ? raft.log().at(commit + 1).bytes() : 0};
+}
+
+MemberId MemberHealth::successor(bool must_be_faster) const {
+  const raft::Leader* leader = parts_.raft.as_leader();
+  if (leader == nullptr) return MemberId();
+  MemberId best;
+  Index match;
+  for (const auto& [id, progress] : leader->members) {
+    if (must_be_faster && !disks_.is_healthier(id) && !QUORATE_MUTANT(106)) continue;
+    if (best && progress.match <= match) continue;
+    if (!parts_.raft.config().voters.contains(id) || progress.declines || !parts_.is_connected(id)) continue;
+    best = id;
+    match = progress.match;
+  }
+  return best;
+}
+
+// These run for every request or message. Inlining lets the compiler drop the facts that a rule does not
+// read.
+[[gnu::flatten]] bool MemberHealth::is_out_of_space() const { return rules::is_out_of_space(facts()); }
+[[gnu::flatten]] rules::Admission MemberHealth::admit_write() const { return rules::admit_write(facts()); }
+[[gnu::flatten]] bool MemberHealth::must_pause_apply() const { return rules::must_pause_apply(facts()); }
+[[gnu::flatten]] bool MemberHealth::must_proxy() const { return rules::must_proxy(facts()); }
+[[gnu::flatten]] bool MemberHealth::may_campaign() const { return rules::may_campaign(facts()); }
+[[gnu::flatten]] bool MemberHealth::declines_leadership() const {
+  return rules::declines_leadership(facts());
+}
+
+bool MemberHealth::may_delay_acks() const { return rules::may_delay_acks(facts()); }
+bool MemberHealth::must_end_calls() const { return rules::must_end_calls(facts()); }
+bool MemberHealth::must_pause_leases() const { return rules::must_pause_leases(facts(), leader_facts()); }
+bool MemberHealth::must_resign() const { return rules::must_resign(facts(), leader_facts()); }
+
+MemberHealth::Transfer MemberHealth::wanted_transfer() const {
+  rules::Facts own = facts();
+  rules::LeaderFacts others = leader_facts();
+  const bool prefers_faster = rules::has_faster_replacement(own, others);
+  if (own.is_leader && !prefers_faster && buggify("server: the log's disk seems to stall", 200))
+    own.disk_is_blocked = others.has_faster_majority = others.has_faster_successor = true;
+  const rules::TransferReason reason = rules::transfer_reason(own, others);
+  if (reason == rules::TransferReason::kNone) return {};
+  const MemberId target = successor(prefers_faster);
+  QUORATE_ASSERT(target && target != parts_.raft.id(), "a transfer has another member as its target");
+  return {reason, target};
+}
+
+}  // namespace quorate::server

@@ -1,0 +1,85 @@
+// Gathers the facts about this member's health, and puts them to the rules in health_rules.h. It takes no
+// action itself. Every decision reads the facts anew.
+//
+// [loop] Borrows its parts.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "mvcc/store.h"
+#include "quorate/options.h"
+#include "server/replication/disk_health.h"
+#include "server/replication/health_rules.h"
+#include "server/replication/pipeline/log_appender.h"
+#include "server/state/membership.h"
+
+namespace quorate::server {
+
+class Snapshots;
+
+class MemberHealth {
+ public:
+  struct Parts {
+    Clock& clock;
+    const NodeOptions& options;
+    const raft::RaftCore& raft;
+    const Membership& membership;
+    const wal::Wal& wal;
+    const LogAppender& appender;
+    const std::unique_ptr<mvcc::Store>& store;    // a snapshot replaces it
+    const std::unique_ptr<Snapshots>& snapshots;  // may be null
+    std::function<bool(MemberId)> is_connected;
+  };
+  MemberHealth(Parts parts, DiskHealth disks);
+
+  // ---- Observations. The first three are periodic.
+  void sample_disks();
+  void sample_commits();
+  // Returns true when is_leaderless() becomes true.
+  bool sample_leader();
+  void on_transfer_started() { last_transfer_ns_ = now_ns(); }
+  void on_resigned();
+  DiskHealth& disks() { return disks_; }
+
+  // ---- Facts
+  health_rules::Facts facts() const;
+  bool is_leaderless() const { return is_leaderless_; }
+  uint64_t time_without_leader_ns() const;
+  bool lacks_snapshot_space() const;
+
+  // ---- Decisions
+  bool is_out_of_space() const;
+  health_rules::Admission admit_write() const;
+  bool must_pause_apply() const;
+  bool may_delay_acks() const;
+  bool must_proxy() const;
+  bool must_end_calls() const;
+  bool may_campaign() const;
+  bool declines_leadership() const;
+  bool must_pause_leases() const;
+  bool must_resign() const;
+  struct Transfer {
+    health_rules::TransferReason reason = health_rules::TransferReason::kNone;
+    MemberId target;  // 0 exactly if there is no reason
+  };
+  Transfer wanted_transfer() const;
+  // The connected and willing voter with the longest log. 0: there is none, or this member does not lead.
+  MemberId successor(bool must_be_faster = false) const;
+
+ private:
+  uint64_t now_ns() const { return parts_.clock.monotonic_ns(); }
+  health_rules::LeaderFacts leader_facts() const;
+
+  const Parts parts_;
+  const uint64_t election_ns_, max_unsynced_bytes_, max_log_bytes_;
+  DiskHealth disks_;
+  uint64_t no_leader_since_ns_ = 0;  // 0: a leader is known
+  bool is_leaderless_ = false;
+  Index last_commit_;
+  uint64_t last_commit_ns_ = 0;                      // when it last moved, or nothing was left to commit
+  uint64_t last_transfer_ns_ = 0, resigned_ns_ = 0;  // 0: never
+};
+
+}  // namespace quorate::server
