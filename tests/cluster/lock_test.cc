@@ -83,7 +83,7 @@ TEST_P(LockHolder, AStopRemovesAKeyWhoseWriteIsInFlight) {
   remove("m/1");
   const int64_t before = server(other).store->revision();
   const CallRef second = send(follower, 2);
-  ASSERT_TRUE(runs_until([&] { return server(follower).pipeline->pending() != 0; }));
+  ASSERT_TRUE(runs_until([&] { return server(follower).proposals->size() != 0; }));
   ASSERT_TRUE(rig.stop(follower, kSecond));
   EXPECT_TRUE(runs_until([&] { return server(other).store->revision() == before + 2; }));
   EXPECT_FALSE(second->ok());

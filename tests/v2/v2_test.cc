@@ -260,7 +260,7 @@ TEST_F(V2Cluster, AWriteIsAuthorizedAgainWhenItIsApplied) {
     const plugin::Buffer entry =
         server::encode_entry(server::EntryKind::kV2Write, v2::encode(v2::Request{action, path}),
                              auth::encode_identity({.principal = {.name = "ann"}}));
-    EXPECT_FALSE(replica(rig.leader()).pipeline->propose(entry, [&](server::Outcome& outcome) {
+    EXPECT_FALSE(replica(rig.leader()).proposals->propose(entry, [&](server::Outcome& outcome) {
       result = outcome.error ? outcome.error->text : "";
     }));
     EXPECT_TRUE(wait([&] { return result.has_value(); }));

@@ -32,11 +32,27 @@ void Server::assemble_pipeline() {
                  r.options.data_directory));
   uint32_t first_request = 0;
   r.runtime.random->fill(&first_request, sizeof first_request);
+  const auto authorize = [this](const EntryView& entry) { return context_.authorizer().check_entry(entry); };
+  r.proposals = std::make_unique<Proposals>(Proposals::Parts{
+      .scheduler = *r.scheduler,
+      .raft = *r.raft,
+      .health = *r.member_health,
+      .leader = *r.leader_client,
+      .max_queued_bytes = r.options.budget.proposals(),
+      .timeout_ns = r.request_timeout_ns(),
+      .first_request = uint64_t{first_request} << 24,
+      .authorize = [&r, authorize](const plugin::Buffer& entry) {
+        const std::optional<EntryView> view = r.auth.enabled() ? decode_entry(entry) : std::nullopt;
+        return view ? authorize(*view) : std::nullopt;
+      }});
+  r.forwarded = std::make_unique<ForwardedProposals>(
+      ForwardedProposals::Parts{*r.scheduler, *r.raft, *r.proposals, authorize});
   r.pipeline = std::make_unique<Pipeline>(Pipeline::Parts{.runtime = r.runtime,
                                                           .scheduler = *r.scheduler,
                                                           .reads = *r.reads,
                                                           .appender = *r.appender,
                                                           .health = *r.member_health,
+                                                          .proposals = *r.proposals,
                                                           .raft = *r.raft,
                                                           .wal = *r.wal,
                                                           .applier = r.applier.get(),
@@ -44,8 +60,6 @@ void Server::assemble_pipeline() {
                                                           .slow = r.slow_log,
                                                           .metrics = *r.metrics,
                                                           .budget = r.options.budget,
-                                                          .patience_ns = r.request_timeout_ns(),
-                                                          .first_request = uint64_t{first_request} << 24,
                                                           .retained_log_bytes = r.options.retained_log_bytes},
                                           pipeline_events());
 }
@@ -65,6 +79,7 @@ void Server::assemble_cluster() {
                                                        .scheduler = *r.scheduler,
                                                        .leader = *r.leader_client,
                                                        .health = *r.member_health,
+                                                       .forwarded = *r.forwarded,
                                                        .pipeline = *r.pipeline,
                                                        .wal = *r.wal,
                                                        .membership = r.membership,

@@ -66,14 +66,14 @@ void LeaseCheckpointer::propose_next() {
     for (const lease::Checkpoint& checkpoint : batch) pending_.push(checkpoint.id);
   };
   in_flight_ = true;
-  const auto error = replica_.pipeline->propose(
+  const auto error = replica_.proposals->propose(
       encode_entry(EntryKind::kLeaseCheckpoint, lease::encode_checkpoints(batch)),
       [this, retry_later](Outcome& outcome) {
         if (outcome.error) return retry_later();
         in_flight_ = false;
         tick();
       },
-      /*own_only=*/true);
+      /*as_leader=*/true);
   if (error) retry_later();
 }
 

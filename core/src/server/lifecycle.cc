@@ -26,7 +26,7 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
   const auto compact = [&replica](int64_t revision, UniqueFunction<void(bool)> done) {
     const api::CompactionRequest request{.revision = revision};
     auto shared = std::make_shared<UniqueFunction<void(bool)>>(std::move(done));
-    auto error = replica.pipeline->propose(
+    auto error = replica.proposals->propose(
         encode_entry(EntryKind::kCompaction, wire::encode_to_string(request),
                      auth::system_identity(replica.auth)),
         [shared](Outcome& outcome) {
@@ -82,6 +82,7 @@ Server::~Server() {
   replica_.leader_client.reset();
   replica_.cluster.reset();
   replica_.pipeline.reset();
+  replica_.proposals.reset();
   replica_.reads.reset();
 }
 

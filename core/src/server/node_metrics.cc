@@ -75,7 +75,7 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
              replica.raft->commit_index().value);
   out->gauge("etcd_server_proposals_applied_total", "The applied index.", replica.store->applied().value);
   out->gauge("etcd_server_proposals_pending", "Proposals that await their outcome.",
-             replica.pipeline->pending());
+             replica.proposals->size());
   out->counter("etcd_server_proposals_failed_total", "Proposals refused, lost, timed out or cancelled.",
                m.failed_proposals);
   out->counter("etcd_server_read_indexes_failed_total", "Linearizable reads that got no read index in time.",

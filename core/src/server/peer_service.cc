@@ -30,7 +30,6 @@ Cluster::Hooks PeerService::cluster_hooks() {
     }
     return true;
   };
-  hooks.check_forwarded = [this](const EntryView& entry) { return context_.authorizer().check_entry(entry); };
   hooks.versions = [this] { return peer::Versions{replica_.required_protocol(), replica_.newest_protocol}; };
   hooks.on_contradicted = [this] { repair_.on_contradicted(); };
   hooks.on_note = [this](const std::string& note) { store_note(note); };
@@ -81,8 +80,8 @@ void PeerService::extend_log(Index index) {
   constexpr uint64_t kMaxEntries = 10'000;
   const Index last = replica_.raft->log().last().index;
   for (uint64_t n = last > index ? 0 : std::min(index - last, kMaxEntries) + 1; n > 0; --n) {
-    if (replica_.pipeline->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
-                                   [](Outcome&) {}))
+    if (replica_.proposals->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
+                                    [](Outcome&) {}))
       return;
   }
 }

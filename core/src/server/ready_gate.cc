@@ -128,10 +128,10 @@ void ReadyGate::publish_self() {
       maybe_ready();
     });
   };
-  const auto error = replica_.pipeline->propose(encode_entry(EntryKind::kPublish, encode_member(info)),
-                                                [this, done](Outcome& outcome) {
-                                                  if (!replica_.halted()) done(!outcome.error);
-                                                });
+  const auto error = replica_.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(info)),
+                                                 [this, done](Outcome& outcome) {
+                                                   if (!replica_.halted()) done(!outcome.error);
+                                                 });
   if (error) done(false);
 }
 
@@ -142,8 +142,8 @@ void ReadyGate::publish_version() {
     --publishing_;
     maybe_ready();
   };
-  const auto error = replica_.pipeline->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
-                                                [done](Outcome&) { done(); });
+  const auto error = replica_.proposals->propose(encode_entry(EntryKind::kClusterVersion, kEtcdMinorVersion),
+                                                 [done](Outcome&) { done(); });
   if (error) done();
 }
 
@@ -152,8 +152,8 @@ void ReadyGate::publish_version() {
 // written since (promises.h). Nothing waits for it.
 void ReadyGate::mark_start() {
   if (const MemberInfo* self = replica_.membership.find(replica_.membership.self))
-    (void)replica_.pipeline->propose(encode_entry(EntryKind::kPublish, encode_member(*self)),
-                                     [](Outcome&) {});
+    (void)replica_.proposals->propose(encode_entry(EntryKind::kPublish, encode_member(*self)),
+                                      [](Outcome&) {});
 }
 
 // After --force-new-cluster the member is not ready before the engine has synced the removals: a start
@@ -161,7 +161,7 @@ void ReadyGate::mark_start() {
 void ReadyGate::drop_members(const OpenResult& opened) {
   if (opened.dropped_members.members().empty() || std::exchange(drop_proposed_, true)) return;
   ++publishing_;
-  const auto error = replica_.pipeline->propose(
+  const auto error = replica_.proposals->propose(
       encode_entry(EntryKind::kForgetMembers, encode_forgotten(opened.dropped_members, opened.shared_log)),
       [this](Outcome& outcome) {
         if (replica_.halted()) return;

@@ -60,14 +60,6 @@ Pipeline::Events Server::pipeline_events() {
   events.on_flushed = [this] {
     if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
   };
-  events.check_entry = [this](const plugin::Buffer& entry) -> std::optional<api::RpcError> {
-    const std::optional<EntryView> view = replica_.auth.enabled() ? decode_entry(entry) : std::nullopt;
-    return view ? context_.authorizer().check_entry(*view) : std::nullopt;
-  };
-  events.hand_over = [this](MemberId leader, Term term, uint64_t first, std::vector<plugin::Buffer> entries,
-                            HandedOver handed) {
-    replica_.cluster->hand_over(leader, term, first, std::move(entries), std::move(handed));
-  };
   events.need_snapshot = [this](MemberId member, Index least) { replica_.snapshots->need(member, least); };
   events.snapshot_offer = [this](const raft::SnapshotOffer& offer) { replica_.snapshots->fetch(offer); };
   return events;
@@ -201,7 +193,7 @@ void Server::sweep_leases() {
   for (lease::LeaseId id : expired) {
     ++revokes_in_flight_;
     const api::LeaseRevokeRequest request{.ID = id};
-    auto error = replica_.pipeline->propose(
+    auto error = replica_.proposals->propose(
         encode_entry(EntryKind::kLeaseRevoke, wire::encode_to_string(request), identity),
         [this, id](Outcome& outcome) {
           --revokes_in_flight_;
@@ -229,7 +221,7 @@ void Server::sweep_v2_keys() {
   const uint64_t now = replica_.runtime.executor->clock().unix_ns();
   if (!replica_.v2.has_expired(now)) return;
   sweeping_v2_keys_ = true;
-  const auto error = replica_.pipeline->propose(
+  const auto error = replica_.proposals->propose(
       encode_entry(EntryKind::kV2Expire, std::to_string(now)),
       [this, now](Outcome& outcome) {
         sweeping_v2_keys_ = false;

@@ -18,7 +18,6 @@ constexpr uint64_t kTickNs = Cluster::kTickMs * kMillisecond;
 // Ticks made up for when the loop was late. A longer stop is no silence of the others.
 constexpr uint64_t kMaxTicks = 5;
 constexpr uint64_t kAskPatience = 1 * kSecond;  // for one answer
-constexpr uint64_t kHandOverPatience = 2 * kSecond;
 
 constexpr uint64_t kNoteInterval = 1 * kSecond;  // for what is remembered of others: a sync each
 
@@ -28,7 +27,6 @@ constexpr uint64_t kLongestElection = 60 * kSecond;  // longer without a leader:
 constexpr uint64_t kLeftBehindPatience = 2 * kSecond;
 
 api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
-LeaderAnswer failure(api::RpcError error) { return {LeaderAnswer::Kind::kFailed, std::move(error), 0, {}}; }
 
 uint64_t* disk_delay_of(raft::Message& message) {
   if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message)) return &heartbeat->disk_delay_ms;
@@ -450,7 +448,7 @@ void Cluster::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer
 bool Cluster::on_request(peer::Request request, peer::Answer answer) {
   if (request.method == peer::kProposeMethod) {
     Task propose = [this, request = std::move(request), answer = std::move(answer)]() mutable {
-      answer({}, encode(propose_for(request.from, request.message)));
+      answer({}, encode(parts_.forwarded.accept(request.from, request.message)));
     };
     parts_.raft.is_leader() ? parts_.pipeline.when_auth_is_applied(std::move(propose)) : propose();
     return true;
@@ -470,66 +468,6 @@ bool Cluster::on_request(peer::Request request, peer::Answer answer) {
     return true;
   }
   return hooks_.on_request && hooks_.on_request(request, answer);
-}
-
-// ---- What is handed to the leader
-// ------------------------------------------------------------------------------------
-
-LeaderAnswer Cluster::propose_for(MemberId from, const plugin::Buffer& message) {
-  const LeaderAnswer malformed =
-      failure({api::GrpcCode::kInvalidArgument, "etcdserver: malformed entries from a member"});
-  ProposeCall call;
-  if (!decode(message, &call)) return malformed;
-  if (!parts_.raft.is_leader() || parts_.raft.term() != call.term)
-    return {LeaderAnswer::Kind::kNotLeader, {}, 0, {}};
-  if (std::exchange(receipts_term_, call.term) != call.term) receipts_.clear();
-  std::vector<plugin::Buffer> fresh;
-  for (plugin::Buffer& entry : call.entries) {
-    const Origin origin = origin_of(entry);
-    const std::optional<EntryView> view = decode_entry(entry);
-    if (origin.member != from.value || !view) return malformed;
-    // The sender may have admitted it by older users and roles. Release 0.2.0 tells no index, and its own
-    // entries name no caller.
-    if (call.applied) {
-      if (const auto denial = hooks_.check_forwarded(*view))
-        entry = with_origin(encode_refusal(*denial), origin);
-    }
-    switch (receipts_.add(origin.member, call.first_request, origin.request)) {
-      case Receipts::Verdict::kNew:
-        fresh.push_back(std::move(entry));
-        break;
-      case Receipts::Verdict::kKnown:
-        if (QUORATE_MUTANT(54)) fresh.push_back(std::move(entry));
-        break;
-      case Receipts::Verdict::kNonsense:
-        return malformed;
-    }
-  }
-  if (fresh.empty()) return {};
-  const HandOver result = parts_.pipeline.propose_for(from, std::move(fresh));
-  switch (result.kind) {
-    case HandOver::Kind::kTaken:
-      return {};
-    case HandOver::Kind::kRefused:
-      return failure(result.error);
-    default:
-      return {LeaderAnswer::Kind::kNotLeader, {}, 0, {}};
-  }
-}
-
-void Cluster::hand_over(MemberId leader, Term term, uint64_t first_request,
-                        std::vector<plugin::Buffer> entries, HandedOver done) {
-  plugin::Buffer message =
-      encode(ProposeCall{term, first_request, std::move(entries), parts_.pipeline.applied()});
-  peers_->call(leader, peer::kProposeMethod, std::move(message), now_ns() + kHandOverPatience,
-               [done = std::move(done)](const api::RpcError& error, plugin::Buffer reply) mutable {
-                 LeaderAnswer answer;
-                 if (!error.ok() || !decode(reply, &answer)) return done({HandOver::Kind::kUnknown, {}});
-                 if (answer.kind == LeaderAnswer::Kind::kDone) return done({HandOver::Kind::kTaken, {}});
-                 if (answer.kind == LeaderAnswer::Kind::kNotLeader)
-                   return done({HandOver::Kind::kNotLeader, {}});
-                 done({HandOver::Kind::kRefused, answer.error});
-               });
 }
 
 // ---- Leadership

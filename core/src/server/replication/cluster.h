@@ -16,8 +16,8 @@
 #include "server/replication/leader_call.h"
 #include "server/replication/leader_client.h"
 #include "server/replication/pipeline.h"
+#include "server/replication/pipeline/forwarded_proposals.h"
 #include "server/replication/promises.h"
-#include "server/replication/receipts.h"
 #include "server/replication/remembered.h"
 #include "server/state/membership.h"
 
@@ -36,6 +36,7 @@ class Cluster final : public Outbox {
     Scheduler& scheduler;
     LeaderClient& leader;
     MemberHealth& health;
+    ForwardedProposals& forwarded;
     Pipeline& pipeline;
     wal::Wal& wal;
     Membership& membership;
@@ -51,8 +52,6 @@ class Cluster final : public Outbox {
     std::function<void(const AskCall&, Answered)> answer;
     // Calls of other members that are not of the raft core's and the leader's business. False: unknown.
     std::function<bool(peer::Request&, peer::Answer&)> on_request;
-    // Why an entry that a member has forwarded is not allowed, if it is not.
-    std::function<std::optional<api::RpcError>(const EntryView&)> check_forwarded;
     std::function<peer::Versions()> versions;
     std::function<void()> on_removed;       // this member was removed from the cluster
     std::function<void()> on_contradicted;  // a leader has other entries than those committed here
@@ -76,8 +75,6 @@ class Cluster final : public Outbox {
   void begin_step() override { count_idle_ticks(); }
   void send(raft::Envelope envelope) override;
   void flush() override;
-  void hand_over(MemberId leader, Term term, uint64_t first_request, std::vector<plugin::Buffer> entries,
-                 HandedOver done);
   void on_role(const raft::SoftState& role);
 
   // ---- Calls from peer listeners, whose method begins with peer::kServicePrefix.
@@ -139,7 +136,6 @@ class Cluster final : public Outbox {
   void on_greeted(MemberId from, const peer::Hello& hello);
   void on_welcome(MemberId from, const peer::Welcome& welcome);
   bool on_request(peer::Request request, peer::Answer answer);
-  LeaderAnswer propose_for(MemberId from, const plugin::Buffer& message);
   void measure_distance();
 
   Parts parts_;
@@ -163,8 +159,6 @@ class Cluster final : public Outbox {
   MemberId trusted_;                 // has said that it has everything
   std::map<MemberId, Term> led_in_;  // the latest in which they sent it entries
   std::map<MemberId, uint32_t> protocols_;
-  Receipts receipts_;
-  Term receipts_term_;
   std::vector<Transfer> transfers_;
 };
 

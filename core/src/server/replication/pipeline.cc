@@ -13,17 +13,12 @@ namespace quorate::server {
 namespace {
 
 constexpr uint64_t kMillisecond = 1'000'000;
-// Handed to the leader in one call, and without an answer so far.
-constexpr uint64_t kHandOverBytes = 1u << 20;
-constexpr uint64_t kMaxHandingOver = 16u << 20;
-constexpr uint64_t kHandOverPause = 10 * kMillisecond;  // after the leader turned out to be none
 // Until the other members are told of a commit that no append has carried meanwhile.
 constexpr uint64_t kTellCommitNs = 1 * kMillisecond;
 // Answers that leave together; as many again for each kLongTurnNs that the loop spent since those before, so
 // that writers have their share beside long reads. Proposals that gather meanwhile, at most.
 constexpr uint64_t kAnswersAtOnce = 64;
 constexpr uint64_t kLongTurnNs = 8 * kMillisecond;
-constexpr size_t kMostGathered = 400;
 // Entries kept in memory behind the applied one, for members that were away: always, and while some member
 // may lack them. The budget says how many for one that is known to need them. LogRetention keeps more on
 // disk.
@@ -36,15 +31,11 @@ void prefetch(const raft::Entry& entry) {
   plugin::prefetch(entry.data.data(), std::min(entry.data.size(), kFront));
 }
 
-api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
-
 }  // namespace
 
 Pipeline::Pipeline(Parts parts, Events events)
     : parts_(parts),
       events_(std::move(events)),
-      waiters_(parts.raft.id().value, parts.first_request),
-      applied_term_(Term(0)),
       retention_(
           parts.runtime, parts.raft, parts.wal,
           {.max_bytes = [this] { return std::max(parts_.retained_log_bytes, parts_.store->logical_size()); },
@@ -59,54 +50,6 @@ Pipeline::Pipeline(Parts parts, Events events)
 }
 
 Pipeline::~Pipeline() { parts_.runtime.executor->cancel(tell_timer_); }
-
-std::optional<api::RpcError> Pipeline::refusal() const {
-  if (parts_.scheduler.stop_error()) return parts_.scheduler.stop_error();
-  using health_rules::Admission;
-  const Admission admission = parts_.health.admit_write();
-  if (admission == Admission::kStopped) return api::rpc_error(api::Error::kStopped);
-  if (admission == Admission::kNoSpace) return api::rpc_error(api::Error::kNoSpace);
-  if (admission == Admission::kBusy || queued_bytes_ > parts_.budget.proposals() ||
-      buggify("server: a write is refused for now")) {
-    return api::rpc_error(api::Error::kRequestTooManyRequests);
-  }
-  return std::nullopt;
-}
-
-std::optional<api::RpcError> Pipeline::propose(plugin::Buffer entry, Waiter waiter, bool own_only,
-                                               const Uses& uses, bool awaits_late_outcome) {
-  if (auto error = refusal()) return error;
-  if (own_only && !parts_.raft.is_leader()) return api::rpc_error(api::Error::kNotLeader);
-  queued_bytes_ += entry.size();
-  queue_.push_back({std::move(entry), std::move(waiter), now_ns() + parts_.patience_ns,
-                    own_only ? parts_.raft.term() : Term(), uses, awaits_late_outcome});
-  parts_.scheduler.schedule();
-  return std::nullopt;
-}
-
-raft::Proposed Pipeline::propose_change(const raft::ConfChange& change, Waiter waiter) {
-  const raft::Proposed proposed = parts_.raft.propose_conf_change(change);
-  if (!proposed.ok()) return proposed;
-  // It was checked against this leader's state: another one must check it anew.
-  waiters_.proposed(proposed.first, proposed.term, {{}, std::move(waiter), 0, proposed.term});
-  parts_.scheduler.schedule();
-  return proposed;
-}
-
-HandOver Pipeline::propose_for(MemberId member, std::vector<plugin::Buffer> entries) {
-  if (auto error = refusal()) return {HandOver::Kind::kRefused, *error};
-  const raft::Proposed proposed = parts_.raft.propose(std::move(entries));
-  parts_.raft.tell_commit(parts_.raft.log().last().index, member);
-  parts_.scheduler.schedule();
-  switch (proposed.error) {
-    case raft::ProposeError::kNone:
-      return {HandOver::Kind::kTaken, {}};
-    case raft::ProposeError::kNoSpace:
-      return {HandOver::Kind::kRefused, api::rpc_error(api::Error::kRequestTooManyRequests)};
-    default:
-      return {HandOver::Kind::kNotLeader, {}};
-  }
-}
 
 void Pipeline::when_applied(Index index, Task task) {
   if (applied() >= index && !sliced_) return task();
@@ -133,7 +76,9 @@ void Pipeline::turn(Outbox& outbox) {
   if (held_ack_ && !parts_.scheduler.stop_error() && !has_apply_backlog())
     outbox.send(*std::exchange(held_ack_, std::nullopt));
   while (!parts_.scheduler.stop_error()) {
-    const bool proposed = propose_queue();
+    const bool proposed =
+        parts_.proposals.has_unsent() &&
+        parts_.proposals.submit({applied(), has_unapplied_auth_change(), others_first_ && !sliced_});
     const bool asked = parts_.reads.submit();
     if (!proposed && !asked && !parts_.raft.has_ready()) break;
     while (parts_.raft.has_ready()) handle(parts_.raft.take_ready(), outbox);
@@ -157,167 +102,14 @@ void Pipeline::tell_commit_soon() {
 
 void Pipeline::tick() {
   parts_.appender.choose_sync_thread();  // others write to the log too
-  const uint64_t now = now_ns();
-  for (Pending& pending : waiters_.expired(now)) {
-    Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToConnectionLost)};
-    pending.waiter(outcome);
-  }
-  while (!queue_.empty() && queue_.front().expires_ns <= now) {
-    Pending pending = std::move(queue_.front());
-    queue_.pop_front();
-    queued_bytes_ -= pending.entry.size();
-    Outcome outcome{.error = timeout()};
-    pending.waiter(outcome);
-  }
+  parts_.proposals.expire();
   parts_.reads.expire();
 }
 
 bool Pipeline::at_rest() const {
-  return queue_.empty() && hand_over_again_.empty() && waiters_.size() == 0 && parts_.reads.is_idle() &&
+  return !parts_.proposals.has_unsent() && parts_.proposals.size() == 0 && parts_.reads.is_idle() &&
          parts_.appender.is_idle() && committed_.empty() && !sliced_ && fetching_ == 0 &&
          !parts_.health.is_out_of_space();
-}
-
-// ---- Proposals
-// -------------------------------------------------------------------------------------------------------
-
-bool Pipeline::propose_queue() {
-  if (queue_.empty() && hand_over_again_.empty()) return false;
-  // Who has just been answered comes back while the next ones are: they share one sync of every log.
-  if (others_first_ && !sliced_ && queue_.size() < kMostGathered) return false;
-  // What was queued before this member led waits for room, or for a leader that has some.
-  if (const raft::Leader* leader = parts_.raft.as_leader())
-    return !leader->transfer_to &&
-           (is_single_member(parts_.raft) ||
-            (!parts_.health.is_out_of_space() && !has_unapplied_auth_change())) &&
-           propose_own();
-  return parts_.raft.leader() && now_ns() >= hand_over_after_ns_ && hand_over_queue();
-}
-
-bool Pipeline::propose_own() {
-  auto queue = std::exchange(queue_, {});
-  queued_bytes_ = 0;
-  std::vector<plugin::Buffer> batch;
-  batch.reserve(queue.size());
-  std::erase_if(queue, [&](Pending& pending) {
-    std::optional<api::RpcError> error;
-    if (pending.only_in && pending.only_in != parts_.raft.term())
-      error = api::rpc_error(api::Error::kNotLeader);
-    // It may have been admitted by older users and roles, even as a follower.
-    if (!pending.only_in && !is_single_member(parts_.raft)) error = events_.check_entry(pending.entry);
-    if (!error) return false;
-    Outcome outcome{.error = std::move(error)};
-    pending.waiter(outcome);
-    return true;
-  });
-  for (const Pending& pending : queue) batch.push_back(pending.entry);
-  if (batch.empty()) return false;
-  const raft::Proposed proposed = parts_.raft.propose(std::move(batch));
-  if (!proposed.ok()) {
-    for (Pending& pending : queue) {
-      Outcome outcome{.error = api::rpc_error(api::Error::kRequestTooManyRequests)};
-      pending.waiter(outcome);
-    }
-    return true;
-  }
-  for (size_t i = 0; i < queue.size(); ++i)
-    waiters_.proposed(proposed.first + i, proposed.term, std::move(queue[i]));
-  return true;
-}
-
-// To the leader, a few batches at a time. First what it may not have got, so that numbers arrive in order.
-bool Pipeline::hand_over_queue() {
-  const uint64_t most = buggify("server: requests are handed over one by one") ? 1 : kHandOverBytes;
-  const Term term = parts_.raft.term();
-  bool any = false;
-  while ((!queue_.empty() || !hand_over_again_.empty()) && handing_over_bytes_ < kMaxHandingOver) {
-    std::vector<Waiters::Marked> batch;
-    uint64_t bytes = 0;
-    for (; !hand_over_again_.empty() && bytes < most; hand_over_again_.pop_front()) {
-      // Of an earlier term: its fate shows when this term's first entry is applied.
-      if (hand_over_again_.front() < waiters_.first_of(term)) continue;
-      if (auto marked = waiters_.again(hand_over_again_.front())) {
-        bytes += marked->entry.size();
-        batch.push_back(std::move(*marked));
-      }
-    }
-    for (; !queue_.empty() && bytes < most; queue_.pop_front()) {
-      Pending& pending = queue_.front();
-      queued_bytes_ -= pending.entry.size();
-      if (pending.only_in) {
-        Outcome outcome{.error = api::rpc_error(api::Error::kNotLeader)};
-        pending.waiter(outcome);
-        continue;
-      }
-      batch.push_back(waiters_.handed_over(term, std::move(pending)));
-      bytes += batch.back().entry.size();
-    }
-    if (batch.empty()) break;
-    any = true;
-    hand_over(std::move(batch));
-  }
-  return any;
-}
-
-void Pipeline::hand_over(std::vector<Waiters::Marked> batch) {
-  std::vector<uint64_t> requests;
-  std::vector<plugin::Buffer> entries;
-  uint64_t bytes = 0;
-  for (Waiters::Marked& marked : batch) {
-    bytes += marked.entry.size();
-    requests.push_back(marked.request);
-    entries.push_back(std::move(marked.entry));
-  }
-  handing_over_bytes_ += bytes;
-  const Term term = parts_.raft.term();
-  events_.hand_over(parts_.raft.leader(), term, waiters_.first_of(term), std::move(entries),
-                    [this, alive = std::weak_ptr<bool>(alive_), bytes,
-                     requests = std::move(requests)](const HandOver& result) {
-                      if (alive.expired()) return;
-                      handing_over_bytes_ -= bytes;
-                      if (!parts_.scheduler.stop_error()) on_handed_over(requests, result);
-                    });
-}
-
-void Pipeline::on_handed_over(const std::vector<uint64_t>& requests, const HandOver& result) {
-  if (result.kind == HandOver::Kind::kTaken) return;
-  // A refusal speaks of this try only: what was handed over before may stand in the leader's log all the
-  // same, and must not be proposed under another number.
-  std::vector<Pending> back;
-  for (uint64_t request : requests) {
-    if (result.kind == HandOver::Kind::kUnknown || waiters_.maybe_taken(request)) {
-      hand_over_again_.push_back(request);
-    } else if (auto pending = waiters_.take_back(request)) {
-      back.push_back(std::move(*pending));
-    }
-  }
-  std::sort(hand_over_again_.begin(), hand_over_again_.end());
-  if (result.kind == HandOver::Kind::kUnknown || !hand_over_again_.empty())
-    hand_over_after_ns_ = now_ns() + kHandOverPause;
-  if (result.kind == HandOver::Kind::kUnknown) return;
-  if (result.kind == HandOver::Kind::kNotLeader) {
-    hand_over_after_ns_ = now_ns() + kHandOverPause;
-    return queue_again(std::move(back));
-  }
-  for (Pending& pending : back) {
-    Outcome outcome{.error = result.error};
-    pending.waiter(outcome);
-  }
-}
-
-// Requests that have had no effect, in front of those that came later.
-void Pipeline::queue_again(std::vector<Pending> pending) {
-  const uint64_t now = now_ns();
-  for (auto at = pending.rbegin(); at != pending.rend(); ++at) {
-    if (at->only_in || at->expires_ns <= now) {
-      Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToLeaderFail)};
-      at->waiter(outcome);
-      continue;
-    }
-    queued_bytes_ += at->entry.size();
-    queue_.push_front(std::move(*at));
-  }
-  parts_.scheduler.schedule();
 }
 
 // ---- What the core wants done
@@ -338,7 +130,7 @@ void Pipeline::handle(raft::Ready ready, Outbox& outbox) {
   for (const raft::SnapshotOffer& offer : ready.snapshot_offers) events_.snapshot_offer(offer);
   if (ready.soft_state) {
     if (ready.soft_state->role != raft::RoleKind::kLeader) leading_ = false;
-    if (ready.soft_state->leader) hand_over_after_ns_ = 0;  // that was about another one
+    if (ready.soft_state->leader) parts_.proposals.on_leader_known();
     events_.on_role(*ready.soft_state);
   }
   apply_soon();
@@ -468,11 +260,7 @@ bool Pipeline::fetch(std::vector<mvcc::KeyVersion> missing) {
 }
 
 void Pipeline::apply(const raft::Entry& entry, bool in_slices) {
-  if (entry.term > applied_term_ && !QUORATE_MUTANT(55)) {
-    applied_term_ = entry.term;
-    if (waiters_.size() != 0 || waiters_.has_overdue()) queue_again(waiters_.lost(entry.term));
-  }
-  std::optional<Waiter> waiter = waiters_.take(entry);
+  std::optional<Waiter> waiter = parts_.proposals.take_waiter(entry);
   if (in_slices) {
     sliced_ = std::make_unique<Sliced>(Sliced{entry, std::move(waiter), {}, parts_.slow.now_ns()});
     return apply_slice();
@@ -595,14 +383,9 @@ void Pipeline::install(Installed installed, Applier* applier, mvcc::Store* store
   committed_bytes_ = 0;
   changes_.clear();
   catching_up_ = true;
-  applied_term_ = std::max(applied_term_, installed.meta.term);
   parts_.appender.expect_base(
       {installed.meta.index, installed.meta.term, installed.members, installed.directory});
-  // Their entries may be in the snapshot, or not: nobody can tell any more.
-  for (Pending& pending : waiters_.all()) {
-    Outcome outcome{.error = api::rpc_error(api::Error::kTimeoutDueToLeaderFail)};
-    pending.waiter(outcome);
-  }
+  parts_.proposals.on_snapshot(installed.meta.term);
   auto waiting = std::exchange(when_applied_, {});
   for (Applied& applied : waiting) when_applied(applied.index, std::move(applied.task));
   parts_.scheduler.schedule();
@@ -610,21 +393,12 @@ void Pipeline::install(Installed installed, Applier* applier, mvcc::Store* store
 
 void Pipeline::stop(const api::RpcError& error) {
   parts_.scheduler.stop(error);
-  auto queue = std::exchange(queue_, {});
-  auto waiting = waiters_.all();
   when_applied_.clear();
   if (sliced_ && sliced_->waiter) {
     Outcome outcome{.error = error};
     (*std::exchange(sliced_->waiter, std::nullopt))(outcome);
   }
-  for (Pending& pending : queue) {
-    Outcome outcome{.error = error};
-    pending.waiter(outcome);
-  }
-  for (Pending& pending : waiting) {
-    Outcome outcome{.error = error};
-    pending.waiter(outcome);
-  }
+  parts_.proposals.fail_all(error);
   parts_.reads.fail_all(error);
 }
 

@@ -33,39 +33,25 @@
 #include "server/replication/member_health.h"
 #include "server/replication/pipeline/log_appender.h"
 #include "server/replication/pipeline/outbox.h"
+#include "server/replication/pipeline/proposals.h"
 #include "server/replication/pipeline/read_barriers.h"
 #include "server/replication/scheduler.h"
 #include "server/replication/slow_log.h"
-#include "server/replication/waiters.h"
 #include "server/state/applier.h"
 #include "telemetry/node_metrics.h"
 #include "wal/wal.h"
 
 namespace quorate::server {
 
-// What became of entries that were handed to the leader of a term.
-struct HandOver {
-  enum class Kind : uint32_t {
-    kTaken,      // they are in its log; the outcome comes with the apply
-    kNotLeader,  // nothing happened: it does not lead in that term
-    kRefused,    // nothing happened, and `error` says why
-    kUnknown,    // no answer
-  };
-  Kind kind = Kind::kUnknown;
-  api::RpcError error;
-};
-using HandedOver = UniqueFunction<void(const HandOver&)>;
-
 class Pipeline {
  public:
-  using Waiter = server::Waiter;
-
   struct Parts {
     Runtime runtime;
     Scheduler& scheduler;
     ReadBarriers& reads;
     LogAppender& appender;
     const MemberHealth& health;
+    Proposals& proposals;
     raft::RaftCore& raft;
     wal::Wal& wal;
     Applier* applier;
@@ -73,8 +59,6 @@ class Pipeline {
     SlowLog& slow;
     telemetry::NodeMetrics& metrics;
     MemoryBudget budget;
-    uint64_t patience_ns = 0;         // after which a request is not proposed (again)
-    uint64_t first_request = 0;       // see Waiters
     uint64_t retained_log_bytes = 0;  // see NodeOptions
   };
   // What the node is told. All [loop].
@@ -88,28 +72,12 @@ class Pipeline {
     std::function<void()> on_flushed;
 
     // ---- Towards other members; never called in a cluster of one.
-    std::function<void(MemberId leader, Term, uint64_t first_request, std::vector<plugin::Buffer>,
-                       HandedOver)>
-        hand_over;
     std::function<void(MemberId, Index least)> need_snapshot;  // see Snapshots::need
     std::function<void(const raft::SnapshotOffer&)> snapshot_offer;
-    // Why the caller that an entry names may not have it appended, if so.
-    std::function<std::optional<api::RpcError>(const plugin::Buffer& entry)> check_entry;
   };
   Pipeline(Parts parts, Events events);
   ~Pipeline();
 
-  // Queues a request for the log; `waiter` learns its outcome, once, unless the node stops before. An error
-  // means that nothing was queued. `own_only`: it makes sense while this member leads, and is refused
-  // otherwise. For the other parameters, see Pending.
-  std::optional<api::RpcError> propose(plugin::Buffer entry, Waiter waiter, bool own_only = false,
-                                       const Uses& uses = {}, bool awaits_late_outcome = false);
-  // Why propose() would refuse now.
-  std::optional<api::RpcError> refusal() const;
-  // A membership change; the caller leads and has checked it. `waiter` learns its outcome as above.
-  raft::Proposed propose_change(const raft::ConfChange& change, Waiter waiter);
-  // Entries of another member, marked with their origin, which takes the outcome from its own log.
-  HandOver propose_for(MemberId member, std::vector<plugin::Buffer> entries);
   // Calls `task` once the entry at `index` has been applied here; at once if it has, unless another one is
   // half applied: what is not in the store (leases, members) shows that.
   void when_applied(Index index, Task task);
@@ -139,7 +107,6 @@ class Pipeline {
 
   Index applied() const { return parts_.store->applied(); }
   bool leading() const { return leading_; }
-  size_t pending() const { return queue_.size() + waiters_.size(); }  // proposals without an outcome
   // Every waiter gets this error, now and from now on.
   void stop(const api::RpcError& error);
 
@@ -156,15 +123,8 @@ class Pipeline {
   };
 
   uint64_t now_ns() const { return parts_.runtime.executor->clock().monotonic_ns(); }
-  // Whether anything was fed to the raft core or to the leader.
-  bool propose_queue();
-  bool propose_own();
   void note_appended(const raft::Entry& entry);
   bool has_unapplied_auth_change() const { return last_auth_change_ > applied(); }
-  bool hand_over_queue();
-  void hand_over(std::vector<Waiters::Marked> batch);
-  void on_handed_over(const std::vector<uint64_t>& requests, const HandOver& result);
-  void queue_again(std::vector<Pending> pending);
   void handle(raft::Ready ready, Outbox& outbox);
   void send(raft::Envelope envelope, Outbox& outbox);
   bool has_apply_backlog() const;
@@ -193,16 +153,9 @@ class Pipeline {
   std::unique_ptr<Sliced> sliced_;  // the entry that is being applied, if that takes several turns
   bool others_first_ = false;       // what is applied next, a slice or an entry, is for a later turn
   uint64_t answered_ = 0;           // requests of this member, by an apply
-  std::deque<Pending> queue_;
-  uint64_t queued_bytes_ = 0;
-  std::deque<uint64_t> hand_over_again_;  // requests whose hand-over had no answer
-  uint64_t handing_over_bytes_ = 0;
-  uint64_t hand_over_after_ns_ = 0;  // not before
   TimerId tell_timer_ = 0;
   Index told_commit_;       // to the other members, at the latest when tell_timer_ is due
   Index last_auth_change_;  // the log has no change of users or roles after it
-  Waiters waiters_;
-  Term applied_term_;
   std::deque<raft::Entry> committed_;
   uint64_t committed_bytes_ = 0;
   bool applies_soon_ = false;

@@ -69,6 +69,8 @@ struct Replica {
   std::unique_ptr<LogAppender> appender;
   std::unique_ptr<LeaderClient> leader_client;
   std::unique_ptr<MemberHealth> member_health;
+  std::unique_ptr<Proposals> proposals;
+  std::unique_ptr<ForwardedProposals> forwarded;
   std::unique_ptr<Pipeline> pipeline;
   std::unique_ptr<Cluster> cluster;
   std::unique_ptr<Snapshots> snapshots;

@@ -59,7 +59,7 @@ bool Limits::within_quota(uint64_t cost) {
   const api::AlarmRequest request{
       .action = api::AlarmRequest::AlarmAction::kActivate, .memberID = alarm.member, .alarm = alarm.type};
   alarm_proposed_ = true;
-  const auto error = replica_.pipeline->propose(
+  const auto error = replica_.proposals->propose(
       encode_entry(EntryKind::kAlarm, wire::encode_to_string(request), auth::system_identity(replica_.auth)),
       [this](Outcome&) { alarm_proposed_ = false; });
   if (error) alarm_proposed_ = false;

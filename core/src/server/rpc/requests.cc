@@ -60,8 +60,8 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
       propose(kind, std::move(request), std::move(call), std::move(answer));
     });
   }
-  Pipeline& pipeline = *replica_.pipeline;
-  if (const auto busy = pipeline.refusal();
+  Proposals& proposals = *replica_.proposals;
+  if (const auto busy = proposals.refusal();
       busy && *busy == api::rpc_error(api::Error::kRequestTooManyRequests)) {
     // The engine is behind, and usually catches up soon.
     return call->wait_for_room(
@@ -76,11 +76,11 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
   OnApplied applied;
   if (call->caller().origin == Caller::Origin::kInternal) applied = OwnCall::take_on_applied(call->writer());
   const bool awaits_late_outcome = static_cast<bool>(applied);
-  auto error = pipeline.propose(encode_entry(kind, {request.chars(), request.size()},
-                                             identity ? auth::encode_identity(*identity) : std::string()),
-                                outcome_waiter(call, std::move(applied)), false,
-                                {call.get(), &call->writer(), call->connection(), call->message().data()},
-                                awaits_late_outcome);
+  auto error = proposals.propose(encode_entry(kind, {request.chars(), request.size()},
+                                              identity ? auth::encode_identity(*identity) : std::string()),
+                                 outcome_waiter(call, std::move(applied)), false,
+                                 {call.get(), &call->writer(), call->connection(), call->message().data()},
+                                 awaits_late_outcome);
   if (!error) return admit_next_call(*call);
   Outcome refused{.error = std::move(error)};
   call->on_outcome(refused);
@@ -88,9 +88,9 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
 
 void Requests::propose_as_leader(EntryKind kind, std::string_view request, ReadWaiter done) {
   const auto shared = std::make_shared<ReadWaiter>(std::move(done));
-  const auto error = replica_.pipeline->propose(
+  const auto error = replica_.proposals->propose(
       encode_entry(kind, request), [shared](Outcome& outcome) { (*shared)(outcome.error); },
-      /*own_only=*/true);
+      /*as_leader=*/true);
   if (error) (*shared)(error);
 }
 
@@ -129,7 +129,7 @@ void Requests::read_lease(int64_t lease, ReadWaiter waiter) {
 void Requests::admit_next_call(UnaryCall& call) {
   constexpr uint64_t kCallBytes = 4096;
   if (!replica_.cluster->is_distant() || call.message().size() >= kCallBytes) return;
-  const size_t waiting = replica_.pipeline->pending() + replica_.reads->size();
+  const size_t waiting = replica_.proposals->size() + replica_.reads->size();
   if (waiting * kCallBytes < replica_.options.budget.proposals()) call.writer().request(0);
 }
 

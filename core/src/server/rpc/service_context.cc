@@ -141,7 +141,7 @@ Index Admin::match_index(MemberId member) const {
 Index Admin::pending_change() const { return replica_.raft->as_leader()->pending_change; }
 
 raft::Proposed Admin::propose_change(const raft::ConfChange& change, UniqueFunction<void(Outcome&)> done) {
-  return replica_.pipeline->propose_change(change, std::move(done));
+  return replica_.proposals->propose_change(change, std::move(done));
 }
 
 }  // namespace quorate::server

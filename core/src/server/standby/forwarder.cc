@@ -270,7 +270,7 @@ void Forwarder::copy_and_reply(const Shared& forward, int64_t revision, const pl
   if ((batch.granted.empty() && batch.compacted == 0) || !state().follows())
     return reply(call, revision, response);
   // The call has succeeded on the source, whatever becomes of the proposal.
-  const auto error = replica_.pipeline->propose(
+  const auto error = replica_.proposals->propose(
       encode_entry(EntryKind::kStandbyChanges, backup::encode(batch)),
       scope_.guard([=, this](Outcome&) { reply(*forward->call, revision, response); }));
   if (error) reply(call, revision, response);

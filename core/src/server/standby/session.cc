@@ -12,10 +12,10 @@ Session::Session(Replica& leader, RevisionWaiters& revisions)
 
 void Session::propose(EntryKind kind, const std::string& request, Done done) {
   const auto shared = std::make_shared<Done>(scope_.guard(std::move(done)));
-  const auto error = replica.pipeline->propose(
+  const auto error = replica.proposals->propose(
       encode_entry(kind, request),
       [shared](Outcome& outcome) { (*shared)(outcome.error.value_or(api::RpcError())); },
-      /*own_only=*/true);
+      /*as_leader=*/true);
   if (error) executor()->post([shared, error] { (*shared)(*error); });
 }
 
