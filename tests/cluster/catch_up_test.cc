@@ -52,8 +52,8 @@ class CatchUpTest : public RigTest {
   }
   void expect_caught_up() {
     rig.member(learner).machine->resume();
-    const Index applied = server(leader).pipeline->applied();
-    ASSERT_TRUE(runs_until([&] { return server(learner).pipeline->applied() >= applied; }, 60 * kSecond))
+    const Index applied = server(leader).store->applied();
+    ASSERT_TRUE(runs_until([&] { return server(learner).store->applied() >= applied; }, 60 * kSecond))
         << rig.logs();
     rig.time.run_for(kSecond);
     EXPECT_EQ(server(learner).store->state_hash(), server(leader).store->state_hash());

@@ -563,7 +563,7 @@ TEST_F(RepairTest, AMemberThatDivergedSaysSoAndComesBack) {
   health->send(api::HealthCheckRequest{});
   health->half_close();
   ASSERT_TRUE(runs_until([&] { return health->messages.size() == 1; }));
-  const Index last = server(one).pipeline->applied();
+  const Index last = server(one).store->applied();
   node(one).self_check().applied(last, server(one).store->state_hash() ^ 1);
   ASSERT_TRUE(runs_until([&] { return !server(one).state_is_good(); })) << rig.logs();
   (void)get(one, "k1");
@@ -596,7 +596,7 @@ TEST_F(RepairTest, ALeaderWithoutAStateGivesWayInTheEnd) {
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(put(0, "k" + std::to_string(i), "v"));
   const size_t one = rig.leader();
   rig.time.run_for(kSecond);
-  const Index last = server(one).pipeline->applied();
+  const Index last = server(one).store->applied();
   auto speed = [&](uint64_t bytes_per_second) {
     for (size_t i = 0; i < 3; ++i)
       rig.net.direction(rig.member(one).name, rig.member(i).name).bytes_per_second = bytes_per_second;

@@ -47,20 +47,26 @@ void Server::assemble_pipeline() {
       }});
   r.forwarded = std::make_unique<ForwardedProposals>(
       ForwardedProposals::Parts{*r.scheduler, *r.raft, *r.proposals, authorize});
+  r.apply_queue = std::make_unique<ApplyQueue>(
+      ApplyQueue::Parts{*r.scheduler, r.runtime.log, *r.raft, *r.member_health, *r.proposals, *r.reads,
+                        r.applier, r.store, r.slow_log, *r.metrics},
+      apply_events());
+  r.retention = std::make_unique<LogRetention>(
+      r.runtime, *r.raft, *r.wal, r.options.budget.lagging_log(),
+      LogRetention::Hooks{
+          .max_bytes = [&r] { return std::max(r.options.retained_log_bytes, r.store->logical_size()); },
+          .out_of_space = [&r] { return r.member_health->is_out_of_space(); },
+          .on_fed = [&r] { r.scheduler->schedule(); }});
   r.pipeline = std::make_unique<Pipeline>(Pipeline::Parts{.runtime = r.runtime,
                                                           .scheduler = *r.scheduler,
                                                           .reads = *r.reads,
                                                           .appender = *r.appender,
                                                           .health = *r.member_health,
                                                           .proposals = *r.proposals,
+                                                          .apply_queue = *r.apply_queue,
+                                                          .retention = *r.retention,
                                                           .raft = *r.raft,
-                                                          .wal = *r.wal,
-                                                          .applier = r.applier.get(),
-                                                          .store = r.store.get(),
-                                                          .slow = r.slow_log,
-                                                          .metrics = *r.metrics,
-                                                          .budget = r.options.budget,
-                                                          .retained_log_bytes = r.options.retained_log_bytes},
+                                                          .budget = r.options.budget},
                                           pipeline_events());
 }
 
@@ -80,6 +86,7 @@ void Server::assemble_cluster() {
                                                        .leader = *r.leader_client,
                                                        .health = *r.member_health,
                                                        .forwarded = *r.forwarded,
+                                                       .apply_queue = *r.apply_queue,
                                                        .pipeline = *r.pipeline,
                                                        .wal = *r.wal,
                                                        .membership = r.membership,

@@ -34,8 +34,9 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
         });
     if (error) (*shared)(false);
   };
-  return {[&replica] { return replica.pipeline->leading() && !replica.standby.is_standby(); },
-          [&replica] { return replica.store->revision(); }, compact};
+  return {
+      [&replica] { return replica.apply_queue->is_established_leader() && !replica.standby.is_standby(); },
+      [&replica] { return replica.store->revision(); }, compact};
 }
 
 }  // namespace
@@ -82,6 +83,7 @@ Server::~Server() {
   replica_.leader_client.reset();
   replica_.cluster.reset();
   replica_.pipeline.reset();
+  replica_.apply_queue.reset();
   replica_.proposals.reset();
   replica_.reads.reset();
 }

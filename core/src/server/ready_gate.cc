@@ -27,8 +27,8 @@ void ReadyGate::first_read(uint64_t attempt) {
     replica_.tokens.confirm(replica_.now_ns());
     if (replica_.cluster->alone()) return on_caught_up();
     // The log may be of another history with the same terms and indexes. Equal state hashes rule that out.
-    replica_.pipeline->when_applied(replica_.pipeline->applied(), [this, attempt] {
-      repair_.self_check().compare_now(replica_.pipeline->applied(), replica_.store->state_hash(),
+    replica_.apply_queue->when_applied(replica_.store->applied(), [this, attempt] {
+      repair_.self_check().compare_now(replica_.store->applied(), replica_.store->state_hash(),
                                        replica_.now_ns(), [this, attempt] {
                                          if (!replica_.halted() && attempt == attempts_) on_caught_up();
                                        });

@@ -131,7 +131,7 @@ void StateRepair::offer_snapshot(MemberId member, const raft::SnapshotMeta& meta
     replica_.cluster->flush();
   }
   replica_.raft->offer_snapshot(member, meta);
-  replica_.pipeline->pin(replica_.snapshots->pinned());
+  replica_.retention->pin(replica_.snapshots->pinned());
   replica_.scheduler->schedule();
 }
 
@@ -160,8 +160,7 @@ void StateRepair::install(Received received) {
   if (!status.ok()) return hooks_.on_fatal(status.text());
   replica_.hub->replace_store(*replica_.store);
   self_check_->reset();
-  replica_.pipeline->install({received.meta, replica_.store_directory, received.members},
-                             replica_.applier.get(), replica_.store.get());
+  replica_.pipeline->install({received.meta, replica_.store_directory, received.members});
   ++replica_.metrics->installed_snapshots;
   hooks_.on_installed();
   set_health(StateHealth::kGood, received.meta.index);
@@ -214,7 +213,7 @@ void StateRepair::on_contradicted() {
       "the leader lacks entries that this member knows to be committed: acknowledged writes may be lost. "
       "Was the disk of another member rolled back, or were the others restored from a backup?";
   const bool told = std::exchange(contradicted_in_, replica_.raft->term()) == replica_.raft->term();
-  if (replica_.health != StateHealth::kRebuilding) return rebuild(kText, replica_.pipeline->applied());
+  if (replica_.health != StateHealth::kRebuilding) return rebuild(kText, replica_.store->applied());
   if (!told) log_error(replica_.runtime.log, kText);
 }
 
@@ -222,7 +221,7 @@ void StateRepair::on_contradicted() {
 // asks for a record that is damaged or missing is told, everything else is served.
 void StateRepair::on_damage(const std::string& why) {
   ++replica_.metrics->damage_reports;
-  if (replica_.cluster && !replica_.cluster->alone()) return rebuild(why, replica_.pipeline->applied());
+  if (replica_.cluster && !replica_.cluster->alone()) return rebuild(why, replica_.store->applied());
   if (std::exchange(replica_.known_damage, why) == why) return;
   const std::string text = "the storage engine has lost data: " + why +
                            "; there is no other member to recover from: copy the data directory and the log, "

@@ -22,7 +22,6 @@ constexpr size_t kMaxRevokesInFlight = 1024;
 
 Pipeline::Events Server::pipeline_events() {
   Pipeline::Events events;
-  events.on_events = [this](std::span<const mvcc::Event> changes) { replica_.hub->publish(changes); };
   events.on_role = [this](const raft::SoftState& role) {
     if (std::exchange(leader_, role.leader) != role.leader && role.leader) {
       ++replica_.metrics->leader_changes;
@@ -36,15 +35,26 @@ Pipeline::Events Server::pipeline_events() {
     replica_.snapshots->led_by(role.leader);
     replica_.cluster->on_role(role);
   };
-  events.on_leading = [this] {
+  events.on_flushed = [this] {
+    if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
+  };
+  events.need_snapshot = [this](MemberId member, Index least) { replica_.snapshots->need(member, least); };
+  events.snapshot_offer = [this](const raft::SnapshotOffer& offer) { replica_.snapshots->fetch(offer); };
+  return events;
+}
+
+ApplyQueue::Events Server::apply_events() {
+  ApplyQueue::Events events;
+  events.on_keys_changed = [this](std::span<const mvcc::Event> changes) { replica_.hub->publish(changes); };
+  events.on_leader_established = [this] {
     gate_.on_leading(bootstrap_.result());
     lead_leases();
     standby_.update();
   };
   events.on_state_lost = [this](const std::string& why) {
-    replica_.cluster->alone() ? fatal(why) : repair_.rebuild(why, replica_.pipeline->applied());
+    replica_.cluster->alone() ? fatal(why) : repair_.rebuild(why, replica_.store->applied());
   };
-  events.on_change = [this] {
+  events.on_members_changed = [this] {
     on_members_changed();
     wal::Batch batch;
     batch.members = encode_changed_members(replica_.membership, replica_.store->applied());
@@ -53,15 +63,12 @@ Pipeline::Events Server::pipeline_events() {
   events.on_applied = [this](const raft::Entry& entry) {
     if (replica_.auth.generation() != auth_generation_) on_auth_changed();
     standby_.on_applied();
-    if (replica_.cluster->alone()) return;
-    repair_.self_check().applied(entry.index, replica_.store->state_hash());
-    if (gate_.caught_up()) context_.limits().check_applied(entry);
+    if (!replica_.cluster->alone()) {
+      repair_.self_check().applied(entry.index, replica_.store->state_hash());
+      if (gate_.caught_up()) context_.limits().check_applied(entry);
+    }
+    replica_.pipeline->on_applied(entry.index);
   };
-  events.on_flushed = [this] {
-    if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
-  };
-  events.need_snapshot = [this](MemberId member, Index least) { replica_.snapshots->need(member, least); };
-  events.snapshot_offer = [this](const raft::SnapshotOffer& offer) { replica_.snapshots->fetch(offer); };
   return events;
 }
 
@@ -112,7 +119,7 @@ void Server::on_auth_changed() {
 
 // A standby's leases end on its source.
 void Server::lead_leases() {
-  if (!replica_.pipeline->leading() || replica_.standby.is_standby()) return;
+  if (!replica_.apply_queue->is_established_leader() || replica_.standby.is_standby()) return;
   replica_.lessor.lead(replica_.now_ns());
   checkpointer_.on_leading();
 }
@@ -151,7 +158,7 @@ void Server::housekeeping() {
     repair_.self_check().tick(now);
     replica_.stamp->allow();
     if (!replica_.stopping) replica_.stamp->keep_young(replica_.raft->durable_index());
-    replica_.pipeline->pin(replica_.snapshots->pinned());
+    replica_.retention->pin(replica_.snapshots->pinned());
   }
   housekeeping_timer_ = replica_.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });
 }
@@ -185,7 +192,7 @@ void Server::confirm_tokens() {
 }
 
 void Server::sweep_leases() {
-  if (!replica_.pipeline->leading() || replica_.stopping) return;
+  if (!replica_.apply_queue->is_established_leader() || replica_.stopping) return;
   const std::string identity = auth::system_identity(replica_.auth);
   const size_t limit = std::min(kRevokesPerStep, kMaxRevokesInFlight - revokes_in_flight_);
   const std::vector<lease::LeaseId> expired = replica_.lessor.take_expired(replica_.now_ns(), limit);
@@ -216,7 +223,8 @@ void Server::sweep_leases() {
 
 // The entry carries this leader's time, so every member removes the same keys.
 void Server::sweep_v2_keys() {
-  if (sweeping_v2_keys_ || replica_.v2.nodes() == 0 || !replica_.pipeline->leading() || replica_.stopping)
+  if (sweeping_v2_keys_ || replica_.v2.nodes() == 0 || !replica_.apply_queue->is_established_leader() ||
+      replica_.stopping)
     return;
   const uint64_t now = replica_.runtime.executor->clock().unix_ns();
   if (!replica_.v2.has_expired(now)) return;

@@ -64,6 +64,7 @@ class Server final : public Node {
 
   // ---- server.cc
   Pipeline::Events pipeline_events();
+  ApplyQueue::Events apply_events();
   mvcc::Store::Events store_events();
   void on_members_changed();
   void on_auth_changed();

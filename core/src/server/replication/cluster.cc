@@ -450,7 +450,7 @@ bool Cluster::on_request(peer::Request request, peer::Answer answer) {
     Task propose = [this, request = std::move(request), answer = std::move(answer)]() mutable {
       answer({}, encode(parts_.forwarded.accept(request.from, request.message)));
     };
-    parts_.raft.is_leader() ? parts_.pipeline.when_auth_is_applied(std::move(propose)) : propose();
+    parts_.raft.is_leader() ? parts_.apply_queue.when_auth_is_applied(std::move(propose)) : propose();
     return true;
   }
   if (request.method == peer::kAskMethod) {

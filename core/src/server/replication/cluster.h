@@ -37,6 +37,7 @@ class Cluster final : public Outbox {
     LeaderClient& leader;
     MemberHealth& health;
     ForwardedProposals& forwarded;
+    ApplyQueue& apply_queue;
     Pipeline& pipeline;
     wal::Wal& wal;
     Membership& membership;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/buggify.h"
+#include "server/replication/single_member.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {
@@ -16,8 +17,13 @@ constexpr uint64_t kReadBytes = 2u << 20;
 
 }  // namespace
 
-LogRetention::LogRetention(const Runtime& runtime, raft::RaftCore& raft, wal::Wal& wal, Hooks hooks)
-    : runtime_(runtime), raft_(raft), wal_(wal), hooks_(std::move(hooks)) {}
+LogRetention::LogRetention(const Runtime& runtime, raft::RaftCore& raft, wal::Wal& wal,
+                           uint64_t max_memory_bytes, Hooks hooks)
+    : runtime_(runtime),
+      raft_(raft),
+      wal_(wal),
+      max_memory_bytes_(max_memory_bytes),
+      hooks_(std::move(hooks)) {}
 
 LogRetention::~LogRetention() { runtime_.executor->cancel(timer_); }
 
@@ -39,6 +45,36 @@ void LogRetention::update() {
     at = members_.erase(at);
   }
   publish();
+}
+
+void LogRetention::pin(Index index) {
+  pinned_ = index;
+  update();
+}
+
+void LogRetention::trim_memory(Index applied) {
+  // What is always kept, and what is kept while some member may lack it.
+  constexpr uint64_t kRecentBytes = 2u << 20, kCatchUpBytes = 16u << 20;
+  if (is_single_member(raft_) || buggify("server: the log leaves memory early", 10'000) ||
+      (!members_.empty() && buggify("server: a member catches up from the disk", 900'000)))
+    return raft_.compact(applied);
+  const raft::RaftLog& log = raft_.log();
+  if (log.bytes() <= kRecentBytes) return;
+  Index needed_after = pinned_;
+  if (const raft::Leader* leader = raft_.as_leader()) {
+    for (const auto& [id, progress] : leader->members) {
+      if (progress.state != raft::ProgressState::kSnapshot)
+        needed_after = std::min(needed_after, progress.match);
+    }
+  }
+  const auto limit_for = [&](Index index) {
+    if (index > needed_after) return max_memory_bytes_;
+    return index > raft_.held_by_all() ? std::min(kCatchUpBytes, max_memory_bytes_) : kRecentBytes;
+  };
+  Index to = log.base().index;
+  for (uint64_t bytes = log.bytes(); to < applied && bytes > limit_for(to + 1);)
+    bytes -= log.at(++to).bytes();
+  raft_.compact(to);
 }
 
 bool LogRetention::still_needs_log(MemberId id, Member& member) {
@@ -77,8 +113,8 @@ Index LogRetention::oldest() const {
 
 void LogRetention::publish() {
   for (const auto& [id, member] : members_) raft_.retain_log(id, member.after);
-  wal_.retain(active() ? std::optional<Index>(oldest()) : std::nullopt, hooks_.max_bytes());
-  if (!active() || timer_ != 0) return;
+  wal_.retain(!members_.empty() ? std::optional<Index>(oldest()) : std::nullopt, hooks_.max_bytes());
+  if (members_.empty() || timer_ != 0) return;
   timer_ = runtime_.executor->at(now_ns() + kUpdateIntervalNs, [this] {
     timer_ = 0;
     update();

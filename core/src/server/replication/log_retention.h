@@ -1,5 +1,5 @@
-// Keeps a leader's log on disk for members that are sent a snapshot, until they have caught up, and reads the
-// entries that Raft wants from there (docs/adr/0016-catching-up-from-disk.md).
+// Decides how much of the applied log is kept for other members: in memory for those that lag, and on a
+// leader's disk for those that are sent a snapshot (docs/adr/0016-catching-up-from-disk.md).
 //
 // [loop], [no-block]
 #pragma once
@@ -23,7 +23,8 @@ class LogRetention {
   };
 
   // `raft`, `wal` and the parts of `runtime` are borrowed.
-  LogRetention(const Runtime& runtime, raft::RaftCore& raft, wal::Wal& wal, Hooks hooks);
+  LogRetention(const Runtime& runtime, raft::RaftCore& raft, wal::Wal& wal, uint64_t max_memory_bytes,
+               Hooks hooks);
   ~LogRetention();
   LogRetention(const LogRetention&) = delete;
   LogRetention& operator=(const LogRetention&) = delete;
@@ -35,7 +36,10 @@ class LogRetention {
   void read(const raft::EntriesWanted& wanted);
   // Follows the members' progress, and frees what none of them needs. Also runs by a timer.
   void update();
-  bool active() const { return !members_.empty(); }
+  // An outgoing snapshot needs the entries after `index`. Includes update().
+  void pin(Index index);
+  // Drops from memory the applied entries that no member is likely to need.
+  void trim_memory(Index applied);
 
  private:
   struct Member {
@@ -54,7 +58,9 @@ class LogRetention {
   const Runtime runtime_;
   raft::RaftCore& raft_;
   wal::Wal& wal_;
+  const uint64_t max_memory_bytes_;
   const Hooks hooks_;
+  Index pinned_ = Index(UINT64_MAX);
   std::map<MemberId, Member> members_;
   TimerId timer_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -71,6 +71,8 @@ struct Replica {
   std::unique_ptr<MemberHealth> member_health;
   std::unique_ptr<Proposals> proposals;
   std::unique_ptr<ForwardedProposals> forwarded;
+  std::unique_ptr<ApplyQueue> apply_queue;
+  std::unique_ptr<LogRetention> retention;
   std::unique_ptr<Pipeline> pipeline;
   std::unique_ptr<Cluster> cluster;
   std::unique_ptr<Snapshots> snapshots;

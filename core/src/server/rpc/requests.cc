@@ -144,7 +144,7 @@ void Requests::when_caught_up(ReadWaiter waiter) {
 }
 
 void Requests::when_applied(Index index, Task task) {
-  replica_.pipeline->when_applied(index, std::move(task));
+  replica_.apply_queue->when_applied(index, std::move(task));
 }
 
 bool Requests::must_proxy() const { return replica_.member_health->must_proxy(); }

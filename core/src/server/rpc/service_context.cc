@@ -120,7 +120,7 @@ std::optional<api::RpcError> Admin::standby_error() const {
                        "etcdserver: this member belongs to a standby; start it with --standby-of"};
 }
 bool Admin::is_leader() const { return replica_.raft->is_leader(); }
-bool Admin::is_established_leader() const { return replica_.pipeline->leading(); }
+bool Admin::is_established_leader() const { return replica_.apply_queue->is_established_leader(); }
 
 bool Admin::transfer_leadership(MemberId target, UniqueFunction<void(bool)> done) {
   return replica_.cluster->transfer(target, replica_.now_ns() + replica_.request_timeout_ns(),
