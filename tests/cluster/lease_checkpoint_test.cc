@@ -40,9 +40,10 @@ class LeaseCheckpoints : public RigTest {
   }
   void propose(const lease::Checkpoint& checkpoint) {
     std::optional<bool> applied;
-    node(leader()).context().requests().propose_as_leader(
-        server::EntryKind::kLeaseCheckpoint, lease::encode_checkpoints({&checkpoint, 1}),
-        [&](const std::optional<api::RpcError>& error) { applied = !error; });
+    ASSERT_FALSE(server(leader()).proposals->propose(
+        server::encode_entry(server::EntryKind::kLeaseCheckpoint,
+                             lease::encode_checkpoints({&checkpoint, 1})),
+        [&](server::Outcome& outcome) { applied = !outcome.error; }, /*as_leader=*/true));
     ASSERT_TRUE(runs_until([&] { return applied.has_value(); }));
     ASSERT_TRUE(*applied);
   }
@@ -179,9 +180,10 @@ TEST_F(LeaseCheckpoints, ManyLeasesTakeSeveralEntries) {
   start_all();
   constexpr int64_t kLeases = 2500;
   for (int64_t id = 1; id <= kLeases; ++id) {
-    node(leader()).context().requests().propose_as_leader(
-        server::EntryKind::kLeaseGrant, wire::encode_to_string(api::LeaseGrantRequest{.TTL = 100, .ID = id}),
-        [](const std::optional<api::RpcError>&) {});
+    const std::string grant = wire::encode_to_string(api::LeaseGrantRequest{.TTL = 100, .ID = id});
+    ASSERT_FALSE(server(leader()).proposals->propose(
+        server::encode_entry(server::EntryKind::kLeaseGrant, grant), [](server::Outcome&) {},
+        /*as_leader=*/true));
   }
   ASSERT_TRUE(runs_until([&] { return server(0).lessor.size() == kLeases; }));
   depose_leader();

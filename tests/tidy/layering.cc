@@ -303,7 +303,7 @@ Findings check_folders(const Tree& tree) {
   static const Order kOrders[] = {
       {"core/src/server/",
        "server/",
-       {"services/", "standby/", "rpc/", "integrity/", "replication/", "disk/", "state/"}},
+       {"services/", "standby/", "rpc/", "leases/", "integrity/", "replication/", "disk/", "state/"}},
       {"host/",
        "host/",
        {"proxy/", "commands/", "auth/", "config/", "loader/", "net/", "loop/", "log/", "base/"}}};

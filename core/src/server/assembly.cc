@@ -1,4 +1,5 @@
 // Builds the components of replication, each after those that it uses, and connects their events.
+#include "server/rpc/relay.h"
 #include "server/server.h"
 
 namespace quorate::server {
@@ -96,6 +97,24 @@ void Server::assemble_cluster() {
                                                        .note = r.metadata.config,
                                                        .copy = r.stamp->is_copy()},
                                         std::move(hooks));
+}
+
+void Server::assemble_leases() {
+  Replica& r = replica_;
+  const auto authorize = [this](const AskCall& call, ReadBarriers::Done done) {
+    if (!replica_.auth.enabled()) return done(std::nullopt);
+    const api::LeaseKeepAliveRequest request{.ID = static_cast<lease::LeaseId>(call.number)};
+    check_caller(context_, call, api::MethodId::kLeaseKeepAlive, wire::encode_to_buffer(request),
+                 std::move(done));
+  };
+  const auto check_versions = [this] {
+    return context_.admin().require_protocol(peer::kLeaseCheckpointVersion, "lease checkpoints");
+  };
+  leases_ = std::make_unique<LeaseKeeper>(
+      LeaseKeeper::Parts{*r.runtime.executor, r.lessor, *r.member_health, *r.proposals, *r.reads,
+                         *r.apply_queue, r.auth, r.standby, r.stopping, *r.metrics, authorize},
+      LeaseCheckpointer::Parts{*r.scheduler, r.runtime.log, r.lessor, *r.proposals, r.stopping,
+                               r.options.lease_checkpoint_interval_ns, started_ns_, check_versions});
 }
 
 }  // namespace quorate::server

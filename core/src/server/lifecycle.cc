@@ -67,7 +67,7 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
                    if (events_.on_ready) events_.on_ready();
                  },
              .on_fatal = [this](const std::string& why) { fatal(why); }}),
-      peer_service_(replica_, context_, repair_) {}
+      peer_service_(replica_, context_, repair_, leases_) {}
 
 // Whatever may hold a call goes first, since a call that ends uses the context.
 Server::~Server() {
@@ -113,6 +113,7 @@ void Server::assemble() {
                                               });
   assemble_pipeline();
   assemble_cluster();
+  assemble_leases();
   repair_.assemble(bootstrap_.result().replay_until, bootstrap_.result().damaged_store);
   compactor_ = std::make_unique<Compactor>(*runtime.executor, options.compaction_mode,
                                            options.compaction_retention, compactor_hooks(replica_));
@@ -128,7 +129,6 @@ void Server::begin() {
       begin();
     });
   }
-  last_housekeeping_ns_ = replica_.now_ns();
   replica_.cluster->begin();
   repair_.ask_for_snapshot();
   replica_.scheduler->schedule();
@@ -217,8 +217,8 @@ Status Server::close() {
   if (replica_.snapshots) replica_.snapshots->stop();
   if (replica_.leader_client) replica_.leader_client->stop();
   if (replica_.cluster) replica_.cluster->stop(api::rpc_error(api::Error::kStopped));
-  for (TimerId timer : {housekeeping_timer_, sweep_timer_, drain_timer_})
-    replica_.runtime.executor->cancel(timer);
+  if (leases_) leases_->stop();
+  for (TimerId timer : {housekeeping_timer_, drain_timer_}) replica_.runtime.executor->cancel(timer);
   context_.calls().stop();
   gate_.close();
   compactor_.reset();

@@ -59,7 +59,7 @@ void PeerService::answer_as_leader(const AskCall& call, Cluster::Answered done) 
     case Question::kLeaseTime:
       break;
   }
-  leases::answer_for_leader(context_, call, std::move(done));
+  leases_->serve(call, std::move(done));
 }
 
 LeaderAnswer PeerService::log_end() const {

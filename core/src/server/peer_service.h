@@ -4,6 +4,7 @@
 // [loop]
 #pragma once
 
+#include "server/leases/lease_keeper.h"
 #include "server/repair.h"
 #include "server/rpc/service_context.h"
 
@@ -11,8 +12,9 @@ namespace quorate::server {
 
 class PeerService {
  public:
-  PeerService(Replica& replica, ServiceContext& context, StateRepair& repair)
-      : replica_(replica), context_(context), repair_(repair) {}
+  PeerService(Replica& replica, ServiceContext& context, StateRepair& repair,
+              const std::unique_ptr<LeaseKeeper>& leases)
+      : replica_(replica), context_(context), repair_(repair), leases_(leases) {}
 
   // The hooks for the Cluster, except on_removed and on_fatal, which concern the whole node.
   Cluster::Hooks cluster_hooks();
@@ -27,6 +29,7 @@ class PeerService {
   Replica& replica_;
   ServiceContext& context_;
   StateRepair& repair_;
+  const std::unique_ptr<LeaseKeeper>& leases_;
 };
 
 }  // namespace quorate::server

@@ -2,7 +2,6 @@
 // lifecycle.cc.
 #include "server/server.h"
 
-#include "base/mutant.h"
 #include "server/state/members_record.h"
 #include "telemetry/log.h"
 
@@ -12,11 +11,7 @@ using plugin::Status;
 
 namespace {
 
-constexpr uint64_t kHousekeeping = 500'000'000;  // etcd's own sweep of leases
-// Leases that expire together are revoked in small steps, so that other writes get in between.
-constexpr size_t kRevokesPerStep = 64;
-constexpr uint64_t kRevokeStepNs = 1'000'000;
-constexpr size_t kMaxRevokesInFlight = 1024;
+constexpr uint64_t kHousekeeping = LeaseKeeper::kTickNs;
 
 }  // namespace
 
@@ -28,7 +23,7 @@ Pipeline::Events Server::pipeline_events() {
       replica_.metrics->leader_since_unix_ns = replica_.runtime.executor->clock().unix_ns();
     }
     if (role.role != raft::RoleKind::kLeader) {
-      replica_.lessor.follow();
+      leases_->on_not_leader();
       repair_.on_not_leader();
       standby_.update();
     }
@@ -48,7 +43,7 @@ ApplyQueue::Events Server::apply_events() {
   events.on_keys_changed = [this](std::span<const mvcc::Event> changes) { replica_.hub->publish(changes); };
   events.on_leader_established = [this] {
     gate_.on_leading(bootstrap_.result());
-    lead_leases();
+    leases_->take_over();
     standby_.update();
   };
   events.on_state_lost = [this](const std::string& why) {
@@ -117,13 +112,6 @@ void Server::on_auth_changed() {
   });
 }
 
-// A standby's leases end on its source.
-void Server::lead_leases() {
-  if (!replica_.apply_queue->is_established_leader() || replica_.standby.is_standby()) return;
-  replica_.lessor.lead(replica_.now_ns());
-  checkpointer_.on_leading();
-}
-
 // The host sends the clients to other members at once, and drains the node.
 void Server::on_removed() {
   if (std::exchange(removed_, true) || replica_.stopping) return;
@@ -135,22 +123,14 @@ void Server::on_removed() {
 
 void Server::housekeeping() {
   const uint64_t now = replica_.now_ns();
-  const uint64_t gap = now - last_housekeeping_ns_;
-  last_housekeeping_ns_ = now;
-  // The loop stood still (a paused process, a stopped machine): keep-alives could not come in, so leases
-  // wait, too.
-  const uint64_t paused = gap > 2 * kHousekeeping ? gap - kHousekeeping : 0;
   replica_.member_health->sample_disks();
-  replica_.lessor.add_stall(replica_.member_health->must_pause_leases() && !QUORATE_MUTANT(106) ? gap
-                                                                                                : paused);
   end_stalled_calls();
   confirm_tokens();
   if (gate_.caught_up()) {
     context_.authorizer().check_plugins();
     context_.load().check_identities();
   }
-  sweep_leases();
-  checkpointer_.tick();
+  leases_->tick();
   sweep_v2_keys();
   standby_.tick();
   replica_.wal->idle_mark();
@@ -188,36 +168,6 @@ void Server::confirm_tokens() {
   replica_.reads->wait([this, now](const std::optional<api::RpcError>& error) {
     confirming_tokens_ = false;
     if (!error) replica_.tokens.confirm(now);
-  });
-}
-
-void Server::sweep_leases() {
-  if (!replica_.apply_queue->is_established_leader() || replica_.stopping) return;
-  const std::string identity = auth::system_identity(replica_.auth);
-  const size_t limit = std::min(kRevokesPerStep, kMaxRevokesInFlight - revokes_in_flight_);
-  const std::vector<lease::LeaseId> expired = replica_.lessor.take_expired(replica_.now_ns(), limit);
-  bool refused = false;
-  for (lease::LeaseId id : expired) {
-    ++revokes_in_flight_;
-    const api::LeaseRevokeRequest request{.ID = id};
-    auto error = replica_.proposals->propose(
-        encode_entry(EntryKind::kLeaseRevoke, wire::encode_to_string(request), identity),
-        [this, id](Outcome& outcome) {
-          --revokes_in_flight_;
-          if (outcome.error) return replica_.lessor.revoke_failed(id);
-          ++replica_.metrics->expired_leases;
-        },
-        // Another leader may have renewed the lease: it judges for itself.
-        true);
-    if (!error) continue;
-    --revokes_in_flight_;
-    replica_.lessor.revoke_failed(id);
-    refused = true;
-  }
-  if (refused || expired.size() < limit || sweep_timer_ != 0) return;
-  sweep_timer_ = replica_.runtime.executor->at(replica_.now_ns() + kRevokeStepNs, [this] {
-    sweep_timer_ = 0;
-    sweep_leases();
   });
 }
 

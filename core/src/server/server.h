@@ -3,7 +3,7 @@
 //   Bootstrap        opens the data directory          ServiceContext   what RPC handlers use
 //   Replica          state, log and Raft               StateRepair      checks and replaces the state
 //   PeerService      requests of other members         ReadyGate        when clients are served
-//   NodeMonitor      health checks and metrics         LeaseCheckpointer  when leases are checkpointed
+//   NodeMonitor      health checks and metrics         LeaseKeeper      when leases end
 //   Standby          follows another cluster
 //
 // [loop]
@@ -15,7 +15,7 @@
 
 #include "quorate/node.h"
 #include "server/bootstrap.h"
-#include "server/lease_checkpointer.h"
+#include "server/leases/lease_keeper.h"
 #include "server/node_monitor.h"
 #include "server/peer_service.h"
 #include "server/ready_gate.h"
@@ -61,6 +61,7 @@ class Server final : public Node {
   // ---- assembly.cc
   void assemble_pipeline();
   void assemble_cluster();
+  void assemble_leases();
 
   // ---- server.cc
   Pipeline::Events pipeline_events();
@@ -69,11 +70,9 @@ class Server final : public Node {
   void on_members_changed();
   void on_auth_changed();
   void on_removed();
-  void lead_leases();
   void housekeeping();
   void end_stalled_calls();
   void confirm_tokens();
-  void sweep_leases();
   void sweep_v2_keys();
   void fatal(const std::string& why);
 
@@ -83,15 +82,13 @@ class Server final : public Node {
   Bootstrap bootstrap_;
   StateRepair repair_;
   ReadyGate gate_;
+  std::unique_ptr<LeaseKeeper> leases_;
   PeerService peer_service_;
   NodeMonitor monitor_{replica_, context_, repair_};
-  LeaseCheckpointer checkpointer_{replica_, context_.admin()};
-  Standby standby_{replica_, context_, [this] { lead_leases(); }};
+  Standby standby_{replica_, context_, [this] { leases_->take_over(); }};
   std::unique_ptr<Compactor> compactor_;
+  const uint64_t started_ns_ = replica_.now_ns();
   TimerId housekeeping_timer_ = 0;
-  uint64_t last_housekeeping_ns_ = 0;
-  TimerId sweep_timer_ = 0;  // set while expired leases wait for their turn
-  size_t revokes_in_flight_ = 0;
   TimerId drain_timer_ = 0;
   Task drained_;
   uint64_t auth_generation_ = 0;   // that open calls were checked against

@@ -86,14 +86,6 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
   call->on_outcome(refused);
 }
 
-void Requests::propose_as_leader(EntryKind kind, std::string_view request, ReadWaiter done) {
-  const auto shared = std::make_shared<ReadWaiter>(std::move(done));
-  const auto error = replica_.proposals->propose(
-      encode_entry(kind, request), [shared](Outcome& outcome) { (*shared)(outcome.error); },
-      /*as_leader=*/true);
-  if (error) (*shared)(error);
-}
-
 void Requests::read_barrier(plugin::Ref<UnaryCall> call, Read read) {
   if (replica_.is_learner() && call->method().id != api::MethodId::kAuthenticate)
     return call->finish(api::rpc_error(api::Error::kNotSupportedForLearner));
@@ -117,11 +109,6 @@ Upstream* Requests::upstream() const {
 }
 
 void Requests::read_index(ReadWaiter waiter) { replica_.reads->wait(std::move(waiter)); }
-
-void Requests::read_lease(int64_t lease, ReadWaiter waiter) {
-  if (!replica_.lessor.exists(lease)) return read_index(std::move(waiter));  // its grant may be unapplied
-  replica_.reads->wait_for_lease(lease, std::move(waiter));
-}
 
 // A transport lets few calls of a connection be worked on at a time. Between distant members that would limit
 // its client to so many for each round trip, so small calls that wait for the cluster count against memory

@@ -46,15 +46,10 @@ class Requests {
   // Proposes the call's request, or `request` in its place.
   void propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome answer);
   void propose(EntryKind kind, plugin::Buffer request, plugin::Ref<UnaryCall> call, OnOutcome answer);
-  // Proposes an entry of the cluster's own, which is dropped if this member loses its leadership first.
-  // `done` runs once, possibly before this returns.
-  void propose_as_leader(EntryKind kind, std::string_view request, ReadWaiter done);
 
   // Linearizable: runs `read` once everything that was committed before now is applied.
   void read_barrier(plugin::Ref<UnaryCall> call, Read read);
   void read_index(ReadWaiter waiter);
-  // A barrier for the renewal of that lease, which waits for no unrelated entry.
-  void read_lease(int64_t lease, ReadWaiter waiter);
   // The same for a read of keys, which on a standby waits for the source's writes too.
   void read_keys(ReadWaiter waiter);
   // Serializable: the state may be stale, but never older than what this member has served before. So after a

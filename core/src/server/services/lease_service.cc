@@ -2,7 +2,6 @@
 #include <list>
 #include <optional>
 
-#include "base/mutant.h"
 #include "server/rpc/pieces.h"
 #include "server/rpc/relay.h"
 #include "server/services/services.h"
@@ -234,78 +233,8 @@ class KeepAliveCall final : public StreamCall {
   bool half_closed_ = false;
 };
 
-// Other members count a checkpointed lease down, so its renewal holds only once the reset is committed. That
-// does not depend on whether this member proposes checkpoints.
-void reset_checkpoint(ServiceContext& context, lease::LeaseId id, LeaderAnswer renewed,
-                      UniqueFunction<void(const LeaderAnswer&)> done) {
-  const lease::Checkpoint reset{.id = id};
-  context.requests().propose_as_leader(
-      EntryKind::kLeaseCheckpoint, lease::encode_checkpoints({&reset, 1}),
-      [renewed = std::move(renewed),
-       done = std::move(done)](const std::optional<api::RpcError>& error) mutable {
-        if (!error) return done(renewed);
-        // Unless the disk is full, the member that asks tries again until its request times out.
-        const bool is_final = *error == api::rpc_error(api::Error::kNoSpace);
-        done(is_final ? LeaderAnswer{LeaderAnswer::Kind::kFailed, *error, 0, {}}
-                      : LeaderAnswer{LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
-      });
-}
-
-void authorize_renewal(ServiceContext& context, const AskCall& ask, Requests::ReadWaiter done) {
-  if (!context.auth().enabled()) return done(std::nullopt);
-  const api::LeaseKeepAliveRequest request{.ID = static_cast<lease::LeaseId>(ask.number)};
-  check_caller(context, ask, api::MethodId::kLeaseKeepAlive, wire::encode_to_buffer(request),
-               std::move(done));
-}
-
-// Calls `done` once a majority has confirmed this leader, and the caller may renew the lease. The lease
-// cannot expire meanwhile, so the caller is checked first, and again if the state has changed.
-void confirm_renewal(ServiceContext& context, const AskCall& ask, Requests::ReadWaiter done) {
-  using Failure = std::optional<api::RpcError>;
-  if (QUORATE_MUTANT(106) || QUORATE_MUTANT(107)) return context.requests().read_index(std::move(done));
-  authorize_renewal(context, ask, [&context, ask, done = std::move(done)](const Failure& denial) mutable {
-    if (denial) return done(denial);
-    const auto id = static_cast<lease::LeaseId>(ask.number);
-    context.lessor().hold(id);
-    context.requests().read_lease(id, [&context, ask, id, checked = context.store().applied(),
-                                       done = std::move(done)](const Failure& failed) mutable {
-      context.lessor().release(id);
-      if (failed || checked == context.store().applied()) return done(failed);
-      authorize_renewal(context, ask, std::move(done));
-    });
-  });
-}
-
 }  // namespace
 
 plugin::StreamReader* keep_alive(const NewCall& call) { return new KeepAliveCall(call); }
-
-void answer_for_leader(ServiceContext& context, const AskCall& ask,
-                       UniqueFunction<void(const LeaderAnswer&)> done) {
-  const auto id = static_cast<lease::LeaseId>(ask.number);
-  const bool renews = ask.question == Question::kRenewLease;
-  auto respond = [&context, id, renews,
-                  done = std::move(done)](const std::optional<api::RpcError>& failed) mutable {
-    if (failed) return done({LeaderAnswer::Kind::kFailed, *failed, 0, {}});
-    // The round may have gone to another leader than this one has been meanwhile.
-    // A standby's leader keeps no deadlines.
-    if (!context.admin().is_established_leader() || !context.lessor().leading())
-      return done({LeaderAnswer::Kind::kNotLeader, {}, 0, {}});
-    lease::Lessor& lessor = context.lessor();
-    LeaderAnswer answer{LeaderAnswer::Kind::kDone, {}, 0, context.store().applied()};
-    if (renews) {
-      answer.number = lessor.renew(id, context.now_ns());
-      if (answer.number > 0) ++context.metrics().renewed_leases;
-      if (answer.number > 0 && lessor.checkpoint(id) && !QUORATE_MUTANT(81))
-        return reset_checkpoint(context, id, std::move(answer), std::move(done));
-    } else {
-      answer.number = lessor.exists(id) ? lessor.remaining_seconds(id, context.now_ns()) : -1;
-    }
-    done(answer);
-  };
-  // The member that asks for the time checks its caller again once it has caught up.
-  if (!renews) return context.requests().read_index(std::move(respond));
-  confirm_renewal(context, ask, std::move(respond));
-}
 
 }  // namespace quorate::server::leases

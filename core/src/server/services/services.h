@@ -24,8 +24,6 @@ void revoke(ServiceContext&, plugin::Ref<UnaryCall>);
 void time_to_live(ServiceContext&, plugin::Ref<UnaryCall>);
 void list(ServiceContext&, plugin::Ref<UnaryCall>);
 plugin::StreamReader* keep_alive(const NewCall&);
-// What only the leader knows of a lease; this member leads.
-void answer_for_leader(ServiceContext&, const AskCall&, UniqueFunction<void(const LeaderAnswer&)> done);
 }  // namespace leases
 namespace maintenance {
 void alarm(ServiceContext&, plugin::Ref<UnaryCall>);

@@ -1,24 +1,33 @@
 // Decides when a leader proposes lease checkpoints, and for which leases. It works in rounds, with one entry
 // in flight at a time. docs/adr/0019-lease-checkpoints.md has the reasons for the schedule.
 //
-// [loop] Does nothing unless NodeOptions::lease_checkpoint_interval_ns is set.
+// [loop] Owned by the LeaseKeeper. Borrows its parts.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <queue>
 #include <vector>
 
 #include "lease/checkpoint.h"
+#include "lease/lessor.h"
+#include "server/replication/pipeline/proposals.h"
 
 namespace quorate::server {
 
-class Admin;
-struct Replica;
-
 class LeaseCheckpointer {
  public:
-  // Both outlive it.
-  LeaseCheckpointer(Replica& replica, const Admin& admin);
+  struct Parts {
+    const Scheduler& scheduler;
+    plugin::Log* log;
+    const lease::Lessor& lessor;
+    Proposals& proposals;
+    const bool& is_stopping;
+    uint64_t interval_ns;                        // 0: no checkpoints
+    uint64_t started_ns;                         // of this member
+    std::function<MaybeError()> check_versions;  // whether every member can apply a checkpoint
+  };
+  explicit LeaseCheckpointer(Parts parts) : parts_(std::move(parts)) {}
 
   // Begins a round of all leases. To be called after Lessor::lead().
   void on_leading();
@@ -30,9 +39,7 @@ class LeaseCheckpointer {
   void begin_round();
   void propose_next();
 
-  Replica& replica_;
-  const Admin& admin_;
-  const uint64_t started_ns_;
+  const Parts parts_;
   uint64_t next_round_ns_ = 0;
   bool is_first_round_ = false;  // the next one is the first of this leadership
   bool in_flight_ = false;
