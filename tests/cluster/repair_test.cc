@@ -468,11 +468,12 @@ TEST_F(RepairTest, WhoStopsWhileItRelearnsVotesAgain) {
   ASSERT_TRUE(rig.start(one).ok());
   ASSERT_TRUE(runs_until([&] { return !server(one).raft->config().voters.empty(); })) << rig.logs();
   rig.time.run_for(kSecond / 500);  // it is on the disk; less than a tick
-  ASSERT_TRUE(server(one).cluster->promises().owes());
+  ASSERT_TRUE(server(one).vote_guard->is_recovering());
   rig.kill(one);
   ASSERT_TRUE(rig.start(one).ok());
   ASSERT_TRUE(runs_until([&] { return rig.member(one).ready; })) << rig.logs();
-  EXPECT_TRUE(runs_until([&] { return !server(one).cluster->promises().owes(); }, 5 * kSecond)) << rig.logs();
+  EXPECT_TRUE(runs_until([&] { return !server(one).vote_guard->is_recovering(); }, 5 * kSecond))
+      << rig.logs();
   rig.kill(rig.leader());
   EXPECT_TRUE(put(one, "after", "x")) << last_text << rig.logs();
 }

@@ -77,6 +77,16 @@ void Server::assemble_cluster() {
   // lost.
   const bool copy_matters = r.membership.members().size() > 1 && r.metadata.config != kRelearns;
   r.stamp = std::make_unique<Stamp>(r.runtime, r.data_dir.wal_directory(), copy_matters);
+  r.vote_guard = std::make_unique<VoteGuard>(
+      VoteGuard::Parts{.clock = r.runtime.executor->clock(),
+                       .log = r.runtime.log,
+                       .raft = *r.raft,
+                       .membership = r.membership,
+                       .leader = *r.leader_client,
+                       .election_ns = r.options.election_ms * 1'000'000,
+                       .log_is_copy = r.stamp->is_copy(),
+                       .store_note = std::bind_front(&PeerService::store_note, &peer_service_)},
+      r.metadata.config);
   Cluster::Hooks hooks = peer_service_.cluster_hooks();
   hooks.on_removed = [this] { on_removed(); };
   hooks.on_fatal = [this](const std::string& why) { fatal(why); };
@@ -84,18 +94,16 @@ void Server::assemble_cluster() {
                                                        .dialer = r.environment.dialer,
                                                        .raft = *r.raft,
                                                        .scheduler = *r.scheduler,
-                                                       .leader = *r.leader_client,
                                                        .health = *r.member_health,
                                                        .forwarded = *r.forwarded,
                                                        .apply_queue = *r.apply_queue,
+                                                       .votes = *r.vote_guard,
                                                        .pipeline = *r.pipeline,
                                                        .wal = *r.wal,
                                                        .membership = r.membership,
                                                        .options = r.options,
                                                        .metrics = *r.metrics,
-                                                       .node_id = r.metadata.node_id,
-                                                       .note = r.metadata.config,
-                                                       .copy = r.stamp->is_copy()},
+                                                       .node_id = r.metadata.node_id},
                                         std::move(hooks));
 }
 

@@ -188,7 +188,7 @@ void Server::end_calls(uint64_t deadline_ns) {
   replica_.stopping = true;
   if (!replica_.joining && !replica_.failed && !replica_.cluster->alone() &&
       !replica_.member_health->is_out_of_space())
-    replica_.cluster->take_note();
+    replica_.vote_guard->persist();
   // Streams, locks and elections end now; other calls get their response.
   context_.calls().finish_if(
       [](const Call& call) {

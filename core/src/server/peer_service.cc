@@ -32,7 +32,6 @@ Cluster::Hooks PeerService::cluster_hooks() {
   };
   hooks.versions = [this] { return peer::Versions{replica_.required_protocol(), replica_.newest_protocol}; };
   hooks.on_contradicted = [this] { repair_.on_contradicted(); };
-  hooks.on_note = [this](const std::string& note) { store_note(note); };
   hooks.on_leaderless = [this] {
     context_.calls().finish_if(
         [](const Call& call) {
@@ -91,7 +90,7 @@ void PeerService::store_note(const std::string& note) {
   replica_.metadata.config = note;
   wal::Batch batch;
   batch.metadata = replica_.metadata;
-  const bool settled = replica_.stamp->is_copy() && !replica_.cluster->promises().in_doubt();
+  const bool settled = replica_.stamp->is_copy() && !replica_.vote_guard->is_unchecked_copy();
   replica_.wal->append(std::move(batch), [this, settled](const plugin::Status& status, const wal::Appended&) {
     if (settled && status.ok()) replica_.stamp->adopt();
   });

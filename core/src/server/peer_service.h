@@ -19,12 +19,12 @@ class PeerService {
   // The hooks for the Cluster, except on_removed and on_fatal, which concern the whole node.
   Cluster::Hooks cluster_hooks();
   void answer_as_leader(const AskCall& call, Cluster::Answered done);
+  void store_note(const std::string& note);
 
  private:
   LeaderAnswer log_end() const;
   void confirm_log_end(Cluster::Answered done);
   void extend_log(Index index);
-  void store_note(const std::string& note);
 
   Replica& replica_;
   ServiceContext& context_;

@@ -68,7 +68,7 @@ void StateRepair::on_synced(Index index) {
 
 // A power cut may have brought back quarantined files that an earlier run had deleted.
 void StateRepair::on_ready() {
-  if (!replay_until_ && !replica_.cluster->promises().owes() && replica_.state_is_good()) drop_damaged();
+  if (!replay_until_ && !replica_.vote_guard->is_recovering() && replica_.state_is_good()) drop_damaged();
 }
 
 void StateRepair::on_not_leader() {
@@ -254,10 +254,10 @@ void StateRepair::set_health(StateHealth health, Index index) {
 void StateRepair::ask_for_snapshot() {
   // It may have been stopped after the snapshot, and before it had everything.
   const bool lost_log = replica_.metadata.config == kRelearns &&
-                        (replica_.raft->config().voters.empty() || replica_.cluster->promises().forgot_all());
+                        (replica_.raft->config().voters.empty() || replica_.vote_guard->has_lost_log());
   if (replica_.halted() || (!replica_.raft->rebuilding() && !lost_log)) return;
   replica_.runtime.executor->cancel(timer_);
-  const bool listens = replica_.cluster->promises().listens();
+  const bool listens = replica_.vote_guard->awaits_peers();
   timer_ = replica_.runtime.executor->at(replica_.now_ns() + (listens ? kAskSoon : kAskAgain), [this] {
     timer_ = 0;
     ask_for_snapshot();
@@ -275,7 +275,7 @@ void StateRepair::ask_for_snapshot() {
                               replica_.now_ns() + kAskAgain, true, [this](const LeaderAnswer& answer) {
                                 if (answer.kind != LeaderAnswer::Kind::kDone) return;
                                 const Term term(static_cast<uint64_t>(answer.number));
-                                replica_.cluster->owe({term, answer.index});
+                                replica_.vote_guard->on_leader_log_end({term, answer.index});
                                 if (term >= replica_.raft->term()) ask_to_be_passed({answer.index, term});
                               });
 }

@@ -5,7 +5,6 @@
 #include <variant>
 
 #include "api/ids.h"
-#include "base/mutant.h"
 #include "peer/methods.h"
 #include "telemetry/log.h"
 
@@ -17,9 +16,6 @@ constexpr uint64_t kSecond = 1000 * kMillisecond;
 constexpr uint64_t kTickNs = Cluster::kTickMs * kMillisecond;
 // Ticks made up for when the loop was late. A longer stop is no silence of the others.
 constexpr uint64_t kMaxTicks = 5;
-constexpr uint64_t kAskPatience = 1 * kSecond;  // for one answer
-
-constexpr uint64_t kNoteInterval = 1 * kSecond;  // for what is remembered of others: a sync each
 
 constexpr uint64_t kLongestElection = 60 * kSecond;  // longer without a leader: there will be none
 // So long somebody may still say that there was a leader, before this member ends as one that was left
@@ -37,7 +33,6 @@ uint64_t* disk_delay_of(raft::Message& message) {
 }  // namespace
 
 Cluster::Cluster(Parts parts, Hooks hooks) : parts_(std::move(parts)), hooks_(std::move(hooks)) {
-  remembered_.recall(parts_.note);
   if (parts_.dialer == nullptr) return;
   peers_ = std::make_unique<peer::Peers>(
       parts_.runtime, *parts_.dialer,
@@ -55,8 +50,10 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     return on_request(std::move(r), std::move(a));
   };
   hooks.own_promises = [this] { return peer::Promised{parts_.raft.term(), parts_.raft.durable_index()}; };
-  hooks.remembered = [this](MemberId from) { return remembered_.of(from); };
-  hooks.tell_log = [this](MemberId from, peer::Welcome* welcome) { tell_log(from, welcome); };
+  hooks.remembered = [this](MemberId from) { return parts_.votes.acknowledged_by(from); };
+  hooks.tell_log = [this](MemberId from, peer::Welcome* welcome) {
+    parts_.votes.fill_welcome(from, welcome);
+  };
   hooks.own_urls = [this] {
     const MemberInfo* self = parts_.membership.find(parts_.membership.self);
     return self == nullptr ? std::vector<std::string>() : self->peer_urls;
@@ -70,12 +67,12 @@ peer::Peers::Hooks Cluster::peer_hooks() {
   hooks.on_welcome = [this](MemberId from, const peer::Welcome& w) { on_welcome(from, w); };
   hooks.on_greeted = [this](MemberId from, const peer::Hello& hello) { on_greeted(from, hello); };
   hooks.on_gone = [this](MemberId from) {
-    promises_.heard(from);
+    parts_.votes.on_peer_down(from);
     count_idle_ticks();
     parts_.raft.peer_connection_lost(from);
     parts_.scheduler.schedule();
   };
-  hooks.on_doubted = [this](MemberId from) { promises_.will_say(from, now_ns()); };
+  hooks.on_doubted = [this](MemberId from) { parts_.votes.on_welcome_postponed(from); };
   hooks.on_unreachable = [this](MemberId from) {
     parts_.raft.report_unreachable(from);
     parts_.scheduler.schedule();
@@ -125,7 +122,7 @@ peer::Peers::Hooks Cluster::peer_hooks() {
 void Cluster::doubt_membership(MemberId from) {
   if (left_behind_since_ns_ != 0 || leader_ || others_had_leader_) return;
   left_behind_since_ns_ = now_ns();
-  restrict_core(left_behind_since_ns_);
+  restrict_core();
   log_warn(parts_.runtime.log,
            "a member was restarted with --force-new-cluster and has all of this member's data; not voting, "
            "and stopping unless another member has seen a leader since",
@@ -138,15 +135,8 @@ void Cluster::begin() {
     parts_.raft.campaign();
     return parts_.scheduler.schedule();
   }
-  std::set<MemberId> others;
-  for (const auto& [id, info] : parts_.membership.members()) {
-    if (id != parts_.membership.self) others.insert(MemberId(id));
-  }
-  promises_.expect(others, now_ns());
-  promises_.recall(parts_.note);
-  if (parts_.copy && !QUORATE_MUTANT(59)) promises_.doubt();
-  noted_owed_ = promises_.owes();
-  restrict_core(now_ns());  // before anybody can ask for a vote
+  parts_.votes.start();
+  restrict_core();  // before anybody can ask for a vote
   if (!parts_.options.early_first_election) return;
   // Nobody has been heard yet, so there is no reason to wait for a whole timeout of silence: a leader that is
   // there has two heartbeats' time to be heard, and a pre-vote disturbs nobody.
@@ -157,9 +147,8 @@ void Cluster::begin() {
 
 void Cluster::members_changed() {
   if (stopped_) return;
-  members_since_ = parts_.raft.commit_index();
+  parts_.votes.on_members_changed();
   for (const auto& [id, shared] : parts_.membership.removed()) {
-    remembered_.forget(MemberId(id));
     parts_.health.disks().forget(MemberId(id));
   }
   if (peers_) {
@@ -195,7 +184,7 @@ void Cluster::arm() {
 // Who leads or hears a leader, and has nothing to do, sleeps until the next heartbeat is due, or the end of
 // its patience: a hundred wake-ups a second would be most of what an idle member costs.
 uint32_t Cluster::idle_ticks() const {
-  const bool rests = !noted_owed_ && transfers_.empty() && parts_.pipeline.at_rest();
+  const bool rests = !parts_.votes.has_persisted_target() && transfers_.empty() && parts_.pipeline.at_rest();
   return rests ? std::min(parts_.raft.idle_ticks(), kMostIdleTicks) : 0;
 }
 
@@ -207,14 +196,14 @@ void Cluster::count_idle_ticks() {
   idle_ticks_ -= static_cast<uint32_t>(due);
   last_tick_ns_ += due * kTickNs;
   for (uint64_t i = due; i > 0; --i) parts_.raft.tick();
-  restrict_core(now);
+  restrict_core();
 }
 
-void Cluster::restrict_core(uint64_t now) {
-  parts_.raft.trust(left_behind_since_ns_ == 0 ? trusted_ : MemberId());
-  const bool may_vote = promises_.may_vote(parts_.raft, now);  // first: it decides what may_elect() says
-  parts_.raft.restrict(may_vote && left_behind_since_ns_ == 0,
-                       parts_.health.may_campaign() && promises_.may_elect(parts_.raft.log().last(), now),
+void Cluster::restrict_core() {
+  const VoteGuard::Rights rights = parts_.votes.update_rights();
+  parts_.raft.trust(left_behind_since_ns_ == 0 ? rights.trusted : MemberId());
+  parts_.raft.restrict(rights.may_vote && left_behind_since_ns_ == 0,
+                       rights.may_campaign && parts_.health.may_campaign(),
                        parts_.health.declines_leadership());
 }
 
@@ -226,16 +215,16 @@ void Cluster::tick() {
     ++parts_.metrics.late_heartbeats;
   last_tick_ns_ = due > kMaxTicks ? now : last_tick_ns_ + due * kTickNs;
   for (uint64_t i = std::min(due, kMaxTicks); i > 0; --i) parts_.raft.tick();
-  if (promises_.in_doubt()) ask_how_much();
+  parts_.votes.check_copy();
   parts_.health.sample_disks();
   measure_distance();
-  restrict_core(now);
-  if (noted_owed_ ? !promises_.owes() : now >= note_due_ns_ && !parts_.health.is_out_of_space()) take_note();
+  restrict_core();
+  parts_.votes.persist_if_due(parts_.health.is_out_of_space());
   parts_.pipeline.tick();
   parts_.scheduler.schedule();
   watch_leader(now);
   watch_disk();
-  watch_commits(now);
+  watch_commits();
   for (size_t i = 0; i < transfers_.size();) {
     if (transfers_[i].deadline_ns > now) {
       ++i;
@@ -245,28 +234,6 @@ void Cluster::tick() {
     transfers_.erase(transfers_.begin() + static_cast<ptrdiff_t>(i));
     done(false);
   }
-}
-
-// A copy finds out how much it may have forgotten.
-void Cluster::ask_how_much() {
-  if (const auto longest = promises_.longest(parts_.raft))
-    return settle({parts_.raft.term(), longest->index});
-  if (!parts_.raft.leader() || std::exchange(asks_how_much_, true)) return;
-  parts_.leader.ask({Question::kLogEnd, 0, {}}, now_ns() + kAskPatience, true,
-                    [this](const LeaderAnswer& answer) {
-                      asks_how_much_ = false;
-                      const Term term(static_cast<uint64_t>(answer.number));
-                      if (answer.kind == LeaderAnswer::Kind::kDone && term >= parts_.raft.term())
-                        settle({term, answer.index});
-                    });
-}
-
-void Cluster::settle(const peer::Promised& most) {
-  if (stopped_ || !promises_.in_doubt()) return;
-  promises_.settle(most);
-  log_info(parts_.runtime.log, "learned from the other members how much the copied log may lack; catching up",
-           {{"last-index", most.last_index}, {"own-index", parts_.raft.log().last().index}});
-  take_note();
 }
 
 void Cluster::watch_leader(uint64_t now) {
@@ -291,7 +258,7 @@ void Cluster::watch_disk() {
   parts_.scheduler.schedule();
 }
 
-void Cluster::watch_commits(uint64_t now) {
+void Cluster::watch_commits() {
   parts_.health.sample_commits();
   if (!parts_.health.must_resign()) return;
   const raft::RaftLog& log = parts_.raft.log();
@@ -301,7 +268,7 @@ void Cluster::watch_commits(uint64_t now) {
             {"last-index", log.last().index},
             {"action", "check the MTU between the members, and the size limits of any proxy there"}});
   parts_.health.on_resigned();
-  restrict_core(now);
+  restrict_core();
   parts_.raft.resign();
   parts_.scheduler.schedule();
 }
@@ -328,59 +295,14 @@ void Cluster::flush() {
 
 void Cluster::on_message(MemberId from, raft::Message message) {
   if (std::holds_alternative<raft::AppendEntries>(message)) ++parts_.metrics.received_appends;
-  if (const auto* m = std::get_if<raft::AppendResponse>(&message); m != nullptr && !m->rejected)
-    remembered_.add(from, {m->term, m->index});
-  if (const auto* m = std::get_if<raft::Heartbeat>(&message)) remember_of_all(*m);
+  parts_.votes.observe(from, message);
   if (const uint64_t* delay = disk_delay_of(message)) parts_.health.disks().on_report(from, *delay, now_ns());
-  if (const auto* m = std::get_if<raft::AppendEntries>(&message);
-      m != nullptr && m->term >= parts_.raft.term())
-    led_in_[from] = m->term;
   count_idle_ticks();
-  restrict_core(now_ns());  // it may ask for a vote, or hand over the lead
+  restrict_core();  // it may ask for a vote, or hand over the lead
   const uint64_t conflicts = parts_.raft.counters().conflict_committed;
-  if (!has_to_wait(message)) parts_.raft.step(from, std::move(message));
+  if (parts_.votes.admits(message)) parts_.raft.step(from, std::move(message));
   if (parts_.raft.counters().conflict_committed != conflicts) hooks_.on_contradicted();
   parts_.scheduler.schedule();
-}
-
-// What everybody has acknowledged to the leader outlives it so. A leader that has committed an entry of its
-// own behind the last change of members that is known here counts those same members, and its own disk.
-void Cluster::remember_of_all(const raft::Heartbeat& heartbeat) {
-  const Index held = heartbeat.held_by_all;
-  if (held <= members_since_ || parts_.raft.log().term_at(held) != heartbeat.term) return;
-  for (const auto& [id, info] : parts_.membership.members()) {
-    if (id != parts_.membership.self) remembered_.add(MemberId(id), {heartbeat.term, held});
-  }
-}
-
-// Raft sends them again. Heartbeats are answered: a leader without the third member would give up.
-bool Cluster::has_to_wait(const raft::Message& message) const {
-  if (const auto* m = std::get_if<raft::PreVoteRequest>(&message))
-    return !promises_.may_elect({m->last_index, m->last_term}, now_ns());
-  if (const auto* m = std::get_if<raft::VoteRequest>(&message)) {
-    const bool may_have_voted = promises_.owes() && m->term <= promises_.told();
-    return may_have_voted || !promises_.may_elect({m->last_index, m->last_term}, now_ns());
-  }
-  return promises_.listens() && (std::holds_alternative<raft::AppendEntries>(message) ||
-                                 std::holds_alternative<raft::InstallSnapshot>(message));
-}
-
-peer::Promised Cluster::led_by(MemberId member) const {
-  const auto at = led_in_.find(member);
-  if (at == led_in_.end() || !parts_.raft.config().voters.contains(parts_.raft.id())) return {};
-  const raft::RaftLog& log = parts_.raft.log();
-  const raft::RaftLog::Position last = log.last_not_above(log.last().index, at->second);
-  return {last.term, last.index};
-}
-
-void Cluster::tell_log(MemberId member, peer::Welcome* welcome) const {
-  const peer::Promised led = led_by(member);
-  welcome->led_term = led.term;
-  welcome->led_index = led.last_index;
-  welcome->has_everything = !promises_.owes() && parts_.raft.is_pair_with(member);
-  welcome->last_term = parts_.raft.log().last().term;
-  welcome->last_index = parts_.raft.log().last().index;
-  welcome->voters = promises_.forgot_all() ? 0 : parts_.raft.settled_voters();
 }
 
 // On the lane that its acknowledgements come by, none can have overtaken the Hello. Who has forgotten what it
@@ -393,49 +315,15 @@ void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
 
 void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
   protocols_[from] = welcome.version;
-  const peer::Promised known{welcome.known_term, welcome.known_index};
-  if (promises_.compare(known, parts_.raft)) {
-    log_error(parts_.runtime.log,
-              "this member's disk was rolled back: it lacks entries that it acknowledged; not voting until "
-              "it has caught up",
-              {{"remote-peer-id", from},
-               {"remembered-index", known.last_index},
-               {"own-index", parts_.raft.log().last().index}});
-    take_note();
-  }
+  parts_.votes.on_welcome(from, welcome);
   if (welcome.had_leader) {
     others_had_leader_ = true;
     left_behind_since_ns_ = 0;
   }
-  // Only what it lacks: else Raft's own rule is enough, and says no at once.
-  const raft::RaftLog::Position own = parts_.raft.log().last();
-  if (std::pair(own.term, own.index) < std::pair(welcome.led_term, welcome.led_index))
-    promises_.has_led({welcome.led_index, welcome.led_term}, now_ns(),
-                      parts_.options.election_ms * 1'000'000ull);
-  if (welcome.has_everything || from == trusted_) trusted_ = welcome.has_everything ? from : MemberId();
-  promises_.heard(from, welcome.term);
-  promises_.heard_of_log(from, welcome);
-  if (welcome.has_everything) settle({welcome.term, welcome.last_index});
-  if (!promises_.owes()) return;
+  if (!parts_.votes.is_recovering()) return;
   count_idle_ticks();
-  parts_.raft.learn_term(promises_.told());
+  parts_.raft.learn_term(parts_.votes.highest_peer_term());
   parts_.scheduler.schedule();
-}
-
-// kRelearns stays, alone, until nothing is owed.
-void Cluster::take_note() {
-  note_due_ns_ = now_ns() + kNoteInterval;
-  if (parts_.note == kRelearns && promises_.owes()) return;
-  noted_owed_ = promises_.owes();
-  std::string note = promises_.note() + remembered_.note();
-  if (note == parts_.note) return;
-  parts_.note = std::move(note);
-  hooks_.on_note(parts_.note);
-}
-
-// A leader that is over does not know everything.
-void Cluster::owe(const peer::Promised& everything) {
-  if (!promises_.listens() && everything.term >= parts_.raft.term()) promises_.owe(everything);
 }
 
 void Cluster::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
@@ -554,6 +442,7 @@ bool Cluster::others_may_lead() const {
 
 void Cluster::stop(const api::RpcError& why) {
   if (std::exchange(stopped_, true)) return;
+  parts_.votes.stop();
   parts_.runtime.executor->cancel(std::exchange(timer_, 0));
   auto transfers = std::exchange(transfers_, {});
   for (Transfer& transfer : transfers) transfer.done(false);

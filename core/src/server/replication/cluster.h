@@ -1,5 +1,4 @@
-// A member among the others: Raft's clock and messages, what is handed to the leader or asked of it, and who
-// may vote.
+// A member among the others: Raft's clock and messages, and leadership transfers.
 //
 // [loop] In a cluster of one nothing here runs; it is there for the day when a second member is added.
 #pragma once
@@ -14,11 +13,9 @@
 #include "quorate/options.h"
 #include "raft/raft.h"
 #include "server/replication/leader_call.h"
-#include "server/replication/leader_client.h"
 #include "server/replication/pipeline.h"
 #include "server/replication/pipeline/forwarded_proposals.h"
-#include "server/replication/promises.h"
-#include "server/replication/remembered.h"
+#include "server/replication/vote_guard.h"
 #include "server/state/membership.h"
 
 namespace quorate::server {
@@ -34,18 +31,16 @@ class Cluster final : public Outbox {
     Dialer* dialer = nullptr;  // null: there are no others
     raft::RaftCore& raft;
     Scheduler& scheduler;
-    LeaderClient& leader;
     MemberHealth& health;
     ForwardedProposals& forwarded;
     ApplyQueue& apply_queue;
+    VoteGuard& votes;
     Pipeline& pipeline;
     wal::Wal& wal;
     Membership& membership;
     const NodeOptions& options;
     telemetry::NodeMetrics& metrics;
     std::string node_id;  // of the log
-    std::string note;     // of Promises and Remembered, as the log has it
-    bool copy = false;    // the log is one (stamp.h)
   };
   using Answered = UniqueFunction<void(const LeaderAnswer&)>;
   struct Hooks {
@@ -57,7 +52,6 @@ class Cluster final : public Outbox {
     std::function<void()> on_removed;       // this member was removed from the cluster
     std::function<void()> on_contradicted;  // a leader has other entries than those committed here
     std::function<void(const std::string&)> on_fatal;
-    std::function<void(const std::string&)> on_note;  // the log has to say another Parts::note
     std::function<void()> on_leaderless;  // for three election timeouts; once, until there is one again
   };
   Cluster(Parts parts, Hooks hooks);
@@ -81,12 +75,6 @@ class Cluster final : public Outbox {
   // ---- Calls from peer listeners, whose method begins with peer::kServicePrefix.
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out);
   peer::Peers* peers() { return peers_.get(); }
-
-  // How much a member that relearns has to get back, as a leader says; see Promises::owe.
-  void owe(const peer::Promised& everything);
-  const Promises& promises() const { return promises_; }
-  // Has the log say what this member owes and remembers, where that is news. It does so by itself, too.
-  void take_note();
 
   // Hands leadership to `target`; `done` learns whether it leads now. False: not possible.
   bool transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done);
@@ -123,16 +111,10 @@ class Cluster final : public Outbox {
   void arm();
   uint32_t idle_ticks() const;
   void tick();
-  void remember_of_all(const raft::Heartbeat& heartbeat);
-  peer::Promised led_by(MemberId member) const;
-  void tell_log(MemberId member, peer::Welcome* welcome) const;
-  bool has_to_wait(const raft::Message& message) const;
-  void restrict_core(uint64_t now);
-  void ask_how_much();
-  void settle(const peer::Promised& most);
+  void restrict_core();
   void watch_leader(uint64_t now);
   void watch_disk();
-  void watch_commits(uint64_t now);
+  void watch_commits();
   void on_message(MemberId from, raft::Message message);
   void on_greeted(MemberId from, const peer::Hello& hello);
   void on_welcome(MemberId from, const peer::Welcome& welcome);
@@ -151,14 +133,6 @@ class Cluster final : public Outbox {
   uint64_t leader_since_ns_ = 0;
   uint64_t left_behind_since_ns_ = 0;  // as it seems; 0: it does not
   bool others_had_leader_ = false;     // since they started
-  Promises promises_;
-  bool asks_how_much_ = false;
-  Remembered remembered_;
-  bool noted_owed_ = false;  // as the log has it
-  uint64_t note_due_ns_ = 0;
-  Index members_since_;              // no change of members that is applied stands behind it
-  MemberId trusted_;                 // has said that it has everything
-  std::map<MemberId, Term> led_in_;  // the latest in which they sent it entries
   std::map<MemberId, uint32_t> protocols_;
   std::vector<Transfer> transfers_;
 };
