@@ -87,8 +87,9 @@ void Server::assemble_cluster() {
                        .log_is_copy = r.stamp->is_copy(),
                        .store_note = std::bind_front(&PeerService::store_note, &peer_service_)},
       r.metadata.config);
+  r.removal = std::make_unique<RemovalDetector>(RemovalDetector::Parts{
+      r.runtime.executor->clock(), r.runtime.log, *r.raft, r.membership, [this] { on_removed(); }});
   Cluster::Hooks hooks = peer_service_.cluster_hooks();
-  hooks.on_removed = [this] { on_removed(); };
   hooks.on_fatal = [this](const std::string& why) { fatal(why); };
   r.cluster = std::make_unique<Cluster>(Cluster::Parts{.runtime = r.runtime,
                                                        .dialer = r.environment.dialer,
@@ -98,6 +99,7 @@ void Server::assemble_cluster() {
                                                        .forwarded = *r.forwarded,
                                                        .apply_queue = *r.apply_queue,
                                                        .votes = *r.vote_guard,
+                                                       .removal = *r.removal,
                                                        .pipeline = *r.pipeline,
                                                        .wal = *r.wal,
                                                        .membership = r.membership,

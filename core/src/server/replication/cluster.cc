@@ -1,7 +1,6 @@
 #include "server/replication/cluster.h"
 
 #include <algorithm>
-#include <set>
 #include <variant>
 
 #include "api/ids.h"
@@ -12,15 +11,9 @@ namespace quorate::server {
 namespace {
 
 constexpr uint64_t kMillisecond = 1'000'000;
-constexpr uint64_t kSecond = 1000 * kMillisecond;
 constexpr uint64_t kTickNs = Cluster::kTickMs * kMillisecond;
 // Ticks made up for when the loop was late. A longer stop is no silence of the others.
 constexpr uint64_t kMaxTicks = 5;
-
-constexpr uint64_t kLongestElection = 60 * kSecond;  // longer without a leader: there will be none
-// So long somebody may still say that there was a leader, before this member ends as one that was left
-// behind.
-constexpr uint64_t kLeftBehindPatience = 2 * kSecond;
 
 api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
 
@@ -77,29 +70,10 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     parts_.raft.report_unreachable(from);
     parts_.scheduler.schedule();
   };
-  // The other side may have been forced to go on alone, and take everybody else for removed. Who has a leader
-  // belongs to a majority that knows better; during an election a majority of the others must say it. Whoever
-  // is really gone is told again and again, hears from no leader any more, and then believes one.
-  // A learner calls no election, and so names its last leader for ever: to it only that majority counts.
-  hooks.on_removed = [this, by = std::set<MemberId>(), told = false](MemberId from,
-                                                                     bool left_behind) mutable {
-    const MemberInfo* self = parts_.membership.find(parts_.membership.self);
-    if (parts_.raft.leader() && (self == nullptr || !self->is_learner)) return;
-    if (left_behind) doubt_membership(from);
-    by.insert(from);
-    size_t others = 0, agree = 0;
-    for (const auto& [id, info] : parts_.membership.members()) {
-      if (info.is_learner || id == parts_.membership.self) continue;
-      ++others;
-      agree += by.count(MemberId(id));
-    }
-    const bool forsaken = parts_.health.time_without_leader_ns() > kLongestElection;
-    if (2 * agree > others || forsaken) return hooks_.on_removed();
-    if (std::exchange(told, true)) return;
-    log_warn(parts_.runtime.log,
-             "a member reports that this one was removed from the cluster; stopping if no leader is found "
-             "within a minute",
-             {{"remote-peer-id", from}});
+  hooks.on_removed = [this](MemberId from, bool left_behind) {
+    const bool was_superseded = parts_.removal.is_superseded();
+    parts_.removal.on_report(from, left_behind, parts_.health.time_without_leader_ns());
+    if (parts_.removal.is_superseded() != was_superseded) restrict_core();
   };
   hooks.on_other_directory = [this](MemberId from) {
     if (parts_.raft.leader()) return;
@@ -114,19 +88,6 @@ peer::Peers::Hooks Cluster::peer_hooks() {
                     "start one that still has its data with --force-new-cluster");
   };
   return hooks;
-}
-
-// A majority of the old members that starts again would go on beside the one that was forced to go on alone.
-// That one has everything that they can have acknowledged, so they end instead, unless there was a leader
-// meanwhile: then the one that was forced was wrong.
-void Cluster::doubt_membership(MemberId from) {
-  if (left_behind_since_ns_ != 0 || leader_ || others_had_leader_) return;
-  left_behind_since_ns_ = now_ns();
-  restrict_core();
-  log_warn(parts_.runtime.log,
-           "a member was restarted with --force-new-cluster and has all of this member's data; not voting, "
-           "and stopping unless another member has seen a leader since",
-           {{"remote-peer-id", from}});
 }
 
 void Cluster::begin() {
@@ -201,8 +162,8 @@ void Cluster::count_idle_ticks() {
 
 void Cluster::restrict_core() {
   const VoteGuard::Rights rights = parts_.votes.update_rights();
-  parts_.raft.trust(left_behind_since_ns_ == 0 ? rights.trusted : MemberId());
-  parts_.raft.restrict(rights.may_vote && left_behind_since_ns_ == 0,
+  parts_.raft.trust(parts_.removal.is_superseded() ? MemberId() : rights.trusted);
+  parts_.raft.restrict(rights.may_vote && !parts_.removal.is_superseded(),
                        rights.may_campaign && parts_.health.may_campaign(),
                        parts_.health.declines_leadership());
 }
@@ -222,7 +183,8 @@ void Cluster::tick() {
   parts_.votes.persist_if_due(parts_.health.is_out_of_space());
   parts_.pipeline.tick();
   parts_.scheduler.schedule();
-  watch_leader(now);
+  parts_.removal.tick();
+  if (parts_.health.sample_leader()) hooks_.on_leaderless();
   watch_disk();
   watch_commits();
   for (size_t i = 0; i < transfers_.size();) {
@@ -234,15 +196,6 @@ void Cluster::tick() {
     transfers_.erase(transfers_.begin() + static_cast<ptrdiff_t>(i));
     done(false);
   }
-}
-
-void Cluster::watch_leader(uint64_t now) {
-  if (parts_.raft.leader()) left_behind_since_ns_ = 0;
-  if (left_behind_since_ns_ != 0 && now - left_behind_since_ns_ >= kLeftBehindPatience) {
-    left_behind_since_ns_ = now;  // once is enough
-    hooks_.on_removed();
-  }
-  if (parts_.health.sample_leader()) hooks_.on_leaderless();
 }
 
 void Cluster::watch_disk() {
@@ -316,10 +269,7 @@ void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
 void Cluster::on_welcome(MemberId from, const peer::Welcome& welcome) {
   protocols_[from] = welcome.version;
   parts_.votes.on_welcome(from, welcome);
-  if (welcome.had_leader) {
-    others_had_leader_ = true;
-    left_behind_since_ns_ = 0;
-  }
+  if (welcome.had_leader) parts_.removal.on_peer_had_leader();
   if (!parts_.votes.is_recovering()) return;
   count_idle_ticks();
   parts_.raft.learn_term(parts_.votes.highest_peer_term());
@@ -364,6 +314,7 @@ bool Cluster::on_request(peer::Request request, peer::Answer answer) {
 void Cluster::on_role(const raft::SoftState& role) {
   if (role.leader && std::exchange(leader_, role.leader) != role.leader) {
     leader_since_ns_ = now_ns();
+    parts_.removal.on_leader_known();
     const bool own = role.leader.value == parts_.membership.self;
     log_info(parts_.runtime.log, own ? "this member became the leader" : "a leader was elected",
              {{"leader-member-id", role.leader}, {"term", role.term}});

@@ -15,6 +15,7 @@
 #include "server/replication/leader_call.h"
 #include "server/replication/pipeline.h"
 #include "server/replication/pipeline/forwarded_proposals.h"
+#include "server/replication/removal_detector.h"
 #include "server/replication/vote_guard.h"
 #include "server/state/membership.h"
 
@@ -35,6 +36,7 @@ class Cluster final : public Outbox {
     ForwardedProposals& forwarded;
     ApplyQueue& apply_queue;
     VoteGuard& votes;
+    RemovalDetector& removal;
     Pipeline& pipeline;
     wal::Wal& wal;
     Membership& membership;
@@ -49,7 +51,6 @@ class Cluster final : public Outbox {
     // Calls of other members that are not of the raft core's and the leader's business. False: unknown.
     std::function<bool(peer::Request&, peer::Answer&)> on_request;
     std::function<peer::Versions()> versions;
-    std::function<void()> on_removed;       // this member was removed from the cluster
     std::function<void()> on_contradicted;  // a leader has other entries than those committed here
     std::function<void(const std::string&)> on_fatal;
     std::function<void()> on_leaderless;  // for three election timeouts; once, until there is one again
@@ -106,13 +107,11 @@ class Cluster final : public Outbox {
 
   uint64_t now_ns() const { return parts_.runtime.executor->clock().monotonic_ns(); }
   peer::Peers::Hooks peer_hooks();
-  void doubt_membership(MemberId from);
   void start_clock();
   void arm();
   uint32_t idle_ticks() const;
   void tick();
   void restrict_core();
-  void watch_leader(uint64_t now);
   void watch_disk();
   void watch_commits();
   void on_message(MemberId from, raft::Message message);
@@ -131,8 +130,6 @@ class Cluster final : public Outbox {
   uint32_t idle_ticks_ = 0;    // that are left until timer_ is due, and still to be counted
   MemberId leader_;            // known now, or last
   uint64_t leader_since_ns_ = 0;
-  uint64_t left_behind_since_ns_ = 0;  // as it seems; 0: it does not
-  bool others_had_leader_ = false;     // since they started
   std::map<MemberId, uint32_t> protocols_;
   std::vector<Transfer> transfers_;
 };

@@ -75,6 +75,7 @@ struct Replica {
   std::unique_ptr<LogRetention> retention;
   std::unique_ptr<Pipeline> pipeline;
   std::unique_ptr<VoteGuard> vote_guard;
+  std::unique_ptr<RemovalDetector> removal;
   std::unique_ptr<Cluster> cluster;
   std::unique_ptr<Snapshots> snapshots;
   std::unique_ptr<Stamp> stamp;
