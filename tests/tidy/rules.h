@@ -15,6 +15,8 @@ Findings check_layering(const Tree& tree);
 Findings check_includes_exist(const Tree& tree);
 // The order of the folders of the server and the host, and the size of every folder of core/ and host/.
 Findings check_folders(const Tree& tree);
+// The components of replication do not know the classes that assemble or drive them, and have no friends.
+Findings check_components(const Tree& tree);
 
 // Code: what no source of ours says.
 Findings check_banned_code(const Tree& tree);

@@ -71,6 +71,15 @@ TEST(Folders, AFolderIncludesOnlyThoseBelowIt) {
   EXPECT_TRUE(refuses(check_folders, "host/misc/a.cc", "", 0));
 }
 
+TEST(Components, DoNotKnowWhatDrivesThem) {
+  const char* component = "core/src/server/replication/pipeline/a.h";
+  for (const char* code : {"Replica& r;", "friend class A;", "#include \"server/replication/cluster.h\""})
+    EXPECT_TRUE(refuses(check_components, component, code));
+  EXPECT_TRUE(refuses(check_components, "core/src/server/leases/a.cc", "class Server;"));
+  EXPECT_TRUE(accepts(check_components, component, "ClusterId id;  // of the Cluster"));
+  EXPECT_TRUE(accepts(check_components, "core/src/server/replication/cluster.h", "Pipeline& p;"));
+}
+
 TEST(Folders, HoldAnyNumberOfSourceFiles) {
   Tree tree;
   for (int i = 0; i < 100; ++i) tree.add("core/src/raft/" + std::to_string(i) + ".cc", "");

@@ -33,6 +33,7 @@ TEST(Tree, IsTheWholeProject) {
 TEST(Tree, Layering) { expect_none(check_layering(tree())); }
 TEST(Tree, IncludesExist) { expect_none(check_includes_exist(tree())); }
 TEST(Tree, Folders) { expect_none(check_folders(tree())); }
+TEST(Tree, Components) { expect_none(check_components(tree())); }
 TEST(Tree, BannedCode) { expect_none(check_banned_code(tree())); }
 TEST(Tree, CorePurity) { expect_none(check_core_purity(tree())); }
 TEST(Tree, Headers) { expect_none(check_headers(tree())); }
