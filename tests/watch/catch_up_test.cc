@@ -166,6 +166,27 @@ TEST_F(CatchUp, ALargeEventArrivesWhenThereIsOnlyMemoryForPieces) {
   client.call().cancel();
 }
 
+TEST_F(CatchUp, ManyWatchersOfALargeEventDoNotReadItAgainForEachPiece) {
+  constexpr size_t kWatchers = 50;
+  const int64_t revision = rig_.put("k", std::string(1'000'000, 'v'));
+  write_history(100, 1000);
+  const auto connection = plugin::make<FakeConnection>();
+  connection->set_budget(3 << 19);
+  for (size_t i = 0; i < kWatchers; ++i)
+    others_.emplace_back(rig_, connection.get()).create({.key = "k", .start_revision = revision});
+  size_t reads = 0;
+  for (int round = 0; round < 12; ++round) {
+    for (Client& client : others_) client.call().stop_reading();
+    reads += read_all();
+    for (Client& client : others_) client.call().read_on();
+  }
+  EXPECT_LT(reads + read_all(), 3 * kWatchers);
+  for (Client& client : others_) {
+    EXPECT_EQ(client.events(), 1u);
+    client.call().cancel();
+  }
+}
+
 TEST_F(CatchUp, AClientThatReadsGetsLargeResponsesBesideStalledOnes) {
   for (int i = 0; i < 3; ++i) {
     others_.emplace_back(rig_).create(history_from(0));

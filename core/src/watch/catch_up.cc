@@ -38,8 +38,7 @@ struct CatchUp::Read {
 
 CatchUp::Position CatchUp::PositionOf::operator()(const Lag& lag) const {
   const Watcher& w = lag.watcher;
-  const int options = (w.previous ? 4 : 0) + (w.wants_puts ? 2 : 0) + (w.wants_deletes ? 1 : 0);
-  return {reinterpret_cast<uintptr_t>(w.group), options, w.next};
+  return {reinterpret_cast<uintptr_t>(w.group), w.options(), w.next};
 }
 
 void CatchUp::add(Watcher& watcher) {

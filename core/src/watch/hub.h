@@ -39,6 +39,7 @@
 #include "runtime/turns.h"
 #include "watch/catch_up.h"
 #include "watch/interval_tree.h"
+#include "watch/kept_parts.h"
 #include "wire/writer.h"
 
 namespace quorate::watch {
@@ -178,6 +179,7 @@ struct Watcher : GroupHook, IdHook {
   Pending pending;
   std::unique_ptr<Lag> lag;  // null: synced
   bool has_begun(int64_t revision) const { return start <= revision && next <= revision + 1; }
+  int options() const { return (previous ? 4 : 0) + (wants_puts ? 2 : 0) + (wants_deletes ? 1 : 0); }
   bool synced() const { return lag == nullptr; }
 };
 
@@ -378,7 +380,7 @@ class Hub {
   };
   std::vector<Pack> packs_;
 
-  uint64_t kept_bytes_ = 0;  // by large revisions that wait for their clients
+  KeptParts kept_parts_;
 };
 
 }  // namespace quorate::watch

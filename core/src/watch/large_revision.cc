@@ -23,10 +23,7 @@ LargeRevision::LargeRevision(Hub& hub, Stream& stream, Watcher& watcher, int64_t
       at_{revision, 0},
       in_pieces_(hub.options_.piecewise_responses) {}
 
-LargeRevision::~LargeRevision() {
-  hub_.kept_bytes_ -= kept_;
-  hub_.runtime_.executor->cancel(release_timer_);
-}
+LargeRevision::~LargeRevision() { hub_.runtime_.executor->cancel(release_timer_); }
 
 template <typename F>
 auto LargeRevision::answer(F f) {
@@ -41,7 +38,15 @@ void LargeRevision::read() {
   if (!waiting_) hub_.runtime_.executor->post(answer([](LargeRevision& self) { self.ask(); }));
 }
 
+KeptParts::Key LargeRevision::part_key() const {
+  return {reinterpret_cast<uintptr_t>(watcher_.group), watcher_.options(), size_, at_};
+}
+
 void LargeRevision::ask() {
+  if (const KeptParts::Ref shared = sending_ ? hub_.kept_parts_.find(part_key()) : nullptr) {
+    next_ = shared->next;
+    return send_part(shared->bytes);
+  }
   if (!seat_.held()) {
     const std::shared_ptr<Turns>& turns = hub_.large_reads_;
     auto seated = answer([](LargeRevision& self, Seat seat) {
@@ -110,10 +115,14 @@ void LargeRevision::encode(const mvcc::Store::History& history, std::span<const 
         encode_event(event.is_delete, text_of(event.record.view()), text_of(before));
     body.append(text_of(encoded.view()));
   }
+  send_part(body.take());
+}
+
+void LargeRevision::send_part(plugin::Buffer part) {
   // Compaction has taken what was measured.
   const bool is_last = next_.main != revision_;
-  if (body.size() > left_ || (is_last && body.size() != left_)) return fail(mvcc::ReadError::kCompacted, {});
-  part_ = body.take();
+  if (part.size() > left_ || (is_last && part.size() != left_)) return fail(mvcc::ReadError::kCompacted, {});
+  part_ = std::move(part);
   offer();
   seat_ = Seat();
 }
@@ -152,26 +161,22 @@ void LargeRevision::offer() {
 void LargeRevision::wait_for_client() {
   waiting_ = true;
   keep_or_let_go();
-  if (kept_ == 0) return;
+  if (kept_ == nullptr) return;
   // Clients that do read need this memory, or they read their parts again for each piece.
   constexpr uint64_t kKeepNs = 500'000'000;
   release_timer_ = hub_.runtime_.executor->at(hub_.now_ns() + kKeepNs, [this] {
     release_timer_ = 0;
     part_ = plugin::Buffer();
-    hub_.kept_bytes_ -= std::exchange(kept_, 0);
+    kept_ = nullptr;
   });
 }
 
 void LargeRevision::keep_or_let_go() {
-  if (part_.size() <= in_pieces_.most_in_turn() || kept_ != 0) return;
+  if (part_.size() <= in_pieces_.most_in_turn() || kept_ != nullptr) return;
   // One may be kept in any case: a single event may be that large, and is not to be read for each piece.
   const uint64_t most = std::max(kKeptBytes, 2 * hub_.options_.max_response_bytes);
-  if (hub_.kept_bytes_ != 0 && hub_.kept_bytes_ + part_.size() > most) {
-    part_ = plugin::Buffer();
-    return;
-  }
-  kept_ = part_.size();
-  hub_.kept_bytes_ += kept_;
+  kept_ = hub_.kept_parts_.keep(part_key(), {part_, next_}, most);
+  part_ = kept_ != nullptr ? kept_->bytes : plugin::Buffer();
 }
 
 void LargeRevision::on_writable() {
@@ -189,7 +194,7 @@ void LargeRevision::next_part() {
   part_ = plugin::Buffer();
   sent_ = 0;
   is_begun_ = false;
-  hub_.kept_bytes_ -= std::exchange(kept_, 0);
+  kept_ = nullptr;
   if (next_.main != revision_) return stream_.end_large(revision_ + 1);
   at_ = next_;
   read();

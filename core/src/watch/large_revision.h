@@ -13,6 +13,7 @@
 #include "mvcc/store.h"
 #include "runtime/in_pieces.h"
 #include "runtime/turns.h"
+#include "watch/kept_parts.h"
 
 namespace quorate::watch {
 
@@ -40,6 +41,8 @@ class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
   void measure(const mvcc::Store::History& history);
   void begin();
   void encode(const mvcc::Store::History& history, std::span<const mvcc::Record> previous);
+  void send_part(plugin::Buffer part);
+  KeptParts::Key part_key() const;
   bool is_full() const;  // the client has enough to read
   void offer();
   bool begin_fragment();  // false: the client has enough to read
@@ -65,8 +68,8 @@ class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
   uint64_t sent_ = 0;      // of it, or of what it was when it was let go of
   const InPieces in_pieces_;
   TimerId release_timer_ = 0;
-  Seat seat_;          // to read a part
-  uint64_t kept_ = 0;  // of the bytes that all of them may keep while they wait
+  Seat seat_;  // to read a part
+  KeptParts::Ref kept_;
 };
 
 }  // namespace quorate::watch
