@@ -200,6 +200,30 @@ TEST_F(CatchUp, AClientThatReadsGetsLargeResponsesBesideStalledOnes) {
   EXPECT_LT(client.responses, 200u) << "32 MB take 500 small responses";
 }
 
+// Each read takes loop iterations, which are long under load.
+TEST_F(CatchUp, AResponseNeedsOneScanAndOneReadOfPreviousValues) {
+  write_history(3000, 16'000);
+  Client client(rig_);
+  client.create({.key = "h", .range_end = "h9", .start_revision = 1002, .prev_kv = true});
+  const size_t reads = read_all();
+  EXPECT_EQ(client.events(), 2 * 889u);
+  EXPECT_LT(reads, 3 * client.responses);
+}
+
+TEST_F(CatchUp, OneResponseIsReadAheadWhileTheLastIsSent) {
+  write_history(2000, 16'000);
+  Client client(rig_);
+  client.create(history_from(1));
+  while (client.events() < 600) ASSERT_TRUE(read_once());
+  client.call().stop_reading();
+  EXPECT_LE(read_all(), 6u);
+  const size_t before = client.events();
+  client.read_on();
+  EXPECT_GT(client.events(), before) << "the engine is held";
+  read_all();
+  EXPECT_EQ(client.events(), 2000u);
+}
+
 TEST_F(CatchUp, TheLagIsMeasuredOnlyWhileAWatcherDoesNotCatchUp) {
   write_history(1000, 1000);
   Client client(rig_);

@@ -15,10 +15,12 @@ namespace {
 // The largest estimates of the first two lanes. A lane starts reads until their estimates reach the first.
 constexpr uint64_t kNearBytes = 256u << 10, kMiddleBytes = 8u << 20;
 constexpr uint64_t kMinReadEstimate = 1024;
-constexpr uint64_t kReadBytes = 3u << 19;  // of values, and as much of previous values
+constexpr uint64_t kReadBytes = 2u << 20;  // of values, and as much of previous values
 constexpr size_t kStepsPerIteration = 256;
 // What one read gives to other watchers than those whose turn it is.
 constexpr size_t kMaxSharers = 1024, kMaxSharedEvents = 128u << 10;
+// While no more streams than this wait for their clients, each may prepare its next response meanwhile.
+constexpr uint64_t kMaxStreamsAhead = 4;
 constexpr uint64_t kRetryNs = 100'000'000;
 
 void dequeue(Lag& lag) {
@@ -98,7 +100,8 @@ void CatchUp::serve(Lane& lane) {
     if (queue.watchers.empty()) continue;
     Lag& lag = queue.watchers.front();
     Stream& stream = *lag.watcher.stream;
-    if (stream.blocked_ && !has_credit) continue;  // until resume()
+    const bool reads_ahead = hub_.blocked_ <= kMaxStreamsAhead && stream.may_read_ahead();
+    if (stream.blocked_ && !has_credit && !reads_ahead) continue;  // until resume()
     lane.streams.push_back(queue);
 
     const uint64_t estimate = settle_or_estimate(lag.watcher);
@@ -109,6 +112,7 @@ void CatchUp::serve(Lane& lane) {
       start_read(lag, lane, estimate);
     } else {
       stream.block(true);
+      queue.in_lane.unlink();
     }
   }
 }

@@ -224,6 +224,7 @@ class Stream {
   uint64_t buffer_limit() const;
   uint64_t pending_limit() const;
   uint64_t response_limit() const;
+  bool may_read_ahead() const;
   void count_sent(uint64_t bytes);
   bool is_taken(int64_t id) const {
     return watchers_.find(id) != watchers_.end() || (compacted_ != nullptr && compacted_->contains(id));

@@ -66,6 +66,8 @@ bool Replay::is_complete() {
   constexpr uint64_t kMaxReads = 64;
   if (end() > current_ || events_.bytes() > limits_.total_bytes) return true;
   if (end() == begin_) return false;
+  // Each read takes several loop iterations, however little of the response is left to fill.
+  if (events_.bytes() > limits_.total_bytes / 2) return true;
   return reads_ >= kMaxReads || !may_continue_() || buggify("watch: a catch-up is sent read by read");
 }
 

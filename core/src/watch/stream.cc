@@ -30,6 +30,7 @@ constexpr int64_t kIdBytes = 48;  // of one that a compaction ended: less than i
 // Room for a response's head without a second allocation: the longest header, and what the writer reserves
 // ahead.
 constexpr size_t kHeadBytes = 96;
+constexpr uint32_t kSocketBytes = 8u << 20;
 // The events of one response. With its head they stay within 4 MiB, the default receive limit of gRPC
 // clients.
 constexpr uint64_t kMaxJoinedBytes = (4u << 20) - kHeadBytes;
@@ -74,10 +75,11 @@ uint64_t Stream::buffer_limit() const { return hub_.options_.stream_buffer_bytes
 // Many clients that do not read could each hold a large response that nobody else needs. So while several
 // streams are full, only a client that has taken more than its socket can buffer gets large ones.
 uint64_t Stream::pending_limit() const {
-  constexpr uint32_t kSocketBytes = 8u << 20;
   const bool is_trusted = hub_.blocked_ <= 1 || sent_bytes_ > kSocketBytes;
   return is_trusted ? hub_.options_.pending_bytes : kSmallResponseBytes;
 }
+
+bool Stream::may_read_ahead() const { return sent_bytes_ > kSocketBytes && dirty_.empty() && !is_busy(); }
 
 uint64_t Stream::response_limit() const {
   return sink_.takes_only_pieces() ? kSmallResponseBytes : pending_limit();
