@@ -164,7 +164,7 @@ TEST_F(Load, NamesWhoseWatchIsBehind) {
   stalled->stops_reading = true;
   stalled->write(watch_request("/app/big/", "/app/big0"));
   for (int n = 0; n < 2; ++n) reading->write(watch_request("/app/big/", "/app/big0"));
-  fill(80, 50'000);
+  fill(200, 50'000);  // more than the client's window of 8 MiB
   const api::LoadResponse response = top(load::Order::kBehind);
   EXPECT_EQ(response.callers[0].caller, "mallory");
   EXPECT_EQ(response.callers[0].prefix, "/app/big/");

@@ -8,6 +8,7 @@
 
 #include "api/messages.h"
 #include "api/ranges.h"
+#include "server/server.h"
 #include "support/cluster_rig.h"
 #include "support/process.h"
 #include "support/sanitizer.h"
@@ -57,7 +58,8 @@ class Scenario {
 
     open({.key = "own/", .end = "own0", .previous = true, .is_near = true, .next = revision() + 1});
     for (uint64_t n = dice_.between(1, 3); n != 0; --n) open(old_watch());
-    for (uint64_t n = dice_.below(4); n != 0; --n) open(old_watch()).call->stops_reading = true;
+    const bool has_stalled = dice_.chance(500'000);
+    if (has_stalled) stall();
     for (uint64_t n = dice_.between(1, 6); n != 0; --n) reopen(dice_.between(1, 8) * kReadNs);
     resume();
     write_on();
@@ -66,6 +68,8 @@ class Scenario {
       for (Watch& watch : watches_) check_progress(watch);
     }
     if (near_events_ < 20) fail("too few events");
+    const watch::Hub& hub = *static_cast<server::Server&>(*rig_.member(member_).node).replica().hub;
+    if (has_stalled && hub.lag_ns() < kRunNs / 2) fail("the stream that stopped reading is not behind");
     return problem_;
   }
 
@@ -111,6 +115,18 @@ class Scenario {
     if (dice_.chance(100'000)) watch.end.clear();
     watch.next = 2 + static_cast<int64_t>(dice_.chance(500'000) ? 0 : dice_.below(writes_.size()));
     return watch;
+  }
+  // Its watchers together need more than the client's window of 8 MiB, and one response beyond it.
+  void stall() {
+    const auto call = open(old_watch()).call;
+    call->stops_reading = true;
+    const api::WatchCreateRequest create{.key = "a", .range_end = "z", .start_revision = 2};
+    api::WatchRequest request;
+    request.set_create_request(&create);
+    for (uint64_t bytes = 0; bytes < (16u << 20);) {
+      call->send(request);
+      for (const Write& write : writes_) bytes += write.bytes;
+    }
   }
   void reopen(uint64_t period_ns) {
     after(period_ns, [this, period_ns, call = open(old_watch()).call] {
