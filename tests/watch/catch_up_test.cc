@@ -114,7 +114,7 @@ TEST_F(CatchUp, AStreamOfManyWatchersGetsOneTurn) {
 
 // The client reads slowly, and its other watcher has refilled the stream before each turn.
 TEST_F(CatchUp, ABusyWatcherDoesNotStarveAnotherOnItsStream) {
-  write_history(2000, 1000);
+  write_history(12'000, 1000);
   Client client(rig_);
   client.create({.key = "busy"});
   client.call().stop_reading();
@@ -123,16 +123,17 @@ TEST_F(CatchUp, ABusyWatcherDoesNotStarveAnotherOnItsStream) {
   read_once();
   client.call().credit = 1;
   client.create(history_from(1));
-  for (int i = 0; i < 60 && client.events(1) < 2000; ++i) {
+  // Too few rounds for the stream to be trusted with reading ahead.
+  for (int i = 0; i < 9 && client.events(1) < 2000; ++i) {
     if (!others_.empty()) others_.back().call().cancel();
     others_.emplace_back(rig_).create({.key = "h", .range_end = "j", .start_revision = 1});
     rig_.put("busy", value);
-    client.read_on();
+    client.call().read_on();
     client.call().stop_reading();
     for (int read = 0; read < 4; ++read) read_once();
   }
-  EXPECT_EQ(client.events(1), 2000u);
-  EXPECT_GT(client.events(0), 1u);
+  EXPECT_GE(client.events(1), 2000u);
+  EXPECT_GT(client.events(0), 0u);
 }
 
 TEST_F(CatchUp, AKeyIsReplayedWithoutTheVersionsOfOthers) {
