@@ -114,7 +114,12 @@ int run_out_of_descriptors() {
   if (setrlimit(RLIMIT_NOFILE, &limit) != 0) return 1;
   Echo echo;
   auto transport = plugin::make<EchoTransport>(&echo);
-  AsioExecutor loop(LoopOptions{});
+  // No thread may start late: UBSan's check of it would find no descriptor.
+  AsioExecutor loop(LoopOptions{.stall_ns = 0});
+  bool has_worker = false;
+  loop.offload(
+      Lane::kRead, [] {}, [&] { has_worker = true; });
+  while (!has_worker) loop.turn(true);
   NetOptions net_options;
   net_options.max_connections = 1'000'000;  // so that only the system says no
   Net net(&loop, nullptr, net_options);

@@ -15,7 +15,7 @@
 //
 // The header revision of a response with events is the one up to which the watcher now has everything. So it
 // rises from response to response, and a client may resume after it. It is the store's revision unless the
-// watcher is still behind; a catch-up that fits is therefore sent as one response, as etcd sends it.
+// watcher is still behind. A catch-up of up to half a response is sent as one, as etcd sends it.
 //
 // [loop]
 #pragma once
