@@ -127,7 +127,9 @@ class EngineWriter {
   // Writes and syncs everything up to this moment, then calls `done`; also calls it if the engine fails to.
   void sync_now(Task done);
 
-  // Around each read on Lane::kRead that a client or the apply waits for.
+  // Around each read on Lane::kRead that a client or the apply waits for. It returns to the loop after
+  // kReadSliceNs, so that its progress shows and other reads get the thread.
+  static constexpr uint64_t kReadSliceNs = 20'000'000;
   void begin_read();
   void end_read();
   // See Store::blocked_since_ns(). `may_hold_writes`: the engine is being defragmented.

@@ -1,6 +1,10 @@
 #include "mvcc/read/cold_reader.h"
 
+#include <algorithm>
+#include <array>
+
 #include "base/buggify.h"
+#include "base/mutant.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -9,6 +13,7 @@ constexpr uint64_t kMostBytes = 2u << 20;  // of all rounds that run
 // Records that a round begins with at most: of a hundred that are asked for at once, the first are answered
 // while the engine, by several threads, looks for the others.
 constexpr size_t kAtOnce = 16;
+constexpr size_t kKeysPerCall = 32;
 constexpr uint64_t kBusyRetryNs = 50'000'000;
 constexpr uint32_t kMaxTries = 3;  // a view expires when the engine is reopened under it
 
@@ -52,6 +57,7 @@ struct ColdReader::Round {
   plugin::Status status;
   uint64_t bytes = 0;
   uint32_t tries = 0;
+  size_t keys_read = 0;
 };
 
 void ColdReader::read(std::vector<Want> wants, Done done) {
@@ -104,12 +110,13 @@ void ColdReader::run(std::shared_ptr<Round> round) {
     }
     writer_->begin_read();
     executor_->offload(
-        Lane::kRead, [round] { work(*round); },
+        Lane::kRead, [round, &clock = writer_->stopwatch()] { work(*round, clock); },
         [this, round, alive] {
           if (alive.expired()) return;
           writer_->end_read();
           round->handle = EngineWriter::Handle();
-          if (round->status.code() == plugin::Code::kViewExpired && ++round->tries < kMaxTries)
+          const bool has_more = round->status.ok() && round->keys_read < round->keys.size();
+          if (has_more || (round->status.code() == plugin::Code::kViewExpired && ++round->tries < kMaxTries))
             run(round);
           else
             retry_or_finish(round);
@@ -117,24 +124,33 @@ void ColdReader::run(std::shared_ptr<Round> round) {
   });
 }
 
-void ColdReader::work(Round& round) {
-  round.answers.assign(round.keys.size(), Answer());
+void ColdReader::work(Round& round, Clock& clock) {
+  const uint64_t deadline_ns = clock.monotonic_ns() + EngineWriter::kReadSliceNs;
+  round.answers.resize(round.keys.size());
   plugin::Ref<plugin::ReadView> view;
   round.status = round.tries == 0 && buggify("mvcc: a view expires")
                      ? plugin::Status(plugin::Code::kViewExpired)
                      : EngineWriter::open_view(round.handle.get(), &view);
-  if (!round.status.ok()) return;
-  std::vector<plugin::ByteView> keys;
-  keys.reserve(round.keys.size());
-  for (const RecordKey& key : round.keys) keys.push_back(key.view());
+  while (round.status.ok() && round.keys_read < round.keys.size()) {
+    const size_t end = std::min(round.keys_read + kKeysPerCall, round.keys.size());
+    read_keys(round, view.get(), end);
+    if (round.status.ok()) round.keys_read = end;
+    if (clock.monotonic_ns() >= deadline_ns && !QUORATE_MUTANT(131)) return;
+  }
+}
+
+void ColdReader::read_keys(Round& round, plugin::ReadView* view, size_t end) {
+  std::array<plugin::ByteView, kKeysPerCall> keys;
+  for (size_t i = round.keys_read; i < end; ++i) keys[i - round.keys_read] = round.keys[i].view();
   AnswerSink sink(round.keys, round.wants, &round.answers);
-  round.status = view->multi_get(kRecordsKeyspace, {keys.data(), keys.size()}, &sink);
+  sink.first = round.keys_read;
+  round.status = view->multi_get(kRecordsKeyspace, {keys.data(), end - round.keys_read}, &sink);
   if (round.status.code() != plugin::Code::kCorruption) return;
   // One bad record must not fail the others: find out which it is.
   round.status = plugin::Status();
-  for (size_t i = 0; i < keys.size(); ++i) {
+  for (size_t i = round.keys_read; i < end; ++i) {
     sink.first = i;
-    plugin::Status status = view->get(kRecordsKeyspace, keys[i], &sink);
+    plugin::Status status = view->get(kRecordsKeyspace, round.keys[i].view(), &sink);
     if (status.code() == plugin::Code::kCorruption)
       round.answers[i].status =
           plugin::Status(plugin::Code::kCorruption,

@@ -44,7 +44,8 @@ class ColdReader {
   void run(std::shared_ptr<Round> round);
   void retry_or_finish(const std::shared_ptr<Round>& round);
   void finish(Round& round);
-  static void work(Round& round);
+  static void work(Round& round, Clock& clock);
+  static void read_keys(Round& round, plugin::ReadView* view, size_t end);
 
   Executor* executor_;
   EngineWriter* writer_;

@@ -51,7 +51,9 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
                                "the record of " + describe(revision) + " fails its checksum");
       return 0;
     }
-    return add(revision, tombstone, record) ? 1 : 0;
+    if (!add(revision, tombstone, record)) return 0;
+    is_paused_ = clock_.monotonic_ns() >= pause_at_ns_;
+    return is_paused_ ? 0 : 1;
   }
 
  private:
@@ -128,7 +130,8 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
           Lane::kRead, [self, this] { status_ = scan_engine(); }, store_.guarded([self, this] {
             store_.writer_.end_read();
             handle_ = EngineWriter::Handle();
-            if (status_.code() == plugin::Code::kViewExpired && ++tries_ < kMaxTries)
+            const bool has_more = std::exchange(is_paused_, false) && status_.ok();
+            if (has_more || (status_.code() == plugin::Code::kViewExpired && ++tries_ < kMaxTries))
               read_engine();
             else
               finish(damage_.ok() ? status_ : damage_);
@@ -138,6 +141,8 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
 
   // On a helper thread. After an expired view it goes on behind the last record.
   plugin::Status scan_engine() {
+    // Longer than other slices, because each begins with a seek.
+    pause_at_ns_ = clock_.monotonic_ns() + 5 * EngineWriter::kReadSliceNs;
     plugin::Ref<plugin::ReadView> view;
     plugin::Status status = EngineWriter::open_view(handle_.get(), &view);
     if (!status.ok()) return status;
@@ -178,6 +183,9 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   }
 
   StoreImpl& store_;
+  Clock& clock_ = store_.writer_.stopwatch();
+  uint64_t pause_at_ns_ = 0;
+  bool is_paused_ = false;
   const Revision next_;
   const int64_t compacted_;  // at the start; what is pinned stays, whatever is compacted later
   Revision expected_;        // or the next one's first
