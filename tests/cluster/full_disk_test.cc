@@ -163,14 +163,11 @@ TEST_F(NoRoomTest, AFollowerWithoutFileDescriptorsCatchesUpLater) {
   EXPECT_EQ(rig.member(low).fatal, "");
 }
 
-TEST_F(NoRoomTest, WhatIsTooLargeToBePassedOnIsAskedElsewhere) {
+TEST_F(NoRoomTest, ALargeResponseIsProxiedWhole) {
   for (int i = 0; i < 30; ++i) ASSERT_TRUE(put(high, "large" + std::to_string(i), std::string(50'000, 'v')));
   fill({low}, kLog);
   const api::RangeRequest all{.key = "large", .range_end = "largf"};
-  const auto here = rig.call(low, "/etcdserverpb.KV/Range", all);
-  EXPECT_EQ(here->code, api::GrpcCode::kUnavailable);
-  EXPECT_NE(here->text.find("too large"), std::string::npos) << here->text;
-  EXPECT_TRUE(rig.call(high, "/etcdserverpb.KV/Range", all)->ok());
+  EXPECT_EQ(ask<api::RangeResponse>(low, "/etcdserverpb.KV/Range", all).kvs.size(), 30u) << last_text;
 }
 
 TEST_F(NoRoomTest, WhereNobodyHasRoomOneLeadsOn) {

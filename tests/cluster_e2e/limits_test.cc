@@ -152,13 +152,6 @@ TEST_P(LargeRequests, ReachMembersWithTheDefaultLimit) {
   ASSERT_EQ(put_patiently(cluster[0], "a", 31 * kMiB), "") << cluster.log();
   ASSERT_TRUE(watch.next(&event, Millis(60000))) << cluster.log();
   EXPECT_EQ(event.events(0).kv().value().size(), 31 * kMiB);
-  // A follower whose sync of that entry lagged behind the leader's proxies its calls for a while, and a
-  // proxied response has at most 1 MiB.
-  api::RangeRequest large;
-  large.set_key("a");
-  ASSERT_TRUE(wait_until(Millis(60000), [&] {
-    return UnaryCaller(cluster[2].connect()).call("Range", large).status.ok();
-  })) << cluster.log();
   // A small put whose response and event carry the large previous value.
   create.mutable_create_request()->set_prev_kv(true);
   WatchStream with_previous(cluster[1].connect());

@@ -20,6 +20,8 @@ inline constexpr std::string_view kProposeMethod = "/quorate.Peer/Propose";
 inline constexpr std::string_view kAskMethod = "/quorate.Peer/Ask";
 // Unary: a client's call that the caller cannot carry out (server/rpc/relay.h).
 inline constexpr std::string_view kCallMethod = "/quorate.Peer/Call";
+// Unary: the next part of that call's response (server/rpc/proxied_response.h).
+inline constexpr std::string_view kResponseMethod = "/quorate.Peer/Response";
 // Unary: whether a client's call is allowed (server/rpc/relay.h).
 inline constexpr std::string_view kAuthorizeMethod = "/quorate.Peer/Authorize";
 // Unary: the hash of a member's state at an index (server/integrity/agreement.h).

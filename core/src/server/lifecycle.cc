@@ -71,6 +71,7 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
 
 // Whatever may hold a call goes first, since a call that ends uses the context.
 Server::~Server() {
+  peer_service_.responses().close();
   context_.lock_cleaner().close();
   standby_.close();
   context_.limits().drop_waiters();
@@ -210,6 +211,7 @@ void Server::end_calls(uint64_t deadline_ns) {
 Status Server::close() {
   replica_.stopping = true;
   context_.lock_cleaner().close();
+  peer_service_.responses().close();
   monitor_.close();
   standby_.close();
   bootstrap_.cancel_join();

@@ -16,7 +16,9 @@ Cluster::Hooks PeerService::cluster_hooks() {
   };
   hooks.on_request = [this](peer::Request& request, peer::Answer& answer) {
     if (request.method == peer::kCallMethod) {
-      carry_out(context_, request, std::move(answer));
+      carry_out(context_, responses_, request, std::move(answer));
+    } else if (request.method == peer::kResponseMethod) {
+      responses_.on_part_request(request.from, request.message, std::move(answer));
     } else if (request.method == peer::kAuthorizeMethod) {
       give_decision(context_, request, std::move(answer));
     } else if (request.method == peer::kInspectMethod) {

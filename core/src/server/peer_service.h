@@ -6,6 +6,7 @@
 
 #include "server/leases/lease_keeper.h"
 #include "server/repair.h"
+#include "server/rpc/proxied_response.h"
 #include "server/rpc/service_context.h"
 
 namespace quorate::server {
@@ -20,6 +21,7 @@ class PeerService {
   Cluster::Hooks cluster_hooks();
   void answer_as_leader(const AskCall& call, Cluster::Answered done);
   void store_note(const std::string& note);
+  ProxiedResponses& responses() { return responses_; }
 
  private:
   LeaderAnswer log_end() const;
@@ -30,6 +32,7 @@ class PeerService {
   ServiceContext& context_;
   StateRepair& repair_;
   const std::unique_ptr<LeaseKeeper>& leases_;
+  ProxiedResponses responses_{context_};
 };
 
 }  // namespace quorate::server

@@ -141,8 +141,11 @@ void StateRepair::install(Received received) {
     return replica_.snapshots->discard(std::move(received.store), std::move(received.directory));
   }
   // Reads that are under way are of a state that is gone, and so are answers that leave bit by bit.
-  calls_.finish_if([](const Call& call) { return call.method().work == api::Work::kRead; },
-                   api::rpc_error(api::Error::kLeaderChanged));
+  calls_.finish_if(
+      [](const Call& call) {
+        return call.method().work == api::Work::kRead && call.stage() != Call::Stage::kProxied;
+      },
+      api::rpc_error(api::Error::kLeaderChanged));
   calls_.finish_if([](const Call& call) { return call.answers_slowly(); },
                    {api::GrpcCode::kUnavailable,
                     "etcdserver: the request was executed, but a snapshot replaced the data before the "

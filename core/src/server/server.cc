@@ -125,6 +125,7 @@ void Server::housekeeping() {
   const uint64_t now = replica_.now_ns();
   replica_.member_health->sample_disks();
   end_stalled_calls();
+  peer_service_.responses().tick();
   confirm_tokens();
   if (gate_.caught_up()) {
     context_.authorizer().check_plugins();
@@ -152,7 +153,8 @@ void Server::end_stalled_calls() {
         id == api::MethodId::kMaintenanceDefragment)
       return;
     if (call.method().kind != api::MethodKind::kUnary) return call.finish(member_is_behind());
-    // A younger one may be on its way through the leader. The outcome of a write stays unknown.
+    if (call.stage() == Call::Stage::kProxied || call.stage() == Call::Stage::kApplied) return;
+    // A younger one may be about to be proxied. The outcome of a write stays unknown.
     if (replica_.now_ns() > call.started_ns() + health.stalled_ns())
       call.finish(api::rpc_error(api::Error::kTimeout));
   });

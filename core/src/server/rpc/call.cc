@@ -185,6 +185,7 @@ void Call::limit_time() {
 }
 
 void Call::expire() {
+  if (deadline_is_ours_ && stage_ >= Stage::kReading) return forget_limit();
   finish(deadline_is_ours_
              ? context_.requests().timeout_error(deadline_ns_ - context_.requests().timeout_ns())
              : api::context_deadline_exceeded());

@@ -111,6 +111,11 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   uint64_t started_ns() const { return started_ns_; }
   uint64_t deadline_ns() const { return deadline_ns_; }
 
+  // How far a unary call has come. The server's time limit applies only while it waits for other members.
+  enum class Stage : uint8_t { kWaiting, kProxied, kReading, kApplied };
+  Stage stage() const { return stage_; }
+  void set_stage(Stage stage) { stage_ = stage; }
+
   // It is being answered bit by bit, from the store as it is.
   virtual bool answers_slowly() const { return false; }
   // The member has begun to serve, or has stopped to: for who watches just that.
@@ -179,6 +184,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   bool require_leader_ : 1 = false;
   bool stays_open_ : 1 = false;  // as the connection's Room was told
   bool ended_ : 1 = false;
+  Stage stage_ : 2 = Stage::kWaiting;
 };
 
 struct Answer;
@@ -198,7 +204,7 @@ class UnaryCall final : public Call {
   // The answer is on its way, bit by bit: only the client's own patience limits it from here on. `more` is
   // called when the client has read enough of what is queued, until the call ends.
   void answer_slowly(UniqueFunction<void()> more);
-  bool answers_slowly() const override { return static_cast<bool>(more_); }
+  bool answers_slowly() const override { return more_ && stage() != Stage::kProxied; }
   // All of it has left, `size` bytes: `records`, and what `outline` holds.
   void finish_slowly(const plugin::Buffer& outline, uint64_t size, int64_t records);
   // The answer takes as long as it takes: only the client's own patience limits it from here on. `work` is

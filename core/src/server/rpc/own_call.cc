@@ -58,6 +58,7 @@ void* OwnCall::query(const char* id) noexcept {
 }
 
 void OwnCall::begin(uint64_t size) noexcept {
+  if (reader_ != nullptr && reader_->size) reader_->size(size);
   if (passed_to_ || reader_ == nullptr) return;
   if (size > most_bytes_) {
     constexpr std::string_view kTooLarge =

@@ -30,6 +30,8 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
     UniqueFunction<void(const plugin::Buffer& message)> message;
     UniqueFunction<void(const api::RpcError&)> end;
     OnApplied applied;  // optional
+    // Optional, with Client::passed_to: a long message of this size begins.
+    UniqueFunction<void(uint64_t)> size;
   };
   // `connection` pays for the memory; `passed_to`: messages are not put together, since the reader hands them
   // to that writer: it is given their pieces at once, and they wait while that one's client does not read.

@@ -10,10 +10,8 @@
 namespace quorate::server {
 namespace {
 
-constexpr uint64_t kMostBytes = 1u << 20;  // of an answer; members take more from each other
-
 // Of the requests and of a decision. The caller's fields follow them.
-enum Field : uint32_t { kPath = 1, kMessage = 2, kDenialCode = 1, kDenialText = 2 };
+enum Field : uint32_t { kPath = 1, kMessage = 2, kAcceptsParts = 15, kDenialCode = 1, kDenialText = 2 };
 
 api::RpcError malformed() { return {api::GrpcCode::kInvalidArgument, "the call is malformed"}; }
 
@@ -23,6 +21,7 @@ plugin::Buffer encode(const Call& call, const Caller& caller, const plugin::Buff
   out.bytes_field(kPath, call.method().path);
   out.bytes_field(kMessage, {message.chars(), message.size()});
   out.append(who);
+  out.varint_field(kAcceptsParts, !QUORATE_MUTANT(133));
   return out.take();
 }
 
@@ -30,22 +29,26 @@ struct Forwarded {
   const api::Method& method;
   plugin::Buffer message;
   Caller caller;
+  bool accepts_parts = false;  // since 0.5.0
 };
 
 std::optional<Forwarded> decode(const peer::Request& request, Caller::Origin origin) {
   const std::string_view bytes(request.message.chars(), request.message.size());
   std::string_view path, message;
+  bool accepts_parts = false;
   wire::FieldReader fields(bytes);
   while (fields.next()) {
     if (fields.number() == kPath && fields.is_bytes()) path = fields.bytes();
     if (fields.number() == kMessage && fields.is_bytes()) message = fields.bytes();
+    if (fields.number() == kAcceptsParts && fields.is_varint()) accepts_parts = fields.varint() != 0;
   }
   const api::Method* method = api::find_method(path);
   if (method == nullptr) method = api::find_v2_method(path);
   if (method == nullptr) method = api::find_own_method(path);
   std::optional<Caller> caller = decode_caller(bytes, origin, request.from);
   if (method == nullptr || !caller) return std::nullopt;
-  return Forwarded{*method, plugin::Buffer::copy_of({message.data(), message.size()}), std::move(*caller)};
+  return Forwarded{*method, plugin::Buffer::copy_of({message.data(), message.size()}), std::move(*caller),
+                   accepts_parts};
 }
 
 plugin::Buffer encode(const Decision& decision) {
@@ -126,28 +129,36 @@ bool can_be_proxied(const api::Method& method) {
 void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns) {
   const plugin::Buffer request = encode(*call, call->caller(), call->message());
   Requests& requests = call->context().requests();
-  requests.call_leader(peer::kCallMethod, request, timeout_ns != 0 ? timeout_ns : requests.timeout_ns(),
-                       [call = std::move(call)](const api::RpcError& error, const plugin::Buffer& answer) {
-                         if (error.ok()) return call->reply(answer);
-                         if (error == malformed()) return call->finish(member_is_behind());
-                         // An older version does not know of this.
-                         const bool nothing_done = error.grpc_code == api::GrpcCode::kUnimplemented;
-                         call->finish(nothing_done ? api::rpc_error(api::Error::kNoSpace) : error);
-                       });
+  const MemberId leader = call->context().admin().leader();
+  call->set_stage(Call::Stage::kProxied);
+  requests.call_leader(
+      peer::kCallMethod, request, timeout_ns != 0 ? timeout_ns : requests.timeout_ns(),
+      [call = std::move(call), leader](const api::RpcError& error, const plugin::Buffer& answer) {
+        if (error.ok()) return receive_response(call, leader, answer);
+        if (error == malformed()) return call->finish(member_is_behind());
+        // An older version does not know of this.
+        const bool nothing_done = error.grpc_code == api::GrpcCode::kUnimplemented;
+        call->finish(nothing_done ? api::rpc_error(api::Error::kNoSpace) : error);
+      });
 }
 
-void carry_out(ServiceContext& context, const peer::Request& request,
+void carry_out(ServiceContext& context, ProxiedResponses& responses, const peer::Request& request,
                UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer) {
   std::optional<Forwarded> call = decode(request, Caller::Origin::kProxied);
   if (!call || !can_be_proxied(call->method)) return answer(malformed(), {});
-  if (!context.admin().is_leader()) return answer(api::rpc_error(api::Error::kLeaderChanged), {});
+  // A member that has just handed its leadership over serves the call as a follower.
+  if (!context.admin().is_leader() && api::is_standby(call->method.id))
+    return answer(api::rpc_error(api::Error::kLeaderChanged), {});
+  if (call->accepts_parts)
+    return responses.serve(request.from, std::move(call->caller), call->method.id, call->message,
+                           std::move(answer));
   auto got = std::make_shared<plugin::Buffer>();
   OwnCall::start(context, std::move(call->caller), call->method.id, call->message,
                  {[got](const plugin::Buffer& whole) { *got = whole; },
                   [got, answer = std::move(answer)](const api::RpcError& error) mutable {
                     answer(error, error.ok() ? std::move(*got) : plugin::Buffer());
                   }},
-                 {.most_bytes = kMostBytes});
+                 {.most_bytes = ProxiedResponses::kMaxPartBytes});
 }
 
 void request_decision(Call& call, bool with_identity, const plugin::Buffer& request,

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "server/rpc/call.h"
+#include "server/rpc/proxied_response.h"
 
 namespace quorate::peer {
 struct Request;
@@ -20,7 +21,7 @@ bool can_be_proxied(const api::Method& method);
 // At the member, which is not the leader. Answers the call. `timeout_ns` 0: that of a request.
 void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns = 0);
 // At the leader.
-void carry_out(ServiceContext& context, const peer::Request& request,
+void carry_out(ServiceContext& context, ProxiedResponses& responses, const peer::Request& request,
                UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer);
 
 // ---- Authorization by the leader

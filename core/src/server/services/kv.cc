@@ -60,6 +60,7 @@ uint64_t scanned_keys(const OpOutcome& op) {
 }
 
 void answer_op(ServiceContext& context, UnaryCall& call, Outcome& outcome) {
+  call.set_stage(Call::Stage::kApplied);
   call.usage().scanned_keys += scanned_keys(outcome.op);
   std::vector<mvcc::KeyVersion> versions;
   uint64_t size = 0;
@@ -260,6 +261,7 @@ void propose_put(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat
 void propose_txn(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat) {
   context.requests().propose(EntryKind::kTxn, std::move(call),
                              [&context, seat = std::move(seat)](UnaryCall& c, Outcome& outcome) mutable {
+                               c.set_stage(Call::Stage::kApplied);
                                answer_txn(context, c, std::move(outcome.txn), std::move(seat));
                              });
 }
@@ -335,6 +337,7 @@ void range(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   // The query's interval points into the call's message, which the call keeps.
   const mvcc::RangeQuery query = to_query(request);
   const auto read = [&context, query](UnaryCall& c) {
+    c.set_stage(Call::Stage::kReading);
     read_range(context, plugin::Ref<UnaryCall>::share(&c), query);
   };
   if (request.serializable) return context.requests().read_local(std::move(call), read);
@@ -369,6 +372,7 @@ void txn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
     return call->finish(api::rpc_error(*error));
   if (is_read_only(request)) {
     const auto read = [&context](UnaryCall& c) {
+      c.set_stage(Call::Stage::kReading);
       std::make_shared<ReadTxn>(context, plugin::Ref<UnaryCall>::share(&c))->start();
     };
     if (is_serializable(request)) return context.requests().read_local(std::move(call), read);
