@@ -12,7 +12,7 @@ namespace quorate::server {
 namespace {
 
 constexpr uint64_t kForwardBatchBytes = 1u << 20, kMaxForwardedBytes = 16u << 20;
-constexpr uint64_t kForwardTimeoutNs = 2'000'000'000, kForwardPauseNs = 10'000'000;
+constexpr uint64_t kForwardTimeoutNs = 2'000'000'000, kForwardPauseNs = 10'000'000, kBusyPauseNs = 50'000'000;
 constexpr size_t kMaxGathered = 400;
 
 void fail(Pending& proposal, api::RpcError error) {
@@ -184,7 +184,21 @@ void Proposals::on_not_accepted(const std::vector<uint64_t>& requests, const Lea
   if (was_not_leader || !to_resend_.empty()) forward_after_ns_ = parts_.scheduler.now_ns() + kForwardPauseNs;
   if (response == nullptr) return;
   if (was_not_leader) return requeue(std::move(refused));
+  if (response->error == api::rpc_error(api::Error::kRequestTooManyRequests))
+    return retry_later(std::move(refused));
   for (Pending& proposal : refused) fail(proposal, response->error);
+}
+
+// The leader's engine is behind, and usually catches up soon. Its own clients wait for that too.
+void Proposals::retry_later(std::vector<Pending> proposals) {
+  forward_after_ns_ = parts_.scheduler.now_ns() + kBusyPauseNs;
+  std::erase_if(proposals, [this](Pending& proposal) {
+    // Unlike a timeout, this error says that the write had no effect.
+    const bool is_late = proposal.expires_ns < forward_after_ns_ + 10 * kBusyPauseNs;
+    if (is_late) fail(proposal, api::Error::kRequestTooManyRequests);
+    return is_late;
+  });
+  requeue(std::move(proposals));
 }
 
 // These have had no effect, and go in front of those that came later.

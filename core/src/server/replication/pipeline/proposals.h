@@ -75,6 +75,7 @@ class Proposals {
   std::vector<Waiters::Marked> take_batch(uint64_t max_bytes);
   void forward(std::vector<Waiters::Marked> batch, Index applied);
   void on_not_accepted(const std::vector<uint64_t>& requests, const LeaderAnswer* response);
+  void retry_later(std::vector<Pending> proposals);
   void requeue(std::vector<Pending> proposals);
 
   const Parts parts_;
