@@ -28,7 +28,7 @@ TEST_F(HandOverTest, ALeaderWhoseLogStallsHandsOver) {
   rig.member(old_leader).disk.stalled_until_ns = began + 30 * kSecond;
   // The others can commit without the leader's disk, so it is not noticed by the write that meets it.
   ASSERT_TRUE(put(other, "key", "during")) << last_text;
-  // Half an election timeout, and a hand-over: well before the followers would call an election.
+  ASSERT_FALSE(somebody_else_leads(9 * kSecond / 10)) << "below the election timeout";
   ASSERT_TRUE(somebody_else_leads(kSecond)) << rig.logs();
   EXPECT_NE(rig.logs().find("is stalled; transferring leadership"), std::string::npos);
   ASSERT_TRUE(put(other, "key", "after")) << last_text;

@@ -15,6 +15,8 @@ std::string actions(const rules::Facts& f, const rules::LeaderFacts& l) {
       {!rules::may_delay_acks(f), "acks at once"},
       {rules::must_proxy(f), "proxies"},
       {rules::must_end_calls(f), "ends calls"},
+      {rules::must_refuse_streams(f), "refuses streams"},
+      {rules::must_proxy(f) && !rules::is_unready(f), "stays ready"},
       {!rules::may_campaign(f), "never campaigns"},
       {rules::declines_leadership(f), "declines"},
       {rules::must_pause_leases(f, l), "pauses leases"},
@@ -36,6 +38,7 @@ TEST(HealthRules, EachConditionHasItsActions) {
     const char *as_follower, *as_leader;  // null: the condition cannot hold
   };
   const rules::Facts blocked{.disk_is_blocked = true}, slow{.disk_is_blocked = true, .disk_is_slow = true};
+  const rules::Facts sick{.disk_is_blocked = true, .disk_is_sick = true};
   const rules::LeaderFacts faster{.has_faster_successor = true, .has_faster_majority = true};
   const auto commit_waits = [](uint64_t ns, uint64_t bytes = 0, bool others_can_elect = true) {
     return rules::LeaderFacts{.others_can_elect = others_can_elect,
@@ -53,7 +56,7 @@ TEST(HealthRules, EachConditionHasItsActions) {
       {"has just resigned", {.has_just_resigned = true}, {}, "declines", "declines"},
 
       {"log full", {.log_is_full = true}, {},
-       "refuses writes, proxies, never campaigns, declines",
+       "refuses writes, proxies, refuses streams, never campaigns, declines",
        "refuses writes, never campaigns, declines, transfers for space"},
       {"log full, no leader", {.knows_leader = false, .log_is_full = true}, {},
        "refuses writes, never campaigns, declines", nullptr},
@@ -66,7 +69,7 @@ TEST(HealthRules, EachConditionHasItsActions) {
       {"engine full, just transferred", {.engine_is_full = true}, {.has_just_transferred = true},
        nullptr, "refuses writes, acks at once, declines"},
       {"engine full, much unsynced", {.engine_is_full = true, .unsynced_is_high = true}, {},
-       "refuses writes, acks at once, proxies, declines",
+       "refuses writes, acks at once, proxies, refuses streams, declines",
        "refuses writes, acks at once, declines, transfers for space"},
       {"engine failed", {.engine_has_failed = true}, {}, "stops", "stops"},
       {"much unsynced", {.unsynced_is_high = true}, {}, "delays writes", "delays writes"},
@@ -75,9 +78,12 @@ TEST(HealthRules, EachConditionHasItsActions) {
 
       {"much log in memory", {.log_memory_is_high = true}, {}, "", ""},
       {"all disks blocked", blocked, {}, "declines", "declines"},
-      {"disk blocked, a minority is faster", blocked, {.has_faster_successor = true}, nullptr, "declines"},
-      {"disk blocked, the faster ones decline", blocked, {.has_faster_majority = true}, nullptr, "declines"},
-      {"disk blocked, a majority is faster", blocked, faster, "declines", "declines, transfers for speed"},
+      {"a hiccup, a majority is faster", slow, faster, "declines", "declines"},
+      {"disk sick, a minority is faster", sick, {.has_faster_successor = true}, nullptr, "declines"},
+      {"disk sick, the faster ones decline", sick, {.has_faster_majority = true}, nullptr, "declines"},
+      {"disk sick, a majority is faster", sick, faster, "declines", "declines, transfers for speed"},
+      {"disk sick, like the last leader's", sick,
+       {.has_faster_successor = true, .has_faster_majority = true, .must_endure_slowness = true}, nullptr, "declines"},
       {"disk blocked, much log in memory", {.log_memory_is_high = true, .disk_is_blocked = true}, {},
        "declines", "delays writes, declines"},
       {"all disks slow, no writes", slow, {}, "declines", "declines"},
@@ -87,9 +93,12 @@ TEST(HealthRules, EachConditionHasItsActions) {
        "declines", "declines"},
       {"only this disk stalled",
        {.disk_is_blocked = true, .disk_is_slow = true, .disk_is_stalled = true, .is_slower_than_leader = true}, {},
-       "proxies, ends calls, declines", nullptr},
+       "proxies, ends calls, refuses streams, declines", nullptr},
+      {"disk stalled, and the others cannot serve",
+       {.disk_is_blocked = true, .disk_is_stalled = true, .is_slower_than_leader = true, .others_can_serve = false}, {},
+       "proxies, stays ready, declines", nullptr},
 
-      {"awaits a snapshot", {.awaits_snapshot = true}, {}, "proxies", ""},
+      {"awaits a snapshot", {.awaits_snapshot = true}, {}, "proxies, refuses streams", ""},
       {"state lost", {.state_is_lost = true}, {},
        "acks at once, never campaigns", "acks at once, never campaigns"},
 
@@ -116,10 +125,11 @@ class MemberHealthTest : public ComponentTest {
   void run_for(uint64_t ns, uint64_t delay_of_third_ms = 0) {
     for (const uint64_t end = executor.now() + ns; executor.now() < end;) {
       executor.advance(100 * kMs);
-      health.disks().on_report(other, 0, executor.now());
-      health.disks().on_report(third, delay_of_third_ms, executor.now());
+      health.disks().on_report(other, {}, executor.now());
+      health.disks().on_report(third, {delay_of_third_ms}, executor.now());
       health.sample_disks();
       health.sample_commits();
+      health.sample_members();
     }
   }
 };
@@ -131,7 +141,7 @@ TEST_F(MemberHealthTest, AFollowerWhoseLogHangsDeclinesThenProxiesThenEndsCalls)
   for (const auto& [ms, expected] : {std::pair(400, ""),
                                      {400, "declines"},
                                      {800, "proxies, declines"},
-                                     {2000, "proxies, ends calls, declines"}}) {
+                                     {2000, "proxies, ends calls, refuses streams, declines"}}) {
     run_for(ms * kMs);
     EXPECT_EQ(actions(health.facts(), {}), expected);
   }

@@ -19,7 +19,7 @@ class LeaseKeeperTest : public ComponentTest {
   void run_for(uint64_t ns, bool hears_majority = true, uint64_t tick_ns = LeaseKeeper::kTickNs) {
     for (const uint64_t end = executor.now() + ns; executor.now() < end;) {
       executor.advance(tick_ns);
-      if (hears_majority) health.disks().on_report(other, 0, executor.now());
+      if (hears_majority) health.disks().on_report(other, {}, executor.now());
       keeper.tick();
     }
   }

@@ -666,16 +666,8 @@ void EngineWriter::end_read() {
   read_progress_ns_ = runtime_.executor->clock().monotonic_ns();
 }
 
-uint64_t EngineWriter::blocked_since_ns(bool may_hold_writes) const {
-  // Nobody waits for a write or a sync while memory takes the batches.
-  constexpr uint64_t kGraceNs = 10'000'000'000;
-  const bool is_urgent = kept_beside_largest() >= limits_.retained_limit / 2;
-  const uint64_t grace = is_urgent ? 0 : kGraceNs;
-  uint64_t since = reads_ != 0 ? read_progress_ns_ : UINT64_MAX;
-  if (may_hold_writes && !is_urgent) return since;
-  if (writing_) since = std::min(since, write_began_ns_ + grace);
-  if (syncing_) since = std::min(since, sync_began_ns_ + grace);
-  return since;
+uint64_t EngineWriter::writing_since_ns() const {
+  return std::min(writing_ ? write_began_ns_ : UINT64_MAX, syncing_ ? sync_began_ns_ : UINT64_MAX);
 }
 
 plugin::Status EngineWriter::not_open() const {

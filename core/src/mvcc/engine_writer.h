@@ -132,8 +132,9 @@ class EngineWriter {
   static constexpr uint64_t kReadSliceNs = 20'000'000;
   void begin_read();
   void end_read();
-  // See Store::blocked_since_ns(). `may_hold_writes`: the engine is being defragmented.
-  uint64_t blocked_since_ns(bool may_hold_writes) const;
+  // As in Store.
+  uint64_t reading_since_ns() const { return reads_ != 0 ? read_progress_ns_ : UINT64_MAX; }
+  uint64_t writing_since_ns() const;
 
   EngineState state() const { return state_; }
   const std::string& why() const { return why_; }

@@ -235,7 +235,6 @@ struct Recovered {
 
 struct StoreOptions {
   uint64_t cache_bytes = 224u << 20;          // budget of the record cache
-  uint64_t retained_limit = 128u << 20;       // batches kept in memory until synced
   uint64_t sync_bytes = 32u << 20;            // the engine is synced every so many bytes ...
   uint64_t sync_interval_ns = 5'000'000'000;  // ... or so often ...
   uint64_t sync_entries = 0;                  // ... or after so many entries; 0: however many they are ...
@@ -415,9 +414,10 @@ class Store {
   // Of the batches that are kept until they are synced, which the caller limits: without the largest entry
   // that was applied in parts, so that this keeps nobody else from writing.
   virtual uint64_t retained_bytes() const = 0;
-  // Since when the engine has finished none of the work that is waited for, on the loop's clock. A time in
-  // the future: it holds nothing up.
-  virtual uint64_t blocked_since_ns() const = 0;
+  // Since when the engine has finished no slice of a read, and when the oldest write or sync in flight began.
+  // On the loop's clock; UINT64_MAX: there is none.
+  virtual uint64_t reading_since_ns() const = 0;
+  virtual uint64_t writing_since_ns() const = 0;
   virtual EngineState engine_state() const = 0;
   // Those of the engine's statistics that are numbers, as of open() or the last refresh. A refresh runs on a
   // worker thread.

@@ -108,7 +108,8 @@ class StoreImpl final : public Store {
   uint64_t cache_bytes() const override { return cache_.bytes(); }
   Index synced_index() const override { return writer_.synced_index(); }
   uint64_t retained_bytes() const override { return writer_.kept_beside_largest(); }
-  uint64_t blocked_since_ns() const override { return writer_.blocked_since_ns(is_compacting_engine()); }
+  uint64_t reading_since_ns() const override { return writer_.reading_since_ns(); }
+  uint64_t writing_since_ns() const override { return writer_.writing_since_ns(); }
   EngineState engine_state() const override { return writer_.state(); }
   const EngineStatistics& engine_statistics() const override { return writer_.statistics(); }
   void refresh_engine_statistics() override { writer_.refresh_statistics(); }

@@ -55,9 +55,10 @@ QUORATE_PEER_MESSAGE(6, AppendResponse) {
 }
 QUORATE_PEER_MESSAGE(7, Heartbeat) {
   f(2, m.term), f(3, m.commit), f(4, m.read_sequence), f(5, m.held_by_all), f(6, m.disk_delay_ms);
+  f(7, m.engine_write_ms), f(8, m.is_needed);
 }
 QUORATE_PEER_MESSAGE(8, HeartbeatResponse) {
-  f(2, m.term), f(4, m.read_sequence), f(5, m.declines), f(6, m.disk_delay_ms);
+  f(2, m.term), f(4, m.read_sequence), f(5, m.declines), f(6, m.disk_delay_ms), f(7, m.engine_write_ms);
 }
 QUORATE_PEER_MESSAGE(9, ReadIndexRequest) { f(2, m.term), f(4, m.id); }
 QUORATE_PEER_MESSAGE(10, ReadIndexResponse) { f(2, m.term), f(3, m.index), f(4, m.id); }

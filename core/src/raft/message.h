@@ -80,14 +80,16 @@ struct Heartbeat {
   Term term;
   Index commit;  // never beyond what the leader knows the receiver to hold
   uint64_t read_sequence = 0;
-  Index held_by_all;           // see RaftCore::held_by_all()
-  uint64_t disk_delay_ms = 0;  // the sender's; the core neither sets nor reads it
+  Index held_by_all;  // see RaftCore::held_by_all()
+  // The core neither sets nor reads the rest. First the sender's DiskHealth::Report.
+  uint64_t disk_delay_ms = 0, engine_write_ms = 0;
+  bool is_needed = false;  // the cluster could not serve without the receiver
 };
 struct HeartbeatResponse {
   Term term;
   uint64_t read_sequence = 0;
-  bool declines = false;       // the lead, as things are: it is not to be handed over to this member
-  uint64_t disk_delay_ms = 0;  // as in Heartbeat
+  bool declines = false;  // the lead, as things are: it is not to be handed over to this member
+  uint64_t disk_delay_ms = 0, engine_write_ms = 0;  // as in Heartbeat
 };
 
 // A follower asks the leader for an index that a linearizable read must wait for.

@@ -37,7 +37,7 @@ void NodeMonitor::probe(Probe probe, ProbeDone done) {
   if (probe == Probe::kSerializableRead)
     return done(context_.requests().serves_local_reads() ? std::string() : member_is_behind().text);
   if (replica_.member_health->is_leaderless()) return done(api::rpc_error(api::Error::kNoLeader).text);
-  if (replica_.member_health->must_proxy()) return done(member_is_behind().text);
+  if (replica_.member_health->is_unready()) return done(member_is_behind().text);
   if (const std::string outage = context_.standby().outage(); !outage.empty()) return done(outage);
   await_read_index(std::move(done));
 }

@@ -56,7 +56,7 @@ void ReadyGate::arm_early_timer() {
   early_timer_ = executor.at(replica_.now_ns() + kLeaderWaitNs, [this] {
     early_timer_ = 0;
     // These watches came before it was known how far behind the member is.
-    if (replica_.member_health->must_proxy()) {
+    if (replica_.member_health->must_refuse_streams()) {
       context_.calls().finish_if([](const Call& call) { return api::is_watch(call.method().id); },
                                  member_is_behind());
     }

@@ -17,12 +17,6 @@ constexpr uint64_t kMaxTicks = 5;
 
 api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
 
-uint64_t* disk_delay_of(raft::Message& message) {
-  if (auto* heartbeat = std::get_if<raft::Heartbeat>(&message)) return &heartbeat->disk_delay_ms;
-  auto* response = std::get_if<raft::HeartbeatResponse>(&message);
-  return response != nullptr ? &response->disk_delay_ms : nullptr;
-}
-
 }  // namespace
 
 Cluster::Cluster(Parts parts, Hooks hooks) : parts_(std::move(parts)), hooks_(std::move(hooks)) {
@@ -187,6 +181,7 @@ void Cluster::tick() {
   if (parts_.health.sample_leader()) hooks_.on_leaderless();
   watch_disk();
   watch_commits();
+  parts_.health.sample_members();
   for (size_t i = 0; i < transfers_.size();) {
     if (transfers_[i].deadline_ns > now) {
       ++i;
@@ -199,6 +194,8 @@ void Cluster::tick() {
 }
 
 void Cluster::watch_disk() {
+  if (parts_.health.take_log_probe())
+    parts_.wal.append({}, [](const plugin::Status&, const wal::Appended&) {});
   const auto [reason, target] = parts_.health.wanted_transfer();
   if (!target) return;
   const bool stalls = reason == health_rules::TransferReason::kSlowDisk;
@@ -231,11 +228,7 @@ void Cluster::watch_commits() {
 
 void Cluster::send(raft::Envelope envelope) {
   if (std::holds_alternative<raft::AppendEntries>(envelope.message)) ++parts_.metrics.sent_appends;
-  if (uint64_t* delay = disk_delay_of(envelope.message)) {
-    // A sync may have blocked the loop since the last tick.
-    if (parts_.wal.stats().last_sync_ns > kTickNs) parts_.health.sample_disks();
-    *delay = parts_.health.disks().delay_ms();
-  }
+  parts_.health.annotate(envelope);
   if (peers_) peers_->send(std::move(envelope));
 }
 void Cluster::flush() {
@@ -249,7 +242,7 @@ void Cluster::flush() {
 void Cluster::on_message(MemberId from, raft::Message message) {
   if (std::holds_alternative<raft::AppendEntries>(message)) ++parts_.metrics.received_appends;
   parts_.votes.observe(from, message);
-  if (const uint64_t* delay = disk_delay_of(message)) parts_.health.disks().on_report(from, *delay, now_ns());
+  parts_.health.on_received(from, message);
   count_idle_ticks();
   restrict_core();  // it may ask for a vote, or hand over the lead
   const uint64_t conflicts = parts_.raft.counters().conflict_committed;
@@ -315,6 +308,7 @@ void Cluster::on_role(const raft::SoftState& role) {
   if (role.leader && std::exchange(leader_, role.leader) != role.leader) {
     leader_since_ns_ = now_ns();
     parts_.removal.on_leader_known();
+    parts_.health.on_leader(role.leader);
     const bool own = role.leader.value == parts_.membership.self;
     log_info(parts_.runtime.log, own ? "this member became the leader" : "a leader was elected",
              {{"leader-member-id", role.leader}, {"term", role.term}});

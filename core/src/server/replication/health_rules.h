@@ -22,7 +22,9 @@ struct Facts {
 
   // A disk operation in flight has passed these thresholds of DiskHealth, which ascend.
   bool disk_is_blocked = false, disk_is_slow = false, disk_is_stalled = false;
-  bool is_slower_than_leader = false;  // a disk is slow, or just was, and the leader's are much faster
+  bool disk_is_sick = false;           // blocked, and that is no single hiccup
+  bool is_slower_than_leader = false;  // a disk is sick, or just was, and the leader's are much faster
+  bool others_can_serve = true;        // they are a majority that works, without this member
 
   bool state_is_lost = false;
   bool awaits_snapshot = false;  // it fetches one, or has no space for one
@@ -36,6 +38,7 @@ struct LeaderFacts {
   bool has_faster_majority = false;  // that can persist its votes
   bool others_can_elect = true;      // without this member's vote
   bool has_just_transferred = false;
+  bool must_endure_slowness = false;  // the last transfer for slowness is too recent
   bool has_uncommitted = false, has_unapplied = false;
   // Of the first uncommitted entry.
   uint64_t commit_wait_ns = 0, entry_bytes = 0;
@@ -79,7 +82,19 @@ constexpr bool must_proxy(const Facts& f) {
 }
 
 // Clients move to another member only when their calls end.
-constexpr bool must_end_calls(const Facts& f) { return f.disk_is_stalled && cannot_follow(f); }
+constexpr bool must_end_calls(const Facts& f) {
+  return f.disk_is_stalled && cannot_follow(f) && f.others_can_serve;
+}
+
+// Streams cannot be proxied. A member that is merely slow serves them slowly.
+constexpr bool must_refuse_streams(const Facts& f) {
+  return must_end_calls(f) || (follows_leader(f) && (cannot_store(f) || f.awaits_snapshot));
+}
+
+// Load balancers send new clients elsewhere.
+constexpr bool is_unready(const Facts& f) {
+  return must_refuse_streams(f) || (must_proxy(f) && f.others_can_serve);
+}
 
 constexpr bool may_campaign(const Facts& f) {
   return !must_pause_apply(f) && !f.log_is_full && !f.state_is_lost;
@@ -99,14 +114,14 @@ constexpr bool must_pause_leases(const Facts& f, const LeaderFacts& l) {
 
 // Without a faster majority, a transfer would only depose a leader that can still renew leases.
 constexpr bool has_faster_replacement(const Facts& f, const LeaderFacts& l) {
-  return f.disk_is_blocked && l.has_faster_majority && l.has_faster_successor;
+  return f.disk_is_sick && l.has_faster_majority && l.has_faster_successor;
 }
 
 enum class TransferReason { kNone, kSlowDisk, kFullDisk };
 
 constexpr TransferReason transfer_reason(const Facts& f, const LeaderFacts& l) {
   if (!f.is_leader || !l.has_successor || l.has_just_transferred) return TransferReason::kNone;
-  if (has_faster_replacement(f, l)) return TransferReason::kSlowDisk;
+  if (has_faster_replacement(f, l) && !l.must_endure_slowness) return TransferReason::kSlowDisk;
   // If too many logs are full to commit what was sent, a new leader could not even serve reads.
   if (f.log_is_full && l.has_uncommitted) return TransferReason::kNone;
   return is_out_of_space(f) ? TransferReason::kFullDisk : TransferReason::kNone;

@@ -11,6 +11,8 @@ namespace {
 
 namespace rules = health_rules;
 
+constexpr uint64_t kSecond = 1'000'000'000;
+
 template <typename Predicate>
 bool holds_for_majority(const raft::Config& config, const Predicate& predicate) {
   const auto vote = [&](MemberId id) { return std::optional<bool>(predicate(id)); };
@@ -29,8 +31,11 @@ MemberHealth::MemberHealth(Parts parts, DiskHealth disks)
 void MemberHealth::sample_disks() {
   const wal::Stats log = parts_.wal.stats();
   disks_.update({.now_ns = now_ns(),
-                 .log_blocked_since_ns = log.waiting_since_ns != 0 ? log.waiting_since_ns : UINT64_MAX,
-                 .engine_blocked_since_ns = parts_.store->blocked_since_ns(),
+                 .log_since_ns = log.waiting_since_ns != 0 ? log.waiting_since_ns : UINT64_MAX,
+                 .read_since_ns = parts_.store->reading_since_ns(),
+                 .engine_write_since_ns = parts_.store->writing_since_ns(),
+                 .writes_wait_for_engine = facts().unsynced_is_high,
+                 .is_defragmenting = parts_.store->is_compacting_engine(),
                  .slow_log_syncs = log.slow_syncs,
                  .last_slow_log_sync_ns = log.last_slow_sync_ns});
   QUORATE_ASSERT(disks_.is_blocked() || !disks_.is_waiting_long(), "a slow disk counts as blocked");
@@ -42,6 +47,83 @@ void MemberHealth::sample_commits() {
   if (parts_.raft.is_leader() && commit != parts_.raft.log().last().index && commit == last_commit_) return;
   last_commit_ = commit;
   last_commit_ns_ = now_ns();
+}
+
+uint64_t MemberHealth::disk_delay_ns(MemberId member) const {
+  return member == parts_.raft.id() ? disks_.delay_ns() : disks_.delay_ns(member);
+}
+
+// The margin tells a member that stalled at the same time from one that works.
+bool MemberHealth::can_replace(MemberId member, MemberId sick) const {
+  const uint64_t limit_ns = std::clamp(disk_delay_ns(sick) / 2, disks_.stalled_ns() / 2, disks_.stalled_ns());
+  return member != sick && std::max(disk_delay_ns(member), now_ns() - last_commit_ns_) < limit_ns;
+}
+
+void MemberHealth::sample_members() {
+  const raft::RaftCore& raft = parts_.raft;
+  const auto is_replaceable = [&](MemberId sick) {
+    return holds_for_majority(raft.config(), [&](MemberId id) { return can_replace(id, sick); });
+  };
+  needed_.clear();
+  if (const raft::Leader* leader = raft.as_leader()) {
+    for (const auto& [id, progress] : leader->members) {
+      if (!is_replaceable(id) && !QUORATE_MUTANT(134)) needed_.push_back(id);
+    }
+    others_can_serve_ = is_replaceable(raft.id());
+  } else {
+    others_can_serve_ = raft.leader() && !is_needed_ && can_replace(raft.leader(), raft.id());
+  }
+}
+
+void MemberHealth::on_received(MemberId from, const raft::Message& message) {
+  if (const auto* heartbeat = std::get_if<raft::Heartbeat>(&message)) {
+    disks_.on_report(from, {heartbeat->disk_delay_ms, heartbeat->engine_write_ms}, now_ns());
+    if (heartbeat->term >= parts_.raft.term()) is_needed_ = heartbeat->is_needed;
+  } else if (const auto* response = std::get_if<raft::HeartbeatResponse>(&message)) {
+    disks_.on_report(from, {response->disk_delay_ms, response->engine_write_ms}, now_ns());
+  }
+}
+
+void MemberHealth::annotate(raft::Envelope& envelope) {
+  const auto add_report = [this](auto& message) {
+    // A sync may have blocked the loop since the last sample.
+    if (parts_.wal.stats().last_sync_ns > kSecond / 100) sample_disks();
+    const DiskHealth::Report report = disks_.report();
+    message.disk_delay_ms = report.delay_ms;
+    message.engine_write_ms = report.engine_write_ms;
+  };
+  if (auto* heartbeat = std::get_if<raft::Heartbeat>(&envelope.message)) {
+    add_report(*heartbeat);
+    heartbeat->is_needed = std::ranges::find(needed_, envelope.to) != needed_.end();
+  } else if (auto* response = std::get_if<raft::HeartbeatResponse>(&envelope.message)) {
+    add_report(*response);
+  }
+}
+
+// Every member counts the leaders that left with a slow disk, because any of them may lead next.
+void MemberHealth::on_leader(MemberId leader) {
+  const MemberId previous = std::exchange(leader_, leader);
+  if (previous == leader) return;
+  const bool was_own = previous == parts_.raft.id();
+  if ((was_own ? disks_.delay_ns() : disks_.reported_delay_ns(previous)) <= disks_.blocked_ns()) return;
+  const uint64_t calm_ns = now_ns() - std::exchange(slow_transfer_ns_, now_ns());
+  if (calm_ns > slow_transfers_.pause_ns() + 600 * kSecond) slow_transfers_ = {};
+  slow_transfers_.add();
+}
+
+// A disk that hangs must not keep the leadership for the whole pause.
+bool MemberHealth::must_endure_slowness() const {
+  if (slow_transfers_.count() == 0 || QUORATE_MUTANT(135)) return false;
+  const uint64_t hung_ns = std::min(election_ns_ << slow_transfers_.count(), election_ns_ + 30 * kSecond);
+  return now_ns() < slow_transfer_ns_ + slow_transfers_.pause_ns() && disks_.slowest().wait_ns < hung_ns;
+}
+
+bool MemberHealth::take_log_probe() {
+  if (now_ns() < probed_ns_ + disks_.blocked_ns() / 4) return false;
+  probed_ns_ = now_ns();
+  const uint64_t syncs = parts_.wal.stats().syncs;
+  return std::exchange(syncs_at_probe_, syncs) == syncs && disks_.is_compared() && parts_.wal.idle() &&
+         !is_out_of_space() && !QUORATE_MUTANT(136);
 }
 
 bool MemberHealth::sample_leader() {
@@ -83,7 +165,9 @@ rules::Facts MemberHealth::facts() const {
           .disk_is_blocked = disks_.is_blocked(),
           .disk_is_slow = disks_.is_waiting_long(),
           .disk_is_stalled = disks_.is_stalled(),
+          .disk_is_sick = disks_.is_sick(),
           .is_slower_than_leader = disks_.is_lagging() && disks_.is_healthier(leader),
+          .others_can_serve = others_can_serve_,
           .state_is_lost = raft.rebuilding(),
           .awaits_snapshot = lacks_snapshot_space() || (parts_.snapshots && parts_.snapshots->fetching())};
 }
@@ -117,6 +201,7 @@ rules::LeaderFacts MemberHealth::leader_facts() const {
           .has_faster_majority = holds_for_majority(raft.config(), is_fast) || QUORATE_MUTANT(106),
           .others_can_elect = has_successor && holds_for_majority(raft.config(), would_vote),
           .has_just_transferred = last_transfer_ns_ != 0 && now - last_transfer_ns_ < pause_ns,
+          .must_endure_slowness = must_endure_slowness(),
           .has_uncommitted = commit < last,
           .has_unapplied = parts_.store->applied() < last,
           // A single member takes no samples.
@@ -152,6 +237,8 @@ MemberId MemberHealth::successor(bool must_be_faster) const {
 
 bool MemberHealth::may_delay_acks() const { return rules::may_delay_acks(facts()); }
 bool MemberHealth::must_end_calls() const { return rules::must_end_calls(facts()); }
+bool MemberHealth::must_refuse_streams() const { return rules::must_refuse_streams(facts()); }
+bool MemberHealth::is_unready() const { return rules::is_unready(facts()); }
 bool MemberHealth::must_pause_leases() const { return rules::must_pause_leases(facts(), leader_facts()); }
 bool MemberHealth::must_resign() const { return rules::must_resign(facts(), leader_facts()); }
 
@@ -160,7 +247,7 @@ MemberHealth::Transfer MemberHealth::wanted_transfer() const {
   rules::LeaderFacts others = leader_facts();
   const bool prefers_faster = rules::has_faster_replacement(own, others);
   if (own.is_leader && !prefers_faster && buggify("server: the log's disk seems to stall", 200))
-    own.disk_is_blocked = others.has_faster_majority = others.has_faster_successor = true;
+    own.disk_is_sick = others.has_faster_majority = others.has_faster_successor = true;
   const rules::TransferReason reason = rules::transfer_reason(own, others);
   if (reason == rules::TransferReason::kNone) return {};
   const MemberId target = successor(prefers_faster);

@@ -1,5 +1,5 @@
 // Gathers the facts about this member's health, and puts them to the rules in health_rules.h. It takes no
-// action itself. Every decision reads the facts anew.
+// action itself. What it knows of disks and of other members is as of the last sample.
 //
 // [loop] Borrows its parts.
 #pragma once
@@ -7,12 +7,14 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "mvcc/store.h"
 #include "quorate/options.h"
 #include "server/replication/disk_health.h"
 #include "server/replication/health_rules.h"
 #include "server/replication/pipeline/log_appender.h"
+#include "server/replication/transfer_backoff.h"
 #include "server/state/membership.h"
 
 namespace quorate::server {
@@ -34,11 +36,16 @@ class MemberHealth {
   };
   MemberHealth(Parts parts, DiskHealth disks);
 
-  // ---- Observations. The first three are periodic.
+  // ---- Observations. The first four are periodic.
   void sample_disks();
   void sample_commits();
+  void sample_members();
   // Returns true when is_leaderless() becomes true.
   bool sample_leader();
+  // Read and write what Raft's messages say about health.
+  void on_received(MemberId from, const raft::Message& message);
+  void annotate(raft::Envelope& envelope);
+  void on_leader(MemberId leader);
   void on_transfer_started() { last_transfer_ns_ = now_ns(); }
   void on_resigned();
   DiskHealth& disks() { return disks_; }
@@ -46,6 +53,7 @@ class MemberHealth {
   // ---- Facts
   health_rules::Facts facts() const;
   bool is_leaderless() const { return is_leaderless_; }
+  bool others_can_serve() const { return others_can_serve_; }
   uint64_t time_without_leader_ns() const;
   bool lacks_snapshot_space() const;
 
@@ -56,6 +64,10 @@ class MemberHealth {
   bool may_delay_acks() const;
   bool must_proxy() const;
   bool must_end_calls() const;
+  bool must_refuse_streams() const;
+  bool is_unready() const;
+  // An idle disk proves nothing. True: sync the log now, so that this member's next report does.
+  bool take_log_probe();
   bool may_campaign() const;
   bool declines_leadership() const;
   bool must_pause_leases() const;
@@ -71,6 +83,9 @@ class MemberHealth {
  private:
   uint64_t now_ns() const { return parts_.clock.monotonic_ns(); }
   health_rules::LeaderFacts leader_facts() const;
+  bool can_replace(MemberId member, MemberId sick) const;
+  uint64_t disk_delay_ns(MemberId member) const;
+  bool must_endure_slowness() const;
 
   const Parts parts_;
   const uint64_t election_ns_, max_unsynced_bytes_, max_log_bytes_;
@@ -80,6 +95,13 @@ class MemberHealth {
   Index last_commit_;
   uint64_t last_commit_ns_ = 0;                      // when it last moved, or nothing was left to commit
   uint64_t last_transfer_ns_ = 0, resigned_ns_ = 0;  // 0: never
+  MemberId leader_;                                  // the last one known
+  std::vector<MemberId> needed_;                     // the cluster could not serve without one of these
+  bool is_needed_ = false;                           // as the leader has said
+  bool others_can_serve_ = false;
+  uint64_t probed_ns_ = 0, syncs_at_probe_ = 0;
+  TransferBackoff slow_transfers_;
+  uint64_t slow_transfer_ns_ = 0;  // of the last one
 };
 
 }  // namespace quorate::server

@@ -44,7 +44,6 @@ wal::Options Replica::wal_options() const {
 
 mvcc::StoreOptions Replica::store_options() const {
   mvcc::StoreOptions out{.cache_bytes = options.cache_bytes,
-                         .retained_limit = options.budget.unsynced_writes(),
                          .sync_bytes = options.budget.engine_sync(),
                          .sync_entries = options.snapshot_entries,
                          .sync_pause_ns = options.snapshot_pause_ns,

@@ -128,7 +128,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     return standby_is_broken(replica_.standby);
   if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
-  if (api::is_watch(method->id) && replica_.member_health->must_proxy()) return member_is_behind();
+  if (api::is_watch(method->id) && replica_.member_health->must_refuse_streams()) return member_is_behind();
   if (method->kind == api::MethodKind::kUnary && handlers_.unary(method->id) == nullptr)
     return not_implemented(*method);
   return std::nullopt;

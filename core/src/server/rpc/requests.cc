@@ -135,6 +135,7 @@ void Requests::when_applied(Index index, Task task) {
 }
 
 bool Requests::must_proxy() const { return replica_.member_health->must_proxy(); }
+bool Requests::must_refuse_streams() const { return replica_.member_health->must_refuse_streams(); }
 
 void Requests::ask_leader(const Call& call, AskCall ask, bool repeatable,
                           UniqueFunction<void(const LeaderAnswer&)> done) {

@@ -58,6 +58,8 @@ class Requests {
   void when_caught_up(ReadWaiter waiter);
   // This member cannot follow the log, so whatever needs that goes to the leader by relay().
   bool must_proxy() const;
+  // Nor can it serve, however slowly, what cannot be proxied.
+  bool must_refuse_streams() const;
   // Runs `task` once the entry at `index` is applied; at once if it is.
   void when_applied(Index index, Task task);
 

@@ -66,7 +66,7 @@ class SnapshotCall final : public ServerStreamCall {
     if (!context().admin().leader()) return admit_without_leader();
     // Where all disks are full, no barrier may pass, and nobody has more than the leader.
     if (context().admin().is_leader() && !context().admin().disk_errors().empty()) return admit();
-    if (context().requests().must_proxy()) return fail_as_behind();
+    if (context().requests().must_refuse_streams()) return fail_as_behind();
     context().requests().read_index(
         [self = plugin::Ref<SnapshotCall>::share(this)](const std::optional<api::RpcError>& failed) {
           if (self->ended()) return;

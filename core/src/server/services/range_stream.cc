@@ -87,7 +87,7 @@ class RangeStreamCall final : public ServerStreamCall {
     };
     if (request.serializable) return context().requests().when_caught_up(std::move(begin));
     // The barrier would never end, and streams are not proxied.
-    if (context().requests().must_proxy()) return finish(member_is_behind());
+    if (context().requests().must_refuse_streams()) return finish(member_is_behind());
     context().requests().read_keys(std::move(begin));
   }
 
