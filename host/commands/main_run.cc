@@ -28,6 +28,7 @@
 #include "host/commands/wal_watchdog.h"
 #include "host/config/config_auth.h"
 #include "host/config/config_discovery.h"
+#include "host/loader/exit_permit.h"
 #include "host/loop/loop.h"
 #include "host/net/address.h"
 #include "host/net/descriptors.h"
@@ -223,6 +224,7 @@ class Run {
         sink_, node.wal_directory.empty() ? node.data_directory : node.wal_directory,
         std::chrono::nanoseconds(config_.values.signed_number("storage-call-timeout")));
     environment.log_write_began = wal_watchdog_->write_began();
+    environment.may_exit_until_ns = &may_exit_until_ns;
     NodeOptions options = config_.node;
     options.engine_name = plugin_config_.storage.request.name;
     options.plugins_file = config_.plugins_file;

@@ -6,6 +6,7 @@
 #include <mutex>
 #include <utility>
 
+#include "host/loader/exit_permit.h"
 #include "host/loop/lanes.h"
 
 namespace quorate::host {
@@ -25,17 +26,24 @@ void WalWatchdog::watch(const std::stop_token& stop) {
   std::condition_variable_any wake;
   std::unique_lock lock(mutex);
   uint64_t seen = 0;
-  seconds waited(0);
+  seconds waited(0), counted(0);
   while (!wake.wait_for(lock, stop, kTick, [&] { return stop.stop_requested(); })) {
     const uint64_t began = write_began_.load(std::memory_order_relaxed);
     waited = std::exchange(seen, began) == began && began != 0 ? waited + kTick : seconds(0);
-    const bool exits = timeout_.count() > 0 && waited >= timeout_;
-    if (!exits && waited != kUntilLog) continue;
+    if (waited == seconds(0))
+      counted = waited;
+    else if (may_exit())
+      counted += kTick;
+    const bool exits = timeout_.count() > 0 && counted >= timeout_;
+    const bool stays = timeout_.count() > 0 && waited == std::chrono::ceil<seconds>(timeout_) && !may_exit();
+    if (!exits && !stays && waited != kUntilLog) continue;
     log_->write(exits ? plugin::LogLevel::kFatal : plugin::LogLevel::kError, "host/storage",
                 "the disk of the write-ahead log hangs",
                 json_fields({{"directory", directory_},
                              {"waited", std::to_string(waited.count()) + "s"},
-                             {"action", "check the device; the member exits after --storage-call-timeout"}}));
+                             {"action", std::string("check the device; ") +
+                                            (stays ? kStaysText
+                                                   : "the member may exit after --storage-call-timeout")}}));
     if (!exits) continue;
     log_->flush(500);
     _exit(1);

@@ -339,8 +339,9 @@ const std::vector<FlagRow> kFlags = {
     {kQuorate, "snapshot-bytes-per-second", kUnsigned, "268435456", kHonoured,
      "The rate at which this member fetches a snapshot from the leader; at least 65536. 0: no limit."},
     {kQuorate, "storage-call-timeout", kDuration, "2m0s", kHonoured,
-     "Exit if a call to the storage plugin or a write of the WAL takes longer. Opening, closing and "
-     "defragmenting may take 60 times as long. 0: never."},
+     "Exit if a call to the storage plugin or a write of the WAL takes longer. In a cluster, only time "
+     "in which the other members can serve counts. Opening, closing and defragmenting may take 60 times as "
+     "long. 0: never."},
 
     {kLegacy, "cluster-active-size", kIgnored, "", kNoEffect, "", kLongGone, ""},
     {kLegacy, "cluster-remove-delay", kIgnored, "", kNoEffect, "", kLongGone, ""},

@@ -1,4 +1,5 @@
 #include "host/loader/guarded_engine.h"
+#include "host/loader/exit_permit.h"
 
 #include <unistd.h>
 
@@ -53,6 +54,7 @@ struct Call : boost::intrusive::list_base_hook<> {
   Call* const outer;
   std::atomic<bool> made_progress{true};  // since the watchdog's last tick
   uint64_t waited_ns = 0;                 // the watchdog's
+  uint64_t counted_ns = 0;                // of that, while the process might exit
 };
 
 thread_local Call* current_call = nullptr;
@@ -121,7 +123,7 @@ class Guard {
                                           [](const Call& c) { return c.pace == Pace::kCompaction; });
       for (Call& call : calls_) {
         if (call.made_progress.exchange(false) || (compacting && call.pace == Pace::kWrite))
-          call.waited_ns = 0;
+          call.waited_ns = call.counted_ns = 0;
         else
           add_tick(call, tick_ns);
       }
@@ -132,10 +134,13 @@ class Guard {
     const uint64_t factor = call.pace == Pace::kLong || call.pace == Pace::kCompaction ? kLongCallFactor : 1;
     const uint64_t before_ns = call.waited_ns / factor;
     call.waited_ns += tick_ns;
+    if (may_exit()) call.counted_ns += tick_ns;
     const std::string what = std::string(call.method) + " has not returned for " +
                              std::to_string(call.waited_ns / kSecond) + " s; check the disk";
-    if (timeout_ns_ != 0 && call.waited_ns / factor >= timeout_ns_)
+    if (timeout_ns_ != 0 && call.counted_ns / factor >= timeout_ns_)
       exit(what + ", or raise --storage-call-timeout");
+    if (before_ns < timeout_ns_ && call.waited_ns / factor >= timeout_ns_ && !may_exit())
+      log(LogLevel::kError, "a call to the storage plugin hangs", what + "; " + kStaysText);
     if (before_ns < kWarnNs && call.waited_ns / factor >= kWarnNs)
       log(LogLevel::kWarn, "a call to the storage plugin is slow", what);
   }

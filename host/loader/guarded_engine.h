@@ -4,7 +4,7 @@
 // - A response that breaks the contract becomes an error: a missing object, a scan out of order or range, a
 //   missing or surplus result, or a batch whose last entry cannot be read back. The core then keeps the batch
 //   and its log entries, and reopens the store.
-// - A call cannot be cancelled, so one that hangs ends the process: other members take over, and a restart
+// - A call cannot be cancelled, so one that hangs ends the process (exit_permit.h says when), and a restart
 //   replays the write-ahead log. So does an exception that escapes from a noexcept method.
 #pragma once
 

@@ -45,6 +45,9 @@ struct NodeEnvironment {
   // For a watchdog thread: when the write of the log that is in flight began, or 0. May be null. Outlives the
   // node.
   std::atomic<uint64_t>* log_write_began = nullptr;
+  // For watchdog threads: until that monotonic time, to exit would help this member's clients. The node
+  // extends it while it is alone, or the other members can serve. May be null. Outlives the node.
+  std::atomic<uint64_t>* may_exit_until_ns = nullptr;
 };
 
 // [loop]

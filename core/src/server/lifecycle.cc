@@ -187,6 +187,7 @@ void finish_log(Replica& replica, TimerId& timer, uint64_t deadline_ns, Task don
 
 void Server::end_calls(uint64_t deadline_ns) {
   replica_.stopping = true;
+  permit_exit();
   if (!replica_.joining && !replica_.failed && !replica_.cluster->alone() &&
       !replica_.member_health->is_out_of_space())
     replica_.vote_guard->persist();
@@ -210,6 +211,7 @@ void Server::end_calls(uint64_t deadline_ns) {
 
 Status Server::close() {
   replica_.stopping = true;
+  permit_exit();
   context_.lock_cleaner().close();
   peer_service_.responses().close();
   monitor_.close();

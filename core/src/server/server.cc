@@ -125,6 +125,7 @@ void Server::housekeeping() {
   const uint64_t now = replica_.now_ns();
   replica_.member_health->sample_disks();
   end_stalled_calls();
+  permit_exit();
   peer_service_.responses().tick();
   confirm_tokens();
   if (gate_.caught_up()) {
@@ -142,6 +143,16 @@ void Server::housekeeping() {
     replica_.retention->pin(replica_.snapshots->pinned());
   }
   housekeeping_timer_ = replica_.runtime.executor->at(now + kHousekeeping, [this] { housekeeping(); });
+}
+
+// It expires, because a loop that hangs in a sync knows nothing of the other members.
+void Server::permit_exit() const {
+  std::atomic<uint64_t>* const until_ns = replica_.environment.may_exit_until_ns;
+  if (until_ns == nullptr) return;
+  if (replica_.stopping || replica_.cluster->alone())
+    *until_ns = UINT64_MAX;
+  else
+    *until_ns = replica_.member_health->others_can_serve() ? replica_.now_ns() + 2 * kHousekeeping : 0;
 }
 
 void Server::end_stalled_calls() {

@@ -72,6 +72,7 @@ class Server final : public Node {
   void on_removed();
   void housekeeping();
   void end_stalled_calls();
+  void permit_exit() const;
   void confirm_tokens();
   void sweep_v2_keys();
   void fatal(const std::string& why);
