@@ -38,7 +38,7 @@ TEST_F(LeaderClientTest, WithoutALeaderOnlyARenewalTriesTheOtherMembers) {
   ask(Question::kLeaseTime, true);
   executor.advance(kTimeoutNs);
   EXPECT_TRUE(calls.empty());
-  EXPECT_EQ(results, Results{text_of(api::Error::kTimeout)});
+  EXPECT_EQ(results, Results{text_of(api::Error::kNoLeader)});
   ask(Question::kRenewLease, true);
   executor.advance(kSec);
   EXPECT_NE(calls.at(0).to, calls.at(1).to);

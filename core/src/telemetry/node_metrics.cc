@@ -60,6 +60,10 @@ std::string request_type(const api::Method& method) {
 
 void RpcMetrics::on_start(const api::Method& method, std::string_view api_version) {
   ++of(method.id).started;
+  count_version(method, api_version);
+}
+
+void RpcMetrics::count_version(const api::Method& method, std::string_view api_version) {
   (method.kind == MethodKind::kUnary ? unary_versions : stream_versions)
       .add(api_version.empty() ? "unknown" : api_version);
 }

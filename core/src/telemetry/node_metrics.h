@@ -61,6 +61,8 @@ struct RpcMetrics {
   void on_unary(const api::Method& method, bool ok, uint64_t took_ns);
   // A call that the dispatcher refuses at once.
   void on_refused(std::string_view path, const api::RpcError& error);
+  // Part of on_start(). As in etcd, also for a call that is refused for lack of a leader.
+  void count_version(const api::Method& method, std::string_view api_version);
   // Whether on_timed() wants to know how long the whole call took, which costs a reading of the clock.
   bool is_timed(const api::Method& method) const {
     return extensive || method.id == api::MethodId::kMaintenanceSnapshot;

@@ -178,7 +178,11 @@ void Cluster::tick() {
   parts_.pipeline.tick();
   parts_.scheduler.schedule();
   parts_.removal.tick();
-  if (parts_.health.sample_leader()) hooks_.on_leaderless();
+  if (parts_.health.sample_leader()) {
+    log_warn(parts_.runtime.log, "no leader has been elected; writes and linearizable reads fail",
+             {{"action", "check that a majority of the members is running and connected"}});
+    hooks_.on_leaderless();
+  }
   watch_disk();
   watch_commits();
   parts_.health.sample_members();
@@ -304,14 +308,23 @@ bool Cluster::on_request(peer::Request request, peer::Answer answer) {
 // ---- Leadership
 // ------------------------------------------------------------------------------------------------------
 
+void Cluster::log_leader(const raft::SoftState& role) {
+  const Term term = role.leader ? role.term : Term();
+  if (std::exchange(logged_term_, term) == term) return;
+  if (!role.leader)
+    return log_info(parts_.runtime.log, "this member has no leader",
+                    {{"last-leader-member-id", leader_}, {"term", role.term}});
+  const bool own = role.leader.value == parts_.membership.self;
+  log_info(parts_.runtime.log, own ? "this member became the leader" : "a leader was elected",
+           {{"leader-member-id", role.leader}, {"term", role.term}});
+}
+
 void Cluster::on_role(const raft::SoftState& role) {
+  log_leader(role);
   if (role.leader && std::exchange(leader_, role.leader) != role.leader) {
     leader_since_ns_ = now_ns();
     parts_.removal.on_leader_known();
     parts_.health.on_leader(role.leader);
-    const bool own = role.leader.value == parts_.membership.self;
-    log_info(parts_.runtime.log, own ? "this member became the leader" : "a leader was elected",
-             {{"leader-member-id", role.leader}, {"term", role.term}});
   }
   start_clock();
   auto transfers = std::exchange(transfers_, {});
@@ -383,6 +396,15 @@ bool Cluster::others_may_lead() const {
     others += id != parts_.membership.self && peers_ && !peers_->is_down(MemberId(id));
   }
   return 2 * others > voters;
+}
+
+bool Cluster::lacks_leader() const {
+  if (parts_.raft.leader() || alone()) return false;
+  if (!leader_) return parts_.health.is_leaderless();  // it has just started, perhaps like the others
+  const auto& voters = parts_.raft.config().voters;
+  size_t down = 0;
+  for (const MemberId id : voters) down += peers_ && peers_->is_down(id);
+  return 2 * down >= voters.size() || !parts_.health.had_leader_recently();
 }
 
 void Cluster::stop(const api::RpcError& why) {

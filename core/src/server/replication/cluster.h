@@ -64,6 +64,9 @@ class Cluster final : public Outbox {
   bool alone() const { return parts_.membership.members().size() == 1; }
   // Whether there may be a leader that this member does not know: so many others are not known to be down.
   bool others_may_lead() const;
+  // For calls that require a leader. A transfer or a quick failover does not count: etcd's members would
+  // still believe in their old leader.
+  bool lacks_leader() const;
 
   // ---- Of the pipeline.
   // Makes up for ticks that were slept through: before anything is fed to the core that depends on its time.
@@ -119,6 +122,7 @@ class Cluster final : public Outbox {
   void on_welcome(MemberId from, const peer::Welcome& welcome);
   bool on_request(peer::Request request, peer::Answer answer);
   void measure_distance();
+  void log_leader(const raft::SoftState& role);
 
   Parts parts_;
   Hooks hooks_;
@@ -130,6 +134,7 @@ class Cluster final : public Outbox {
   uint32_t idle_ticks_ = 0;    // that are left until timer_ is due, and still to be counted
   MemberId leader_;            // known now, or last
   uint64_t leader_since_ns_ = 0;
+  Term logged_term_;  // of the leader that the log has named; 0: none, or it is lost
   std::map<MemberId, uint32_t> protocols_;
   std::vector<Transfer> transfers_;
 };

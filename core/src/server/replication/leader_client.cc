@@ -93,7 +93,8 @@ void LeaderClient::retry_after(const std::shared_ptr<Request>& request, uint64_t
     if (alive.expired()) return;
     request->timer = 0;
     if (now_ns() < request->deadline_ns) return attempt(request);
-    finish(*request, failed_with(api::Error::kTimeout));
+    const bool lacks_leader = request->is_idempotent && !parts_.raft.leader();
+    finish(*request, failed_with(lacks_leader ? api::Error::kNoLeader : api::Error::kTimeout));
   });
 }
 

@@ -136,6 +136,14 @@ bool MemberHealth::sample_leader() {
   return time_without_leader_ns() >= 3 * election_ns_ && !std::exchange(is_leaderless_, true);
 }
 
+bool MemberHealth::had_leader_recently() const {
+  const auto was_heard = [this](MemberId id) {
+    return id == parts_.raft.id() || disks_.reported_at_ns(id) + election_ns_ > now_ns();
+  };
+  return leader_ == parts_.raft.id() ? holds_for_majority(parts_.raft.config(), was_heard)
+                                     : was_heard(leader_);
+}
+
 void MemberHealth::on_resigned() { resigned_ns_ = last_commit_ns_ = now_ns(); }
 
 uint64_t MemberHealth::time_without_leader_ns() const {

@@ -53,6 +53,8 @@ class MemberHealth {
   // ---- Facts
   health_rules::Facts facts() const;
   bool is_leaderless() const { return is_leaderless_; }
+  // Whether it has heard from a leader, or as one from a majority, within the election timeout.
+  bool had_leader_recently() const;
   bool others_can_serve() const { return others_can_serve_; }
   uint64_t time_without_leader_ns() const;
   bool lacks_snapshot_space() const;

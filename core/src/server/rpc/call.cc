@@ -186,6 +186,8 @@ void Call::limit_time() {
 
 void Call::expire() {
   if (deadline_is_ours_ && stage_ >= Stage::kReading) return forget_limit();
+  if (deadline_is_ours_ && method_ == api::MethodId::kLeaseTimeToLive && !context_.admin().leader())
+    return finish(api::rpc_error(api::Error::kNoLeader));
   finish(deadline_is_ours_
              ? context_.requests().timeout_error(deadline_ns_ - context_.requests().timeout_ns())
              : api::context_deadline_exceeded());

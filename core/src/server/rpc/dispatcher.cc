@@ -21,6 +21,14 @@ api::RpcError not_implemented(const api::Method& method) {
   return api::unimplemented(std::string("method ") + std::string(method.name()) + " not implemented");
 }
 
+std::string_view api_version_of(const plugin::CallInfo& info) {
+  for (const plugin::Header& header : info.metadata) {
+    if (text_of(header.name) == "client-api-version" && wire::valid_utf8(text_of(header.value)))
+      return text_of(header.value);
+  }
+  return {};
+}
+
 Caller caller_of(const plugin::CallInfo& info) {
   std::string_view token, authorization, certificate_name;
   Caller caller(Caller::Origin::kClient);
@@ -103,6 +111,9 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
     // A v2 client sends its password with each request, and so cannot log in at another member.
     const bool is_v2_login =
         method->id == api::MethodId::kAuthenticate && writer->query(api::kV2CallerId) != nullptr;
+    if (*error == api::rpc_error(api::Error::kNoLeader) && caller.origin == Caller::Origin::kClient &&
+        api::is_etcd_rpc(method->id))
+      replica_.metrics->rpc.count_version(*method, api_version_of(info));
     if (!is_v2_login || *error != api::rpc_error(api::Error::kNotSupportedForLearner)) return refuse(*error);
   }
 
@@ -117,9 +128,8 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     const std::string_view name = text_of(header.name), value = text_of(header.value);
     if (name == "client-api-version" && !wire::valid_utf8(value))
       return api::rpc_error(api::Error::kInvalidClientAPIVersion);
-    // Only once open streams are ended for it, too: an election, or this member's start, is soon over.
     if (name == "hasleader" && value == "true" &&
-        (replica_.member_health->is_leaderless() || (api::is_watch(method->id) && lacks_source(context_))))
+        (replica_.cluster->lacks_leader() || (api::is_watch(method->id) && lacks_source(context_))))
       return api::rpc_error(api::Error::kNoLeader);
   }
   if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))
