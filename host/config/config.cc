@@ -188,6 +188,11 @@ Status read_cluster(Config* config) {
   // At a lower rate the pauses between chunks would look like a member that has stopped.
   if (node.snapshot_bytes_per_second != 0 && node.snapshot_bytes_per_second < 65536)
     return wrong(values, "snapshot-bytes-per-second", "is too low; use at least 65536, or 0 for no limit");
+  const int64_t priority = values.signed_number("leader-priority");
+  if (priority < 0 || priority > 9)
+    return wrong(values, "leader-priority",
+                 "is out of range; use 0 to 9, and the highest for the preferred leader");
+  node.leader_priority = static_cast<uint32_t>(priority);
   const int64_t learners = values.signed_number("max-learners");
   if (learners < 0) return wrong(values, "max-learners", "is negative; use 0 to allow no learners");
   node.max_learners =

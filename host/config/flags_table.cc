@@ -336,6 +336,8 @@ const std::vector<FlagRow> kFlags = {
      "one for every 3 CPUs, and 4 at most."},
     {kQuorate, "io-threads-eager", kBool, "false", kHonoured,
      "Give quiet connections to the I/O threads, too. It adds latency, and is meant for testing plugins."},
+    {kQuorate, "leader-priority", kSigned, "5", kHonoured,
+     "From 0 to 9. The healthy voter with the highest priority becomes the leader."},
     {kQuorate, "snapshot-bytes-per-second", kUnsigned, "268435456", kHonoured,
      "The rate at which this member fetches a snapshot from the leader; at least 65536. 0: no limit."},
     {kQuorate, "storage-call-timeout", kDuration, "2m0s", kHonoured,

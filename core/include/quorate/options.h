@@ -45,6 +45,7 @@ struct NodeOptions {
   bool force_new_cluster = false;
   bool strict_reconfig = true;  // membership changes that could cost the quorum are refused
   uint32_t max_learners = 1;
+  uint32_t leader_priority = 5;  // 0 to 9; a healthy voter with a higher one is preferred
   // With URLs, a restore makes a standby, and data that is not a standby's is refused.
   StandbyOptions standby;
 

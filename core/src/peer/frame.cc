@@ -59,10 +59,11 @@ QUORATE_PEER_MESSAGE(7, Heartbeat) {
 }
 QUORATE_PEER_MESSAGE(8, HeartbeatResponse) {
   f(2, m.term), f(4, m.read_sequence), f(5, m.declines), f(6, m.disk_delay_ms), f(7, m.engine_write_ms);
+  f(8, m.is_behind), f(9, m.unreachable_voters);
 }
 QUORATE_PEER_MESSAGE(9, ReadIndexRequest) { f(2, m.term), f(4, m.id); }
 QUORATE_PEER_MESSAGE(10, ReadIndexResponse) { f(2, m.term), f(3, m.index), f(4, m.id); }
-QUORATE_PEER_MESSAGE(11, TimeoutNow) { f(2, m.term); }
+QUORATE_PEER_MESSAGE(11, TimeoutNow) { f(2, m.term), f(3, m.is_requested); }
 QUORATE_PEER_MESSAGE(12, InstallSnapshot) { f(2, m.term); }
 QUORATE_PEER_MESSAGE(13, SnapshotStatus) { f(2, m.term), f(3, m.index), f(4, m.outcome); }
 #undef QUORATE_PEER_MESSAGE

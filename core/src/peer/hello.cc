@@ -41,6 +41,7 @@ std::string encode(const Hello& hello) {
     if (hello.urls[i].size() <= kMaxText) out.bytes_field(12, hello.urls[i]);
   }
   out.varint_field(13, hello.handshake);
+  if (hello.priority) out.varint_field(14, *hello.priority + 1);
   return finish(out);
 }
 
@@ -89,6 +90,9 @@ bool decode(std::string_view bytes, Hello* out) {
         break;
       case 13:
         out->handshake = v;
+        break;
+      case 14:
+        if (v >= 1 && v <= 10) out->priority = static_cast<uint32_t>(v - 1);
         break;
       default:
         break;

@@ -192,7 +192,8 @@ Hello Peers::hello_to(MemberId member, Lane lane) const {
           .term = own.term,
           .last_index = own.last_index,
           .boot = boot_,
-          .urls = hooks_.own_urls ? hooks_.own_urls() : std::vector<std::string>()};
+          .urls = hooks_.own_urls ? hooks_.own_urls() : std::vector<std::string>(),
+          .priority = self_.priority};
 }
 
 std::unique_ptr<Link> Peers::link_to(MemberId member, Lane lane) {

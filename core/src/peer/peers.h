@@ -22,6 +22,7 @@ struct Self {
   MemberId member;
   std::string node_id;   // of the log
   std::string software;  // version
+  std::optional<uint32_t> priority{};
 };
 
 class Peers {

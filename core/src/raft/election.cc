@@ -12,10 +12,27 @@ namespace quorate::raft {
 // ---- Timers
 // ------------------------------------------------------------------------------------------------------
 
+void RaftCore::set_priority(MemberId member, uint32_t priority) {
+  priorities_.erase(member);
+  if (priority != kDefaultPriority) priorities_[member] = priority;
+}
+
+uint32_t RaftCore::priority(MemberId member) const {
+  const auto at = priorities_.find(member);
+  return at == priorities_.end() ? kDefaultPriority : at->second;
+}
+
 uint32_t RaftCore::rank() const {
-  uint32_t rank = 0;
-  for (MemberId id : config_.voters) rank += id < options_.id && id != last_leader_;
-  return rank;
+  // The preferred member may need two round trips to a distant one.
+  constexpr uint32_t kRanksForPreferred = 2;
+  const uint32_t own = priority(options_.id);
+  uint32_t higher = 0, equal = 0;
+  for (MemberId id : config_.voters) {
+    if (id == last_leader_) continue;
+    higher += priority(id) > own;
+    equal += priority(id) == own && id < options_.id;
+  }
+  return higher + equal + (higher != 0 ? kRanksForPreferred : 0);
 }
 
 void RaftCore::set_timer(uint32_t base_ticks) {

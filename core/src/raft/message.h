@@ -90,6 +90,9 @@ struct HeartbeatResponse {
   uint64_t read_sequence = 0;
   bool declines = false;  // the lead, as things are: it is not to be handed over to this member
   uint64_t disk_delay_ms = 0, engine_write_ms = 0;  // as in Heartbeat
+  // Nor does the core use these, which keep a preferred member from being handed the leadership.
+  bool is_behind = false;
+  uint64_t unreachable_voters = 0;
 };
 
 // A follower asks the leader for an index that a linearizable read must wait for.
@@ -106,6 +109,7 @@ struct ReadIndexResponse {
 // The leader hands over: campaign now (Raft thesis 3.10).
 struct TimeoutNow {
   Term term;
+  bool is_requested = false;  // by an operator; the core neither sets nor reads it
 };
 
 // The leader offers a snapshot because the entries needed are gone. Its bytes travel outside the core.

@@ -306,6 +306,10 @@ class RaftCore {
   void restrict(bool may_vote, bool may_campaign, bool yields = false);
   // Whatever this member has lost, `member` has: it gets a vote even while nobody else may. 0: nobody has.
   void trust(MemberId member) { trusted_ = member; }
+  // A voter with a higher priority campaigns sooner. It changes no vote, and members need not agree on it.
+  static constexpr uint32_t kDefaultPriority = 5;
+  void set_priority(MemberId member, uint32_t priority);
+  uint32_t priority(MemberId member) const;
   // This member and `other` are the only voters, and no change of that is in the log: so nothing was ever
   // committed, and nobody elected, that this one does not know of.
   bool is_pair_with(MemberId other) const;
@@ -469,6 +473,7 @@ class RaftCore {
   MemberId last_leader_;         // for rank(), also after it is gone
   bool may_vote_ = true;
   MemberId trusted_;
+  std::map<MemberId, uint32_t> priorities_;  // other than the default
   bool may_campaign_ = true;
   bool yields_ = false;
   bool yielded_ = false;  // since a leader was heard: the others have had their chance

@@ -91,6 +91,7 @@ void Server::assemble_cluster() {
       r.runtime.executor->clock(), r.runtime.log, *r.raft, r.membership, [this] { on_removed(); }});
   Cluster::Hooks hooks = peer_service_.cluster_hooks();
   hooks.on_fatal = [this](const std::string& why) { fatal(why); };
+  hooks.is_busy = [this] { return replica_.snapshots->pinned() != Index(UINT64_MAX) || standby_.is_busy(); };
   r.cluster = std::make_unique<Cluster>(Cluster::Parts{.runtime = r.runtime,
                                                        .dialer = r.environment.dialer,
                                                        .raft = *r.raft,

@@ -54,6 +54,15 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
   out->gauge("etcd_server_has_leader", "1 if a leader is known.", !replica.joining && replica.raft->leader());
   out->gauge("etcd_server_is_leader", "1 if this member leads.",
              !replica.joining && replica.raft->is_leader());
+  out->gauge("quorate_leader_priority", "This member's --leader-priority.", replica.options.leader_priority);
+  if (!replica.joining) {
+    for (const auto& [id, obstacle, wait_ns] :
+         replica.member_health->preference().preferred(replica.now_ns()))
+      out->gauge("quorate_preferred_leader_wait_seconds",
+                 "The least time until this leader hands over to a voter of higher priority.",
+                 (wait_ns + 999'999'999) / 1'000'000'000,
+                 {{"member", api::to_hex(id.value)}, {"reason", LeaderPreference::name_of(obstacle)}});
+  }
   out->gauge("etcd_server_is_learner", "1 if this member is a learner.", replica.is_learner());
   for (const auto& [id, member] : membership.members())
     out->gauge("etcd_network_known_peers", "1 for each member.", 1,

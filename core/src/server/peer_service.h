@@ -17,7 +17,7 @@ class PeerService {
               const std::unique_ptr<LeaseKeeper>& leases)
       : replica_(replica), context_(context), repair_(repair), leases_(leases) {}
 
-  // The hooks for the Cluster, except on_fatal, which concerns the whole node.
+  // The hooks for the Cluster, except on_fatal and is_busy, which concern the whole node.
   Cluster::Hooks cluster_hooks();
   void answer_as_leader(const AskCall& call, Cluster::Answered done);
   void store_note(const std::string& note);

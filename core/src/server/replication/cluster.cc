@@ -20,11 +20,12 @@ api::RpcError timeout() { return api::rpc_error(api::Error::kTimeout); }
 }  // namespace
 
 Cluster::Cluster(Parts parts, Hooks hooks) : parts_(std::move(parts)), hooks_(std::move(hooks)) {
+  parts_.raft.set_priority(parts_.raft.id(), parts_.options.leader_priority);
   if (parts_.dialer == nullptr) return;
   peers_ = std::make_unique<peer::Peers>(
       parts_.runtime, *parts_.dialer,
       peer::Self{ClusterId(parts_.membership.cluster_id), MemberId(parts_.membership.self), parts_.node_id,
-                 kEtcdVersion},
+                 kEtcdVersion, parts_.options.leader_priority},
       peer_hooks());
 }
 
@@ -104,7 +105,7 @@ void Cluster::members_changed() {
   if (stopped_) return;
   parts_.votes.on_members_changed();
   for (const auto& [id, shared] : parts_.membership.removed()) {
-    parts_.health.disks().forget(MemberId(id));
+    parts_.health.forget(MemberId(id));
   }
   if (peers_) {
     for (const auto& [id, info] : parts_.membership.members()) peers_->set(MemberId(id), info.peer_urls);
@@ -186,6 +187,7 @@ void Cluster::tick() {
   watch_disk();
   watch_commits();
   parts_.health.sample_members();
+  watch_priorities();
   for (size_t i = 0; i < transfers_.size();) {
     if (transfers_[i].deadline_ns > now) {
       ++i;
@@ -212,6 +214,18 @@ void Cluster::watch_disk() {
   parts_.scheduler.schedule();
 }
 
+void Cluster::watch_priorities() {
+  const raft::Leader* leader = parts_.raft.as_leader();
+  if (leader == nullptr || leader->transfer_to) return;
+  LeaderPreference& preference = parts_.health.preference();
+  preference.set_busy(leader->pending_change > parts_.apply_queue.applied() || hooks_.is_busy());
+  const MemberId target = preference.target(now_ns());
+  if (!target || !transfer(target, now_ns(), [](bool) {})) return;
+  preference.on_hand_over(target);
+  log_info(parts_.runtime.log, "a member with a higher priority is healthy; transferring leadership",
+           {{"transferee-member-id", target}});
+}
+
 void Cluster::watch_commits() {
   parts_.health.sample_commits();
   if (!parts_.health.must_resign()) return;
@@ -233,6 +247,10 @@ void Cluster::watch_commits() {
 void Cluster::send(raft::Envelope envelope) {
   if (std::holds_alternative<raft::AppendEntries>(envelope.message)) ++parts_.metrics.sent_appends;
   parts_.health.annotate(envelope);
+  if (auto* timeout_now = std::get_if<raft::TimeoutNow>(&envelope.message)) {
+    timeout_now->is_requested = std::ranges::any_of(
+        transfers_, [&](const Transfer& one) { return one.is_requested && one.target == envelope.to; });
+  }
   if (peers_) peers_->send(std::move(envelope));
 }
 void Cluster::flush() {
@@ -259,6 +277,7 @@ void Cluster::on_message(MemberId from, raft::Message message) {
 // acknowledged to this leader, or has other entries there again, would wait for ever for what comes behind.
 void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
   if (hello.lane != plugin::Lane::kControl) return;
+  parts_.raft.set_priority(from, hello.priority.value_or(raft::RaftCore::kDefaultPriority));
   parts_.raft.recheck_log(from, hello.last_index);
   parts_.scheduler.schedule();
 }
@@ -336,7 +355,8 @@ void Cluster::on_role(const raft::SoftState& role) {
   }
 }
 
-bool Cluster::transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done) {
+bool Cluster::transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done,
+                       bool is_requested) {
   count_idle_ticks();
   const raft::Leader* leader = parts_.raft.as_leader();
   if (leader == nullptr) return false;
@@ -344,7 +364,7 @@ bool Cluster::transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<voi
   auto at = leader->members.find(target);
   if (at == leader->members.end() || at->second.declines) return false;
   if (!parts_.raft.transfer_leadership(target)) return false;
-  transfers_.push_back({target, deadline_ns, std::move(done)});
+  transfers_.push_back({target, deadline_ns, std::move(done), is_requested});
   parts_.scheduler.schedule();
   return true;
 }

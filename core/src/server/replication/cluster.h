@@ -54,6 +54,7 @@ class Cluster final : public Outbox {
     std::function<void()> on_contradicted;  // a leader has other entries than those committed here
     std::function<void(const std::string&)> on_fatal;
     std::function<void()> on_leaderless;  // for three election timeouts; once, until there is one again
+    std::function<bool()> is_busy;        // with work that a change of leader would undo
   };
   Cluster(Parts parts, Hooks hooks);
   ~Cluster();
@@ -80,8 +81,10 @@ class Cluster final : public Outbox {
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out);
   peer::Peers* peers() { return peers_.get(); }
 
-  // Hands leadership to `target`; `done` learns whether it leads now. False: not possible.
-  bool transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done);
+  // Hands leadership to `target`; `done` learns whether it leads now. False: not possible. `is_requested`:
+  // by an operator, whose choice overrides priorities for a while.
+  bool transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<void(bool)> done,
+                bool is_requested = false);
   // Whether a round trip to some member takes many milliseconds.
   bool is_distant() const { return is_distant_; }
 
@@ -106,6 +109,7 @@ class Cluster final : public Outbox {
     MemberId target;
     uint64_t deadline_ns = 0;
     UniqueFunction<void(bool)> done;
+    bool is_requested = false;
   };
 
   uint64_t now_ns() const { return parts_.runtime.executor->clock().monotonic_ns(); }
@@ -117,6 +121,7 @@ class Cluster final : public Outbox {
   void restrict_core();
   void watch_disk();
   void watch_commits();
+  void watch_priorities();
   void on_message(MemberId from, raft::Message message);
   void on_greeted(MemberId from, const peer::Hello& hello);
   void on_welcome(MemberId from, const peer::Welcome& welcome);

@@ -59,15 +59,48 @@ bool MemberHealth::can_replace(MemberId member, MemberId sick) const {
   return member != sick && std::max(disk_delay_ns(member), now_ns() - last_commit_ns_) < limit_ns;
 }
 
+void MemberHealth::sample_fitness() {
+  const raft::RaftCore& raft = parts_.raft;
+  if (now_ns() >= commit_marked_ns_ + std::max(election_ns_, kSecond)) {
+    commit_marked_ns_ = now_ns();
+    older_commit_ = std::exchange(newer_commit_, raft.commit_index());
+  }
+  const bool is_slower = disks_.is_persistently_slow() && disks_.is_healthier(raft.leader());
+  fitness_ = {.is_behind = is_slower || must_proxy() || parts_.store->applied() < older_commit_};
+  for (const MemberId id : raft.config().voters)
+    fitness_.unreachable_voters += id != raft.id() && !parts_.is_connected(id);
+}
+
+LeaderPreference::Obstacle MemberHealth::obstacle_of(MemberId member, const raft::Progress& progress) const {
+  using enum LeaderPreference::Obstacle;
+  const auto reported = reported_fitness_.find(member);
+  if (reported == reported_fitness_.end() || !parts_.is_connected(member) ||
+      disks_.reported_at_ns(member) + election_ns_ < now_ns())
+    return kUnreachable;
+  if (reported->second.unreachable_voters > fitness_.unreachable_voters) return kPartitioned;
+  // A member also declines during a hiccup, which only delays a transfer.
+  const uint64_t delay_ns = disks_.reported_delay_ns(member);
+  if (delay_ns > election_ns_ || (progress.declines && delay_ns < disks_.blocked_ns())) return kUnhealthy;
+  return reported->second.is_behind || progress.match < older_commit_ ? kBehind : kNone;
+}
+
+void MemberHealth::forget(MemberId member) {
+  disks_.forget(member);
+  preference_.forget(member);
+  reported_fitness_.erase(member);
+}
+
 void MemberHealth::sample_members() {
   const raft::RaftCore& raft = parts_.raft;
   const auto is_replaceable = [&](MemberId sick) {
     return holds_for_majority(raft.config(), [&](MemberId id) { return can_replace(id, sick); });
   };
+  sample_fitness();
   needed_.clear();
   if (const raft::Leader* leader = raft.as_leader()) {
     for (const auto& [id, progress] : leader->members) {
       if (!is_replaceable(id) && !QUORATE_MUTANT(134)) needed_.push_back(id);
+      preference_.observe(id, obstacle_of(id, progress), now_ns());
     }
     others_can_serve_ = is_replaceable(raft.id());
   } else {
@@ -81,6 +114,9 @@ void MemberHealth::on_received(MemberId from, const raft::Message& message) {
     if (heartbeat->term >= parts_.raft.term()) is_needed_ = heartbeat->is_needed;
   } else if (const auto* response = std::get_if<raft::HeartbeatResponse>(&message)) {
     disks_.on_report(from, {response->disk_delay_ms, response->engine_write_ms}, now_ns());
+    reported_fitness_[from] = {response->is_behind, response->unreachable_voters};
+  } else if (const auto* transfer = std::get_if<raft::TimeoutNow>(&message)) {
+    if (transfer->is_requested && transfer->term == parts_.raft.term()) preference_.suspend(now_ns());
   }
 }
 
@@ -97,11 +133,14 @@ void MemberHealth::annotate(raft::Envelope& envelope) {
     heartbeat->is_needed = std::ranges::find(needed_, envelope.to) != needed_.end();
   } else if (auto* response = std::get_if<raft::HeartbeatResponse>(&envelope.message)) {
     add_report(*response);
+    response->is_behind = fitness_.is_behind;
+    response->unreachable_voters = fitness_.unreachable_voters;
   }
 }
 
 // Every member counts the leaders that left with a slow disk, because any of them may lead next.
 void MemberHealth::on_leader(MemberId leader) {
+  preference_.on_leader(leader, now_ns());
   const MemberId previous = std::exchange(leader_, leader);
   if (previous == leader) return;
   const bool was_own = previous == parts_.raft.id();
@@ -221,13 +260,14 @@ MemberId MemberHealth::successor(bool must_be_faster) const {
   const raft::Leader* leader = parts_.raft.as_leader();
   if (leader == nullptr) return MemberId();
   MemberId best;
-  Index match;
+  std::pair<uint32_t, Index> best_merit;
   for (const auto& [id, progress] : leader->members) {
     if (must_be_faster && !disks_.is_healthier(id) && !QUORATE_MUTANT(106)) continue;
-    if (best && progress.match <= match) continue;
+    const std::pair merit(preference_.is_fit(id) ? 1 + parts_.raft.priority(id) : 0, progress.match);
+    if (best && merit <= best_merit) continue;
     if (!parts_.raft.config().voters.contains(id) || progress.declines || !parts_.is_connected(id)) continue;
     best = id;
-    match = progress.match;
+    best_merit = merit;
   }
   return best;
 }

@@ -13,6 +13,7 @@
 #include "quorate/options.h"
 #include "server/replication/disk_health.h"
 #include "server/replication/health_rules.h"
+#include "server/replication/leader_preference.h"
 #include "server/replication/pipeline/log_appender.h"
 #include "server/replication/transfer_backoff.h"
 #include "server/state/membership.h"
@@ -49,6 +50,8 @@ class MemberHealth {
   void on_transfer_started() { last_transfer_ns_ = now_ns(); }
   void on_resigned();
   DiskHealth& disks() { return disks_; }
+  LeaderPreference& preference() { return preference_; }
+  void forget(MemberId member);
 
   // ---- Facts
   health_rules::Facts facts() const;
@@ -79,7 +82,8 @@ class MemberHealth {
     MemberId target;  // 0 exactly if there is no reason
   };
   Transfer wanted_transfer() const;
-  // The connected and willing voter with the longest log. 0: there is none, or this member does not lead.
+  // The best connected and willing voter: by health, then priority, then the length of its log. 0: there is
+  // none, or this member does not lead.
   MemberId successor(bool must_be_faster = false) const;
 
  private:
@@ -88,6 +92,8 @@ class MemberHealth {
   bool can_replace(MemberId member, MemberId sick) const;
   uint64_t disk_delay_ns(MemberId member) const;
   bool must_endure_slowness() const;
+  void sample_fitness();
+  LeaderPreference::Obstacle obstacle_of(MemberId member, const raft::Progress& progress) const;
 
   const Parts parts_;
   const uint64_t election_ns_, max_unsynced_bytes_, max_log_bytes_;
@@ -104,6 +110,18 @@ class MemberHealth {
   uint64_t probed_ns_ = 0, syncs_at_probe_ = 0;
   TransferBackoff slow_transfers_;
   uint64_t slow_transfer_ns_ = 0;  // of the last one
+
+  // What only a member itself knows about its fitness to lead.
+  struct Fitness {
+    bool is_behind = false;
+    uint64_t unreachable_voters = 0;
+  };
+  Fitness fitness_;
+  std::map<MemberId, Fitness> reported_fitness_;
+  // The commit index at the last two marks, which are an election timeout or more apart.
+  Index older_commit_, newer_commit_;
+  uint64_t commit_marked_ns_ = 0;
+  LeaderPreference preference_{parts_.raft};
 };
 
 }  // namespace quorate::server

@@ -124,7 +124,7 @@ bool Admin::is_established_leader() const { return replica_.apply_queue->is_esta
 
 bool Admin::transfer_leadership(MemberId target, UniqueFunction<void(bool)> done) {
   return replica_.cluster->transfer(target, replica_.now_ns() + replica_.request_timeout_ns(),
-                                    std::move(done));
+                                    std::move(done), /*is_requested=*/true);
 }
 
 size_t Admin::connected_voters(uint64_t since_ns) const {

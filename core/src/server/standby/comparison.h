@@ -20,6 +20,7 @@ class Comparison {
   void run(Done done);
   // To be called periodically. Runs one when the interval has passed, and soon after `is_due` was set.
   void tick(bool is_due);
+  bool is_running() const { return !waiters_.empty(); }
   // What the last ones have left for the operator; empty: nothing.
   const std::string& problem() const { return problem_; }
 

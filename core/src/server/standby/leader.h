@@ -40,6 +40,10 @@ class Leader {
 
   // What only the leader knows, as sentences. `is_behind`: the member has not been current for a while.
   std::vector<std::string> problems(bool is_behind) const;
+  bool is_busy() const {
+    return !requests_.empty() || role_ == StandbyRole::kFencing ||
+           (following_ && following_->comparison.is_running());
+  }
   const SourceClient& source() const { return session_.source; }
 
  private:

@@ -119,6 +119,8 @@ void Standby::tick() {
   }
 }
 
+bool Standby::is_busy() const { return parts_ && parts_->leader && parts_->leader->is_busy(); }
+
 std::string Standby::outage() const { return parts_ ? parts_->forwarder.outage() : ""; }
 
 std::vector<Alarms::Alarm> Standby::source_alarms() const {

@@ -1,6 +1,6 @@
-// The part of a member that makes its cluster a standby of another one (docs/operate/standby.md). It starts and
-// stops the Forwarder and the Leader as the replicated role changes. In a cluster that never was a standby
-// it holds neither, and costs one comparison for each entry.
+// The part of a member that makes its cluster a standby of another one (docs/operate/standby.md). It starts
+// and stops the Forwarder and the Leader as the replicated role changes. In a cluster that never was a
+// standby it holds neither, and costs one comparison for each entry.
 //
 // [loop] Owned by the Server.
 #pragma once
@@ -44,6 +44,9 @@ class Standby {
   // See standby::SourceView.
   std::vector<Alarms::Alarm> source_alarms() const;
   std::optional<uint64_t> foreign_fence() const;
+
+  // This member leads a comparison or a promotion.
+  bool is_busy() const;
 
   // ---- For the Standby service and the metrics
   void describe(wire::Arena& arena, api::StandbyResponse* out) const;
