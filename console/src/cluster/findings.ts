@@ -136,6 +136,27 @@ function* checkHistory(metrics: Sample[], now: number): Generator<Finding> {
   yield { ...warning("uncompacted", problem, advice), page: "space" };
 }
 
+const PREFERRED_REASONS = new Map([
+  ["unreachable", "the leader cannot reach it"],
+  ["partitioned", "it cannot reach all members that the leader reaches"],
+  ["unhealthy", "its disk is slow or full, or it is repairing its data"],
+  ["behind", "it does not keep up with the writes"],
+  ["moved", "an operator has moved the leadership"],
+  ["waiting", "it has not been healthy for long enough"],
+  ["busy", "a membership change, a snapshot transfer or a standby's check is under way"],
+]);
+
+function* checkPreferred(cluster: Cluster, metrics: Sample[]): Generator<Finding> {
+  for (const { labels, value } of named(metrics, "quorate_preferred_leader_wait_seconds")) {
+    const member = cluster.members.find(({ id }) => BigInt(id).toString(16) === labels.member);
+    const reason = PREFERRED_REASONS.get(labels.reason ?? "");
+    if (!member || !reason) continue;
+    const problem = `${labelOf(member)} has a higher priority than the leader, but ${reason}.`;
+    const advice = value > 0 ? `It can take over in ${formatCount(value)} s at the earliest.` : "";
+    yield { ...warning("preferred-leader", problem, advice), member: member.id };
+  }
+}
+
 function* checkClients(label: string, metrics: Sample[]): Generator<Finding> {
   const open = total(metrics, "quorate_client_connections");
   const limit = total(metrics, "quorate_client_connections_limit");
@@ -197,7 +218,9 @@ export function findProblems(cluster: Cluster, now: number): Finding[] {
     const { id, report } = member;
     const own = report ? [...checkMember(cluster, member, report, now)] : [explainAbsence(member)];
     findings.push(...own.map((finding) => ({ ...finding, member: id })));
-    if (report && id === cluster.leader) findings.push(...checkHistory(report.metrics, now));
+    if (report && id === cluster.leader) {
+      findings.push(...checkHistory(report.metrics, now), ...checkPreferred(cluster, report.metrics));
+    }
   }
   const versions = new Set(reportsOf(cluster).flatMap(({ version, metrics }) => (metrics.length > 0 ? version : [])));
   if (versions.size > 1) {

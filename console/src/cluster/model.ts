@@ -24,9 +24,11 @@ export const METRICS = [
   "quorate_build_info",
   "quorate_certificate_expiry_timestamp_seconds",
   "quorate_client_connections",
+  "quorate_leader_priority",
   "quorate_limited_callers",
   "quorate_limits_file_invalid",
   "quorate_plugin_info",
+  "quorate_preferred_leader_wait_seconds",
   "quorate_quota_used_bytes",
   "quorate_watch_lag_seconds",
 ];
@@ -152,6 +154,14 @@ export function bestReport(cluster: Cluster): Report | undefined {
 /** The committed entries that a member has not applied. */
 export const lagOf = (cluster: Cluster, report: Report): number =>
   Math.max((bestReport(cluster)?.committed ?? 0) - report.applied, 0);
+
+const DEFAULT_PRIORITY = 5;
+
+/** Undefined if it is unknown, or if no member has another than the default. */
+export function priorityOf(cluster: Cluster, member: Member): number | undefined {
+  const of = ({ report }: Member) => named(report?.metrics ?? [], "quorate_leader_priority")[0]?.value;
+  return cluster.members.some((one) => (of(one) ?? DEFAULT_PRIORITY) !== DEFAULT_PRIORITY) ? of(member) : undefined;
+}
 
 export function roleOf(cluster: Cluster, member: Member): string {
   if (member.state === "unreachable" || member.state === "not started") return member.state;

@@ -9,7 +9,7 @@ import { LiveChart, type Series } from "./chart";
 import { Diagram } from "./diagram";
 import { findProblems, MAX_LAG, QUOTA_WARNING } from "./findings";
 import { total } from "./metrics";
-import { bestReport, type Cluster, labelOf, lagOf, type Member, reportsOf, roleOf } from "./model";
+import { bestReport, type Cluster, labelOf, lagOf, type Member, priorityOf, reportsOf, roleOf } from "./model";
 import { monitor } from "./monitor";
 
 const RATE: Series[] = [
@@ -70,6 +70,7 @@ function MemberRow({ cluster, member }: { cluster: Cluster; member: Member }) {
   const role = roleOf(cluster, member);
   const lag = report && lagOf(cluster, report);
   const share = report && report.quota > 0 ? report.used / report.quota : 0;
+  const priority = priorityOf(cluster, member);
   return (
     <tr>
       <th scope="row" title={member.clientUrls.join(", ")}>
@@ -78,6 +79,7 @@ function MemberRow({ cluster, member }: { cluster: Cluster; member: Member }) {
       </th>
       <td>
         <span className={`badge ${ROLE_TONES[role] ?? ""}`}>{role}</span>
+        {priority !== undefined && <small className="muted"> priority&nbsp;{priority}</small>}
       </td>
       <td className={`number ${lag && lag > MAX_LAG ? "text-warning" : ""}`}>
         {lag === undefined ? "–" : formatCount(lag)}

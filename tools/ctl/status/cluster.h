@@ -49,6 +49,14 @@ struct Report {
   bool has_invalid_limits = false, has_inactive_authorizer = false;
   uint64_t connections = 0, connection_limit = 0;  // of clients; a limit of 0 is unknown
   uint64_t watch_lag_s = 0;
+  std::optional<uint64_t> leader_priority;
+  // From the leader: the voters of higher priority, and why they do not lead.
+  struct Preferred {
+    uint64_t id = 0;
+    std::string reason;
+    uint64_t wait_s = 0;
+  };
+  std::vector<Preferred> preferred;
 };
 
 struct Member {

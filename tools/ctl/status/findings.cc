@@ -44,6 +44,7 @@ class Inspection {
       check_raft(member, *member.report);
       check_storage(member, *member.report);
       if (member.id == leader_) check_history(member.report->history);
+      if (member.id == leader_) check_preferred(*member.report);
       check_clients(member, *member.report);
       check_access(member, *member.report);
       check_certificate(member, *member.report);
@@ -166,6 +167,27 @@ class Inspection {
       warn("lag", member.id,
            label + " is " + to_string(lag) +
                " entries behind. If it does not catch up, check its disk and network.");
+  }
+
+  void check_preferred(const Report& report) {
+    static const std::map<std::string, std::string> kReasons = {
+        {"unreachable", "the leader cannot reach it"},
+        {"partitioned", "it cannot reach all members that the leader reaches"},
+        {"unhealthy", "its disk is slow or full, or it is repairing its data"},
+        {"behind", "it does not keep up with the writes"},
+        {"moved", "an operator has moved the leadership"},
+        {"waiting", "it has not been healthy for long enough"},
+        {"busy", "a membership change, a snapshot transfer or a standby's check is under way"}};
+    for (const Report::Preferred& preferred : report.preferred) {
+      const auto member = std::ranges::find(cluster_.members, preferred.id, &Member::id);
+      const auto reason = kReasons.find(preferred.reason);
+      if (member == cluster_.members.end() || reason == kReasons.end()) continue;
+      warn("preferred-leader", preferred.id,
+           label_of(*member) + " has a higher priority than the leader, but " + reason->second + "." +
+               (preferred.wait_s == 0
+                    ? ""
+                    : " It can take over in " + to_string(preferred.wait_s) + " s at the earliest."));
+    }
   }
 
   void check_storage(const Member& member, const Report& report) {

@@ -141,6 +141,10 @@ Report parse_metrics(std::string_view text) {
       report.engine = labels["plugin"].substr(kStorage.size());
     if (name == "etcd_debugging_server_alarms" && sample->value != 0)
       report.alarms.insert({to_uint(labels["server_id"], 16).value_or(0), labels["alarm_type"]});
+    if (name == "quorate_leader_priority") report.leader_priority = sample->value;
+    if (name == "quorate_preferred_leader_wait_seconds")
+      report.preferred.push_back(
+          {to_uint(labels["member"], 16).value_or(0), labels["reason"], sample->value});
     if (name == "quorate_certificate_expiry_timestamp_seconds")
       keep_earliest({static_cast<int64_t>(sample->value), labels["path"]}, &report.expiry);
   }

@@ -1,5 +1,7 @@
 #include "tools/ctl/status/output.h"
 
+#include <algorithm>
+
 #include "tools/ctl/text.h"
 
 namespace quorate::ctl::status {
@@ -27,6 +29,16 @@ std::vector<std::string> alarm_types(const Cluster& cluster, const Member& membe
   return types;
 }
 
+std::optional<uint64_t> priority_of(const Member& member) {
+  return member.report ? member.report->leader_priority : std::nullopt;
+}
+
+bool has_priorities(const Cluster& cluster) {
+  constexpr uint64_t kDefault = 5;
+  return std::ranges::any_of(
+      cluster.members, [&](const Member& one) { return priority_of(one).value_or(kDefault) != kDefault; });
+}
+
 Row row_of(const Cluster& cluster, const Member& member) {
   std::string role = role_of(cluster, member);
   if (!member.report) role = (role == "follower" ? "" : role + ", ") + state_of(member);
@@ -49,6 +61,8 @@ Row row_of(const Cluster& cluster, const Member& member) {
              size,
              join(alarm_types(cluster, member), ","),
              expiry};
+  const std::optional<uint64_t> priority = priority_of(member);
+  if (has_priorities(cluster)) row.push_back(priority ? to_string(*priority) : "");
   for (std::string& cell : row) cell = cell.empty() ? "-" : printable(cell);
   return row;
 }
@@ -80,6 +94,7 @@ std::string member_json(const Cluster& cluster, const Member& member) {
        {"name", text_or_null(member.name)},
        {"state", json_quote(state_of(member))},
        {"role", json_quote(role_of(cluster, member))},
+       {"leaderPriority", report.leader_priority ? to_string(*report.leader_priority) : kNull},
        {"peerURLs", strings(member.peer_urls)},
        {"clientURLs", strings(member.client_urls)},
        {"quorateVersion", text_or_null(report.quorate_version)},
@@ -98,8 +113,9 @@ std::string to_text(const Cluster& cluster, const std::vector<Finding>& findings
   std::vector<Row> rows;
   rows.reserve(cluster.members.size());
   for (const Member& member : cluster.members) rows.push_back(row_of(cluster, member));
-  std::string text = format_table(
-      {"NAME", "ID", "ROLE", "VERSION", "ENGINE", "LAG", "SIZE / QUOTA", "ALARMS", "CERT EXPIRY"}, rows);
+  Row header = {"NAME", "ID", "ROLE", "VERSION", "ENGINE", "LAG", "SIZE / QUOTA", "ALARMS", "CERT EXPIRY"};
+  if (has_priorities(cluster)) header.emplace_back("PRIORITY");
+  std::string text = format_table(header, rows);
   if (findings.empty()) text += "Nothing needs attention.\n";
   for (const Finding& finding : findings)
     text.append(finding.is_error ? "Error: " : "Warning: ").append(finding.text).append("\n");
