@@ -10,6 +10,8 @@ commonAnnotations: {}
 
 # 1 to 9 members; use an odd number. 0 stops the cluster and keeps its data.
 replicas: 3
+# --leader-priority of each pod, by ordinal, such as [9, 5, 0]. Further pods have 5.
+leaderPriorities: []
 
 image:
   # Where you have loaded or pushed quorate-VERSION-linux-ARCH.oci.tar.

@@ -169,6 +169,11 @@ class Values(unittest.TestCase):
                 self.assertEqual(alert["annotations"]["runbook_url"], f"{page}#{alert['alert'].lower()}")
         self.assertIn("runbookURL", helm_template({"serviceMonitor": {"runbookURL": published + "#top"}}).stderr)
 
+    def test_leader_priorities_go_by_ordinal(self):
+        self.assertIn("--leader-priorities=9,5,0", Rendered({"leaderPriorities": [9, 5, 0]}).server["command"])
+        self.assertNotIn("--leader-priorities", " ".join(Rendered({}).server["command"]))
+        self.assertIn("leaderPriorities", helm_template({"leaderPriorities": [10]}).stderr)
+
     def test_only_the_survivor_may_force_a_new_cluster(self):
         for values in ({"extraArgs": ["--force-new-cluster"]},
                        {"extraEnvVars": [{"name": "ETCD_FORCE_NEW_CLUSTER", "value": "true"}]}):

@@ -91,6 +91,9 @@ spec:
             {{- with (.Values.recovery).survivor | toString | regexFind "[0-9]" }}
             - --survivor={{ . }}
             {{- end }}
+            {{- with .Values.leaderPriorities }}
+            - --leader-priorities={{ join "," . }}
+            {{- end }}
             - --
             - quorate
             - --plugins=/etc/quorate/config/plugins.toml

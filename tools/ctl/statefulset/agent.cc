@@ -337,6 +337,9 @@ class Agent {
         {"--name=" + pods_.name(ordinal_), "--advertise-client-urls=" + pods_.client_url(ordinal_),
          "--initial-advertise-peer-urls=" + pods_.peer_url(ordinal_),
          "--listen-peer-urls=" + Pods::url(pods_.tls, arguments_.text("listen-ip"), pods_.peer_port)});
+    const std::vector<std::string> priorities = split(arguments_.text("leader-priorities"), ',');
+    if (std::cmp_less(ordinal_, priorities.size()) && !priorities[ordinal_].empty())
+      argv.push_back("--leader-priority=" + priorities[ordinal_]);
     argv.insert(argv.end(), flags.begin(), flags.end());
     return {argv, [this] { wake(nullptr); }};
   }
@@ -415,6 +418,7 @@ Command agent_command() {
        {"host", kString, "", "Host name of each pod, with {n} for its ordinal (required)"},
        {"volume", kPath, "/var/lib/quorate", "Where the pod's volume is mounted"},
        {"root-password-file", kPath, "", "Keep authentication on, and log in as root with this password"},
+       {"leader-priorities", kString, "", "The --leader-priority of each pod, by ordinal, such as 9,5,0"},
        {"survivor", kInt, "", "Once, if a majority has lost its volumes: go on from the pod with this ordinal"},
        {"listen-ip", kString, "0.0.0.0", "Address to listen at"},
        {"client-port", kInt, "2379", "Port for clients"},
