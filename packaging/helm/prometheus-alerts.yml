@@ -19,9 +19,15 @@ groups:
           summary: "{{ $labels.instance }} has no leader."
           description: It serves no writes or linearizable reads. Check that a majority is running and connected.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratenoleader
+      # A deleted pod leaves discovery, so the size of the cluster also comes from the members that remain.
       - alert: QuorateQuorumLost
         expr: >-
           sum by (job) (up{job=~".*quorate.*"}) <= count by (job) (up{job=~".*quorate.*"}) / 2
+          or (sum by (job) (up{job=~".*quorate.*"})
+            <= max by (job) (count by (job, instance) (etcd_network_known_peers{job=~".*quorate.*"})) / 2
+            unless max by (job) (etcd_server_has_leader{job=~".*quorate.*"}) == 1)
+          or (count by (job) (count_over_time(etcd_server_has_leader{job=~".*quorate.*"}[1d]))
+            unless count by (job) (up{job=~".*quorate.*"}))
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -47,6 +53,7 @@ groups:
       - alert: QuorateRequestsFailing
         expr: >-
           sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary",
+            grpc_method!~"Lock|Campaign",
             grpc_code=~"Unavailable|DeadlineExceeded|ResourceExhausted|Internal|DataLoss"}[5m]))
           / sum by (job, instance) (rate(grpc_server_handled_total{job=~".*quorate.*", grpc_type="unary"}[5m])) > 0.02
         for: 10m

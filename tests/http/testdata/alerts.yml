@@ -45,3 +45,45 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorateWatchersBehind", instance="new"}', value: 1}
           - {labels: '{alertname="QuorateWatchersBehind", instance="old"}', value: 1}
+
+  - name: targets that leave discovery
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate-one", instance="0"}', values: 1+0x30}
+      - {series: 'up{job="quorate-one", instance="1"}', values: 1+0x30}
+      - {series: 'up{job="quorate-one", instance="2"}', values: 1 1 stale}
+      - {series: 'etcd_server_has_leader{job="quorate-one", instance="0"}', values: 1+0x30}
+      - {series: 'etcd_network_known_peers{job="quorate-one", instance="0", Remote="0"}', values: 1+0x30}
+      - {series: 'etcd_network_known_peers{job="quorate-one", instance="0", Remote="1"}', values: 1+0x30}
+      - {series: 'etcd_network_known_peers{job="quorate-one", instance="0", Remote="2"}', values: 1+0x30}
+      - {series: 'up{job="quorate-two", instance="0"}', values: 1+0x30}
+      - {series: 'up{job="quorate-two", instance="1"}', values: 1 1 stale}
+      - {series: 'up{job="quorate-two", instance="2"}', values: 1 1 stale}
+      - {series: 'etcd_server_has_leader{job="quorate-two", instance="0"}', values: 1 1 0+0x28}
+      - {series: 'etcd_network_known_peers{job="quorate-two", instance="0", Remote="0"}', values: 1+0x30}
+      - {series: 'etcd_network_known_peers{job="quorate-two", instance="0", Remote="1"}', values: 1+0x30}
+      - {series: 'etcd_network_known_peers{job="quorate-two", instance="0", Remote="2"}', values: 1+0x30}
+      - {series: 'up{job="quorate-all", instance="0"}', values: 1 1 stale}
+      - {series: 'up{job="quorate-all", instance="1"}', values: 1 1 stale}
+      - {series: 'up{job="quorate-all", instance="2"}', values: 1 1 stale}
+      - {series: 'etcd_server_has_leader{job="quorate-all", instance="0"}', values: 1 1 stale}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="QuorateQuorumLost", alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{job="quorate-two"}', value: 1}, {labels: '{job="quorate-all"}', value: 1}]
+
+  - name: a lock that times out is no failure of the member
+    interval: 1m
+    input_series:
+      - series: >-
+          grpc_server_handled_total{job="quorate", instance="Lock", grpc_type="unary", grpc_method="Lock",
+          grpc_code="DeadlineExceeded"}
+        values: 0+60x20
+      - series: >-
+          grpc_server_handled_total{job="quorate", instance="Put", grpc_type="unary", grpc_method="Put",
+          grpc_code="DeadlineExceeded"}
+        values: 0+60x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="QuorateRequestsFailing", instance="Put"}', value: 1}]
