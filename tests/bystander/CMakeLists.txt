@@ -1,2 +1,3 @@
 # An ordinary client of three real members, beside each disturbance of a table (disturbances.h).
-quorate_add_tests(bystander WAITS SHARDS 2 GRPC_PCH TIMEOUT 900 LIBRARIES quorate_test_cluster DEPENDS quorate_node)
+quorate_add_tests(bystander WAITS SHARDS 2 GRPC_PCH TIMEOUT 900 LIBRARIES quorate_test_cluster
+  DEPENDS quorate_node slow_disk)

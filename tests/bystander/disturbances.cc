@@ -12,7 +12,7 @@ const Disturbances& all_disturbances() {
     Disturbances rows = {{"none", "None", [](Scenario&) {}}};
     rows[0].pairable = false;
     for (const Disturbances& group : {watch_disturbances(), lock_disturbances(), flood_disturbances(),
-                                      auth_disturbances(), maintenance_disturbances()})
+                                      auth_disturbances(), maintenance_disturbances(), disk_disturbances()})
       rows.insert(rows.end(), group.begin(), group.end());
     return rows;
   }();

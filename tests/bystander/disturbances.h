@@ -23,6 +23,7 @@ Disturbances lock_disturbances();
 Disturbances flood_disturbances();
 Disturbances auth_disturbances();
 Disturbances maintenance_disturbances();
+Disturbances disk_disturbances();
 
 const Disturbances& all_disturbances();
 // "name", or "name+name" for a pair. Throws if one is unknown.

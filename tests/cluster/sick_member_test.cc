@@ -19,6 +19,25 @@ class SickMember : public RigTest {
                                                            api::LeaseKeepAliveRequest{.ID = 7});
     return last_code == api::GrpcCode::kOk ? response.TTL : -1;
   }
+  plugin::Ref<RemoteCall> open_watch(size_t i) {
+    auto watch = rig.client().open(rig.member(i).client_url, "/etcdserverpb.Watch/Watch");
+    rig.time.run_for(kSecond / 10);
+    return watch;
+  }
+  void write_for(uint64_t ns) {
+    for (const uint64_t end = rig.time.now() + ns; rig.time.now() < end; rig.time.run_for(kSecond / 10))
+      ASSERT_TRUE(put(rig.leader() % 3, "light", "v")) << last_text;
+  }
+  void write_large_keys(int count) {
+    for (int i = 0; i < count; ++i) ASSERT_TRUE(put(leader, "large/" + std::to_string(i), large_value));
+  }
+  size_t open_calls(size_t i) {
+    size_t count = 0;
+    node(i).context().calls().for_each([&](server::Call&) { ++count; });
+    return count;
+  }
+  const std::string large_value = std::string(50'000, 'v');
+  const api::RangeRequest list{.key = "large/", .range_end = "large0"};
   size_t leader = 0, follower = 0;
 };
 
@@ -96,6 +115,99 @@ TEST_F(SickMember, AFollowerWithASlowLogProxiesUntilItHasRecovered) {
   rig.time.run_for(10 * kSecond);
   EXPECT_FALSE(server(follower).member_health->must_proxy());
   EXPECT_TRUE(server(follower).member_health->disks().errors().empty());
+}
+
+TEST_F(SickMember, ASlowFollowerServesStreamsAndLargeResponses) {
+  write_large_keys(60);
+  open_watch(follower);
+  rig.member(follower).disk.slow_sync_ns = 13 * kSecond / 10;
+  write_for(3 * kSecond);
+  EXPECT_FALSE(open_watch(follower)->ended);
+  const auto stream =
+      rig.client().call(rig.member(follower).client_url, "/etcdserverpb.KV/RangeStream", list);
+  EXPECT_EQ(ask<api::RangeResponse>(follower, "/etcdserverpb.KV/Range", list).kvs.size(), 60u) << last_text;
+  const auto deleted = ask<api::DeleteRangeResponse>(
+      follower, "/etcdserverpb.KV/DeleteRange",
+      api::DeleteRangeRequest{.key = list.key, .range_end = list.range_end, .prev_kv = true});
+  EXPECT_EQ(deleted.prev_kvs.size(), 60u) << last_text;
+  for (const auto& kv : deleted.prev_kvs) EXPECT_TRUE(kv.value == large_value);
+  EXPECT_TRUE(server(follower).member_health->must_proxy());
+  EXPECT_TRUE(runs_until([&] { return stream->ok(); })) << stream->text;
+}
+
+TEST_F(SickMember, AProxiedResponseOutlastsASlowClientAndATransferButNotItsClient) {
+  write_large_keys(300);
+  rig.time.run_for(kSecond);
+  rig.member(follower).machine->hold(Lane::kWal);
+  write_for(4 * kSecond);
+  for (const bool cancels : {true, false}) {
+    const auto call = rig.client().call(rig.member(follower).client_url, "/etcdserverpb.KV/Range", list);
+    ASSERT_TRUE(runs_until([&] { return open_calls(leader) == 1; }));
+    rig.net.block(rig.member(follower).name, "client");
+    rig.time.run_for(kSecond);
+    ASSERT_EQ(open_calls(leader), 1u) << "the leader waits for the client";
+    if (cancels) {
+      call->cancel();
+    } else {
+      const api::MoveLeaderRequest move{.targetID = node((leader + 2) % 3).member_id()};
+      ASSERT_TRUE(rig.call(leader, "/etcdserverpb.Maintenance/MoveLeader", move)->ok());
+      // The rest takes longer than a stalled member lets other calls wait.
+      rig.net.direction(rig.member(leader).name, rig.member(follower).name).more_delay_ns = kSecond / 3;
+    }
+    rig.net.unblock_all();
+    ASSERT_TRUE(runs_until([&] { return call->ended && open_calls(leader) == 0; }));
+    EXPECT_EQ(call->ok(), !cancels) << call->text;
+  }
+}
+
+TEST_F(SickMember, AStalledFollowerKeepsItsClientsUntilTheOthersCanServeThem) {
+  const size_t third = (follower + 1) % 3;
+  const auto watch = open_watch(follower);
+  rig.kill(third);
+  rig.member(follower).machine->hold(Lane::kWal);
+  EXPECT_FALSE(put(leader, "key", "v"));
+  EXPECT_FALSE(watch->ended);
+  EXPECT_FALSE(server(follower).member_health->is_unready());
+  ASSERT_TRUE(rig.start(third).ok());
+  EXPECT_TRUE(runs_until([&] { return watch->ended; }));
+}
+
+TEST_F(SickMember, IdleMembersOnPausedStorageAreNotTakenForHealthy) {
+  write_large_keys(60);
+  rig.time.run_for(20 * kSecond);
+  const Term term = server(leader).raft->term();
+  for (size_t i = 0; i < 3; ++i) rig.member(i).disk.stalled_until_ns = rig.time.now() + 20 * kSecond;
+  rig.member(leader).machine->hold(Lane::kRead);
+  const auto call = rig.client().call(rig.member(leader).client_url, "/etcdserverpb.KV/Range", list);
+  rig.time.run_for(20 * kSecond);
+  EXPECT_FALSE(call->ended);
+  rig.member(leader).machine->release(Lane::kRead);
+  EXPECT_TRUE(runs_until([&] { return call->ok(); })) << call->text;
+  for (size_t i = 0; i < 3; ++i) EXPECT_EQ(server(i).raft->term(), term) << rig.logs();
+}
+
+TEST_F(SickMember, ALeaderThatIsSlowMostOfTheTimeStepsAside) {
+  rig.member(leader).disk.slow_sync_ns = 7 * kSecond / 10;
+  write_for(4 * kSecond);
+  EXPECT_EQ(rig.leader(), leader);
+  write_for(8 * kSecond);
+  EXPECT_NE(rig.leader(), leader);
+}
+
+TEST_F(SickMember, RepeatedStallsMoveTheLeaderEverMoreRarelyButAHungOneStillGoes) {
+  ask<api::LeaseGrantResponse>(leader, "/etcdserverpb.Lease/LeaseGrant",
+                               api::LeaseGrantRequest{.TTL = 50, .ID = 8});
+  const Term term = server(leader).raft->term();
+  for (int round = 0; round < 22; ++round) {
+    rig.member(rig.leader()).disk.stalled_until_ns = rig.time.now() + 16 * kSecond / 10;
+    write_for(8 * kSecond);
+  }
+  EXPECT_EQ(server(leader).raft->term().value, term.value + 3) << "after 0, 30 and 90 s";
+  EXPECT_FALSE(server(leader).lessor.exists(8));
+  const size_t hung = rig.leader();
+  rig.member(hung).machine->hold(Lane::kWal);
+  ASSERT_TRUE(put((hung + 1) % 3, "key", "v"));
+  EXPECT_TRUE(runs_until([&] { return rig.leader() != hung; }, 10 * kSecond));
 }
 
 TEST_F(SickMember, DistantMembersTakeManyCallsOfOneConnectionInOneRoundTrip) {

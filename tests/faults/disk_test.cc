@@ -148,7 +148,25 @@ TEST_F(BadDisk, AMemberExitsIfItsLogStaysHung) {
   EXPECT_TRUE(logs(0, "the disk of the write-ahead log hangs"));
 }
 
-// The next two are run by scripts/soak.d/46-sick-members.
+TEST_F(BadDisk, MembersOutlastAPauseOfAllDisksAndOneThatStaysHungExits) {
+  create({"--storage-call-timeout=6s"});
+  start();
+  const KeptLease one(member(1).connect(), 3), two(member(2).connect(), 3);
+  const std::jthread writer = write_lightly(0);
+  for (const size_t i : {2, 1, 0}) {
+    for (const char* folder : {"wal", "data"}) delay_disk(i, folder, kHung);
+  }
+  for (const size_t i : {0, 1, 2}) ASSERT_TRUE(logs(i, "the member stays"));
+  EXPECT_TRUE(two.outlives_its_ttl());
+  for (const size_t i : {0, 1}) {
+    for (const char* folder : {"wal", "data"}) delay_disk(i, folder, {});
+  }
+  EXPECT_EQ(put(member(1).connect(), "after"), "");
+  EXPECT_EQ(member(2).process().wait(kEventually), 1);
+  EXPECT_TRUE(one.outlives_its_ttl());
+}
+
+// The next three are run by scripts/soak.d/46-sick-members.
 TEST_F(BadDisk, BenchmarkMemoryUnderKubernetesWhileAMemberHangs) {
   create({"--memory-bytes=268435456"});
   start();
@@ -159,6 +177,21 @@ TEST_F(BadDisk, BenchmarkMemoryUnderKubernetesWhileAMemberHangs) {
   std::cout << bench.out;
   EXPECT_EQ(bench.code, 0) << bench.err;
   for (const size_t i : {0, 1, 2}) EXPECT_LT(peak_memory_mib(i), 256u);
+}
+
+TEST_F(BadDisk, BenchmarkTransfersUnderBulkWritesOnEqualDisks) {
+  create({"--memory-bytes=268435456"});
+  start();
+  for (const size_t i : {0, 1, 2}) delay_disk(i, "data", Millis(300));
+  std::vector<std::jthread> writers(8);
+  for (size_t n = 0; n < writers.size(); ++n) {
+    writers[n] = std::jthread([channel = member(n % 3).connect()] {
+      for (int i = 0; i < 100; ++i) ASSERT_EQ(put(channel, "bulk", std::string(250'000, 'v')), "");
+    });
+  }
+  writers.clear();
+  for (const size_t i : {0, 1, 2})
+    EXPECT_EQ(member(i).log().find("stalled; transferring"), std::string::npos);
 }
 
 TEST_F(BadDisk, BenchmarkThePauseOfWritesWhenTheLeaderHangs) {

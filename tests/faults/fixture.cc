@@ -1,5 +1,7 @@
 #include "faults/fixture.h"
 
+#include "faults/slow_disk.h"
+
 namespace quorate::test {
 
 std::string put(const Channel& channel, const std::string& key, const std::string& value, int64_t lease) {
@@ -69,14 +71,7 @@ void FaultyCluster::TearDown() {
 
 void FaultyCluster::create(const std::vector<std::string>& flags, size_t members) {
   cluster_.emplace(quorate(), std::vector<ServerSetup>(members, {.flags = flags}));
-  for (size_t i = 0; i < members; ++i) {
-    const std::string wal = member(i).folder() + "/wal";
-    member(i).setup().flags.push_back("--wal-dir=" + wal);
-    member(i).setup().launcher = {
-        find_program("env"), "LD_PRELOAD=" QUORATE_BINARY_DIR "/tests/faults/libslow_disk.so",
-        std::string("SLOW_DISK_FOLDERS=").append(wal).append(":").append(member(i).data_dir()),
-        "ASAN_OPTIONS=verify_asan_link_order=0:" + env_or("ASAN_OPTIONS", "")};
-  }
+  for (size_t i = 0; i < members; ++i) use_slow_disk(member(i));
 }
 
 std::pair<uint16_t, uint16_t> FaultyCluster::make_room_for_proxy(size_t i) {
@@ -101,7 +96,7 @@ void FaultyCluster::start() {
 }
 
 void FaultyCluster::delay_disk(size_t i, const std::string& folder, Millis delay) {
-  write_text(member(i).folder() + "/" + folder + ".delay", std::to_string(delay.count()));
+  set_disk_delay(member(i), folder, delay);
 }
 
 uint64_t FaultyCluster::peak_memory_mib(size_t i) {

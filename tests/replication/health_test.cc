@@ -155,7 +155,7 @@ TEST_F(MemberHealthTest, ALeaderWhoseLogHangsTransfersOnlyToAFasterMajority) {
   executor.hold(Lane::kWal);
   propose(put_entry("a"));
   submit();
-  run_for(kSec, 1000);
+  run_for(1200 * kMs, 1000);
   EXPECT_FALSE(health.wanted_transfer().target);
   run_for(100 * kMs);
   EXPECT_EQ(health.wanted_transfer().target, other) << "it has the longest log";
@@ -163,6 +163,20 @@ TEST_F(MemberHealthTest, ALeaderWhoseLogHangsTransfersOnlyToAFasterMajority) {
   EXPECT_FALSE(health.wanted_transfer().target);
   run_for(2 * kSec);
   EXPECT_EQ(health.wanted_transfer().target, other);
+}
+
+TEST_F(MemberHealthTest, ABusyEngineIsComparedWithTheOthersEngines) {
+  DiskHealth& disks = health.disks();
+  const uint64_t began_ns = executor.now();
+  for (uint64_t ms = 100; ms <= 3000; ms += 100) {
+    const uint64_t now_ns = began_ns + ms * kMs;
+    disks.update({.now_ns = now_ns, .engine_write_since_ns = began_ns, .writes_wait_for_engine = ms >= 1500});
+    disks.on_report(other, {.engine_write_ms = 1200}, now_ns);
+    disks.on_report(third, {.engine_write_ms = 200}, now_ns);
+    EXPECT_EQ(disks.is_sick(), ms > 2500) << "only the time that clients wait counts";
+  }
+  EXPECT_FALSE(disks.is_healthier(other));
+  EXPECT_TRUE(disks.is_healthier(third));
 }
 
 TEST_F(MemberHealthTest, TheLackOfALeaderIsReportedOnceAfterThreeElectionTimeouts) {

@@ -5,10 +5,9 @@
 #include <list>
 
 #include "api/messages.h"
+#include "sim/seeds.h"
 #include "support/cluster_rig.h"
 #include "support/fake_connection.h"
-#include "support/process.h"
-#include "support/sanitizer.h"
 
 namespace quorate::sim::progress {
 namespace {
@@ -188,10 +187,7 @@ class Scenario {
 };
 
 TEST(Progress, AHealthyMajorityCommitsAndKeepsItsLeases) {
-  const char* usual = !test::env_or("QUORATE_SOAK", "").empty() ? "2000" : test::kSanitized ? "35" : "210";
-  const uint64_t first = std::stoull(test::env_or("QUORATE_SEED", "1"));
-  const uint64_t count = std::stoull(test::env_or("QUORATE_SIM_SEEDS", usual));
-  for (uint64_t seed = first; seed < first + count; ++seed) {
+  for (const uint64_t seed : seeds(210, 35)) {
     Scenario scenario(seed);
     ASSERT_EQ(scenario.run(), "") << "QUORATE_SEED=" << seed << "\n" << scenario.logs();
   }

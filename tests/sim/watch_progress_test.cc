@@ -9,9 +9,8 @@
 #include "api/messages.h"
 #include "api/ranges.h"
 #include "server/server.h"
+#include "sim/seeds.h"
 #include "support/cluster_rig.h"
-#include "support/process.h"
-#include "support/sanitizer.h"
 
 namespace quorate::sim::watch_progress {
 namespace {
@@ -205,11 +204,7 @@ class Scenario {
 };
 
 TEST(Progress, EveryWatcherThatReadsAdvances) {
-  const char* usual = !test::env_or("QUORATE_SOAK", "").empty() ? "2000" : test::kSanitized ? "20" : "100";
-  const uint64_t first = std::stoull(test::env_or("QUORATE_SEED", "1"));
-  const uint64_t count = std::stoull(test::env_or("QUORATE_SIM_SEEDS", usual));
-  for (uint64_t seed = first; seed < first + count; ++seed)
-    ASSERT_EQ(Scenario(seed).run(), "") << "QUORATE_SEED=" << seed;
+  for (const uint64_t seed : seeds(100, 20)) ASSERT_EQ(Scenario(seed).run(), "") << "QUORATE_SEED=" << seed;
 }
 
 }  // namespace

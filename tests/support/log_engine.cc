@@ -226,6 +226,7 @@ class LyingView final : public plugin::Counted<plugin::ReadView> {
   struct LyingSink final : plugin::ReadSink {
     LyingSink(plugin::ReadSink* s, EngineLies* l, bool n) : sink(s), lies(l), names_absent(n) {}
     uint32_t entry(uint64_t position, uint32_t found, ByteView key, ByteView value) noexcept override {
+      if (lies->on_read) lies->on_read();
       if (found != 0 && lies->dice.chance(lies->hidden_reads)) {
         ++lies->told;
         hidden = true;

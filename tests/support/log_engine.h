@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "quorate/plugin/host.h"
@@ -22,6 +23,7 @@ struct EngineLies {
   uint64_t told = 0;           // lies so far
   uint64_t lost = 0;           // of them, changes that were never made
   Dice dice{1};
+  std::function<void()> on_read;  // for each record; may be empty
 };
 
 // `memory`: the engine of the storage-memory plugin. `lies` may be null and outlives the engine. [serial]

@@ -1,6 +1,6 @@
 // For LD_PRELOAD. While the file FOLDER.delay holds a number of milliseconds, syncs below FOLDER take that
-// long. From a minute on the disk hangs: pread and pwrite wait too. SLOW_DISK_FOLDERS lists the folders,
-// separated by colons.
+// long. From a minute on the disk hangs: pread and pwrite wait too. FOLDER.read.delay slows each pread.
+// SLOW_DISK_FOLDERS lists the folders, separated by colons.
 #include <dlfcn.h>
 #include <unistd.h>
 
@@ -21,12 +21,13 @@ milliseconds delay_of(const std::string& folder) {
   return milliseconds(ms);
 }
 
-void wait_for_disk(int fd, bool is_sync) {
+void wait_for_disk(int fd, bool is_sync, bool is_read) {
   const char* list = std::getenv("SLOW_DISK_FOLDERS");
   std::error_code ignored;
   const std::string path = std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(fd), ignored);
   std::istringstream folders(list != nullptr ? list : "");
   for (std::string folder; std::getline(folders, folder, ':');) {
+    if (is_read && path.starts_with(folder)) std::this_thread::sleep_for(delay_of(folder + ".read"));
     if (!path.starts_with(folder) || (!is_sync && delay_of(folder) < std::chrono::minutes(1))) continue;
     const auto began = std::chrono::steady_clock::now();
     while (std::chrono::steady_clock::now() < began + delay_of(folder))
@@ -36,7 +37,7 @@ void wait_for_disk(int fd, bool is_sync) {
 
 template <typename Result, typename... Arguments>
 Result delayed(const char* name, int fd, Arguments... arguments) {
-  wait_for_disk(fd, sizeof...(arguments) == 0);
+  wait_for_disk(fd, sizeof...(arguments) == 0, std::string_view(name) == "pread");
   return reinterpret_cast<Result (*)(int, Arguments...)>(dlsym(RTLD_NEXT, name))(fd, arguments...);
 }
 
