@@ -241,6 +241,23 @@ class HostEnv final : public leveldb::EnvWrapper {
   EnvEvents* const events_;
 };
 
+class ReadOnlyEnv final : public leveldb::EnvWrapper {
+ public:
+  explicit ReadOnlyEnv(std::unique_ptr<leveldb::Env> base) : EnvWrapper(base.get()), base_(std::move(base)) {}
+
+  LevelStatus NewWritableFile(const std::string& path, leveldb::WritableFile** result) override {
+    const bool is_table = path.size() > 4 && path.compare(path.size() - 4, 4, ".ldb") == 0;
+    *result = is_table ? nullptr : new DroppedLog;
+    return is_table ? LevelStatus::NotSupported("the store is read-only") : LevelStatus::OK();
+  }
+  LevelStatus RemoveFile(const std::string&) override { return LevelStatus::OK(); }
+  LevelStatus CreateDir(const std::string&) override { return LevelStatus::OK(); }
+  LevelStatus RenameFile(const std::string&, const std::string&) override { return LevelStatus::OK(); }
+
+ private:
+  const std::unique_ptr<leveldb::Env> base_;
+};
+
 class HostLogger final : public leveldb::Logger {
  public:
   explicit HostLogger(plugin::Log* log) : log_(Ref<plugin::Log>::share(log)) {}
@@ -262,6 +279,9 @@ class HostLogger final : public leveldb::Logger {
 
 std::unique_ptr<leveldb::Env> make_host_env(plugin::Files* files, EnvEvents* events) {
   return std::make_unique<HostEnv>(files, events);
+}
+std::unique_ptr<leveldb::Env> make_read_only_env(std::unique_ptr<leveldb::Env> base) {
+  return std::make_unique<ReadOnlyEnv>(std::move(base));
 }
 std::unique_ptr<leveldb::Logger> make_host_logger(plugin::Log* log) {
   return std::make_unique<HostLogger>(log);

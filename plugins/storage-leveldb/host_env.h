@@ -34,6 +34,9 @@ class EnvEvents {
 // `events` outlives the environment. Threads and clock are LevelDB's own.
 std::unique_ptr<leveldb::Env> make_host_env(plugin::Files* files, EnvEvents* events);
 
+// LevelDB has no read-only mode. This drops what it writes when it opens, and makes its compactions fail.
+std::unique_ptr<leveldb::Env> make_read_only_env(std::unique_ptr<leveldb::Env> base);
+
 // LevelDB's own log as lines of the host's; `log` may be null.
 std::unique_ptr<leveldb::Logger> make_host_logger(plugin::Log* log);
 

@@ -176,17 +176,20 @@ Status Settings::apply(plugin::View<plugin::Option> options) {
 
 Status LevelStore::open(const plugin::OpenInfo& info, const Settings& settings, plugin::Files* files,
                         plugin::Log* log, plugin::StorageEvents* events, plugin::Store** out) {
-  if (info.read_only != 0) return Status(Code::kUnsupported, "LevelDB cannot be opened for reading only");
   if (info.keyspaces > kMaxKeyspaces) {
     return Status(Code::kInvalid, "keyspaces: " + std::to_string(info.keyspaces) + " is more than " +
                                       std::to_string(kMaxKeyspaces));
   }
   auto store = plugin::Ref<LevelStore>::adopt(new LevelStore(events, settings));
   store->env_ = make_host_env(files, store.get());
+  store->read_only_ = info.read_only != 0;
+  if (store->read_only_) store->env_ = make_read_only_env(std::move(store->env_));
   store->logger_ = make_host_logger(log);
   store->cache_.reset(leveldb::NewLRUCache(settings.block_cache));
   store->database_->keyspaces = info.keyspaces;
   if (Status s = check_directory(store->env_.get(), info.directory); !s.ok()) return s;
+  if (store->read_only_ && !store->env_->FileExists(std::string(info.directory) + "/CURRENT"))
+    return Status(Code::kNotFound, std::string("leveldb: there is no database in ") + info.directory);
   leveldb::Options options;
   options.env = store->env_.get();
   options.info_log = store->logger_.get();
@@ -222,6 +225,7 @@ Status LevelStore::close() noexcept {
 
 Status LevelStore::usable() const {
   Status s = database_->open();
+  if (s.ok() && read_only_) return Status(Code::kInvalid, "the store is read-only");
   return s.ok() ? poison_.get() : s;
 }
 

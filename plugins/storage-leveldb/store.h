@@ -77,6 +77,7 @@ class LevelStore final : public plugin::Counted<plugin::Store>,
   plugin::StorageEvents* const events_;
   const std::shared_ptr<Database> database_ = std::make_shared<Database>();
   Compactor compactor_;
+  bool read_only_ = false;
   std::unique_ptr<leveldb::Env> env_;
   std::unique_ptr<leveldb::Logger> logger_;
   std::unique_ptr<leveldb::Cache> cache_;

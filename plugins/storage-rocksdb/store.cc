@@ -166,6 +166,8 @@ Status check_directory(const plugin::OpenInfo& info, const rocksdb::DBOptions& o
   std::vector<std::string> families;
   rocksdb::Status s = rocksdb::DB::ListColumnFamilies(options, directory, &families);
   if (!s.ok()) return opened(s);
+  if (info.read_only != 0 && families.size() < info.keyspaces)
+    return Status(Code::kCorruption, "rocksdb: the manifest in " + directory + " lacks a keyspace");
   if (families.size() <= info.keyspaces) return Status();
   return Status(Code::kIncompatible, "rocksdb: " + directory + " has " + std::to_string(families.size()) +
                                          " keyspaces, " + std::to_string(info.keyspaces) + " were asked for");

@@ -89,7 +89,6 @@ TEST_P(ShippedStorage, PassesTheChecker) {
                        "io-errors", "bit-flips"});
   if (target.declares(plugin::kCapVolatile)) not_proved.insert({"reopen", "lock", "kills"});
   if (target.declares(plugin::kCapOwnIo)) not_proved.insert("host-files");
-  if (GetParam() == "storage-leveldb") not_proved.insert("read-only");
   if (GetParam() != "storage-rocksdb") not_proved.insert({"bulk-load", "bulk-load-cuts"});
   expect_pass({"storage", shipped(GetParam())}, not_proved);
 }
