@@ -1,6 +1,7 @@
 #include "host/commands/offline.h"
 
 #include <fcntl.h>
+#include <boost/algorithm/string/replace.hpp>
 #include <filesystem>
 
 #include "host/base/sha256.h"
@@ -54,15 +55,23 @@ Status find_member(const StoppedPaths& paths, Config* config) {
     return {Code::kIncompatible,
             node.data_directory +
                 " holds etcd's data; --restore-from takes it as it is, and an import leaves no unused space"};
-  if (!server::has_own_data(files, node.data_directory + "/member"))
+  if (!server::has_own_data(files, node.data_directory + "/member") &&
+      !server::is_directory(files, node.data_directory + "/member/wal"))
     return {Code::kNotFound, "there is no member's data in " + node.data_directory};
   // etcdutl's scripts name no log.
   const std::string identity =
       server::DataDir::member_of(files, node.data_directory) + "/" + std::string(server::kIdentity);
   if (server::LogNote note; node.wal_directory.empty() && server::read_note(files, identity, &note).ok()) {
     node.wal_directory = note.log_directory;
-    // A copy of the directory still names the original's log, and nothing tells the two apart.
-    if (!node.wal_directory.empty() && !node.wal_directory.starts_with(node.data_directory + "/"))
+    if (node.wal_directory.empty() || node.wal_directory.starts_with(node.data_directory + "/")) return {};
+    if (std::error_code ignored;
+        !note.data_directory.empty() &&
+        !std::filesystem::equivalent(note.data_directory, node.data_directory, ignored))
+      return {Code::kInvalid, node.data_directory + " is a copy of " + note.data_directory +
+                                  ", whose log is in " + node.wal_directory +
+                                  "; name the log that belongs to the copy with --wal-dir"};
+    // A member before 0.5.0 has not noted where it was.
+    if (note.data_directory.empty())
       fprintf(stderr, "Warning: using the log in %s; if --data-dir is a copy, name its log with --wal-dir\n",
               node.wal_directory.c_str());
   }
@@ -106,8 +115,6 @@ Status copy_member(const NodeOptions& node, const std::string& scratch) {
   FileSystem& files = machine().files;
   const std::string member = server::DataDir::member_of(files, node.data_directory),
                     wal = server::DataDir::wal_of(files, node.data_directory, node.wal_directory);
-  if (!server::is_directory(files, wal))
-    return {Code::kNotFound, "there is no write-ahead log in " + wal + "; name it with --wal-dir"};
   // Opened for reading, so that a read-only mount of a running member is noticed too.
   const OpenFile locks[] = {OpenFile(open((member + "/lock").c_str(), O_RDONLY | O_CLOEXEC)),
                             OpenFile(open((wal + "/lock").c_str(), O_RDONLY | O_CLOEXEC))};
@@ -125,6 +132,7 @@ Status copy_member(const NodeOptions& node, const std::string& scratch) {
       if (const std::string name = path.filename();
           server::DataDir::is_engine(name) || name == server::kIdentity)
         copy_writable(path, copy / name);
+    if (!std::filesystem::exists(wal)) return {};
     for (const std::filesystem::path& path : std::filesystem::directory_iterator(wal))
       if (path.extension() == ".wal") copy_writable(path, copy / "wal" / path.filename());
   } catch (const std::filesystem::filesystem_error& error) {
@@ -136,6 +144,15 @@ Status copy_member(const NodeOptions& node, const std::string& scratch) {
                 (is_full ? "that disk has no space for a copy of the member" : error.code().message())};
   }
   return {};
+}
+
+// The user knows the member's files, and not their copies.
+std::string with_original_paths(std::string text, const NodeOptions& node, const std::string& scratch) {
+  FileSystem& files = machine().files;
+  boost::replace_all(text, scratch + "/member/wal",
+                     server::DataDir::wal_of(files, node.data_directory, node.wal_directory));
+  boost::replace_all(text, scratch + "/member", server::DataDir::member_of(files, node.data_directory));
+  return boost::replace_all_copy(text, scratch, node.data_directory);
 }
 
 }  // namespace
@@ -162,7 +179,7 @@ std::string engine_to_migrate_to(const std::string& plugins_file, const std::str
   return {};
 }
 
-Status save_offline(const StoppedPaths& paths, const std::string& scratch,
+Status save_offline(const StoppedPaths& paths, const std::string& scratch, bool is_salvage,
                     const std::function<void(std::string_view)>& output, SavedMember* out) {
   Config config;
   if (Status s = find_member(paths, &config); !s.ok()) return s;
@@ -170,7 +187,10 @@ Status save_offline(const StoppedPaths& paths, const std::string& scratch,
   NodeOptions copy;
   copy.data_directory = scratch;
   return run_stopped(config, [&](const MigrateEnvironment& environment) {
-    return save_copied_member(environment, copy, new_sha256, output, out);
+    Status status = save_copied_member(environment, copy, is_salvage, new_sha256, output, out);
+    out->damage = with_original_paths(out->damage, config.node, scratch);
+    if (status.ok() || status.code() == Code::kIo || status.code() == Code::kNoSpace) return status;
+    return Status(status.code(), with_original_paths(status.text(), config.node, scratch));
   });
 }
 

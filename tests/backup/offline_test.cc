@@ -47,11 +47,14 @@ TEST(Offline, ASurvivorIsSavedWithoutQuorumOrLoginAndStaysUnchanged) {
     const auto before = contents_of(cluster[i].data_dir());
     const Ended ended = offline(save + cluster[i].data_dir());
     ASSERT_EQ(ended.code, 0) << ended.err;
-    EXPECT_EQ(has(ended.err, "using the log in " + folder / "wal"), i == 0) << ended.err;
+    EXPECT_FALSE(has(ended.err, "Warning")) << ended.err;
     EXPECT_TRUE(keys_in_file(file) == keys) << i;
     EXPECT_EQ(contents_of(cluster[i].data_dir()), before);
   }
   EXPECT_EQ(std::distance(fs::directory_iterator(folder.path()), {}), 2) << "the log and the snapshot";
+  fs::copy(cluster[0].data_dir(), folder / "copy", fs::copy_options::recursive);
+  EXPECT_TRUE(has(offline(save + folder / "copy").err, "name the log that belongs to the copy"));
+  EXPECT_EQ(offline(save + folder / "copy --wal-dir=" + folder / "wal").code, 0);
   Server restored(quorate(), {.flags = {"--restore-from=" + file}});
   restored.launch();
   EXPECT_TRUE(
@@ -74,7 +77,33 @@ TEST(Offline, ADamagedLastBatchIsNamed) {
   }
   const Ended ended =
       offline("snapshot save " + server.folder() + "/saved.db --data-dir=" + server.data_dir());
-  EXPECT_TRUE(has(ended.err, "incomplete or damaged")) << ended.err;
+  EXPECT_TRUE(has(ended.err, "incomplete last batch")) << ended.err;
+}
+
+TEST(Offline, AnIntactEngineIsSalvagedFromBesideADamagedOrLostLog) {
+  Server server(quorate());
+  ASSERT_TRUE(server.start());
+  const client::Client client = connect({server.endpoint()});
+  for (int i = 0; i < 50; ++i) ASSERT_TRUE(client.put("key" + to_string(i), "value" + to_string(i)).ok());
+  const Keys keys = keys_of(*client.get(KeyRange::prefix("")));
+  server.stop();
+  const std::string wal = server.data_dir() + "/member/wal", file = server.folder() + "/saved.db",
+                    save = "snapshot save " + file + " --data-dir=" + server.data_dir();
+  std::string bytes = read_text(wal + "/0000000000000001.wal");
+  bytes.at(bytes.find("value25")) ^= 1;
+  write_text(wal + "/0000000000000001.wal", bytes);
+  for (const char* cause : {"log is damaged", "no write-ahead log"}) {
+    const Ended refused = offline(save);
+    EXPECT_TRUE(has(refused.err, cause) && has(refused.err, wal) && has(refused.err, "--salvage"))
+        << refused.err;
+    EXPECT_FALSE(fs::exists(file));
+    const Ended saved = offline(save + " --salvage");
+    EXPECT_TRUE(has(saved.out, "Salvaged up to revision 51") && has(saved.out, cause))
+        << saved.out << saved.err;
+    EXPECT_TRUE(keys_in_file(file) == keys);
+    fs::remove(file);
+    fs::remove_all(wal);
+  }
 }
 
 TEST(Offline, AFileFromStandardOutputHasTheServersHash) {

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "support/node_rig.h"
+#include "support/offline_rig.h"
 #include "support/raft_messages.h"
 
 namespace quorate {
@@ -16,29 +16,8 @@ using plugin::Status;
 // `migrate` as the host runs it, on the disk of a node that has stopped.
 Status migrate_on(FaultFiles* files, const NodeOptions& options, const std::string& to,
                   Migrated* out = nullptr) {
-  ManualExecutor executor;
-  auto random = plugin::make<SeededRandom>(5);
-  auto log = plugin::make<LogLines>();
-  auto host = plugin::make<PluginHost>(files, log.get(), &executor.clock(), random.get());
-  MigrateEnvironment environment;
-  environment.runtime = {&executor, files, random.get(), log.get()};
-  environment.turn = [&] {
-    if (!executor.step()) executor.advance(1'000'000);
-  };
-  environment.load = [&](const std::string& name, EngineChoice* choice) {
-    const plugin::Descriptor& d = load_plugin(plugin_path(QUORATE_BINARY_DIR, "storage-" + name));
-    plugin::Object* object = nullptr;
-    Status status = d.create(host.get(), {}, &object);
-    if (status.ok())
-      choice->engine = plugin::Ref<plugin::Engine>::adopt(
-          static_cast<plugin::Engine*>(object->query(plugin::Engine::kId)));
-    choice->capabilities = d.capabilities;
-    return status;
-  };
   Migrated migrated;
-  const Status status = migrate(environment, options, to, out == nullptr ? &migrated : out);
-  executor.kill();
-  return status;
+  return migrate(OfflineRig(files).environment, options, to, out == nullptr ? &migrated : out);
 }
 
 // Writes `count` keys from `first` on, some of them over each other, with a lease now and then.

@@ -57,13 +57,20 @@ class LogStore final : public plugin::Counted<plugin::Store> {
   Status open(const plugin::OpenInfo& info, plugin::Engine* memory) {
     directory_ = info.directory;
     const std::string path = directory_ + "/log";
-    if (Status s = memory->open(info, nullptr, live_.out()); !s.ok()) return s;
+    plugin::OpenInfo writable = info;
+    writable.read_only = 0;
+    if (Status s = memory->open(writable, nullptr, live_.out()); !s.ok()) return s;
     if (Status s = files_->lock((directory_ + "/lock").c_str(), lock_.out()); !s.ok()) return s;
-    const uint32_t flags = plugin::kOpenRead | plugin::kOpenWrite | plugin::kOpenCreate;
+    const uint32_t flags =
+        plugin::kOpenRead | (info.read_only != 0 ? 0 : plugin::kOpenWrite | plugin::kOpenCreate);
     if (Status s = files_->open(path.c_str(), flags, file_.out()); !s.ok()) return s;
     std::string log;
     if (Status s = read(&log); !s.ok()) return s;
     if (Status s = replay(log, path); !s.ok()) return s;
+    if (info.read_only != 0) {
+      poison_ = Status(Code::kInvalid, "the store is read-only");
+      return {};
+    }
     // What was recovered must survive the next cut, and nothing behind it may come back to life.
     if (Status s = file_->truncate(end_); !s.ok()) return s;
     if (Status s = file_->sync(); !s.ok()) return s;

@@ -95,14 +95,15 @@ void NodeRig::let_go(bool all) {
 }
 
 plugin::Status NodeRig::start() {
-  host_ = plugin::make<PluginHost>(files.get(), log.get(), &executor.clock(), random_.get());
+  FileSystem* const disk = real_files != nullptr ? real_files : files.get();
+  host_ = plugin::make<PluginHost>(disk, log.get(), &executor.clock(), random_.get());
   plugin::Object* object = nullptr;
   if (plugin::Status s = descriptor_->create(host_.get(), {}, &object); !s.ok()) return s;
   engine_ =
       plugin::Ref<plugin::Engine>::adopt(static_cast<plugin::Engine*>(object->query(plugin::Engine::kId)));
   NodeEnvironment environment;
   environment.runtime.executor = &executor;
-  environment.runtime.files = files.get();
+  environment.runtime.files = disk;
   environment.runtime.random = random_.get();
   environment.runtime.log = log.get();
   environment.engine = engine_.get();

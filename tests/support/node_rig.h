@@ -75,6 +75,7 @@ class NodeRig {
   ManualExecutor executor;
   plugin::Ref<FaultFiles> files = plugin::make<FaultFiles>();
   plugin::Ref<LogLines> log = plugin::make<LogLines>();
+  FileSystem* real_files = nullptr;    // if set, a start uses it in place of `files`
   plugin::Clock* stopwatch = nullptr;  // of the next start; null: the executor's clock
   std::string fatal;
   bool ready = false;

@@ -237,7 +237,8 @@ std::vector<Command> cluster_commands() {
      "--command-timeout is given. The FILE - is standard output. --data-dir needs no quorum and no login, and room "
      "for a copy of that directory beside FILE.",
      "quoratectl snapshot save backup.db\nquoratectl snapshot save --data-dir=/var/lib/quorate backup.db",
-     {kStoppedData, kStoppedWal, kStoppedPlugins}, snapshot_save},
+     {kStoppedData, kStoppedWal, kStoppedPlugins,
+      {"salvage", kBool, "", "If --data-dir is damaged, save its latest state that is intact"}}, snapshot_save},
     {"snapshot status", "FILE", 1, 1, "Check a snapshot and print its hash, revision and size", "Needs no server.",
      "quoratectl snapshot status backup.db -w table", {kLockTimeout}, snapshot_status},
     {"snapshot restore", "FILE", 1, 1, "Make a data directory for quorate from a snapshot",

@@ -56,10 +56,15 @@ host::StoppedPaths stopped_paths(const Arguments& arguments, const std::string& 
 
 // Returns a line for the user.
 std::string save_stopped(const host::StoppedPaths& paths, const ScratchDirectory& scratch,
-                         const Append& append) {
+                         const Append& append, bool is_salvage = false) {
   const ProgressBar bar("Saving");
   SavedMember saved;
-  require_ok(host::save_offline(paths, scratch.path(), append, &saved));
+  require_ok(host::save_offline(paths, scratch.path(), is_salvage, append, &saved));
+  if (!saved.damage.empty())
+    return "Salvaged up to revision " + std::to_string(saved.revision) + " (term " +
+           std::to_string(saved.last_term) + ", index " + std::to_string(saved.last_index) +
+           "). Any later change of keys, leases or users is missing, even if it was acknowledged.\nCause: " +
+           saved.damage + "\n";
   return "Revision " + std::to_string(saved.revision) + ", from a log that ends at term " +
          std::to_string(saved.last_term) + ", index " + std::to_string(saved.last_index) + "\n";
 }
@@ -91,8 +96,8 @@ class Destination {
 void save_directory(const Arguments& arguments) {
   Destination destination(arguments.operands[0]);
   const ScratchDirectory scratch(destination.scratch_parent(), destination.part_path());
-  destination.commit(
-      save_stopped(stopped_paths(arguments, arguments.text("data-dir")), scratch, destination.appender()));
+  destination.commit(save_stopped(stopped_paths(arguments, arguments.text("data-dir")), scratch,
+                                  destination.appender(), arguments.boolean("salvage")));
 }
 
 void save_endpoint(const Arguments& arguments) {
@@ -118,6 +123,8 @@ void save_endpoint(const Arguments& arguments) {
 int snapshot_save(const Arguments& arguments) {
   if (arguments.operands[0] == "-" && isatty(STDOUT_FILENO) != 0)
     throw Failure(kBadArguments, "a snapshot is not for a terminal; redirect the output, or name a file");
+  if (arguments.boolean("salvage") && !arguments.given("data-dir"))
+    throw Failure(kBadArguments, "--salvage needs --data-dir");
   for (const int number : {SIGXFSZ, SIGPIPE}) signal(number, SIG_IGN);  // so that partial files are removed
   arguments.given("data-dir") ? save_directory(arguments) : save_endpoint(arguments);
   return 0;

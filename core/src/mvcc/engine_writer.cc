@@ -114,12 +114,13 @@ void EngineWriter::end_callbacks() {
   alive_.reset();
 }
 
-plugin::Status EngineWriter::open_engine(plugin::Ref<plugin::Store>* store) {
+plugin::Status EngineWriter::open_engine(plugin::Ref<plugin::Store>* store, bool read_only) {
   std::vector<plugin::Option> options;
   for (const auto& [name, value] : options_) options.push_back({bytes_of(name), bytes_of(value)});
   plugin::OpenInfo info;
   info.directory = directory_.c_str();
   info.keyspaces = kKeyspaces;
+  info.read_only = read_only ? 1 : 0;
   info.options = {options.data(), options.size()};
   plugin::Store* out = nullptr;
   plugin::Status status = engine_->open(info, sink_.get(), &out);
@@ -217,7 +218,34 @@ void EngineWriter::abandon_index_records(const std::string& why) {
 }
 
 plugin::Status EngineWriter::open(State* state, bool* fresh, bool rebuild_index_records) {
-  plugin::Status status = open_engine(&store_);
+  using plugin::Code;
+  if (!limits_.accept || limits_.is_volatile || QUORATE_MUTANT(139))
+    return open_for_writing(state, fresh, rebuild_index_records);
+  plugin::Status status = open_engine(&store_, /*read_only=*/true);
+  // A new directory looks like that too, and so does one whose creation was interrupted.
+  if ((status.code() == Code::kCorruption || status.code() == Code::kNotFound) && !limits_.accept({}).ok())
+    return {Code::kCorruption, status.text()};
+  if (!status.ok()) return open_for_writing(state, fresh, rebuild_index_records);
+  is_read_only_ = true;
+  disk_size_ = store_->approximate_size();
+  status = read_state(store_.get(), state, fresh);
+  if (rebuild_index_records || limits_.checks_values) state->index_records = IndexRecords::kNone;
+  return status;
+}
+
+plugin::Status EngineWriter::make_writable(State* state, bool rebuild_index_records) {
+  if (!std::exchange(is_read_only_, false)) return {};
+  (void)std::exchange(store_, nullptr)->close();
+  const State read = *state;
+  bool fresh = false;
+  plugin::Status status = open_for_writing(state, &fresh, rebuild_index_records);
+  if (!status.ok() || (state->applied == read.applied && state->contents == read.contents)) return status;
+  return {plugin::Code::kIo, "the engine has other data for writing than it had for reading; start again"};
+}
+
+plugin::Status EngineWriter::open_for_writing(State* state, bool* fresh, bool rebuild_index_records) {
+  plugin::Status status = limits_.before_writing ? limits_.before_writing() : plugin::Status();
+  if (status.ok()) status = open_engine(&store_);
   if (!status.ok()) return status;
   status = read_state(store_.get(), state, fresh);
   if (status.ok()) status = convert(state, *fresh, rebuild_index_records);

@@ -39,6 +39,8 @@ class EngineWriter {
   // Blocking; before the loop runs. *state is what the engine holds; *fresh: it holds nothing at all.
   // Adds or removes index records as the options say; `rebuild_index_records` replaces those that exist.
   plugin::Status open(State* state, bool* fresh, bool rebuild_index_records);
+  // With StoreOptions::accept, open() may have left the engine read-only and unconverted. This completes it.
+  plugin::Status make_writable(State* state, bool rebuild_index_records);
   // After a failed start: gives the events back, for another attempt.
   Store::Events take_events() { return std::move(events_); }
   // Blocking; after open().
@@ -177,7 +179,9 @@ class EngineWriter {
     return true;
   }
 
-  plugin::Status open_engine(plugin::Ref<plugin::Store>* store);  // any thread, one at a time
+  plugin::Status open_engine(plugin::Ref<plugin::Store>* store,
+                             bool read_only = false);  // any thread; serial
+  plugin::Status open_for_writing(State* state, bool* fresh, bool rebuild_index_records);
   plugin::Status convert(State* state, bool fresh, bool rebuild);
   // Wraps a continuation so that it does nothing once the writer is gone.
   template <typename F>
@@ -266,6 +270,7 @@ class EngineWriter {
   bool lacks_descriptors_ = false;  // the last attempt to reopen the engine
   Store::EngineStatistics statistics_;
   bool reading_statistics_ = false;
+  bool is_read_only_ = false;
   bool closed_ = false;
 };
 

@@ -156,6 +156,10 @@ plugin::Status Recovery::run(bool rebuild_index_records, Recovered* out, bool* b
   out->revision = state.revision;
   out->compacted = state.compacted;
   out->keys = store_.index_.live();
+  view.reset();
+  if (store_.options_.accept) status = store_.options_.accept(*out);
+  if (status.ok()) status = store_.writer_.make_writable(&store_.state_, rebuild_index_records);
+  if (!status.ok()) return status;
   store_.writer_.listen();
   // In a turn of the loop, which may be going on already.
   // Such a start has checked no value, so a scrub that always began at the oldest might never reach the rest.

@@ -255,6 +255,11 @@ struct StoreOptions {
   bool beside_loop = false;  // open() runs on a helper thread while the loop goes on
   // Given each newly opened engine before anything is read from it: for a volatile one, what core has kept.
   std::function<plugin::Status(plugin::Store*)> load;
+  // Optional: an error refuses what open() has found. Until then the engine is open for reading only, if it
+  // can be. Where that finds no database, this is asked whether an empty one would do.
+  std::function<plugin::Status(const Recovered&)> accept;
+  std::function<plugin::Status()> before_writing;    // optional; runs before open() may change a file
+  bool checks_values = false;                        // with `accept`: open() reads them despite index records
   std::shared_ptr<telemetry::StoreMetrics> metrics;  // counted on the loop; may be null
   Clock* stopwatch = nullptr;                        // times work for them; null: the executor's clock
 };

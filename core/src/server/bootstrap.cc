@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <set>
 
+#include "server/disk/member_check.h"
 #include "server/disk/rollback_guard.h"
 #include "server/state/members_record.h"
-#include "snapshot/receiver.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {
@@ -22,24 +22,6 @@ const std::string& members_in(const wal::Recovered& log) {
 
 LogNote note_from(const wal::Recovered& log) {
   return {log.metadata, log.hard_state.term, members_in(log), {}, {}};
-}
-
-std::string describe(const wal::Corruption& c) {
-  return "the write-ahead log is damaged: " + c.file + " at offset " + std::to_string(c.offset) + ": " +
-         c.what;
-}
-
-// The invariant: the log's first index - 1 <= what the engine holds <= the log's last index.
-Status check_log_covers_state(const wal::Recovered& log, const mvcc::Recovered& recovered) {
-  const Index applied = std::max(recovered.applied, log.base.index);
-  if (applied >= log.start.index && applied <= log.last.index) return {};
-  const std::string state = "the storage engine holds the state of index " + std::to_string(applied.value);
-  if (applied < log.start.index)
-    return Status(Code::kCorruption,
-                  state + ", but the log begins after index " + std::to_string(log.start.index.value));
-  return Status(Code::kCorruption, state + ", but the log ends at index " +
-                                       std::to_string(log.last.index.value) +
-                                       ": the log was lost or is an older one");
 }
 
 }  // namespace
@@ -142,12 +124,12 @@ void Bootstrap::join(UniqueFunction<void(const Status&)> done) {
 Status Bootstrap::open_existing() {
   const DataDir& directory = replica_.data_dir;
   wal::Recovered log;
-  Status status = recover_log(&log);
-  if (status.ok()) {
-    status = check_own_log(files(), directory.member_directory(), directory.wal_directory(), log.metadata);
-  } else if (status = replace_damaged_log(status, log); status.ok()) {
-    log = {};
-    status = recover_log(&log);
+  wal::Wal::Opener open_log;
+  Status status = read_checked_log(replica_.runtime, directory, replica_.wal_options(), &log, &open_log);
+  if (log.corruption) {
+    status = replace_damaged_log(status, log);
+    if (status.ok())
+      status = read_checked_log(replica_.runtime, directory, replica_.wal_options(), &log, &open_log);
   }
   if (!status.ok()) return status;
   // When a majority is lost, operators find the member with the longest log by this line.
@@ -155,13 +137,14 @@ Status Bootstrap::open_existing() {
            {{"last-term", log.last.term}, {"last-index", log.last.index}});
 
   mvcc::Recovered recovered;
-  status = open_store(log.base, &recovered);
-  if (status.ok()) status = check_log_covers_state(log, recovered);
+  status = open_store(log, &recovered);
   if (!status.ok() && recovered.applied > log.last.index) {
+    open_log = nullptr;
     status = replace_older_log(status, log);
     return status.ok() ? open_existing() : status;
   }
   if (!status.ok()) status = replace_state(status, log, &recovered);
+  if (status.ok()) status = open_log(&replica_.wal);
   if (status.ok()) status = restore(std::move(log), recovered);
   if (!status.ok()) return status;
 
@@ -173,31 +156,9 @@ Status Bootstrap::open_existing() {
   return {};
 }
 
-Status Bootstrap::recover_log(wal::Recovered* log) {
-  Status status = wal::Wal::recover(replica_.runtime, replica_.wal_options(), log, &replica_.wal);
-  if (log->corruption) {
-    return Status(Code::kCorruption,
-                  describe(*log->corruption) +
-                      "; nothing was changed. Restore the data directory from a copy, or " +
-                      std::string(kReplaceMember));
-  }
-  for (const wal::Place& copy : log->damaged_copies) {
-    log_warn(replica_.runtime.log,
-             "one copy of a write-ahead log header is damaged, and the other was used: " + copy.file +
-                 " at offset " + std::to_string(copy.offset) + "; check the disk");
-  }
-  if (log->torn_tail) {
-    log_warn(replica_.runtime.log,
-             "dropped the incomplete last batch of the write-ahead log, as a power cut during a write leaves "
-             "it: " +
-                 log->torn_tail->file + " at offset " + std::to_string(log->torn_tail->offset));
-  }
-  return status;
-}
-
-Status Bootstrap::open_store(const wal::Base& base, mvcc::Recovered* recovered) {
+Status Bootstrap::open_store(const wal::Recovered& log, mvcc::Recovered* recovered) {
   const NodeOptions& options = replica_.options;
-  const std::string engine(DataDir::engine_of(base.directory));
+  const std::string engine(DataDir::engine_of(log.base.directory));
   if (engine != options.engine_name) {
     return Status(Code::kIncompatible,
                   "the data directory " + options.data_directory + " was written by the engine '" + engine +
@@ -207,35 +168,12 @@ Status Bootstrap::open_store(const wal::Base& base, mvcc::Recovered* recovered) 
                       (options.wal_directory.empty() ? "" : " --wal-dir " + options.wal_directory) +
                       (options.plugins_file.empty() ? "" : " --plugins " + options.plugins_file) + "`");
   }
-  if (Status s = replica_.data_dir.remove_others(base.directory); !s.ok()) return s;
-  // A volatile engine writes no files, and a crash may have come before its directory was made.
-  const std::string directory = replica_.data_dir.path(base.directory);
-  if (Status s = files().make_dir(directory.c_str()); !s.ok()) return s;
-  replica_.store_directory = base.directory;
-  // A founding member's base is of term 1 and a joining member's of term 0. Any other is a snapshot's, whose
-  // data must be there.
-  const bool from_snapshot = base.term > Term(1);
-  mvcc::StoreOptions store = replica_.store_options();
-  if (store.is_volatile) store.load = snapshot::load_kept(&files(), directory, from_snapshot);
-  Status status =
-      mvcc::Store::open(replica_.runtime, replica_.environment.engine, directory, options.engine_options,
-                        store, store_events_(), &replica_.store, recovered);
-  // A vendor's plugin may not name itself.
-  if (!status.ok() && std::string_view(status.text()).find(engine) == std::string_view::npos)
-    status = Status(status.code(), "the engine '" + engine + "': " + status.text());
-  if (!status.ok() || !from_snapshot || recovered->applied >= base.index) return status;
-  return Status(Code::kCorruption, "the storage engine in " + directory + " holds the state of index " +
-                                       std::to_string(recovered->applied.value) +
-                                       ", but the log begins after index " +
-                                       std::to_string(base.index.value));
-}
-
-Status Bootstrap::close_store() {
-  if (replica_.store) {
-    if (Status s = replica_.store->close(); !s.ok()) return s;
-  }
-  replica_.store.reset();
-  return {};
+  replica_.store_directory = log.base.directory;
+  const auto open = [&](const std::string& path, const mvcc::StoreOptions& store) {
+    return mvcc::Store::open(replica_.runtime, replica_.environment.engine, path, options.engine_options,
+                             store, store_events_(), &replica_.store, recovered);
+  };
+  return open_checked_store(files(), replica_.data_dir, log, replica_.store_options(), open);
 }
 
 // Rebuilds the replicated state and the Raft core from what was recovered.
@@ -354,14 +292,17 @@ bool Bootstrap::has_other_members(std::string_view members) const {
 Status Bootstrap::unrecoverable(const Status& why) const {
   return Status(Code::kCorruption, std::string(why.text()) +
                                        "; there is no other member to recover from. Restore " +
-                                       replica_.options.data_directory + ", with the log, from a copy");
+                                       replica_.options.data_directory +
+                                       ", with the log, from a copy. Without one, " + kSalvageHint);
 }
 
 // A damaged log is never guessed at, but the other members have what it held.
 Status Bootstrap::replace_damaged_log(const Status& why, const wal::Recovered& log) {
   LogNote note = note_from(log);
-  if (!log.corruption || !identify(&note) || !has_other_members(note.members)) return why;
-  return begin_new_log(describe(*log.corruption), note);
+  if (identify(&note) && has_other_members(note.members)) return begin_new_log(why.text(), note);
+  return {Code::kCorruption, std::string(why.text()) +
+                                 "; nothing was changed. Restore the data directory from a copy, or " +
+                                 std::string(kReplaceMember) + ". Otherwise " + kSalvageHint};
 }
 
 // The engine holds entries that the log lacks: the log's end is gone, or an older log came back. The member
@@ -369,7 +310,6 @@ Status Bootstrap::replace_damaged_log(const Status& why, const wal::Recovered& l
 Status Bootstrap::replace_older_log(const Status& why, const wal::Recovered& log) {
   LogNote note = note_from(log);
   if (!identify(&note) || !has_other_members(note.members)) return unrecoverable(why);
-  if (Status s = close_store(); !s.ok()) return s;
   return begin_new_log(why.text(), note);
 }
 
@@ -401,7 +341,7 @@ Status Bootstrap::replace_lost_log() {
   return Status(Code::kCorruption,
                 why + ". The log is " + where +
                     "; nothing was changed. If it is lost, restore both from one copy, or " +
-                    std::string(kReplaceMember));
+                    std::string(kReplaceMember) + ". Otherwise " + kSalvageHint);
 }
 
 Status Bootstrap::begin_new_log(const std::string& why, const LogNote& note) {
@@ -428,12 +368,13 @@ Status Bootstrap::renew_log(const LogNote& note) {
 Status Bootstrap::replace_state(const Status& why, const wal::Recovered& log, mvcc::Recovered* recovered) {
   if (why.code() != Code::kCorruption) return why;
   if (!has_other_members(members_in(log))) return unrecoverable(why);
+  if (Status s = replica_.data_dir.remove_others(log.base.directory); !s.ok()) return s;
+  if (Status s = files().make_dir(replica_.data_dir.path(log.base.directory).c_str()); !s.ok()) return s;
   if (log.base.term <= Term(1) && log.start.index == log.base.index) {
     result_.replay_until = log.last.index;
-    return replay_log(why, log.base, recovered);
+    return replay_log(why, log, recovered);
   }
   log_error(replica_.runtime.log, std::string(why.text()) + "; recovering the state from the other members");
-  if (Status s = close_store(); !s.ok()) return s;
   *recovered = {};
   result_.damaged_store = replica_.store_directory;
   const NodeOptions& options = replica_.options;
@@ -447,15 +388,15 @@ Status Bootstrap::replace_state(const Status& why, const wal::Recovered& log, mv
 }
 
 // The log reaches back to the beginning, so it holds everything that the engine had.
-Status Bootstrap::replay_log(const Status& why, const wal::Base& base, mvcc::Recovered* recovered) {
+Status Bootstrap::replay_log(const Status& why, const wal::Recovered& log, mvcc::Recovered* recovered) {
+  const wal::Base& base = log.base;
   log_error(replica_.runtime.log, std::string(why.text()) + "; rebuilding the state from the log");
-  if (Status s = close_store(); !s.ok()) return s;
   const DataDir& data_dir = replica_.data_dir;
   if (Status s = put_engine_aside(files(), data_dir.member_directory(), base.directory); !s.ok()) return s;
   if (Status s = files().make_dir(data_dir.path(base.directory).c_str()); !s.ok()) return s;
   if (Status s = files().sync_dir(data_dir.member_directory().c_str()); !s.ok()) return s;
   *recovered = {};
-  return open_store(base, recovered);
+  return open_store(log, recovered);
 }
 
 // ---- The identity file
@@ -489,8 +430,12 @@ std::string Bootstrap::started_as() const {
 }
 
 LogNote Bootstrap::identity() const {
-  LogNote note{replica_.metadata, replica_.raft->term(), encode_members(replica_.membership),
-               replica_.options.wal_directory, started_as()};
+  LogNote note{replica_.metadata,
+               replica_.raft->term(),
+               encode_members(replica_.membership),
+               replica_.options.wal_directory,
+               started_as(),
+               replica_.options.data_directory};
   note.metadata.config = std::string(kRelearns);
   return note;
 }

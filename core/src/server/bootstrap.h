@@ -55,9 +55,7 @@ class Bootstrap {
 
   // ---- An existing member
   plugin::Status open_existing();
-  plugin::Status recover_log(wal::Recovered* log);
-  plugin::Status open_store(const wal::Base& base, mvcc::Recovered* recovered);
-  plugin::Status close_store();
+  plugin::Status open_store(const wal::Recovered& log, mvcc::Recovered* recovered);
   plugin::Status restore(wal::Recovered log, const mvcc::Recovered& recovered);
   plugin::Status force_new_cluster(wal::Recovered* log);
   void warn_if_initial_cluster_differs() const;
@@ -72,7 +70,7 @@ class Bootstrap {
   plugin::Status renew_log(const LogNote& note);
   plugin::Status replace_state(const plugin::Status& why, const wal::Recovered& log,
                                mvcc::Recovered* recovered);
-  plugin::Status replay_log(const plugin::Status& why, const wal::Base& base, mvcc::Recovered* recovered);
+  plugin::Status replay_log(const plugin::Status& why, const wal::Recovered& log, mvcc::Recovered* recovered);
 
   // ---- The identity file
   bool identify(LogNote* note) const;

@@ -20,8 +20,12 @@ class LogReader {
   LogReader(const SegmentDirectory& directory, Recovered* recovered, Tail* tail)
       : directory_(directory), recovered_(recovered), tail_(tail) {}
 
-  Status read(const std::vector<uint64_t>& sequences) {
+  Status read(const std::vector<uint64_t>& sequences, bool reads_up_to_damage) {
     Status s = read_headers(sequences);
+    if (!s && recovered_->corruption && reads_up_to_damage) {
+      if (truncated_) headers_.push_back(*truncated_);
+      for (size_t i = 0; i < headers_.size() && read_segment(i);) ++i;
+    }
     for (size_t i = 0; s && i < headers_.size(); ++i) s = read_segment(i);
     if (s) s = check_whole();
     if (!s && !tail_->state.metadata.member) identify(sequences);
@@ -70,7 +74,11 @@ class LogReader {
         break;
     }
     if (out->sequence != sequence) return wrong(path, 0, "the header belongs to another segment");
-    if (reader.size() < out->segment_bytes) return wrong(path, reader.size(), "the file is truncated");
+    if (reader.size() < out->segment_bytes) {
+      truncated_ = *out;
+      truncated_->segment_bytes = reader.size() / kSector * kSector;
+      return wrong(path, reader.size(), "the file is truncated");
+    }
     if (out->data_start() > out->segment_bytes)
       return wrong(path, 0, "the header is larger than the segment");
     for (uint32_t copy : {0u, 1u}) {
@@ -287,14 +295,15 @@ class LogReader {
   Recovered* recovered_;
   Tail* tail_;
   std::vector<SegmentHeader> headers_;
+  std::optional<SegmentHeader> truncated_;  // of the segment after those, with its real size
   SegmentInfo info_;
 };
 
 }  // namespace
 
 Status read_log(const SegmentDirectory& directory, const std::vector<uint64_t>& sequences,
-                Recovered* recovered, Tail* tail) {
-  return LogReader(directory, recovered, tail).read(sequences);
+                Recovered* recovered, Tail* tail, bool reads_up_to_damage) {
+  return LogReader(directory, recovered, tail).read(sequences, reads_up_to_damage);
 }
 
 }  // namespace quorate::wal

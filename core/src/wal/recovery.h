@@ -33,6 +33,6 @@ struct Tail {
 // not_found, corruption, incompatible, io; with the first problem in recovered->corruption where it has a
 // place.
 Status read_log(const SegmentDirectory& directory, const std::vector<uint64_t>& sequences,
-                Recovered* recovered, Tail* tail);
+                Recovered* recovered, Tail* tail, bool reads_up_to_damage = false);
 
 }  // namespace quorate::wal

@@ -117,26 +117,36 @@ Status Wal::create(const Runtime& runtime, const Options& options, const Metadat
 
 Status Wal::recover(const Runtime& runtime, const Options& options, Recovered* recovered,
                     std::unique_ptr<Wal>* out) {
+  Opener open;
+  const Status status = inspect(runtime, options, recovered, &open);
+  return status.ok() ? open(out) : status;
+}
+
+Status Wal::inspect(const Runtime& runtime, const Options& options, Recovered* recovered, Opener* out) {
   *recovered = {};
   if (Status s = check(options); !s) return s;
   SegmentDirectory directory(runtime.files, runtime.random, options);
   std::vector<uint64_t> segments, spares;
   if (Status s = directory.list(&segments, &spares); !s) return s;
   if (segments.empty()) return Status(Code::kNotFound, options.directory + ": there is no write-ahead log");
-  Ref<File> lock, file;
+  Ref<File> lock;
   if (Status s = directory.lock(&lock); !s) return s;
   // Once more, now that nobody else changes it.
   segments.clear();
   spares.clear();
   if (Status s = directory.list(&segments, &spares); !s) return s;
   Tail tail;
-  if (Status s = read_log(directory, segments, recovered, &tail); !s) return s;
-  if (Status s = settle_tail(directory, tail, runtime.log, &file); !s) return s;
-  (void)directory.remove_retained();  // what stays is ignored
-  uint64_t next_spare = spares.empty() ? 1 : spares.back() + 1;
-  spares = usable_spares(directory, spares, options.segment_bytes);
-  out->reset(new Wal(std::make_shared<Writer>(runtime, options, std::move(lock), std::move(file),
-                                              std::move(tail), std::move(spares), next_spare)));
+  if (Status s = read_log(directory, segments, recovered, &tail, options.reads_up_to_damage); !s) return s;
+  *out = [=, lock = std::move(lock), tail = std::move(tail)](std::unique_ptr<Wal>* wal) mutable {
+    Ref<File> file;
+    if (Status s = settle_tail(directory, tail, runtime.log, &file); !s) return s;
+    (void)directory.remove_retained();  // what stays is ignored
+    uint64_t next_spare = spares.empty() ? 1 : spares.back() + 1;
+    spares = usable_spares(directory, spares, options.segment_bytes);
+    wal->reset(new Wal(std::make_shared<Writer>(runtime, options, std::move(lock), std::move(file),
+                                                std::move(tail), std::move(spares), next_spare)));
+    return Status();
+  };
   return {};
 }
 

@@ -90,6 +90,8 @@ struct Options {
   telemetry::WalMetrics* metrics = nullptr;        // may be null; outlives the Wal
   std::atomic<uint64_t>* waiting_since = nullptr;  // a copy of Stats::waiting_since_ns for other threads
   uint32_t version = 1;  // create(): as Wal::require_version(), from the first segment
+  // inspect(): read what stands before a damaged header or a cut, too. The log cannot be opened then.
+  bool reads_up_to_damage = false;
 };
 
 // The largest things a log takes. An entry that does not fit into half a segment gets a larger segment.
@@ -199,6 +201,9 @@ class Wal {
   // May be interrupted at any point and run again.
   static Status recover(const Runtime& runtime, const Options& options, Recovered* recovered,
                         std::unique_ptr<Wal>* out);
+  // recover() in two steps. The first changes no segment, and its result holds the log's lock.
+  using Opener = UniqueFunction<Status(std::unique_ptr<Wal>* out)>;
+  static Status inspect(const Runtime& runtime, const Options& options, Recovered* recovered, Opener* out);
 
   ~Wal();
   Wal(const Wal&) = delete;

@@ -24,6 +24,7 @@ std::string encode(const LogNote& note) {
   out.bytes_field(5, note.members);
   out.bytes_field(6, note.log_directory);
   out.bytes_field(7, note.started_as);
+  out.bytes_field(8, note.data_directory);
   const uint32_t checksum = crc32c(out.view().data(), out.size());
   std::string bytes(kChecksum, '\0');
   for (size_t i = 0; i < kChecksum; ++i) bytes[i] = static_cast<char>(checksum >> (8 * i));
@@ -48,6 +49,7 @@ bool decode(std::string_view bytes, LogNote* out) {
       if (fields.number() == 5) out->members = std::string(fields.bytes());
       if (fields.number() == 6) out->log_directory = std::string(fields.bytes());
       if (fields.number() == 7) out->started_as = std::string(fields.bytes());
+      if (fields.number() == 8) out->data_directory = std::string(fields.bytes());
     }
   }
   out->metadata.config = std::string(kRelearns);

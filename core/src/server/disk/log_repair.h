@@ -33,10 +33,11 @@ inline constexpr std::string_view kReplaceMember =
 
 struct LogNote {
   wal::Metadata metadata;
-  Term term;                  // the latest that could be read
-  std::string members;        // encode_members()
-  std::string log_directory;  // as --wal-dir had it; empty: beside the engine's
-  std::string started_as;     // its name and peer URLs by its flags
+  Term term;                     // the latest that could be read
+  std::string members;           // encode_members()
+  std::string log_directory;     // as --wal-dir had it; empty: beside the engine's
+  std::string started_as;        // its name and peer URLs by its flags
+  std::string data_directory{};  // as --data-dir had it; empty before 0.5.0
   friend bool operator==(const LogNote&, const LogNote&) = default;
 };
 

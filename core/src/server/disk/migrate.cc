@@ -42,13 +42,10 @@ class Migration : server::StoppedMember {
 };
 
 Status Migration::run() {
-  if (Status s = open_log(); !s.ok()) return s;
+  if (Status s = read_log(); !s.ok()) return s;
   out_.from = DataDir::engine_of(log_.base.directory);
-  if (Status s = directory_.remove_others(log_.base.directory); !s.ok()) return s;
-  if (out_.from == to_) {
-    out_.was_there = true;
-    return {};
-  }
+  out_.was_there = out_.from == to_;
+  if (out_.was_there) return open_engine();  // which removes what an interrupted run has left
   if (Status s = env_.load(to_, &new_); !s.ok()) return s;
   Status status = open_engine();
   if (!status.ok()) return status;
@@ -125,7 +122,7 @@ Status Migration::copy() {
 Status Migration::verify(const snapshot::Receiver& receiver) {
   retire(std::move(store_));
   mvcc::Recovered recovered;
-  Status status = open_store(new_, base_.directory, true, true, &recovered);
+  Status status = open_store(new_, base_.directory, &recovered);
   if (!status.ok()) return status;
   bool done = false;
   mvcc::Store::Hash hash;

@@ -1,8 +1,11 @@
 #include "quorate/offline.h"
 
+#include <algorithm>
+
 #include "auth/auth_store.h"
 #include "auth/tokens.h"
 #include "backup/save.h"
+#include "server/disk/log_repair.h"
 #include "server/disk/stopped_member.h"
 #include "server/state/applier.h"
 #include "server/state/members_record.h"
@@ -19,15 +22,14 @@ class OfflineMember : server::StoppedMember {
   OfflineMember(const MigrateEnvironment& environment, const NodeOptions& options)
       : StoppedMember(environment, options) {}
 
-  Status save(NewSha256 new_sha256, const std::function<void(std::string_view)>& output, SavedMember* out) {
-    if (Status s = open_log(); !s.ok()) return s;
-    if (!log_.base.index)
-      return {Code::kInvalid,
-              "this member has not received its data from the others yet; use another member's directory"};
-    Status status = open_engine();
-    if (status.ok()) status = apply_log();
+  Status save(bool is_salvage, NewSha256 new_sha256, const std::function<void(std::string_view)>& output,
+              SavedMember* out) {
+    *out = {};
+    Status status = is_salvage ? load_intact_parts(&out->damage) : load_whole();
     if (!status.ok()) return status;
-    *out = {store_->revision(), log_.last.term.value, log_.last.index.value};
+    out->revision = store_->revision();
+    out->last_term = log_.last.term.value;
+    out->last_index = log_.last.index.value;
 
     mvcc::Store::Frozen frozen;
     bool done = false;
@@ -49,7 +51,7 @@ class OfflineMember : server::StoppedMember {
   }
 
   Status defragment() {
-    Status status = open_log();
+    Status status = read_log();
     if (status.ok()) status = open_engine();
     if (!status.ok()) return status;
     bool done = false;
@@ -65,6 +67,64 @@ class OfflineMember : server::StoppedMember {
   }
 
  private:
+  Status load_whole() {
+    if (Status s = read_log(); !s.ok()) return s;
+    if (!log_.base.index)
+      return {Code::kInvalid,
+              "this member has not received its data from the others yet; use another member's directory"};
+    const Status status = open_engine();
+    return status.ok() ? apply_log() : status;
+  }
+
+  // Arrives at a state that the member once had: the engine's, and then as much of the log as continues it.
+  Status load_intact_parts(std::string* damage) {
+    Status status = read_log(/*is_salvage=*/true);
+    if (!status.ok() && status.code() != Code::kCorruption && status.code() != Code::kNotFound) return status;
+    if (!status.ok()) *damage = status.text();
+    const bool has_log = static_cast<bool>(log_.base.index);
+    if (log_.corruption && log_.metadata.member) {
+      status = server::check_own_log(*runtime_.files, directory_.member_directory(),
+                                     directory_.wal_directory(), log_.metadata);
+      if (!status.ok()) return status;
+    }
+    if (status = open_intact_engine(has_log); !status.ok()) return status;
+    status = has_log ? server::check_log_continues_state(log_, recovered_)
+                     : Status(Code::kCorruption, "the log holds no data");
+    if (status.ok()) return apply_log();
+    if (damage->empty()) *damage = status.text();
+    log_.last = {recovered_.applied, recovered_.applied_term};
+    return recovered_.applied ? Status() : nothing_to_salvage("the engine is empty, and " + *damage);
+  }
+
+  Status open_intact_engine(bool has_log) {
+    Status status;
+    std::vector<std::string> names =
+        server::list_names(*runtime_.files, directory_.member_directory(), &status);
+    std::erase_if(names, [](const std::string& name) { return !server::DataDir::is_engine(name); });
+    if (!status.ok()) return status;
+    if (names.size() > 1 && std::ranges::count(names, log_.base.directory) == 0)
+      return {Code::kInvalid, "the log does not say whether " + names[0] + " or " + names[1] +
+                                  " is in use; move one of them out of " + directory_.member_directory()};
+    std::string name = names.size() == 1 ? names[0] : log_.base.directory;
+    if (name.empty()) return nothing_to_salvage("there is neither an engine nor a log");
+    const std::string engine(server::DataDir::engine_of(name));
+    if (status = env_.load(engine, &engine_); !status.ok()) return status;
+    status =
+        names.empty() ? Status(Code::kNotFound, "it is missing") : open_store(engine_, name, &recovered_);
+    if (status.code() != Code::kCorruption && status.code() != Code::kNotFound) return status;
+    // A log that reaches back to the beginning needs no engine.
+    recovered_ = {};
+    if (!has_log || !server::check_log_continues_state(log_, recovered_).ok())
+      return nothing_to_salvage("the engine in " + directory_.path(name) + ": " + status.text());
+    status = directory_.new_engine_directory(engine, &name);
+    return status.ok() ? open_store(engine_, name, &recovered_) : status;
+  }
+
+  Status nothing_to_salvage(const std::string& why) const {
+    return {Code::kCorruption, "no state can be salvaged from " + options_.data_directory + ": " + why +
+                                   "; use another member, or a backup"};
+  }
+
   // A running member would wait for its engine to recover. After an error no callback comes.
   Status wait_until(const std::function<bool()>& is_done) {
     while (!is_done() && store_->engine_state() == mvcc::EngineState::kHealthy) env_.turn();
@@ -135,10 +195,10 @@ class OfflineMember : server::StoppedMember {
 
 }  // namespace
 
-Status save_copied_member(const MigrateEnvironment& environment, const NodeOptions& copy,
+Status save_copied_member(const MigrateEnvironment& environment, const NodeOptions& copy, bool is_salvage,
                           NewSha256 new_sha256, const std::function<void(std::string_view)>& output,
                           SavedMember* out) {
-  return OfflineMember(environment, copy).save(new_sha256, output, out);
+  return OfflineMember(environment, copy).save(is_salvage, new_sha256, output, out);
 }
 
 Status defragment_member(const MigrateEnvironment& environment, const NodeOptions& options) {

@@ -3,7 +3,7 @@
 
 #include "mvcc/store.h"
 #include "quorate/migrate.h"
-#include "server/disk/data_dir.h"
+#include "server/disk/member_check.h"
 #include "wal/wal.h"
 
 namespace quorate::server {
@@ -18,13 +18,13 @@ class StoppedMember {
     directory_.close();
   }
 
-  // Takes the directory's lock.
-  plugin::Status open_log();
-  // The one that the log names. Sets store_ and recovered_.
+  // Takes the directory's lock, and changes nothing.
+  plugin::Status read_log(bool is_salvage = false);
+  // The one that the log names, with all checks. Sets store_, recovered_ and wal_.
   plugin::Status open_engine();
-  // Sets store_.
-  plugin::Status open_store(const EngineChoice& engine, const std::string& directory, bool kept,
-                            bool required, mvcc::Recovered* recovered);
+  // Without regard to the log. Sets store_.
+  plugin::Status open_store(const EngineChoice& engine, const std::string& directory,
+                            mvcc::Recovered* recovered);
   void retire(std::unique_ptr<mvcc::Store> store);
   void wait_for(const bool& done) {
     while (!done) env_.turn();
@@ -41,7 +41,7 @@ class StoppedMember {
   mvcc::Recovered recovered_;
 
  private:
-  plugin::Status check_position() const;
+  wal::Wal::Opener open_log_;
 };
 
 }  // namespace quorate::server

@@ -1,0 +1,89 @@
+#include "server/disk/member_check.h"
+
+#include "base/mutant.h"
+#include "server/disk/log_repair.h"
+#include "snapshot/receiver.h"
+#include "telemetry/log.h"
+
+namespace quorate::server {
+namespace {
+
+using plugin::Code;
+using plugin::Status;
+
+// A founding member's base is of term 1 and a joining member's of term 0. Any other stands for data.
+bool starts_from_snapshot(const wal::Recovered& log) { return log.base.term > Term(1); }
+
+std::string describe(const wal::Place& place) {
+  return place.file + " at offset " + std::to_string(place.offset);
+}
+
+// A crash may have come before a new directory was made. But an older log also names a directory that is
+// gone.
+Status create_missing_engine(FileSystem& files, DataDir& directory, const wal::Recovered& log) {
+  const std::string path = directory.path(log.base.directory);
+  if (plugin::FileStat stat; files.stat(path.c_str(), &stat).code() != Code::kNotFound) return {};
+  std::string other;
+  if (Status s = directory.find_used_engine(&other); !s.ok()) return s;
+  if (!other.empty())
+    return {Code::kCorruption, "it is missing, and " + other + " exists: the log may be an older one"};
+  if (!check_log_continues_state(log, {}).ok()) return {Code::kCorruption, "it is missing"};
+  return files.make_dir(path.c_str());
+}
+
+}  // namespace
+
+Status read_checked_log(const Runtime& runtime, const DataDir& directory, const wal::Options& options,
+                        wal::Recovered* log, wal::Wal::Opener* opener) {
+  Status status = wal::Wal::inspect(runtime, options, log, opener);
+  if (const auto& damage = log->corruption)
+    return {Code::kCorruption, "the write-ahead log is damaged: " + describe({damage->file, damage->offset}) +
+                                   ": " + damage->what};
+  if (!status.ok()) return status;
+  for (const wal::Place& copy : log->damaged_copies)
+    log_warn(runtime.log, "one copy of a write-ahead log header is damaged, and the other was used: " +
+                              describe(copy) + "; check the disk");
+  if (log->torn_tail)
+    log_warn(runtime.log,
+             "dropped the incomplete last batch of the write-ahead log, as a power cut during a write leaves "
+             "it: " +
+                 describe(*log->torn_tail));
+  return check_own_log(*runtime.files, directory.member_directory(), directory.wal_directory(),
+                       log->metadata);
+}
+
+Status check_log_continues_state(const wal::Recovered& log, const mvcc::Recovered& state) {
+  const auto refusal = [&](const std::string& what) {
+    return Status(Code::kCorruption, "the storage engine holds the state of index " +
+                                         std::to_string(state.applied.value) + ", but the log " + what);
+  };
+  const Index applied = starts_from_snapshot(log) ? state.applied : std::max(state.applied, log.base.index);
+  const Index first = std::max(log.start.index, log.base.index);
+  if (!state.applied && QUORATE_MUTANT(140)) return {};
+  if (applied < first) return refusal("begins after index " + std::to_string(first.value));
+  if (applied > log.last.index)
+    return refusal("ends at index " + std::to_string(log.last.index.value) +
+                   ": the log was lost or is an older one");
+  // A damaged log may lack its first entries.
+  if (log.entries.size() < log.last.index - applied) return refusal("lacks the entries after it");
+  const size_t before = log.entries.size() - (log.last.index - applied);
+  const Term term = before == 0 ? log.start.term : log.entries[before - 1].term;
+  return applied == log.base.index || term == state.applied_term ? Status()
+                                                                 : refusal("has it with another term");
+}
+
+Status open_checked_store(FileSystem& files, DataDir& directory, const wal::Recovered& log,
+                          mvcc::StoreOptions options, const OpenStore& open) {
+  const std::string path = directory.path(log.base.directory);
+  if (options.is_volatile) options.load = snapshot::load_kept(&files, path, starts_from_snapshot(log));
+  options.accept = [&log](const mvcc::Recovered& state) { return check_log_continues_state(log, state); };
+  // Before the engine needs their space.
+  options.before_writing = [&] { return directory.remove_others(log.base.directory); };
+  Status status = create_missing_engine(files, directory, log);
+  if (status.ok()) status = open(path, options);
+  if (status.ok()) return status;
+  return {status.code(), "the engine '" + std::string(DataDir::engine_of(log.base.directory)) + "' in " +
+                             path + ": " + status.text()};
+}
+
+}  // namespace quorate::server
