@@ -99,6 +99,15 @@ TEST(ArchiveTimes, AreReadAsPeopleWriteThem) {
        {"", "ago", "10 ago", "-5m ago", "14:05", "2026-03-01", "2026-02-30 12:00", "2026-03-29 02:30",
         "2026-03-01 12:00 PST", "2026-03-01 2:05 pm", "9999-01-01 00:00"})
     EXPECT_THROW(parse_time(text, kNoon), Failure) << text;
+  setenv("TZDIR", "/nonexistent", 1);
+  for (const char* zone : {"Asia/Beijing", ":Europe/Berlin", "Etc/GMT+8"}) {
+    setenv("TZ", zone, 1);
+    EXPECT_THROW(parse_time("2026-03-01 12:00", 0), Failure) << zone;
+    EXPECT_EQ(parse_time("2026-03-01T20:00:00+08:00", 0), kNoon);
+  }
+  setenv("TZ", "Etc/UTC", 1);
+  EXPECT_EQ(parse_time("2026-03-01 12:00", 0), kNoon);
+  unsetenv("TZDIR");
   unsetenv("TZ");
   tzset();
   EXPECT_EQ(format_time(kNoon), "2026-03-01T12:00:00.000Z");

@@ -106,6 +106,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def get_object(self, key):
         require(key in objects, 404, "NoSuchKey")
+        require("archives" not in QUIRKS or not ("/full/" in key and key.endswith("-2")), 403, "InvalidObjectState")
         status, body = 200, objects[key]
         if "Range" in self.headers and "no-ranges" not in QUIRKS:
             first, last = self.headers["Range"].removeprefix("bytes=").split("-")
@@ -140,7 +141,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def assume_role(self):
         form = dict(parse_qsl(self.body.decode()))
-        if (form["Action"], form["RoleArn"], form["WebIdentityToken"]) != ("AssumeRoleWithWebIdentity", "a:b/c", "jwt"):
+        given = (form["Action"], form["RoleArn"], form["WebIdentityToken"])
+        if given != ("AssumeRoleWithWebIdentity", "a:b/c", "jwt") or once("doubts-token"):
             return self.reply(400, xml("ErrorResponse", xml("Error", Code="InvalidIdentityToken")))
         result = xml("AssumeRoleWithWebIdentityResult", xml("Credentials", **new_session("SessionToken")))
         return self.reply(200, xml("AssumeRoleWithWebIdentityResponse", result))

@@ -3,6 +3,7 @@
 
 #include <random>
 
+#include "backup/continuous.h"
 #include "support/process.h"
 #include "tools/ctl/archive/store.h"
 #include "tools/ctl/commands.h"
@@ -23,7 +24,7 @@ class S3 : public testing::Test {
         << server_->err();
     test::write_text(options_.credentials_file,
                      "\xef\xbb\xbf[other]\r\naws_access_key_id=no\r\n[default] # ours\r\n"
-                     "aws_access_key_id = \"tester\"\r\naws_secret_access_key = pass/word+1 ; rotated\r\n");
+                     "aws_access_key_id = \"tester\"\r\naws_secret_access_key: pass/word+1 ; rotated\r\n");
     options_.endpoint = "http://localhost:" + port;
     store_ = open_s3(options_);
   }
@@ -106,8 +107,40 @@ TEST_F(S3, RefusalsNameTheirCure) {
   EXPECT_SAYS(list_with("HOME=" + folder_.path()), "no credentials");
 }
 
+TEST_F(S3, AnArchivedSnapshotStopsOnlyTheRestoresThatNeedIt) {
+  options_.prefix = "";
+  start("archives");
+  test::Server server(test::quorate());
+  ASSERT_TRUE(server.start());
+  const client::Client client = test::continuous::connect({server.endpoint()});
+  ASSERT_TRUE(client.put("key", "v").ok());
+  const std::string program = test::continuous::kCtl + " backup ", local = folder_ / "backup";
+  const Archive archive{open_directory(local, true)};
+  {
+    const test::Process agent({split(program + "run --interval=100ms --snapshot-interval=1s --to=" + local +
+                                         " --endpoints=" + server.endpoint(),
+                                     ' ')},
+                              folder_ / "agent");
+    ASSERT_TRUE(test::wait_until(test::continuous::kWait, [&] {
+      const std::vector<Timeline> all = archive.timelines();
+      return !all.empty() && !all[0].snapshots.empty() && client.put("key", "v").ok() &&
+             all[0].snapshots.size() >= 3 && all[0].changes.contains(all[0].snapshots.rbegin()->first);
+    })) << agent.err();
+  }
+  for (const std::string& name : archive.store->list())
+    ASSERT_TRUE(put(name, test::read_text(join({local, name}, "/"))));
+  const std::string from = " --from=s3://bucket --s3-region=eu-west-1 --s3-endpoint=" + options_.endpoint +
+                           " --s3-credentials-file=" + options_.credentials_file,
+                    restore = "restore --output=" + folder_ / "restored.db";
+  for (const auto& [command, code] : {std::pair(restore + " --revision=2", 1), {restore, 0}, {"list", 0}}) {
+    const test::Ended ended = test::run({split(join({program, command, from}, ""), ' ')});
+    EXPECT_EQ(ended.code, code) << command << ended.err;
+    EXPECT_SAYS(ended.err, "InvalidObjectState");
+  }
+}
+
 TEST_F(S3, APodsTokenGivesCredentialsThatAreRenewed) {
-  start("expires");
+  start("expires doubts-token");
   const std::string token = folder_ / "token";
   const std::string role = "AWS_ROLE_ARN=a:b/c AWS_WEB_IDENTITY_TOKEN_FILE=" + token +
                            " AWS_ENDPOINT_URL_STS=" + options_.endpoint + "/sts";

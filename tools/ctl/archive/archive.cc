@@ -85,6 +85,9 @@ Header Archive::read(const std::string& name, const Sink& sink) const {
     throw WrongKey(bad_object(name, error.what()).what());
   } catch (const BadObject& error) {
     throw bad_object(name, error.what());
+  } catch (const Unreadable& error) {
+    if (!skips_unreadable) throw;
+    throw BadObject(error.what());
   }
 }
 

@@ -37,6 +37,8 @@ struct Archive {
   std::unique_ptr<Store> store;
   Key key;
   std::string spool_directory;
+  // An Unreadable object counts as a BadObject. Not for the agent, which may delete or replace those.
+  bool skips_unreadable = false;
 
   // Oldest first. Objects with other names are left out, and so are names up to `after`.
   std::vector<Timeline> timelines(const std::string& after = {}) const;

@@ -35,6 +35,7 @@ Key read_key(const std::string& path) {
 Archive open_archive(const Arguments& arguments, const std::string& flag) {
   signal(SIGXFSZ, SIG_IGN);  // so that the write fails with a message
   Archive archive;
+  archive.skips_unreadable = flag == "from";
   if (arguments.given("key-file")) archive.key = read_key(required(arguments, "key-file"));
   archive.spool_directory =
       arguments.given("spool-dir") ? required(arguments, "spool-dir") : default_spool_directory();

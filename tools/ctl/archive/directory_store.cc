@@ -23,6 +23,13 @@ void require(bool succeeded, const char* action, const fs::path& path) {
   throw Failure(kError, std::string("cannot ") + action + " " + go_quote(path.string()) + ": " + reason);
 }
 
+void require_readable(bool succeeded, const fs::path& path) {
+  if (succeeded || (errno != EACCES && errno != EIO && errno != EISDIR))
+    return require(succeeded, "read", path);
+  const std::string reason = strerror(errno);
+  throw Unreadable("cannot read " + go_quote(path.string()) + ": " + reason);
+}
+
 struct Descriptor {
   explicit Descriptor(int fd) : fd(fd) {}
   Descriptor(const Descriptor&) = delete;
@@ -100,10 +107,10 @@ class DirectoryStore final : public Store {
   bool read(const std::string& name, const Sink& sink, uint64_t limit) override {
     const Descriptor file(open((root_ / name).c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
     if (file.fd < 0 && errno == ENOENT) return false;
-    require(file.fd >= 0, "open", root_ / name);
+    require_readable(file.fd >= 0, root_ / name);
     std::string buffer(limit != 0 ? limit : 256 << 10, 0);
     while (const ssize_t size = ::read(file.fd, buffer.data(), buffer.size())) {
-      require(size > 0, "read", root_ / name);
+      require_readable(size > 0, root_ / name);
       sink({buffer.data(), static_cast<size_t>(size)});
       if (limit != 0) break;
     }

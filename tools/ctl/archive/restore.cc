@@ -290,7 +290,7 @@ Restored restore(const Archive& archive, const Target& target, File& output) {
   const Start start = choose_start(archive, timelines, target);
   Restorer restorer(archive, *start.timeline, start.snapshot, target);
   Restored result = restorer.scan();
-  if (!start.warning.empty()) result.warnings.push_back(start.warning);
+  result.warnings.insert(result.warnings.end(), start.warnings.begin(), start.warnings.end());
   restorer.write(output);
   return result;
 }

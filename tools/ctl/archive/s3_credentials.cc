@@ -41,8 +41,8 @@ Credentials read_profile(const std::string& path) {
     }
     if (!is_ours) continue;
     if (line.starts_with("export ")) line.remove_prefix(7);
-    const std::string_view name = trim(line.substr(0, line.find('='))),
-                           value = ini_value(line.substr(line.find('=') + 1));
+    const std::string_view name = trim(line.substr(0, line.find_first_of("=:"))),
+                           value = ini_value(line.substr(line.find_first_of("=:") + 1));
     if (upper(name) == "AWS_ACCESS_KEY_ID") found.id = value;
     if (upper(name) == "AWS_SECRET_ACCESS_KEY") found.secret = value;
     if (upper(name) == "AWS_SESSION_TOKEN") found.token = value;
@@ -75,6 +75,8 @@ std::string fetch_credentials(tools::Curl& curl, const std::string& url, const c
           (error.empty() ? body : error + ": " + xml.get("ErrorResponse.Error.Message", "")).substr(0, 300));
   if (status >= 500 || status == 429 || error == "Throttling" || error == "IDPCommunicationError")
     throw CredentialsUnavailable(text);
+  // Amazon also says this while it cannot fetch the issuer's keys.
+  if (error == "InvalidIdentityToken") throw CredentialsUnavailable(text + cure);
   throw Failure(kError, text + cure);
 }
 

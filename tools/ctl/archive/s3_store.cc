@@ -38,6 +38,8 @@ class S3Store final : public Store {
   bool read(const std::string& name, const Sink& sink, uint64_t limit) override {
     const S3Reply reply = client_.send({.method = "GET", .name = name, .sink = &sink, .limit = limit});
     if (reply.code == "NoSuchKey") return false;
+    if (reply.code == "InvalidObjectState" || reply.code == "AccessDenied" || reply.code.starts_with("KMS."))
+      throw Unreadable(reply.error);
     if (!reply.error.empty() && reply.status != 416)
       throw Failure(kError, reply.error);  // 416: no bytes are left
     return true;

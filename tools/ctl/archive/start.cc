@@ -50,6 +50,8 @@ Extent extent_of(const Archive& archive, const Timeline& timeline) {
   }
   for (auto sequence = timeline.changes.rbegin(); sequence != timeline.changes.rend(); ++sequence) {
     std::optional<Header> header = read(timeline.changes_name(*sequence), &extent.problem);
+    // A whole timeline in an archive class is not worth a request for each of its files.
+    if (!header && extent.snapshot_times.empty() && *sequence + 16 < timeline.end()) break;
     if (!header) continue;
     header->time_ns = std::max(header->time_ns, extent.last.time_ns);
     header->end.revision = std::max(header->end.revision, extent.last.end.revision);
@@ -171,14 +173,14 @@ Start latest_start(const Archive& archive, const Extents& extents) {
   require_one_cluster(latest, extents, latest.last.time_ns);
   Start start{latest.timeline, latest.timeline->snapshots.rbegin()->first};
   for (const Extent& other : extents) {
-    if (&other == &latest || QUORATE_MUTANT(111)) continue;
+    if (&other == &latest || other.last.time_ns == 0 || QUORATE_MUTANT(111)) continue;
     const bool is_foreign = other.last.cluster_id != latest.last.cluster_id;
     const bool overlaps = other.last.time_ns > latest.begin_ns() && !other.last.clock_stepped;
     const bool went_back = other.last.end.revision > latest.timeline->snapshots.begin()->second;
     if (overlaps && latest.last.time_ns - other.last.time_ns < kDay)
       throw ambiguity("the timelines overlap in time", extents);
     if (!is_foreign && !went_back) continue;
-    start.warning = "the source was restored or replaced before " + latest.name() + "; " + other.text();
+    start.warnings = {"the source was restored or replaced before " + latest.name() + "; " + other.text()};
   }
   require_not_emptied(latest, extents, latest.last.time_ns);
   return start;
@@ -190,9 +192,14 @@ Start choose_start(const Archive& archive, const std::vector<Timeline>& timeline
   Extents extents;
   extents.reserve(timelines.size());
   for (const Timeline& timeline : timelines) extents.push_back(extent_of(archive, timeline));
-  if (target.revision != Target::kLatest) return start_for_revision(extents, target.revision);
-  return target.time_ns == Target::kLatest ? latest_start(archive, extents)
-                                           : start_for_time(extents, target.time_ns);
+  Start start = target.revision != Target::kLatest  ? start_for_revision(extents, target.revision)
+                : target.time_ns == Target::kLatest ? latest_start(archive, extents)
+                                                    : start_for_time(extents, target.time_ns);
+  for (const Extent& extent : extents) {
+    if (!extent.snapshot_problem.empty())
+      start.warnings.push_back("another snapshot cannot be read: " + extent.snapshot_problem);
+  }
+  return start;
 }
 
 }  // namespace quorate::ctl::archive

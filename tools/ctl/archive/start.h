@@ -8,7 +8,7 @@ namespace quorate::ctl::archive {
 struct Start {
   const Timeline* timeline = nullptr;
   uint64_t snapshot = 0;  // its sequence number
-  std::string warning{};
+  std::vector<std::string> warnings{};
 };
 
 // The result points into `timelines`. If the target fits none or several, the error lists them.

@@ -8,7 +8,14 @@
 #include <string>
 #include <vector>
 
+#include "tools/ctl/commands.h"
+
 namespace quorate::ctl::archive {
+
+// The store works, but refuses one object: it was moved to an archive class, or has other permissions.
+struct Unreadable : Failure {
+  explicit Unreadable(const std::string& message) : Failure(kError, message) {}
+};
 
 using Sink = std::function<void(std::string_view bytes)>;
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <ctime>
+#include <filesystem>
 
 #include "host/config/flags_values.h"
 #include "tools/ctl/commands.h"
@@ -17,6 +18,22 @@ std::optional<int64_t> parse_zone(const std::string& text) {
   tm fields{};
   const char* end = strptime(text.c_str(), "%z", &fields);
   return end != nullptr && *end == 0 ? std::optional<int64_t>(fields.tm_gmtoff) : std::nullopt;
+}
+
+// The C library takes a zone that it cannot find for UTC.
+void require_local_zone() {
+  const char *set = getenv("TZ"), *folder = getenv("TZDIR");
+  const std::string zone = set == nullptr ? "" : set + (set[0] == ':' ? 1 : 0);
+  // UTC, or a rule as in "CET-1CEST", needs no file.
+  for (const char* utc : {"", "UTC", "GMT", "Etc/UTC", "Etc/GMT"})
+    if (zone == utc) return;
+  if (zone.find_first_of("0123456789") < zone.find('/')) return;
+  const auto path =
+      std::filesystem::path(folder != nullptr && *folder != 0 ? folder : "/usr/share/zoneinfo") / zone;
+  if (std::error_code ignored; std::filesystem::is_regular_file(path, ignored)) return;
+  throw Failure(kBadArguments, "the time zone " + go_quote(zone) +
+                                   " is unknown here; correct TZ, install tzdata, or write the time with its "
+                                   "offset, as in \"2026-03-01T14:05:00+08:00\"");
 }
 
 std::optional<int64_t> parse_date(std::string text) {
@@ -34,6 +51,7 @@ std::optional<int64_t> parse_date(std::string text) {
   const tm written = fields;
   const std::string zone(trim(end));
   const std::optional<int64_t> offset = zone.empty() ? 0 : parse_zone(zone);
+  if (zone.empty()) require_local_zone();
   fields.tm_isdst = -1;
   const int64_t seconds = zone.empty() ? mktime(&fields) : timegm(&fields);
   // Both functions move a date that does not exist, such as 30 February or a time that summer time skips.
