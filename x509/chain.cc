@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "base/mutant.h"
+#include "quorate/plugin/system_cas.h"
 #include "x509/names.h"
 #include "x509/profile.h"
 
@@ -24,15 +25,9 @@ void free_oids(STACK_OF(ASN1_OBJECT) * list) { sk_ASN1_OBJECT_free(list); }
 X509_STORE* load_system_store() {
   X509_STORE* store = X509_STORE_new();
   if (store == nullptr) throw std::bad_alloc();
-  const char *file = std::getenv("SSL_CERT_FILE"), *folders = std::getenv("SSL_CERT_DIR");
-  if (file != nullptr && *file != '\0') {
-    X509_STORE_load_file(store, file);
-  } else {
-    for (const char* usual : {"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
-                              "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem", X509_get_default_cert_file()})
-      if (X509_STORE_load_file(store, usual) == 1) break;
-  }
-  X509_STORE_load_path(store, folders != nullptr && *folders != '\0' ? folders : "/etc/ssl/certs");
+  const std::string file = plugin::system_ca_file();
+  X509_STORE_load_file(store, file.empty() ? X509_get_default_cert_file() : file.c_str());
+  X509_STORE_load_path(store, plugin::system_ca_directory().c_str());
   return store;
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "quorate/plugin/abi.h"
+#include "quorate/plugin/system_cas.h"
 
 namespace quorate::ldap {
 
@@ -17,7 +18,7 @@ struct Server {
 
 struct Options {
   std::vector<Server> servers;
-  std::string ca_file = "/etc/ssl/certs/ca-certificates.crt", cert_file, key_file;
+  std::string ca_file = plugin::system_ca_file(), cert_file, key_file;
   std::string user_dn, user_base, user_filter;
   std::string bind_dn, bind_password_file;
   std::string group_filter = "(|(member={dn})(uniqueMember={dn}))";

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "quorate/plugin/system_cas.h"
+
 namespace quorate::oidc {
 namespace {
 
@@ -102,6 +104,10 @@ Status KeySource::get(const std::string& url, Deadline deadline, std::string* bo
   if (!provider_.ca_file.empty()) {
     set(CURLOPT_CAINFO, provider_.ca_file.c_str());
     set(CURLOPT_CAPATH, nullptr);  // otherwise the system's CAs are trusted as well
+  } else {
+    const std::string ca_file = plugin::system_ca_file();
+    set(CURLOPT_CAINFO, ca_file.empty() ? nullptr : ca_file.c_str());
+    set(CURLOPT_CAPATH, plugin::system_ca_directory().c_str());
   }
   if (!token.empty()) {
     set(CURLOPT_HTTPAUTH, CURLAUTH_BEARER);

@@ -8,6 +8,7 @@
 #include "plugins/member.h"
 #include "plugins/oidc_issuer.h"
 #include "quorate/plugin/auth.h"
+#include "quorate/plugin/system_cas.h"
 #include "runtime/posix_files.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"
@@ -224,6 +225,25 @@ TEST_F(Oidc, RulesMapClaimsToRoles) {
   use({{"p.username-claim", "email"}});
   EXPECT_PRED2(has, verify_with({{"email", "a@b"}}), "no claim email with email_verified");
   EXPECT_EQ(verify_with({{"email", "a@b"}, {"email_verified", true}}), "p:a@b: team");
+}
+
+TEST_F(Oidc, ThePluginAndTheToolsUseTheSystemsCas) {
+  std::filesystem::create_directories(issuer_.dir / "etc/pki/tls/certs");
+  const std::string bundle = issuer_.dir / "etc/pki/tls/certs/ca-bundle.crt",
+                    before = env_or("SSL_CERT_FILE", "");
+  std::filesystem::copy(issuer_.dir / "ca.crt", bundle);
+  setenv("SSL_CERT_FILE", "", 1);
+  EXPECT_EQ(plugin::system_ca_file(issuer_.dir.path()), bundle);
+  setenv("SSL_CERT_FILE", bundle.c_str(), 1);
+  use({{"p.ca-file", ""}});
+  EXPECT_EQ(verify(key_.sign(claims())), kAnn);
+  const Ended listed = run({{std::string(QUORATE_BINARY_DIR) + "/bin/quoratectl", "backup", "list",
+                             "--from=s3://bucket", "--s3-endpoint=" + issuer_.url},
+                            {"AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b", "SSL_CERT_FILE=" + bundle,
+                             "AWS_CA_BUNDLE=", "no_proxy=*"}});
+  EXPECT_PRED2(has, listed.err, "HTTP 404");
+  root_.reset();
+  setenv("SSL_CERT_FILE", before.c_str(), 1);
 }
 
 TEST_F(Oidc, TheHostCachesATokenOnlyBriefly) {

@@ -3,6 +3,8 @@
 #include <stdexcept>
 #include <utility>
 
+#include "quorate/plugin/system_cas.h"
+
 namespace quorate::tools {
 namespace {
 
@@ -36,6 +38,9 @@ void Curl::reset() {
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_PROTOCOLS_STR, "http,https");  // URLs also come from servers
   set(CURLOPT_ERRORBUFFER, +error_);
+  static const std::string ca_file = plugin::system_ca_file();
+  set(CURLOPT_CAINFO, ca_file.empty() ? nullptr : ca_file.c_str());
+  set(CURLOPT_CAPATH, plugin::system_ca_directory());
 }
 
 void Curl::add_header(const std::string& line) { set(CURLOPT_HTTPHEADER, append_line(&headers_, line)); }
