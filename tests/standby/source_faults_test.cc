@@ -86,6 +86,35 @@ TEST_F(Standby, HashesOfAnEtcdWithABumpedRevisionAreEqual) {
   EXPECT_EQ(promote(), "");
 }
 
+TEST_F(Standby, AnUnfinishedCompactionOfAnEmptySourceDoesNotBreakIt) {
+  front.emplace(*this);
+  start_standby();
+  const auto deleted = ask<api::DeleteRangeResponse>(kSource, MethodId::kKVDeleteRange,
+                                                     api::DeleteRangeRequest{.key = kAll, .range_end = kAll});
+  compact(kSource, deleted.header->revision);
+  front->wrong_hashes = 100;
+  EXPECT_EQ(promote({.dry_run = true}), "");
+  EXPECT_EQ(state().role, StandbyRole::kFollowing);
+  put(kSource, "k1");
+  EXPECT_TRUE(has(promote({.dry_run = true}), "the source's hash is"));
+}
+
+TEST_F(Standby, TheOldSiteMayReturnAsTheNewPrimarysStandby) {
+  start_standby();
+  ASSERT_EQ(promote(), "");
+  put(kStandby, "k1");
+  for (size_t i = kSource; i < kStandby; ++i)
+    rig.member(i).options.standby.urls = {rig.member(kStandby + i).client_url};
+  restore_source(snapshot(kStandby));
+  for (int second = 0; second < 20; ++second) {
+    rig.time.run_for(kSecond);
+    ASSERT_EQ(errors_of(kStandby), "");
+  }
+  ASSERT_EQ(promote({.ignore_clients = true}, kSource), "");
+  rig.time.run_for(15 * kSecond);
+  EXPECT_FALSE(has(errors_of(kStandby), "Stop"));
+}
+
 TEST_F(Standby, UrlOfAnotherClusterIsSkippedAndReported) {
   ClusterRig::Member& other = rig.add_machine();
   other.options.initial_cluster = {{other.name, {other.peer_url}}};

@@ -139,6 +139,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     keep_.add(std::move(kept));
     resume_ = std::move(resume);
     if (paused) return store_.post_slice([self = shared_from_this(), this, revision] { walk(revision); });
+    result_.has_live_keys = any_live_ && !is_unfiltered_;
     if (!any_live_ && revision != result_.compacted && result_.compacted > 0) {
       any_live_ = is_unfiltered_ = true;
       return walk(result_.compacted);

@@ -374,6 +374,7 @@ class Store {
     int64_t compacted = -1;
     int64_t current_revision = 0;  // when it was asked
     uint32_t bumped_hash = 0;      // see hash_kv_bumped()
+    bool has_live_keys = false;
   };
   // One after the other, and not at all if `wanted` says so when it is its turn: `done` is then let go of.
   virtual void hash_kv(int64_t revision, UniqueFunction<void(const Hash&)> done,

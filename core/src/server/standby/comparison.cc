@@ -142,6 +142,16 @@ void Comparison::judge(const Hash& source, const mvcc::Store::Hash& own) {
     return finish(api::untranslated("the standby cannot hash its data: " + own.text));
   const bool is_equal =
       own.hash == source.hash || (session_.state().source_bump != 0 && own.bumped_hash == source.hash);
+  if (is_equal || own.has_live_keys || source.compacted == 0) return conclude(source, own, is_equal);
+  // Without live keys, etcd's hash includes whatever its compaction has yet to remove.
+  count_keys(*source_, source.revision,
+             scope_.guard([this, source, own](const api::RpcError& error, int64_t keys) {
+               if (error.ok()) return conclude(source, own, keys == 0);
+               error.grpc_code == api::GrpcCode::kOutOfRange ? retry() : finish(error);
+             }));
+}
+
+void Comparison::conclude(const Hash& source, const mvcc::Store::Hash& own, bool is_equal) {
   const uint64_t earlier = std::exchange(differing_member_, 0);
   if (!is_equal && !QUORATE_MUTANT(93)) {
     const std::string cause = "at revision " + std::to_string(source.revision) + " the source's hash is " +

@@ -35,6 +35,7 @@ class Comparison {
   void align(const Hash& source);
   void hash(int64_t revision, UniqueFunction<void(const mvcc::Store::Hash&)> done);
   void judge(const Hash& source, const mvcc::Store::Hash& own);
+  void conclude(const Hash& source, const mvcc::Store::Hash& own, bool is_equal);
   void retry();
   void finish(const api::RpcError& error);
 

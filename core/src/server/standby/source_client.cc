@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "api/ids.h"
+#include "api/messages_standby.h"
 
 namespace quorate::server::standby {
 namespace {
@@ -179,7 +180,7 @@ void SourceClient::call_in_handshake(MethodId method, const Request& request, Do
 void SourceClient::log_in(int retries) {
   is_ready_ = false;
   token_.clear();
-  if (options_.user.empty()) return check_server();
+  if (options_.user.empty()) return check_role();
   call_in_handshake<api::AuthenticateResponse>(
       MethodId::kAuthenticate, api::AuthenticateRequest{.name = options_.user, .password = password_},
       [this, retries](const api::RpcError& error, const api::AuthenticateResponse& response) {
@@ -194,7 +195,20 @@ void SourceClient::log_in(int retries) {
           return disconnect("cannot log in as " + options_.user + ": " + error.text +
                             (is_refused ? "; check --standby-password-file" : ""));
         token_ = response.token;
-        check_server();
+        check_role();
+      });
+}
+
+void SourceClient::check_role() {
+  if (!skips_standbys) return check_server();
+  call_in_handshake<api::StandbyResponse>(
+      MethodId::kStandbyStatus, api::StandbyStatusRequest(),
+      [this](const api::RpcError& error, const api::StandbyResponse& status) {
+        if (error.grpc_code == api::GrpcCode::kUnavailable) return disconnect(error.text);
+        if (status.role != "following" && status.role != "fencing" && status.role != "broken")
+          return check_server();
+        foreign_urls_.erase(options_.urls[url_]);
+        disconnect("it is a standby");
       });
 }
 

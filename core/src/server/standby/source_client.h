@@ -77,6 +77,8 @@ class SourceClient {
   Task on_disconnect;
   // May pass over a member that works. `round`: how often all URLs have been tried in a row.
   UniqueFunction<bool(const api::StatusResponse&, size_t round)> accepts;
+  // Passes over the members of a standby, which accept no writes of their own.
+  bool skips_standbys = false;
 
   plugin::Ref<SourceCall> open(SourceCall::Options options);
   // For a method with one response.
@@ -127,6 +129,7 @@ class SourceClient {
   void call_in_handshake(api::MethodId method, const Request& request, Done<Response> done);
   void connect();
   void log_in(int retries = 0);
+  void check_role();
   void check_server();
   void disconnect(const std::string& why);
   void flush();

@@ -88,6 +88,7 @@ void SourceView::tick() {
   if (!source_)
     source_ = std::make_unique<SourceClient>(replica_.runtime.executor, replica_.environment.source,
                                              replica_.options.standby, state().source_cluster);
+  source_->skips_standbys = true;  // the old site may have been seeded from this cluster
   next_read_ns_ = UINT64_MAX;
   read(*source_, [this](const api::RpcError&, int64_t) { next_read_ns_ = replica_.now_ns() + kSecond; });
 }
@@ -117,7 +118,9 @@ std::vector<std::string> SourceView::problems() const {
     all.emplace_back(
         "the source has a NOSPACE alarm, so only reads and deletes work. On the source, compact and "
         "defragment or raise --quota-backend-bytes, and then disarm the alarm there");
-  if (state().role != StandbyRole::kPrimary) return all;
+  // A primary that was fenced in its turn is no second one.
+  if (state().role != StandbyRole::kPrimary || !replica_.alarms.get(api::AlarmType::kCorrupt).empty())
+    return all;
   if (!answers_ && source_ && !source_->foreign_urls().empty() &&
       replica_.now_ns() < source_->refused_ns() + 10 * kSecond)
     all.push_back("another cluster serves at the old source's URL " + source_->foreign_urls().begin()->first +
