@@ -69,7 +69,10 @@ uint64_t lowest_limit(const std::string& root, const std::string& controller,
 
 uint64_t cgroup_memory_limit(const std::string& root) {
   return lowest_limit(root, "memory", [](const std::string& directory, bool is_v2) {
-    return number_in(directory + (is_v2 ? "/memory.max" : "/memory.limit_in_bytes"));
+    if (!is_v2) return number_in(directory + "/memory.limit_in_bytes");
+    // Above memory.high the kernel throttles the process.
+    const uint64_t max = number_in(directory + "/memory.max"), high = number_in(directory + "/memory.high");
+    return max == 0 || (high != 0 && high < max) ? high : max;
   });
 }
 

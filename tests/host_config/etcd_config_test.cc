@@ -310,6 +310,8 @@ TEST(Cgroup, TheLowestLimitOfVersion2Counts) {
   EXPECT_EQ(cgroup_memory_limit(root.path()), UINT64_MAX);
   root.write("sys/fs/cgroup/pod/memory.max", "134217728\n");
   EXPECT_EQ(cgroup_memory_limit(root.path()), 134217728u);
+  root.write("sys/fs/cgroup/pod/memory.high", "100000000\n");
+  EXPECT_EQ(cgroup_memory_limit(root.path()), 100000000u);
   root.write("proc/self/cgroup", "0::/\n");  // in a cgroup namespace
   root.write("sys/fs/cgroup/memory.max", "4096\n");
   EXPECT_EQ(cgroup_memory_limit(root.path()), 4096u);
