@@ -174,6 +174,10 @@ class Values(unittest.TestCase):
         self.assertNotIn("--leader-priorities", " ".join(Rendered({}).server["command"]))
         self.assertIn("leaderPriorities", helm_template({"leaderPriorities": [10]}).stderr)
 
+    def test_a_survivor_needs_a_volume(self):
+        values = {"recovery": {"survivor": 0}, "storage": {"enabled": False}}
+        self.assertIn("save a snapshot instead", helm_template(values).stderr)
+
     def test_only_the_survivor_may_force_a_new_cluster(self):
         for values in ({"extraArgs": ["--force-new-cluster"]},
                        {"extraEnvVars": [{"name": "ETCD_FORCE_NEW_CLUSTER", "value": "true"}]}):

@@ -47,6 +47,7 @@ class StatefulSet : public testing::Test {
          "--root-password-file=" + password_file_, "--", kBin + "quorate", "--bcrypt-cost=4"}};
     command.argv.insert(command.argv.begin() + 2, agent_flags_.begin(), agent_flags_.end());
     command.argv.insert(command.argv.end(), server_flags_.begin(), server_flags_.end());
+    if (has_wal_dir_) command.argv.push_back("--wal-dir=" + volume(ordinal) + "-wal");
     pods_[ordinal] = std::make_unique<Process>(command, folder_ / name);
   }
   void stop(int ordinal) {
@@ -112,6 +113,7 @@ class StatefulSet : public testing::Test {
                     health_port_ = std::to_string(free_port());
   const uint16_t api_port_ = free_port();
   std::string password_file_;
+  bool has_wal_dir_ = false;
   std::vector<std::string> agent_flags_, server_flags_;
   std::atomic<int> replicas_ = 0;
   std::map<int, std::unique_ptr<Process>> pods_;
@@ -179,6 +181,22 @@ TEST_F(StatefulSet, AnotherEngineMigratesTheOnlyMember) {
   write_text(folder_ / "plugins.toml", "[storage]\nplugin = \"storage-lmdb\"\n");
   start(0);
   EXPECT_TRUE(has_the_key(0));
+}
+
+TEST_F(StatefulSet, APodWithASeparateLogRejoinsAfterScalingAndHasItsPriority) {
+  has_wal_dir_ = true;
+  agent_flags_ = {"--leader-priorities=9,0"};
+  ASSERT_NO_FATAL_FAILURE(create(2));
+  replicas_ = 1;
+  stop(1);
+  ASSERT_TRUE(has_voters(1));
+  replicas_ = 2;
+  start(1);
+  ASSERT_TRUE(has_voters(2));
+  EXPECT_TRUE(has_the_key(1));
+  const std::string table = ctl(0, {"status"}).out;
+  for (const char* cell : {"PRIORITY │\n", " 9 │\n", " 0 │\n"})
+    EXPECT_NE(table.find(cell), table.npos) << table;
 }
 
 TEST_F(StatefulSet, ASurvivorGoesOnOnlyOnceAndOnlyIfTheMajorityIsEmpty) {

@@ -13,6 +13,9 @@ readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2, timeo
 {{- fail "--force-new-cluster would make each pod a cluster of its own; set recovery.survivor instead" }}
 {{- end }}
 {{- $isPersistent := ne (toString .Values.storage.enabled) "false" }}
+{{- if and (not $isPersistent) ((.Values.recovery).survivor | toString | regexFind "[0-9]") }}
+{{- fail "recovery.survivor restarts the pod, which deletes its data without storage.enabled; save a snapshot instead" }}
+{{- end }}
 {{- $selector := include "quorate.selector" . | fromYaml }}
 apiVersion: apps/v1
 kind: StatefulSet

@@ -167,6 +167,7 @@ class Agent {
               !log_.attempt("cannot remove the former member", [&] { cluster->remove(step.member); });
           break;
         case Step::kJoin:
+          discard_log(flags_.wal_dir.empty() ? wal_dir_of_environment() : flags_.wal_dir);
           if (log_.attempt("cannot join yet", [&] { view.cluster = join_as_learner(*cluster); }))
             return pods_.initial_cluster(*view.cluster);
           break;

@@ -1,6 +1,7 @@
 // The server's command line, as the pod agent was given it. [thread-safe]
 #pragma once
 
+#include <cstdlib>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,13 @@ inline std::string take_flag(std::vector<std::string>& argv, const std::string& 
     word = argv.erase(word, word + (takes_next ? 2 : 1));
   }
   return value;
+}
+
+inline std::string wal_dir_of_environment() {
+  for (const char* name : {"QUORATE_WAL_DIR", "ETCD_WAL_DIR"}) {
+    if (const char* value = std::getenv(name); value != nullptr && *value != 0) return value;
+  }
+  return {};
 }
 
 struct ServerFlags {

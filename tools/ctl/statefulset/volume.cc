@@ -48,6 +48,14 @@ void Volume::discard_data() const {
   fs::remove_all(scratch_);
 }
 
+void discard_log(const fs::path& wal_dir) {
+  if (!fs::is_directory(wal_dir)) return;
+  for (const fs::path& path : fs::directory_iterator(wal_dir)) {
+    if (path.extension() == ".wal" || path.filename() == "stamp") fs::remove(path);
+  }
+  sync(wal_dir);
+}
+
 void Volume::commit_scratch() const {
   fs::remove(data_ / kIdentityFile);  // of a join that never began
   move(scratch_, data_);

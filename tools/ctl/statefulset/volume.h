@@ -37,4 +37,7 @@ class Volume {
   const std::filesystem::path root_, data_, scratch_;
 };
 
+// Deletes the segments in a separate --wal-dir. REQUIRES: their member has left the cluster.
+void discard_log(const std::filesystem::path& wal_dir);
+
 }  // namespace quorate::ctl::statefulset
