@@ -10,6 +10,7 @@
 #include "tools/ctl/du_command.h"
 #include "tools/ctl/help.h"
 #include "tools/ctl/local_cluster/command.h"
+#include "tools/ctl/restore_keys/command.h"
 #include "tools/ctl/standby_commands.h"
 #include "tools/ctl/statefulset/agent.h"
 #include "tools/ctl/status/command.h"
@@ -44,8 +45,8 @@ Command lenient(Command command) {
   return command;
 }
 
-// For a command that release 0.2.0 lacks (generation 1) or 0.3.0 too (2), so that the abbreviations in
-// scripts keep their meaning.
+// For a command that release 0.2.0 lacks (generation 1), 0.3.0 too (2) or 0.4.0 too (3), so that the
+// abbreviations in scripts keep their meaning.
 Command added(Command command, int generation = 1) {
   command.generation = generation;
   return command;
@@ -223,6 +224,7 @@ std::vector<Command> cluster_commands() {
     lenient({"defrag", "", 0, 0, "Return unused storage of each endpoint to the file system", "",
      "quoratectl defrag --cluster --command-timeout=5m\nquoratectl defrag --data-dir=/var/lib/quorate",
      {kCluster, kStoppedData, kStoppedWal, kStoppedPlugins, kLockTimeout}, defrag}),
+    added(restore_keys::command(), 3),
     added({"hashkv", "FILE", 1, 1, "Print the hash of a snapshot's keys and history",
      "Needs no server. FILE may also be etcd's database, or the data directory of a stopped member.",
      "quoratectl hashkv backup.db",

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "host/base/machine.h"
 #include "host/base/sha256.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/terminal.h"
@@ -82,6 +83,21 @@ std::string default_spool_directory() {
   for (const char* path : {"/var/tmp", "/tmp", "."})
     if (access(path, W_OK) == 0) return std::filesystem::absolute(path).lexically_normal();
   return "/var/tmp";
+}
+
+plugin::Ref<File> new_spool_file(const std::string& spool_directory) {
+  std::string path = spool_directory + "/quorate-spool-XXXXXX";
+  const int fd = mkostemp(path.data(), O_CLOEXEC);
+  if (fd < 0)
+    throw Failure(kError, "cannot create a file in " + go_quote(spool_directory) + ": " + strerror(errno) +
+                              "; name a directory with --spool-dir");
+  close(fd);
+  plugin::Ref<File> file;
+  const plugin::Status status =
+      host::machine().files.open(path.c_str(), plugin::kOpenRead | plugin::kOpenWrite, file.out());
+  unlink(path.c_str());
+  require_ok(status);
+  return file;
 }
 
 void require_ok(const plugin::Status& status) {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "quorate/client/connection.h"
-#include "quorate/plugin/base.h"
+#include "quorate/runtime.h"
 
 namespace quorate::ctl {
 
@@ -37,6 +37,8 @@ std::string download_snapshot(client::Stream& stream, const std::function<void(s
 
 // $TMPDIR, or else /var/tmp: /tmp is often in memory.
 std::string default_spool_directory();
+// An empty, private file without a name, which vanishes when it is released.
+plugin::Ref<File> new_spool_file(const std::string& spool_directory);
 
 // Throws the text of an error.
 void require_ok(const plugin::Status& status);

@@ -208,6 +208,15 @@ Status Database::hash_kv(int64_t revision, uint32_t* out) const {
   });
 }
 
+Status Database::for_each_version(const std::function<void(const mvcc::KeyValueView&, bool)>& visit) const {
+  return bolt_.for_each(kKeyBucket, [&](std::string_view key, std::string_view value) {
+    Record record;
+    Status status = parse_record(key, value, &record);
+    if (status.ok() && !value.empty()) visit(record.kv, record.tombstone);
+    return status;
+  });
+}
+
 Status Database::load(const Load& load, const std::function<Status(plugin::ByteView)>& add) const {
   ChunkStream stream(add);
   if (Status s = stream.begin(load.state); !s.ok()) return s;

@@ -35,6 +35,10 @@ class Database {
   // What etcd's HashKV gives for it. Keeps the live keys in memory. Errors also: invalid (the revision).
   plugin::Status hash_kv(int64_t revision, uint32_t* out) const;
 
+  // Every version of every key, oldest first. A tombstone has only its key. The bytes live for the call.
+  plugin::Status for_each_version(
+      const std::function<void(const mvcc::KeyValueView&, bool is_tombstone)>& visit) const;
+
   struct Load {
     mvcc::State state;  // its revision and compacted revision are at least the summary's
     const StateRecords* records = nullptr;

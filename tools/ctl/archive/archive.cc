@@ -1,11 +1,5 @@
 #include "tools/ctl/archive/archive.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
-#include <cstring>
-
-#include "host/base/machine.h"
 #include "tools/ctl/snapshot_file.h"
 #include "tools/ctl/text.h"
 
@@ -99,19 +93,6 @@ std::optional<Header> Archive::try_read(const std::string& name, const Sink& sin
   }
 }
 
-plugin::Ref<File> Archive::new_spool_file() const {
-  std::string path = spool_directory + "/quorate-spool-XXXXXX";
-  const int fd = mkostemp(path.data(), O_CLOEXEC);
-  if (fd < 0)
-    throw Failure(kError, "cannot create a file in " + go_quote(spool_directory) + ": " + strerror(errno) +
-                              "; name a directory with --spool-dir");
-  close(fd);
-  plugin::Ref<File> file;
-  const plugin::Status status =
-      host::machine().files.open(path.c_str(), plugin::kOpenRead | plugin::kOpenWrite, file.out());
-  unlink(path.c_str());
-  require_ok(status);
-  return file;
-}
+plugin::Ref<File> Archive::new_spool_file() const { return ctl::new_spool_file(spool_directory); }
 
 }  // namespace quorate::ctl::archive

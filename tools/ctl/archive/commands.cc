@@ -10,6 +10,7 @@
 #include "tools/ctl/archive/service.h"
 #include "tools/ctl/archive/survey.h"
 #include "tools/ctl/archive/times.h"
+#include "tools/ctl/restore_keys/pattern.h"
 #include "tools/ctl/snapshot_file.h"
 #include "tools/ctl/terminal.h"
 
@@ -170,6 +171,11 @@ std::string tables_of(const Survey& found) {
   if (!bursts.empty())
     text += "\nThe largest bursts of deletes:\n" +
             format_table({"TIMELINE", "BEGAN", "DELETES", "MAIN PREFIX", "REVISION BEFORE"}, bursts);
+  // The revisions of earlier periods may mean something else to the running cluster.
+  if (!found.periods.back().bursts.empty()) text += "\nTo see what undoing one would write:\n";
+  for (const Burst& burst : found.periods.back().bursts)
+    text += "  quoratectl restore-keys '" + restore_keys::Pattern::for_prefix(burst.prefix) +
+            "' --revision=" + to_string(burst.revision - 1) + "\n";
   return text;
 }
 

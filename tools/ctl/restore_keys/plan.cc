@@ -1,0 +1,103 @@
+#include "tools/ctl/restore_keys/plan.h"
+
+#include "tools/ctl/snapshot_file.h"
+#include "tools/ctl/text.h"
+#include "wire/reader.h"
+
+namespace quorate::ctl::restore_keys {
+namespace {
+
+std::string_view field_of(std::string_view message, uint32_t number) {
+  for (wire::FieldReader fields(message); fields.next();) {
+    if (fields.number() == number && fields.is_bytes()) return fields.bytes();
+  }
+  return {};
+}
+
+// Whether it is a Kubernetes object with a deletionTimestamp, as protobuf or as JSON.
+bool is_marked_for_deletion(std::string_view value) {
+  constexpr std::string_view kMagic("k8s\0", 4);
+  constexpr uint32_t kRaw = 2, kMetadata = 1, kDeletionTimestamp = 9;
+  if (!value.starts_with(kMagic)) return value.find(R"("deletionTimestamp":")") != value.npos;
+  return !field_of(field_of(field_of(value.substr(kMagic.size()), kRaw), kMetadata), kDeletionTimestamp)
+              .empty();
+}
+
+// With its comparison.
+uint64_t size_in_request(const KeyValue& kv) { return 2 * kv.key().size() + kv.value().size() + 32; }
+
+}  // namespace
+
+void Plan::add(KeyValue old) {
+  constexpr uint64_t kBatchKeys = 128, kBatchBytes = 256 << 10;
+  pending_bytes_ += size_in_request(pending_.emplace_back(std::move(old)));
+  if (pending_.size() == kBatchKeys || pending_bytes_ >= kBatchBytes) flush();
+}
+
+Plan::Action Plan::decide(const KeyValue& old, const KeyValue& current) const {
+  if (current.mod_revision() != 0 && current.value() == old.value()) return kUnchanged;
+  // Written without its lease, a lock would be held for ever.
+  if (old.lease() != 0 || current.lease() != 0) return kSkipLeased;
+  if (current.mod_revision() == 0) return kRestore;
+  return overwrites_ ? kOverwrite : kKeepChanged;
+}
+
+void Plan::flush() {
+  const std::vector<KeyValue> current = cluster_.look_up(pending_);
+  pb::RangeResponse batch;
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < pending_.size(); ++i) {
+    KeyValue& old = pending_[i];
+    const Action action = decide(old, current[i]);
+    lists_[action].add(old.key(), limit_);
+    if (is_marked_for_deletion(current[i].value())) is_terminating_ = current[i];
+    if (action != kRestore && action != kOverwrite) continue;
+    if (is_marked_for_deletion(old.value()) &&
+        (!was_terminating_ || old.mod_revision() < was_terminating_->mod_revision()))
+      was_terminating_ = old;
+    bytes += size_in_request(old);
+    old.set_mod_revision(current[i].mod_revision());
+    *batch.add_kvs() = std::move(old);
+  }
+  pending_.clear();
+  pending_bytes_ = 0;
+  if (batch.kvs().empty()) return;
+  const std::string encoded = batch.SerializeAsString();
+  if (const plugin::Status status = spool_->append({encoded.data(), encoded.size()}); !status.ok())
+    throw Failure(kError, std::string("cannot keep the plan: ") + status.text() +
+                              "; name a directory with room for the values with --spool-dir");
+  batches_.emplace_back(encoded.size(), bytes);
+  request_bytes_ += bytes;
+}
+
+std::vector<std::string> Plan::warnings() const {
+  std::vector<std::string> texts;
+  if (was_terminating_)
+    texts.push_back(
+        go_quote(was_terminating_->key()) +
+        " was already marked for deletion, so Kubernetes would delete it again; go back to revision " +
+        std::to_string(was_terminating_->mod_revision() - 1) + " or earlier");
+  if (is_terminating_)
+    texts.push_back("Kubernetes is still deleting " + go_quote(is_terminating_->key()) +
+                    ", and what belongs to it; wait until it is gone");
+  return texts;
+}
+
+std::vector<KeyValue> Plan::take(uint64_t max_request_bytes) {
+  std::vector<KeyValue> keys;
+  for (uint64_t bytes = 0; !batches_.empty(); batches_.pop_front()) {
+    bytes += batches_.front().second;
+    if (bytes > max_request_bytes && !keys.empty()) break;
+    std::string encoded(batches_.front().first, 0);
+    uint64_t got = 0;
+    require_ok(spool_->read_at(spool_offset_, encoded.data(), encoded.size(), &got));
+    spool_offset_ += got;
+    pb::RangeResponse batch;
+    if (got != encoded.size() || !batch.ParseFromString(encoded))
+      throw Failure(kError, "the plan in --spool-dir is damaged");
+    for (KeyValue& kv : *batch.mutable_kvs()) keys.push_back(std::move(kv));
+  }
+  return keys;
+}
+
+}  // namespace quorate::ctl::restore_keys
