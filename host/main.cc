@@ -24,6 +24,7 @@
 #include "host/config/source_flags.h"
 #include "host/loader/guarded_engine.h"
 #include "host/loader/loader_seal.h"
+#include "host/log/crash_report.h"
 #include "host/proxy/gateway.h"
 
 namespace quorate::host {
@@ -125,6 +126,7 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
   }
   std::unique_ptr<LogSink> log = open_log(log_options, &error);
   if (!log) return 1;
+  report_crashes(log_options);
   // Whose data is moved has a name already.
   if (error.ok() && migrate_to.empty() && config->node.name == "default")
     config->notices.push_back(

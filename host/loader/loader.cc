@@ -13,6 +13,7 @@
 
 #include "host/loader/loader_file.h"
 #include "host/loader/loader_trial.h"
+#include "host/log/crash_report.h"
 #include "quorate/plugin/options.h"
 
 namespace quorate::host {
@@ -264,6 +265,7 @@ Status Loader::load(const PluginRequest& request, const LoadedPlugin** out, size
   Kept& k = *kept().emplace_back(std::move(next));  // linked: from here on it stays, used or not
   if (!k.library.has(plugin::kSymbol)) return refuse(Refusal::kNoSymbol, path);
   loaded.descriptor = &k.library.get<const plugin::Descriptor>(plugin::kSymbol);
+  add_plugin_to_crash_reports(name, loaded.descriptor);
   if (std::memcmp(loaded.descriptor, loaded.info.inline_bytes, sizeof loaded.info.inline_bytes) != 0)
     return refuse(Refusal::kChanged, path);
   if (loaded.descriptor->create == nullptr)

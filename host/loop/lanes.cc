@@ -13,6 +13,8 @@
 
 #include "base/assert.h"
 
+#include "host/log/crash_report.h"
+
 namespace quorate::host {
 
 void become_helper_thread(const char* name) {
@@ -22,6 +24,7 @@ void become_helper_thread(const char* name) {
     sigaddset(&set, signal);
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
   pthread_setname_np(pthread_self(), name);
+  use_signal_stack();
 }
 
 void run_beside_each_other(std::span<Task> work) {

@@ -10,6 +10,7 @@
 
 #include "auth/jwt_keys.h"
 #include "e2e/ctl_script.h"
+#include "quorate/plugin/abi.h"
 #include "tls/pki.h"
 
 namespace quorate::test {
@@ -91,6 +92,40 @@ class Member {
 std::string jwt_flag(const std::string& method, const std::string& keys) {
   return "--auth-token=jwt,sign-method=" + method + ",priv-key=" + keys + ".key,pub-key=" + keys +
          ".pub,ttl=10m";
+}
+
+// ---- Plugins that fail
+
+TEST(PluginCrash, IsLoggedWithThePluginTheSignalAndAStack) {
+  const std::tuple<const char*, int, std::string> cases[] = {{"null-pointer", SIGSEGV, "SIGSEGV"},
+                                                             {"null-function", SIGSEGV, "SIGSEGV"},
+                                                             {"stack-overflow", SIGSEGV, "SIGSEGV"},
+                                                             {"thread-throws", SIGABRT, "SIGABRT"},
+                                                             {"abort", SIGABRT, "SIGABRT"}};
+  for (const auto& [user, signal, signal_name] : cases) {
+    // A sanitizer reports the others too, which fails the run.
+    if (*plugin::this_sanitizer() != 0 && signal != SIGABRT) continue;
+    Member member;
+    const std::string file = member.server.folder() + "/member.log";
+    member.server.setup().flags.push_back("--log-outputs=stderr," + file);
+    member.add_directory_plugin();
+    member.start_with_users();
+    member.login(user, "directory-secret");
+    EXPECT_EQ(member.server.process().wait(Millis(30'000)), 128 + signal) << user;
+    for (const std::string& log : {member.server.log(), read_text(file)}) {
+      EXPECT_PRED2(has, log, R"("a plugin crashed","plugin":"auth-directory","signal":")" + signal_name);
+      EXPECT_PRED2(has, log, "libauth-directory.so+0x");
+    }
+  }
+}
+
+TEST(PluginCrash, ASignalFromOutsideNamesNoPlugin) {
+  Member member({"--log-format=console"});
+  member.start();
+  member.server.process().signal(SIGABRT);
+  EXPECT_EQ(member.server.process().wait(Millis(30'000)), 128 + SIGABRT);
+  EXPECT_PRED2(has, member.server.log(),
+               "Z\tfatal\thost/crash\tanother process sent a fatal signal\t{\"signal\":\"SIGABRT\"");
 }
 
 // ---- etcdctl

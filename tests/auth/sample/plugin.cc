@@ -3,6 +3,7 @@
 // The password is "directory-secret", and a token is "dir:NAME". Options: `identity`, the user of calls
 // without a token; `issuer`, to issue tokens; `prefix`, to know only the names that begin with it.
 #include <chrono>
+#include <cstdlib>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -15,6 +16,24 @@ namespace {
 
 std::string text_of(ByteView bytes) { return {bytes.chars(), bytes.size}; }
 ByteView view_of(std::string_view text) { return {text.data(), text.size()}; }
+
+[[gnu::noinline]] int recurse(const volatile int* depth) {
+  const volatile int deeper = *depth + 1;
+  return deeper == 0 ? 0 : recurse(&deeper) + deeper;
+}
+
+// NOLINTBEGIN(clang-analyzer-core.*)
+[[gnu::no_sanitize_undefined]] void crash_if_asked(const std::string& name) {
+  volatile int* volatile pointer = nullptr;
+  void (*volatile function)() = nullptr;
+  const volatile int depth = 0;
+  if (name == "null-pointer") *pointer = 1;
+  if (name == "null-function") function();
+  if (name == "stack-overflow") recurse(&depth);
+  if (name == "abort") std::abort();
+  if (name == "thread-throws") std::thread([] { throw 7; }).join();
+}
+// NOLINTEND(clang-analyzer-core.*)
 
 class Directory final : public Counted<Object>,
                         public Identity,
@@ -89,6 +108,7 @@ class Directory final : public Counted<Object>,
     const auto kept = Ref<Completion>::share(completion);
     const auto accept = [kept](const PrincipalInfo& info) { kept->accept(info); };
     if (!name.starts_with(prefix)) return completion->reject(Status(Code::kNotFound, "no such user"));
+    crash_if_asked(name);
     if (name == "drop") return;
     if (name == "down") return completion->reject(Status(Code::kIo, "the directory is down"));
     if (name == "reject-ok") return completion->reject(Status());
