@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <boost/dll/shared_library.hpp>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <memory>
@@ -240,6 +241,8 @@ Status Loader::load(const PluginRequest& request, const LoadedPlugin** out, size
     if (loaded.sha256 != lower(request.sha256))
       return refuse(Refusal::kWrongSha256, path, {loaded.sha256, lower(request.sha256)});
     next->file = std::move(copy);
+  } else if (std::getenv("QUORATE_PLUGINS_IN_PLACE") == nullptr) {
+    prefer_sealed_copy(path, &next->file);
   }
   status = read_descriptor(path, next->file.get(), &loaded.info);
   if (status.ok()) status = check_descriptor(request, path, loaded.info);

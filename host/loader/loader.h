@@ -9,8 +9,8 @@
 // nothing else in it could be read. What is pinned is whole when its SHA-256 is right.
 //
 // What was checked is what runs: the file is opened once, and both the descriptor and dlopen read that inode.
-// A pinned one is copied first into memory that nobody can change, so that not even a write to the file
-// itself gets in between. A library is never unloaded. Not thread-safe: for start-up.
+// It is copied first into memory that nobody can change (always if pinned, else see prefer_sealed_copy()), so
+// that a write to the file does no harm. A library is never unloaded. Not thread-safe: for start-up.
 #pragma once
 
 #include <map>

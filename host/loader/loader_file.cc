@@ -12,6 +12,7 @@
 #include <cstring>
 #include <deque>
 #include <memory>
+#include <optional>
 
 namespace quorate::host {
 namespace {
@@ -222,17 +223,30 @@ Status copy_sealed(const std::string& path, const OpenFile& file, OpenFile* copy
   std::string name = path.substr(path.rfind('/') + 1).substr(0, 200);
   OpenFile memory(memfd_create(name.c_str(), MFD_CLOEXEC | MFD_ALLOW_SEALING));
   if (memory.get() < 0) return refuse(Refusal::kCannotOpen, path, {std::strerror(errno)});
-  Sha256 hash;
+  std::optional<Sha256> hash;
+  if (sha256 != nullptr) hash.emplace();
   Status status = read_all(path, file, [&](const uint8_t* data, size_t size) {
-    hash.add(data, size);
+    if (hash) hash->add(data, size);
     return write_all(memory.get(), data, size);
   });
   if (!status.ok()) return status;
   if (fcntl(memory.get(), F_ADD_SEALS, F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE) != 0)
     return refuse(Refusal::kCannotOpen, path, {std::strerror(errno)});
-  *sha256 = hash.hex();
+  if (sha256 != nullptr) *sha256 = hash->hex();
   *copy = std::move(memory);
   return {};
+}
+
+void prefer_sealed_copy(const std::string& path, OpenFile* file) {
+  constexpr off_t kMaxBytes = 64 << 20;
+  const auto is_executable = [](const OpenFile& one) {
+    void* page = mmap(nullptr, 1, PROT_READ | PROT_EXEC, MAP_PRIVATE, one.get(), 0);
+    return page != MAP_FAILED && munmap(page, 1) == 0;
+  };
+  // A copy must not get around a noexec mount.
+  if (lseek(file->get(), 0, SEEK_END) > kMaxBytes || !is_executable(*file)) return;
+  if (OpenFile copy; copy_sealed(path, *file, &copy, nullptr).ok() && is_executable(copy))
+    *file = std::move(copy);
 }
 
 Status sha256_of(const std::string& path, const OpenFile& file, std::string* sha256) {

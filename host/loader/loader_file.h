@@ -42,9 +42,11 @@ plugin::Status open_configuration(const std::string& path, OpenFile* out, std::s
 plugin::Status open_for_reading(const std::string& path, OpenFile* out);
 
 // A copy of the file that nobody can change any more (a sealed memfd), and its SHA-256 as 64 lower-case
-// digits.
+// digits, unless `sha256` is null.
 plugin::Status copy_sealed(const std::string& path, const OpenFile& file, OpenFile* copy,
                            std::string* sha256);
+// Replaces *file with such a copy, unless it is above 64 MiB or the system does not let the copy run.
+void prefer_sealed_copy(const std::string& path, OpenFile* file);
 plugin::Status sha256_of(const std::string& path, const OpenFile& file, std::string* sha256);
 
 }  // namespace quorate::host

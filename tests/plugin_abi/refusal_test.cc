@@ -474,7 +474,9 @@ TEST_F(RefusalTest, AFileOverwrittenAfterTheCheckIsNoticedOrDoesNotMatter) {
       close(fd);
     };
     const LoadedPlugin* loaded = nullptr;
+    setenv("QUORATE_PLUGINS_IN_PLACE", "1", 1);
     Status status = loader.load(r, &loaded);
+    unsetenv("QUORATE_PLUGINS_IN_PLACE");
     if (pinned) {
       ASSERT_TRUE(status.ok()) << status.text();
       EXPECT_STREQ(loaded->descriptor->version, "1.2.3");
@@ -482,6 +484,15 @@ TEST_F(RefusalTest, AFileOverwrittenAfterTheCheckIsNoticedOrDoesNotMatter) {
       expect(status, Refusal::kChanged, r.path);
     }
   }
+}
+
+TEST_F(RefusalTest, OverwritingALoadedPluginIsHarmless) {
+  const PluginRequest r = request(copy());
+  const LoadedPlugin* loaded = nullptr;
+  ASSERT_TRUE(Loader(nullptr).load(r, &loaded).ok());
+  fs::resize_file(r.path, 0);  // the first step of cp
+  EXPECT_STREQ(loaded->descriptor->version, "1.2.3");
+  EXPECT_TRUE(loaded->descriptor->check_options({}).ok());
 }
 
 TEST_F(RefusalTest, ASealedCopyCannotBeChanged) {

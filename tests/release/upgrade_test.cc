@@ -90,9 +90,9 @@ class Upgrade : public testing::Test {
     return title + "\nplugin = \"" + name + "\"\npath = \"" + plugin_file(name) + "\"\n";
   }
   void expect_released_plugins(Server& server, const std::vector<std::string>& names) const {
-    const std::string maps = read_text("/proc/" + std::to_string(server.process().pid()) + "/maps");
     for (const std::string& name : names)
-      EXPECT_NE(maps.find(plugin_file(name)), std::string::npos) << name << " is not the released file";
+      EXPECT_NE(server.log().find(plugin_file(name)), std::string::npos)
+          << name << " is not the released file";
   }
 
   bool restart(Cluster& cluster, size_t i) const {
