@@ -115,12 +115,12 @@ int migrate_data(const Config& config, const PluginsConfig& plugins, const std::
   }
   if (plugins.storage.request.name != to) {
     log->write(LogLevel::kWarn, kCaller,
-               "the next start would use another engine; put the lines printed on stdout into plugins.toml",
+               "the next start would use another engine; replace plugins.toml with the text on stdout",
                json_fields({{"plugins", plugins.source}}));
-    // Not in the log, whose JSON would escape the line break.
-    log->flush(500);
-    write_out("[storage]\nplugin = \"storage-" + to + "\"\n");
   }
+  // Also if nothing changes: an empty output that is copied over the file would drop every plugin.
+  log->flush(500);
+  write_out(plugins.storage.request.name == to ? plugins.text : with_engine(plugins, to));
   return 0;
 }
 

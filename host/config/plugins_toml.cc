@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 #include <sstream>
 
 #include "host/config/config_file.h"
@@ -296,6 +297,7 @@ PluginsConfig builtin_plugins() {
 Status parse_plugins(const std::string& toml, const std::string& file, PluginsConfig* out) {
   *out = builtin_plugins();
   out->source = file;
+  out->text = toml;
   // A key may have a table within a table for every two bytes of it, and the parser goes down into each.
   constexpr size_t kMost = 32u << 10;
   if (toml.size() > kMost)
@@ -353,7 +355,32 @@ std::string describe(const PluginChoice& choice, const std::string& section) {
   return text;
 }
 
+// The lines that define a node. Those of a table need not be adjacent.
+void collect_lines(const toml::node& node, std::set<size_t>* lines) {
+  const toml::source_region& region = node.source();
+  lines->insert(region.begin.line);
+  if (const toml::table* table = node.as_table()) {
+    for (const auto& [key, child] : *table) collect_lines(child, lines);
+  } else {
+    for (size_t line = region.begin.line; line <= region.end.line; ++line) lines->insert(line);
+  }
+}
+
 }  // namespace
+
+std::string with_engine(const PluginsConfig& config, const std::string& engine) {
+  std::set<size_t> old_lines;
+  (void)parse_toml(config.text, config.source, [&](const toml::table& root) {
+    if (const toml::node* storage = root.get("storage")) collect_lines(*storage, &old_lines);
+    return Status();
+  });
+  std::istringstream lines(with_unix_line_ends(config.text));
+  std::string text, line;
+  for (size_t number = 1; std::getline(lines, line); ++number)
+    if (!old_lines.contains(number)) text.append(line).append("\n");
+  if (!text.empty() && !text.ends_with("\n\n")) text += "\n";
+  return text + "[storage]\nplugin = " + in_quotes(full_plugin_name(Kind::kStorage, engine)) + "\n";
+}
 
 std::string describe(const PluginsConfig& config) {
   std::string text = "# plugins: " + config.source + "\n[storage]\n" + describe(config.storage, "storage");

@@ -1,4 +1,5 @@
-// plugins.toml: which plugins a node loads, and what they are told. Its schema is docs/reference/plugins-toml.md.
+// plugins.toml: which plugins a node loads, and what they are told. Its schema is
+// docs/reference/plugins-toml.md.
 #pragma once
 
 #include <string>
@@ -20,6 +21,7 @@ struct PluginChoice {
 
 struct PluginsConfig {
   std::string source;  // the file, or "built in"
+  std::string text;    // its contents
   PluginChoice storage;
   std::vector<PluginChoice> transports;  // asked in this order whether a connection is theirs
   std::string peer_transport;            // "transport-grpc"
@@ -36,6 +38,9 @@ plugin::Status parse_plugins(const std::string& toml, const std::string& file, P
 // The first that exists of: `chosen` (--plugins, which must exist), plugins.toml in the data directory,
 // etc/quorate/plugins.toml beside the binary's folder, built in. Files are owner-checked as plugins are.
 plugin::Status find_plugins(const std::string& chosen, const std::string& data_directory, PluginsConfig* out);
+
+// The text of the file with another engine. The old one's path and options are left out; the rest is kept.
+std::string with_engine(const PluginsConfig& config, const std::string& engine);
 
 // As a plugins.toml that would say the same.
 std::string describe(const PluginsConfig& config);

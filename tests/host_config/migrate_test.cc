@@ -60,7 +60,23 @@ TEST(MigrateCommand, FollowsTheRefusalOfAForeignDataDirectory) {
   node.serve_once("leveldb");
   Result again = node.migrate("storage-leveldb", "leveldb");
   EXPECT_EQ(again.code, 0) << again.err;
+  EXPECT_EQ(again.out, "[storage]\nplugin = 'storage-leveldb'\n");
   EXPECT_TRUE(contains(again.err, "the data already uses this engine")) << again.err;
+}
+
+TEST(MigrateCommand, PrintsTheRestOfTheFileUnchanged) {
+  Node node;
+  node.serve_once("rocksdb");
+  const std::string rest = "# our policy\n[[auth]]\nplugin = 'auth-freeze'\npath = 'lib/freeze.so'\n";
+  const std::string files[] = {
+      "[storage]\nplugin = 'storage-rocksdb'\n" + rest + "[storage.options]\nmemtable = '''\n8MiB'''",
+      "storage = { plugin = 'storage-rocksdb' }\r\n" + rest,
+      "storage.plugin = 'storage-rocksdb'\nstorage.options.memtable = '8MiB'\n" + rest, rest};
+  for (const std::string& text : files) {
+    const Result moved = run(
+        {"migrate", "--to=lmdb", "--data-dir", node.data, "--plugins", node.folder.write("p.toml", text)});
+    EXPECT_EQ(moved.out, rest + "\n[storage]\nplugin = \"storage-lmdb\"\n") << text << moved.err;
+  }
 }
 
 // As on a machine where the node is a service: the operator is root, the node is not.

@@ -7,6 +7,7 @@
 
 #include <map>
 
+#include "host/config/config_file.h"
 #include "host_config/process.h"
 
 namespace quorate::host {
@@ -25,6 +26,15 @@ TEST(PluginsToml, MembersSpeakWhatThereIs) {
       "[[transport]]\nplugin = 'transport-tcp'\n[[transport]]\nplugin = 'transport-grpc'\n";
   ASSERT_TRUE(parse_plugins(both, "f", &config).ok());
   EXPECT_EQ(config.peer_transport, "transport-grpc");
+}
+
+TEST(PluginsToml, TheManualsExampleServesHttp) {
+  std::string page;
+  ASSERT_TRUE(read_text_file(QUORATE_SOURCE_DIR "/docs/reference/plugins-toml.md", &page).ok());
+  page.erase(0, page.find("```toml\n") + 8);
+  PluginsConfig config;
+  ASSERT_STREQ(parse_plugins(page.substr(0, page.find("```")), "f", &config).text(), "");
+  EXPECT_NE(describe(config).find("transport-http"), std::string::npos);
 }
 
 TEST(PluginsToml, AListIsOneOptionAndIsDescribedAsAList) {
