@@ -47,6 +47,7 @@ export function failoverTests() {
         page.getByRole("row", { name: new RegExp(`^${member.name} \\w+ ${role}`) }).waitFor();
       await hasRole(leader, "leader 0 rocksdb \\d+\\.\\d+\\.\\d+");
       await shows(page, "Nothing needs attention");
+      await shows(page, "transport-grpc");
       await leader.kill();
       await hasRole(leader, "unreachable");
       await eventually(async () => {

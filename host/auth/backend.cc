@@ -11,6 +11,7 @@
 #include "host/auth/detached_pool.h"
 #include "host/auth/exception_barrier.h"
 #include "host/auth/loop_watchdog.h"
+#include "host/auth/open_calls.h"
 #include "host/auth/token_cache.h"
 #include "quorate/plugin/auth_policy.h"
 
@@ -59,7 +60,8 @@ class PrincipalView {
 template <typename Interface>
 class CompletionBase : public plugin::Counted<Interface>, public plugin::PasswordBinding {
  public:
-  explicit CompletionBase(PendingAnswers::Sender sender) : sender_(std::move(sender)) {}
+  CompletionBase(PendingAnswers::Sender sender, OpenCalls::Token call)
+      : sender_(std::move(sender)), call_(std::move(call)) {}
   ~CompletionBase() override {
     if (!is_answered_)
       answer(AuthAnswer::of(Status(Code::kInternal, "dropped the request without an answer")));
@@ -77,11 +79,14 @@ class CompletionBase : public plugin::Counted<Interface>, public plugin::Passwor
 
  protected:
   void answer(AuthAnswer result) {
-    if (!is_answered_.exchange(true)) sender_.send(std::move(result));
+    if (is_answered_.exchange(true)) return;
+    call_.reset();
+    sender_.send(std::move(result));
   }
 
  private:
   const PendingAnswers::Sender sender_;
+  OpenCalls::Token call_;
   std::atomic<bool> is_answered_{false};
   std::atomic<uint64_t> password_id_{0};
 };
@@ -140,6 +145,7 @@ struct AsyncPlugin {
   AsyncPlugin(AuthPlugin entry, HasThrown flag) : plugin(std::move(entry)), has_thrown(std::move(flag)) {}
   const AuthPlugin plugin;
   const HasThrown has_thrown;
+  const std::shared_ptr<OpenCalls> calls = std::make_shared<OpenCalls>();
   DetachedPool pool{"auth-plugin", kPluginThreads};
 };
 using Chain = std::deque<AsyncPlugin>;
@@ -148,7 +154,7 @@ using Chain = std::deque<AsyncPlugin>;
 struct Reply {
   template <typename Completion, typename Call>
   void call_with(const Call& call) const {
-    const auto completion = plugin::make<Completion>(sender);
+    const auto completion = plugin::make<Completion>(sender, open_call);
     const Status escaped = call_behind_barrier([&] { call(completion.get()); });
     if (escaped.ok()) return;
     *has_thrown = true;
@@ -157,6 +163,7 @@ struct Reply {
 
   PendingAnswers::Sender sender;
   HasThrown has_thrown;
+  OpenCalls::Token open_call;
 };
 
 // A request on its way through a Chain.
@@ -194,6 +201,18 @@ class Backend final : public HostAuthBackend {
     is_stopped_ = true;
     pending_.stop();
     const auto dropped = std::exchange(verifying_, {});
+  }
+
+  std::map<std::string, double> oldest_call_seconds() const override {
+    std::map<std::string, double> ages;
+    for (const AuthPlugin& entry : options_.plugins) ages[entry.name] = 0;
+    for (const Chain* chain : {&password_verifiers_, &token_verifiers_, &token_issuers_}) {
+      for (const AsyncPlugin& one : *chain) {
+        double& age = ages[one.plugin.name];
+        age = std::max(age, one.calls->oldest_seconds());
+      }
+    }
+    return ages;
   }
 
   void hash_password(std::string_view password, TextDone done) override {
@@ -386,9 +405,11 @@ class Backend final : public HostAuthBackend {
     const auto deadline =
         std::chrono::steady_clock::now() + std::chrono::nanoseconds(options_.plugin_timeout_ns);
     submit(&asked.pool, sender,
-           [call = std::move(call), entry = asked.plugin, has_thrown = asked.has_thrown, sender, deadline] {
+           [call = std::move(call), entry = asked.plugin, has_thrown = asked.has_thrown, calls = asked.calls,
+            sender, deadline] {
              // A plugin that recovers does not start with the requests that timed out meanwhile.
-             if (std::chrono::steady_clock::now() < deadline) call(entry, {sender, has_thrown});
+             if (std::chrono::steady_clock::now() < deadline)
+               call(entry, {sender, has_thrown, calls->begin()});
            });
   }
 

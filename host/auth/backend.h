@@ -1,6 +1,7 @@
 // The host's AuthBackend: bcrypt, the plugins of the [[auth]] list, and the audit log.
 #pragma once
 
+#include <map>
 #include <memory>
 
 #include "host/log/audit_log.h"
@@ -41,6 +42,9 @@ class HostAuthBackend : public AuthBackend {
   // Drops the callbacks that have not run, and all later ones. Call it after the loop's last turn, while what
   // the callbacks refer to still exists.
   virtual void stop() = 0;
+  // For each plugin (0 if it has no worker threads): the age of the oldest call that it has not answered
+  // or not returned from, even if the client was refused long ago.
+  virtual std::map<std::string, double> oldest_call_seconds() const = 0;
 };
 
 }  // namespace quorate::host

@@ -59,9 +59,14 @@ class CertificateWriter final : public plugin::CertificateSink {
 
 }  // namespace
 
-HostMetrics::HostMetrics(const Plugins* plugins, plugin::Channel* channel, const Net* net,
-                         const LimitsFile* limits)
-    : plugins_(plugins), channel_(channel), net_(net), limits_(limits), start_unix_s_(start_time()) {}
+HostMetrics::HostMetrics(const Plugins* plugins, const HostAuthBackend* auth, plugin::Channel* channel,
+                         const Net* net, const LimitsFile* limits)
+    : plugins_(plugins),
+      auth_(auth),
+      channel_(channel),
+      net_(net),
+      limits_(limits),
+      start_unix_s_(start_time()) {}
 
 void HostMetrics::write(MetricsWriter* out) {
   write_process(out);
@@ -83,6 +88,9 @@ void HostMetrics::write(MetricsWriter* out) {
     out->gauge("quorate_plugin_info", "1 for each loaded plugin.", 1,
                {{"plugin", full_plugin_name(info.kind, info.name)}, {"version", info.version}});
   }
+  for (const auto& [name, seconds] : auth_->oldest_call_seconds())
+    out->gauge("quorate_auth_plugin_call_seconds", "The age of a plugin's oldest unfinished call.", seconds,
+               {{"plugin", name}});
   if (void* certificates = channel_ != nullptr ? channel_->query(plugin::Certificates::kId) : nullptr) {
     CertificateWriter writer(out);
     static_cast<plugin::Certificates*>(certificates)->list(&writer);

@@ -15,7 +15,8 @@ class Net;
 class HostMetrics {
  public:
   // All are borrowed; `channel` may be null.
-  HostMetrics(const Plugins* plugins, plugin::Channel* channel, const Net* net, const LimitsFile* limits);
+  HostMetrics(const Plugins* plugins, const HostAuthBackend* auth, plugin::Channel* channel, const Net* net,
+              const LimitsFile* limits);
   void write(telemetry::MetricsWriter* out);
 
  private:
@@ -23,6 +24,7 @@ class HostMetrics {
   uint64_t open_files();
 
   const Plugins* plugins_;
+  const HostAuthBackend* auth_;
   plugin::Channel* channel_;
   const Net* net_;
   const LimitsFile* limits_;

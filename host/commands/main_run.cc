@@ -163,7 +163,7 @@ class Run {
     });
     net_->serve(node_.get());
     add_http_routes(&router_, config_, node_.get(), executor_.get(),
-                    HostMetrics(&plugins_, channel_.get(), net_.get(), &limits_file_));
+                    HostMetrics(&plugins_, auth_.get(), channel_.get(), net_.get(), &limits_file_));
     dialer_->use(net_.get());
     if (is_old && addresses.ok()) addresses = listen(config_.listen_peer, ListenerRole::kPeer);
     if (!addresses.ok()) return addresses;

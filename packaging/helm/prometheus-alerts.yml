@@ -162,6 +162,24 @@ groups:
           summary: "A watcher on {{ $labels.instance }} is not catching up."
           description: quoratectl top names its client. A compaction past its position cancels the watch.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratewatchersbehind
+      - alert: QuorateAuthPluginsDiffer
+        expr: >-
+          count by (job, plugin) (quorate_plugin_info{job=~".*quorate.*", plugin=~"auth-.*"})
+          < on (job) group_left count by (job) (quorate_build_info{job=~".*quorate.*"})
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some members of {{ $labels.job }} lack {{ $labels.plugin }}."
+          description: They do not enforce its policy or accept its logins. quoratectl status names them.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateauthpluginsdiffer
+      - alert: QuorateAuthPluginHangs
+        expr: quorate_auth_plugin_call_seconds{job=~".*quorate.*"} >= 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A call to {{ $labels.plugin }} on {{ $labels.instance }} does not end."
+          description: Four such calls block all logins through that plugin.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateauthpluginhangs
       - alert: QuorateStandbyBroken
         expr: max by (job) (quorate_standby_role{job=~".*quorate.*", role="broken"}) == 1
         for: 1m

@@ -170,6 +170,19 @@ TEST_F(Backend, HashesAndChecksOffTheLoop) {
                backend_->audits());
 }
 
+TEST_F(Backend, ACallThatHangsStaysVisibleAfterItsTimeout) {
+  options_.plugin_timeout_ns = 500'000'000;
+  for (const char* user : {"stuck", "silent"}) {
+    options_.plugins.clear();
+    add_directory("a");
+    const auto age = [&] { return backend_->oldest_call_seconds().at("a"); };
+    for (const char* answered : {"ann", "later", "down", "drop"}) login(answered);
+    EXPECT_TRUE(wait_until(Millis(30000), [&] { return age() == 0; }));
+    EXPECT_EQ(login(user), "retryable: plugin a: did not answer within 500 ms");
+    EXPECT_GT(age(), 0) << user;
+  }
+}
+
 TEST_F(Backend, TheFirstAnswerOfAPluginCounts) {
   add_directory("a");
   EXPECT_EQ(login("ann"), "ann@0:team,1,");

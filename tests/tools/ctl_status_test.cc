@@ -242,7 +242,8 @@ TEST(Status, ShowsAClusterFromOneEndpointWhileItsMembersFail) {
   EXPECT_EQ(output["leader"], ctl::hex(cluster.id(1)));
   EXPECT_PRED2(has, outcome(endpoint, "version"),
                ": " + output["members"][2].value("quorateVersion", "") + "\n");
-  EXPECT_PRED2(has, outcome(endpoint, "status"), "┘\nNothing needs attention.\n");
+  EXPECT_PRED2(has, outcome(endpoint, "status"), "\nNothing needs attention.\n");
+  EXPECT_PRED2(has, outcome(endpoint, "status"), ": auth-tls 1.0.0, storage-lmdb 1.0.0, transport-grpc");
 
   cluster[2].kill9();
   output = await_status(endpoint, "unreachable no-spare", "--command-timeout=1s");

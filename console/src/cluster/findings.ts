@@ -2,12 +2,13 @@
 // tests/tools/testdata/findings.json tests both.
 import { formatBytes, formatCount, formatId, formatPercent, plural } from "../lib/format";
 import { named, type Sample, total } from "./metrics";
-import { type Cluster, labelOf, lagOf, type Member, type Report, reportsOf } from "./model";
+import { type Cluster, labelOf, lagOf, type Member, pluginsOf, type Report, reportsOf } from "./model";
 
 export const QUOTA_WARNING = 0.85;
 export const MAX_LAG = 5000;
 const CONNECTION_PERCENT = 80;
 const WATCH_LAG_SECONDS = 10;
+const PLUGIN_CALL_SECONDS = 10;
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 14 * DAY_MS;
 const MAX_OLD_VERSIONS = 100_000;
@@ -184,6 +185,12 @@ function* checkAccess(label: string, metrics: Sample[]): Generator<Finding> {
     const advice = "The last valid one is in force. Correct the line that the member's log names.";
     yield warning("limits-file", `The --limits-file of ${label} is invalid.`, advice);
   }
+  for (const { labels, value } of named(metrics, "quorate_auth_plugin_call_seconds")) {
+    if (value < PLUGIN_CALL_SECONDS) continue;
+    const age = formatCount(Math.floor(value));
+    const problem = `A call to ${labels.plugin ?? ""} on ${label} has been running for ${age} s, so logins may fail.`;
+    yield warning("plugin-hangs", problem, "Check the service behind the plugin, or restart the member.");
+  }
   if (total(metrics, "quorate_authorizer_inactive") > 0) {
     const problem = `The authorizer plugin of ${label} enforces nothing, because authentication is off.`;
     yield warning("authorizer-inactive", problem, "Run “quoratectl auth enable”.");
@@ -211,9 +218,28 @@ function* checkMember(cluster: Cluster, member: Member, report: Report, now: num
   }
 }
 
+function* checkPlugins({ members }: Cluster): Generator<Finding> {
+  const known = members.filter((member) => pluginsOf(member).size > 0);
+  const names = [...new Set(known.flatMap((member) => [...pluginsOf(member).keys()]))];
+  for (const member of known) {
+    const missing = names.filter((name) => name.startsWith("auth-") && !pluginsOf(member).has(name)).join(", ");
+    if (!missing) continue;
+    const problem = `${labelOf(member)} lacks ${missing}, so it may accept or refuse other requests than the rest.`;
+    yield { ...warning("auth-plugins", problem, "Give all members the same auth plugins."), member: member.id };
+  }
+  for (const release of new Set(known.map(({ report }) => report?.version))) {
+    const peers = known.filter(({ report }) => report?.version === release);
+    for (const name of names) {
+      const versions = [...new Set(peers.flatMap((member) => pluginsOf(member).get(name) ?? []))];
+      const problem = `The members have different versions of ${name}: ${versions.join(", ")}.`;
+      if (versions.length > 1) yield warning("plugin-versions", problem, "Install the same one, and restart them.");
+    }
+  }
+}
+
 /** Errors come first. */
 export function findProblems(cluster: Cluster, now: number): Finding[] {
-  const findings = [...checkQuorum(cluster), ...checkAlarms(cluster)];
+  const findings = [...checkQuorum(cluster), ...checkAlarms(cluster), ...checkPlugins(cluster)];
   for (const member of cluster.members) {
     const { id, report } = member;
     const own = report ? [...checkMember(cluster, member, report, now)] : [explainAbsence(member)];

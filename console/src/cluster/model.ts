@@ -19,6 +19,7 @@ export const METRICS = [
   "etcd_server_quota_backend_bytes",
   "etcd_server_request_duration_seconds",
   "process_start_time_seconds",
+  "quorate_auth_plugin_call_seconds",
   "quorate_authorizer_inactive",
   "quorate_auto_compaction",
   "quorate_build_info",
@@ -154,6 +155,12 @@ export function bestReport(cluster: Cluster): Report | undefined {
 /** The committed entries that a member has not applied. */
 export const lagOf = (cluster: Cluster, report: Report): number =>
   Math.max((bestReport(cluster)?.committed ?? 0) - report.applied, 0);
+
+/** The version of each plugin, by name. Empty if they are unknown. */
+export function pluginsOf({ report }: Member): Map<string, string> {
+  const samples = named(report?.metrics ?? [], "quorate_plugin_info");
+  return new Map(samples.map(({ labels }) => [labels.plugin ?? "", labels.version ?? ""]));
+}
 
 const DEFAULT_PRIORITY = 5;
 

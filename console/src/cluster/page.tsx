@@ -11,6 +11,7 @@ import { findProblems, MAX_LAG, QUOTA_WARNING } from "./findings";
 import { total } from "./metrics";
 import { bestReport, type Cluster, labelOf, lagOf, type Member, priorityOf, reportsOf, roleOf } from "./model";
 import { monitor } from "./monitor";
+import { Plugins } from "./plugins";
 
 const RATE: Series[] = [
   { label: "Writes", field: "writes" },
@@ -144,6 +145,7 @@ export function ClusterPage() {
               <LiveChart title="Latency" series={LATENCY} format={formatLatency} history={history} />
               <LiveChart title="Size" series={SIZE} format={formatBytes} history={history} />
             </div>
+            <Plugins cluster={known} />
           </div>
         )}
       </Await>

@@ -46,6 +46,28 @@ tests:
           - {labels: '{alertname="QuorateWatchersBehind", instance="new"}', value: 1}
           - {labels: '{alertname="QuorateWatchersBehind", instance="old"}', value: 1}
 
+  - name: a member lacks an auth plugin for long, during a rolling restart, or has only another engine
+    interval: 1m
+    input_series:
+      - {series: 'quorate_build_info{job="quorate", instance="a"}', values: 1+0x30}
+      - {series: 'quorate_build_info{job="quorate", instance="b"}', values: 1+0x30}
+      - {series: 'quorate_plugin_info{job="quorate", instance="a", plugin="storage-lmdb"}', values: 1+0x30}
+      - {series: 'quorate_plugin_info{job="quorate", instance="a", plugin="auth-freeze"}', values: 1+0x30}
+      - {series: 'quorate_plugin_info{job="quorate", instance="b", plugin="auth-freeze"}', values: _x8 1+0x5 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 12m, exp_samples: []}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="QuorateAuthPluginsDiffer"}', value: 1}]}
+
+  - name: an auth plugin that hangs, and one that is slow
+    interval: 1m
+    input_series:
+      - {series: 'quorate_auth_plugin_call_seconds{job="quorate", instance="stuck"}', values: 0 10 70}
+      - {series: 'quorate_auth_plugin_call_seconds{job="quorate", instance="slow"}', values: 4 4 4}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="QuorateAuthPluginHangs", instance="stuck"}', value: 1}]
+
   - name: targets that leave discovery
     interval: 1m
     input_series:

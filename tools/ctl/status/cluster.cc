@@ -108,6 +108,11 @@ std::string version_of(const Report& report) {
   return (report.is_etcd ? "etcd " : "API ") + report.api_version;
 }
 
+std::map<std::string, std::string> plugins_of(const Member& member) {
+  if (!member.report) return {};
+  return member.report->plugins;
+}
+
 int percent_of_quota(const Report& report) {
   return static_cast<int>(
       std::min(100 * static_cast<double>(report.used) / static_cast<double>(report.quota), 1e6));

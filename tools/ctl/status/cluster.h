@@ -3,6 +3,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -49,6 +50,8 @@ struct Report {
   bool has_invalid_limits = false, has_inactive_authorizer = false;
   uint64_t connections = 0, connection_limit = 0;  // of clients; a limit of 0 is unknown
   uint64_t watch_lag_s = 0;
+  std::map<std::string, std::string> plugins;     // the version of each; empty: unknown
+  std::map<std::string, uint64_t> plugin_call_s;  // the age of each auth plugin's oldest call
   std::optional<uint64_t> leader_priority;
   // From the leader: the voters of higher priority, and why they do not lead.
   struct Preferred {
@@ -91,6 +94,8 @@ uint64_t lag_of(const Cluster& cluster, const Report& report);
 std::set<Alarm> alarms_of(const Cluster& cluster);
 // "0.3.0" for Quorate, "etcd 3.7.1", or "API 3.7.1" if it may be either.
 std::string version_of(const Report& report);
+// Report::plugins; empty without a report.
+std::map<std::string, std::string> plugins_of(const Member& member);
 int percent_of_quota(const Report& report);  // REQUIRES: it has a quota
 
 // `text` itself, or quoted if it has characters that a terminal would not show as they are.

@@ -11,11 +11,12 @@ namespace {
 
 using std::to_string;
 
-// The first four are those of the alert rules in packaging/.
+// The first five are those of the alert rules in packaging/.
 constexpr int kQuotaPercent = 85;
 constexpr int64_t kExpiryDays = 14;
 constexpr uint64_t kConnectionPercent = 80;
 constexpr uint64_t kWatchLagSeconds = 10;
+constexpr uint64_t kPluginCallSeconds = 10;
 constexpr uint64_t kMaxLag = 5000;
 constexpr int64_t kDay = 86400;
 // No metric has the retention, and automatic compaction waits for all of it after each start. So these are
@@ -57,6 +58,8 @@ class Inspection {
                   report.cluster_id == 0 ? "" : " of the cluster " + hex(report.cluster_id), "."},
                  ""));
     check_versions();
+    check_auth_plugins();
+    check_plugin_versions();
     std::stable_partition(findings_.begin(), findings_.end(),
                           [](const Finding& one) { return one.is_error; });
     return std::move(findings_);
@@ -244,6 +247,14 @@ class Inspection {
            "The --limits-file of " + label +
                " is invalid, so the last valid one is in force. Correct the line that the member's log "
                "names.");
+    for (const auto& [plugin, seconds] : report.plugin_call_s) {
+      if (seconds >= kPluginCallSeconds)
+        warn("plugin-hangs", member.id,
+             join({"A call to ", printable(plugin), " on ", label, " has been running for ",
+                   to_string(seconds),
+                   " s, so logins may fail. Check the service behind the plugin, or restart the member."},
+                  ""));
+    }
     if (report.has_inactive_authorizer)
       warn("authorizer-inactive", member.id,
            "The authorizer plugin of " + label +
@@ -273,18 +284,59 @@ class Inspection {
                ", so its version and engine are unknown: " + printable(report.metrics_error) + ".");
   }
 
-  void check_versions() {
-    std::map<std::string, std::vector<std::string>> labels;
-    for (const Member& member : cluster_.members) {
-      if (member.report && member.report->metrics_error.empty())
-        labels[version_of(*member.report)].push_back(label_of(member));
-    }
-    if (labels.size() < 2) return;
+  using LabelsByVersion = std::map<std::string, std::vector<std::string>>;
+  static std::string list_versions(const LabelsByVersion& labels) {
     std::vector<std::string> parts;
     parts.reserve(labels.size());
     for (const auto& [version, members] : labels)
       parts.push_back(printable(version) + " on " + join(members, ", "));
-    warn("versions", 0, "The members run different versions: " + join(parts, "; ") + ". Finish the upgrade.");
+    return join(parts, "; ");
+  }
+
+  void check_versions() {
+    LabelsByVersion labels;
+    for (const Member& member : cluster_.members) {
+      if (member.report && member.report->metrics_error.empty())
+        labels[version_of(*member.report)].push_back(label_of(member));
+    }
+    if (labels.size() > 1)
+      warn("versions", 0,
+           "The members run different versions: " + list_versions(labels) + ". Finish the upgrade.");
+  }
+
+  // Engines and transports may differ.
+  void check_auth_plugins() {
+    std::set<std::string> names;
+    for (const Member& member : cluster_.members) {
+      for (const auto& [name, version] : plugins_of(member))
+        if (name.starts_with("auth-")) names.insert(name);
+    }
+    for (const Member& member : cluster_.members) {
+      const auto plugins = plugins_of(member);
+      std::vector<std::string> missing;
+      std::ranges::copy_if(names, std::back_inserter(missing),
+                           [&](const std::string& name) { return !plugins.contains(name); });
+      if (!plugins.empty() && !missing.empty())
+        warn("auth-plugins", member.id,
+             label_of(member) + " lacks " + printable(join(missing, ", ")) +
+                 ", so it may accept or refuse other requests than the rest. Give all members the same "
+                 "auth plugins.");
+    }
+  }
+
+  // Only among members of one release: an upgrade is reported already.
+  void check_plugin_versions() {
+    std::map<std::pair<std::string, std::string>, LabelsByVersion> by_plugin_and_release;
+    for (const Member& member : cluster_.members) {
+      for (const auto& [name, version] : plugins_of(member))
+        by_plugin_and_release[{name, member.report->quorate_version}][version].push_back(label_of(member));
+    }
+    for (const auto& [key, labels] : by_plugin_and_release) {
+      if (labels.size() > 1)
+        warn("plugin-versions", 0,
+             "The members have different versions of " + printable(key.first) + ": " + list_versions(labels) +
+                 ". Install the same one, and restart them.");
+    }
   }
 
   const Cluster& cluster_;

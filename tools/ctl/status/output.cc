@@ -67,6 +67,23 @@ Row row_of(const Cluster& cluster, const Member& member) {
   return row;
 }
 
+// One line for the members that have the same ones.
+std::string list_plugins(const Cluster& cluster) {
+  std::map<std::string, std::vector<std::string>> labels;
+  for (const Member& member : cluster.members) {
+    std::vector<std::string> names;
+    for (const auto& [name, version] : plugins_of(member))
+      names.push_back(printable(join({name, version}, " ")));
+    if (!names.empty()) labels[join(names, ", ")].push_back(label_of(member));
+  }
+  std::vector<std::string> lines;
+  lines.reserve(labels.size());
+  for (const auto& [names, members] : labels)
+    lines.push_back("Plugins of " + join(members, ", ") + ": " + names + "\n");
+  std::ranges::sort(lines);
+  return join(lines, "");
+}
+
 std::string object(const Fields& fields) {
   std::vector<std::string> parts;
   parts.reserve(fields.size());
@@ -89,6 +106,8 @@ std::string id_or_null(uint64_t id) { return id == 0 ? kNull : json_quote(hex(id
 std::string member_json(const Cluster& cluster, const Member& member) {
   const Report report = member.report.value_or(Report());
   const auto number = [&](uint64_t value) { return member.report ? to_string(value) : kNull; };
+  Fields plugins;
+  for (const auto& [name, version] : report.plugins) plugins.emplace_back(name.c_str(), json_quote(version));
   return object(
       {{"id", id_or_null(member.id)},
        {"name", text_or_null(member.name)},
@@ -100,6 +119,7 @@ std::string member_json(const Cluster& cluster, const Member& member) {
        {"quorateVersion", text_or_null(report.quorate_version)},
        {"apiVersion", text_or_null(report.api_version)},
        {"engine", text_or_null(report.engine)},
+       {"plugins", plugins.empty() ? kNull : object(plugins)},
        {"lag", number(lag_of(cluster, report))},
        {"usedBytes", number(report.used)},
        {"quotaBytes", report.quota == 0 ? kNull : to_string(report.quota)},
@@ -115,7 +135,7 @@ std::string to_text(const Cluster& cluster, const std::vector<Finding>& findings
   for (const Member& member : cluster.members) rows.push_back(row_of(cluster, member));
   Row header = {"NAME", "ID", "ROLE", "VERSION", "ENGINE", "LAG", "SIZE / QUOTA", "ALARMS", "CERT EXPIRY"};
   if (has_priorities(cluster)) header.emplace_back("PRIORITY");
-  std::string text = format_table(header, rows);
+  std::string text = format_table(header, rows) + list_plugins(cluster);
   if (findings.empty()) text += "Nothing needs attention.\n";
   for (const Finding& finding : findings)
     text.append(finding.is_error ? "Error: " : "Warning: ").append(finding.text).append("\n");
