@@ -3,7 +3,7 @@ set(folder ${CMAKE_CURRENT_BINARY_DIR}/plugins)
 add_library(broken_engine OBJECT broken/engine.cc)
 target_link_libraries(broken_engine PRIVATE quorate_sdk)
 set(broken "")
-foreach(fault sound loses tears unordered)
+foreach(fault sound loses tears unordered direct)
   quorate_add_plugin(storage-${fault} NO_INSTALL OUTPUT_DIRECTORY ${folder}
     SOURCES broken/descriptor.cc LIBRARIES broken_engine)
   target_compile_definitions(storage-${fault} PRIVATE FAULT="${fault}")

@@ -66,6 +66,14 @@ void expect_refused(const std::vector<std::string>& arguments, const std::string
   EXPECT_EQ(ended.out, "");
 }
 
+// Asks the system's tools, not the checker.
+bool can_mount() {
+  const test::TempDir dir;
+  const char* script =
+      R"(cd "$0" && truncate -s 8M i && /sbin/mkfs.ext4 -q i && unshare -m mount -no loop i .)";
+  return test::run({{"/bin/sh", "-c", script, dir.path()}}, std::chrono::minutes(1)).code == 0;
+}
+
 // The folders of plugins/, so that a new plugin cannot be forgotten.
 std::vector<std::string> shipped_of_kind(const std::string& kind) {
   Names names;
@@ -84,9 +92,11 @@ TEST_P(ShippedStorage, PassesTheChecker) {
   const Target& target = engine.target;
   Names not_proved;
   if (!target.declares(plugin::kCapDeleteRange)) not_proved.insert("delete-range");
-  if (target.declares(plugin::kCapVolatile | plugin::kCapOwnIo))
-    not_proved.insert({"synced-writes", "atomic-batches", "durable-open", "power-cuts", "disk-full",
-                       "io-errors", "bit-flips"});
+  if (target.declares(plugin::kCapVolatile | plugin::kCapOwnIo)) {
+    not_proved.insert({"io-errors", "bit-flips"});
+    if (target.declares(plugin::kCapVolatile) || !can_mount())
+      not_proved.insert({"synced-writes", "atomic-batches", "durable-open", "power-cuts", "disk-full"});
+  }
   if (target.declares(plugin::kCapVolatile)) not_proved.insert({"reopen", "lock", "kills"});
   if (target.declares(plugin::kCapOwnIo)) not_proved.insert("host-files");
   if (GetParam() != "storage-rocksdb") not_proved.insert({"bulk-load", "bulk-load-cuts"});
@@ -167,6 +177,47 @@ TEST(Checker, EachCheckOfDurabilityFindsItsFaultAlone) {
   expect_broken({"storage", file, "fault=ignores-errors", "--only=io-errors"}, "io-errors",
                 "a write was lost");
   expect_broken({"storage", file, "fault=own-io"}, "host-files", "declare kCapOwnIo");
+}
+
+TEST(Checker, FindsTornLargeBatchesAndChangingViewsWithoutRoot) {
+  const std::string file = broken("storage-direct");
+  expect_pass({"storage", file, "--only=reads,large-batches"}, {});
+  for (const char* fault : {"fault=commits-100", "fault=commits-1000", "fault=commits-mib"})
+    expect_broken({"storage", file, fault, "--only=large-batches"}, "large-batches", "a batch is torn");
+  expect_broken({"storage", file, "fault=live-views"}, "reads", "which it must not see");
+}
+
+TEST(Checker, CutsThePowerAndFillsTheDiskUnderOwnIo) {
+  if (!can_mount()) GTEST_SKIP() << kNeedsRoot;
+  const std::string file = broken("storage-direct");
+  expect_pass({"storage", file, "--only=synced-writes,durable-open,power-cuts,disk-full"}, {});
+  const std::pair<std::string, std::string> planted[] = {{"loses", "synced-writes"},
+                                                         {"loses", "power-cuts"},
+                                                         {"reports-early", "synced-writes"},
+                                                         {"trusts-cache", "durable-open"},
+                                                         {"ignores-write-errors", "disk-full"}};
+  for (const auto& [fault, check] : planted)
+    expect_broken({"storage", file, "fault=" + fault, "--only=" + check, "--timeout=120"}, check,
+                  "a write was lost");
+}
+
+TEST(Checker, WithoutRootTheLastLineSaysWhatIsUnproven) {
+  std::vector<std::string> command = {std::string(QUORATE_BINARY_DIR) + "/bin/quorate-plugin-check",
+                                      "storage", broken("storage-direct"), "fault=loses",
+                                      "--only=reopen,power-cuts"};
+  if (can_mount())
+    command.insert(command.begin(),
+                   {"/usr/bin/setpriv", "--bounding-set=-sys_admin", "--inh-caps=-sys_admin"});
+  const Ended ended = test::run({command}, std::chrono::minutes(5));
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  const std::string last = test::split_lines(ended.out).back();
+  EXPECT_TRUE(last.starts_with("storage-direct passes: 1 proved, 1 not proved. It may still lose data"))
+      << last;
+  EXPECT_NE(last.find("run this as root"), std::string::npos) << last;
+}
+
+TEST(Checker, PassesAPluginWhoseRuntimeHasThreads) {
+  expect_pass({"storage", broken("storage-sound"), "fault=runtime", "--only=create,durable-open,kills"}, {});
 }
 
 TEST(Checker, ReportsAPluginThatCrashesHangsThrowsOrExits) {

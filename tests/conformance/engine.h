@@ -11,7 +11,9 @@ namespace quorate::check {
 
 struct Engine {
   explicit Engine(const std::string& name, Options options = {}) {
-    target.descriptor = &test::load_plugin(test::plugin_path(QUORATE_BINARY_DIR, name));
+    const plugin::Descriptor* loaded = &test::load_plugin(test::plugin_path(QUORATE_BINARY_DIR, name));
+    target.descriptor = [loaded] { return loaded; };
+    target.capabilities = loaded->capabilities;
     target.options = std::move(options);
     target.directory = directory.path();
   }

@@ -12,7 +12,7 @@ class LsmEngine : public testing::TestWithParam<std::string> {};
 INSTANTIATE_TEST_SUITE_P(, LsmEngine, testing::Values("storage-rocksdb", "storage-leveldb"), suite_name);
 
 TEST_P(LsmEngine, OptionsAreChecked) {
-  const plugin::Descriptor& descriptor = *Engine(GetParam()).target.descriptor;
+  const plugin::Descriptor& descriptor = *Engine(GetParam()).target.descriptor();
   OptionList good(
       {{"memtable", "4MiB"}, {"block_cache", "0"}, {"compression", "\"snappy\""}, {"open_files", "100"}});
   EXPECT_TRUE(descriptor.check_options(good.view()).ok());

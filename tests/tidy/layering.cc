@@ -149,8 +149,9 @@ Verdict judge_host(const Include& inc) {
 
 // The headers of the host that a tool may include.
 bool is_offered_to_tool(std::string_view path, std::string_view header) {
-  constexpr std::array<std::string_view, 4> kToChecker = {"host/base/", "host/auth/answer.h",
-                                                          "host/loader/loader.h", "host/net/host_names.h"};
+  constexpr std::array<std::string_view, 5> kToChecker = {"host/loader/loader_file.h", "host/base/",
+                                                          "host/auth/answer.h", "host/loader/loader.h",
+                                                          "host/net/host_names.h"};
   constexpr std::array<std::string_view, 8> kToCtl = {"host/base/",
                                                       "host/commands/offline.h",
                                                       "host/config/config_file.h",

@@ -44,6 +44,7 @@ Each KEY=VALUE is an option of the plugin, as in plugins.toml. For a list, repea
   --help, --version
 
 Files are written below $TMPDIR, or else /var/tmp.
+Power cuts and a full disk under an engine with its own I/O need root.
 Exit code: 0 no contract is broken, 1 one is broken, 2 the plugin could not be checked.
 )";
 
@@ -194,16 +195,22 @@ class ScratchDirectory {
 Outcome run_check(const Invocation& in, const std::function<void(const Target&)>& check,
                   void (*on_load_error)(const std::string&) = fail) {
   const ScratchDirectory directory;
-  const auto in_child = [&] {
-    step("loading the plugin");
+  const auto load = [&] {
     static Host* const services = plugin::make<Host>().detach();
     const host::LoadedPlugin* loaded = nullptr;
     if (const plugin::Status s = host::Loader(services).load(in.request, &loaded); !s.ok())
       on_load_error(s.text());
+    return loaded->descriptor;
+  };
+  const auto in_child = [&] {
     Target target = in.target;
-    target.descriptor = loaded->descriptor;
+    target.descriptor = [&] {
+      static const plugin::Descriptor* const loaded = load();
+      return loaded;
+    };
     target.directory = directory.path();
-    step("");
+    // Only the storage checks fork.
+    if (in.request.kind != plugin::Kind::kStorage) target.descriptor();
     check(target);
   };
   Outcome outcome = run_in_child(in_child, in.timeout_seconds);
@@ -225,8 +232,9 @@ void identify(Invocation* in) {
                              plugin::kind_name(in->request.kind) + "; run quorate-plugin-check " +
                              plugin::kind_name(info.kind));
   in->request.name = info.name;
+  in->target.capabilities = info.capabilities;
   const Outcome loaded = run_check(
-      *in, [](const Target&) {}, skip);
+      *in, [](const Target& target) { target.descriptor(); }, skip);
   if (loaded.verdict == Outcome::kNotProved)
     throw std::runtime_error(loaded.why);  // the loader names the file
   if (loaded.verdict != Outcome::kProved) throw std::runtime_error("loading " + path + ": " + loaded.why);
@@ -236,6 +244,7 @@ void identify(Invocation* in) {
 int run_suite(const Invocation& in) {
   const std::string plugin_name = host::full_plugin_name(in.request.kind, in.request.name);
   int proved = 0, not_proved = 0;
+  const char* caveat = "";
   for (const Check& check : in.suite.checks) {
     if (!in.only.empty() && std::ranges::find(in.only, check.name) == in.only.end()) continue;
     const Outcome outcome = run_check(in, check.run);
@@ -243,8 +252,14 @@ int run_suite(const Invocation& in) {
     if (outcome.verdict == Outcome::kProved) {
       ++proved;
       std::printf("proved      %s: %s\n", name, check.contract.c_str());
+      if (check.name == "power-cuts" && in.target.declares(plugin::kCapOwnIo))
+        std::puts("  tested:   the loss of unsynced writes on ext4, but no reordered or torn ones");
     } else if (outcome.verdict == Outcome::kNotProved) {
       ++not_proved;
+      if (outcome.why.starts_with(kNeedsRoot))
+        caveat =
+            " It may still lose data in a power cut or on a full disk: to test that, run this as root on a "
+            "machine with loop devices and e2fsprogs.";
       std::printf("not proved  %s: %s\n", name, outcome.why.c_str());
     } else {
       std::printf("BROKEN      %s: %s\n", name, check.contract.c_str());
@@ -255,7 +270,7 @@ int run_suite(const Invocation& in) {
       return kBroken;
     }
   }
-  std::printf("\n%s passes: %d proved, %d not proved.\n", plugin_name.c_str(), proved, not_proved);
+  std::printf("\n%s passes: %d proved, %d not proved.%s\n", plugin_name.c_str(), proved, not_proved, caveat);
   return 0;
 }
 

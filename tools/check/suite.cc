@@ -33,7 +33,7 @@ StderrLog& plugin_log() {
 plugin::Ref<plugin::Object> Target::create(plugin::HostServices* host) const {
   const std::vector<plugin::Option> list = view_of(options);
   plugin::Ref<plugin::Object> root;
-  const plugin::Status created = descriptor->create(host, {list.data(), list.size()}, root.out());
+  const plugin::Status created = descriptor()->create(host, {list.data(), list.size()}, root.out());
   if (created.code() == plugin::Code::kInvalid) refuse(created.text());
   require_ok(created, "create()");
   require(root.get() != nullptr, "create() returned ok without an object");
@@ -60,11 +60,11 @@ void require_code(const plugin::Status& status, plugin::Code expected, std::stri
 }
 
 void check_unknown_option(const Target& target) {
-  if (target.descriptor->check_options == nullptr) skip("the descriptor has no check_options()");
+  if (target.descriptor()->check_options == nullptr) skip("the descriptor has no check_options()");
   Options options = target.options;
   options.emplace_back("no_such_option", "1");
   const std::vector<plugin::Option> list = view_of(options);
-  const plugin::Status status = target.descriptor->check_options({list.data(), list.size()});
+  const plugin::Status status = target.descriptor()->check_options({list.data(), list.size()});
   require_code(status, plugin::Code::kInvalid, "check_options() with the option no_such_option");
   require(std::string_view(status.text()).find("no_such_option") != std::string_view::npos,
           "check_options() returned " + describe(status) + "; the text must name the option no_such_option");

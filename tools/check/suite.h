@@ -1,7 +1,7 @@
 // What a conformance suite of quorate-plugin-check is written with.
 //
-// A suite is a list of checks. Each check runs in a process of its own, into which the host's loader has
-// loaded the plugin, so a crash or a hang is reported as the failure of that check. A check that returns has
+// A suite is a list of checks. Each check runs in a process of its own, into which the host's loader
+// loads the plugin, so a crash or a hang is reported as the failure of that check. A check that returns has
 // proved its contract. The run ends at the first one that fails.
 #pragma once
 
@@ -21,13 +21,15 @@ using Options = std::vector<std::pair<std::string, std::string>>;
 
 // The plugin under check.
 struct Target {
-  const plugin::Descriptor* descriptor = nullptr;
+  // [thread-safe] The first call loads the plugin. That may start threads, so a check forks only before it.
+  std::function<const plugin::Descriptor*()> descriptor;
+  uint64_t capabilities = 0;
   Options options;                              // KEY=VALUE of the command line
   std::map<std::string, std::string> settings;  // those of Suite::settings that were given
   std::string directory;                        // an empty directory on a real disk; removed afterwards
   bool thorough = false;                        // --long: many more rounds
 
-  bool declares(uint64_t capability) const { return (descriptor->capabilities & capability) != 0; }
+  bool declares(uint64_t capability) const { return (capabilities & capability) != 0; }
   // A new root object with `options`; fails the check if create() does. `host` must outlive it.
   plugin::Ref<plugin::Object> create(plugin::HostServices* host) const;
 };
@@ -76,6 +78,8 @@ Suite auth_suite();
 [[noreturn]] void fail(const std::string& why);
 // Ends the check as not proved: the plugin lacks the interface, or a setting is missing. Say which.
 [[noreturn]] void skip(const std::string& why);
+// Begins the reason of a skip() that is due to the machine. The last line of the run then mentions it.
+inline constexpr std::string_view kNeedsRoot = "it needs root, a loop device and mkfs.ext4";
 // Ends the run: the plugin cannot be checked with the options that the user gave.
 [[noreturn]] void refuse(const std::string& why);
 // Names what the check does next, for the report of a failure, crash or hang. Restarts the time limit.

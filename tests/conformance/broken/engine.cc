@@ -1,5 +1,6 @@
 #include "engine.h"
 
+#include <semaphore.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <stdexcept>
+#include <thread>
 
 #include "quorate/plugin/crc32c.h"
 #include "quorate/plugin/options.h"
@@ -34,16 +36,25 @@ ByteView bytes(std::string_view v) { return {v.data(), v.size()}; }
 
 constexpr std::initializer_list<const char*> kFaults = {
     "sound",
-    "loses",           // sync() does not sync the file
-    "tears",           // each operation of a batch is a record of its own
-    "unordered",       // keys are compared as signed chars
-    "buffers",         // batches reach the file at close()
-    "trusts-cache",    // open() does not sync what it recovers
-    "trusts-rename",   // sync() replaces the file, and open() does not sync the directory
-    "ignores-errors",  // sync() returns ok when the file's sync fails
-    "own-io",          // creates a file without the host
-    "crashes",         // the last four happen in write()
-    "throws",         "exits", "hangs"};
+    "loses",                 // sync() does not sync the file
+    "tears",                 // each operation of a batch is a record of its own
+    "unordered",             // keys are compared as signed chars
+    "buffers",               // batches reach the file at close()
+    "trusts-cache",          // open() does not sync what it recovers
+    "trusts-rename",         // sync() replaces the file, and open() does not sync the directory
+    "ignores-errors",        // sync() returns ok when the file's sync fails
+    "commits-100",           // a record for every 100 changes of a batch
+    "commits-1000",          // or 1,000
+    "commits-mib",           // or MiB
+    "reports-early",         // on_durable() precedes the sync
+    "ignores-write-errors",  // write() returns ok when the file's write fails
+    "live-views",            // a view sees later writes
+    "runtime",               // no fault: write() needs a thread that starts when the plugin is loaded
+    "own-io",                // creates a file without the host
+    "crashes",               // the last four happen in write()
+    "throws",
+    "exits",
+    "hangs"};
 
 struct Settings {
   std::string fault = quorate_plugin_v1.name;
@@ -53,6 +64,29 @@ struct Settings {
     if (index < kFaults.size()) fault = kFaults.begin()[index];
     return s;
   }
+};
+
+// Like a language runtime, it stops working in a forked child.
+class Runtime {
+ public:
+  static Runtime& get() {
+    static auto* const only = new Runtime;
+    return *only;
+  }
+  void call() {
+    sem_post(&requests_);
+    sem_wait(&responses_);
+  }
+
+ private:
+  Runtime() {
+    sem_init(&requests_, 0, 0);
+    sem_init(&responses_, 0, 0);
+    std::thread([this] {
+      while (sem_wait(&requests_) == 0) sem_post(&responses_);
+    }).detach();
+  }
+  sem_t requests_{}, responses_{};
 };
 
 // A record is a Frame and operations; an operation is a Header, a key and a value.
@@ -166,22 +200,30 @@ class LogStore final : public plugin::Counted<plugin::Store> {
       if (op.keyspace >= data_.size()) return Status(Code::kInvalid);
       if (op.kind != WriteKind::kPut && op.kind != WriteKind::kDelete) return Status(Code::kUnsupported);
     }
-    const std::string record = record_of(batch);
-    if (fault_ == "tears") {
-      for (const WriteOp& op : batch) append(record_of({&op, 1}));
-    } else if (fault_ == "buffers") {
-      buffer_ += record;
-    } else {
-      append(record);
+    std::string records;
+    for (uint64_t begin = 0, end = 1, size = 0; end <= batch.size; ++end) {
+      size += batch[end - 1].value.size;
+      if (end != batch.size && !commits_after(end - begin, size)) continue;
+      const std::string record = record_of({&batch[begin], end - begin});
+      if (fault_ == "buffers")
+        buffer_ += record;
+      else
+        append(record);
+      records += record;
+      begin = end;
+      size = 0;
     }
+    if (fault_ == "ignores-write-errors") error_ = {};
     if (!error_.ok()) return error_;
-    replay(record, &data_);
+    replay(records, &data_);
+    if (live_view_) live_view_->data = data_;
     written_ = mark;
     return {};
   }
 
   Status sync(Mark) noexcept override {
     const std::lock_guard lock(mutex_);
+    if (error_.ok() && fault_ == "reports-early") events_->on_durable(written_);
     if (error_.ok() && fault_ != "loses") {
       const Status synced = fault_ == "trusts-rename" ? replace_log() : log_->sync();
       if (fault_ != "ignores-errors") error_ = synced;
@@ -198,6 +240,7 @@ class LogStore final : public plugin::Counted<plugin::Store> {
     view->written = written_;
     view->signed_order = fault_ == "unordered";
     view->closed = closed_;
+    if (fault_ == "live-views") live_view_ = view;
     *out = view.detach();
     return {};
   }
@@ -258,7 +301,13 @@ class LogStore final : public plugin::Counted<plugin::Store> {
       error_ = log_->write_at(size_.fetch_add(record.size()), bytes(record));
   }
 
+  bool commits_after(uint64_t changes, uint64_t size) const {
+    return fault_ == "tears" || (fault_ == "commits-100" && changes == 100) ||
+           (fault_ == "commits-1000" && changes == 1000) || (fault_ == "commits-mib" && size >= 1 << 20);
+  }
+
   void misbehave() const {
+    if (fault_ == "runtime") Runtime::get().call();
     if (fault_ == "crashes") std::abort();
     if (fault_ == "throws") throw std::runtime_error("planted");
     if (fault_ == "exits") _exit(0);
@@ -275,6 +324,7 @@ class LogStore final : public plugin::Counted<plugin::Store> {
   std::string directory_;
   Ref<plugin::File> lock_, log_;
   Keyspaces data_;
+  Ref<Copy> live_view_;
   std::string buffer_;
   Mark written_ = 0;
   Status error_;
@@ -287,6 +337,9 @@ using Engine = plugin::EngineOf<LogStore, Settings>;
 Status create(plugin::HostServices* host, View<plugin::Option> options, plugin::Object** out) noexcept {
   return Engine::create(host, options, out);
 }
-Status check_options(View<plugin::Option> options) noexcept { return Engine::check(options); }
+Status check_options(View<plugin::Option> options) noexcept {
+  if (Settings settings; settings.apply(options).ok() && settings.fault == "runtime") Runtime::get();
+  return Engine::check(options);
+}
 
 }  // namespace quorate::broken

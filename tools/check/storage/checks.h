@@ -19,10 +19,20 @@ void check_synced_writes(const Target& target);
 void check_atomic_batches(const Target& target);
 void check_durable_open(const Target& target);
 void check_power_cuts(const Target& target);
+
+// real_crashes.cc. Each check_real_ replaces its namesake for a durable engine with its own I/O.
 void check_kills(const Target& target);
+void check_real_synced_writes(const Target& target);
+void check_real_durable_open(const Target& target);
+void check_real_power_cuts(const Target& target);
+
+// large_batches.cc
+void check_large_batches(const Target& target);
+void check_real_atomic_batches(const Target& target);
 
 // faults.cc
 void check_disk_full(const Target& target);
+void check_real_disk_full(const Target& target);
 void check_io_errors(const Target& target);
 void check_bit_flips(const Target& target);
 

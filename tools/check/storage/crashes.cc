@@ -1,14 +1,6 @@
-// Power cuts and kills: whatever is lost, the contents are an exact prefix of the batches, not before the
+// Simulated power cuts: whatever is lost, the contents are an exact prefix of the batches, not before the
 // last one that was confirmed as durable.
-#include <signal.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
-#include <cstring>
 #include <random>
-#include <thread>
 
 #include "tools/check/storage/checks.h"
 
@@ -63,61 +55,6 @@ void run_machine(const Target& target, uint64_t seed, int cuts) {
     require_ok(subject.open(), "open() after the power cut");
     acknowledged = written = check_prefix(&subject, seed, acknowledged, written, size_factor);
   }
-}
-
-// What a process that will be killed shares with its parent.
-struct Progress {
-  std::atomic<uint64_t> started{0};       // the last batch that was given to write()
-  std::atomic<uint64_t> acknowledged{0};  // the last that sync() confirmed
-};
-
-// Checks what the last process left. Then writes, and dies a moment after `syncs` syncs, unless that is 0.
-[[noreturn]] void be_victim(const Target& target, const Disk& disk, Progress* progress, uint64_t syncs) {
-  constexpr uint64_t kSizeFactor = 4, kMaxUnsynced = 50;
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  Subject subject(target, disk);
-  subject.must_open();
-  const uint64_t found =
-      check_prefix(&subject, kSeed, progress->acknowledged, progress->started, kSizeFactor);
-  if (syncs == 0) _exit(0);
-  progress->acknowledged = found;
-  std::atomic<uint64_t> written{found};
-  const std::jthread syncer([&] {
-    std::jthread killer;
-    for (uint64_t done = 1;; ++done) {
-      written.wait(progress->acknowledged);
-      const uint64_t mark = written;
-      subject.must_sync(mark);
-      progress->acknowledged = mark;
-      progress->acknowledged.notify_one();
-      if (done != syncs) continue;
-      killer = std::jthread([mark] {
-        std::this_thread::sleep_for(std::chrono::microseconds(mark * 397 % 2000));
-        kill(getpid(), SIGKILL);
-      });
-    }
-  });
-  for (uint64_t i = found + 1;; ++i) {
-    if (const uint64_t synced = progress->acknowledged; i > synced + kMaxUnsynced)
-      progress->acknowledged.wait(synced);
-    progress->started = i;
-    subject.must_write(make_batch(kSeed, i, subject.delete_range(), kSizeFactor), i);
-    written = i;
-    written.notify_one();
-  }
-}
-
-void run_victim(const Target& target, const Disk& disk, Progress* progress, uint64_t syncs) {
-  const pid_t child = fork();
-  require(child >= 0, "the checker cannot start a process");
-  if (child == 0) be_victim(target, disk, progress, syncs);
-  int status = 0;
-  waitpid(child, &status, 0);
-  if (WIFSIGNALED(status))
-    require(WTERMSIG(status) == SIGKILL && syncs != 0,
-            std::string("the plugin crashed: ") + strsignal(WTERMSIG(status)));
-  else  // if the child has failed the check, its reason counts
-    require(syncs == 0 && WEXITSTATUS(status) == 0, "the plugin ended the process");
 }
 
 }  // namespace
@@ -200,23 +137,6 @@ void check_power_cuts(const Target& target) {
     run_machine(target, 1000 + machine, 8);
     return true;
   });
-}
-
-// This process never runs the engine: a fork beside the engine's threads would not be safe.
-void check_kills(const Target& target) {
-  needs_durability(target);
-  void* shared = mmap(nullptr, sizeof(Progress), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  require(shared != MAP_FAILED, "the checker is out of memory");
-  std::mt19937_64 random(3);
-  // Few kills for each directory, because the model of many batches is slow to make.
-  for (int directory = 0; directory < (target.thorough ? 20 : 4); ++directory) {
-    const Disk disk = new_real_disk(target);
-    auto* progress = new (shared) Progress;
-    for (int kills = 0; kills <= 5; ++kills) {
-      step("opening and writing after " + std::to_string(kills) + " kills");
-      run_victim(target, disk, progress, kills < 5 ? 1 + random() % 10 : 0);
-    }
-  }
 }
 
 }  // namespace quorate::check

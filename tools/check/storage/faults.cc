@@ -3,6 +3,7 @@
 #include <random>
 
 #include "tools/check/storage/checks.h"
+#include "tools/check/storage/scratch_disk.h"
 
 namespace quorate::check {
 namespace {
@@ -55,18 +56,17 @@ bool scans_rightly(plugin::ReadView* view, uint32_t keyspace, bool reverse, cons
                     });
 }
 
-}  // namespace
-
-bool FaultScenario::run(const Target& target) const {
-  Subject subject(target);
-  FaultFiles& files = *subject.disk().files;
+// FaultScenario::run() on any disk.
+bool run_scenario(const FaultScenario& scenario, Subject& subject, const std::function<void()>& inject,
+                  const std::function<void()>& repair) {
+  const Code code = scenario.code;
   Writer writer{subject};
   subject.must_open();
   require_ok(writer.write_until_refused(31), "write() or sync() before the fault");
   Ref<plugin::ReadView> older = subject.view();
   const Model older_model = model_after(kSeed, writer.last, subject.delete_range(), kSizeFactor);
-  inject(files);
-  const Status refusal = writer.write_until_refused(batches);
+  inject();
+  const Status refusal = writer.write_until_refused(scenario.batches);
   if (!refusal.ok() && refusal.code() != Code::kRetryable) {
     require_code(refusal, code, "write() or sync()");
     require_code(writer.write_next(), code, "the next write(), which must repeat the first error,");
@@ -74,26 +74,50 @@ bool FaultScenario::run(const Target& target) const {
       require_code(subject.store()->sync(writer.last), code, "the next sync()");
     require_contents(older.get(), older_model, "in a view from before the error");
     writer.check_contents(writer.last);
-    if (when_refused) when_refused(subject, writer.last);
+    if (scenario.when_refused) scenario.when_refused(subject, writer.last);
   }
   older.reset();
   (void)subject.close();
-  files.clear_faults();
+  if (subject.disk().files) subject.disk().files->clear_faults();
   if (code == Code::kNoSpace) {  // while the disk is full, it may open or refuse
     if (const Status opened = subject.open(); opened.ok())
       writer.check_contents(writer.synced);
     else
       require_code(opened, Code::kNoSpace, "open() on the full disk, if it fails,");
     (void)subject.close();
-    files.set_quota(uint64_t{1} << 40);
-  } else {
-    files.power_cut(PowerCut::random(5));
   }
+  repair();
   require_ok(subject.open(), "open() when the disk works again");
   writer.last = writer.check_contents(writer.synced);
   require_ok(writer.write_until_refused(21), "write() or sync() when the disk works again");
   check_prefix(&subject, kSeed, writer.last, writer.last, kSizeFactor);
   return !refusal.ok();
+}
+
+}  // namespace
+
+bool FaultScenario::run(const Target& target) const {
+  Subject subject(target);
+  FaultFiles& files = *subject.disk().files;
+  const auto repair = [&] {
+    if (code == Code::kNoSpace)
+      files.set_quota(uint64_t{1} << 40);
+    else
+      files.power_cut(PowerCut::random(5));
+  };
+  return run_scenario(
+      *this, subject, [&] { inject(files); }, repair);
+}
+
+void check_real_disk_full(const Target& target) {
+  ScratchDisk scratch(target);
+  for (const uint64_t free_kib : {0, 20, 200}) {
+    step("writing to a disk with " + std::to_string(free_kib) + " KiB free");
+    Subject subject(target, scratch.new_directory());
+    const auto fill = [&] { scratch.fill(free_kib * 1024); };
+    if (!run_scenario({nullptr, Code::kNoSpace}, subject, fill, [&] { scratch.free_space(); }))
+      skip("2000 batches did not fill the disk");
+  }
 }
 
 void check_disk_full(const Target& target) {

@@ -131,6 +131,7 @@ uint32_t Answers::entry(uint64_t position, uint32_t found, ByteView key, ByteVie
 }
 
 void Events::on_durable(Mark mark) noexcept {
+  if (when_durable_) when_durable_(mark);
   Mark before = durable_.load();
   while (before < mark && !durable_.compare_exchange_weak(before, mark)) {
   }
@@ -174,9 +175,7 @@ void needs_simulated_disk(const Target& target) {
 }
 
 Subject::Subject(const Target& target, Disk disk)
-    : capabilities_(target.descriptor->capabilities),
-      disk_(std::move(disk)),
-      options_(view_of(target.options)) {
+    : capabilities_(target.capabilities), disk_(std::move(disk)), options_(view_of(target.options)) {
   if (disk_.files) host_->offer<plugin::Files>(disk_.files.get());
   root_ = target.create(host_.get());
   engine_ = static_cast<plugin::Engine*>(root_->query(plugin::Engine::kId));
@@ -186,7 +185,7 @@ Subject::Subject(const Target& target, Disk disk)
 Subject::~Subject() { (void)close(); }
 
 Status Subject::open(uint32_t keyspaces, bool read_only) {
-  events_ = std::make_unique<Events>();
+  events_ = std::make_unique<Events>(when_durable);
   plugin::OpenInfo info;
   info.directory = disk_.directory.c_str();
   info.keyspaces = keyspaces;

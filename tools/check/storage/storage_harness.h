@@ -70,6 +70,8 @@ class Answers final : public plugin::ReadSink {
 
 class Events final : public plugin::StorageEvents {
  public:
+  explicit Events(std::function<void(plugin::Mark)> when_durable = {})
+      : when_durable_(std::move(when_durable)) {}
   void on_durable(plugin::Mark mark) noexcept override;
   void on_background_error(const plugin::Status& status) noexcept override;
   void on_pressure(uint32_t) noexcept override {}
@@ -81,6 +83,7 @@ class Events final : public plugin::StorageEvents {
   bool becomes_durable(plugin::Mark mark) const;
 
  private:
+  const std::function<void(plugin::Mark)> when_durable_;
   std::atomic<plugin::Mark> durable_{0};
   std::atomic<uint64_t> errors_{0};
 };
@@ -124,6 +127,9 @@ class Subject {
   void must_write(const Batch& batch, plugin::Mark mark) { require_ok(write(batch, mark), "write()"); }
   void must_sync(plugin::Mark mark) { require_ok(store_->sync(mark), "sync()"); }
 
+  std::function<void(plugin::Mark)>
+      when_durable;  // optional: called within on_durable(); set it before open()
+
  private:
   const uint64_t capabilities_;
   const Disk disk_;
@@ -145,7 +151,7 @@ uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t 
 
 // Runs job(0) to job(count - 1) in child processes, several at a time, and counts those that return true. Not
 // threads: an engine may pause for a second after each error, on a thread that all its stores share. The
-// caller must not have opened a store.
+// caller must not have loaded the plugin.
 uint64_t in_parallel(uint64_t count, const std::function<bool(uint64_t)>& job);
 
 }  // namespace quorate::check

@@ -26,8 +26,11 @@ void require_get(plugin::ReadView* view, uint32_t keyspace, const std::string& k
 
 void check_create(const Target& target) {
   const int64_t threads = count_threads();
+  target.descriptor();
+  // A language runtime starts its threads when it is loaded, and more at any time.
+  const bool has_runtime = count_threads() != threads;
   Subject subject(target);
-  require(count_threads() == threads, "create() started a thread; start threads in open()");
+  require(has_runtime || count_threads() == threads, "create() started a thread; start threads in open()");
   require(!subject.disk().files || subject.disk().files->counters().total == 0,
           "create() used the host's Files; touch the disk in open()");
   require(subject.engine()->query(plugin::Engine::kId) == subject.engine(),
@@ -211,7 +214,7 @@ void check_statistics(const Target& target) {
           "approximate_size() must be the bytes on the disk: 0 with kCapVolatile, and otherwise more");
   subject.store()->statistics(&sink);
   if (sink.names.empty()) skip("statistics() reports nothing");
-  const std::string prefix = std::string(target.descriptor->name) + ".";
+  const std::string prefix = std::string(target.descriptor()->name) + ".";
   for (const std::string& name : sink.names)
     require(name.starts_with(prefix), "the statistic " + quote(name) + " must begin with " + quote(prefix));
 }
@@ -258,6 +261,13 @@ void check_read_only(const Target& target) {
   require_contents(subject.view().get(), model, "in a read-only store");
 }
 
+std::function<void(const Target&)> by_io(void (*simulated)(const Target&), void (*own)(const Target&)) {
+  return [=](const Target& target) {
+    needs_durability(target);
+    (target.declares(plugin::kCapOwnIo) ? own : simulated)(target);
+  };
+}
+
 }  // namespace
 
 Suite storage_suite() {
@@ -277,16 +287,22 @@ Suite storage_suite() {
       {"reopen", "synced batches survive close() and open()", check_reopen},
       {"lock", "a directory is open in one store at a time", check_lock},
       {"read-only", "a read-only store reads and refuses writes", check_read_only},
-      {"synced-writes", "a synced batch survives a power cut", check_synced_writes},
-      {"atomic-batches", "a power cut keeps all of a batch or none of it", check_atomic_batches},
-      {"durable-open", "what open() recovers survives a power cut", check_durable_open},
+      {"synced-writes", "a synced batch survives a power cut",
+       by_io(check_synced_writes, check_real_synced_writes)},
+      {"atomic-batches", "a power cut keeps all of a batch or none of it",
+       by_io(check_atomic_batches, check_real_atomic_batches)},
+      {"large-batches", "views and kills keep all or none of 20,000 changes in 5 MB", check_large_batches},
+      {"durable-open", "what open() recovers survives a power cut",
+       by_io(check_durable_open, check_real_durable_open)},
       {"random-operations", "random writes and reads equal those of an ordered map", check_random_operations},
       {"several-stores", "stores in different directories work at the same time", check_several_stores},
       {"concurrent-views", "views see whole batches while others write and sync", check_concurrent_views},
       {"close-under-views", "close() is safe while views are being read", check_close_under_views},
       {"kills", "after SIGKILL on a real disk, synced batches are there and none is torn", check_kills},
-      {"power-cuts", "after random power cuts, synced batches are there and none is torn", check_power_cuts},
-      {"disk-full", "a full disk refuses writes, keeps reads working and loses nothing", check_disk_full},
+      {"power-cuts", "after random power cuts, synced batches are there and none is torn",
+       by_io(check_power_cuts, check_real_power_cuts)},
+      {"disk-full", "a full disk refuses writes, keeps reads working and loses nothing",
+       by_io(check_disk_full, check_real_disk_full)},
       {"io-errors", "a failed write or fsync loses no confirmed batch", check_io_errors},
       {"bit-flips", "a damaged file yields an error or an earlier state, never wrong data", check_bit_flips},
       {"bulk-load", "a bulk load gives an ordinary store with the same entries", check_bulk_load},
