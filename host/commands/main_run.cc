@@ -225,6 +225,7 @@ class Run {
         std::chrono::nanoseconds(config_.values.signed_number("storage-call-timeout")));
     environment.log_write_began = wal_watchdog_->write_began();
     environment.may_exit_until_ns = &may_exit_until_ns;
+    environment.stuck_read_ns = &stuck_read_ns;
     NodeOptions options = config_.node;
     options.engine_name = plugin_config_.storage.request.name;
     options.plugins_file = config_.plugins_file;

@@ -121,12 +121,15 @@ class Guard {
     while (!wake_.wait_for(lock, std::chrono::nanoseconds(tick_ns), [this] { return stopping_; })) {
       const bool compacting = std::any_of(calls_.begin(), calls_.end(),
                                           [](const Call& c) { return c.pace == Pace::kCompaction; });
+      uint64_t longest_read_ns = 0;
       for (Call& call : calls_) {
         if (call.made_progress.exchange(false) || (compacting && call.pace == Pace::kWrite))
           call.waited_ns = call.counted_ns = 0;
         else
           add_tick(call, tick_ns);
+        if (call.pace == Pace::kRead) longest_read_ns = std::max(longest_read_ns, call.waited_ns);
       }
+      stuck_read_ns = longest_read_ns;
     }
   }
 

@@ -166,6 +166,23 @@ TEST_F(BadDisk, MembersOutlastAPauseOfAllDisksAndOneThatStaysHungExits) {
   EXPECT_TRUE(one.outlives_its_ttl());
 }
 
+TEST_F(BadDisk, IdleMembersOutlastAPauseThatOnlyBackgroundReadsMeet) {
+  create({"--storage-call-timeout=20s"});
+  start();
+  ASSERT_EQ(put(member(0).connect(), "key"), "");
+  for (const size_t i : {0, 1, 2}) {
+    ASSERT_TRUE(wait_until(kEventually, [&] {
+      const std::string page =
+          run({{find_program("curl"), "-s", "--noproxy", "*", member(i).client_url() + "/metrics"}}).out;
+      return page.find("\nquorate_engine_unsynced_bytes 0\n") != page.npos;
+    }));
+  }
+  for (const size_t i : {0, 1, 2}) {
+    for (const char* folder : {"wal", "data"}) delay_disk(i, folder, kHung);
+  }
+  for (const size_t i : {0, 1, 2}) ASSERT_TRUE(logs(i, "the member stays"));
+}
+
 // The next three are run by scripts/soak.d/46-sick-members.
 TEST_F(BadDisk, BenchmarkMemoryUnderKubernetesWhileAMemberHangs) {
   create({"--memory-bytes=268435456"});

@@ -48,6 +48,9 @@ struct NodeEnvironment {
   // For watchdog threads: until that monotonic time, to exit would help this member's clients. The node
   // extends it while it is alone, or the other members can serve. May be null. Outlives the node.
   std::atomic<uint64_t>* may_exit_until_ns = nullptr;
+  // From a watchdog thread: for how long some read of the engine has made no progress, also one that no
+  // client waits for. May be null. Outlives the node.
+  const std::atomic<uint64_t>* stuck_read_ns = nullptr;
 };
 
 // [loop]

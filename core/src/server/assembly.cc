@@ -28,7 +28,7 @@ void Server::assemble_pipeline() {
                           std::bind_front(&PeerService::answer_as_leader, &peer_service_)});
   r.member_health = std::make_unique<MemberHealth>(
       MemberHealth::Parts{r.runtime.executor->clock(), r.options, *r.raft, r.membership, *r.wal, *r.appender,
-                          r.store, r.snapshots, is_connected},
+                          r.store, r.snapshots, is_connected, r.environment.stuck_read_ns},
       DiskHealth(r.runtime.log, r.options.election_ms * 1'000'000, r.data_dir.wal_directory(),
                  r.options.data_directory));
   uint32_t first_request = 0;

@@ -18,8 +18,8 @@ constexpr uint64_t kHealthierFactor = 3;
 constexpr uint64_t kMinSlowPeriodNs = 10'000 * kNsPerMs;
 // One call of the engine makes a few dozen reads of its disk.
 constexpr uint64_t kReadGraceNs = 500 * kNsPerMs;
-// Nobody waits for the engine's writes and syncs while memory takes the batches.
-constexpr uint64_t kEngineWriteGraceNs = 10'000 * kNsPerMs;
+// Nobody waits for the scrubber's reads, or for writes and syncs while memory takes the batches.
+constexpr uint64_t kBackgroundGraceNs = 10'000 * kNsPerMs;
 constexpr uint64_t kMaxDelayMs = UINT32_MAX;
 
 uint64_t excess(uint64_t ns, uint64_t over_ns) { return ns - std::min(ns, over_ns); }
@@ -76,13 +76,14 @@ void DiskHealth::observe_log(const Sample& sample) {
 }
 
 void DiskHealth::observe_engine(const Sample& sample) {
-  observe(reads_, excess(waited_since(sample.read_since_ns), kReadGraceNs));
+  observe(reads_, std::max(excess(waited_since(sample.read_since_ns), kReadGraceNs),
+                           excess(sample.stuck_read_ns, kBackgroundGraceNs)));
   observe(engine_writes_, waited_since(sample.engine_write_since_ns));
   writes_wait_since_ns_ =
       sample.writes_wait_for_engine ? std::min(writes_wait_since_ns_, now_ns_) : UINT64_MAX;
   const uint64_t awaited_ns = std::min(engine_writes_.wait_ns, waited_since(writes_wait_since_ns_));
   const uint64_t overdue_ns =
-      sample.is_defragmenting ? 0 : excess(engine_writes_.wait_ns, kEngineWriteGraceNs);
+      sample.is_defragmenting ? 0 : excess(engine_writes_.wait_ns, kBackgroundGraceNs);
   observe(engine_, std::max({reads_.wait_ns, awaited_ns, overdue_ns}));
 }
 

@@ -32,6 +32,7 @@ class DiskHealth {
     uint64_t log_since_ns = UINT64_MAX, read_since_ns = UINT64_MAX, engine_write_since_ns = UINT64_MAX;
     bool writes_wait_for_engine = false, is_defragmenting = false;
     uint64_t slow_log_syncs = 0, last_slow_log_sync_ns = 0;  // no sample sees a sync that blocks the loop
+    uint64_t stuck_read_ns = 0;                              // a duration; includes background reads
   };
   // Travels with heartbeats and their responses. What an older release lacks is 0.
   struct Report {

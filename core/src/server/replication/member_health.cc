@@ -37,7 +37,8 @@ void MemberHealth::sample_disks() {
                  .writes_wait_for_engine = facts().unsynced_is_high,
                  .is_defragmenting = parts_.store->is_compacting_engine(),
                  .slow_log_syncs = log.slow_syncs,
-                 .last_slow_log_sync_ns = log.last_slow_sync_ns});
+                 .last_slow_log_sync_ns = log.last_slow_sync_ns,
+                 .stuck_read_ns = parts_.stuck_read_ns != nullptr ? parts_.stuck_read_ns->load() : 0});
   QUORATE_ASSERT(disks_.is_blocked() || !disks_.is_waiting_long(), "a slow disk counts as blocked");
   QUORATE_ASSERT(disks_.is_waiting_long() || !disks_.is_stalled(), "a stalled disk counts as slow");
 }

@@ -34,6 +34,7 @@ class MemberHealth {
     const std::unique_ptr<mvcc::Store>& store;    // a snapshot replaces it
     const std::unique_ptr<Snapshots>& snapshots;  // may be null
     std::function<bool(MemberId)> is_connected;
+    const std::atomic<uint64_t>* stuck_read_ns = nullptr;  // of NodeEnvironment
   };
   MemberHealth(Parts parts, DiskHealth disks);
 
