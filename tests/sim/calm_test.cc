@@ -203,5 +203,12 @@ TEST(Calm, AHealthyClusterKeepsItsLeaderAndServesEveryCall) {
   }
 }
 
+// With this seed, more is written during a follower's hiccup than the leader keeps in memory.
+TEST(Calm, AFollowerCatchesUpFromTheLeadersDiskAfterAHiccup) {
+  Scenario scenario(144);
+  EXPECT_EQ(scenario.run(), "") << scenario.logs();
+  EXPECT_EQ(scenario.logs().find("snapshot"), std::string::npos);
+}
+
 }  // namespace
 }  // namespace quorate::sim::calm

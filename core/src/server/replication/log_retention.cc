@@ -74,13 +74,30 @@ void LogRetention::trim_memory(Index applied) {
   Index to = log.base().index;
   for (uint64_t bytes = log.bytes(); to < applied && bytes > limit_for(to + 1);)
     bytes -= log.at(++to).bytes();
+  // Early, because the WAL releases entries before memory drops them.
+  if (log.bytes() > max_memory_bytes_ / 4) retain_for_lagging(to);
   raft_.compact(to);
+}
+
+// A snapshot would fail the calls of a follower that has only had a hiccup during heavy writes.
+void LogRetention::retain_for_lagging(Index up_to) {
+  const raft::Leader* leader = raft_.as_leader();
+  if (leader == nullptr) return;
+  for (const auto& [id, progress] : leader->members) {
+    if (progress.state != raft::ProgressState::kReplicate || progress.match > up_to ||
+        members_.contains(id) || progress.match < std::max(raft_.log().base().index, wal_.discarded()) ||
+        hooks_.out_of_space())
+      continue;
+    members_[id] = {.after = progress.match, .progress_ns = now_ns(), .only_lags = true};
+    publish();
+  }
 }
 
 bool LogRetention::still_needs_log(MemberId id, Member& member) {
   const raft::Leader* leader = raft_.as_leader();
   if (leader == nullptr || !leader->members.contains(id)) return false;
   const raft::Progress& progress = leader->members.at(id);
+  if (member.only_lags && progress.state != raft::ProgressState::kReplicate) return false;
   if (progress.state == raft::ProgressState::kSnapshot) {
     if (progress.snapshot) member.after = progress.snapshot->index;
     member.progress_ns = now_ns();

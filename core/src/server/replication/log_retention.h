@@ -1,5 +1,5 @@
 // Decides how much of the applied log is kept for other members: in memory for those that lag, and on a
-// leader's disk for those that are sent a snapshot (docs/adr/0016-catching-up-from-disk.md).
+// leader's disk for those that lag further or are sent a snapshot (docs/adr/0016-catching-up-from-disk.md).
 //
 // [loop], [no-block]
 #pragma once
@@ -47,8 +47,10 @@ class LogRetention {
     Index target = Index(UINT64_MAX);  // the commit index at the last update
     uint64_t progress_ns = 0;
     wal::ReadCursor cursor;
+    bool only_lags = false;  // it was sent no snapshot
   };
 
+  void retain_for_lagging(Index up_to);
   bool still_needs_log(MemberId id, Member& member);
   void on_read(const raft::EntriesWanted& wanted, const plugin::Status& status, wal::ReadResult result);
   Index oldest() const;
