@@ -360,6 +360,9 @@ void LevelStore::statistics(plugin::StatisticsSink* sink) noexcept {
   (void)plugin::guarded([&] {
     std::shared_lock lock(database_->gate);
     if (database_->db == nullptr) return Status();
+    const std::string label = "leveldb.library_version",
+                      version = std::to_string(leveldb::kMajorVersion * 10000 + leveldb::kMinorVersion * 100);
+    sink->statistic({label.data(), label.size()}, {version.data(), version.size()});
     std::vector<std::string> names = {"approximate-memory-usage"};
     for (int level = 0; level < 7; ++level) names.push_back("num-files-at-level" + std::to_string(level));
     for (const std::string& name : names) {

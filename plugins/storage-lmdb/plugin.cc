@@ -207,6 +207,9 @@ class LmdbStore final : public plugin::Counted<plugin::Store> {
         const std::string value = std::to_string(number);
         sink->statistic({name.data(), name.size()}, {value.data(), value.size()});
       };
+      int major = 0, minor = 0, patch = 0;
+      mdb_version(&major, &minor, &patch);
+      report("lmdb.library_version", major * 10000 + minor * 100 + patch);
       report("lmdb.file_bytes", usage.file_bytes);
       report("lmdb.tree_bytes", usage.tree_bytes);
       report("lmdb.entries", usage.entries);

@@ -503,6 +503,9 @@ void RocksStore::statistics(plugin::StatisticsSink* sink) noexcept {
   (void)plugin::guarded([&] {
     std::shared_lock lock(database_->gate);
     if (database_->db == nullptr) return Status();
+    const std::string label = "rocksdb.library_version",
+                      version = std::to_string(ROCKSDB_MAJOR * 10000 + ROCKSDB_MINOR * 100 + ROCKSDB_PATCH);
+    sink->statistic({label.data(), label.size()}, {version.data(), version.size()});
     for (uint32_t i = 0; i < database_->families.size(); ++i) {
       for (const char* name : kNames) {
         std::string value;

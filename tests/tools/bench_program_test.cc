@@ -460,6 +460,13 @@ TEST_F(Compare, RunsEveryDurableEngineAndEtcdInAlternatingOrder) {
        {"ops_per_s", "p99_ms", "server_cpu_us", "loop_cpu_us", "memory_mib", "disk_mib", "restart_s"})
     EXPECT_CONTAINS(csv, format("\"small\",\"lmdb\",2,%s,", figure));
   EXPECT_CONTAINS(read_text(out_ + "/report.html"), "\"name\":\"leveldb\"");
+  for (const char* row :
+       {R"("rocksdb",1,engine_lookups_percent,100,)", R"("rocksdb",1,read_amplification,)",
+        R"("etcd",1,engine_disk_mib,)", R"("etcd",1,compaction_s,)", R"("lmdb",1,compaction_s,)"})
+    EXPECT_CONTAINS(csv, row);
+  EXPECT_EQ(csv.find(R"("lmdb",1,read_amplification)"), csv.npos);
+  EXPECT_CONTAINS(ended.out, "lmdb: storage-lmdb 1.0.0, library 0.9.");
+  EXPECT_CONTAINS(all["workloads"][0]["runs"][3]["engine_statistics"].dump(), "tree_bytes");
   EXPECT_FALSE(fs::exists(dir_ / "wal"));
   EXPECT_TRUE(fs::remove(work_ + "/mine"));
   EXPECT_TRUE(fs::is_empty(work_));

@@ -82,6 +82,8 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
       run["round"] = sample.round + 1;
       run["warnings"] = sample.warnings;
       run["error"] = sample.error;
+      run["engine"] = sample.engine;
+      run["engine_statistics"] = sample.statistics;
       if (with_timelines) run["timeline"] = timeline_json(sample.timeline);
     }
     Json& entry = json["workloads"].emplace_back();

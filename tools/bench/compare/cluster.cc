@@ -78,7 +78,9 @@ Process::Process(const std::vector<std::string>& argv, const std::string& log) {
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string_view variable = *entry;
     const bool configures = variable.starts_with("ETCD_") || variable.starts_with("QUORATE_");
-    if (!configures || variable.starts_with("ETCD_UNSUPPORTED_ARCH=")) environment.push_back(*entry);
+    if (!configures || variable.starts_with("QUORATE_PLUGINS_IN_PLACE=") ||
+        variable.starts_with("ETCD_UNSUPPORTED_ARCH="))
+      environment.push_back(*entry);
   }
   environment.push_back(nullptr);
   const pid_t parent = getpid();
@@ -339,12 +341,19 @@ std::optional<uint64_t> Cluster::device_written_bytes() const {
   return std::strtoull(fields[6].c_str(), nullptr, 10) * 512;
 }
 
-uint64_t Cluster::disk_bytes() const {
+bool Cluster::maps_data() const {
+  const std::string maps = read_file(format("/proc/%d/maps", members_[0].process->pid()));
+  return maps.find(fs::path(directory_.path()).filename()) != std::string::npos;
+}
+
+uint64_t Cluster::disk_bytes(bool with_wal) const {
   uint64_t sum = 0;
   for (const Member& member : members_) {
     std::error_code error;  // the server deletes files meanwhile
     for (fs::recursive_directory_iterator entry(member.data, error), end; entry != end;
          entry.increment(error)) {
+      if (!with_wal && entry.depth() == 1 && entry->path().filename() == "wal")
+        entry.disable_recursion_pending();
       struct stat status {};
       if (lstat(entry->path().c_str(), &status) == 0) sum += status.st_blocks * 512;
     }

@@ -80,13 +80,14 @@ class Cluster {
   // Of each member's main thread, which is Quorate's event loop.
   std::vector<uint64_t> loop_cpu_ns() const;
   uint64_t highest_memory_bytes(const char* field) const;  // of /proc/PID/status
+  bool maps_data() const;                                  // then read_bytes() misses the engine's reads
 
   // Sums over all members.
   uint64_t cpu_ns() const;
   uint64_t memory_bytes(const char* field) const;  // of /proc/PID/status
   uint64_t read_bytes() const;  // by system calls since their start, from the page cache too
   uint64_t written_bytes() const;
-  uint64_t disk_bytes() const;
+  uint64_t disk_bytes(bool with_wal = true) const;
   // What the block device under the data has written for anybody, after a sync. Empty if there is none.
   std::optional<uint64_t> device_written_bytes() const;
 

@@ -11,6 +11,7 @@
 #include <filesystem>
 
 #include "client/proto.h"
+#include "compare/engine_figures.h"
 #include "compare/large_store.h"
 #include "compare/servers.h"
 #include "json_output.h"
@@ -222,8 +223,10 @@ class Trial {
 
     const std::optional<uint64_t> device_before = cluster_.device_written_bytes();
     const uint64_t written_before = cluster_.written_bytes(), put_before = workload_->put_bytes;
+    const EngineFigures engine(cluster_);
     const Result result = load();
     add_load_figures(result);
+    engine.add_reads(figures_);
     add("memory_mib", "Memory, MiB", cluster_.memory_bytes("RssAnon") / kMebibyte / members_);
     add("peak_rss_mib", "Peak RSS, MiB", cluster_.memory_bytes("VmHWM") / kMebibyte / members_);
     cluster_.settle(settle_);
@@ -236,15 +239,22 @@ class Trial {
       add("process_write_amplification", "Write amplification, by process", written / members_ / put);
     }
     add("disk_mib", "Disk, MiB", disk / kMebibyte / members_);
+    engine.add_state(figures_, sample);
     const uint64_t live = workload_->live_bytes(count_keys());
     add("live_mib", "Live data, MiB", live / kMebibyte);
     if (live > 0) add("space_amplification", "Space amplification", disk / members_ / live);
     if (restarts_) add("restart_s", "Restart, s", restarts_first ? restart_seconds : restart());
     if (restarts_)
       add("restart_read_mib", "Read by the restart, MiB", restart_read_bytes_ / kMebibyte / members_);
-    cluster_.check_alive();
     sample.timeline = result.timeline;
     sample.warnings = result.warnings;
+    try {
+      Session session = helper_session();
+      measure_compaction(session, figures_);
+    } catch (const Failure& failure) {  // the other figures stand
+      sample.warnings.push_back(format("no figures for compaction: %s", failure.what()));
+    }
+    cluster_.check_alive();
   }
 
   Result load() {
@@ -435,13 +445,14 @@ Command compare_command() {
       0,
       0,
       {{"engines", Flag::kRepeated, "",
-        "Engines, separated by commas, each NAME or NAME:OPTION=VALUE:...; by default all durable ones"},
+        "Engines, separated by commas, each NAME or FILE.so, with any :OPTION=VALUE; by default all durable "
+        "ones"},
        {"transports", Flag::kRepeated, "", "Transports between members, in the same form: grpc, tcp"},
        {"etcd", Flag::kRepeated, "", "[LABEL=]PATH of an etcd to compare with; ratios are then to it"},
        {"quorate", Flag::kRepeated, "", "[LABEL=]PATH of a server; by default the one beside this program"},
        {"members", Flag::kPositive, "1", "Members of each cluster; the load goes to the leader"},
        {"no-cache", Flag::kSwitch, "false",
-        "Turn Quorate's record cache off, so that reads reach the engine"},
+        "Turn Quorate's record cache off; writes that the engine has not synced are still read from memory"},
        {"server-flag", Flag::kRepeated, "",
         "A flag for all servers, as in --server-flag=--snapshot-count=500"},
        {"quorate-flag", Flag::kRepeated, "", "A flag for Quorate only"},

@@ -120,6 +120,11 @@ std::vector<Row> Comparison::rows(size_t workload) const {
 std::string Comparison::text() const {
   std::string out = format("Median (lowest-highest) of %s round(s), %zu member(s). Ratios are to %s.\n",
                            rounds_text().c_str(), members, servers[0].name.c_str());
+  std::map<size_t, std::string> engines;
+  for (const Sample& sample : samples)
+    if (!sample.engine.empty()) engines[sample.server] = printable(sample.engine);
+  for (const auto& [server, engine] : engines)
+    out += format("%s: %s\n", servers[server].name.c_str(), engine.c_str());
   for (size_t workload = 0; workload < workloads.size(); ++workload) {
     std::vector<std::vector<std::string>> table = {{""}};
     for (size_t server = 0; server < servers.size(); ++server) {

@@ -23,7 +23,9 @@ struct Sample {
   std::vector<Figure> figures;
   std::vector<Result::Interval> timeline;
   std::vector<std::string> warnings;
-  std::string error;  // if not empty, there are no figures
+  std::string error;                         // if not empty, there are no figures
+  std::string engine;                        // its name and versions; empty for etcd
+  std::map<std::string, double> statistics;  // the engine's own, on the first member
 };
 
 struct Spread {

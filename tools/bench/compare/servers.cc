@@ -56,13 +56,18 @@ std::string toml_string(std::string_view text) {
   return out + '"';
 }
 
-// NAME or NAME:KEY=VALUE:KEY=VALUE, with or without the kind before the name.
+// NAME or NAME:KEY=VALUE:KEY=VALUE, with or without the kind before the name. The path of a library may stand
+// for NAME.
 struct PluginChoice {
   PluginChoice(const std::string& kind, const std::string& text)
       : label(text.starts_with(kind) ? text.substr(kind.size()) : text) {
     const std::vector<std::string> parts = split(label, ':');
     if (parts.empty()) throw UsageError(format("'%s' names no plugin", text.c_str()));
-    plugin = kind + parts[0];
+    const std::string stem = fs::path(parts[0]).stem(), before_name = "lib" + kind;
+    const bool is_file = parts[0].ends_with(".so") && stem.starts_with(before_name);
+    const std::string name = is_file ? stem.substr(before_name.size()) : parts[0];
+    label.replace(0, parts[0].size(), name);
+    plugin = kind + name;
     std::string options;
     for (size_t i = 1; i < parts.size(); ++i) {
       const size_t equals = parts[i].find('=');
@@ -72,6 +77,9 @@ struct PluginChoice {
                         toml_string(parts[i].substr(equals + 1)).c_str());
     }
     toml = format("plugin = %s\n", toml_string(plugin).c_str());
+    if (is_file)
+      toml +=
+          format("path = %s\n", toml_string(fs::absolute(text.substr(0, text.find(':'))).string()).c_str());
     if (!options.empty()) toml += format("options = { %s }\n", options.c_str());
   }
 
