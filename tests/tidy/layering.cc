@@ -162,6 +162,7 @@ bool is_offered_to_tool(std::string_view path, std::string_view header) {
                                                       "host/log/log.h"};
   if (starts_with(path, "tools/common/")) return false;
   return header == "host/config/command_line.h" ||
+         (starts_with(path, "tools/bench/user_data/") && starts_with(header, "host/base/")) ||
          (starts_with(path, "tools/check/") && any_prefix(header, kToChecker)) ||
          (starts_with(path, "tools/ctl/") && any_prefix(header, kToCtl));
 }

@@ -473,6 +473,77 @@ TEST_F(Compare, RunsEveryDurableEngineAndEtcdInAlternatingOrder) {
   EXPECT_EQ(servers(), 0u);
 }
 
+class CompareSnapshot : public Compare {
+ protected:
+  // With all that must not disturb the load: a revision above the request limits, a lease, and
+  // authentication.
+  void save(const std::string& binary, bool compacts) const {
+    const Member member(binary, "--bcrypt-cost=4");
+    EXPECT_EQ(run_bench("put --total=300 --key-space-size=300 --sequential-keys --clients=50 --endpoints=" +
+                        member.url())
+                  .code,
+              0);
+    const auto ctl = [&](const std::string& words) {
+      const Ended ended = member.ctl(words);
+      EXPECT_EQ(ended.code, 0) << words << ended.err;
+      return ended.out;
+    };
+    EXPECT_EQ(ctl("del --from-key !"), "300\n");
+    for (const char* key : {"a", "b", "a"}) ctl(format("put /canary/%s canary", key));
+    ctl("put /canary/leased canary --lease=" + bench::split(ctl("lease grant 60"), ' ').at(1));
+    if (compacts) ctl("compaction 306");
+    for (const char* words : {"user add root:canary", "auth enable"}) ctl(words);
+    ctl("--user=root:canary snapshot save " + file_);
+  }
+  Ended compare(const std::string& flags) const {
+    return run(
+        command(format("--from-snapshot=%s --duration=1s --warmup=0 %s", file_.c_str(), flags.c_str())),
+        kLimit);
+  }
+
+  const std::string file_ = dir_ / "saved.db";
+};
+
+TEST_F(CompareSnapshot, ReplaysAndReadsTheDataAndRevealsNoneOfIt) {
+  save(etcd_binary(), false);
+  const Ended ended = compare(
+      "--workloads=snapshot-replay,snapshot-list-uncached --restart=false --engines=" QUORATE_BINARY_DIR
+      "/lib/quorate/plugins/libstorage-lmdb.so --etcd=" +
+      etcd_binary());
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  for (const char* text : {"305 revisions", "1 revision(s) of over 128 changes", "repeats often"})
+    EXPECT_CONTAINS(ended.out, text);
+  for (const char* text : {"reading the snapshot: ", "are made up"}) EXPECT_CONTAINS(ended.err, text);
+  for (const char* row :
+       {R"("snapshot-replay","etcd",1,history_passes,)", R"("snapshot-replay","lmdb",1,restore_s,)",
+        R"(uncached","lmdb",1,engine_lookups_percent,100,)"})
+    EXPECT_CONTAINS(read_text(out_ + "/results.csv"), row);
+  for (const fs::directory_entry& file : fs::directory_iterator(out_))
+    EXPECT_EQ(read_text(file.path()).find("canary"), std::string::npos) << file;
+  EXPECT_TRUE(fs::is_empty(work_));
+}
+
+TEST_F(CompareSnapshot, RefusesDamageAndNeedsNoHistory) {
+  save(kQuorate, true);
+  const std::string intact = read_text(file_);
+  std::string changed = intact;
+  changed[changed.find("canary")] = 'C';
+  for (const std::string& bytes : {changed, intact.substr(0, intact.size() / 2), std::string()}) {
+    write_text(file_, bytes);
+    const Ended refused = compare("--engines=rocksdb");
+    EXPECT_EQ(refused.code, 1);
+    EXPECT_CONTAINS(refused.err, "cannot use the snapshot");
+    EXPECT_TRUE(fs::is_empty(work_) && !fs::exists(out_));
+  }
+  write_text(file_, intact);
+  const Ended ended = compare("--engines=rocksdb --members=3 --workloads=snapshot-replay,snapshot-get");
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  EXPECT_CONTAINS(ended.err, "no history to replay");
+  EXPECT_CONTAINS(read_text(out_ + "/results.csv"), R"("snapshot-get","rocksdb",1,restart_s,)");
+  EXPECT_CONTAINS(run_bench("compare --workloads=snapshot").err, "needs --from-snapshot");
+  EXPECT_EQ(run_bench("snapshot-replay").code, 2);
+}
+
 TEST_F(Compare, RunsThreeMembersWithOptionsAndTransports) {
   const Ended ended =
       run(command("--members=3 --engines=rocksdb:compression=lz4:open_files=100 --transports=tcp "

@@ -41,7 +41,7 @@ class Driver final : public Recorder {
         close_window(now);
       }
       if (drained() && !compaction_.running) {
-        if (phase_ == kDraining) break;
+        if (phase_ == kDraining || !workload_.is_ready()) break;  // not ready: after an error
         last_response_ = now;
       }
       if (now > last_response_ + session_.target().timeout) {
@@ -187,7 +187,7 @@ class Driver final : public Recorder {
 
   // Returns when the next operation is due.
   uint64_t issue_due(uint64_t now) {
-    while (!all_issued() && !idle_.empty()) {
+    while (!all_issued() && !idle_.empty() && workload_.is_ready()) {
       const uint64_t due = shape_.rate > 0 ? due_time(issued_) : now_ns();
       if (shape_.rate > 0 && due > now) return due;
       Client& client = *idle_.front();
@@ -254,7 +254,7 @@ class Driver final : public Recorder {
     }
     --in_flight_;
     client.busy = false;
-    if (shape_.rate == 0 && !all_issued()) return issue(client, now_ns());
+    if (shape_.rate == 0 && !all_issued() && workload_.is_ready()) return issue(client, now_ns());
     if (idle_.empty()) client_freed_at_ = now;
     idle_.push_back(&client);
   }

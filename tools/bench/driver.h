@@ -71,6 +71,8 @@ class Workload {
   virtual void preload(Session& session, bool show_progress) {}
   // Opens watches and the like. The session is not polled after the run.
   virtual void start(Session& session, Recorder& recorder) {}
+  // False: the next operation must wait for a response or an event.
+  virtual bool is_ready() const { return true; }
   virtual void next(Operation& operation) = 0;
   // Throws WrongAnswer.
   virtual void check(Operation& operation, std::string_view response) {}

@@ -139,6 +139,16 @@ std::string output_of(const std::vector<std::string>& argv, const std::string& s
   return read_file(log);
 }
 
+std::string restore_tool_of(const std::string& etcd, const std::string& scratch) {
+  for (const char* name : {"etcdutl", "etcdctl"}) {  // the second until etcd 3.5
+    const fs::path tool = fs::path(etcd).replace_filename(name);
+    if (fs::exists(tool) &&
+        output_of({tool, "snapshot", "restore", "--help"}, scratch).find("--data-dir") != std::string::npos)
+      return tool;
+  }
+  throw Failure(format("cannot restore a snapshot for %s; put etcdutl beside it", etcd.c_str()));
+}
+
 Cluster::Cluster(const Server& server, size_t members, bool tls, const std::string& parent)
     : binary_(server.binary), is_etcd_(server.plugins.empty()), directory_(parent) {
   const std::string& root = directory_.path();
@@ -170,6 +180,7 @@ void Cluster::add_member(int client_port, int peer_port, const char* cluster_sta
   Member& member = members_.emplace_back();
   member.url = format("%s://127.0.0.1:%d", certificate_.empty() ? "http" : "https", client_port);
   member.data = format("%s/m%zu", directory_.path().c_str(), number);
+  member.peer_url = peer_url(peer_port);
   member.log = member.data + ".log";
   member.argv = {binary_,
                  format("--name=m%zu", number),
@@ -207,20 +218,24 @@ uint64_t Cluster::add_learner() {
 double Cluster::restore(const std::string& snapshot, uint64_t timeout_ns) {
   for (const Member& member : members_) fs::remove_all(member.data);
   members_.clear();
-  (void)device_written_bytes();  // syncs, so that the snapshot's own writes do not count
   const std::vector<int> ports = free_ports(2);
   peers_ = "m0=" + peer_url(ports[1]);
   add_member(ports[0], ports[1], "new");
-  Member& member = members_.back();
+  return start_from(snapshot, timeout_ns);
+}
+
+double Cluster::start_from(const std::string& snapshot, uint64_t timeout_ns) {
+  (void)device_written_bytes();  // syncs, so that the snapshot's own writes do not count
+  const std::string tool = is_etcd_ ? restore_tool_of(binary_, directory_.path()) : "";
   const uint64_t began = now_ns();
-  if (is_etcd_) {
-    fs::path tool = fs::path(binary_).replace_filename("etcdutl");
-    if (!fs::exists(tool)) tool.replace_filename("etcdctl");  // etcd 3.4
-    output_of({tool, "snapshot", "restore", snapshot, "--name=m0", "--data-dir=" + member.data,
-               "--initial-cluster=" + peers_, "--initial-advertise-peer-urls=" + peer_url(ports[1])},
-              directory_.path(), timeout_ns);
-  } else {
-    member.argv.push_back("--restore-from=" + snapshot);
+  for (size_t i = 0; i < members_.size(); ++i) {
+    Member& member = members_[i];
+    if (is_etcd_)
+      output_of({tool, "snapshot", "restore", snapshot, format("--name=m%zu", i), "--data-dir=" + member.data,
+                 "--initial-cluster=" + peers_, "--initial-advertise-peer-urls=" + member.peer_url},
+                directory_.path(), timeout_ns);
+    else
+      member.argv.push_back("--restore-from=" + snapshot);
   }
   start(timeout_ns);
   return to_seconds(now_ns() - began);

@@ -48,6 +48,9 @@ class Process {
 std::string output_of(const std::vector<std::string>& argv, const std::string& scratch,
                       uint64_t timeout_ns = 30 * kSecond);
 
+// The etcdutl or etcdctl beside an etcd. Throws Failure unless it can restore snapshots.
+std::string restore_tool_of(const std::string& etcd, const std::string& scratch);
+
 // One of the things that are compared.
 struct Server {
   std::string name, binary, version;
@@ -61,6 +64,8 @@ class Cluster {
 
   // Returns the seconds until every member has answered a linearizable read.
   double start(uint64_t timeout_ns);
+  // The same for a new cluster that is restored from `snapshot`. The seconds include the restore.
+  double start_from(const std::string& snapshot, uint64_t timeout_ns);
   void stop(uint64_t timeout_ns);
   // Adds a learner and starts it, without waiting for it. Returns its id.
   uint64_t add_learner();
@@ -93,7 +98,7 @@ class Cluster {
 
  private:
   struct Member {
-    std::string url, data, log;
+    std::string url, peer_url, data, log;
     std::vector<std::string> argv;
     std::unique_ptr<Process> process;
   };

@@ -16,6 +16,7 @@
 #include "compare/servers.h"
 #include "json_output.h"
 #include "load.h"
+#include "user_data/user_workloads.h"
 #include "workloads/workloads.h"
 
 namespace quorate::bench {
@@ -90,6 +91,16 @@ const std::vector<NamedWorkload>& named_workloads() {
        replay("--total=1 --watched-keys=0 --prevkv")},
       {"replay-hot-key", "A watch replays one key with prev_kv, after 100,000 puts of another",
        "watch-replay --keys=1 --hot-puts=100000 --val-size=256 --timeout=10m --total=3 --prevkv"},
+      {"snapshot-replay", "The snapshot's history in a loop, with a watch and compactions",
+       "snapshot-replay --conns=4 --clients=32 --compact-interval=2s --compact-index-delta=2000 --warmup=1s "
+       "--duration=6s"},
+      {"snapshot-get", "Reads of random keys of the snapshot", "snapshot-get --conns=4 --clients=32"},
+      {"snapshot-list", "Pages of up to 500 keys, from a random one to the end of its directory",
+       "snapshot-list --conns=4 --clients=4"},
+      {"snapshot-get-uncached", "Reads without Quorate's record cache",
+       "snapshot-get --conns=4 --clients=32 --no-cache"},
+      {"snapshot-list-uncached", "Pages without Quorate's record cache",
+       "snapshot-list --conns=4 --clients=4 --no-cache"},
       {kLargeStore,
        "20 GB in 20 million keys: fill, restart, add a member, hash, compact, back up, restore. Not in `all`",
        "put --key-space-size=20000000 --val-size=1000 --conns=10 --clients=1000 --rate=1000 --duration=20s"},
@@ -100,13 +111,15 @@ const std::vector<NamedWorkload>& named_workloads() {
 // The name that selects a workload together with others. The slow ones are not in `all`.
 std::string_view group_of(const NamedWorkload& workload) {
   if (workload.name == kLargeStore) return kLargeStore;
+  if (workload.name.starts_with(kSnapshotGroup)) return kSnapshotGroup;
   return workload.name.starts_with("replay-") ? "watch-replay" : "all";
 }
 
 std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
   std::vector<NamedWorkload> chosen;
   if (arguments.given("workloads") || !arguments.given("custom")) {
-    for (const std::string& name : split(arguments.text("workloads"), ',')) {
+    const bool only_snapshot = arguments.given("from-snapshot") && !arguments.given("workloads");
+    for (const std::string& name : split(only_snapshot ? kSnapshotGroup : arguments.text("workloads"), ',')) {
       const size_t before = chosen.size();
       for (const NamedWorkload& workload : named_workloads())
         if (workload.name == name || group_of(workload) == name) chosen.push_back(workload);
@@ -125,9 +138,14 @@ std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
 
 // A workload's own command line, with what the flags of `compare` add to it.
 struct Plan {
-  Plan(const NamedWorkload& workload, const Arguments& compare, size_t round)
-      : arguments(parse(workload, round)),
+  Plan(const NamedWorkload& workload, const Arguments& compare, size_t round, const UserData& data)
+      : commands(all_commands(data)),
+        arguments(parse(workload, round)),
         is_large_store(workload.name == kLargeStore && arguments.command->name == "put") {
+    if (arguments.command->name.starts_with(kSnapshotGroup)) {
+      if (!compare.given("from-snapshot")) throw UsageError(workload.name + " needs --from-snapshot");
+      snapshot = data.snapshot;
+    }
     for (const char* flag : {"keys", "key-space-size", "pods", "nodes", "leases", "total", "put-total",
                              "compact-every", "compact-index-delta", "hot-puts"})
       arguments.scale(flag, compare.real("scale"));
@@ -139,9 +157,21 @@ struct Plan {
     if (compare.given("warmup") || !arguments.given("warmup")) shape.warmup = compare.duration("warmup");
   }
 
-  static Arguments parse(const NamedWorkload& workload, size_t round) {
-    static const std::vector<Command> commands = load_commands();
-    Flags flags = {{"tls", Flag::kSwitch, "false", ""}};
+  Plan(const Plan&) = delete;  // `arguments` points into `commands`
+
+  static std::vector<Command> all_commands(const UserData& data) {
+    std::vector<Command> all = load_commands();
+    for (Command& command : snapshot_commands(&data)) all.push_back(std::move(command));
+    return all;
+  }
+
+  Server configured(Server server) const {
+    if (arguments.on("no-cache") && !server.plugins.empty()) server.flags.emplace_back("--cache-bytes=0");
+    return server;
+  }
+
+  Arguments parse(const NamedWorkload& workload, size_t round) const {
+    Flags flags = {{"tls", Flag::kSwitch, "false", ""}, {"no-cache", Flag::kSwitch, "false", ""}};
     for (const Flag& flag : connection_flags())
       for (const char* name : {"conns", "clients", "protocol", "dial-timeout", "timeout", "seed"})
         if (flag.name == name) flags.push_back(flag);
@@ -152,9 +182,11 @@ struct Plan {
     return parsed;
   }
 
+  const std::vector<Command> commands;
   Arguments arguments;
   bool is_large_store;
   LoadShape shape;
+  std::string snapshot;  // that the cluster starts from; empty: none
 };
 
 // Measures one workload on a new cluster.
@@ -167,10 +199,13 @@ class Trial {
         restarts_(compare.on("restart") && plan.arguments.command->name != "lease-expiry"),
         has_event_loop_(!server.plugins.empty()),
         workload_(plan.arguments.command->make_workload(plan.arguments)),
-        cluster_(server, members_, plan.arguments.on("tls"), scratch) {}
+        cluster_(plan.configured(server), members_, plan.arguments.on("tls"), scratch) {}
 
   void run(Sample& sample) {
-    cluster_.start(kStartTimeout);
+    if (plan_.snapshot.empty())
+      cluster_.start(kStartTimeout);
+    else
+      restore();
     try {
       if (plan_.is_large_store)
         figures_ = measure_large_store(cluster_, plan_.arguments, plan_.shape, settle_);
@@ -195,6 +230,15 @@ class Trial {
     return number_of(helper_session().call(Method::kRange, request), 4);
   }
 
+  void restore() {
+    add("restore_s", "Restore, s", cluster_.start_from(plan_.snapshot, 6 * kStartTimeout));
+    cluster_.settle(settle_);
+    add("restored_disk_mib", "Restored, disk without the WAL, MiB",
+        cluster_.disk_bytes(false) / kMebibyte / members_);
+    add("restored_memory_mib", "Restored, memory, MiB",
+        cluster_.memory_bytes("RssAnon") / kMebibyte / members_);
+  }
+
   double restart() {
     const uint64_t keys = count_keys();
     cluster_.stop(kStartTimeout);
@@ -214,7 +258,8 @@ class Trial {
     // Reads follow the restart: they then depend neither on what the preload left in memory, nor on its
     // backlog.
     const std::string& command = plan_.arguments.command->name;
-    const bool restarts_first = restarts_ && (command == "get" || command == "list");
+    const bool restarts_first = restarts_ && (command == "get" || command == "list" ||
+                                              command == "snapshot-get" || command == "snapshot-list");
     double restart_seconds = 0;
     if (restarts_first) {
       restart_seconds = restart();
@@ -274,7 +319,7 @@ class Trial {
   }
 
   void add_load_figures(const Result& result) {
-    figures_ = result.figures;
+    figures_.insert(figures_.end(), result.figures.begin(), result.figures.end());
     add("ops_per_s", "Operations/s", result.rate());
     add("p50_ms", "Latency p50, ms", result.latency.quantile(0.5) / 1e6);
     add("p99_ms", "Latency p99, ms", result.latency.quantile(0.99) / 1e6);
@@ -400,7 +445,7 @@ double baseline_rate(const Comparison& comparison, const NamedWorkload& workload
                      const std::string& scratch) {
   const Server& server = comparison.servers[0];
   fprintf(stderr, "finding the rate of %s in %s\n", server.name.c_str(), workload.name.c_str());
-  const Plan plan(workload, arguments, 0);
+  const Plan plan(workload, arguments, 0, comparison.user_data);
   Sample sample{};
   Trial(plan, arguments, server, scratch).run(sample);
   return rate_of(sample);
@@ -420,7 +465,7 @@ void run_rounds(Comparison& comparison, const Arguments& arguments, const std::s
     fprintf(stderr, "[%zu/%zu] round %zu, %s, %s\n", i + 1, total, sample.round + 1, workload.name.c_str(),
             server.name.c_str());
     try {
-      Plan plan(workload, arguments, sample.round);
+      Plan plan(workload, arguments, sample.round, comparison.user_data);
       if (arguments.given("relative-rate")) {
         double& rate = baseline_rates[sample.workload];
         if (rate == 0) rate = baseline_rate(comparison, workload, arguments, scratch);
@@ -428,7 +473,9 @@ void run_rounds(Comparison& comparison, const Arguments& arguments, const std::s
       }
       Trial(plan, arguments, server, scratch).run(sample);
     } catch (const Failure& failure) {
-      sample.error = failure.what();
+      // It may quote a server's log, and that may quote a key.
+      sample.error =
+          arguments.given("from-snapshot") ? "failed; the cause was printed on stderr" : failure.what();
       fprintf(stderr, "error: %s\n", failure.what());
     }
     comparison.samples.push_back(std::move(sample));
@@ -460,6 +507,8 @@ Command compare_command() {
        {"etcd-flag", Flag::kRepeated, "", "A flag for etcd only"},
        {"workloads", Flag::kText, kDefaultWorkloads,
         "Names from the list below; watch-replay for replay-*; or all, which omits those"},
+       {"from-snapshot", Flag::kText, "",
+        "A snapshot of etcd or Quorate; the workloads are then snapshot-* by default"},
        {"custom", Flag::kRepeated, "", "NAME=COMMAND: a load command with its flags; --tls turns TLS on"},
        {"rounds", Flag::kPositive, "3", "How often each workload runs on each server"},
        {"duration", Flag::kDuration, "2s", "Measured time of each workload that has no fixed total"},
@@ -492,7 +541,7 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
   if (arguments.duration("duration") == 0) throw UsageError("--duration must be more than 0");
   comparison.workloads = workloads_of(arguments);
   for (const NamedWorkload& workload : comparison.workloads) {  // so that no usage error comes late
-    const Plan plan(workload, arguments, 0);
+    const Plan plan(workload, arguments, 0, comparison.user_data);
     plan.arguments.command->make_workload(plan.arguments);
     target_options(plan.arguments);
     if (arguments.given("relative-rate") && (plan.shape.rate != 0 || !plan.arguments.has("rate")))
@@ -508,6 +557,12 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
   if (arguments.real("scale") != 1)
     comparison.warnings.push_back(
         format("the workloads have %g times the stated sizes", arguments.real("scale")));
+  if (arguments.given("from-snapshot")) {
+    for (const Server& server : comparison.servers)
+      if (server.plugins.empty()) restore_tool_of(server.binary, scratch.path());
+    comparison.user_data = read_user_data(arguments.text("from-snapshot"), scratch.path());
+    adapt_to(comparison.user_data, comparison);
+  }
   for (const std::string& warning : comparison.warnings) fprintf(stderr, "warning: %s\n", warning.c_str());
   start_each_once(comparison.servers, scratch.path());
   create_results_directory(out);

@@ -58,10 +58,11 @@ void Comparison::check_data_sizes() {
         if (row.id == "live_mib" && spread) least = std::min(least, spread->min);
     if (least >= kEnoughMib) continue;
     const bool omitted = least < 1;
-    workloads[workload].warnings.push_back(
-        format("%s MiB of data is too little to judge disk use beside preallocated logs%s; raise --scale or "
-               "--duration to reach %g MiB",
-               rounded(least).c_str(), omitted ? ", so space amplification is left out" : "", kEnoughMib));
+    const bool has_fixed_size = !user_data.snapshot.empty();
+    workloads[workload].warnings.push_back(format(
+        "%s MiB of data is too little to judge disk use beside preallocated logs%s; %s",
+        rounded(least).c_str(), omitted ? ", so space amplification is left out" : "",
+        has_fixed_size ? "see the disk without the WAL" : "raise --scale or --duration to reach 256 MiB"));
     for (Sample& sample : samples)
       if (omitted && sample.workload == workload)
         std::erase_if(sample.figures,

@@ -8,6 +8,7 @@
 
 #include "compare/cluster.h"
 #include "result.h"
+#include "user_data/user_data.h"
 
 namespace quorate::bench {
 
@@ -46,6 +47,7 @@ struct Comparison {
   std::vector<NamedWorkload> workloads;
   size_t rounds = 0, members = 0;
   std::vector<Sample> samples;
+  UserData user_data;  // of --from-snapshot; never in the results
 
   // After the last run: warns of workloads with too little data to judge disk use, and removes the space
   // amplification from all runs of a workload if one of them has next to no data.

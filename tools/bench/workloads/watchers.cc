@@ -54,8 +54,8 @@ void Watchers::WatchStream::on_message(std::string_view message, uint64_t now) {
     if (reader.field != 11) continue;
     const KeyValue entry(bytes_of(reader.bytes, 2));
     uint64_t& last = revisions[id];
-    // No workload changes two keys of a watch in one revision.
-    if (entry.mod_revision <= last) recorder.add_error("a watch event was repeated or out of order", 1);
+    if (entry.mod_revision < last || (entry.mod_revision == last && !owner.shares_revisions))
+      recorder.add_error("a watch event was repeated or out of order", 1);
     last = entry.mod_revision;
     ++owner.events_;
     if (owner.on_event) owner.on_event(entry, now);

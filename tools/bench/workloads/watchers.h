@@ -15,6 +15,7 @@ namespace quorate::bench {
 class Watchers {
  public:
   std::function<void(const KeyValue& entry, uint64_t now)> on_event;
+  bool shares_revisions = false;  // one revision may change several keys of a watch
 
   // An encoded request that creates a watch. An empty `end` watches one key.
   static std::string request(std::string_view key, std::string_view end, bool previous_value,
