@@ -544,6 +544,43 @@ TEST_F(CompareSnapshot, RefusesDamageAndNeedsNoHistory) {
   EXPECT_EQ(run_bench("snapshot-replay").code, 2);
 }
 
+TEST_F(CompareSnapshot, WarnsOfAHistoryThatChangesNothing) {
+  const Member member(kQuorate);
+  for (const char* words : {"put a v", "put b v", "compaction 3", "del a"})
+    ASSERT_EQ(member.ctl(words).code, 0);
+  ASSERT_EQ(member.ctl("snapshot save " + file_).code, 0);
+  EXPECT_CONTAINS(compare("--engines=lmdb --workloads=snapshot-replay --restart=false").out,
+                  "100 % of the revisions deleted keys");
+}
+
+// Run by scripts/soak.d/75-engines.
+TEST_F(CompareSnapshot, BenchmarkMemoryWithTwoGigabytes) {
+  {
+    const Member member(kQuorate, "--quota-backend-bytes=8000000000");
+    for (const char* keys :
+         {"--keys=1500000 --val-size=1000", "--keys=500 --val-size=1000000 --prefix=/large/"})
+      ASSERT_EQ(run_bench(format("get --total=1 %s --endpoints=%s", keys, member.url().c_str())).code, 0);
+    ASSERT_EQ(
+        run({{find_program("etcdctl"), "--endpoints=" + member.url(), "snapshot", "save", file_}}, kLimit)
+            .code,
+        0);
+  }
+  ASSERT_GT(fs::file_size(file_), 2'000'000'000u);
+  Process tool(
+      command("--engines=rocksdb --workloads=snapshot-replay,snapshot-list --from-snapshot=" + file_),
+      dir_ / "tool");
+  uint64_t peak_kib = 0;
+  std::optional<int> code;
+  while (!(code = tool.wait(Millis(50)))) {
+    const std::string peak =
+        bench::field_of(bench::read_file(format("/proc/%d/status", tool.pid())), "VmHWM");
+    if (!peak.empty()) peak_kib = std::stoull(peak);
+  }
+  std::cout << tool.err() << tool.out() << "peak: " << peak_kib / 1024 << " MiB\n";
+  EXPECT_EQ(code, 0);
+  EXPECT_TRUE(peak_kib > 0 && peak_kib < 512 << 10);
+}
+
 TEST_F(Compare, RunsThreeMembersWithOptionsAndTransports) {
   const Ended ended =
       run(command("--members=3 --engines=rocksdb:compression=lz4:open_files=100 --transports=tcp "

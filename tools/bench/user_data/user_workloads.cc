@@ -64,6 +64,7 @@ class HistoryReplay final : public UserWorkload {
   }
 
   void check(Operation& operation, std::string_view response) override {
+    const uint64_t events_before = expected_events_;
     for_each_change(operation.request, [&](std::string_view key, auto, bool is_put) {
       in_flight_.erase(std::string(key));
       expected_events_ += is_put;
@@ -71,6 +72,8 @@ class HistoryReplay final : public UserWorkload {
     check_txn(response, operation.count);
     for (FieldReader reader(response); reader.next();)
       if (reader.field == 3) expected_events_ += number_of(bytes_of(reader.bytes, kTxnDelete), 2);
+    ++answered_;
+    without_effect_ += expected_events_ == events_before;
   }
 
   uint64_t missing_events() const override {
@@ -79,6 +82,10 @@ class HistoryReplay final : public UserWorkload {
 
   void finish(Session&, Result& result) override {
     watchers_.check_total(expected_events_, result);
+    if (10 * without_effect_ > answered_)
+      result.warnings.push_back(
+          format("%lu %% of the revisions deleted keys that were already gone, so the rate is too high",
+                 100 * without_effect_ / answered_));
     result.figures.push_back(
         {"history_passes", "Passes over the history", 1.0 * sent_bytes_ / data_.history_bytes});
   }
@@ -97,7 +104,7 @@ class HistoryReplay final : public UserWorkload {
   std::string next_;
   std::set<std::string, std::less<>> in_flight_;
   Watchers watchers_;
-  uint64_t expected_events_ = 0, sent_bytes_ = 0;
+  uint64_t expected_events_ = 0, sent_bytes_ = 0, answered_ = 0, without_effect_ = 0;
 };
 
 // Reads a random key, or lists from it to the end of its directory.
