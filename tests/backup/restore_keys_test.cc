@@ -166,6 +166,25 @@ TEST_P(RestoreKeys, AKilledRunInPartsIsCompletedByTheNext) {
     ASSERT_EQ(std::get<3>(fields), 1) << key;
 }
 
+TEST(RestoreKeysQuota, IsNotFilledAndAnAlarmIsExplained) {
+  Server server(quorate(), {{"--quota-backend-bytes=1000000"}, ""});
+  ASSERT_TRUE(server.start());
+  const client::Client client = connect({server.endpoint()});
+  const std::string large(600'000, 'v');
+  ASSERT_TRUE(client.put("large", large).ok() && client.put("small", "v").ok());
+  for (const char* key : {"large", "small"}) ASSERT_TRUE(client.put(key, "new").ok());
+  const auto restore = [&](const char* key) {
+    return run({{kCtl, "restore-keys", key, "--revision=3", "--overwrite", "--apply",
+                 "--endpoints=" + server.endpoint()}},
+               kWait)
+        .err;
+  };
+  EXPECT_PRED2(has, restore("large"), "and the quota has");
+  EXPECT_TRUE(client.put("bystander", "v").ok());
+  ASSERT_FALSE(client.put("large", large).ok());
+  EXPECT_PRED2(has, restore("small"), "alarm disarm");
+}
+
 // Run by scripts/soak.d/74-restore-keys.
 TEST_P(RestoreKeys, BenchmarkAMillionKeys) {
   fill(1'000'000, 200);

@@ -59,6 +59,8 @@ void check_access(const client::Status& status) {
 client::Status Cluster::call(std::string_view method, const Message& request, Message& response) const {
   for (const auto deadline = std::chrono::steady_clock::now() + 1min;; std::this_thread::sleep_for(200ms)) {
     client::Status status = context_.try_call(method, request, response);
+    if (says(status, "database space exceeded"))
+      throw Failure(kError, describe(status) + "; " + kQuotaAdvice + ". Then run `quoratectl alarm disarm`");
     const bool may_pass = status.outcome_unknown || status.code == client::Code::kUnavailable ||
                           status.code == client::Code::kDeadlineExceeded || says(status, "too many requests");
     if (!may_pass || is_too_large(status) || std::chrono::steady_clock::now() > deadline) return status;
@@ -76,6 +78,13 @@ pb::RangeResponse Cluster::range(const pb::RangeRequest& request) const {
                               "`, or take a snapshot from before the mistake, and give it to --from");
   check_access(status);
   return response;
+}
+
+std::optional<uint64_t> Cluster::free_bytes() const {
+  pb::StatusResponse status;
+  if (!context_.try_call("Maintenance/Status", pb::StatusRequest(), status).ok() || status.dbsizequota() <= 0)
+    return std::nullopt;
+  return std::max<int64_t>(status.dbsizequota() - status.dbsizeinuse(), 0);
 }
 
 std::vector<KeyValue> Cluster::look_up(std::span<const KeyValue> keys) {

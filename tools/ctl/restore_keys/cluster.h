@@ -10,6 +10,10 @@ namespace quorate::ctl::restore_keys {
 
 using KeyValue = mvccpb::KeyValue;
 
+inline constexpr char kQuotaAdvice[] =
+    "raise --quota-backend-bytes, or restore fewer keys. Save a snapshot before you compact: that destroys "
+    "what --revision reads";
+
 class Cluster {
  public:
   // Borrows `context`.
@@ -18,6 +22,9 @@ class Cluster {
   pb::RangeResponse range(const pb::RangeRequest& request) const;
   // The current state of each key. A missing one has mod_revision 0.
   std::vector<KeyValue> look_up(std::span<const KeyValue> keys);
+
+  // What is left of the quota. Nothing: the server does not say.
+  std::optional<uint64_t> free_bytes() const;
 
   struct Written {
     int64_t revision = 0;

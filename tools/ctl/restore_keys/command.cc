@@ -148,6 +148,10 @@ int run(const Arguments& arguments) {
   make_plan(arguments, patterns, cluster, plan);
   print_plan(plan);
   if (plan.writes() == 0) return print("There is nothing to write.\n"), 0;
+  // A full quota stops the writes of every client.
+  if (const auto free = cluster.free_bytes(); free && *free < plan.request_bytes())
+    throw Failure(kError, "this needs about " + format_bytes(plan.request_bytes()) + ", and the quota has " +
+                              format_bytes(*free) + " left; " + kQuotaAdvice);
   if (arguments.boolean("apply")) return Writer(cluster, plan, arguments.boolean("in-parts"), limit).run();
   if (plan.request_bytes() > kDefaultRequestBytes && !arguments.boolean("in-parts"))
     print("With " + format_bytes(plan.request_bytes()) + ", this may be too much for one transaction. " +
