@@ -55,21 +55,22 @@ Status find_member(const StoppedPaths& paths, Config* config) {
     return {Code::kIncompatible,
             node.data_directory +
                 " holds etcd's data; --restore-from takes it as it is, and an import leaves no unused space"};
-  if (!server::has_own_data(files, node.data_directory + "/member") &&
-      !server::is_directory(files, node.data_directory + "/member/wal"))
-    return {Code::kNotFound, "there is no member's data in " + node.data_directory};
-  // etcdutl's scripts name no log.
   const std::string identity =
       server::DataDir::member_of(files, node.data_directory) + "/" + std::string(server::kIdentity);
+  if (plugin::FileStat stat; !files.stat(identity.c_str(), &stat).ok() &&
+                             !server::has_own_data(files, node.data_directory + "/member") &&
+                             !server::is_directory(files, node.data_directory + "/member/wal"))
+    return {Code::kNotFound, "there is no member's data in " + node.data_directory};
+  // etcdutl's scripts name no log.
   if (server::LogNote note; node.wal_directory.empty() && server::read_note(files, identity, &note).ok()) {
     node.wal_directory = note.log_directory;
     if (node.wal_directory.empty() || node.wal_directory.starts_with(node.data_directory + "/")) return {};
     if (std::error_code ignored;
         !note.data_directory.empty() &&
         !std::filesystem::equivalent(note.data_directory, node.data_directory, ignored))
-      return {Code::kInvalid, node.data_directory + " is a copy of " + note.data_directory +
+      return {Code::kInvalid, node.data_directory + " was copied or moved from " + note.data_directory +
                                   ", whose log is in " + node.wal_directory +
-                                  "; name the log that belongs to the copy with --wal-dir"};
+                                  "; name the log that belongs to it with --wal-dir"};
     // A member before 0.5.0 has not noted where it was.
     if (note.data_directory.empty())
       fprintf(stderr, "Warning: using the log in %s; if --data-dir is a copy, name its log with --wal-dir\n",

@@ -53,7 +53,7 @@ TEST(Offline, ASurvivorIsSavedWithoutQuorumOrLoginAndStaysUnchanged) {
   }
   EXPECT_EQ(std::distance(fs::directory_iterator(folder.path()), {}), 2) << "the log and the snapshot";
   fs::copy(cluster[0].data_dir(), folder / "copy", fs::copy_options::recursive);
-  EXPECT_TRUE(has(offline(save + folder / "copy").err, "name the log that belongs to the copy"));
+  EXPECT_TRUE(has(offline(save + folder / "copy").err, "name the log that belongs to it"));
   EXPECT_EQ(offline(save + folder / "copy --wal-dir=" + folder / "wal").code, 0);
   Server restored(quorate(), {.flags = {"--restore-from=" + file}});
   restored.launch();
@@ -104,6 +104,18 @@ TEST(Offline, AnIntactEngineIsSalvagedFromBesideADamagedOrLostLog) {
     fs::remove(file);
     fs::remove_all(wal);
   }
+}
+
+TEST(Offline, ASeparateLogIsSavedWhenTheEngineIsLost) {
+  const TempDir folder;
+  Server server(quorate(), {.flags = {"--wal-dir=" + folder / "wal"}});
+  ASSERT_TRUE(server.start());
+  ASSERT_TRUE(connect({server.endpoint()}).put("key", "value").ok());
+  server.stop();
+  ASSERT_GT(fs::remove_all(server.data_dir() + "/member/rocksdb-0000000000000001"), 0u);
+  const Ended ended = offline("snapshot save " + folder / "saved.db --data-dir=" + server.data_dir());
+  ASSERT_EQ(ended.code, 0) << ended.err;
+  EXPECT_EQ(keys_in_file(folder / "saved.db").size(), 1u);
 }
 
 TEST(Offline, AFileFromStandardOutputHasTheServersHash) {
