@@ -259,7 +259,8 @@ class LyingView final : public plugin::Counted<plugin::ReadView> {
 Status LogStore::new_read_view(plugin::ReadView** out) noexcept {
   Ref<plugin::ReadView> view;
   if (Status s = live_->new_read_view(view.out()); !s.ok()) return s;
-  const bool lying = lies_ != nullptr && (lies_->damaged_reads != 0 || lies_->hidden_reads != 0);
+  const bool lying =
+      lies_ != nullptr && (lies_->damaged_reads != 0 || lies_->hidden_reads != 0 || lies_->on_read);
   *out = lying ? plugin::make<LyingView>(std::move(view), lies_).detach() : view.detach();
   return {};
 }
