@@ -5,6 +5,7 @@
 
 #include <filesystem>
 
+#include "host/net/send_helper.h"
 #include "net_fixture.h"
 
 namespace quorate::host::test {
@@ -120,6 +121,9 @@ int run_out_of_descriptors() {
   loop.offload(
       Lane::kRead, [] {}, [&] { has_worker = true; });
   while (!has_worker) loop.turn(true);
+  {
+    const SendHelper first_of_its_type([] {});
+  }
   NetOptions net_options;
   net_options.max_connections = 1'000'000;  // so that only the system says no
   Net net(&loop, nullptr, net_options);
