@@ -53,7 +53,8 @@ class Scenario {
     for (size_t i = 0; i < rig_.size(); ++i) {
       if (replica(i).raft->term() != term) fail("there was an election");
     }
-    if (!rig_.time.run_until([this] { return events_ == watches_ * light_writes_; }, 60 * kSecond))
+    // Three replays of 4,000 records at 5 ms each take a minute.
+    if (!rig_.time.run_until([this] { return events_ == watches_ * light_writes_; }, 120 * kSecond))
       fail("a watcher lacks events");
     return problem_;
   }
