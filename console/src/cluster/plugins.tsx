@@ -8,26 +8,28 @@ export function Plugins({ cluster }: { cluster: Cluster }) {
   if (names.length === 0) return null;
   return (
     <Card title="Plugins">
-      <table className="plugins">
-        <thead>
-          <tr>
-            <th>Plugin</th>
-            {members.map((member) => (
-              <th key={member.id}>{labelOf(member)}</th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>
-          {names.map((name) => (
-            <tr key={name}>
-              <th scope="row">{name}</th>
+      <div className="plugins" role="group" aria-label="Plugin versions" tabIndex={0}>
+        <table>
+          <thead>
+            <tr>
+              <th>Plugin</th>
               {members.map((member) => (
-                <td key={member.id}>{pluginsOf(member).get(name) ?? "–"}</td>
+                <th key={member.id}>{labelOf(member)}</th>
               ))}
             </tr>
-          ))}
-        </tbody>
-      </table>
+          </thead>
+          <tbody>
+            {names.map((name) => (
+              <tr key={name}>
+                <th scope="row">{name}</th>
+                {members.map((member) => (
+                  <td key={member.id}>{pluginsOf(member).get(name) ?? "–"}</td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
     </Card>
   );
 }
