@@ -125,6 +125,7 @@ class Run {
     if (Status s = prepare_data(config_, storage.name, engine, sink_); !s.ok()) return s;
     LoopOptions loop;
     loop.log = host_log_;
+    loop.read_threads = std::max(loop.read_threads, config_.node.worker_threads);
     executor_ = std::make_unique<AsioExecutor>(loop);
     peer_limits_ = peer_limits(config_.peer_silence_ns, config_.node.election_ms * 1'000'000);
     dialer_ = std::make_unique<PeerDialer>(executor_.get(), peer_transport(), peer_limits_,

@@ -349,6 +349,10 @@ Status read_io_threads(Config* config) {
     return invalid(config->values.where("io-threads") + ": " + in_quotes(text) +
                    " is neither auto nor a number from 0 to " + std::to_string(kMost));
   config->io_threads = static_cast<uint32_t>(*count);
+  constexpr uint64_t kMostWorkers = 16, kBytesPerWorker = 64u << 20;
+  const uint64_t workers = std::max(config->cpus < 4 ? 0 : config->cpus / 2, config->io_threads);
+  config->node.worker_threads =
+      static_cast<uint32_t>(std::min({workers, kMostWorkers, config->memory_bytes / kBytesPerWorker}));
   return {};
 }
 

@@ -130,13 +130,14 @@ WorkerPool::~WorkerPool() { queue_->stop(); }
 void WorkerPool::submit(Task work, Task done) { queue_->submit(std::move(work), std::move(done)); }
 
 Lanes::Lanes(Executor* executor, uint32_t read_threads) {
-  constexpr const char* kNames[kLanes] = {"wal", "engine", "engine-sync", "read", "bulk"};
+  constexpr const char* kNames[kLanes] = {"wal", "engine", "engine-sync", "read", "bulk", "encode", "scan"};
   for (uint32_t i = 0; i < kLanes; ++i) {
     queues_[i] = std::make_unique<WorkQueue>();
     queues_[i]->executor = executor;
     queues_[i]->name = kNames[i];
   }
-  queues_[static_cast<uint32_t>(Lane::kRead)]->limit = read_threads == 0 ? 1 : read_threads;
+  for (const Lane lane : {Lane::kRead, Lane::kEncode, Lane::kScan})
+    queues_[static_cast<uint32_t>(lane)]->limit = read_threads == 0 ? 1 : read_threads;
 }
 
 Lanes::~Lanes() { finish(); }

@@ -42,7 +42,6 @@ class Lanes {
   void submit(Lane lane, Task work, Task done);
 
  private:
-  static constexpr uint32_t kLanes = 5;
   std::unique_ptr<WorkQueue> queues_[kLanes];
 };
 

@@ -100,6 +100,8 @@ class Simulation {
     const bool has_priorities = dice.chance(500'000);
     for (size_t i = 0; has_priorities && i < rig_.size(); ++i)
       rig_.member(i).options.leader_priority = static_cast<uint32_t>(dice.below(10));
+    for (size_t i = 0; i < rig_.size(); ++i)
+      rig_.member(i).options.worker_threads = dice.chance(500'000) ? 4 : 0;
   }
 
   // Runs to that time; a violation that shows at once ends it.

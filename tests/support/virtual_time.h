@@ -165,7 +165,7 @@ class Machine final : public Executor {
   std::map<std::pair<uint64_t, TimerId>, Task> timers_;  // by local time
   std::deque<uint64_t> timer_due_;  // of the timer first_timer_id_ + i; kGone: it is over
   TimerId first_timer_id_ = 1;
-  std::array<LaneState, 5> lanes_;
+  std::array<LaneState, kLanes> lanes_;
   uint64_t next_event_ = 0;
   bool changed_ = true;      // since next_event_ was found
   uint64_t busy_until_ = 0;  // the loop, in true time

@@ -1,5 +1,5 @@
-// How much memory a member's queues and buffers may take, for the memory that the member has. docs/operate/sizing.md
-// has the same as a table. One request is always admitted, however large it is.
+// How much memory a member's queues and buffers may take, for the memory that the member has.
+// docs/operate/sizing.md has the same as a table. One request is always admitted, however large it is.
 #pragma once
 
 #include <algorithm>
@@ -26,6 +26,10 @@ struct MemoryBudget {
   uint64_t connections() const { return memory < kGiB ? scaled(256) : scaled(512); }
   // Large requests that are still arriving.
   uint64_t uploads() const { return 5 * kMiB * std::clamp<uint64_t>(memory / kGiB, 1, 16); }
+  // The parts of long responses that are being built, and again the records that are being read.
+  uint64_t long_responses(uint32_t workers) const {
+    return 2 * kMiB * std::max<uint64_t>(std::min<uint64_t>(workers, memory / (256 * kMiB)), 1);
+  }
 
  private:
   // `mib` holds from 1 to 4 GiB. It shrinks in proportion down to 128 MiB, and grows up to 8 GiB.

@@ -60,6 +60,7 @@ struct NodeOptions {
   int64_t quota_bytes = 0;            // 0: kDefaultQuotaBytes; negative: none
   uint64_t cache_bytes = 224u << 20;  // of records in memory
   MemoryBudget budget;
+  uint32_t worker_threads = 0;  // that build long responses; 0: the loop does
   // Whether the engine holds index records, from which a start is made without the values. Empty: by the
   // quota.
   std::optional<bool> index_records;

@@ -19,8 +19,17 @@ using plugin::LogLevel;
 using plugin::Random;
 
 // Helper threads, by what they wait for. Tasks of one lane run in the order posted, one at a time; lanes run
-// beside each other. kRead may run several at once.
-enum class Lane : uint32_t { kWal = 0, kEngine = 1, kEngineSync = 2, kRead = 3, kBulk = 4 };
+// beside each other. kRead, kEncode and kScan may run several at once.
+enum class Lane : uint32_t {
+  kWal = 0,
+  kEngine = 1,
+  kEngineSync = 2,
+  kRead = 3,
+  kBulk = 4,
+  kEncode = 5,  // builds responses, and never waits for a disk
+  kScan = 6,    // reads the whole store
+};
+inline constexpr uint32_t kLanes = 7;
 
 using TimerId = uint64_t;  // 0: none
 

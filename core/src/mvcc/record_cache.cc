@@ -122,7 +122,7 @@ void RecordCache::unmap(SlabRef slab) {
 }
 
 void RecordCache::recycle(SlabRef slab) {
-  // Another owner is a batch that the engine has not synced, or writing_.
+  // Another owner is a batch that the engine has not synced, a reader, or writing_.
   if (slab.use_count() != 1 || slab->size != slab_size_ || mapped_ + spares_.size() * slab_size_ > budget_)
     return;
 

@@ -25,7 +25,7 @@ StoreImpl::StoreImpl(Runtime runtime, plugin::Engine* engine, std::string direct
                std::make_shared<Mend>(this, from, to, std::move(done))->start();
              }),
       cache_(store_options.cache_bytes),
-      cold_(runtime.executor, &writer_),
+      cold_(runtime.executor, &writer_, options_.cold_read_bytes),
       slices_(std::make_shared<Slices>(runtime.executor)),
       turns_(std::make_shared<Turns>(runtime.executor, kOrders)),
       hash_turns_(std::make_shared<Turns>(runtime.executor)),

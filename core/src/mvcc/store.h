@@ -97,6 +97,7 @@ struct Fetched {
   ReadError error = ReadError::kNone;
   std::string text;
   std::span<const Record> records;
+  plugin::Buffer encoded;  // in place of `records`; see RangeCursor::encode_as()
 };
 
 // A Range whose records are read bit by bit, in the order of the answer, however many they are. In memory are
@@ -113,6 +114,9 @@ class RangeCursor {
   virtual void measure(UniqueFunction<void(const RangeTotals&)> done) = 0;
   // The next records: about `max_bytes` of them, but at least one; a large one comes alone. None: the end.
   virtual void next(uint64_t max_bytes, UniqueFunction<void(const Fetched&)> done) = 0;
+  // Lets next() and again() answer a large part as Fetched::encoded: each record as this protobuf field.
+  // REQUIRES: 0 < field < 16, and next() was not called yet.
+  virtual void encode_as(uint32_t field) = 0;
   // The answer of the last next() again.
   virtual void again(UniqueFunction<void(const Fetched&)> done) = 0;
   // For another range of the same answer, which this one holds back from compaction as well if its revision
@@ -262,6 +266,8 @@ struct StoreOptions {
   bool checks_values = false;                        // with `accept`: open() reads them despite index records
   std::shared_ptr<telemetry::StoreMetrics> metrics;  // counted on the loop; may be null
   Clock* stopwatch = nullptr;                        // times work for them; null: the executor's clock
+  uint32_t worker_threads = 0;                       // of Lane::kEncode; 0: the loop copies records
+  uint64_t cold_read_bytes = 2u << 20;               // that are read from the engine at a time
 };
 
 // What writes to the engine meet. Below kFailed the store goes on: batches are kept, reads answered, and the

@@ -128,6 +128,7 @@ class StoreImpl final : public Store {
   friend class Mend;
   friend class ReadOp;
   friend class Cursor;
+  friend class PartBuilder;
   friend class ValueOrder;
   friend class FetchOp;
   friend class HistoryOp;
@@ -182,6 +183,7 @@ class StoreImpl final : public Store {
   // Null, or where the record is in memory; a found one that ages is added to the cache again.
   const uint8_t* find_in_memory(FoundKey& item);
   void remember(FoundKey& item, plugin::ByteView record);
+  Fetched failed_read(Revision revision, const plugin::Status& status);  // reports damage
   ReadError check_revision(int64_t* revision) const;
   uint64_t mean_record_size() const { return logical_size_ / (index_.entries() + superseded_.size() + 1); }
 

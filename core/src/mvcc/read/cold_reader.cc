@@ -9,7 +9,7 @@
 namespace quorate::mvcc {
 namespace {
 
-constexpr uint64_t kMostBytes = 2u << 20;  // of all rounds that run
+constexpr uint64_t kMostBytes = 2u << 20;  // of a round
 // Records that a round begins with at most: of a hundred that are asked for at once, the first are answered
 // while the engine, by several threads, looks for the others.
 constexpr size_t kAtOnce = 16;
@@ -34,6 +34,8 @@ class AnswerSink final : public plugin::ReadSink {
     else if (!open_record(keys_[i].view(), value, &record))
       answer.status = plugin::Status(plugin::Code::kCorruption,
                                      "the record of " + describe(wants_[i].revision) + " fails its checksum");
+    else if (wants_[i].into != nullptr)
+      answer.status = write(wants_[i], record);
     else
       answer = {plugin::Status(), plugin::Buffer::copy_of(record)};
     return 1;
@@ -41,6 +43,14 @@ class AnswerSink final : public plugin::ReadSink {
   size_t first = 0;
 
  private:
+  static plugin::Status write(const ColdReader::Want& want, plugin::ByteView record) {
+    if (record.size != want.size)
+      return {plugin::Code::kCorruption,
+              "the record of " + describe(want.revision) + " has changed its size"};
+    want.into->write(want.place, record);
+    return {};
+  }
+
   const std::vector<RecordKey>& keys_;
   const std::vector<ColdReader::Want>& wants_;
   std::vector<ColdReader::Answer>* answers_;
@@ -63,7 +73,7 @@ struct ColdReader::Round {
 void ColdReader::read(std::vector<Want> wants, Done done) {
   uint64_t bytes = 0;
   for (const Want& want : wants) bytes += want.size;
-  if (next_ != nullptr && (next_->bytes + bytes > kMostBytes || next_->keys.size() >= kAtOnce ||
+  if (next_ != nullptr && (next_->bytes + bytes > kMostBytes || next_->wants.size() >= kAtOnce ||
                            buggify("mvcc: a cold read goes alone", 300'000)))
     close_round();
   if (next_ == nullptr) {
@@ -80,10 +90,10 @@ void ColdReader::read(std::vector<Want> wants, Done done) {
   }
   next_->bytes += bytes;
   next_->requests.push_back({wants.size(), std::move(done)});
-  for (const Want& want : wants) {
-    next_->keys.emplace_back(want.revision, want.tombstone);
-    next_->wants.push_back(want);
-  }
+  if (next_->wants.empty())
+    next_->wants = std::move(wants);
+  else
+    next_->wants.insert(next_->wants.end(), wants.begin(), wants.end());
 }
 
 void ColdReader::close_round() {
@@ -91,7 +101,7 @@ void ColdReader::close_round() {
 }
 
 void ColdReader::start_rounds() {
-  while (!waiting_.empty() && (running_ == 0 || running_bytes_ + waiting_.front()->bytes <= kMostBytes)) {
+  while (!waiting_.empty() && (running_ == 0 || running_bytes_ + waiting_.front()->bytes <= max_bytes_)) {
     std::shared_ptr<Round> round = std::move(waiting_.front());
     waiting_.pop_front();
     ++running_;
@@ -126,6 +136,9 @@ void ColdReader::run(std::shared_ptr<Round> round) {
 
 void ColdReader::work(Round& round, Clock& clock) {
   const uint64_t deadline_ns = clock.monotonic_ns() + EngineWriter::kReadSliceNs;
+  round.keys.reserve(round.wants.size());
+  for (const Want& want : std::span(round.wants).subspan(round.keys.size()))
+    round.keys.emplace_back(want.revision, want.tombstone);
   round.answers.resize(round.keys.size());
   plugin::Ref<plugin::ReadView> view;
   round.status = round.tries == 0 && buggify("mvcc: a view expires")
@@ -172,15 +185,17 @@ void ColdReader::retry_or_finish(const std::shared_ptr<Round>& round) {
 
 void ColdReader::finish(Round& round) {
   if (!round.status.ok()) {
-    round.answers.assign(round.keys.size(), Answer());
+    round.answers.assign(round.wants.size(), Answer());
     for (Answer& answer : round.answers) answer.status = round.status;
   }
   std::weak_ptr<bool> alive = alive_;
   size_t at = 0;
   for (Request& request : round.requests) {
-    auto begin = round.answers.begin() + static_cast<ptrdiff_t>(at);
+    auto begin = std::make_move_iterator(round.answers.begin()) + static_cast<ptrdiff_t>(at);
     at += request.count;
-    request.done(std::vector<Answer>(begin, begin + static_cast<ptrdiff_t>(request.count)));
+    request.done(round.requests.size() == 1
+                     ? std::move(round.answers)
+                     : std::vector<Answer>(begin, begin + static_cast<ptrdiff_t>(request.count)));
     if (alive.expired()) return;
   }
   --running_;

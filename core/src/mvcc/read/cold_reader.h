@@ -11,14 +11,24 @@
 namespace quorate::mvcc {
 
 // What is asked for in one tick of the loop becomes a few multi-gets on Lane::kRead, of some records each.
-// What is read and not handed out yet stays below 2 MiB (the engine and its readers copy it), or one
+// What is read and not handed out yet stays below `max_bytes` (the engine and its readers copy it), or one
 // question. [loop]
 class ColdReader {
  public:
+  // Takes records of the expected size on a worker thread, which saves a copy.
+  class Destination {
+   public:
+    virtual void write(uint32_t place, plugin::ByteView record) = 0;
+
+   protected:
+    ~Destination() = default;
+  };
   struct Want {
     Revision revision;
     bool tombstone = false;
-    uint32_t size = 0;  // of the record
+    uint32_t size = 0;            // of the record
+    Destination* into = nullptr;  // in place of Answer::record; `done` must keep it alive
+    uint32_t place = 0;
   };
   // ok with a record; not_found; corruption, with text; anything else: the engine failed.
   struct Answer {
@@ -27,7 +37,8 @@ class ColdReader {
   };
   using Done = UniqueFunction<void(std::vector<Answer>)>;
 
-  ColdReader(Executor* executor, EngineWriter* writer) : executor_(executor), writer_(writer) {}
+  ColdReader(Executor* executor, EngineWriter* writer, uint64_t max_bytes)
+      : executor_(executor), writer_(writer), max_bytes_(max_bytes) {}
   // REQUIRES: each record was written to the engine, or stays pinned until `done`. One answer per want, in
   // order.
   void read(std::vector<Want> wants, Done done);
@@ -49,6 +60,7 @@ class ColdReader {
 
   Executor* executor_;
   EngineWriter* writer_;
+  const uint64_t max_bytes_;
   std::shared_ptr<Round> next_;
   std::deque<std::shared_ptr<Round>> waiting_;
   uint64_t running_ = 0;  // rounds ...

@@ -62,6 +62,15 @@ void StoreImpl::remember(FoundKey& item, plugin::ByteView record) {
   if (ref != 0) item.version.ref = entry->ref = ref;
 }
 
+Fetched StoreImpl::failed_read(Revision revision, const plugin::Status& status) {
+  const bool absent = status.code() == plugin::Code::kNotFound;
+  if (!absent && status.code() != plugin::Code::kCorruption) return {ReadError::kEngine, status.text()};
+  const std::string what =
+      absent ? "the engine has no record of " + describe(revision) : std::string(status.text());
+  writer_.report_damage(what);
+  return {ReadError::kCorrupt, what};
+}
+
 bool StoreImpl::hot(const KeyVersion& version, Record* record) {
   FoundKey item{nullptr, version};
   const uint8_t* data = find_in_memory(item);

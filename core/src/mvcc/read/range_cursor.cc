@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
+#include "mvcc/read/part_builder.h"
 #include "wire/primitive.h"
 
 namespace quorate::mvcc {
@@ -21,6 +22,7 @@ constexpr uint32_t kReplyField = 2;           // of a record in a RangeResponse
 constexpr uint64_t kCacheShare = 8;           // what is more than this part of the cache does not fill it
 
 constexpr uint64_t kLongRangeBytes = 256u << 10;
+constexpr uint64_t kEncodedPartBytes = 32u << 10;  // a smaller part comes as records
 
 constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kListRests = 1 * kSecond;   // so long an order is kept for a client that does not read
@@ -195,7 +197,8 @@ void Cursor::looked() {
 void Cursor::add(const FoundKey& found) {
   ++totals_.records;
   totals_.bytes += wire::bytes_field_size(kReplyField, size_of(found));
-  if (totals_.records <= static_cast<int64_t>(kAhead)) return ahead_.push_back(found);
+  const bool is_handed_over = !listed_ && query_.max_bytes != 0 && totals_.bytes > query_.max_bytes;
+  if (totals_.records <= static_cast<int64_t>(kAhead) && !is_handed_over) return ahead_.push_back(found);
   if (!ahead_.empty()) ahead_ = std::vector<FoundKey>();  // many may be under way
 }
 
@@ -425,7 +428,13 @@ void Cursor::serve() {
 bool Cursor::gather(const FoundKey& found) {
   const uint64_t size = wire::bytes_field_size(kReplyField, size_of(found));
   if (!items_.empty() && part_bytes_ + size > part_limit_) return false;
-  if (items_.empty()) part_begin_ = found.entry->key();
+  if (field_ != 0 && items_.size() == kScanSlice) return false;
+  if (items_.empty()) {
+    part_begin_ = found.entry->key();
+    const uint64_t mean = totals_.bytes / static_cast<uint64_t>(totals_.records);
+    items_.reserve(std::min<uint64_t>(
+        {static_cast<uint64_t>(totals_.records - read_), part_limit_ / mean + 1, kScanSlice}));
+  }
   items_.push_back(found);
   part_bytes_ += size;
   ++read_;
@@ -477,7 +486,10 @@ void Cursor::gathered() {
   if (too_large || (totals_.bytes > kLongRangeBytes && !store_.cache_.admits_scanned())) {
     for (FoundKey& item : items_) item.entry = nullptr;
   }
-  resolve();
+  const bool is_large = part_bytes_ > kEncodedPartBytes || buggify("mvcc: a small part is encoded", 700'000);
+  if (field_ == 0 || !is_large || part_bytes_ > part_limit_) return resolve();
+  auto done = [self = self()](const Fetched& part) { self->deliver(part); };
+  std::make_shared<PartBuilder>(&store_, items_, field_, std::move(done))->start();
 }
 
 KeyValueView Cursor::without_value(const FoundKey& found) const {
@@ -505,11 +517,15 @@ void Cursor::keys_only() {
 }
 
 void Cursor::resolved(ReadError error, std::string text) {
-  auto keep = shared_from_this();
   Fetched result{error, std::move(text), {}};
   if (error == ReadError::kNone) result.records = records_;
+  deliver(result);
+}
+
+void Cursor::deliver(const Fetched& part) {
+  auto keep = shared_from_this();
   auto done = std::move(on_read_);
-  if (done) done(result);
+  if (done) done(part);
   // Of many small ones only where they began.
   part_records_ = static_cast<int64_t>(items_.size());
   if (items_.size() > 1) items_ = std::vector<FoundKey>();

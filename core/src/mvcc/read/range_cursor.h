@@ -25,6 +25,7 @@ class Cursor final : public ReadOp, public RangeCursor {
 
   void measure(UniqueFunction<void(const RangeTotals&)> done) override;
   void next(uint64_t max_bytes, UniqueFunction<void(const Fetched&)> done) override;
+  void encode_as(uint32_t field) override { field_ = field; }
   void again(UniqueFunction<void(const Fetched&)> done) override;
   std::shared_ptr<RangeCursor> beside(const RangeQuery&, const RangeTotals* measured) override;
   void rest(bool resting) override;
@@ -82,6 +83,7 @@ class Cursor final : public ReadOp, public RangeCursor {
   uint64_t size_of(const FoundKey& found) const;
   KeyValueView without_value(const FoundKey& found) const;
   void resolved(ReadError error, std::string text) override;
+  void deliver(const Fetched& part);
   void forget_ahead();
   void rested();
 
@@ -117,6 +119,7 @@ class Cursor final : public ReadOp, public RangeCursor {
   uint64_t turn_since_ns_ = 0;
 
   // Reading.
+  uint32_t field_ = 0;       // see encode_as()
   int64_t read_ = 0;         // records
   uint64_t read_bytes_ = 0;  // before the last part
   uint64_t part_bytes_ = 0, part_limit_ = 0;

@@ -88,15 +88,9 @@ void ReadOp::arrived(std::vector<ColdReader::Answer> answers) {
       buffers_.push_back(std::move(answers[i].record));
       continue;
     }
-    bool absent = status.code() == plugin::Code::kNotFound;
-    if (absent && absent_is_ok_) continue;
-    if (absent || status.code() == plugin::Code::kCorruption) {
-      const std::string what =
-          absent ? "the engine has no record of " + describe(item.version.mod) : std::string(status.text());
-      store_.writer_.report_damage(what);
-      return resolved(ReadError::kCorrupt, what);
-    }
-    return resolved(ReadError::kEngine, status.text());
+    if (status.code() == plugin::Code::kNotFound && absent_is_ok_) continue;
+    const Fetched failed = store_.failed_read(item.version.mod, status);
+    return resolved(failed.error, failed.text);
   }
   missing_.erase(missing_.begin(), missing_.begin() + std::ssize(answers));
   if (!missing_.empty()) return fetch_missing();

@@ -55,6 +55,8 @@ mvcc::StoreOptions Replica::store_options() const {
     out.sync_pause_ns = 0;
   }
   out.index_records = options.keeps_index_records();
+  out.worker_threads = options.worker_threads;
+  out.cold_read_bytes = options.budget.long_responses(options.worker_threads);
   out.is_volatile = engine_is_volatile();
   out.metrics = {metrics, &metrics->store};
   out.stopwatch = stopwatch();

@@ -315,8 +315,10 @@ uint32_t seats_for(const AnswerRead& read) {
 // Each part can cost a trip to a worker thread. So parts grow with what the client has taken, while few
 // responses are under way.
 uint64_t LongAnswer::part_bytes() const {
-  constexpr uint64_t kMaxPartBytes = 256u << 10, kAllPartsBytes = 2u << 20;
-  const uint64_t large = std::min({kMaxPartBytes, kAllPartsBytes / in_pieces_.responses(), 2 * read_});
+  const uint32_t workers = context_.options().worker_threads;
+  const uint64_t share = context_.options().budget.long_responses(workers) / in_pieces_.responses();
+  const uint64_t large = workers == 0 ? std::min<uint64_t>({256u << 10, share, 2 * read_})
+                                      : std::min<uint64_t>({1u << 20, share, 32 * read_});
   return large > kPartBytes ? large : std::min(kPartBytes, in_pieces_.most_in_turn());
 }
 
@@ -344,7 +346,10 @@ void LongAnswer::read(bool again, Seat seat) {
   auto done = [weak = weak_from_this(), again, seat = std::move(seat)](const mvcc::Fetched& fetched) {
     if (auto self = weak.lock()) self->received(fetched, again);
   };
-  if (cursor_ == nullptr && !take_turn(asked, true)) return;
+  if (cursor_ == nullptr) {
+    if (!take_turn(asked, true)) return;
+    cursor_->encode_as(plan_.parts()[at_].field);
+  }
   if (again)
     cursor_->again(std::move(done));
   else
@@ -357,8 +362,8 @@ void LongAnswer::received(const mvcc::Fetched& fetched, bool again) {
   // says why.
   if (fetched.error != mvcc::ReadError::kNone)
     return call_->finish(context_.to_error(fetched.error, fetched.text));
-  const uint64_t size = encoded_size(fetched.records);
-  if (fetched.records.empty() || (!again && size > part.read->bytes - read_))
+  const uint64_t size = encoded_size(fetched.records) + fetched.encoded.size();
+  if (size == 0 || (!again && size > part.read->bytes - read_))
     return call_->finish(api::untranslated("etcdserver: a large answer changed while it was sent"));
   if (!again) {
     read_ += size;
@@ -369,17 +374,22 @@ void LongAnswer::received(const mvcc::Fetched& fetched, bool again) {
     head.message_header(part.field, fetched.records[0].size);
     return offer({head.view(), {fetched.records[0].chars(), fetched.records[0].size}});
   }
-  wire::Writer body(at_once_ ? 0 : size);
-  wire::Writer& out = at_once_ ? whole_ : body;
-  for (const mvcc::Record& record : fetched.records)
-    out.message_field(part.field, {record.chars(), record.size});
-  if (at_once_) return later(&LongAnswer::step);
+  plugin::Buffer encoded = fetched.encoded;
+  if (encoded.empty()) {
+    wire::Writer body(size);
+    for (const mvcc::Record& record : fetched.records)
+      body.message_field(part.field, {record.chars(), record.size});
+    encoded = body.take();
+  }
+  if (at_once_) {
+    whole_.append({encoded.chars(), encoded.size()});
+    return later(&LongAnswer::step);
+  }
   if (size > kPartBytes && sent_ == 0 && !call_->has_much_queued() && call_->has_room_for(size)) {
-    const plugin::Buffer whole = body.take();
-    message_->piece({&whole, 1});
+    message_->piece({&encoded, 1});
     return offer({});
   }
-  ready_ = body.take();
+  ready_ = std::move(encoded);
   offer({{}, {ready_.chars(), ready_.size()}});
 }
 
