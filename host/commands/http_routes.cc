@@ -52,7 +52,9 @@ std::vector<std::string> console_urls(const Config& config) {
 void add_http_routes(gateway::Router* router, const Config& config, Node* node, Executor* executor,
                      HostMetrics host_metrics) {
   if (config.values.boolean("enable-grpc-gateway"))
-    gateway::add_json_api(router, node, [node] { return node->monitor().status().auth_enabled; });
+    gateway::add_json_api(
+        router, node, [node] { return node->monitor().status().auth_enabled; },
+        config.node.worker_threads != 0 ? executor : nullptr);
   if (config.values.boolean("enable-console")) console::add_routes(router);
   if (config.values.boolean("enable-v2")) {
     gateway::add_v2_api(router, node, executor, new_sha256);

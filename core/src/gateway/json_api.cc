@@ -27,8 +27,9 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
                        public plugin::HttpReader,
                        private plugin::LongMessage {
  public:
-  JsonCall(const Request& request, const api::Method* method, plugin::HttpWriter* http)
+  JsonCall(const Request& request, const api::Method* method, plugin::HttpWriter* http, Executor* workers)
       : method_(method),
+        workers_(workers),
         http_(plugin::Ref<plugin::HttpWriter>::share(http)),
         allow_origin_(request.allow_origin),
         connection_(request.head.connection) {}
@@ -80,6 +81,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
   }
   void on_writable() noexcept override {
     if (queue_) send_queued();
+    if (queue_ && queue_->is_converting()) return;
     if (is_open() && !is_congested(connection_, http_.get())) server_->on_writable();
   }
   void on_end(const plugin::End& end) noexcept override {
@@ -135,6 +137,9 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
     if (!is_open() || long_left_ != 0) return;
     long_left_ = size;
     begin_queued(size, plugin::HttpWriter::kStreamed);
+    // Not for streams: many watchers share their pieces.
+    if (workers_ != nullptr && !is_stream())
+      queue_->use_workers(workers_, [this] { plugin::Ref<JsonCall>::share(this)->on_writable(); });
     send_queued();
   }
   void piece(View<Buffer> data) noexcept override {
@@ -245,6 +250,7 @@ class JsonCall final : public plugin::Counted<plugin::ServerWriter>,
   }
 
   const api::Method* const method_;           // null for an unknown path, which is refused
+  Executor* const workers_;                   // may be null
   plugin::Ref<plugin::HttpWriter> http_;      // null once the response is complete or the request has ended
   plugin::Ref<plugin::StreamReader> server_;  // holds this object in turn, until on_end
   std::unique_ptr<JsonQueue> queue_;          // null while nothing waits
@@ -310,10 +316,10 @@ const api::Method* find_route(std::string_view path) {
 }
 
 plugin::HttpReader* serve(plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens,
-                          const Request& request, plugin::HttpWriter* writer) {
+                          Executor* workers, const Request& request, plugin::HttpWriter* writer) {
   plugin::Connection* connection = request.head.connection;
   const api::Method* method = find_route(request.path);
-  const auto call = plugin::make<JsonCall>(request, method, writer);
+  const auto call = plugin::make<JsonCall>(request, method, writer, workers);
   const bool is_websocket = request.head.is_websocket != 0;
   if (method == nullptr) return call->refuse(GrpcCode::kNotFound, "Not Found");
   if (request.method != "POST" && !is_websocket)
@@ -346,11 +352,12 @@ plugin::HttpReader* serve(plugin::CallHandler* calls, const std::function<bool()
 
 }  // namespace
 
-void add_json_api(Router* router, plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens) {
+void add_json_api(Router* router, plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens,
+                  Executor* workers) {
   for (const char* prefix : {"/v3/", "/v3beta/"}) {
     router->add_raw(plugin::ListenerRole::kClient, prefix,
-                    [calls, verifies_tokens](const Request& request, plugin::HttpWriter* writer) {
-                      return serve(calls, verifies_tokens, request, writer);
+                    [calls, verifies_tokens, workers](const Request& request, plugin::HttpWriter* writer) {
+                      return serve(calls, verifies_tokens, workers, request, writer);
                     });
   }
 }

@@ -4,10 +4,13 @@
 #pragma once
 
 #include "gateway/router.h"
+#include "quorate/runtime.h"
 
 namespace quorate::gateway {
 
 // `calls` must outlive the sessions that use `router`. `verifies_tokens`: authentication is enabled.
-void add_json_api(Router* router, plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens);
+// `workers`, if not null, converts long responses beside the loop.
+void add_json_api(Router* router, plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens,
+                  Executor* workers = nullptr);
 
 }  // namespace quorate::gateway

@@ -3,11 +3,14 @@
 #pragma once
 
 #include <deque>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 
 #include "gateway/json_transcoder.h"
 #include "quorate/plugin/http.h"
+#include "quorate/runtime.h"
 
 namespace quorate::gateway {
 
@@ -21,9 +24,16 @@ class JsonQueue {
   // `connection` must outlive the queue.
   JsonQueue(const wire::MessageTable& table, Envelope envelope, plugin::Connection* connection)
       : table_(table), envelope_(envelope), connection_(connection) {}
-  ~JsonQueue() { connection_->charge(-static_cast<int64_t>(bytes_)); }
+  ~JsonQueue();
   JsonQueue(const JsonQueue&) = delete;
   JsonQueue& operator=(const JsonQueue&) = delete;
+
+  // Large pieces are then converted whole, on Lane::kEncode. `on_converted` must call send(), and may destroy
+  // the queue. It does not run after the queue's end.
+  void use_workers(Executor* executor, std::function<void()> on_converted) {
+    executor_ = executor;
+    on_converted_ = std::move(on_converted);
+  }
 
   // Starts a message of `size` bytes, which add() supplies. If its `text_size`, envelope included, is not
   // kStreamed, it is sent as one chunk.
@@ -34,6 +44,7 @@ class JsonQueue {
   bool send(plugin::HttpWriter* writer);
 
   uint64_t bytes() const { return bytes_; }
+  bool is_converting() const { return job_ != nullptr; }
   // Every message that was begun has been sent.
   bool is_done() const { return messages_.empty(); }
 
@@ -41,7 +52,11 @@ class JsonQueue {
   struct Message {
     uint64_t size, text_size;
   };
+  struct Job;
   bool transcode_some(std::string* json);
+  bool is_for_worker(const plugin::Buffer& piece) const;
+  void start_job();
+  bool finish_job(std::string* json);
 
   const wire::MessageTable& table_;
   const Envelope envelope_;
@@ -50,6 +65,9 @@ class JsonQueue {
   std::deque<plugin::Buffer> pieces_;
   std::optional<JsonTranscoder> transcoder_;  // of the first message
   uint64_t bytes_ = 0;
+  Executor* executor_ = nullptr;
+  std::function<void()> on_converted_;
+  std::shared_ptr<Job> job_;  // converts the first piece, and has the transcoder meanwhile
 };
 
 }  // namespace quorate::gateway
