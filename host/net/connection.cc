@@ -240,7 +240,7 @@ void SocketConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
     add_queued(b.size());
     secure_ ? send_secured(b) : out_.push(b);
   }
-  if (queued_ >= most_queued_) over_mark_ = true;
+  if (marked_bytes() >= most_queued_) over_mark_ = true;
   if (!blocked_) hub_->mark_dirty(this);
 }
 
@@ -352,8 +352,9 @@ uint64_t SocketConnection::queued_bytes() noexcept {
   const uint64_t room = kQueuedForAll - std::min(kQueuedForAll, hub_->queued);
   most_queued_ = std::min(mark, std::max(room, kLeastQueued));
   // The share may have shrunk since the last send(). A session that is told to wait must be woken.
-  if (queued_ >= most_queued_ && !std::exchange(over_mark_, true) && link_) hub_->mark_dirty(this);
-  return std::max(queued_, mark - (most_queued_ - std::min(most_queued_, queued_)));
+  const uint64_t queued = marked_bytes();
+  if (queued >= most_queued_ && !std::exchange(over_mark_, true) && link_) hub_->mark_dirty(this);
+  return std::max(queued, mark - (most_queued_ - std::min(most_queued_, queued)));
 }
 
 void SocketConnection::close(plugin::CloseMode mode) noexcept {
@@ -422,6 +423,7 @@ uint64_t SocketConnection::read_size() const {
 void SocketConnection::count_read(uint32_t bytes) {
   if (taken_ < kYoung) taken_ += bytes;
   if (!to_peer()) hub_->pace.took(bytes);
+  if (is_client_) hub_->received += bytes;
 }
 
 SocketConnection::Received SocketConnection::receive(std::span<uint8_t> room) const {
@@ -565,6 +567,7 @@ void SocketConnection::accept_status(const Status& status) {
 void SocketConnection::end_of_turn() {
   if (is_lent_) return;  // collect() comes back to it
   flush_session();
+  if (link_ && over_mark_) queue_ahead();
   if (link_ && state_ != State::kOpen) return_to_loop();
   if (is_live() || state_ == State::kClosing) write_out();
   if (state_ == State::kClosing && queued_ == 0 && secure_) {

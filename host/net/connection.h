@@ -71,14 +71,16 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   uint64_t next_id = 1;
   uint64_t charged = 0;  // by all but peers
   uint64_t charged_by_peers = 0;
-  uint64_t unread = 0;      // by clients, of what they have been answered: beyond a little of each
-  uint64_t remembered = 0;  // by core, of answers to them
-  uint64_t queued = 0;      // for their sockets
-  uint64_t sent = 0;        // to them by the loop itself, ever
-  uint64_t held_input = 0;  // of `charged`: received by I/O threads, and not yet delivered
-  uint64_t clients = 0;     // connections of client listeners
-  uint64_t peers = 0;       // accepted by peer listeners, or offered to other members
-  uint64_t metrics = 0;     // accepted by metrics listeners
+  uint64_t unread = 0;        // by clients, of what they have been answered: beyond a little of each
+  uint64_t remembered = 0;    // by core, of answers to them
+  uint64_t queued = 0;        // for their sockets
+  uint64_t queued_ahead = 0;  // the same, beyond their send marks; not in `queued`
+  uint64_t sent = 0;          // to them by the loop itself, ever
+  uint64_t received = 0;      // from them, since the loop last sent
+  uint64_t held_input = 0;    // of `charged`: received by I/O threads, and not yet delivered
+  uint64_t clients = 0;       // connections of client listeners
+  uint64_t peers = 0;         // accepted by peer listeners, or offered to other members
+  uint64_t metrics = 0;       // accepted by metrics listeners
   uint64_t closed_as_stalled = 0;
   ReadPace pace;
   std::vector<SocketConnection*> all;
@@ -95,7 +97,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   static constexpr size_t kLeastAgain = 16;    // of those that have more go on in every turn
   static constexpr size_t kWorthSharing = 16;  // connections: for fewer it is not woken
   void end_turn_of_working();
-  void move_working_to_threads(uint64_t sent_bytes);
+  void move_working_to_threads(uint64_t bytes);
   void on_thread_reports();
   void review_threads();
   void review_budgets();
@@ -218,7 +220,11 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void add_queued(uint64_t bytes) {  // may be negative
     queued_ += bytes;
     if (is_client_) hub_->queued += bytes;
+    if (queued_ahead_ != 0 && static_cast<int64_t>(bytes) < 0)
+      set_queued_ahead(queued_ahead_ - std::min(queued_ahead_, -bytes));
   }
+  // What counts against the send mark.
+  uint64_t marked_bytes() const { return link_ ? queued_ - queued_ahead_ : queued_; }
   uint64_t much_unread() const;
   void count_unread();
   bool shared_budgets_allow(uint64_t bytes);
@@ -260,6 +266,8 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   struct ThreadLink;
   bool read_from_thread(uint64_t* share);
   void write_to_thread();
+  void queue_ahead();
+  void set_queued_ahead(uint64_t bytes);
   void take_news(const IoSocket::News& news);
   void hold_input();
   void drop_link();
@@ -302,8 +310,9 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   std::unique_ptr<SecureLayer> secure_;  // null: plaintext
   std::unique_ptr<ThreadLink> link_;     // null: the loop does all I/O
   BufferQueue out_;
-  uint64_t queued_ = 0;   // bytes not sent: of out_, those that secure_ has yet to encrypt, and a thread's
-  uint64_t most_queued_;  // as the session was told last: when there are fewer it hears of it
+  uint64_t queued_ = 0;  // bytes not sent: of out_, those that secure_ has yet to encrypt, and a thread's
+  uint64_t queued_ahead_ = 0;  // of them, see queue_ahead()
+  uint64_t most_queued_;       // as the session was told last: when there are fewer it hears of it
   SendHelper::Job job_;
   bool is_lent_ = false;  // what job_ names is the helper's
   uint32_t taken_ = 0;    // bytes, until it is no longer young

@@ -91,17 +91,17 @@ void Hub::end_turn_of_working() {
       sending_.push_back(c);
     }
   }
-  if (io_threads_) move_working_to_threads(sent - sent_before);
+  if (io_threads_) move_working_to_threads(sent - sent_before + std::exchange(received, 0));
   working_.clear();
 }
 
 // A thread adds two wake-ups to a request. That pays only if the loop is busy, and its turns carry much for
 // several clients.
-void Hub::move_working_to_threads(uint64_t sent_bytes) {
+void Hub::move_working_to_threads(uint64_t bytes) {
   constexpr uint64_t kWorthBytes = 16u << 10, kMostHeld = 8u << 20;
   const auto clients = static_cast<size_t>(
       std::count_if(working_.begin(), working_.end(), [](SocketConnection* c) { return c->is_client(); }));
-  const bool is_worth = clients >= kWorthSharing || (clients >= 2 && sent_bytes >= kWorthBytes);
+  const bool is_worth = clients >= kWorthSharing || (clients >= 2 && bytes >= kWorthBytes);
   if (held_input > kMostHeld || !(options.eager_io_threads || (is_worth && executor->is_busy()))) return;
   for (SocketConnection* c : working_) c->move_to_thread();
   if (review_timer_ == 0 && !options.eager_io_threads)

@@ -17,6 +17,8 @@ struct ReaderState {
     peak_unread = has_fallen ? unread : std::max(peak_unread, unread);
     has_progressed = has_progressed || has_fallen;
   }
+  // It was sent more than socket buffers hold, so it does read.
+  bool is_proven() const { return sent > 8u << 20; }
 
   uint64_t sent = 0;         // to its socket, ever
   uint64_t peak_unread = 0;  // since its last progress

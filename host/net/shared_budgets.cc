@@ -8,8 +8,6 @@ namespace quorate::host {
 namespace {
 
 constexpr uint64_t kThrottledResponseBytes = 8u << 10;  // smaller ones ignore the budget of unread responses
-// More than socket buffers hold, so a client that was sent this much does read.
-constexpr uint64_t kProvenReaderBytes = 8u << 20;
 constexpr uint64_t kProvenReaderAllowance = 2u << 20, kAllowanceStep = 256u << 10;
 constexpr uint32_t kThrottledReviews = 2, kStalledReviews = 20;
 
@@ -31,8 +29,7 @@ bool SocketConnection::shared_budgets_allow(uint64_t bytes) {
   }
   if (!is_throttled) return true;
   if (blocked_) return false;
-  const uint64_t allowance =
-      std::max(reader_.allowance, reader_.sent > kProvenReaderBytes ? kProvenReaderAllowance : 0);
+  const uint64_t allowance = std::max(reader_.allowance, reader_.is_proven() ? kProvenReaderAllowance : 0);
   if (much_unread() <= (is_short ? 0 : allowance)) return true;
   reader_.was_throttled = true;
   hub_->review_budgets_soon(is_short);

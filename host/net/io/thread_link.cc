@@ -125,6 +125,26 @@ bool SocketConnection::read_from_thread(uint64_t* share) {
   return true;
 }
 
+// A session stops at the send mark, and each trip to the thread costs the loop two wake-ups. So a client that
+// is known to read gets several marks' worth at once. Clients that then stall can use up the budget for
+// this, which leaves the others with one mark at a time.
+void SocketConnection::queue_ahead() {
+  constexpr uint64_t kMaxBytes = 1u << 20, kShareOfBudget = 64;
+  while (over_mark_ && state_ == State::kOpen && is_on_thread() && reader_.is_proven() &&
+         marked_bytes() != 0 && queued_ <= kMaxBytes &&
+         hub_->queued_ahead + marked_bytes() <= hub_->options.total_budget / kShareOfBudget) {
+    set_queued_ahead(queued_);
+    over_mark_ = false;
+    accept_status(session_->on_writable());
+  }
+}
+
+void SocketConnection::set_queued_ahead(uint64_t bytes) {
+  const uint64_t more = bytes - std::exchange(queued_ahead_, bytes);  // wraps if it is less
+  hub_->queued_ahead += more;
+  hub_->queued -= more;
+}
+
 void SocketConnection::write_to_thread() {
   BufferQueue& plaintext = secure_ ? secure_->unsent : out_;
   if (plaintext.empty() && !over_mark_) return;
