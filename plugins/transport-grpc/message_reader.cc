@@ -87,6 +87,7 @@ void MessageReader::grow(uint64_t at_least) {
   Rest& r = rest();
   if (at_least <= r.capacity) return;
   uint64_t capacity = std::max({at_least, r.capacity * 2, kFirstBlock});
+  if (!is_http() && r.capacity == 0 && announced() <= 2 * at_least) capacity = announced();  // saves a copy
   capacity = std::min<uint64_t>(capacity, is_http() ? max_http_size_ : announced());
   uint8_t* fill = nullptr;
   plugin::Buffer larger = plugin::Buffer::allocate(capacity, &fill);

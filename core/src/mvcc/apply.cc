@@ -7,11 +7,13 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
+#include "base/owned_buffer.h"
 
 namespace quorate::mvcc {
 namespace {
 
-constexpr size_t kMostLookedAt = 256;  // keys, by a range within an entry that may be postponed
+constexpr size_t kMostLookedAt = 256;         // keys, by a range within an entry that may be postponed
+constexpr uint64_t kSharedEventBytes = 2048;  // a smaller record is cheaper to copy
 
 enum Effect : uint32_t { kPut = 1, kDelete = 2, kMeta = 3, kCompaction = 4, kEnd = 5 };
 
@@ -118,7 +120,10 @@ std::optional<KeyVersion> ApplyImpl::put(std::string_view key, std::string_view 
 
   Event event;
   event.revision = v.mod;
-  event.record = plugin::Buffer::copy_of(record);
+  if (record.size >= kSharedEventBytes && store_.cache_.find(v.ref) == record.data)
+    event.record = buffer_owned_by(store_.cache_.share_slab(v.ref), record);
+  else
+    event.record = plugin::Buffer::copy_of(record);
   event.key = key_of(event.record.view());
   event.previous = previous;
   store_.events_.push_back(std::move(event));

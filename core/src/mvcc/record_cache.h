@@ -57,11 +57,9 @@ class RecordCache {
                                                            : nullptr;
   }
   // Keeps the bytes at `ref` beyond their eviction. Other threads may read them, but the loop must release
-  // `slabs`: that orders those reads before the slab's reuse. REQUIRES: find(ref) is not null.
-  void share_slab(CacheRef ref, std::vector<std::shared_ptr<const void>>* slabs) const {
-    const SlabRef& slab = slabs_[(ref >> kOffsetBits) - first_];
-    if (slabs->empty() || slabs->back() != slab) slabs->push_back(slab);
-  }
+  // the result: that orders those reads before the slab's reuse. REQUIRES: find(ref) is not null.
+  std::shared_ptr<const void> share_slab(CacheRef ref) const { return slabs_[(ref >> kOffsetBits) - first_]; }
+  static bool in_same_slab(CacheRef a, CacheRef b) { return a >> kOffsetBits == b >> kOffsetBits; }
   // Whether a record found here is worth adding again: it is in the older half, and slabs are about to go.
   bool aging(CacheRef ref) const { return is_full() && (ref >> kOffsetBits) - first_ < slabs_.size() / 2; }
   // Whether the next part of a long range is to be added. A full cache takes one in eight: a scan of more

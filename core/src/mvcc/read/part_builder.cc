@@ -22,6 +22,7 @@ PartBuilder::PartBuilder(StoreImpl* store, std::span<FoundKey> items, uint32_t f
 void PartBuilder::start() {
   constexpr uint64_t kWorthWorkerBytes = 128u << 10;
   uint64_t cached_bytes = 0;
+  CacheRef last = 0;
   const RecordCache::Pin keep_views(store_.cache_);
   for (uint32_t i = 0; i < items_.size(); ++i) {
     const uint8_t* const data = store_.find_in_memory(items_[i]);
@@ -31,7 +32,8 @@ void PartBuilder::start() {
     } else if (store_.options_.worker_threads == 0 || data != store_.cache_.find(ref)) {
       write(i, {data, places_[i].size});
     } else {
-      if (!QUORATE_MUTANT(141)) store_.cache_.share_slab(ref, &slabs_);
+      if (!RecordCache::in_same_slab(std::exchange(last, ref), ref) && !QUORATE_MUTANT(141))
+        slabs_.push_back(store_.cache_.share_slab(ref));
       places_[i].cached = data;
       cached_bytes += places_[i].size;
     }
