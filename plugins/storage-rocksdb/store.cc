@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "block_policy.h"
 #include "host_files.h"
 #include "memtable.h"
 #include "quorate/plugin/options.h"
@@ -117,6 +118,7 @@ rocksdb::ColumnFamilyOptions family_options(const Settings& settings, uint32_t k
   rocksdb::BlockBasedTableOptions t;
   t.block_cache = std::move(cache);
   t.block_size = settings.block_size;
+  t.flush_block_policy_factory = std::make_shared<BlockPolicyFactory>();
   // The index of an open table stays in memory, which takes less than the core's own index of the same keys.
   t.index_type = rocksdb::BlockBasedTableOptions::kBinarySearch;
   t.cache_index_and_filter_blocks = false;

@@ -12,6 +12,7 @@
 #include "mvcc/index/key_index.h"
 #include "mvcc/read/cold_reader.h"
 #include "mvcc/read/read_pins.h"
+#include "mvcc/read/recent_ranges.h"
 #include "mvcc/reclaim_timer.h"
 #include "mvcc/record_cache.h"
 #include "mvcc/scrub.h"
@@ -211,6 +212,7 @@ class StoreImpl final : public Store {
   Scrub scrub_;
   KeyIndex index_;
   RecordCache cache_;
+  RecentRanges recent_ranges_;
   ColdReader cold_;
   ReadPins pins_;
   std::shared_ptr<Slices> slices_;

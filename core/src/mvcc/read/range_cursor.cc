@@ -479,11 +479,18 @@ void Cursor::gather_keys() {
   gathered();
 }
 
+// What is read in passing must not push out what is read often.
+bool Cursor::may_be_cached() {
+  const uint64_t budget = store_.cache_.budget();
+  if (totals_.bytes > budget / kCacheShare) return false;
+  if (totals_.bytes <= kLongRangeBytes) return true;
+  if (!is_repeated_) is_repeated_ = store_.recent_ranges_.repeats(begin_, end_, totals_.bytes, budget / 4);
+  return *is_repeated_ || store_.cache_.admits_scanned();
+}
+
 void Cursor::gathered() {
   if (query_.keys_only) return keys_only();
-  // What is read in passing must not push out what is read often.
-  const bool too_large = totals_.bytes > store_.cache_.budget() / kCacheShare;
-  if (too_large || (totals_.bytes > kLongRangeBytes && !store_.cache_.admits_scanned())) {
+  if (!may_be_cached()) {
     for (FoundKey& item : items_) item.entry = nullptr;
   }
   const bool is_large = part_bytes_ > kEncodedPartBytes || buggify("mvcc: a small part is encoded", 700'000);

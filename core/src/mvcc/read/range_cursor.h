@@ -79,6 +79,7 @@ class Cursor final : public ReadOp, public RangeCursor {
   void gather_listed();
   void gather_keys();
   void gathered();
+  bool may_be_cached();
   void keys_only();
   uint64_t size_of(const FoundKey& found) const;
   KeyValueView without_value(const FoundKey& found) const;
@@ -119,6 +120,7 @@ class Cursor final : public ReadOp, public RangeCursor {
   uint64_t turn_since_ns_ = 0;
 
   // Reading.
+  std::optional<bool> is_repeated_;
   uint32_t field_ = 0;       // see encode_as()
   int64_t read_ = 0;         // records
   uint64_t read_bytes_ = 0;  // before the last part
