@@ -1,8 +1,10 @@
 // Hashes over what the engine holds.
 #include <algorithm>
 
+#include "base/buggify.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
+#include "mvcc/read/parallel_hash.h"
 #include "mvcc/read/revision_set.h"
 #include "mvcc/store_impl.h"
 #include "runtime/turns.h"
@@ -16,6 +18,7 @@ constexpr uint64_t kStepBytes = 8u << 20;  // before others get at the lane: the
 // The chunks of a snapshot take turns with its hash. With steps of their size, the transfer does not wait for
 // the hash, and both read the same pages.
 constexpr uint64_t kFrozenStepBytes = 1u << 20;
+constexpr uint64_t kParallelBytes = 32u << 20;  // of a store
 }  // namespace
 
 // etcd's rule (3.7.1, server/storage/mvcc/hash.go): records up to the revision; of those up to the compacted
@@ -144,7 +147,29 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       any_live_ = is_unfiltered_ = true;
       return walk(result_.compacted);
     }
-    read_engine();
+    const bool is_large = store_.logical_size_ >= kParallelBytes || buggify("mvcc: a parallel hash", 700'000);
+    is_large && !view_ && !engine_lags_ && bump_ == 0 ? read_in_parallel() : read_engine();
+  }
+
+  void read_in_parallel() {
+    auto on_progress = [this](uint64_t records) {
+      progress_.report(records, store_.writer_.ledger().contents().records.count);
+      return !wanted_ || wanted_();
+    };
+    auto done = [self = shared_from_this(), this](std::optional<uint32_t> hash) {
+      if (wanted_ && !wanted_()) return give_up();
+      if (!hash) return read_engine();
+      result_.hash = *hash;
+      finish({});
+    };
+    hash_in_parallel(store_.runtime_.executor, &store_.writer_, store_.alive_,
+                     {.seed = crc32c(kRecordsBucket.data(), kRecordsBucket.size()),
+                      .revision = result_.revision,
+                      .compacted = result_.compacted,
+                      .kept = &keep_,
+                      .threads = std::clamp(store_.options_.worker_threads, 2u, 8u),
+                      .on_progress = on_progress,
+                      .done = std::move(done)});
   }
 
   // On the lane of the writes none is under way: both views are of one moment. A view is used by one thread

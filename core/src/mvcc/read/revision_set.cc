@@ -37,7 +37,9 @@ bool RevisionSet::Cursor::advance() {
 bool RevisionSet::contains(Revision revision) {
   while (!heap_.empty() && heap_.front().current < revision) {
     std::pop_heap(heap_.begin(), heap_.end(), is_later);
-    if (heap_.back().advance())
+    while (heap_.back().current < revision && heap_.back().advance()) {
+    }
+    if (heap_.back().current >= revision)
       std::push_heap(heap_.begin(), heap_.end(), is_later);
     else
       heap_.pop_back();

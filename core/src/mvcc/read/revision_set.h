@@ -16,6 +16,12 @@ class RevisionSet {
   void add(std::vector<Revision> revisions);
   // REQUIRES: `revision` is not below that of an earlier call.
   bool contains(Revision revision);
+  // A set with its own position, which refers to the runs of this one.
+  RevisionSet borrow() const {
+    RevisionSet other;
+    other.heap_ = heap_;
+    return other;
+  }
   uint64_t bytes() const { return bytes_; }
 
  private:
