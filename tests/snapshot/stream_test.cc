@@ -100,7 +100,6 @@ TEST_P(Stream, BringsEverythingAndNothingThatCameLater) {
   // What was synced is all there is.
   follower.files->power_cut(PowerCut::keep_none());
 
-  follower.options.beside_loop = true;
   if (follower.is_volatile)
     follower.options.load = load_kept(follower.files.get(), follower.directory.path(name), true);
   mvcc::Recovered recovered;

@@ -50,8 +50,8 @@ class Executor {
   virtual void cancel(TimerId id) = 0;
   // [loop] Runs `work` on a helper thread, then `done` on the loop.
   virtual void offload(Lane lane, Task work, Task done) = 0;
-  // [loop, or before the loop runs] Runs each of `work` once, in any order and perhaps beside each other, and
-  // returns when all have ended. It blocks: for the start only.
+  // [thread-safe] Runs each of `work` once, in any order and perhaps beside each other, and
+  // returns when all have ended. It blocks: only for opening a store.
   virtual void run_all(std::span<Task> work) {
     for (Task& task : work) task();
   }

@@ -229,7 +229,7 @@ plugin::Status EngineWriter::open(State* state, bool* fresh, bool rebuild_index_
   is_read_only_ = true;
   disk_size_ = store_->approximate_size();
   status = read_state(store_.get(), state, fresh);
-  if (rebuild_index_records || limits_.checks_values) state->index_records = IndexRecords::kNone;
+  if (rebuild_index_records) state->index_records = IndexRecords::kNone;
   return status;
 }
 

@@ -86,7 +86,7 @@ class RecoveryRun final : public plugin::ReadSink {
   RecordCache cache;
   std::vector<Item> items;
   std::vector<KeyVersion> versions;
-  uint64_t logical_size = 0;
+  uint64_t logical_size = 0, digest = 0;
 
  private:
   plugin::Status take(plugin::ByteView key, plugin::ByteView value);
@@ -117,7 +117,6 @@ class Recovery {
   plugin::Status check_contents() const;
   void set_width(int64_t revisions, uint64_t records);
   Runs next_runs() const;
-  void run_all(std::vector<Task> tasks);
   plugin::Status accept(Runs* runs);
   void load(RecoveryRun* run);
   void account(const RecoveryRun& run);
@@ -125,6 +124,8 @@ class Recovery {
   bool drop_compacted(KeyIndex::Ascent& ascent, KeyEntry* entry);
 
   StoreImpl& store_;
+  State read_as_;  // without index records if the values are to be read
+  uint64_t digest_ = 0;
   RecoveryRun::Begin next_;  // of what is not read yet
   bool all_read_ = false;
   uint64_t most_ = 0;  // records of a run
@@ -139,6 +140,8 @@ plugin::Status Recovery::run(bool rebuild_index_records, Recovered* out, bool* b
   bool fresh = false;
   plugin::Status status = store_.writer_.open(&store_.state_, &fresh, rebuild_index_records);
   if (!status.ok()) return status;
+  read_as_ = store_.state_;
+  if (store_.options_.checks_values) read_as_.index_records = IndexRecords::kNone;
   plugin::Ref<plugin::ReadView> view;
   status = store_.writer_.open_view(&view);
   if (status.ok()) status = load_records();
@@ -147,7 +150,7 @@ plugin::Status Recovery::run(bool rebuild_index_records, Recovered* out, bool* b
       status.ok() ? !status_.ok() || (state.contents &&
                                       state.contents->records != store_.writer_.ledger().contents().records)
                   : status.code() == plugin::Code::kCorruption;
-  *bad_index_records = is_damaged && state.index_records == IndexRecords::kComplete;
+  *bad_index_records = is_damaged && read_as_.index_records == IndexRecords::kComplete;
   if (status.ok()) status = scan_meta(view.get(), out);
   if (status.ok()) status = status_.ok() ? check_contents() : status_;
   if (!status.ok()) return status;
@@ -156,6 +159,7 @@ plugin::Status Recovery::run(bool rebuild_index_records, Recovered* out, bool* b
   out->revision = state.revision;
   out->compacted = state.compacted;
   out->keys = store_.index_.live();
+  out->digest = digest_;
   view.reset();
   if (store_.options_.accept) status = store_.options_.accept(*out);
   if (status.ok()) status = store_.writer_.make_writable(&store_.state_, rebuild_index_records);
@@ -198,16 +202,11 @@ plugin::Status Recovery::load_records() {
         run.status = store_.writer_.open_view(&view);
         if (run.status.ok()) run.read(view.get());
       });
-    run_all(std::move(tasks));
+    store_.runtime_.executor->run_all(tasks);
     status = accept(&next);
     read = std::move(next);
   } while (status.ok() && !read.empty());
   return status;
-}
-
-void Recovery::run_all(std::vector<Task> tasks) {
-  if (!store_.options_.beside_loop) return store_.runtime_.executor->run_all(tasks);
-  for (Task& task : tasks) task();
 }
 
 // So many revisions had so many records; those that follow probably have, too.
@@ -232,7 +231,7 @@ Recovery::Runs Recovery::next_runs() const {
     const int64_t to = revision - begin.main < width_ ? 0 : begin.main + width_;
     const double newer = to == 0 ? 0 : bytes_per_revision * static_cast<double>(revision - to);
     const uint64_t cache = newer < static_cast<double>(budget) ? budget - static_cast<uint64_t>(newer) : 0;
-    runs.push_back(std::make_unique<RecoveryRun>(store_.state_, std::move(begin), to, most_, cache));
+    runs.push_back(std::make_unique<RecoveryRun>(read_as_, std::move(begin), to, most_, cache));
     if (to == 0) break;
     begin = runs.back()->next();
   }
@@ -325,6 +324,7 @@ plugin::Status RecoveryRun::take(plugin::ByteView key, plugin::ByteView value) {
         record.size > UINT32_MAX)
       return corrupt("the record of " + describe(v.mod) + " is not a key-value of that revision");
     v.record_size = static_cast<uint32_t>(record.size);
+    digest += digest_of(tally_of(v.mod, v.tombstone), value);
   }
   if (v.mod.main > state_.revision)
     return corrupt("the record of " + describe(v.mod) + " is above the current revision " +
@@ -387,6 +387,7 @@ void Recovery::load(RecoveryRun* run) {
 void Recovery::account(const RecoveryRun& run) {
   Ledger& ledger = store_.writer_.ledger();
   store_.logical_size_ += run.logical_size;
+  digest_ += run.digest;
   for (const KeyVersion& v : run.versions) {
     ledger.load(v.mod, v.tombstone);
     if (v.mod.main > last_ + 1 && gap_ == 0) gap_ = last_ + 1;

@@ -235,6 +235,7 @@ struct Recovered {
   int64_t compacted = -1;  // never, as etcd reports it
   uint64_t keys = 0;
   std::vector<std::pair<std::string, std::string>> meta;  // the node's own meta records, by key
+  uint64_t digest = 0;  // the sum of digest_of() over all records, if their values were read
 };
 
 struct StoreOptions {
@@ -256,14 +257,13 @@ struct StoreOptions {
   // Whether the engine is to hold index records; open() converts it. Empty: as it is found.
   std::optional<bool> index_records;
   bool is_volatile = false;  // the engine has kCapVolatile: batches are released once written
-  bool beside_loop = false;  // open() runs on a helper thread while the loop goes on
   // Given each newly opened engine before anything is read from it: for a volatile one, what core has kept.
   std::function<plugin::Status(plugin::Store*)> load;
   // Optional: an error refuses what open() has found. Until then the engine is open for reading only, if it
   // can be. Where that finds no database, this is asked whether an empty one would do.
   std::function<plugin::Status(const Recovered&)> accept;
   std::function<plugin::Status()> before_writing;    // optional; runs before open() may change a file
-  bool checks_values = false;                        // with `accept`: open() reads them despite index records
+  bool checks_values = false;                        // open() reads them despite index records
   std::shared_ptr<telemetry::StoreMetrics> metrics;  // counted on the loop; may be null
   Clock* stopwatch = nullptr;                        // times work for them; null: the executor's clock
   uint32_t worker_threads = 0;                       // of Lane::kEncode; 0: the loop copies records
@@ -292,7 +292,7 @@ class Store {
     UniqueFunction<void(const Proof&)> on_proof;
   };
 
-  // Blocking; before the loop runs, or with beside_loop on any thread: then nobody else may use the
+  // Blocking; before the loop runs, or on a helper thread: then nobody else may use the
   // directory, and the store belongs to the loop from its return on. Opens the engine in `directory`,
   // rebuilds index (and a part of the cache) from it. With index records it reads no value, so it neither
   // fills the cache nor finds a damaged record.
@@ -412,6 +412,8 @@ class Store {
   // scan of everything, which an empty `hashed` saves). The view does not see later compactions.
   virtual void freeze(UniqueFunction<void(const plugin::Status&, Frozen)> frozen,
                       UniqueFunction<void(const Hash&)> hashed) = 0;
+  // For damage that the reader of a frozen view has found; see Events::on_damage.
+  virtual void report_damage(const std::string& what) = 0;
 
   // ---- Space.
   virtual uint64_t disk_size() const = 0;     // of the engine; refreshed now and then

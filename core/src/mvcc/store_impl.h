@@ -97,6 +97,7 @@ class StoreImpl final : public Store {
   void hash_all(UniqueFunction<void(const Hash&)> done, UniqueFunction<bool()> wanted) override;
   void freeze(UniqueFunction<void(const plugin::Status&, Frozen)> frozen,
               UniqueFunction<void(const Hash&)> hashed) override;
+  void report_damage(const std::string& what) override { writer_.report_damage(what); }
   uint64_t state_hash() const override { return state_.state_hash; }
   std::optional<Proof> proof(int64_t from, int64_t to) const override {
     return writer_.ledger().proof(from, to);

@@ -42,6 +42,7 @@ std::string encode(const Hello& hello) {
   }
   out.varint_field(13, hello.handshake);
   if (hello.priority) out.varint_field(14, *hello.priority + 1);
+  out.varint_field(15, hello.verifies_digest);
   return finish(out);
 }
 
@@ -93,6 +94,9 @@ bool decode(std::string_view bytes, Hello* out) {
         break;
       case 14:
         if (v >= 1 && v <= 10) out->priority = static_cast<uint32_t>(v - 1);
+        break;
+      case 15:
+        out->verifies_digest = v != 0;
         break;
       default:
         break;

@@ -60,6 +60,7 @@ struct Hello {
   // A random number, which the calls of this handshake name (kSenderHeader). 0: they name none.
   uint64_t handshake = 0;
   std::optional<uint32_t> priority;  // as a leader, 0 to 9; none before 0.5.0
+  bool verifies_digest = false;      // of a snapshot, and so needs no HashKV; since 0.5.0
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 

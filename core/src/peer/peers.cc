@@ -193,7 +193,8 @@ Hello Peers::hello_to(MemberId member, Lane lane) const {
           .last_index = own.last_index,
           .boot = boot_,
           .urls = hooks_.own_urls ? hooks_.own_urls() : std::vector<std::string>(),
-          .priority = self_.priority};
+          .priority = self_.priority,
+          .verifies_digest = true};
 }
 
 std::unique_ptr<Link> Peers::link_to(MemberId member, Lane lane) {

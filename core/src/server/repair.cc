@@ -111,6 +111,7 @@ Snapshots::Hooks StateRepair::snapshot_hooks() {
     auto at = leader->members.find(member);
     return at != leader->members.end() && at->second.state == raft::ProgressState::kSnapshot;
   };
+  hooks.needs_hash = [this](MemberId member) { return !replica_.cluster->verifies_digest(member); };
   hooks.call = [this](MemberId to, std::string_view method, plugin::Buffer request, uint64_t deadline_ns,
                       peer::Reply done) {
     replica_.cluster->peers()->call_bulk(to, method, std::move(request), deadline_ns, std::move(done));

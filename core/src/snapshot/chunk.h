@@ -37,7 +37,7 @@ struct Head {
 
 struct Totals {
   std::array<uint64_t, mvcc::kKeyspaces> entries{};
-  uint32_t hash_kv = 0;  // etcd's HashKV at the state's revision
+  uint32_t hash_kv = 0;  // etcd's HashKV at the state's revision; 0 for a receiver that does not use it
   friend bool operator==(const Totals&, const Totals&) = default;
 };
 

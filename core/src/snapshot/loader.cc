@@ -95,6 +95,10 @@ Status Loader::collect(const EntryPart& entry, Batch* batch) {
     return damaged("has an entry that fails its own checksum: the sender's engine is damaged");
   batch->operations.push_back({plugin::WriteKind::kPut, entry.keyspace, entry.key, value});
   ++entries_[entry.keyspace];
+  mvcc::Revision revision;
+  bool tombstone = false;
+  if (entry.keyspace == mvcc::kRecordsKeyspace && mvcc::parse_record_key(entry.key, &revision, &tombstone))
+    digest_ += mvcc::digest_of(mvcc::tally_of(revision, tombstone), value);
   return {};
 }
 

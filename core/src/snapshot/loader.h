@@ -25,6 +25,7 @@ class Loader {
 
   uint64_t next() const { return next_; }  // the number of the chunk that add() wants
   uint64_t records() const { return entries_[mvcc::kRecordsKeyspace]; }  // so far
+  uint64_t digest() const { return digest_; }                            // as mvcc::Recovered has it
   bool complete() const { return totals_.has_value(); }
   // REQUIRES: next() > 0; complete().
   const Head& head() const { return head_; }
@@ -45,6 +46,7 @@ class Loader {
   const bool index_records_;
   uint64_t next_ = 0;
   uint64_t stream_ = 0;
+  uint64_t digest_ = 0;
   plugin::Mark mark_ = 0;
   Head head_;
   std::array<uint64_t, mvcc::kKeyspaces> entries_{};

@@ -61,13 +61,24 @@ class Source::Sink final : public plugin::ReadSink {
     }
     place_.offset = 0;
     ++place_.entries[place_.keyspace];
-    return 1;
+    return place_.keyspace == mvcc::kRecordsKeyspace ? check_record(key, value) : 1;
   }
 
   Status status;
   bool full = false;
 
  private:
+  uint32_t check_record(ByteView key, ByteView value) {
+    mvcc::Revision revision;
+    bool tombstone = false;
+    ByteView record;
+    if (!mvcc::parse_record_key(key, &revision, &tombstone) || !mvcc::open_record(key, value, &record)) {
+      status = Status(Code::kCorruption, "the record of " + mvcc::describe(revision) + " fails its checksum");
+      return stop();
+    }
+    place_.records += mvcc::tally_of(revision, tombstone);
+    return 1;
+  }
   uint32_t stop() {
     full = true;
     return 0;
@@ -97,6 +108,8 @@ Status Source::read(uint64_t number, std::optional<uint32_t> hash_kv, plugin::Bu
     if (place.keyspace == mvcc::kKeyspaces) {
       last_ = at;
       if (at != number) return Status(Code::kNotFound, "the snapshot ends with chunk " + std::to_string(at));
+      if (const auto& contents = head_.state.contents; contents && contents->records != place.records)
+        return Status(Code::kCorruption, mvcc::describe_difference(contents->records, place.records));
       if (!hash_kv) return Status(Code::kBusy, "the snapshot's hash is not known yet");
       *out = write_end(stream_, number, {place.entries, *hash_kv});
       return {};

@@ -22,7 +22,7 @@ class Source {
 
   // Errors: busy (it is the end, and `hash_kv` is not known yet), not_found (far behind the last chunk that
   // was read, or behind the end), view_expired (the engine was reopened: a new snapshot is needed),
-  // corruption (the engine's), io.
+  // corruption (a record is damaged or missing), io.
   plugin::Status read(uint64_t number, std::optional<uint32_t> hash_kv, plugin::Buffer* out);
 
   const Head& head() const { return head_; }
@@ -38,6 +38,7 @@ class Source {
     std::string key;
     uint64_t offset = 0;                               // in its value
     std::array<uint64_t, mvcc::kKeyspaces> entries{};  // sent before
+    mvcc::Tally records;                               // of them
   };
   // Reading a value from the engine again for each of its chunks would take quadratic time.
   struct SplitValue {

@@ -278,6 +278,10 @@ void Cluster::on_message(MemberId from, raft::Message message) {
 void Cluster::on_greeted(MemberId from, const peer::Hello& hello) {
   if (hello.lane != plugin::Lane::kControl) return;
   parts_.raft.set_priority(from, hello.priority.value_or(raft::RaftCore::kDefaultPriority));
+  if (hello.verifies_digest)
+    verify_digest_.insert(from);
+  else
+    verify_digest_.erase(from);
   parts_.raft.recheck_log(from, hello.last_index);
   parts_.scheduler.schedule();
 }

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -103,6 +104,8 @@ class Cluster final : public Outbox {
     return peers_ ? peers_->connected_since_ns(member) : 0;
   }
   void stop(const api::RpcError& why);
+  // As in the member's last Hello.
+  bool verifies_digest(MemberId member) const { return verify_digest_.contains(member); }
 
  private:
   struct Transfer {
@@ -142,6 +145,7 @@ class Cluster final : public Outbox {
   Term logged_term_;  // of the leader that the log has named; 0: none, or it is lost
   std::map<MemberId, uint32_t> protocols_;
   std::vector<Transfer> transfers_;
+  std::set<MemberId> verify_digest_;
 };
 
 }  // namespace quorate::server

@@ -15,12 +15,16 @@ using plugin::Code;
 using plugin::Status;
 
 constexpr uint64_t kMillisecond = 1'000'000;
-constexpr uint32_t kWindow = 4;  // chunks asked for or waiting to be written
+constexpr uint32_t kWindow = 4;  // chunks asked for
+// Those, and the ones that wait to be written: the sender goes on reading while this member syncs a table.
+constexpr uint32_t kMostBuffered = 16;
 // Chunks that come together share the way: on a slow one none of them would be there in time.
 constexpr uint64_t kSlowAnswer = 2000 * kMillisecond;
 constexpr uint64_t kAnswerTime = 30'000 * kMillisecond;
 constexpr uint64_t kFirstPause = 100 * kMillisecond;
 constexpr uint64_t kLongestPause = 2000 * kMillisecond;
+// A pause of this length, such as the sync of a table, may be made up for within the rate limit.
+constexpr uint64_t kRateCredit = 250 * kMillisecond;
 constexpr uint32_t kMostDamaged = 16;
 
 bool is_passing(api::GrpcCode code) {
@@ -43,7 +47,7 @@ SnapshotFetch::SnapshotFetch(Parts parts, raft::SnapshotOffer offer, Done done)
 SnapshotFetch::~SnapshotFetch() = default;
 
 void SnapshotFetch::start() {
-  progress_ns_ = now();
+  progress_ns_ = not_before_ns_ = now();
   work(
       Lane::kBulk, [this] { return prepare(); }, [this] { ask_more(); });
 }
@@ -102,7 +106,7 @@ void SnapshotFetch::ask_more() {
     const uint64_t ahead = next_ask_ - next_write_;
     if (!again_.empty()) {
       ask(again_.extract(again_.begin()).value());
-    } else if (next_ask_ < end_ && ahead < window) {
+    } else if (next_ask_ < end_ && ahead < (window == 1 ? 1 : kMostBuffered)) {
       ask(next_ask_++);
     } else {
       break;
@@ -152,7 +156,8 @@ void SnapshotFetch::answered(uint64_t number, uint64_t asked_ns, const api::RpcE
     pause_ns_ = 0;
     progress_ns_ = now();
     if (const uint64_t rate = parts_.options.bytes_per_second; rate != 0)
-      not_before_ns_ = std::max(not_before_ns_, now()) + reply.size() * 1'000'000'000 / rate;
+      not_before_ns_ = std::max(not_before_ns_, now() - std::min(now(), kRateCredit)) +
+                       reply.size() * 1'000'000'000 / rate;
     write_next();
   } else {
     if (error.grpc_code == api::GrpcCode::kResourceExhausted) progress_ns_ = now();  // it is busy for us
@@ -200,7 +205,6 @@ void SnapshotFetch::write_next() {
         }
         is_here_ = true;
         events_ = parts_.hooks.store_events();
-        totals_ = receiver_->loader().totals();
         parts_.runtime.executor->cancel(std::exchange(timer_, 0));
         work(
             Lane::kRead, [this] { return open_store(); }, [this] { compare(); });
@@ -229,7 +233,7 @@ Status SnapshotFetch::open_store() {
   if (Status s = receiver_->close(); !s.ok()) return s;
   const std::string path = parts_.directory.path(directory_);
   mvcc::StoreOptions options = parts_.options.store;
-  options.beside_loop = true;
+  options.checks_values = true;
   if (options.is_volatile) options.load = snapshot::load_kept(parts_.runtime.files, path, true);
   return mvcc::Store::open(parts_.runtime, parts_.options.engine, path, parts_.options.engine_options,
                            options, std::move(events_), &store_, &recovered_);
@@ -242,16 +246,9 @@ void SnapshotFetch::compare() {
       recovered_.compacted != state.compacted || store_->state_hash() != state.state_hash)
     return finish(
         Status(Code::kCorruption, "the engine opens with a different state than was written to it"));
-  store_->hash_kv(0, [weak = weak_from_this()](const mvcc::Store::Hash& hash) {
-    auto self = weak.lock();
-    if (!self || self->over_) return;
-    if (hash.error != mvcc::ReadError::kNone) return self->finish(Status(Code::kIo, hash.text));
-    if (hash.hash != self->totals_.hash_kv)
-      return self->finish(Status(Code::kCorruption, "what arrived hashes to " + std::to_string(hash.hash) +
-                                                        ", and the leader's keys to " +
-                                                        std::to_string(self->totals_.hash_kv)));
-    self->finish({});
-  });
+  if (recovered_.digest != receiver_->loader().digest())
+    return finish(Status(Code::kCorruption, "the engine returns other records than were written to it"));
+  finish({});
 }
 
 void SnapshotFetch::finish(const Status& status) {

@@ -73,7 +73,6 @@ class SnapshotFetch : public std::enable_shared_from_this<SnapshotFetch> {
   mvcc::Store::Events events_;
   std::unique_ptr<mvcc::Store> store_;
   mvcc::Recovered recovered_;
-  snapshot::Totals totals_;
   telemetry::Progress progress_{parts_.runtime, "receiving a snapshot", "records"};
 
   uint64_t stream_ = 0;  // 0: the head has not come

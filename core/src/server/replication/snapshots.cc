@@ -87,7 +87,8 @@ class Snapshots::Outgoing : public std::enable_shared_from_this<Outgoing> {
     bool fetches = false;
   };
 
-  void freeze(mvcc::Store* store);
+  void freeze(mvcc::Store* store, bool with_hash);
+  bool has_hash() const { return has_hash_; }
   void add(MemberId member) {
     members_[member] = {.seen_ns = now(), .added_ns = now()};
     owner_.sent_.try_emplace(member);
@@ -155,11 +156,25 @@ class Snapshots::Outgoing : public std::enable_shared_from_this<Outgoing> {
   std::map<MemberId, Member> members_;
   std::deque<Call> calls_;
   std::vector<Call> for_hash_;  // the end, which waits for the hash
+  bool has_hash_ = false;
   bool reading_ = false;
   bool over_ = false;
 };
 
-void Snapshots::Outgoing::freeze(mvcc::Store* store) {
+void Snapshots::Outgoing::freeze(mvcc::Store* store, bool with_hash) {
+  has_hash_ = with_hash;
+  UniqueFunction<void(const mvcc::Store::Hash&)> hashed;
+  if (with_hash) {
+    hashed = [self = shared_from_this(), this](const mvcc::Store::Hash& hash) {
+      if (!*alive_ || over_) return;
+      if (hash.error != mvcc::ReadError::kNone) return end(Status(Code::kIo, hash.text));
+      hash_kv_ = hash.hash;
+      for (Call& call : std::exchange(for_hash_, {})) calls_.push_back(std::move(call));
+      read_next();
+    };
+  } else {
+    hash_kv_ = 0;
+  }
   store->freeze(
       [self = shared_from_this(), this](const Status& status, mvcc::Store::Frozen frozen) {
         if (!*alive_ || over_) return;
@@ -173,13 +188,7 @@ void Snapshots::Outgoing::freeze(mvcc::Store* store) {
             Lane::kBulk, [=] { *read = read_members(shared->view.get(), members.get()); },
             guarded([=, this] { read->ok() ? ready(shared, *members) : end(*read); }));
       },
-      [self = shared_from_this(), this](const mvcc::Store::Hash& hash) {
-        if (!*alive_ || over_) return;
-        if (hash.error != mvcc::ReadError::kNone) return end(Status(Code::kIo, hash.text));
-        hash_kv_ = hash.hash;
-        for (Call& call : std::exchange(for_hash_, {})) calls_.push_back(std::move(call));
-        read_next();
-      });
+      std::move(hashed));
 }
 
 void Snapshots::Outgoing::ready(const std::shared_ptr<mvcc::Store::Frozen>& frozen,
@@ -258,6 +267,8 @@ void Snapshots::Outgoing::answered(Call call, const Status& status, plugin::Buff
   if (status.code() == Code::kNotFound) return call.answer({GrpcCode::kOutOfRange, status.text()}, {});
   call.answer({GrpcCode::kNotFound, status.text()}, {});
   end(status);
+  if (mvcc::Store* store = owner_.hooks_.store(); store != nullptr && status.code() == Code::kCorruption)
+    store->report_damage(status.text());
 }
 
 bool Snapshots::Outgoing::tidy() {
@@ -319,8 +330,9 @@ Snapshots::~Snapshots() { *alive_ = false; }
 std::shared_ptr<Snapshots::Outgoing> Snapshots::share(MemberId member, Index least) {
   std::erase_if(outgoing_, [](const auto& outgoing) { return outgoing->over(); });
   for (const auto& outgoing : outgoing_) least = std::max(least, outgoing->least_for(member));
-  const auto at = std::find_if(outgoing_.begin(), outgoing_.end(),
-                               [&](const auto& outgoing) { return outgoing->pin() >= least; });
+  const auto at = std::find_if(outgoing_.begin(), outgoing_.end(), [&](const auto& outgoing) {
+    return outgoing->pin() >= least && (outgoing->has_hash() || !needs_hash(member));
+  });
   const std::shared_ptr<Outgoing> shared = at == outgoing_.end() ? nullptr : *at;
   for (const auto& outgoing : outgoing_)
     if (outgoing != shared) outgoing->forget(member);
@@ -338,7 +350,7 @@ void Snapshots::need(MemberId member, Index least) {
     outgoing_.push_back(std::make_shared<Outgoing>(this, store->applied()));
     auto outgoing = outgoing_.back();
     outgoing->add(member);
-    outgoing->freeze(store);
+    outgoing->freeze(store, needs_hash(member));
     if (timer_ == 0) housekeeping();
   });
 }
