@@ -56,6 +56,7 @@ void Server::assemble_pipeline() {
       r.runtime, *r.raft, *r.wal, r.options.budget.lagging_log(),
       LogRetention::Hooks{
           .max_bytes = [&r] { return std::max(r.options.retained_log_bytes, r.store->logical_size()); },
+          .store_bytes = [&r] { return r.store->logical_size(); },
           .out_of_space = [&r] { return r.member_health->is_out_of_space(); },
           .on_fed = [&r] { r.scheduler->schedule(); }});
   r.pipeline = std::make_unique<Pipeline>(Pipeline::Parts{.runtime = r.runtime,

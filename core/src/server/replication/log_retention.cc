@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/buggify.h"
+#include "base/mutant.h"
 #include "server/replication/single_member.h"
 #include "telemetry/log.h"
 
@@ -13,6 +14,7 @@ namespace {
 constexpr uint64_t kUpdateIntervalNs = 100'000'000;
 // For a member that has its snapshot and takes no entries. Snapshots times the transfer itself.
 constexpr uint64_t kStallTimeoutNs = 300'000'000'000;
+constexpr uint64_t kAbsenceNs = 600'000'000'000;
 constexpr uint64_t kReadBytes = 2u << 20;
 
 }  // namespace
@@ -55,9 +57,11 @@ void LogRetention::pin(Index index) {
 void LogRetention::trim_memory(Index applied) {
   // What is always kept, and what is kept while some member may lack it.
   constexpr uint64_t kRecentBytes = 2u << 20, kCatchUpBytes = 16u << 20;
-  if (is_single_member(raft_) || buggify("server: the log leaves memory early", 10'000) ||
+  if (is_single_member(raft_)) return raft_.compact(applied);
+  retain_for_absent();
+  if (buggify("server: the log leaves memory early", 10'000) ||
       (!members_.empty() && buggify("server: a member catches up from the disk", 900'000)))
-    return raft_.compact(applied);
+    return drop_from_memory(applied);
   const raft::RaftLog& log = raft_.log();
   if (log.bytes() <= kRecentBytes) return;
   Index needed_after = pinned_;
@@ -76,7 +80,52 @@ void LogRetention::trim_memory(Index applied) {
     bytes -= log.at(++to).bytes();
   // Early, because the WAL releases entries before memory drops them.
   if (log.bytes() > max_memory_bytes_ / 4) retain_for_lagging(to);
-  raft_.compact(to);
+  drop_from_memory(to);
+}
+
+void LogRetention::drop_from_memory(Index up_to) {
+  const uint64_t before = raft_.log().bytes();
+  raft_.compact(up_to);
+  for (auto& [id, member] : members_)
+    if (up_to > member.after) member.missed_bytes += before - raft_.log().bytes();
+}
+
+// At once, because the WAL may release the member's next entry at any time.
+void LogRetention::retain_for_absent() {
+  const raft::Leader* leader = raft_.as_leader();
+  if (leader == nullptr) return absent_.clear();
+  for (const auto& [id, progress] : leader->members) {
+    if (progress.state == raft::ProgressState::kReplicate && !absent_.empty()) absent_.erase(id);
+    if (progress.state != raft::ProgressState::kProbe || members_.contains(id) ||
+        std::exchange(absent_[id], raft_.term()) == raft_.term())
+      continue;
+    // A new leader does not know the member's log, and keeps all that it has.
+    const Index after = std::max({progress.match, raft_.log().base().index, wal_.discarded()});
+    if (progress.next <= after || hooks_.out_of_space()) continue;
+    members_[id] = {.after = after, .progress_ns = now_ns(), .only_lags = true};
+    publish();
+  }
+}
+
+bool LogRetention::waits_for_absent(MemberId id, const Member& member) {
+  absent_[id] = raft_.term();
+  const char* reason = space_limit(member);
+  if (now_ns() - member.progress_ns > kAbsenceNs && !QUORATE_MUTANT(143))
+    reason = "it was away for 10 minutes";
+  // The member writes entries twice, and a snapshot once.
+  if (member.missed_bytes != 0 && member.missed_bytes + raft_.log().bytes() > hooks_.store_bytes() / 2)
+    reason = "it has missed more than half of the size of the store";
+  if (reason == nullptr) return true;
+  log_info(runtime_.log, "stopped keeping the log for a member that is away; it may need a snapshot",
+           {{"remote-peer-id", id}, {"detail", reason}});
+  return false;
+}
+
+// Null: the disk allows the member's log.
+const char* LogRetention::space_limit(const Member& member) const {
+  if (hooks_.out_of_space()) return "the disk is full";
+  if (member.after >= wal_.discarded()) return nullptr;
+  return "the log exceeds its size limit or half of the free disk space";
 }
 
 // A snapshot would fail the calls of a follower that has only had a hiccup during heavy writes.
@@ -97,7 +146,9 @@ bool LogRetention::still_needs_log(MemberId id, Member& member) {
   const raft::Leader* leader = raft_.as_leader();
   if (leader == nullptr || !leader->members.contains(id)) return false;
   const raft::Progress& progress = leader->members.at(id);
-  if (member.only_lags && progress.state != raft::ProgressState::kReplicate) return false;
+  if (member.only_lags && progress.state == raft::ProgressState::kSnapshot) return false;
+  const bool is_absent = member.only_lags && progress.state == raft::ProgressState::kProbe;
+  if (std::exchange(member.is_absent, is_absent) && !is_absent) member.progress_ns = now_ns();
   if (progress.state == raft::ProgressState::kSnapshot) {
     if (progress.snapshot) member.after = progress.snapshot->index;
     member.progress_ns = now_ns();
@@ -106,16 +157,16 @@ bool LogRetention::still_needs_log(MemberId id, Member& member) {
     if (progress.match > member.after) {
       member.after = progress.match;
       member.progress_ns = now_ns();
+      member.missed_bytes = 0;
     }
+    if (is_absent) return waits_for_absent(id, member);
     // To have reached the entries in memory is not enough: under load the oldest ones leave it next.
     const Index target = std::exchange(member.target, raft_.commit_index());
     if (progress.match >= std::max(target, raft_.log().base().index)) return false;
   }
-  const char* reason = nullptr;
-  if (now_ns() - member.progress_ns > kStallTimeoutNs) reason = "the member takes no entries";
-  if (member.after < wal_.discarded())
-    reason = "the log exceeds its size limit or half of the free disk space";
-  if (hooks_.out_of_space()) reason = "the disk is full";
+  const char* reason = space_limit(member);
+  if (reason == nullptr && now_ns() - member.progress_ns > kStallTimeoutNs)
+    reason = "the member takes no entries";
   if (reason == nullptr) return true;
   log_warn(runtime_.log, "stopped keeping the log for a member that is behind; it may need another snapshot",
            {{"remote-peer-id", id}, {"detail", reason}});

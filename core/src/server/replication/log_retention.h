@@ -1,5 +1,6 @@
 // Decides how much of the applied log is kept for other members: in memory for those that lag, and on a
-// leader's disk for those that lag further or are sent a snapshot (docs/adr/0016-catching-up-from-disk.md).
+// leader's disk for those that lag further, are away or get a snapshot
+// (docs/adr/0016-catching-up-from-disk.md).
 //
 // [loop], [no-block]
 #pragma once
@@ -18,8 +19,9 @@ class LogRetention {
  public:
   struct Hooks {
     std::function<uint64_t()> max_bytes;  // of retained segments
-    std::function<bool()> out_of_space;   // the log's disk or the engine's is full
-    std::function<void()> on_fed;         // the Raft core has new output
+    std::function<uint64_t()> store_bytes;
+    std::function<bool()> out_of_space;  // the log's disk or the engine's is full
+    std::function<void()> on_fed;        // the Raft core has new output
   };
 
   // `raft`, `wal` and the parts of `runtime` are borrowed.
@@ -47,10 +49,16 @@ class LogRetention {
     Index target = Index(UINT64_MAX);  // the commit index at the last update
     uint64_t progress_ns = 0;
     wal::ReadCursor cursor;
-    bool only_lags = false;  // it was sent no snapshot
+    bool only_lags = false;     // it was sent no snapshot
+    bool is_absent = false;     // at the last update
+    uint64_t missed_bytes = 0;  // that have left memory since its last progress
   };
 
   void retain_for_lagging(Index up_to);
+  void retain_for_absent();
+  void drop_from_memory(Index up_to);
+  bool waits_for_absent(MemberId id, const Member& member);
+  const char* space_limit(const Member& member) const;
   bool still_needs_log(MemberId id, Member& member);
   void on_read(const raft::EntriesWanted& wanted, const plugin::Status& status, wal::ReadResult result);
   Index oldest() const;
@@ -64,6 +72,8 @@ class LogRetention {
   const Hooks hooks_;
   Index pinned_ = Index(UINT64_MAX);
   std::map<MemberId, Member> members_;
+  std::map<MemberId, Term>
+      absent_;  // for which the log was retained in that term, since they last replicated
   TimerId timer_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
