@@ -40,6 +40,9 @@ const std::vector<NamedWorkload>& named_workloads() {
                          format("YCSB %c on 100,000 keys: %s", toupper(mix), description),
                          format("ycsb %c --conns=10 --clients=100", mix)};
   };
+  const auto list = [](const char* flags) {
+    return format("list --keys=20000 --val-size=4096 --limit=500 --conns=4 --clients=4%s", flags);
+  };
   const auto replay = [](const char* flags) {
     return format("watch-replay --keys=10000 --val-size=10000 --timeout=10m %s", flags);
   };
@@ -49,6 +52,8 @@ const std::vector<NamedWorkload>& named_workloads() {
       {"put-rate", "256-byte puts at a fixed 1,000 a second", put("--conns=10 --clients=1000 --rate=1000")},
       {"put-tls", "256-byte puts from 100 clients over TLS", put("--conns=100 --clients=100 --tls")},
       {"put-json", "256-byte puts from 100 clients over JSON", put("--clients=100 --protocol=json")},
+      {"put-16k", "16 KiB puts from 100 clients",
+       "put --key-space-size=2000 --val-size=16384 --conns=10 --clients=100 --warmup=2s --duration=2s"},
       {"put-100k", "100 kB puts from 16 clients",
        "put --key-space-size=2000 --val-size=100000 --conns=4 --clients=16"},
       {"overwrite-4k", "4 KiB overwrites of 20,000 keys, 100 in flight, compacted every 2 s",
@@ -63,6 +68,14 @@ const std::vector<NamedWorkload>& named_workloads() {
       {"get-10m", "Point reads of 10 million keys from 100 clients", get("10000000")},
       {"list-4k", "Pages of 500 values of 4 KiB, from 600 MB",
        "list --keys=150000 --val-size=4096 --limit=500 --conns=4 --clients=4"},
+      {"list-cached", "Pages of 500 values of 4 KiB, from 80 MB", list("")},
+      {"list-uncached", "The same without Quorate's record cache", list(" --no-cache")},
+      {"list-json", "The same as list-cached, over JSON", list(" --protocol=json")},
+      {"list-sparse", "Lists of 4,000 uncached values of 200 bytes, written between values of 16 kB",
+       "list --keys=4000 --limit=4000 --val-size=200 --filler-size=16000 --conns=4 --clients=4 --no-cache"},
+      {"watch-16k", "16 KiB puts, each with an event for one prev_kv watcher",
+       "watch-latency --streams=1 --watchers-per-stream=1 --clients=100 --put-rate=0 --val-size=16384 "
+       "--prevkv"},
       {"watch-latency", "Events for 100 watchers on 10 connections, at 500 puts a second",
        "watch-latency --conns=10 --streams=100 --watchers-per-stream=1 --clients=100 --put-rate=500 "
        "--val-size=256"},
@@ -346,10 +359,24 @@ class Trial {
 };
 
 // 0 if the sample has none.
-double rate_of(const Sample& sample) {
+double figure_of(const Sample& sample, std::string_view id) {
   for (const Figure& figure : sample.figures)
-    if (figure.id == "ops_per_s") return figure.value;
+    if (figure.id == id) return figure.value;
   return 0;
+}
+double rate_of(const Sample& sample) { return figure_of(sample, "ops_per_s"); }
+
+// The cores with which an etcd that scaled perfectly would reach the rate at which the event loop is full.
+// With several members, etcd's CPU time is their sum and cannot be compared with one loop's.
+void add_cores(const Comparison& comparison, Sample& sample) {
+  const double loop_us = figure_of(sample, "loop_cpu_us");
+  if (loop_us == 0 || comparison.members != 1 || !comparison.servers[0].plugins.empty()) return;
+  for (const Sample& etcd : comparison.samples) {
+    if (etcd.server == 0 && etcd.workload == sample.workload && etcd.round == sample.round &&
+        etcd.error.empty())
+      return sample.figures.push_back(
+          {"cores", "Cores: etcd's CPU / event loop's", figure_of(etcd, "server_cpu_us") / loop_us});
+  }
 }
 
 // Sets the rate of get-10m against that of get-1m on the same server in the same round.
@@ -577,6 +604,7 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
   }
   for (Sample& sample : comparison.samples) {
     add_scaling(comparison, sample);
+    add_cores(comparison, sample);
     if (!sample.error.empty() && status == 0) status = 1;
   }
   comparison.check_data_sizes();

@@ -217,12 +217,22 @@ class Read final : public Workload {
         random_(~arguments.number("seed")),
         limit_(arguments.has("limit") ? std::min(arguments.number("limit"), data_.keys()) : 0),
         serializable_(is_serializable(arguments)),
-        preload_(arguments.on("preload")) {}
+        preload_(arguments.on("preload")),
+        filler_size_(arguments.has("filler-size") ? arguments.number("filler-size") : 0) {}
 
   std::vector<std::string> kinds() const override { return {limit_ == 0 ? "get" : "page"}; }
 
   void preload(Session& session, bool show_progress) override {
-    if (preload_) data_.preload(session, *this, show_progress);
+    if (!preload_) return;
+    if (filler_size_ == 0) return data_.preload(session, *this, show_progress);
+    Dataset filler(data_.prefix() + "-", 16, data_.keys(), filler_size_, 0);  // sorts before the pages
+    const auto make = [&](std::string& put, uint64_t number) {
+      Dataset& data = number % 2 == 0 ? data_ : filler;
+      data.append_put(put, number / 2);
+      count_put(data.entry_size());
+    };
+    Preload{2 * data_.keys(), std::max(data_.entry_size(), filler.entry_size()), make, {}}.run(session,
+                                                                                               show_progress);
   }
 
   void next(Operation& operation) override {
@@ -245,6 +255,7 @@ class Read final : public Workload {
   Random random_;
   const uint64_t limit_;
   const bool serializable_, preload_;
+  const uint64_t filler_size_;
 };
 
 // Ranks from 0 with YCSB's skew, by the method of Gray and others (SIGMOD 1994).
@@ -419,7 +430,9 @@ std::vector<Command> kv_commands() {
        make<Read>},
       {"list", "", "Write keys, then read pages that start at random ones", 0, 0,
        with_pace({keys, key_size, value_size_flag("4096"), prefix_flag("list"), consistency, preload,
-                  Flag{"limit", Flag::kPositive, "500", "Keys per page"}}),
+                  Flag{"limit", Flag::kPositive, "500", "Keys per page"},
+                  Flag{"filler-size", Flag::kSize, "0",
+                       "After each key, write a value of this size that is not read"}}),
        make<Read>},
       {"ycsb", "A|B|C|D|E|F", "Write keys, then run a core mix of YCSB", 1, 1,
        with_compaction(with_pace(
