@@ -49,7 +49,9 @@ plugin::Status LimitsFile::parse(const Contents& contents) {
 void LimitsFile::publish() {
   apply_(limits_);
   log_->write(plugin::LogLevel::kInfo, kLimitsCaller, "loaded the limits",
-              json_fields({{"file", path_}, {"limits", std::to_string(limits_.limits.size())}}));
+              json_fields({{"file", path_},
+                           {"limits", std::to_string(limits_.limits.size())},
+                           {"quotas", std::to_string(limits_.quotas.size())}}));
 }
 
 void LimitsFile::keep_reloading(const std::stop_token& stop) {

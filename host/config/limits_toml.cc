@@ -90,15 +90,10 @@ class LimitsReader : TomlReader {
   explicit LimitsReader(const std::string& file) : TomlReader(file) {}
 
   Status read(const toml::table& root, CallerLimits* out) {
-    if (Status s = check_keys(root, "", {"limit"}); !s.ok()) return s;
-    const toml::node* node = root.get("limit");
-    if (node != nullptr && !(node->is_array() && node->as_array()->empty())) {
-      if (!node->is_array_of_tables())
-        return wrong(*node, "limit", "is not a list of tables; write [[limit]]");
-      for (const toml::node& item : *node->as_array())
-        if (Status s = read_limit(*item.as_table()); !s.ok()) return s;
-    }
-    *out = {std::move(limits_), {}};
+    if (Status s = check_keys(root, "", {"limit", "quota"}); !s.ok()) return s;
+    if (Status s = read_tables(root, "limit", &LimitsReader::read_limit); !s.ok()) return s;
+    if (Status s = read_tables(root, "quota", &LimitsReader::read_quota); !s.ok()) return s;
+    *out = {.limits = std::move(limits_), .quotas = std::move(quotas_)};
     if (!networks_->limits.empty())
       out->find_address = [networks = networks_](std::string_view address) {
         return networks->find(address);
@@ -107,6 +102,17 @@ class LimitsReader : TomlReader {
   }
 
  private:
+  Status read_tables(const toml::table& root, const std::string& name,
+                     Status (LimitsReader::*read_one)(const toml::table&)) {
+    const toml::node* node = root.get(name);
+    if (node == nullptr || (node->is_array() && node->as_array()->empty())) return {};
+    if (!node->is_array_of_tables())
+      return wrong(*node, name, "is not a list of tables; write [[" + name + "]]");
+    for (const toml::node& item : *node->as_array())
+      if (Status s = (this->*read_one)(*item.as_table()); !s.ok()) return s;
+    return {};
+  }
+
   Status read_limit(const toml::table& table) {
     CallerLimit limit;
     Status status = check_keys(table, "limit.",
@@ -116,16 +122,70 @@ class LimitsReader : TomlReader {
     if (status.ok()) status = read_rate(table, "writes", &limit.writes);
     if (status.ok()) status = read_rate(table, "bytes", &limit.bytes);
     if (!status.ok()) return status;
-    if (const toml::node* node = table.get("watches")) {
-      if (!node->is_integer() || node->as_integer()->get() < 0)
-        return wrong(*node, "limit.watches", "must be a whole number from 0 on, without quotes");
-      limit.watches = node->as_integer()->get();
-    }
-    if (const toml::node* node = table.get("enforce")) {
-      if (!node->is_boolean()) return wrong(*node, "limit.enforce", "must be true or false, without quotes");
-      limit.enforce = node->as_boolean()->get();
-    }
+    status = read_count(table, "limit", "watches", &limit.watches);
+    if (status.ok()) status = read_enforce(table, "limit", &limit.enforce);
     limits_.push_back(std::move(limit));
+    return status;
+  }
+
+  Status read_quota(const toml::table& table) {
+    if (quotas_.size() == PrefixQuota::kMaxCount)
+      return wrong(
+          table, "quota",
+          "there may be at most " + std::to_string(PrefixQuota::kMaxCount) + "; use shorter prefixes");
+    PrefixQuota quota;
+    Status status = check_keys(table, "quota.", {"prefix", "size", "keys", "enforce"});
+    if (status.ok()) status = read_prefix(table, &quota.prefix);
+    if (status.ok()) status = read_count(table, "quota", "keys", &quota.keys);
+    if (status.ok()) status = read_enforce(table, "quota", &quota.enforce);
+    if (!status.ok()) return status;
+    if (const toml::node* node = table.get("size")) {
+      const std::optional<double> size =
+          node->is_string() ? parse_size(node->as_string()->get()) : node->value<double>();
+      if (!size || !std::isfinite(*size) || *size < 0 || *size > 0x1p62)
+        return wrong(*node, "quota.size",
+                     R"(must be a number of bytes, such as 500_000, "500 MB" or "2 GiB")");
+      quota.size = std::llround(*size);
+    }
+    if (!quota.size && !quota.keys) return wrong(table, "quota", "limits nothing; add size or keys");
+    quotas_.push_back(std::move(quota));
+    return {};
+  }
+
+  Status read_prefix(const toml::table& table, std::string* prefix) {
+    const toml::node* node = table.get("prefix");
+    if (node == nullptr) return wrong(table, "quota", R"(needs a prefix, such as prefix = "/app/")");
+    if (Status s = read_text(table, "quota", "prefix", prefix); !s.ok()) return s;
+    // A metric's label could not tell control characters apart.
+    if (prefix->size() > PrefixQuota::kMaxPrefixBytes ||
+        std::ranges::any_of(*prefix, [](uint8_t c) { return c < ' '; }))
+      return wrong(*node, "quota.prefix",
+                   "must have at most " + std::to_string(PrefixQuota::kMaxPrefixBytes) +
+                       " bytes, and no control characters");
+    for (const PrefixQuota& other : quotas_) {
+      if (other.prefix.starts_with(*prefix) || prefix->starts_with(other.prefix))
+        return wrong(
+            *node, "quota.prefix",
+            in_quotes(*prefix) + " overlaps " + in_quotes(other.prefix) + "; a key can have only one quota");
+    }
+    return {};
+  }
+
+  Status read_count(const toml::table& table, const std::string& name, const std::string& key,
+                    std::optional<uint64_t>* out) const {
+    const toml::node* node = table.get(key);
+    if (node == nullptr) return {};
+    if (!node->is_integer() || node->as_integer()->get() < 0)
+      return wrong(*node, name + "." + key, "must be a whole number from 0 on, without quotes");
+    *out = node->as_integer()->get();
+    return {};
+  }
+
+  Status read_enforce(const toml::table& table, const std::string& name, bool* out) const {
+    const toml::node* node = table.get("enforce");
+    if (node == nullptr) return {};
+    if (!node->is_boolean()) return wrong(*node, name + ".enforce", "must be true or false, without quotes");
+    *out = node->as_boolean()->get();
     return {};
   }
 
@@ -168,6 +228,7 @@ class LimitsReader : TomlReader {
   }
 
   std::vector<CallerLimit> limits_;
+  std::vector<PrefixQuota> quotas_;
   std::set<std::pair<CallerLimit::Subject, std::string>> names_;
   const std::shared_ptr<Networks> networks_ = std::make_shared<Networks>();
 };

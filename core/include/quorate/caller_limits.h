@@ -25,11 +25,21 @@ struct CallerLimit {
   bool enforce = true;              // false: a caller that exceeds it is only reported
 };
 
+// For all keys that begin with `prefix`, whoever writes them.
+struct PrefixQuota {
+  static constexpr size_t kMaxCount = 256, kMaxPrefixBytes = 256;
+
+  std::string prefix;
+  std::optional<uint64_t> size, keys;  // bytes with history, and live keys. Absent: not limited
+  bool enforce = true;                 // false: it is only reported
+};
+
 struct CallerLimits {
   std::vector<CallerLimit> limits;
   // The index of the limit for a client's address, which has no port. Called on the node's loop. May be
   // empty.
   std::function<std::optional<size_t>(std::string_view address)> find_address;
+  std::vector<PrefixQuota> quotas;  // no prefix is empty or begins with another
 };
 
 }  // namespace quorate

@@ -224,7 +224,9 @@ TABLE(UsageRequest, "quoratepb.UsageRequest", F(1, prefix), F(2, delimiter), F(3
       F(5, since_revision))
 TABLE(UsageEntry, "quoratepb.UsageEntry", F(1, name), F(2, is_key), F(3, keys), F(4, current_bytes),
       F(5, history_bytes), F(6, writes))
-TABLE(UsageResponse, "quoratepb.UsageResponse", F(1, header), F(2, total), F(3, entries))
+TABLE(QuotaUsage, "quoratepb.QuotaUsage", F(1, prefix), F(2, keys), F(3, current_bytes), F(4, history_bytes),
+      F(5, max_bytes), F(6, max_keys), F(7, is_enforced), F(8, is_counting))
+TABLE(UsageResponse, "quoratepb.UsageResponse", F(1, header), F(2, total), F(3, entries), F(4, quotas))
 TABLE(MemberRequest, "quoratepb.MemberRequest", F(1, ID), S(2, metrics))
 TABLE(MemberResponse, "quoratepb.MemberResponse", F(1, status), F(2, metrics), F(3, error), F(4, is_older))
 TABLE(LoadRequest, "quoratepb.LoadRequest", F(1, limit), F(2, order), F(3, totals))

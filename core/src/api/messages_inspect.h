@@ -25,10 +25,23 @@ struct UsageEntry {
   static const wire::MessageTable kTable;
 };
 
+struct QuotaUsage {
+  std::string_view prefix;
+  uint64_t keys = 0;
+  uint64_t current_bytes = 0;
+  uint64_t history_bytes = 0;
+  int64_t max_bytes = 0;
+  int64_t max_keys = 0;
+  bool is_enforced = false;
+  bool is_counting = false;
+  static const wire::MessageTable kTable;
+};
+
 struct UsageResponse {
   const ResponseHeader* header = nullptr;
   const UsageEntry* total = nullptr;
   wire::Repeated<UsageEntry> entries;
+  wire::Repeated<QuotaUsage> quotas;
   static const wire::MessageTable kTable;
 };
 

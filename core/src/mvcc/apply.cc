@@ -116,6 +116,8 @@ std::optional<KeyVersion> ApplyImpl::put(std::string_view key, std::string_view 
   store_.writer_.metrics().put_bytes += key.size() + value.size();
   if (previous) store_.superseded(entry, v.mod.main);
   store_.logical_size_ += logical_record_size(v);
+  if (store_.prefix_counters_.prefixes())
+    store_.prefix_counters_.on_added(key, v, previous ? &*previous : nullptr);
   if (!store_.collect_events_) return previous;
 
   Event event;
@@ -162,6 +164,7 @@ void ApplyImpl::bury(KeyEntry* entry) {
   store_.superseded(entry, v.mod.main);
   store_.buried(entry, v.mod.main + 1);
   store_.logical_size_ += logical_record_size(v);
+  if (store_.prefix_counters_.prefixes()) store_.prefix_counters_.on_added(entry->key(), v, &previous);
   if (!store_.collect_events_) return;
 
   Event event;

@@ -111,6 +111,7 @@ bool StoreImpl::compact_one(int64_t limit, uint32_t* dropped) {
     collected_.push_back({RecordKey(v.mod, v.tombstone), logical_record_size(v)});
     collected_bytes_ += logical_record_size(v);
     cache_.discard(v.ref, v.record_size + kChecksumSize);
+    if (prefix_counters_.prefixes()) prefix_counters_.on_compacted(item.entry->key(), v);
     ++*dropped;
   });
   return true;

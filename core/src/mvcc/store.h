@@ -35,6 +35,8 @@ struct StoreMetrics;
 
 namespace quorate::mvcc {
 
+class PrefixCounters;
+class PrefixSet;
 struct Usage;
 struct UsageQuery;
 
@@ -423,6 +425,9 @@ class Store {
   // let go of once `wanted` says that nobody waits.
   virtual void usage(const UsageQuery&, UniqueFunction<void(const Usage&)> done,
                      UniqueFunction<bool()> wanted) = 0;
+  // The same sums for these prefixes (usage/prefix_counters.h), kept up to date until the call names another
+  // set. Null: none.
+  virtual const PrefixCounters& count_prefixes(const std::shared_ptr<const PrefixSet>&) = 0;
   virtual uint64_t cache_bytes() const = 0;
   virtual Index synced_index() const = 0;
   // Of the batches that are kept until they are synced, which the caller limits: without the largest entry

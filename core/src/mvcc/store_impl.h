@@ -18,6 +18,7 @@
 #include "mvcc/scrub.h"
 #include "mvcc/slices.h"
 #include "mvcc/store.h"
+#include "mvcc/usage/prefix_counters.h"
 #include "telemetry/progress.h"
 
 namespace quorate {
@@ -107,6 +108,7 @@ class StoreImpl final : public Store {
   uint64_t keys() const override { return index_.live(); }
   void usage(const UsageQuery& query, UniqueFunction<void(const Usage&)> done,
              UniqueFunction<bool()> wanted) override;
+  const PrefixCounters& count_prefixes(const std::shared_ptr<const PrefixSet>& prefixes) override;
   uint64_t cache_bytes() const override { return cache_.bytes(); }
   Index synced_index() const override { return writer_.synced_index(); }
   uint64_t retained_bytes() const override { return writer_.kept_beside_largest(); }
@@ -198,6 +200,7 @@ class StoreImpl final : public Store {
   uint32_t remove_records(std::deque<Doomed>* records, uint32_t most);  // from the engine; returns how many
   void compaction_done();
 
+  void count_prefixes_slice();
   void forget_events();
   // The live version of a key, and the live keys, at that revision, which an apply under way has not
   // published.
@@ -226,6 +229,8 @@ class StoreImpl final : public Store {
   bool collect_events_ = true;
   uint64_t logical_size_ = 0;
   uint64_t removed_size_ = 0;  // what compaction has taken from it since the start
+  PrefixCounters prefix_counters_;
+  bool is_counting_prefixes_ = false;
   ReclaimTimer reclaim_timer_{runtime_, &writer_, &logical_size_};
 
   std::deque<Superseded> superseded_;  // due ascending

@@ -290,6 +290,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_peers(replica_, out);
   write_integrity(replica_, repair_.self_check(), out);
   context_.load().write_metrics(out);
+  context_.quotas().write_metrics(out);
   out->gauge("quorate_authorizer_inactive",
              "1 if an authorizer plugin is loaded and authentication is disabled.",
              context_.authorizer().has_inactive_plugin());

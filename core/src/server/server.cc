@@ -132,6 +132,7 @@ void Server::housekeeping() {
     context_.authorizer().check_plugins();
     context_.load().check_identities();
   }
+  context_.quotas().tick();
   leases_->tick();
   sweep_v2_keys();
   standby_.tick();

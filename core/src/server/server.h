@@ -44,7 +44,10 @@ class Server final : public Node {
   uint64_t member_id() const override { return replica_.membership.self; }
   uint64_t cluster_id() const override { return replica_.membership.cluster_id; }
   telemetry::Monitor& monitor() override { return monitor_; }
-  void set_limits(CallerLimits limits) override { context_.load().set_limits(std::move(limits)); }
+  void set_limits(CallerLimits limits) override {
+    context_.quotas().set_quotas(std::exchange(limits.quotas, {}));
+    context_.load().set_limits(std::move(limits));
+  }
 
   // ---- For tests and the simulator
   Replica& replica() { return replica_; }

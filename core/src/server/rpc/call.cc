@@ -243,6 +243,7 @@ void UnaryCall::on_message(plugin::Buffer message) noexcept {
 
 void UnaryCall::on_outcome(Outcome& outcome) {
   auto answer = std::move(answer_);
+  quota_hold_.release();
   if (ended()) return;
   if (outcome.error && outcome.revision == 0) ++context().metrics().failed_proposals;  // it was not applied
   if (outcome.error) {
@@ -315,6 +316,7 @@ void UnaryCall::ended_now() {
   work_ = nullptr;
   const Answer* const response = std::exchange(response_, nullptr);
   if (!dispatched_) return;
+  if (!answer_) quota_hold_.release();
   if (answer_) ++context().metrics().failed_proposals;  // timed out or cancelled
   const std::string_view user = user_of(caller());
   // A limit's delay is no slowness of the member.

@@ -20,6 +20,7 @@
 #include "server/rpc/call_usage.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/kept_bytes.h"
+#include "server/rpc/quota_hold.h"
 
 namespace quorate::telemetry {
 struct RpcMetrics;
@@ -221,6 +222,8 @@ class UnaryCall final : public Call {
   void on_outcome(Outcome& outcome);
   // Counted when the call ends.
   CallUsage& usage() { return usage_; }
+  // Released with the outcome, or at the end of a call that was not proposed.
+  QuotaHold& quota_hold() { return quota_hold_; }
 
  private:
   void on_sent(uint64_t bytes) override { usage_.response_bytes += bytes; }
@@ -234,6 +237,7 @@ class UnaryCall final : public Call {
   UniqueFunction<void()> more_;
   std::shared_ptr<void> work_;
   CallUsage usage_;
+  QuotaHold quota_hold_;
   uint64_t began_ns_ = 0;
   bool dispatched_ = false;
 };

@@ -11,6 +11,7 @@ ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby&
       calls_(*replica.runtime.executor),
       limits_(replica),
       load_(replica),
+      quotas_(replica),
       requests_(replica),
       admin_(replica),
       authorizer_(replica),

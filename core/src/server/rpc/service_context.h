@@ -19,6 +19,7 @@
 #include "server/rpc/dispatcher.h"
 #include "server/rpc/limits.h"
 #include "server/rpc/lock_cleaner.h"
+#include "server/rpc/prefix_quotas.h"
 #include "server/rpc/reply.h"
 #include "server/rpc/requests.h"
 #include "telemetry/node_metrics.h"
@@ -40,6 +41,7 @@ class ServiceContext {
   Requests& requests() { return requests_; }
   Limits& limits() { return limits_; }
   ClientLoad& load() { return load_; }
+  PrefixQuotas& quotas() { return quotas_; }
   Admin& admin() { return admin_; }
   Authorizer& authorizer() { return authorizer_; }
   CallRegistry& calls() { return calls_; }
@@ -89,6 +91,7 @@ class ServiceContext {
   CallRegistry calls_;
   Limits limits_;
   ClientLoad load_;
+  PrefixQuotas quotas_;
   Requests requests_;
   Admin admin_;
   Authorizer authorizer_;

@@ -71,13 +71,14 @@ void usage(ServiceContext& context, Ref<UnaryCall> call) {
 
   call->answer_slowly([] {});  // so that it ends if a snapshot replaces the store
   auto wanted = [call] { return !call->ended(); };
-  auto respond = [&context, call = std::move(call)](const mvcc::Usage& found) {
+  auto respond = [&context, prefix = query.prefix, call = std::move(call)](const mvcc::Usage& found) {
     wire::Arena entries;
     const api::ResponseHeader header = context.make_header(found.revision);
     const api::UsageEntry total = to_message({}, false, found.total);
     api::UsageResponse response{.header = &header, .total = &total};
     for (const mvcc::Usage::Entry& entry : found.entries)
       response.entries.push_back(entries, to_message(entry.name, entry.is_key, entry.sums));
+    context.quotas().describe(prefix, entries, &response.quotas);
     call->reply(wire::encode_to_buffer(response));
   };
   context.store().usage(query, std::move(respond), std::move(wanted));

@@ -349,6 +349,7 @@ void put(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   api::PutRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (auto error = check_put(request)) return call->finish(api::rpc_error(*error));
+  if (!context.quotas().admit(*call, request, put)) return;
   if (!context.limits().within_quota(cost(request)))
     return call->finish(api::rpc_error(api::Error::kNoSpace));
   if (rewrites_much(context, call, rewritten(context.store(), request), propose_put)) return;
@@ -378,6 +379,7 @@ void txn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
     if (is_serializable(request)) return context.requests().read_local(std::move(call), read);
     return context.requests().read_barrier(std::move(call), read);
   }
+  if (!context.quotas().admit(*call, request, txn)) return;
   const uint64_t needed = cost(request);
   if (needed > 0 && !context.limits().within_quota(needed))
     return call->finish(api::rpc_error(api::Error::kNoSpace));

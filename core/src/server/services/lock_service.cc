@@ -5,6 +5,7 @@
 #include <initializer_list>
 #include <optional>
 
+#include "api/quota_error.h"
 #include "api/ranges.h"
 #include "server/rpc/own_call.h"
 #include "server/services/leader_teller.h"
@@ -85,7 +86,11 @@ class Work : public std::enable_shared_from_this<Self> {
                              ((*self).*next)(r);
                            });
   }
-  void fail(std::string_view text) { call_->finish(api::untranslated(text)); }
+  void fail(std::string_view text) {
+    if (text.starts_with(api::kQuotaErrorStart))
+      return call_->finish({api::GrpcCode::kResourceExhausted, std::string(text)});
+    call_->finish(api::untranslated(text));
+  }
   template <typename Response>
   void answer(const Response& response) {
     call_->reply(wire::encode_to_buffer(response));
