@@ -144,18 +144,21 @@ Verdict Limiter::acquire(uint64_t now_ns, const Client& client, const Demand& de
 }
 
 Verdict Limiter::revise(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t response_bytes,
-                        Estimates* estimates) {
+                        bool is_stream, Estimates* estimates) {
   const std::array<Match, 2> matches = match(now_ns, client);
   const auto bytes = static_cast<int64_t>(response_bytes);
   const auto is_underestimated = [&](size_t i) {
-    return matches[i].limit != nullptr && (*estimates)[i] >= 0 && bytes > 2 * (*estimates)[i];
+    return matches[i].limit != nullptr && (*estimates)[i] >= 0 &&
+           bytes > (is_stream ? 1 : 2) * (*estimates)[i];
   };
   Verdict verdict;
   for (size_t i = 0; i < matches.size(); ++i) {
     if (!is_underestimated(i)) continue;
     const auto [limit, bucket] = matches[i];
     bucket->response_bytes[demand.is_list ? 1 : 0] = response_bytes;
-    if (!limit->enforce || wait_for(bucket->paid_at_ns[kBytes], now_ns, limit->bytes) <= kBurstNs) continue;
+    if (!limit->enforce ||
+        wait_for(bucket->paid_at_ns[kBytes], now_ns, limit->bytes) <= (is_stream ? 0 : kBurstNs))
+      continue;
     report(now_ns, matches[i], kResourceNames[kBytes], &verdict);
     verdict.is_allowed = false;
   }
@@ -163,6 +166,22 @@ Verdict Limiter::revise(uint64_t now_ns, const Client& client, const Demand& dem
     if (!is_underestimated(i)) continue;
     charge(&matches[i].bucket->paid_at_ns[kBytes], now_ns, *matches[i].limit, kBytes,
            bytes - std::exchange((*estimates)[i], bytes));
+  }
+  return verdict;
+}
+
+Verdict Limiter::acquire_bytes(uint64_t now_ns, const Client& client, uint64_t bytes) {
+  const std::array<Match, 2> matches = match(now_ns, client);
+  Verdict verdict;
+  for (const Match& match : matches) {
+    if (match.limit == nullptr || wait_for(match.bucket->paid_at_ns[kBytes], now_ns, match.limit->bytes) == 0)
+      continue;
+    report(now_ns, match, kResourceNames[kBytes], &verdict);
+    if (match.limit->enforce) verdict.is_allowed = false;
+  }
+  for (const auto [limit, bucket] : matches) {
+    if (limit != nullptr && verdict.is_allowed)
+      charge(&bucket->paid_at_ns[kBytes], now_ns, *limit, kBytes, static_cast<int64_t>(bytes));
   }
   return verdict;
 }

@@ -62,9 +62,12 @@ class Limiter {
   Verdict acquire(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t max_wait_ns,
                   Estimates* estimates);
   // Raises the estimates to the size of a response that is not sent yet. Refuses it if it is far larger than
-  // estimated, and such responses have used up the allowance meanwhile.
+  // estimated, and such responses have used up the allowance meanwhile. For a stream, `response_bytes` is
+  // the sum so far, and any excess is refused while the caller is in debt.
   Verdict revise(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t response_bytes,
-                 Estimates* estimates);
+                 bool is_stream, Estimates* estimates);
+  // Charges bytes that belong to no request, unless the caller is in debt.
+  Verdict acquire_bytes(uint64_t now_ns, const Client& client, uint64_t bytes);
   // Replaces the estimates with the size of the response.
   void settle(uint64_t now_ns, const Client& client, const Demand& demand, const Estimates& estimates,
               uint64_t response_bytes);

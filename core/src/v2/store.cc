@@ -170,6 +170,11 @@ Response Store::not_found(std::string_view path, const Found& found) const {
   return error(ErrorCode::kKeyNotFound, path.substr(0, path.find('/', found.above_size + 1)));
 }
 
+bool Store::may_be_lock(std::string_view path) {
+  const Node* node = find(path).node;
+  return node == nullptr || (!node->is_directory && node->expires_ns != 0);
+}
+
 bool Store::is_directory(std::string_view path) {
   const Node* node = find(path).node;
   return node != nullptr && node->is_directory;

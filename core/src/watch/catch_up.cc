@@ -106,8 +106,12 @@ void CatchUp::serve(Lane& lane) {
 
     const uint64_t estimate = settle_or_estimate(lag.watcher);
     if (estimate == 0) continue;
+    const bool must_wait = lag.watcher.replays() && !stream.sink_.may_replay(0);
+    lag.is_paced = lag.is_paced || must_wait;
     if (Lane& other = lane_for(lag, estimate); &other != &lane) {
       enqueue(lag, other);
+    } else if (must_wait) {
+      pace(queue);
     } else if (stream.sink_.has_room(std::min(estimate, kSmallResponseBytes))) {
       start_read(lag, lane, estimate);
     } else {
@@ -133,6 +137,7 @@ uint64_t CatchUp::settle_or_estimate(Watcher& watcher) {
 }
 
 CatchUp::Lane& CatchUp::lane_for(const Lag& lag, uint64_t estimate) {
+  if (lag.is_paced && lag.watcher.replays()) return lanes_.back();
   if (estimate > kMiddleBytes || QUORATE_MUTANT(123)) return lanes_[2];
   return lanes_[estimate > kNearBytes || lag.is_underestimated ? 1 : 0];
 }
@@ -158,7 +163,7 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
     postponed.push_back(lag);
     return retry_later(postponed);
   }
-  const bool is_near = &lane == lanes_.data();
+  const bool is_near = &lane == lanes_.data(), is_paced = &lane == &lanes_.back();
   estimate = is_near ? std::max(estimate, kMinReadEstimate) : kNearBytes;
   lane.bytes += estimate;
   const Position position = PositionOf()(lag);
@@ -176,10 +181,11 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
   read.watchers.push_back(lag);
   const Replay::Limits limits{
       .total_bytes = std::min(watcher.stream->response_limit(), is_near ? kNearBytes : UINT64_MAX),
-      .read_bytes = kReadBytes * (watcher.previous ? 2 : 1)};
-  const auto may_continue = [&lane, &read] {
+      .read_bytes = is_paced ? kNearBytes : kReadBytes * (watcher.previous ? 2 : 1)};
+  const auto may_continue = [&lane, &read, is_paced] {
     const auto waits = [](const StreamQueue& queue) { return !queue.watchers.empty(); };
-    return !read.watchers.empty() && std::none_of(lane.streams.begin(), lane.streams.end(), waits);
+    return !is_paced && !read.watchers.empty() &&
+           std::none_of(lane.streams.begin(), lane.streams.end(), waits);
   };
   read.replay = std::make_shared<Replay>(*hub_.runtime_.executor, *hub_.store_, watcher, limits, may_continue,
                                          [this, &read] { finish_read(read); });
@@ -229,8 +235,12 @@ void CatchUp::deliver(const Read& read, Watcher& watcher, bool is_its_turn) {
   });
   // A sharer keeps its place in the queue unless it is served now.
   if (!is_its_turn && !stream.sink_.has_room(std::min(bytes, limit))) return stream.block(true);
+  const bool must_wait = bytes != 0 && watcher.replays() &&
+                         !stream.sink_.may_replay(excess == first ? bytes : std::min(bytes, limit));
+  if (must_wait && !is_its_turn) return;
 
   dequeue(lag);
+  if (must_wait) return add(watcher);
   const int64_t end = excess == events.end() ? replay.end() : (*excess)->revision;
   for (auto at = first; at != events.end() && (*at)->revision < end; ++at)
     watcher.pending.push_back(*at, (*at)->plain.size());
@@ -248,6 +258,18 @@ void CatchUp::deliver(const Read& read, Watcher& watcher, bool is_its_turn) {
   if (!has_response) return;
   hub_.mark_dirty(watcher);
   if (!stream.blocked_) stream.send_dirty();
+}
+
+void CatchUp::pace(StreamQueue& queue) {
+  const bool has_timer = !paced_.empty();
+  queue.in_lane.unlink();
+  paced_.push_back(queue);
+  if (has_timer) return;
+  hub_.runtime_.executor->at(hub_.now_ns() + kRetryNs, [this, alive = hub_.alive_] {
+    if (!*alive) return;
+    lanes_.back().streams.splice(lanes_.back().streams.end(), paced_);
+    schedule();
+  });
 }
 
 void CatchUp::retry_later(LagQueue& watchers) {

@@ -39,12 +39,15 @@ struct Lag {
   Link in_hub;
   Link in_queue;  // or in a read. Unlinked while its stream has something to send for it
   IndexLink in_index;
+  int64_t replays_until = 0;       // the revision at its creation, if it has never been synced
+  bool is_paced = false;           // by a limit of its client
   bool is_underestimated = false;  // one read of the first lane was not enough
   bool needs_pieces = false;       // its next revision is a LargeRevision
 };
 using LagQueue = LinkedList<Lag, &Lag::in_queue>;
 
-inline constexpr size_t kCatchUpLanes = 3;
+// The last lane is for paced replays, so that they hold up no other watcher of their stream.
+inline constexpr size_t kCatchUpLanes = 4;
 
 // The watchers of one stream that wait in one lane.
 struct StreamQueue {
@@ -92,11 +95,13 @@ class CatchUp {
   void finish_read(Read& read);
   std::vector<Watcher*> find_sharers(const Read& read);
   void deliver(const Read& read, Watcher& watcher, bool is_its_turn);
+  void pace(StreamQueue& queue);
   void retry_later(LagQueue& watchers);
 
   Hub& hub_;
-  LagQueue arrivals_;  // have no lane yet
-  LagQueue failed_;    // wait for retry_later()'s timer
+  LagQueue arrivals_;                                     // have no lane yet
+  LagQueue failed_;                                       // wait for retry_later()'s timer
+  LinkedList<StreamQueue, &StreamQueue::in_lane> paced_;  // wait for pace()'s timer
   std::array<Lane, kCatchUpLanes> lanes_;
   boost::intrusive::multiset<Lag, boost::intrusive::member_hook<Lag, Lag::IndexLink, &Lag::in_index>,
                              boost::intrusive::key_of_value<PositionOf>,

@@ -103,6 +103,8 @@ class StreamSink {
   virtual void on_idle() = 0;
   // Memory that the stream's watchers take. False: over the client's budget.
   virtual bool charge(int64_t bytes) = 0;
+  // Whether the client's limits allow history now. If so, `bytes` of it are charged.
+  virtual bool may_replay(uint64_t /*bytes*/) { return true; }
   // For counting, with the first key that the watcher watches. None of them may end the stream. `is_only`:
   // the stream has no other watcher. `past_revisions`: it has to read so much history.
   virtual void on_watch_opened(std::string_view key, bool is_only, uint64_t past_revisions) = 0;
@@ -181,6 +183,8 @@ struct Watcher : GroupHook, IdHook {
   bool has_begun(int64_t revision) const { return start <= revision && next <= revision + 1; }
   int options() const { return (previous ? 4 : 0) + (wants_puts ? 2 : 0) + (wants_deletes ? 1 : 0); }
   bool synced() const { return lag == nullptr; }
+  // It reads history that it has asked for, and has not merely fallen behind.
+  bool replays() const { return lag != nullptr && next <= lag->replays_until; }
 };
 
 // Watchers of the same keys.

@@ -154,6 +154,7 @@ bool Stream::create(const api::WatchCreateRequest& r) {
                         reads_history ? static_cast<uint64_t>(current + 1 - w.next) : 0);
   respond({.watch_id = w.id, .created = true});
   if (w.next < hub_.next_whole()) hub_.unsync(w);
+  if (!w.synced()) w.lag->replays_until = current;
   if (w.progress) arm_progress();
   return true;
 }

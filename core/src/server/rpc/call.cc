@@ -253,8 +253,16 @@ void UnaryCall::on_outcome(Outcome& outcome) {
   answer(*this, outcome);
 }
 
+bool UnaryCall::admit_response(uint64_t bytes, UniqueFunction<void()> again) {
+  if (context().load().may_respond(*this, &usage_, bytes)) return true;
+  if (!again && usage_.kind == CallUsage::Kind::kWrite) return true;
+  if (again) writer().request(0);  // the next call may be a renewal
+  context().load().hold_response(plugin::Ref<Call>::share(this), &usage_, bytes, std::move(again));
+  return false;
+}
+
 void UnaryCall::reply(plugin::Buffer message) {
-  if (ended()) return;
+  if (ended() || (context().load().has_limits() && !admit_response(message.size()))) return;
   count_sent(message.size());
   writer().write({&message, 1});
   const Answer answer{message, message.size()};
@@ -272,7 +280,7 @@ void UnaryCall::finish_slowly(const plugin::Buffer& outline, uint64_t size, int6
 
 void UnaryCall::reply(plugin::Buffer message, plugin::Buffer shared) {
   if (shared.empty()) return reply(std::move(message));
-  if (ended()) return;
+  if (ended() || !admit_response(message.size() + shared.size())) return;
   count_sent(message.size() + shared.size());
   if (plugin::LongMessage* long_one = long_message()) {
     long_one->begin(message.size() + shared.size());

@@ -197,6 +197,9 @@ class UnaryCall final : public Call {
   using Call::Call;
   void on_message(plugin::Buffer message) noexcept override;
   void on_half_close() noexcept override;
+  // Whether the caller's limits allow a response of that size now. If not, a read ends with an error, and for
+  // a write `again` runs when they do; without `again` a write is admitted. reply() asks by itself.
+  bool admit_response(uint64_t bytes, UniqueFunction<void()> again = {});
   // The answer, and success.
   void reply(plugin::Buffer message);
   // The same, where most of its bytes are shared with other answers: they come last, and go out as the client

@@ -56,6 +56,7 @@ void classify_txn(std::string_view request, CallUsage* out) {
       if (op.number() != kNestedTxn && out->key.empty()) out->key = last_field(op.bytes(), 1);
     }
   }
+  if (out->kind == Kind::kWrite) out->refusable = Refusable::kUnlessRelease;
 }
 
 void classify_watch(std::string_view request, CallUsage* out) {
@@ -71,6 +72,7 @@ void classify_watch(std::string_view request, CallUsage* out) {
 
 void classify(api::MethodId method, std::string_view request, CallUsage* out) {
   using Id = api::MethodId;
+  out->request = request;
   out->request_bytes = request.size();
   const auto set = [out](Kind kind, std::string_view key = {}, Refusable refusable = Refusable::kYes) {
     out->kind = kind;
@@ -92,14 +94,12 @@ void classify(api::MethodId method, std::string_view request, CallUsage* out) {
     case Id::kElectionCampaign:
       return set(Kind::kWrite, last_field(request, 1));
     case Id::kKVDeleteRange:
-      return set(Kind::kWrite, last_field(request, 1),
-                 last_field(request, 2).empty() ? Refusable::kUnlessLeased : Refusable::kYes);
     case Id::kLockUnlock:
-      return set(Kind::kWrite, last_field(request, 1), Refusable::kUnlessLeased);
+      return set(Kind::kWrite, last_field(request, 1), Refusable::kUnlessRelease);
     case Id::kElectionProclaim:
       return set(Kind::kWrite, last_field(last_field(request, 1), 1));
     case Id::kElectionResign:
-      return set(Kind::kWrite, last_field(last_field(request, 1), 2), Refusable::kUnlessLeased);
+      return set(Kind::kWrite, last_field(last_field(request, 1), 2), Refusable::kUnlessRelease);
     case Id::kElectionLeader:
     case Id::kElectionObserve:
       return set(Kind::kRead, last_field(request, 1));
@@ -117,7 +117,8 @@ void classify(api::MethodId method, std::string_view request, CallUsage* out) {
       return set(Kind::kRead, v2::outline(request).path);
     case Id::kV2Write: {
       const v2::Outline outline = v2::outline(request);
-      return set(outline.is_renewal ? Kind::kUnlimited : Kind::kWrite, outline.path);
+      return set(outline.is_renewal ? Kind::kUnlimited : Kind::kWrite, outline.path,
+                 Refusable::kUnlessRelease);
     }
     default:
       return;

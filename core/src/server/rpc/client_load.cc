@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "quorate/plugin/transport_intake.h"
 #include "server/replication/replica.h"
+#include "server/rpc/release.h"
 #include "telemetry/log.h"
 #include "telemetry/metrics.h"
 
@@ -98,7 +99,7 @@ void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
     return waiting->done(std::nullopt);
   }
   if (max_wait == 0) {
-    const bool refuses = !may_wait || is_refusable(usage);
+    const bool refuses = !may_wait || is_refusable(*waiting->call, usage);
     ++(refuses ? refused_ : delayed_);
     return waiting->done(refuses ? std::optional(over_limit()) : std::nullopt);
   }
@@ -115,28 +116,56 @@ void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
   });
 }
 
-bool ClientLoad::is_refusable(const CallUsage& usage) const {
-  if (usage.refusable != CallUsage::Refusable::kUnlessLeased)
+bool ClientLoad::is_refusable(const Call& call, const CallUsage& usage) const {
+  if (usage.refusable != CallUsage::Refusable::kUnlessRelease)
     return usage.refusable == CallUsage::Refusable::kYes;
-  const auto version = replica_.store->get(usage.key);
-  return !version || version->lease == 0;
+  return !is_release(replica_, call.method_id(), usage);
+}
+
+bool ClientLoad::knows_limits_of(const Call& call, const CallUsage& usage) const {
+  const Caller& caller = call.caller();
+  const bool is_unknown = caller.credentials && !caller.identity && replica_.auth.enabled();
+  return !is_unknown || !limiter_.names_identities() || usage.kind == CallUsage::Kind::kUnlimited ||
+         !is_own_client(call) || !is_refusable(call, usage);
 }
 
 bool ClientLoad::fits_limits(const Call& call, CallUsage* usage, uint64_t bytes) {
-  constexpr uint64_t kSmallResponse = 4096;
-  if (bytes <= kSmallResponse || !is_own_client(call)) return true;
-  if (usage->kind == CallUsage::Kind::kUnlimited) {  // so large a response is no health check
-    usage->kind = CallUsage::Kind::kRead;
-    usage->estimates = {0, 0};
+  if (!is_own_client(call)) return true;
+  const bool is_stream = call.method_id() == api::MethodId::kKVRangeStream;
+  if (usage->kind == CallUsage::Kind::kUnlimited) {
+    if (!is_stream && call.method_id() != api::MethodId::kKVRange) return true;
+    usage->kind = CallUsage::Kind::kRead;  // so large a response is no health check
+    usage->estimates = {};
   }
   const load::Client client = client_of(call);
   const load::Verdict verdict =
-      limiter_.revise(replica_.now_ns(), client, usage->demand(), bytes, &usage->estimates);
+      limiter_.revise(replica_.now_ns(), client, usage->demand(), bytes, is_stream, &usage->estimates);
   if (verdict.is_allowed) return true;
   usage->is_limited = true;
   log_excess(client, verdict);
-  ++refused_;
   return false;
+}
+
+void ClientLoad::hold_response(plugin::Ref<Call> call, CallUsage* usage, uint64_t bytes, Task again) {
+  if (usage->kind != CallUsage::Kind::kWrite && call->method().kind == api::MethodKind::kUnary) {
+    ++refused_;
+    return call->finish(over_limit());
+  }
+  if (!std::exchange(usage->is_response_limited, true)) ++delayed_;
+  usage->delayed_ns += kRetryNs;
+  replica_.runtime.executor->at(replica_.now_ns() + kRetryNs, [this, call = std::move(call), usage, bytes,
+                                                               again = std::move(again)]() mutable {
+    if (call->ended()) return;
+    may_respond(*call, usage, bytes) ? again() : hold_response(call, usage, bytes, std::move(again));
+  });
+}
+
+bool ClientLoad::may_replay(const Call& call, uint64_t bytes) {
+  if (!has_limits() || !is_own_client(call)) return true;
+  const load::Client client = client_of(call);
+  const load::Verdict verdict = limiter_.acquire_bytes(replica_.now_ns(), client, bytes);
+  log_excess(client, verdict);
+  return verdict.is_allowed;
 }
 
 bool ClientLoad::may_watch(const Call& call, std::string_view key) {

@@ -16,6 +16,7 @@
 #include "auth/identity.h"
 #include "load/limiter.h"
 #include "load/meter.h"
+#include "quorate/runtime.h"
 #include "server/rpc/call.h"
 
 namespace quorate::telemetry {
@@ -55,10 +56,18 @@ class ClientLoad {
   // `usage` lives until `done` has run or is dropped. `done` may run before this returns, and does not run if
   // the call ends first. It gets over_limit() if the request is refused.
   void admit(plugin::Ref<Call> call, CallUsage* usage, Done done);
-  // A read has found the size of its response. False: it is to be refused with over_limit().
+  // False: a limit may apply to the caller's user, and this member could not establish who that is.
+  bool knows_limits_of(const Call& call, const CallUsage& usage) const;
+  // Charges a response of that size, or a stream's responses so far. False: not now; see hold_response().
   bool may_respond(const Call& call, CallUsage* usage, uint64_t bytes) {
-    return !has_limits() || fits_limits(call, usage, bytes);
+    constexpr uint64_t kSmallResponse = 4096;
+    return bytes <= kSmallResponse || !has_limits() || fits_limits(call, usage, bytes);
   }
+  // Refuses a unary read. A write has had its effect, and a stream has begun: for them `again` runs once the
+  // response is charged, unless the call ends first. `usage` lives as long as the call.
+  void hold_response(plugin::Ref<Call> call, CallUsage* usage, uint64_t bytes, Task again);
+  // Charges history for a watch. False: the caller must first pay for what it has got.
+  bool may_replay(const Call& call, uint64_t bytes);
   bool may_watch(const Call& call, std::string_view key);
 
   // ---- Counting
@@ -80,7 +89,7 @@ class ClientLoad {
   struct Waiting;
   load::Client client_of(const Call& call) const;
   bool fits_limits(const Call& call, CallUsage* usage, uint64_t bytes);
-  bool is_refusable(const CallUsage& usage) const;
+  bool is_refusable(const Call& call, const CallUsage& usage) const;
   void attempt(std::unique_ptr<Waiting> waiting);
   void log_excess(const load::Client& client, const load::Verdict& verdict);
 

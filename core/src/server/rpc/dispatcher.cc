@@ -147,17 +147,22 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
 void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
   if (replica_.halted()) return call->finish(api::rpc_error(api::Error::kStopped));
   call->set_auth_generation(replica_.auth.generation());
-  if (!context_.authorizer().applies_to(*call)) return serve(std::move(call));
-  context_.authorizer().authorize(call, call->message(), [this, call](const Authorizer::Denial& denial) {
-    if (!denial) return serve(call);
-    // This member cannot catch up, and its leader is of a release that decides only on calls that it serves.
-    if (*denial == member_is_behind() && can_be_proxied(call->method())) return relay(call);
-    call->finish(*denial);
-  });
+  const Handler handler = handlers_.unary(call->method_id());
+  if (!context_.authorizer().applies_to(*call)) return serve(std::move(call), handler);
+  context_.authorizer().authorize(
+      call, call->message(), [this, call, handler](const Authorizer::Denial& denial) {
+        if (!denial) return serve(call, handler);
+        // This member cannot catch up, and its leader is of a release that decides only on calls that it
+        // serves.
+        if (*denial == member_is_behind() && can_be_proxied(call->method()) &&
+            context_.load().knows_limits_of(*call, call->usage()))
+          return serve(call,
+                       [](ServiceContext&, plugin::Ref<UnaryCall> passed) { relay(std::move(passed)); });
+        call->finish(*denial);
+      });
 }
 
-void Dispatcher::serve(plugin::Ref<UnaryCall> call) {
-  const Handler handler = handlers_.unary(call->method_id());
+void Dispatcher::serve(plugin::Ref<UnaryCall> call, Handler handler) {
   if (!context_.load().has_limits()) return handler(context_, std::move(call));
   within_limits(call, call->message(), &call->usage(),
                 [this, call, handler](const Authorizer::Denial& denial) {

@@ -49,7 +49,8 @@ class Dispatcher {
  private:
   std::optional<api::RpcError> refusal(const plugin::CallInfo& info, const api::Method* method,
                                        bool from_peer) const;
-  void serve(plugin::Ref<UnaryCall> call);
+  // Every request that has an effect passes one of these two, and with them the limits.
+  void serve(plugin::Ref<UnaryCall> call, Handler handler);
   void serve(StreamCall& call, plugin::Buffer message, const std::optional<api::RpcError>& denial);
   void within_limits(plugin::Ref<Call> call, plugin::Buffer request, CallUsage* usage,
                      UniqueFunction<void(const std::optional<api::RpcError>&)> done);

@@ -256,6 +256,11 @@ void LongAnswer::begin() {
     seat_ = Seat();
     return;
   }
+  if (!call_->admit_response(plan_.size(), weakly([](LongAnswer& self) { self.begin(); }))) {
+    seat_ = Seat();
+    return rest(true);
+  }
+  rest(false);
   const bool room = call_->has_room_for(plan_.size());
   at_once_ = message_ == nullptr || (room && plan_.size() <= kPartBytes);
   if (at_once_ && !room) {

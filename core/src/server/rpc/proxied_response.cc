@@ -66,6 +66,7 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
 
   void begin() {
     if (!call_.may_take_long(later(&Receiver::begin))) return;
+    if (!call_.admit_response(handle_.bytes)) return;  // the leader would not keep it for long
     if (plugin::LongMessage* message = call_.long_message()) {
       call_.writer().request(0);
       message->begin(handle_.bytes);

@@ -46,7 +46,8 @@ constexpr size_t kMostRecords = 1024;  // that are found in one turn of the loop
 // answer.
 bool fit_at_once(UnaryCall& call, const std::vector<mvcc::KeyVersion>& versions, uint64_t* size) {
   for (const mvcc::KeyVersion& v : versions) *size += v.record_size + 8;
-  return *size <= kMostAtOnce && versions.size() <= kMostRecords && call.has_room_for(*size);
+  return *size <= kMostAtOnce && versions.size() <= kMostRecords && call.has_room_for(*size) &&
+         call.context().load().may_respond(call, &call.usage(), *size);
 }
 
 // A postponed range may have no count yet; LongAnswer adds it then.
@@ -118,7 +119,7 @@ void read_range(ServiceContext& context, plugin::Ref<UnaryCall> call, mvcc::Rang
       return call->finish(context.to_error(result.error, result.text));
     call->usage().scanned_keys += query.scanned(result.count);
     const uint64_t size = result.cursor != nullptr ? result.bytes : encoded_size(result.records);
-    if (!context.load().may_respond(*call, &call->usage(), size)) return call->finish(over_limit());
+    if (!call->admit_response(size)) return;
     if (result.cursor != nullptr) return LongAnswer::range(context, call, query, result);
     // The client has other answers to read first, however long it takes.
     if (!call->has_room_for(size)) {

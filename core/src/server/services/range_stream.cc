@@ -142,6 +142,7 @@ class RangeStreamCall final : public ServerStreamCall {
     const bool done = query_.count_only || !result.more || sent_ + size_of_chunk == total_;
     // Where more follows, a little is as good as much: thousands of clients that read nothing each had some.
     if (!may_send(is_large || !done ? kPartBytes : size)) return;
+    if (!within_limits(size)) return;
     if (header_revision_ == 0) {
       header_revision_ = result.current_revision;
       if (query_.revision <= 0) query_.revision = result.current_revision;  // pinned for the rest
@@ -184,6 +185,16 @@ class RangeStreamCall final : public ServerStreamCall {
     if (has_room_for(bytes)) return true;
     wait_for_room(
         bytes, [this, keep = plugin::Ref<Call>::share(this)] { next(); }, api::RpcError(), UINT64_MAX);
+    return false;
+  }
+
+  // False: next() follows when the caller's limits allow so many more bytes.
+  bool within_limits(uint64_t bytes) {
+    if (!usage_) return true;
+    const uint64_t total = usage_->response_bytes + bytes;
+    if (context().load().may_respond(*this, &*usage_, total)) return true;
+    writer().request(0);
+    context().load().hold_response(plugin::Ref<Call>::share(this), &*usage_, total, [this] { next(); });
     return false;
   }
 
