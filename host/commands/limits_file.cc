@@ -43,7 +43,11 @@ LimitsFile::Contents LimitsFile::read() const {
 plugin::Status LimitsFile::parse(const Contents& contents) {
   contents_ = contents;
   if (!contents.error.empty()) return {plugin::Code::kIo, contents.error};
-  return parse_limits(contents.text, path_, &limits_);
+  if (plugin::Status s = parse_limits(contents.text, path_, &limits_); !s.ok()) return s;
+  for (const std::string& warning : std::exchange(limits_.warnings, {}))
+    log_->write(plugin::LogLevel::kWarn, kLimitsCaller, "a table of the limits may match nothing",
+                json_fields({{"detail", warning}}));
+  return {};
 }
 
 void LimitsFile::publish() {

@@ -93,7 +93,10 @@ class LimitsReader : TomlReader {
     if (Status s = check_keys(root, "", {"limit", "quota"}); !s.ok()) return s;
     if (Status s = read_tables(root, "limit", &LimitsReader::read_limit); !s.ok()) return s;
     if (Status s = read_tables(root, "quota", &LimitsReader::read_quota); !s.ok()) return s;
-    *out = {.limits = std::move(limits_), .quotas = std::move(quotas_)};
+    *out = {.limits = std::move(limits_), .quotas = std::move(quotas_), .warnings = std::move(warnings_)};
+    const auto enforced = std::make_shared<Networks>(*networks_);
+    std::erase_if(enforced->limits, [out](const auto& item) { return !out->limits[item.second].enforce; });
+    out->find_enforced_address = [enforced](std::string_view address) { return enforced->find(address); };
     if (!networks_->limits.empty())
       out->find_address = [networks = networks_](std::string_view address) {
         return networks->find(address);
@@ -162,6 +165,7 @@ class LimitsReader : TomlReader {
       return wrong(*node, "quota.prefix",
                    "must have at most " + std::to_string(PrefixQuota::kMaxPrefixBytes) +
                        " bytes, and no control characters");
+    warn_of_pattern(*node, "quota.prefix", *prefix);
     for (const PrefixQuota& other : quotas_) {
       if (other.prefix.starts_with(*prefix) || prefix->starts_with(other.prefix))
         return wrong(
@@ -169,6 +173,16 @@ class LimitsReader : TomlReader {
             in_quotes(*prefix) + " overlaps " + in_quotes(other.prefix) + "; a key can have only one quota");
     }
     return {};
+  }
+
+  // Such a name is possible, so it is no error. A distinguished name of LDAP has commas too.
+  void warn_of_pattern(const toml::node& node, const std::string& key, const std::string& name) {
+    const auto has = [&name](char c) { return name.find(c) != std::string::npos; };
+    if (has('*') || (has(',') && !has('=')))
+      warnings_.emplace_back(
+          wrong(node, key,
+                in_quotes(name) + " is taken literally, not as a pattern or a list; write a table for each")
+              .text());
   }
 
   Status read_count(const toml::table& table, const std::string& name, const std::string& key,
@@ -201,6 +215,8 @@ class LimitsReader : TomlReader {
     const toml::node& node = *table.get(*key);
     if (limit->subject == CallerLimit::Subject::kRole && limit->name == CallerLimit::kAnyUser)
       return wrong(node, "limit.role", R"(has no wildcard; write user = "*")");
+    if (limit->name != CallerLimit::kAnyUser)
+      warn_of_pattern(node, std::string("limit.") + *key, limit->name);
     bool is_new = names_.emplace(limit->subject, limit->name).second;
     if (limit->subject == CallerLimit::Subject::kAddress) {
       const std::optional<Network> network = parse_network(limit->name);
@@ -229,6 +245,7 @@ class LimitsReader : TomlReader {
 
   std::vector<CallerLimit> limits_;
   std::vector<PrefixQuota> quotas_;
+  std::vector<std::string> warnings_;
   std::set<std::pair<CallerLimit::Subject, std::string>> names_;
   const std::shared_ptr<Networks> networks_ = std::make_shared<Networks>();
 };

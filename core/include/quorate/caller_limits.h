@@ -39,7 +39,10 @@ struct CallerLimits {
   // The index of the limit for a client's address, which has no port. Called on the node's loop. May be
   // empty.
   std::function<std::optional<size_t>(std::string_view address)> find_address;
-  std::vector<PrefixQuota> quotas;  // no prefix is empty or begins with another
+  // The same among the limits that are enforced.
+  std::function<std::optional<size_t>(std::string_view address)> find_enforced_address;
+  std::vector<PrefixQuota> quotas;    // no prefix is empty or begins with another
+  std::vector<std::string> warnings;  // about the file, for the log
 };
 
 }  // namespace quorate

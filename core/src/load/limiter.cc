@@ -54,8 +54,10 @@ void Limiter::set_limits(CallerLimits limits) {
   limits_ = std::move(limits);
   for (size_t i = 0; i < limits_.limits.size(); ++i) {
     const CallerLimit& limit = limits_.limits[i];
-    if (limit.subject == CallerLimit::Subject::kUser) users_.emplace(limit.name, i);
-    if (limit.subject == CallerLimit::Subject::kRole) roles_.emplace(limit.name, i);
+    if (limit.subject == CallerLimit::Subject::kAddress) continue;
+    const auto names = limit.subject == CallerLimit::Subject::kUser ? &Identities::users : &Identities::roles;
+    (all_.*names).emplace(limit.name, i);
+    if (limit.enforce) (enforced_.*names).emplace(limit.name, i);
   }
 }
 
@@ -70,37 +72,46 @@ Limiter::Bucket& Limiter::Buckets::of(std::string_view caller, uint64_t now_ns) 
   return named.size() < kMaxCallers ? named[std::string(caller)] : shared;
 }
 
-size_t Limiter::find_role(const Client& client) {
+size_t Limiter::Identities::find_role(const Client& client) {
   constexpr size_t kFewRoles = 4;
-  if (roles_.empty()) return SIZE_MAX;
+  if (roles.empty()) return SIZE_MAX;
   const bool is_cached = client.roles_version != 0 && client.roles.size() > kFewRoles;
   if (is_cached) {
-    if (std::exchange(roles_version_, client.roles_version) != client.roles_version) found_roles_.clear();
-    if (const auto at = found_roles_.find(client.user); at != found_roles_.end()) return at->second;
+    if (std::exchange(roles_version, client.roles_version) != client.roles_version) found_roles.clear();
+    if (const auto at = found_roles.find(client.user); at != found_roles.end()) return at->second;
   }
   size_t first = SIZE_MAX;
   for (const std::string& role : client.roles) {
-    if (const auto at = roles_.find(role); at != roles_.end()) first = std::min(first, at->second);
+    if (const auto at = roles.find(role); at != roles.end()) first = std::min(first, at->second);
   }
-  if (is_cached) found_roles_.emplace(client.user, first);
+  if (is_cached) found_roles.emplace(client.user, first);
   return first;
 }
 
 // The user's own limit, else the first for one of its roles, else that for any user.
-const CallerLimit* Limiter::find_identity(const Client& client) {
-  if (client.user.empty()) return nullptr;
-  if (const auto own = users_.find(client.user); own != users_.end()) return &limits_.limits[own->second];
-  if (const size_t first = find_role(client); first != SIZE_MAX) return &limits_.limits[first];
-  const auto any = users_.find(CallerLimit::kAnyUser);
-  return any == users_.end() ? nullptr : &limits_.limits[any->second];
+size_t Limiter::Identities::find(const Client& client) {
+  if (client.user.empty()) return SIZE_MAX;
+  if (const auto own = users.find(client.user); own != users.end()) return own->second;
+  if (const size_t first = find_role(client); first != SIZE_MAX) return first;
+  const auto any = users.find(CallerLimit::kAnyUser);
+  return any == users.end() ? SIZE_MAX : any->second;
 }
 
-std::array<Limiter::Match, 2> Limiter::match(uint64_t now_ns, const Client& client) {
-  std::array<Match, 2> matches;
-  if (const CallerLimit* limit = find_identity(client))
-    matches[0] = {limit, &buckets_[0].of(client.user.substr(0, kMaxCallerBytes), now_ns)};
-  if (const auto index = limits_.find_address ? limits_.find_address(client.address) : std::nullopt)
-    matches[1] = {&limits_.limits.at(*index), &buckets_[1].of(client.address, now_ns)};
+Limiter::Matches Limiter::match(uint64_t now_ns, const Client& client) {
+  Matches matches;
+  // True: that limit only reports.
+  const auto add = [&](size_t slot, size_t index, std::string_view caller) {
+    if (index == SIZE_MAX) return false;
+    matches[slot] = {&limits_.limits.at(index), &buckets_[slot].of(caller, now_ns)};
+    return !matches[slot].limit->enforce;
+  };
+  const auto by_address = [&](const auto& find) {
+    return find ? find(client.address).value_or(SIZE_MAX) : SIZE_MAX;
+  };
+  const std::string_view user = client.user.substr(0, kMaxCallerBytes);
+  if (add(0, all_.find(client), user)) add(2, enforced_.find(client), user);
+  if (add(1, by_address(limits_.find_address), client.address))
+    add(3, by_address(limits_.find_enforced_address), client.address);
   return matches;
 }
 
@@ -117,7 +128,7 @@ void Limiter::report(uint64_t now_ns, const Match& match, std::string_view what,
 
 Verdict Limiter::acquire(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t max_wait_ns,
                          Estimates* estimates) {
-  const std::array<Match, 2> matches = match(now_ns, client);
+  const Matches matches = match(now_ns, client);
   const Resource kind = demand.is_write ? kWrites : kReads;
   Verdict verdict;
   for (const Match& match : matches) {
@@ -145,7 +156,7 @@ Verdict Limiter::acquire(uint64_t now_ns, const Client& client, const Demand& de
 
 Verdict Limiter::revise(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t response_bytes,
                         bool is_stream, Estimates* estimates) {
-  const std::array<Match, 2> matches = match(now_ns, client);
+  const Matches matches = match(now_ns, client);
   const auto bytes = static_cast<int64_t>(response_bytes);
   const auto is_underestimated = [&](size_t i) {
     return matches[i].limit != nullptr && (*estimates)[i] >= 0 &&
@@ -171,7 +182,7 @@ Verdict Limiter::revise(uint64_t now_ns, const Client& client, const Demand& dem
 }
 
 Verdict Limiter::acquire_bytes(uint64_t now_ns, const Client& client, uint64_t bytes) {
-  const std::array<Match, 2> matches = match(now_ns, client);
+  const Matches matches = match(now_ns, client);
   Verdict verdict;
   for (const Match& match : matches) {
     if (match.limit == nullptr || wait_for(match.bucket->paid_at_ns[kBytes], now_ns, match.limit->bytes) == 0)
@@ -188,7 +199,7 @@ Verdict Limiter::acquire_bytes(uint64_t now_ns, const Client& client, uint64_t b
 
 void Limiter::settle(uint64_t now_ns, const Client& client, const Demand& demand, const Estimates& estimates,
                      uint64_t response_bytes) {
-  const std::array<Match, 2> matches = match(now_ns, client);
+  const Matches matches = match(now_ns, client);
   for (size_t i = 0; i < matches.size(); ++i) {
     const auto [limit, bucket] = matches[i];
     if (limit == nullptr) continue;
@@ -201,12 +212,12 @@ void Limiter::settle(uint64_t now_ns, const Client& client, const Demand& demand
 }
 
 Verdict Limiter::check_watch(uint64_t now_ns, const Client& client, uint64_t of_user, uint64_t of_address) {
-  const std::array<Match, 2> matches = match(now_ns, client);
+  const Matches matches = match(now_ns, client);
   const std::array<uint64_t, 2> open = {of_user, of_address};
   Verdict verdict;
   for (size_t i = 0; i < matches.size(); ++i) {
     const CallerLimit* limit = matches[i].limit;
-    if (limit == nullptr || open[i] < limit->watches.value_or(UINT64_MAX)) continue;
+    if (limit == nullptr || open[i % 2] < limit->watches.value_or(UINT64_MAX)) continue;
     report(now_ns, matches[i], "watches", &verdict);
     if (limit->enforce) verdict.is_allowed = false;
   }

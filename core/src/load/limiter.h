@@ -35,8 +35,8 @@ struct Demand {
 };
 
 // What acquire() has charged for a response, by limit. Negative: nothing.
-using Estimates = std::array<int64_t, 2>;
-inline constexpr Estimates kNotCharged = {-1, -1};
+using Estimates = std::array<int64_t, 4>;
+inline constexpr Estimates kNotCharged = {-1, -1, -1, -1};
 
 struct Verdict {
   bool is_allowed = true;  // after wait_ns
@@ -56,7 +56,8 @@ class Limiter {
   // Forgets what callers have used.
   void set_limits(CallerLimits limits);
   bool is_active() const { return !limits_.limits.empty(); }
-  bool names_identities() const { return !users_.empty() || !roles_.empty(); }
+  bool names_identities() const { return !all_.users.empty() || !all_.roles.empty(); }
+  const std::vector<CallerLimit>& limits() const { return limits_.limits; }
 
   // Charges the call, unless it would have to wait for longer than `max_wait_ns`.
   Verdict acquire(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t max_wait_ns,
@@ -95,19 +96,26 @@ class Limiter {
     Bucket* bucket = nullptr;
   };
 
-  // The limit for the client's identity, and that for its address.
-  std::array<Match, 2> match(uint64_t now_ns, const Client& client);
-  const CallerLimit* find_identity(const Client& client);
-  // The index of the first limit for one of the client's roles, or SIZE_MAX.
-  size_t find_role(const Client& client);
+  using Matches = std::array<Match, std::tuple_size_v<Estimates>>;
+  using Indexes = std::map<std::string, size_t, std::less<>>;  // in limits_, by name
+  struct Identities {
+    // These return an index, or SIZE_MAX.
+    size_t find(const Client& client);
+    size_t find_role(const Client& client);
+
+    Indexes users, roles;
+    Indexes found_roles;  // results of find_role() for users with many roles, as of roles_version
+    uint64_t roles_version = 0;
+  };
+
+  // The limits for the client's identity and for its address; then, for each that only reports, the enforced
+  // one that it would hide.
+  Matches match(uint64_t now_ns, const Client& client);
   static void report(uint64_t now_ns, const Match& match, std::string_view what, Verdict* verdict);
 
   CallerLimits limits_;
-  std::map<std::string, size_t, std::less<>> users_, roles_;  // indexes in limits_
-  std::array<Buckets, 2> buckets_;                            // as match()
-  // Results of find_role() for users with many roles, as of roles_version_.
-  std::map<std::string, size_t, std::less<>> found_roles_;
-  uint64_t roles_version_ = 0;
+  Identities all_, enforced_;
+  std::array<Buckets, std::tuple_size_v<Estimates>> buckets_;  // as match()
 };
 
 }  // namespace quorate::load

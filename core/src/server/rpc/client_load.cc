@@ -5,6 +5,7 @@
 
 #include "auth/policy.h"
 #include "base/mutant.h"
+#include "quorate/auth.h"
 #include "quorate/plugin/transport_intake.h"
 #include "server/replication/replica.h"
 #include "server/rpc/release.h"
@@ -42,7 +43,7 @@ api::RpcError over_limit() {
 
 void ClientLoad::set_limits(CallerLimits limits) {
   limiter_.set_limits(std::move(limits));
-  has_warned_of_identities_ = false;
+  has_warned_of_identities_ = has_checked_names_ = false;
 }
 
 load::Client ClientLoad::client_of(const Call& call) const {
@@ -272,7 +273,30 @@ void ClientLoad::write_metrics(telemetry::MetricsWriter* out) const {
     out->counter("quorate_limited_calls_total", "Calls that were over a limit.", count, {{"result", result}});
 }
 
+void ClientLoad::check_names() {
+  constexpr size_t kMaxListed = 10;
+  const AuthBackend* backend = replica_.environment.auth;
+  const bool has_external_users =
+      backend != nullptr && (backend->verifies_passwords() || backend->verifies_tokens());
+  std::string listed;
+  uint64_t count = 0;
+  for (const CallerLimit& limit : limiter_.limits()) {
+    if (limit.subject == CallerLimit::Subject::kAddress || limit.name == CallerLimit::kAnyUser) continue;
+    const bool is_role = limit.subject == CallerLimit::Subject::kRole;
+    const bool exists = is_role ? limit.name == "root" || replica_.auth.roles().contains(limit.name)
+                                : has_external_users || replica_.auth.find_user(limit.name) != nullptr;
+    if (exists || ++count > kMaxListed) continue;
+    listed.append(count == 1 ? "" : ", ")
+        .append(is_role ? "role " : "user ")
+        .append(limit.name, 0, load::kMaxCallerBytes);
+  }
+  if (count != 0)
+    log_warn(replica_.runtime.log, "limits name users or roles that do not exist; check their spelling",
+             {{"count", count}, {"names", listed}});
+}
+
 void ClientLoad::check_identities() {
+  if (replica_.auth.enabled() && !std::exchange(has_checked_names_, true)) check_names();
   const bool is_in_vain = limiter_.names_identities() && !replica_.auth.enabled();
   if (std::exchange(has_warned_of_identities_, is_in_vain) || !is_in_vain) return;
   log_warn(

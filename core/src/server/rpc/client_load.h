@@ -82,7 +82,7 @@ class ClientLoad {
 
   load::Report report(load::Order order, bool totals);
   void write_metrics(telemetry::MetricsWriter* out) const;
-  // Logs once when limits name users or roles while authentication is disabled.
+  // Logs once when limits name users or roles that do not exist, or while authentication is disabled.
   void check_identities();
 
  private:
@@ -91,6 +91,7 @@ class ClientLoad {
   bool fits_limits(const Call& call, CallUsage* usage, uint64_t bytes);
   bool is_refusable(const Call& call, const CallUsage& usage) const;
   void attempt(std::unique_ptr<Waiting> waiting);
+  void check_names();
   void log_excess(const load::Client& client, const load::Verdict& verdict);
 
   Replica& replica_;
@@ -101,7 +102,7 @@ class ClientLoad {
   const std::shared_ptr<uint64_t> waiting_bytes_ = std::make_shared<uint64_t>();
   uint64_t delayed_ = 0, refused_ = 0, reported_ = 0;
   uint64_t log_second_ = 0, lines_in_second_ = 0;
-  bool has_warned_of_identities_ = false;
+  bool has_warned_of_identities_ = false, has_checked_names_ = false;
 };
 
 }  // namespace quorate::server
