@@ -72,6 +72,11 @@ void print_error(std::string_view text) {
   if (!text.empty()) fwrite(text.data(), 1, text.size(), stderr);
 }
 
+size_t terminal_columns() {
+  winsize size{};
+  return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
+}
+
 size_t terminal_lines() {
   constexpr size_t kUsualLines = 24;
   const char* type = std::getenv("TERM");

@@ -18,6 +18,7 @@ void print_error(std::string_view text);  // to stderr; never throws
 
 // The height of the terminal that is the standard output. 0: it is none, or cannot be redrawn.
 size_t terminal_lines();
+size_t terminal_columns();  // 0: unknown
 // Replaces what that terminal shows. Lines that are too long are cut.
 void redraw(std::string_view text);
 

@@ -51,6 +51,10 @@ LoadResponse fetch_load(const Context& context, const LoadRequest& request) {
         kError,
         "this server does not count its callers: it lacks the call Inspect.Load, as etcd and Quorate "
         "before 0.4.0 do");
+  if (status.code == client::Code::kDeadlineExceeded || status.code == client::Code::kUnavailable)
+    throw Failure(kError, status.message +
+                              "; if the cluster has no quorum, a password cannot log in: use root's "
+                              "certificate (--cert, --key) instead of --user");
   check(status);
   return response;
 }
@@ -105,14 +109,40 @@ std::string aligned(const std::vector<Row>& rows) {
     std::string line;
     for (size_t i = 0; i < row.size(); ++i) {
       const std::string padding(widths[i] - std::min(widths[i], columns_of(row[i])), ' ');
-      line.append(i == 0 || i + 1 == row.size() ? row[i] + padding : padding + row[i]).append("  ");
+      line.append(i == 0 || rows[0][i] == "MAIN PREFIX" ? row[i] + padding : padding + row[i]).append("  ");
     }
     text.append(trim(line)).append("\n");
   }
   return text;
 }
 
-std::string load_text(const LoadResponse& response) {
+// Drops columns until the table fits the terminal: first those without any count, and never the sorted one.
+std::string fitted(std::vector<Row> rows, LoadRequest::Order order) {
+  const size_t width = terminal_columns();
+  std::string sorted = split(kSortChoices, ' ').at(order);
+  for (char& c : sorted) c = static_cast<char>(std::toupper(c));
+  const auto fits = [&] {
+    return width == 0 || std::ranges::all_of(split(aligned(rows), '\n'), [&](const std::string& line) {
+             return columns_of(line) <= width;
+           });
+  };
+  for (const bool only_empty : {true, false}) {
+    for (const char* heading :
+         {"LEASES", "WAIT", "EVENTS", "SCANNED", "MAIN PREFIX", "WRITES", "WATCHES", "BEHIND", "LIMITED"}) {
+      const ptrdiff_t column = std::ranges::find(rows[0], heading) - rows[0].begin();
+      if (column == std::ssize(rows[0]) || sorted == heading || fits()) continue;
+      const auto has_count = [&](const Row& row) {
+        return !row.empty() && row[column] != "0" && row[column] != heading;
+      };
+      if (only_empty && std::ranges::any_of(rows, has_count)) continue;
+      for (Row& row : rows)
+        if (!row.empty()) row.erase(row.begin() + column);
+    }
+  }
+  return aligned(rows);
+}
+
+std::string load_text(const LoadResponse& response, LoadRequest::Order order) {
   const uint64_t window = response.window_seconds();
   std::string text = window == 0 ? "Totals since each member's start."
                                  : "Per second, over the last " + std::to_string(window) + " s.";
@@ -131,7 +161,7 @@ std::string load_text(const LoadResponse& response) {
   for (const LoadEntry& entry : response.prefixes())
     rows.push_back(load_row(entry.is_other() ? "(other)" : prefix_cell(entry), entry, window,
                             name_cell(entry.caller())));
-  return text + aligned(rows);
+  return text + fitted(std::move(rows), order);
 }
 
 std::string load_json(const LoadEntry& entry) {
@@ -180,7 +210,7 @@ std::string load_json(const LoadResponse& response) {
     const uint64_t lines = std::max<uint64_t>(terminal_lines(), kOtherLines + 2);
     request.set_limit(std::min(limit, (lines - kOtherLines) / 2));
     try {
-      redraw(load_text(fetch_load(context, request)));
+      redraw(load_text(fetch_load(context, request), request.order()));
     } catch (const Failure& failure) {
       if (is_first) throw;
       redraw("Error: " + status::printable(failure.what()) + "\nTrying again.\n");
@@ -201,7 +231,7 @@ int top(const Arguments& arguments) {
 
   const LoadResponse response = fetch_load(context, request);
   Printer::Forms forms{.message = &response};
-  forms.simple = forms.table = [&] { return load_text(response); };
+  forms.simple = forms.table = [&] { return load_text(response, request.order()); };
   forms.json = [&] { return load_json(response); };
   context.printer().show(forms);
   return 0;

@@ -93,8 +93,10 @@ v2::Response key_error(const api::RpcError& error) {
   v2::Response response = v2::make_error(v2::ErrorCode::kInternal, error.text);
   // A caller's limit. For 500, a v2 client would take the member for broken, and go to the next.
   if (const api::ErrorInfo& limit = api::info(Error::kRequestTooManyRequests);
-      error.grpc_code == limit.code && error.text == limit.text)
+      error.grpc_code == limit.code && error.text == limit.text) {
+    response = v2::make_error(v2::ErrorCode::kInternal, error.text, 0, "The caller is over its limit");
     response.status = static_cast<uint32_t>(api::http_status(limit.code));
+  }
   return response;
 }
 

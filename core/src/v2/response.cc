@@ -57,10 +57,10 @@ std::pair<uint32_t, std::string_view> describe(ErrorCode code) {
 
 }  // namespace
 
-Response make_error(ErrorCode code, std::string_view cause, uint64_t index) {
-  const auto [status, message] = describe(code);
+Response make_error(ErrorCode code, std::string_view cause, uint64_t index, std::string_view message) {
+  const auto [status, usual_message] = describe(code);
   std::string json = "{\"errorCode\":" + std::to_string(static_cast<uint32_t>(code)) + ",\"message\":";
-  append_string(message, &json);
+  append_string(message.empty() ? std::string_view(usual_message) : message, &json);
   if (!cause.empty()) append_string(cause, &json.append(",\"cause\":"));
   json.append(",\"index\":").append(std::to_string(index)).append("}\n");
   return {.status = status, .index = index, .body = to_buffer(json)};

@@ -39,7 +39,9 @@ struct Response {
   bool ok() const { return status < 300; }
 };
 
-Response make_error(ErrorCode code, std::string_view cause, uint64_t index = 0);
+// `message`, if not empty, replaces the usual one of that code.
+Response make_error(ErrorCode code, std::string_view cause, uint64_t index = 0,
+                    std::string_view message = {});
 
 // As the message of a call, which a member may proxy (docs/formats.md). The decoded body shares `message`.
 plugin::Buffer encode(const Response& response);

@@ -89,6 +89,7 @@ const OpOutcome* failed_range(const TxnOutcome& txn) {
 void answer_txn(ServiceContext& context, UnaryCall& call, TxnOutcome outcome, Seat seat) {
   if (const OpOutcome* failed = failed_range(outcome))
     return call.finish(context.to_error(failed->found.error, ""));
+  call.usage().scanned_keys += outcome.compared_keys;
   for (const OpOutcome& op : outcome.ops) call.usage().scanned_keys += scanned_keys(op);
   std::vector<mvcc::KeyVersion> versions;
   uint64_t size = 0;

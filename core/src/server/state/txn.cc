@@ -218,6 +218,7 @@ bool Execution::compare(const api::Compare& c) {
           return want(v);
         }
         any_ = true;
+        out_->compared_keys += c.range_end.empty() ? 0 : 1;
         return all_ = holds(c, v);
       },
       &walk_);

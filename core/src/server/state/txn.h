@@ -86,6 +86,7 @@ struct TxnOutcome {
   bool succeeded = false;
   int64_t revision = 0;
   std::vector<OpOutcome> ops;
+  uint64_t compared_keys = 0;  // by compares of ranges, nested ones included
 };
 
 // The records that decide an apply (VALUE compares, ignore_value), by modification revision.
