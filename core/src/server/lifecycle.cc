@@ -1,4 +1,5 @@
 // Building a node, and stopping it.
+#include "server/disk/compaction_samples.h"
 #include "server/server.h"
 #include "server/services/services.h"
 #include "wire/codec.h"
@@ -34,9 +35,13 @@ Compactor::Hooks compactor_hooks(Replica& replica) {
         });
     if (error) (*shared)(false);
   };
+  const CompactionSamplesFile file(replica.runtime, replica.data_dir.member_directory(),
+                                   replica.metadata.node_id);
   return {
       [&replica] { return replica.apply_queue->is_established_leader() && !replica.standby.is_standby(); },
-      [&replica] { return replica.store->revision(); }, compact};
+      [&replica] { return replica.store->revision(); }, compact,
+      std::bind_front(&CompactionSamplesFile::load, file),
+      std::bind_front(&CompactionSamplesFile::save, file)};
 }
 
 }  // namespace

@@ -9,6 +9,7 @@ constexpr uint64_t kHour = 3'600'000'000'000;
 constexpr uint64_t kRevisionInterval = 300'000'000'000;
 constexpr uint64_t kTicksPerInterval = 10;
 constexpr uint64_t kLeastTick = 100'000'000;
+constexpr uint64_t kLeastSaveInterval = 1'000'000'000;
 
 }  // namespace
 
@@ -24,9 +25,11 @@ void Compactor::start() {
   if (retention_ <= 0) return;
   last_success_ns_ = executor_.clock().monotonic_ns();
   if (mode_ == CompactionMode::kRevision) return arm(kRevisionInterval);
-  samples_.push_back(hooks_.revision());
   tick_ns_ =
       std::max(std::min<uint64_t>(static_cast<uint64_t>(retention_), kHour) / kTicksPerInterval, kLeastTick);
+  if (hooks_.load) samples_ = hooks_.load(tick_ns_);
+  if (samples_.empty()) samples_.push_back(hooks_.revision());
+  last_success_ns_ -= (samples_.size() - 1) * tick_ns_;  // may wrap; only differences are used
   arm(tick_ns_);
 }
 
@@ -52,7 +55,14 @@ void Compactor::tick_periodic() {
   }
   samples_.push_back(hooks_.revision());
   const uint64_t kept = period / tick_ns_ + 1;
+  is_saved_ =
+      is_saved_ && samples_.size() > kept && target == samples_.back();  // an idle store writes nothing
   while (samples_.size() > kept) samples_.pop_front();
+  const uint64_t now = executor_.clock().monotonic_ns();
+  if (!hooks_.save || is_saved_ || now < next_save_ns_) return;
+  hooks_.save(tick_ns_, samples_);
+  is_saved_ = true;
+  next_save_ns_ = now + kLeastSaveInterval;
 }
 
 void Compactor::tick_revision() {

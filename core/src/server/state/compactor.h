@@ -15,11 +15,15 @@ namespace quorate::server {
 
 class Compactor {
  public:
+  using Samples = std::deque<int64_t>;
   struct Hooks {
     std::function<bool()> leading;
     std::function<int64_t()> revision;
     // Proposes; `done` tells whether the store is now compacted there (or was already).
     std::function<void(int64_t revision, UniqueFunction<void(bool)> done)> compact;
+    // Both optional. They make uptime count across restarts.
+    std::function<Samples(uint64_t tick_ns)> load;
+    std::function<void(uint64_t tick_ns, const Samples&)> save;
   };
   Compactor(Executor& executor, CompactionMode mode, int64_t retention, Hooks hooks);
   ~Compactor();
@@ -39,8 +43,10 @@ class Compactor {
   TimerId timer_ = 0;
   uint64_t tick_ns_ = 0;  // of periodic
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  std::deque<int64_t> samples_;  // of the revision, one per tick, over the period
-  int64_t last_revision_ = 0;    // compacted to
+  uint64_t next_save_ns_ = 0;
+  bool is_saved_ = false;
+  Samples samples_;            // of the revision, one per tick, over the period
+  int64_t last_revision_ = 0;  // compacted to
   uint64_t last_success_ns_ = 0;
   bool first_ = true;  // the first compaction waits for a whole period
 };
