@@ -95,6 +95,41 @@ std::string to_text(const du::Node& root, double seconds) {
   return text;
 }
 
+std::string quotas_text(const UsageResponse& response) {
+  std::string text = response.quotas().empty() ? "" : "\nQuotas:\n";
+  for (const quoratepb::QuotaUsage& quota : response.quotas()) {
+    std::vector<std::string> parts;
+    const auto add = [&](uint64_t used, int64_t limit, const std::string& used_text,
+                         const std::string& limit_text) {
+      if (limit >= 0)
+        parts.push_back(join(
+            {used_text, " of ", limit_text, " (", to_string(limit == 0 ? 100 : 100 * used / limit), " %)"},
+            ""));
+    };
+    const uint64_t bytes = quota.current_bytes() + quota.history_bytes();
+    add(bytes, quota.max_bytes(), format_bytes(bytes), format_bytes(std::max<int64_t>(quota.max_bytes(), 0)));
+    add(quota.keys(), quota.max_keys(), to_string(quota.keys()), to_string(quota.max_keys()) + " keys");
+    if (!quota.is_enforced()) parts.emplace_back("not enforced");
+    if (quota.is_counting()) parts.emplace_back("still counting");
+    text += join({"  ", status::printable(quota.prefix()), "  ", join(parts, ", "), "\n"}, "");
+  }
+  return text;
+}
+
+std::string quotas_json(const UsageResponse& response) {
+  std::vector<std::string> objects;
+  for (const quoratepb::QuotaUsage& quota : response.quotas()) {
+    objects.push_back(join({R"({"prefix":")", base64(quota.prefix()), R"(","keys":)", to_string(quota.keys()),
+                            ",\"current_bytes\":", to_string(quota.current_bytes()), ",\"history_bytes\":",
+                            to_string(quota.history_bytes()), ",\"max_bytes\":", to_string(quota.max_bytes()),
+                            ",\"max_keys\":", to_string(quota.max_keys()),
+                            ",\"is_enforced\":", quota.is_enforced() ? "true" : "false",
+                            ",\"is_counting\":", quota.is_counting() ? "true" : "false", "}"},
+                           ""));
+  }
+  return objects.empty() ? "" : ",\"quotas\":[" + join(objects, ",") + "]";
+}
+
 std::string to_json(const UsageEntry& entry) {
   return join({"{\"name\":\"", base64(entry.name()), "\",\"is_key\":", entry.is_key() ? "true" : "false",
                ",\"keys\":", to_string(entry.keys()), ",\"current_bytes\":", to_string(entry.current_bytes()),
@@ -115,9 +150,9 @@ std::string to_json(const std::vector<UsageEntry>& entries, const du::Node& root
   std::vector<std::string> objects;
   objects.reserve(entries.size());
   for (const UsageEntry& entry : entries) objects.push_back(to_json(entry));
-  return join({"{\"revision\":", to_string(response.header().revision()),
-               ",\"total\":", to_json(response.total()), ",\"entries\":[", join(objects, ","),
-               "],\"groups\":[", join(groups, ","), "],\"other\":", to_json(du::rest_of(root)), "}"},
+  return join({"{\"revision\":", to_string(response.header().revision()), ",\"total\":",
+               to_json(response.total()), ",\"entries\":[", join(objects, ","), "],\"groups\":[",
+               join(groups, ","), "],\"other\":", to_json(du::rest_of(root)), quotas_json(response), "}"},
               "");
 }
 
@@ -148,7 +183,7 @@ int run_du(const Arguments& arguments) {
                          [&](const UsageRequest& further) { return scan(context, further, options); });
   };
   Printer::Forms forms{.message = &response};
-  forms.simple = forms.table = [&] { return to_text(tree(), seconds); };
+  forms.simple = forms.table = [&] { return to_text(tree(), seconds) + quotas_text(response); };
   forms.json = [&] { return to_json(entries, tree(), response); };
   context.printer().show(forms);
   return 0;

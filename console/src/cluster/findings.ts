@@ -172,6 +172,23 @@ function* checkClients(label: string, metrics: Sample[]): Generator<Finding> {
   }
 }
 
+function* checkPrefixQuotas(cluster: Cluster): Generator<Finding> {
+  const ofMembers = reportsOf(cluster)
+    .filter(({ metrics }) => named(metrics, "quorate_build_info").length > 0)
+    .map(({ metrics }) => named(metrics, "quorate_prefix_quota_used_ratio"));
+  const ascending = ofMembers.flat().sort((a, b) => a.value - b.value);
+  for (const [prefix, { labels, value }] of new Map(ascending.map((sample) => [sample.labels.prefix ?? "", sample]))) {
+    if (value < QUOTA_WARNING) continue;
+    const effect = labels.enforced !== "true" ? ", which is not enforced" : value >= 1 ? ", and refuses new keys" : "";
+    const problem = `The prefix ${prefix} uses ${formatPercent(value, 1)} of its quota${effect}.`;
+    yield { ...warning("prefix-quota", problem), page: "space" };
+  }
+  if (new Set(ofMembers.map((samples) => JSON.stringify(samples.map(({ labels }) => labels)))).size > 1) {
+    const problem = "The members have different quotas for prefixes.";
+    yield warning("quotas-differ", problem, "Give all the same --limits-file.");
+  }
+}
+
 function* checkAccess(label: string, metrics: Sample[]): Generator<Finding> {
   for (const [kind, gauge, limit] of [
     ["limited", "quorate_limited_callers", "a limit"],
@@ -248,6 +265,7 @@ export function findProblems(cluster: Cluster, now: number): Finding[] {
       findings.push(...checkHistory(report.metrics, now), ...checkPreferred(cluster, report.metrics));
     }
   }
+  findings.push(...checkPrefixQuotas(cluster));
   const versions = new Set(reportsOf(cluster).flatMap(({ version, metrics }) => (metrics.length > 0 ? version : [])));
   if (versions.size > 1) {
     const problem = `The members run different versions: ${[...versions].join(", ")}.`;

@@ -28,6 +28,7 @@ export const METRICS = [
   "quorate_leader_priority",
   "quorate_limited_callers",
   "quorate_limits_file_invalid",
+  "quorate_prefix_quota_used_ratio",
   "quorate_plugin_info",
   "quorate_preferred_leader_wait_seconds",
   "quorate_quota_used_bytes",

@@ -10,6 +10,7 @@ import { href, type Route } from "../lib/route";
 import { pause } from "../lib/time";
 import { Breadcrumbs, Card, KeyText, Meter, PageHeader, Stat } from "../ui/layout";
 import { Await, Placeholder } from "../ui/states";
+import { Quotas } from "./quotas";
 import { colourOf, linkOf, nameOf, Treemap } from "./treemap";
 import { bytesOf, mostWritten, NAMED_PARTS, partsOf, readUsage, type Usage, type UsageNode } from "./usage";
 
@@ -112,6 +113,7 @@ function Report({ scan }: { scan: Scan }) {
           <Written scan={scan} kind="key" />
         </div>
       </div>
+      {scan.quotas.length > 0 && <Quotas quotas={scan.quotas} />}
     </div>
   );
 }

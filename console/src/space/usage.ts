@@ -27,14 +27,25 @@ export interface UsageNode extends Sums {
   children: UsageNode[];
 }
 
+export interface Quota {
+  use: UsageNode;
+  /** Negative if there is no such limit. */
+  maxBytes: number;
+  maxKeys: number;
+  isEnforced: boolean;
+}
+
 export interface Usage {
   root: UsageNode;
+  quotas: Quota[];
   revision: string;
 }
 
 type WireEntry = Partial<Record<"name" | "keys" | "current_bytes" | "history_bytes" | "writes", string>> & {
   is_key?: boolean;
 };
+
+type WireQuota = WireEntry & Partial<Record<"prefix" | "max_bytes" | "max_keys", string>> & { is_enforced?: boolean };
 
 export const bytesOf = (sums: Sums): number => sums.current + sums.history;
 
@@ -46,6 +57,13 @@ const toNode = (entry: WireEntry): UsageNode => ({
   history: Number(entry.history_bytes ?? 0),
   writes: Number(entry.writes ?? 0),
   children: [],
+});
+
+const toQuota = (quota: WireQuota): Quota => ({
+  use: { ...toNode(quota), path: fromBase64(quota.prefix) },
+  maxBytes: Number(quota.max_bytes ?? 0),
+  maxKeys: Number(quota.max_keys ?? 0),
+  isEnforced: quota.is_enforced ?? false,
 });
 
 const largestFirst = (nodes: UsageNode[]) => [...nodes].sort((a, b) => bytesOf(b) - bytesOf(a));
@@ -96,9 +114,9 @@ async function addGroups(
 }
 
 async function readTree(prefix: Bytes, options: object, signal: AbortSignal): Promise<Usage> {
-  type Response = { header: WireHeader; total?: WireEntry; entries?: WireEntry[] };
+  type Response = { header: WireHeader; total?: WireEntry; entries?: WireEntry[]; quotas?: WireQuota[] };
   const request = { prefix: toBase64(prefix), ...options };
-  const { header, total = {}, entries = [] } = await call<Response>("inspect/usage", request, signal, 0);
+  const { header, total = {}, entries = [], quotas = [] } = await call<Response>("inspect/usage", request, signal, 0);
   const root = { ...toNode(total), path: prefix };
   const open = [root];
   for (const node of entries.map(toNode)) {
@@ -106,7 +124,7 @@ async function readTree(prefix: Bytes, options: object, signal: AbortSignal): Pr
     open.at(-1)?.children.push(node);
     if (node.kind === "prefix") open.push(node);
   }
-  return { root, revision: header.revision ?? "0" };
+  return { root, quotas: quotas.map(toQuota), revision: header.revision ?? "0" };
 }
 
 /** What `parent` holds beside `parts`. */

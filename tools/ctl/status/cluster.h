@@ -48,7 +48,8 @@ struct Report {
   History history;
   uint64_t limited_callers = 0, unenforced_callers = 0;  // over a limit of --limits-file
   bool has_invalid_limits = false, has_inactive_authorizer = false;
-  uint64_t connections = 0, connection_limit = 0;  // of clients; a limit of 0 is unknown
+  std::map<std::string, std::pair<double, bool>> prefix_quotas;  // the used share, and whether it is enforced
+  uint64_t connections = 0, connection_limit = 0;                // of clients; a limit of 0 is unknown
   uint64_t watch_lag_s = 0;
   std::map<std::string, std::string> plugins;     // the version of each; empty: unknown
   std::map<std::string, uint64_t> plugin_call_s;  // the age of each auth plugin's oldest call

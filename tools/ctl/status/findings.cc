@@ -2,6 +2,7 @@
 #include "tools/ctl/status/findings.h"
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 
 #include "tools/ctl/text.h"
@@ -57,6 +58,7 @@ class Inspection {
                   " is not in this cluster: it leads to the member ", hex(report.id),
                   report.cluster_id == 0 ? "" : " of the cluster " + hex(report.cluster_id), "."},
                  ""));
+    check_prefix_quotas();
     check_versions();
     check_auth_plugins();
     check_plugin_versions();
@@ -259,6 +261,35 @@ class Inspection {
       warn("authorizer-inactive", member.id,
            "The authorizer plugin of " + label +
                " enforces nothing, because authentication is off. Run \"quoratectl auth enable\".");
+  }
+
+  // Once for each prefix, as the member with the highest share has it.
+  void check_prefix_quotas() {
+    std::map<std::string, std::pair<double, bool>> highest;
+    std::set<std::vector<std::pair<std::string, bool>>> variants;
+    for (const Member& member : cluster_.members) {
+      if (!member.report || member.report->quorate_version.empty()) continue;
+      std::vector<std::pair<std::string, bool>> own;
+      for (const auto& [prefix, use] : member.report->prefix_quotas) {
+        highest[prefix] = std::max(highest[prefix], use);
+        own.emplace_back(prefix, use.second);
+      }
+      variants.insert(std::move(own));
+    }
+    for (const auto& [prefix, use] : highest) {
+      const auto [share, is_enforced] = use;
+      if (100 * share < kQuotaPercent) continue;
+      const char* effect = !is_enforced ? ", which is not enforced"
+                           : share >= 1 ? ", and refuses new keys"
+                                        : "";
+      warn("prefix-quota", 0,
+           join({"The prefix ", printable(prefix), " uses ", format_fixed(std::floor(100 * share), 0),
+                 " % of its quota", effect, ". Run \"quoratectl du\"."},
+                ""));
+    }
+    if (variants.size() > 1)
+      warn("quotas-differ", 0,
+           "The members have different quotas for prefixes. Give all the same --limits-file.");
   }
 
   void check_certificate(const Member& member, const Report& report) {

@@ -17,6 +17,7 @@ struct Sample {
   std::string_view name;
   std::map<std::string, std::string> labels;
   uint64_t value = 0;  // a negative one counts as 0
+  double exact = 0;
 };
 
 // NAME{LABEL="VALUE",...} NUMBER
@@ -37,7 +38,8 @@ std::optional<Sample> parse_sample(std::string_view line) {
   line = trim(line);
   double number = 0;
   if (std::from_chars(line.data(), line.data() + line.size(), number).ec != std::errc()) return std::nullopt;
-  if (number > 0 && number < 0x1p63) sample.value = static_cast<uint64_t>(number);
+  if (number > 0 && number < 0x1p63) sample.exact = number;
+  sample.value = static_cast<uint64_t>(sample.exact);
   return sample;
 }
 
@@ -143,6 +145,8 @@ Report parse_metrics(std::string_view text) {
     if (name == "quorate_auth_plugin_call_seconds") report.plugin_call_s[labels["plugin"]] = sample->value;
     if (name == "etcd_debugging_server_alarms" && sample->value != 0)
       report.alarms.insert({to_uint(labels["server_id"], 16).value_or(0), labels["alarm_type"]});
+    if (name == "quorate_prefix_quota_used_ratio")
+      report.prefix_quotas[labels["prefix"]] = {sample->exact, labels["enforced"] == "true"};
     if (name == "quorate_leader_priority") report.leader_priority = sample->value;
     if (name == "quorate_preferred_leader_wait_seconds")
       report.preferred.push_back(
