@@ -192,5 +192,64 @@ TEST_F(CatchUpWithOneVoterTest, TheLeaderWaitsForALearnerThatAppliesSlowly) {
   EXPECT_EQ(snapshots(), 1u);
 }
 
+// `learner` is a voter here. The store has 12 MB.
+class AbsenceTest : public CatchUpTest {
+ protected:
+  void go_away(bool as_leader) {
+    start_all();
+    leader = rig.leader();
+    write(240);
+    rig.time.run_for(6 * kSecond);
+    learner = as_leader ? leader : (leader + 1) % 3;
+    rig.kill(learner);
+    rig.time.run_for(5 * kSecond);
+    leader = rig.leader();
+    write(60);
+    ASSERT_TRUE(runs_until([&] { return retained().size() >= 8; })) << rig.logs();
+  }
+  void expect_return_with(uint64_t installed) {
+    ASSERT_TRUE(rig.start(learner).ok());
+    expect_caught_up();
+    EXPECT_EQ(snapshots(), installed) << rig.logs();
+  }
+};
+
+TEST_F(AbsenceTest, AFollowerThatWasAwayForMinutesCatchesUpFromTheLog) {
+  ASSERT_NO_FATAL_FAILURE(go_away(false));
+  rig.time.run_for(540 * kSecond);
+  expect_return_with(0);
+}
+
+TEST_F(AbsenceTest, ALeaderThatCrashedCatchesUpFromTheLog) {
+  ASSERT_NO_FATAL_FAILURE(go_away(true));
+  expect_return_with(0);
+}
+
+TEST_F(AbsenceTest, TheLogGoesAfterTenMinutesAndIsNotRetainedAgain) {
+  ASSERT_NO_FATAL_FAILURE(go_away(true));
+  expect_freed(610 * kSecond);
+  write(60);
+  EXPECT_TRUE(retained().empty());
+  expect_return_with(1);
+}
+
+TEST_F(AbsenceTest, TheLogGoesOnceASnapshotIsCheaper) {
+  ASSERT_NO_FATAL_FAILURE(go_away(false));
+  write(220);
+  expect_freed(kSecond);
+  expect_return_with(1);
+}
+
+TEST_F(AbsenceTest, TheLogDoesNotFillTheDisk) {
+  ASSERT_NO_FATAL_FAILURE(go_away(false));
+  rig.member(leader).files->set_part_quota(kWal, rig.member(leader).files->used(kWal) + 10 * kSegment);
+  for (int i = 0; i < 10; ++i) {
+    write(10);
+    rig.time.run_for(kSecond);
+  }
+  EXPECT_FALSE(logged("is full")) << rig.logs();
+  expect_return_with(1);
+}
+
 }  // namespace
 }  // namespace quorate::test

@@ -143,6 +143,34 @@ TEST_F(IoThreadsTest, ASessionThatWaitsForRoomIsWoken) {
   EXPECT_TRUE(received == pattern(0, kAll));
 }
 
+TEST_F(IoThreadsTest, OnlyAClientThatHasReadMuchIsGivenMoreThanTheSendMark) {
+  serve(true);
+  Client client;
+  EchoSession* const session = connect(&client);
+  uint64_t sent = 0, allowed = 0;
+  echo.on_writable = [&](EchoSession*) {
+    for (; sent < allowed && session->connection->queued_bytes() < listener_.limits.send_mark; sent += 20'000)
+      session->send(pattern(sent, 20'000));
+  };
+  std::string received;
+  // Returns how much of it the session could queue in one loop iteration.
+  const auto transfer = [&](uint64_t bytes) {
+    EXPECT_TRUE(until([&] { return session->connection->queued_bytes() < 1000; }));
+    allowed += bytes;
+    echo.on_writable(session);
+    loop.turn(false);
+    const uint64_t at_once = sent - received.size();
+    EXPECT_TRUE(until([&] { return client.read(&received) && received.size() == allowed; }, 60'000));
+    return at_once;
+  };
+  EXPECT_LT(transfer(2'000'000), 1'000'000u);
+  while (allowed < 9'000'000) transfer(100'000);
+  const uint64_t at_once = transfer(5'000'000);
+  EXPECT_GT(at_once, 1'000'000u);
+  EXPECT_LT(at_once, 3'000'000u);
+  EXPECT_TRUE(received == pattern(0, allowed));
+}
+
 // Clients write and read at random paces, sessions pause and resume, and connections end in every way.
 TEST_F(IoThreadsTest, EveryByteArrivesOnceAndInOrder) {
   const char* given = std::getenv("QUORATE_SEED");

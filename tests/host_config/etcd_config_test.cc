@@ -353,6 +353,8 @@ TEST(IoThreads, TheDefaultGrowsWithTheCpus) {
     ASSERT_EQ(read_config({}, {}, &config, &action).message, "");
     EXPECT_EQ(config.io_threads, threads) << cpus;
   }
+  EXPECT_EQ(from_flags({"--io-threads=32", "--memory-bytes=8000000000"}).config.node.worker_threads, 16u);
+  EXPECT_EQ(from_flags({"--io-threads=32", "--memory-bytes=268435456"}).config.node.worker_threads, 4u);
   EXPECT_EQ(from_flags({"--io-threads=7"}).config.io_threads, 7u);
   for (const char* wrong : {"--io-threads=33", "--io-threads=-1", "--io-threads=many"})
     EXPECT_TRUE(has(from_flags({wrong}).error, "neither auto nor a number from 0 to 32")) << wrong;

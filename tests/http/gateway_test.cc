@@ -212,5 +212,33 @@ TEST(Gateway, ALongResponseIsConvertedPieceByPiece) {
   }
 }
 
+TEST(Gateway, LargePiecesAreConvertedOnWorkers) {
+  const std::string value(1000, '\xfe');
+  const std::vector<api::KeyValue> kvs(300, {.key = "key", .version = 1, .value = value});
+  const api::RangeResponse response{.kvs = {kvs.data(), kvs.size()}, .count = 300};
+  const std::string binary = wire::encode_to_string(response);
+  for (const bool client_stays : {true, false}) {
+    HttpRig rig;
+    rig.send("POST /v3/kv/range HTTP/1.0\r\n\r\n");
+    plugin::ServerWriter* writer = rig.server.calls.at(0)->writer.get();
+    auto* message = static_cast<plugin::LongMessage*>(writer->query(plugin::LongMessage::kId));
+    message->begin(binary.size());
+    for (size_t at = 0; at < binary.size(); at += 80'000) {
+      const plugin::Buffer piece = buffer(std::string_view(binary).substr(at, 80'000));
+      message->piece({&piece, 1});
+    }
+    EXPECT_GE(writer->queued_bytes(), binary.size());
+    finish(writer, 0);
+    std::string output = rig.receive();
+    ASSERT_EQ(rig.workers.offloaded(Lane::kEncode), 1u);
+    if (!client_stays) rig.client->lose();
+    while (rig.workers.offloaded(Lane::kEncode) != 0) {
+      rig.workers.run_until_idle();
+      output += rig.receive();
+    }
+    EXPECT_TRUE(body_of(output) == (client_stays ? wire::to_json(response) : "{"));
+  }
+}
+
 }  // namespace
 }  // namespace quorate::test

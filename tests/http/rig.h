@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gateway/json_api.h"
+#include "support/manual_executor.h"
 #include "transport/peers.h"
 
 namespace quorate::test {
@@ -15,10 +16,13 @@ inline constexpr char kHttp[] = "transport-http";
 // Routes: /v3/; /echo answers "METHOD body"; /later leaves the exchange in `waiting`.
 class HttpRig {
  public:
+  ManualExecutor workers;
+
   explicit HttpRig(const char* transport = kHttp, gateway::AccessOptions access = {})
       : router(std::move(access)), transport_(load_transport(QUORATE_BINARY_DIR, {}, transport)) {
     using Exchange = plugin::Ref<gateway::Exchange>;
-    gateway::add_json_api(&router, &server, [this] { return auth_enabled; });
+    gateway::add_json_api(
+        &router, &server, [this] { return auth_enabled; }, &workers);
     router.add(plugin::ListenerRole::kClient, "/echo", [](const Exchange& e) {
       e->respond(200, "text/plain", e->method() + " " + std::string(e->body()));
     });

@@ -456,8 +456,8 @@ TEST_F(Compare, RunsEveryDurableEngineAndEtcdInAlternatingOrder) {
   EXPECT_CONTAINS(all["servers"][0]["version"].dump(), "etcd Version");
   EXPECT_CONTAINS(all["environment"]["kernel"].dump(), "Linux");
   const std::string csv = read_text(out_ + "/results.csv");
-  for (const char* figure :
-       {"ops_per_s", "p99_ms", "server_cpu_us", "loop_cpu_us", "memory_mib", "disk_mib", "restart_s"})
+  for (const char* figure : {"ops_per_s", "p99_ms", "server_cpu_us", "loop_cpu_us", "cores", "memory_mib",
+                             "disk_mib", "restart_s"})
     EXPECT_CONTAINS(csv, format("\"small\",\"lmdb\",2,%s,", figure));
   EXPECT_CONTAINS(read_text(out_ + "/report.html"), "\"name\":\"leveldb\"");
   for (const char* row :
