@@ -97,6 +97,14 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
           description: Delete keys and compact, or raise --quota-backend-bytes.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratequotanearlyused
+      - alert: QuoratePrefixQuotaNearlyUsed
+        expr: max by (job, prefix) (quorate_prefix_quota_used_ratio{job=~".*quorate.*"}) > 0.85
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The prefix {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its quota."
+          description: Delete its keys and compact, or raise its quota in --limits-file.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateprefixquotanearlyused
       - alert: QuorateStorageRefusesWrites
         expr: quorate_disk_full{job=~".*quorate.*"} == 1 or quorate_engine_healthy{job=~".*quorate.*"} == 0
         for: 1m

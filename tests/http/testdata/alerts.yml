@@ -109,3 +109,14 @@ tests:
       - expr: *firing
         eval_time: 20m
         exp_samples: [{labels: '{alertname="QuorateRequestsFailing", instance="Put"}', value: 1}]
+
+  - name: a prefix near its quota, once for all members
+    interval: 1m
+    input_series:
+      - {series: 'quorate_prefix_quota_used_ratio{job="quorate", instance="0", prefix="/a/"}', values: 0.9+0x9}
+      - {series: 'quorate_prefix_quota_used_ratio{job="quorate", instance="1", prefix="/a/"}', values: 0.9+0x9}
+      - {series: 'quorate_prefix_quota_used_ratio{job="quorate", instance="0", prefix="/b/"}', values: 0.8+0x9}
+    promql_expr_test:
+      - expr: count by (prefix) (ALERTS{alertname="QuoratePrefixQuotaNearlyUsed", alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{labels: '{prefix="/a/"}', value: 1}]
