@@ -102,6 +102,18 @@ export function floodTests() {
     });
   }
 
+  it("shows a prefix that has used up its quota", async (test) => {
+    const folder = temporaryFolder();
+    test.after(() => rmSync(folder, { recursive: true }));
+    writeFileSync(`${folder}/limits`, '[[quota]]\nprefix = "/app/"\nkeys = 3\n');
+    await withCluster({ flags: ["--enable-console", `--limits-file=${folder}/limits`] }, async ({ first }) => {
+      for (let i = 0; i < 3; i++) await first.put(`/app/${i}`, "v");
+      await withPage(`${first.url}/console/#/space`, async (page) => {
+        await page.getByRole("row", { name: /^\/app\/ .* 3 of 3 100/ }).waitFor();
+      });
+    });
+  });
+
   it("marks a caller that is over its limit, and finds it in the totals", async (test) => {
     const folder = temporaryFolder();
     test.after(() => rmSync(folder, { recursive: true }));

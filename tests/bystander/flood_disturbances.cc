@@ -1,4 +1,6 @@
 // Large numbers of ordinary calls, streams and connections. The short forms pause, to save CPU time.
+#include <fstream>
+
 #include "bystander/disturbances.h"
 
 namespace quorate::test::bystander {
@@ -24,6 +26,32 @@ void flood_writes(Scenario& s) {
            [client = s.connect()](int64_t step) {
              client.put(numbered("written/", step), random_value(1000, step));
            });
+}
+
+std::string limits_file_of(const Server& server) { return server.folder() + "/limits.toml"; }
+
+// Empty at first, because a release without quotas would not start.
+void use_limits_file(Server& server) {
+  if (!server.kind().ours) return;
+  std::ofstream(limits_file_of(server)) << "\n";
+  server.setup().flags.push_back("--limits-file=" + limits_file_of(server));
+}
+
+void flood_prefix(Scenario& s) {
+  std::ofstream(limits_file_of(s.testbed.cluster()[0]))
+      << "[[quota]]\nprefix = 'flood/'\nsize = '" << s.size(2, 200) << " MB'\n";
+  const auto is_full = std::make_shared<std::atomic<bool>>();
+  s.repeat("put", {.threads = s.size(4, 32), .pause = s.pause(50, 0), .min_steps = s.size(100, 25'000)},
+           [is_full, client = s.connect(), value = random_value(100'000, 1)](int64_t step) {
+             try {
+               client.put(numbered("flood/", step), value);
+             } catch (const CallError& error) {
+               if (std::string(error.what()).find("quota of the prefix") == std::string::npos) throw;
+               *is_full = true;
+             }
+           });
+  s.once("quota",
+         [&s, is_full](int64_t) { s.await([&] { return is_full->load(); }, "no quota stops the flood"); });
 }
 
 void flood_leases(Scenario& s) {
@@ -72,6 +100,11 @@ Disturbances flood_disturbances() {
   return {
       {"list_flood", "32 clients list 10 MB each", flood_lists},
       {"write_flood", "200 writers of 1 kB", flood_writes},
+      {.name = "prefix_flood",
+       .description = "2.5 GB of puts to a prefix with a quota of 200 MB",
+       .prepare = flood_prefix,
+       .pairable = false,
+       .configure = use_limits_file},
       {"lease_flood", "100 callers grant, revoke and abandon leases", flood_leases},
       {"connection_flood", "2,000 connections, constantly replaced", flood_connections},
       {"keep_alive_streams", "10,500 keep-alive streams on one connection", open_keep_alive_streams},

@@ -415,6 +415,170 @@ TEST_F(Load, WhatEnforcesNothingWithoutAuthenticationSaysSo) {
   }
 }
 
+// A new method fails here until it is limited, or is listed as exempt.
+TEST_F(Load, EveryMethodIsLimitedOrExempt) {
+  const auto is_exempt = [](Id id) {
+    return (id >= Id::kClusterMemberAdd && id <= Id::kAuthRoleRevokePermission) ||
+           std::set{Id::kKVCompact,    Id::kLeaseKeepAlive, Id::kHealthCheck,   Id::kHealthList,
+                    Id::kHealthWatch,  Id::kV2Statistics,   Id::kStandbyStatus, Id::kStandbyPromote,
+                    Id::kInspectUsage, Id::kInspectMember,  Id::kInspectLoad}
+               .contains(id);
+  };
+  limit({.name = "root", .reads = 0, .writes = 0});
+  size_t exempt = 0;
+  for (size_t n = 0; n < api::kMethodCount + api::kV2MethodCount + api::kOwnMethodCount; ++n) {
+    const auto id = static_cast<Id>(n);
+    SCOPED_TRACE(api::method(id).path);
+    const plugin::Buffer request = id == Id::kWatch ? watch_request("k", {}) : plugin::Buffer();
+    server::CallUsage usage;
+    classify(id, {request.chars(), request.size()}, &usage);
+    EXPECT_EQ(usage.kind == server::CallUsage::Kind::kUnlimited, is_exempt(id));
+    exempt += is_exempt(id) ? 1 : 0;
+    if (is_exempt(id) || api::is_v2(id)) continue;  // programs.py calls v2
+    const bool is_only_delayed =
+        std::set{Id::kWatch, Id::kLeaseRevoke, Id::kKVDeleteRange, Id::kLockUnlock, Id::kElectionResign}
+            .contains(id);
+    const uint64_t began = rig.time.now();
+    EXPECT_EQ(send(root, id, request) == kTooMany, !is_only_delayed) << last->text;
+    EXPECT_GE(rig.time.now() - began, kSecond / 2);
+  }
+  EXPECT_EQ(exempt, 41u);
+}
+
+TEST_F(Load, LargeResponsesAreLimitedInEveryForm) {
+  fill(50, 4000);
+  const api::DeleteRangeRequest write{.key = "x", .range_end = "y"};
+  const auto expect_limited = [&](Id method, size_t txn_ops) {
+    SCOPED_TRACE(std::string(api::method(method).path) + " " + std::to_string(txn_ops));
+    const auto request = [&](const api::RangeRequest& range) {
+      api::RequestOp ops[2];
+      ops[0].set_request_range(&range);
+      ops[1].set_request_delete_range(&write);
+      return txn_ops == 0 ? wire::encode_to_buffer(range)
+                          : wire::encode_to_buffer(api::TxnRequest{.success = {ops, txn_ops}});
+    };
+    limit({.bytes = 200'000});
+    ASSERT_EQ(send(mallory, method, request({.key = "a", .range_end = "b"})), "");
+    std::vector<CallRef> calls(20);
+    for (CallRef& call : calls) {
+      call = open(mallory, method);
+      call->write(request(list));
+      call->half_close();
+    }
+    rig.time.run_for(kSecond / 2);
+    uint64_t bytes = 0;
+    for (const CallRef& call : calls)
+      for (const std::string& message : call->messages) bytes += message.size();
+    EXPECT_GT(bytes, 150'000u);
+    EXPECT_LT(bytes, 700'000u);
+    for (const CallRef& call : calls) {
+      ASSERT_TRUE(wait([&] { return call->ended; }, 60 * kSecond));
+      const bool may_be_refused = txn_ops < 2 && method != Id::kKVRangeStream;
+      EXPECT_TRUE(call->ok() || (may_be_refused && call->text == kTooMany)) << call->text;
+    }
+  };
+  expect_limited(Id::kKVTxn, 1);
+  expect_limited(Id::kKVTxn, 2);
+  expect_limited(Id::kKVRangeStream, 0);
+  const size_t full = member;
+  fill_disk(full);
+  member = full;
+  expect_limited(Id::kKVRange, 0);
+}
+
+TEST_F(Load, ReplayedHistoryIsPacedAndLiveEventsAreNot) {
+  fill(100, 20'000);
+  limit({.bytes = 0});
+  const api::WatchCreateRequest replay{.key = list.key, .range_end = list.range_end, .start_revision = 1};
+  api::WatchRequest request;
+  request.set_create_request(&replay);
+  ASSERT_EQ(as(mallory, Id::kWatch, request), "");
+  const CallRef stream = last;
+  const auto events = [&] {
+    size_t count = 0;
+    for (size_t n = 0; n < stream->messages.size(); ++n)
+      count += stream->reply<api::WatchResponse>(arena, n).events.size();
+    return count;
+  };
+  stream->write(watch_request("live"));
+  rig.time.run_for(kSecond);
+  ASSERT_EQ(put(bob, "live"), "");
+  rig.time.run_for(5 * kSecond);
+  EXPECT_EQ(events(), 1u);
+  limit({.bytes = 200'000});
+  rig.time.run_for(3 * kSecond);
+  EXPECT_NEAR(events(), 45, 15);
+  rig.time.run_for(8 * kSecond);
+  EXPECT_EQ(events(), 101u);
+}
+
+TEST_F(Load, ASickFollowerLimitsItsClientsWhileTheLeaderPauses) {
+  const size_t full = member, leader = rig.leader();
+  fill_disk(full);
+  member = full;
+  limit({.writes = 0});
+  for (const uint64_t pause_ms : {600, 1100}) {
+    rig.member(leader).machine->pause();
+    rig.client_machine().at(rig.client_machine().clock().monotonic_ns() + pause_ms * 1'000'000,
+                            [&] { rig.member(leader).machine->resume(); });
+    EXPECT_NE(put(mallory, "k"), "") << pause_ms;
+    rig.time.run_for(3 * kSecond);
+  }
+  EXPECT_FALSE(replica(leader).store->get("k"));
+}
+
+TEST_F(Load, AReleaseInATransactionIsNotRefused) {
+  lease_with_key(1, "lock");
+  ASSERT_EQ(put(bob, "plain"), "");
+  limit({.writes = 0});
+  const auto release = [&](std::string_view key, const api::RangeRequest& otherwise) {
+    const api::Compare exists{.result = api::Compare::CompareResult::kGreater, .key = key};
+    const api::DeleteRangeRequest remove{.key = key};
+    api::RequestOp ops[2];
+    ops[0].set_request_delete_range(&remove);
+    ops[1].set_request_range(&otherwise);
+    return as(mallory, Id::kKVTxn, api::TxnRequest{{&exists, 1}, {ops, 1}, {ops + 1, 1}});
+  };
+  EXPECT_EQ(release("plain", {.key = "lock"}), kTooMany);
+  EXPECT_EQ(release("lock", list), kTooMany);
+  EXPECT_EQ(release("lock", {.key = "lock"}), "");
+  EXPECT_FALSE(replica(member).store->get("lock"));
+  EXPECT_EQ(release("lock", {.key = "lock"}), "") << "a retry";
+}
+
+TEST_F(Load, CountsTheKeysOfARangeCompare) {
+  fill(30, 1);
+  const api::Compare all{
+      .result = api::Compare::CompareResult::kGreater, .key = list.key, .range_end = list.range_end};
+  ASSERT_EQ(as(mallory, Id::kKVTxn, api::TxnRequest{.compare = {&all, 1}}), "");
+  EXPECT_EQ(of("mallory").scanned_keys, 30u);
+}
+
+TEST_F(Load, WarnsOfAMisspeltName) {
+  limit({.reads = 1});
+  rig.time.run_for(kSecond);
+  EXPECT_FALSE(has(rig.logs(), "do not exist"));
+  limit({.subject = CallerLimit::Subject::kRole, .name = "malory"});
+  rig.time.run_for(kSecond);
+  EXPECT_TRUE(has(rig.logs(), "role malory"));
+}
+
+using AutoCompaction = AuthTest;
+
+TEST_F(AutoCompaction, CountsUptimeAcrossRestartsAndNotDowntime) {
+  for (size_t i = 0; i < rig.size(); ++i) rig.member(i).options.compaction_retention = 12 * kSecond;
+  for (int day = 0; day < 6; ++day) {
+    start();
+    ASSERT_EQ(put("", "k"), "");
+    rig.time.run_for(5 * kSecond);
+    const mvcc::Store& store = *replica(0).store;
+    EXPECT_LT(store.compacted(), store.revision() - 1) << "on day " << day;
+    EXPECT_TRUE(day < 5 || store.compacted() >= 3);
+    for (size_t i = 0; i < rig.size(); ++i) rig.kill(i);
+    rig.time.run_for(60 * kSecond);
+  }
+}
+
 using Quota = AuthTest;
 
 TEST_F(Quota, LeasesCountAgainstIt) {

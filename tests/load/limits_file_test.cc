@@ -36,8 +36,22 @@ TEST(LimitsFile, IsReadAsPeopleSaveIt) {
 TEST(LimitsFile, AWrongOneIsRefusedWithItsLine) {
   std::string deep = "a";
   for (int n = 0; n < 100'000; ++n) deep += ".a";
+  std::string quotas;
+  for (int n = 0; n < 257; ++n)
+    quotas.append("[[quota]]\nkeys=1\nprefix='").append(std::to_string(n)).append("/'\n");
   const std::pair<std::string, std::string> cases[] = {
       {"[[limits]]", "l.toml:1: limits: there is no such key; did you mean limit?"},
+      {"[quota]\nkeys=1", "l.toml:1: quota: is not a list of tables; write [[quota]]"},
+      {"[[quota]]\nkeys=1", "l.toml:1: quota: needs a prefix"},
+      {"[[quota]]\nprefix=''", "l.toml:2: quota.prefix: is empty"},
+      {"[[quota]]\nprefix='a'", "l.toml:1: quota: limits nothing"},
+      {"[[quota]]\nprefix='a'\nsize='much'", "l.toml:3: quota.size: must be a number of bytes"},
+      {"[[quota]]\nprefix='a'\nsize=-1", "l.toml:3: quota.size: must be"},
+      {"[[quota]]\nprefix='a'\nsize=nan", "l.toml:3: quota.size: must be"},
+      {"[[quota]]\nprefix='a'\nkeys=1.5", "l.toml:3: quota.keys: must be a whole number"},
+      {"[[quota]]\nprefix='ab'\nkeys=1\n[[quota]]\nprefix='a'",
+       R"(l.toml:5: quota.prefix: "a" overlaps "ab")"},
+      {quotas, "l.toml:769: quota: there may be at most 256"},
       {"[limit]\nuser='a'", "l.toml:1: limit: is not a list of tables; write [[limit]]"},
       {"\n[[limit]]\nreads=1", "l.toml:2: limit: must name exactly one of"},
       {"[[limit]]\nuser='a'\nrole='b'", "l.toml:1: limit: must name exactly one of"},
@@ -111,6 +125,20 @@ TEST_F(Matching, AnAddressIsLimitedEvenIfItsUserIsNot) {
       parsed("[[limit]]\nuser='u'\n[[limit]]\nuser='*'\nreads=0\n[[limit]]\naddress='10.0.0.1'\nreads=0"));
   EXPECT_EQ(applied("u", {}, "10.0.0.2"), "");
   EXPECT_EQ(applied("u", {}, "10.0.0.1"), "10.0.0.1");
+}
+
+TEST_F(Matching, ATableThatOnlyReportsLiftsNoLimit) {
+  limit({"user='a'\nenforce=false", "role='r'", "address='10.0.0.1'\nenforce=false", "address='10.0.0.0/8'"});
+  EXPECT_EQ(applied("a", {}), "");
+  EXPECT_EQ(applied("a", {"r"}), "r");
+  EXPECT_NE(applied("", {}, "10.0.0.1"), "");
+}
+
+TEST(LimitsFile, WarnsOfPatternsAndLists) {
+  for (const std::string table :
+       {"[[limit]]\nuser='tenant-*'", "[[limit]]\nrole='a, b'", "[[quota]]\nprefix='/a/*'\nkeys=1"})
+    EXPECT_TRUE(parsed(table).warnings.at(0).starts_with("l.toml:2: ")) << table;
+  EXPECT_TRUE(parsed("[[limit]]\nuser='*'\n[[limit]]\nuser='cn=a,dc=b'").warnings.empty());
 }
 
 }  // namespace

@@ -9,6 +9,7 @@ import http.client
 import json
 import os
 import pty
+import re
 import select
 import struct
 import subprocess
@@ -81,6 +82,7 @@ class Limits(MemberTest):
         for status, body in (self.put(), self.ask("PUT", "/v2/keys/k", "value=1")):
             self.assertEqual(status, 429)
             self.assertIn(TOO_MANY, body)
+            self.assertNotIn("Internal", body)
         etcdctl = subprocess.run(["etcdctl", f"--endpoints={self.member.url}", "--command-timeout=60s",
                                   "--dial-timeout=60s", "put", "k", "v"],
                                  capture_output=True, text=True, env={**os.environ, "ETCDCTL_API": "3"})
@@ -94,6 +96,28 @@ class Limits(MemberTest):
         watch = self.send("POST", "/v3/watch", json.dumps({"create_request": {"key": b64("k")}}))
         self.assertIn(TOO_MANY, json.loads(watch.readline())["result"]["cancel_reason"])
         wait_until(lambda: self.put() and "top --sort=limited" in self.findings(), "the finding")
+
+    def test_a_v2_lock_can_be_released(self):
+        self.ask("PUT", "/v2/keys/lock", "value=me&ttl=600")
+        self.ask("PUT", "/v2/keys/plain", "value=me")
+        self.limit(NO_WRITES)
+        self.assertEqual(self.ask("DELETE", "/v2/keys/plain?prevValue=me")[0], 429)
+        self.assertEqual(self.ask("DELETE", "/v2/keys/lock?prevValue=me")[0], 200)
+
+    def test_a_quota_shows_in_du_status_and_the_metrics(self):
+        self.put("/t/a")
+        self.limit('[[quota]]\nprefix = "/t/"\nsize = "1 kB"\nkeys = 2\n')
+        self.assertNotIn("/t/", self.findings())
+        self.assertEqual([self.put(key)[0] for key in ("/t/b", "/t/c", "/u/c")], [200, 429, 200])
+        self.assertRegex(self.ctl("du"), r"/t/  \d+ B of 1.0 kB \(\d %\), 2 of 2 keys \(100 %\)")
+        self.assertEqual(json.loads(self.ctl("du", "-w", "json"))["quotas"][0]["max_bytes"], 1000)
+        self.assertNotIn("Quotas", self.ctl("du", "/u/"))
+        self.assertIn("The prefix /t/ uses 100 % of its quota, and refuses new keys", self.findings())
+        metrics = self.ask("GET", "/metrics")[1]
+        self.assertIn('quorate_prefix_quota_used_ratio{prefix="/t/",enforced="true"} 1\n', metrics)
+        self.assertIn('quorate_prefix_quota_exceeded_total{prefix="/t/"} 1\n', metrics)
+        self.change(lambda: self.file.write_text('[[quota]]\nprefix = "/t/"\n'), "limits.toml:1: quota")
+        self.assertEqual(self.put("/t/c")[0], 429)
 
     def test_a_wrong_or_missing_file_leaves_the_last_good_one_in_force(self):
         self.limit(NO_WRITES)
@@ -142,6 +166,12 @@ class Top(MemberTest):
             return {line["msg"] for line in lines if line.get("user") == self.USER}
         wait_until(lambda: slow_lines() >= {"request stats", "apply request took too long"}, "the slow log")
 
+    def test_names_the_cure_if_a_login_finds_no_quorum(self):
+        for step in ("user add root:r", "user grant-role root root", "auth enable",
+                     f"--user=root:r member add absent --peer-urls=http://127.0.0.1:{self.member.port}"):
+            self.ctl(*step.split(" "))
+        self.assertIn("root's certificate", self.ctl("--user=root:r", "--command-timeout=2s", "top"))
+
     def test_tries_another_endpoint_if_one_lacks_the_call(self):
         with Member("etcd") as older:
             self.assertIn("does not count its callers", self.ctl_at(older.url, "top"))
@@ -169,6 +199,7 @@ class Top(MemberTest):
             self.put(f"/{name}/k")
         wait_until(lambda: shows("\n/h/ "), "a refresh")
         self.assertLess(max(screen.count(b"\n") for screen in output.split(b"\x1b[H")), 14)
+        self.assertLessEqual(max(map(len, re.sub(r"\x1b\[[?\d]*\w", "", output.decode()).splitlines())), 80)
         self.member.process.kill()
         wait_until(lambda: shows("Trying again"), "the error")
         self.assertIsNone(top.poll())

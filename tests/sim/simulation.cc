@@ -97,6 +97,8 @@ class Simulation {
           {{.subject = CallerLimit::Subject::kAddress, .writes = static_cast<double>(dice.between(5, 40))}},
           [](std::string_view) { return std::optional<size_t>(0); }};
     }
+    for (size_t i = 0; limits && i < rig_.size(); ++i)
+      rig_.member(i).limits.quotas = {{.prefix = "k1", .keys = 11}};  // there are only ten
     const bool has_priorities = dice.chance(500'000);
     for (size_t i = 0; has_priorities && i < rig_.size(); ++i)
       rig_.member(i).options.leader_priority = static_cast<uint32_t>(dice.below(10));
