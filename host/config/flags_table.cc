@@ -318,7 +318,8 @@ const std::vector<FlagRow> kFlags = {
     {kQuorate, "audit-log", kText, "", kHonoured,
      "A file for the audit log, reopened on SIGHUP. Empty: no audit log."},
     {kQuorate, "limits-file", kText, "", kHonoured,
-     "A TOML file of limits for users, roles and addresses, reloaded when it changes. Empty: no limits."},
+     "A TOML file of limits for callers and quotas for prefixes, reloaded when it changes. Empty: no "
+     "limits."},
     {kQuorate, "cache-bytes", kUnsigned, "234881024", kHonoured,
      "Size of the record cache in bytes. The default is at most a quarter of the memory, or of the cgroup's "
      "memory limit."},
