@@ -38,7 +38,7 @@ pluginFiles: []
 extraArgs: []
 # How much history to keep, in h, m or s. "0" keeps all, for clients that compact by themselves.
 autoCompactionRetention: 1h
-# Limits for clients, as the [[limit]] tables of docs/operate/load.md: [{user: batch, reads: 100, bytes: 5 MB}]
+# The [[limit]] and [[quota]] tables of docs/operate/load.md: [{user: batch, reads: 100}, {prefix: /a/, size: 5 MB}]
 # Setting it, also to [], restarts the pods once. Later changes take effect without a restart, in about a minute.
 limits: null
 

@@ -60,6 +60,13 @@ class Values(unittest.TestCase):
         for wrong in ({"reads": 1}, {"user": "a", "role": "b"}, {"user": "a", "read": 1}, {"role": "a", "bytes": "5"}):
             self.assertNotEqual(helm_template({"limits": [wrong]}).returncode, 0, wrong)
 
+    def test_limits_carry_quotas(self):
+        limit, quota = {"user": "a", "reads": 1}, {"prefix": "/a/", "size": "5 MB", "keys": 1_000_000}
+        text = Rendered({"limits": [quota, limit]}).first("ConfigMap")["data"]["limits.toml"]
+        self.assertEqual(tomllib.loads(text), {"limit": [limit], "quota": [quota]})
+        for wrong in ({"prefix": "/a/"}, {**quota, "reads": 1}, {**limit, "keys": 1}):
+            self.assertNotEqual(helm_template({"limits": [wrong]}).returncode, 0, wrong)
+
     def test_names(self):
         for values, name in (({"nameOverride": "etcd"}, "db-etcd"), ({"fullnameOverride": "store"}, "store")):
             chart = Rendered({**values, **BACKUP})

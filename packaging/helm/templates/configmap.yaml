@@ -10,7 +10,7 @@ data:
   limits.toml: |
     # From the chart's value "limits".
     {{- range .Values.limits }}
-    [[limit]]
+    [[{{ ternary "quota" "limit" (hasKey . "prefix") }}]]
     {{- range $key, $value := . }}
     {{ $key }} = {{ toJson $value }}
     {{- end }}
