@@ -94,7 +94,8 @@ bool is_certainly_not_applied(const Status& status) {
       return reason_of(status) == Reason::kNotConnected;
     case Code::kResourceExhausted:
       // Not "database space exceeded": etcd applies the write that crosses the quota.
-      return reason_of(status) == Reason::kTooLargeToReceive;
+      return reason_of(status) == Reason::kTooLargeToReceive ||
+             status.message.starts_with("etcdserver: the quota of the prefix ");
     default:
       return false;
   }

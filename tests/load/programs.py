@@ -104,6 +104,16 @@ class Limits(MemberTest):
         self.assertEqual(self.ask("DELETE", "/v2/keys/plain?prevValue=me")[0], 429)
         self.assertEqual(self.ask("DELETE", "/v2/keys/lock?prevValue=me")[0], 200)
 
+    def test_restore_keys_stops_at_a_full_prefix(self):
+        self.put("/t/a")
+        revision = json.loads(self.put("/t/b")[1])["header"]["revision"]
+        self.ctl("del", "/t/b")
+        self.limit('[[quota]]\nprefix = "/t/"\nkeys = 1\n')
+        output = self.ctl("restore-keys", "/t/**", f"--revision={revision}", "--apply")
+        self.assertIn("Raise the quota", output)
+        self.assertNotIn("outcome unknown", output)
+        self.assertIn('quorate_prefix_quota_exceeded_total{prefix="/t/"} 1\n', self.ask("GET", "/metrics")[1])
+
     def test_a_quota_shows_in_du_status_and_the_metrics(self):
         self.put("/t/a")
         self.limit('[[quota]]\nprefix = "/t/"\nsize = "1 kB"\nkeys = 2\n')

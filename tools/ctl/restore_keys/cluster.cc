@@ -61,6 +61,9 @@ client::Status Cluster::call(std::string_view method, const Message& request, Me
     client::Status status = context_.try_call(method, request, response);
     if (says(status, "database space exceeded"))
       throw Failure(kError, describe(status) + "; " + kQuotaAdvice + ". Then run `quoratectl alarm disarm`");
+    if (says(status, "the quota of the prefix"))
+      throw Failure(kError,
+                    describe(status) + ". Raise the quota: a compaction may drop the keys to restore");
     const bool may_pass = status.outcome_unknown || status.code == client::Code::kUnavailable ||
                           status.code == client::Code::kDeadlineExceeded || says(status, "too many requests");
     if (!may_pass || is_too_large(status) || std::chrono::steady_clock::now() > deadline) return status;
