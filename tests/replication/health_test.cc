@@ -72,7 +72,7 @@ TEST(HealthRules, EachConditionHasItsActions) {
        "refuses writes, acks at once, proxies, refuses streams, declines",
        "refuses writes, acks at once, declines, transfers for space"},
       {"engine failed", {.engine_has_failed = true}, {}, "stops", "stops"},
-      {"much unsynced", {.unsynced_is_high = true}, {}, "delays writes", "delays writes"},
+      {"much unsynced", {.unsynced_is_high = true}, {}, "", "delays writes"},
       {"unsynced at the limit", {.unsynced_is_high = true, .unsynced_is_at_limit = true}, {},
        "delays writes, pauses apply, never campaigns", "delays writes"},
 

@@ -61,7 +61,9 @@ constexpr Admission admit_write(const Facts& f) {
   if (f.is_leader ? is_out_of_space(f) : cannot_store(f)) return Admission::kNoSpace;
   // The followers commit without a leader whose disk hangs, and it keeps all that they commit.
   const bool is_overrun = f.is_leader && f.disk_is_blocked && f.log_memory_is_high;
-  return f.unsynced_is_high || is_overrun ? Admission::kBusy : Admission::kAccept;
+  // A leader with an equal disk keeps its followers at its own mark, so they need a higher one.
+  const bool is_behind = f.is_leader ? f.unsynced_is_high : f.unsynced_is_at_limit;
+  return is_behind || is_overrun ? Admission::kBusy : Admission::kAccept;
 }
 
 // A leader refuses new writes earlier, and applies the others so that their clients get a response.

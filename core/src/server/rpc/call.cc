@@ -130,7 +130,9 @@ bool Call::has_room_for(uint64_t bytes) {
 
 void Call::wait_for_room(uint64_t bytes, UniqueFunction<void()> again, api::RpcError otherwise,
                          uint64_t patience_ns) {
-  constexpr uint64_t kFirstPause = 1'000'000, kLongestPause = 200'000'000;  // ns
+  constexpr uint64_t kFirstPause = 1'000'000;  // ns
+  // A call that can time out checks more often, or newer calls would take all the space that becomes free.
+  const uint64_t longest_pause = patience_ns > kPatienceForRoom ? 200'000'000 : 50'000'000;
   const uint64_t now = context_.now_ns();
   if (waits().since_ns == 0) waits().since_ns = now;
   if (patience_ns > kPatienceForRoom) forget_limit();
@@ -141,7 +143,7 @@ void Call::wait_for_room(uint64_t bytes, UniqueFunction<void()> again, api::RpcE
                    "etcdserver: too many large requests wait for clients that do not read their answers"});
   }
   // Thousands may wait: what they ask for is not read again, only to find that there is still no room.
-  context_.runtime().executor->at(now + std::clamp(waited / 8, kFirstPause, kLongestPause),
+  context_.runtime().executor->at(now + std::clamp(waited / 8, kFirstPause, longest_pause),
                                   [call = plugin::Ref<Call>::share(this), bytes, again = std::move(again),
                                    otherwise = std::move(otherwise), patience_ns]() mutable {
                                     if (call->ended()) return;
