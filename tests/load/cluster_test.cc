@@ -512,6 +512,24 @@ TEST_F(Load, ReplayedHistoryIsPacedAndLiveEventsAreNot) {
   EXPECT_EQ(events(), 101u);
 }
 
+TEST_F(Load, AReplayOnlyDelaysTheOtherCallsOfItsCaller) {
+  fill(200, 5000);
+  limit({.bytes = 100'000});
+  const api::WatchCreateRequest replay{.key = list.key, .range_end = list.range_end, .start_revision = 1};
+  api::WatchRequest request;
+  request.set_create_request(&replay);
+  ASSERT_EQ(as(mallory, Id::kWatch, request), "");
+  const CallRef stream = last;
+  for (int i = 0; i < 15; ++i) {
+    rig.time.run_for(kSecond);
+    ASSERT_EQ(put(mallory, "k"), "") << i;
+  }
+  size_t events = 0;
+  for (size_t n = 0; n < stream->messages.size(); ++n)
+    events += stream->reply<api::WatchResponse>(arena, n).events.size();
+  EXPECT_EQ(events, 200u);
+}
+
 TEST_F(Load, ASickFollowerLimitsItsClientsWhileTheLeaderPauses) {
   const size_t full = member, leader = rig.leader();
   fill_disk(full);

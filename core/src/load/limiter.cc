@@ -197,6 +197,16 @@ Verdict Limiter::acquire_bytes(uint64_t now_ns, const Client& client, uint64_t b
   return verdict;
 }
 
+uint64_t Limiter::max_batch_bytes(uint64_t now_ns, const Client& client) {
+  constexpr double kSeconds = kMaxDelayNs / 2e9;
+  uint64_t bytes = UINT64_MAX;
+  for (const auto [limit, bucket] : match(now_ns, client)) {
+    if (limit != nullptr && limit->enforce && limit->bytes)
+      bytes = std::min(bytes, static_cast<uint64_t>(std::clamp(*limit->bytes * kSeconds, 1.0, 1e18)));
+  }
+  return bytes;
+}
+
 void Limiter::settle(uint64_t now_ns, const Client& client, const Demand& demand, const Estimates& estimates,
                      uint64_t response_bytes) {
   const Matches matches = match(now_ns, client);

@@ -69,6 +69,8 @@ class Limiter {
                  bool is_stream, Estimates* estimates);
   // Charges bytes that belong to no request, unless the caller is in debt.
   Verdict acquire_bytes(uint64_t now_ns, const Client& client, uint64_t bytes);
+  // The most to acquire at once, so that the debt only delays the caller's requests. UINT64_MAX: any amount.
+  uint64_t max_batch_bytes(uint64_t now_ns, const Client& client);
   // Replaces the estimates with the size of the response.
   void settle(uint64_t now_ns, const Client& client, const Demand& demand, const Estimates& estimates,
               uint64_t response_bytes);

@@ -163,13 +163,15 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
     postponed.push_back(lag);
     return retry_later(postponed);
   }
-  const bool is_near = &lane == lanes_.data(), is_paced = &lane == &lanes_.back();
+  const uint64_t allowed = watcher.replays() ? watcher.stream->sink_.max_replay_bytes() : UINT64_MAX;
+  const bool is_limited = allowed < watcher.stream->response_limit();
+  const bool is_near = &lane == lanes_.data(), is_paced = is_limited || &lane == &lanes_.back();
   estimate = is_near ? std::max(estimate, kMinReadEstimate) : kNearBytes;
   lane.bytes += estimate;
   const Position position = PositionOf()(lag);
   for (const auto& read : lane.reads) {
     // Without watchers, the group that the position names may be gone.
-    if (read->watchers.empty() || read->position != position) continue;
+    if (is_limited || read->watchers.empty() || read->position != position) continue;
     read->estimate += estimate;
     return read->watchers.push_back(lag);
   }
@@ -181,7 +183,7 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
   read.watchers.push_back(lag);
   const Replay::Limits limits{
       .total_bytes = std::min(watcher.stream->response_limit(), is_near ? kNearBytes : UINT64_MAX),
-      .read_bytes = is_paced ? kNearBytes : kReadBytes * (watcher.previous ? 2 : 1)};
+      .read_bytes = is_paced ? std::min(kNearBytes, allowed) : kReadBytes * (watcher.previous ? 2 : 1)};
   const auto may_continue = [&lane, &read, is_paced] {
     const auto waits = [](const StreamQueue& queue) { return !queue.watchers.empty(); };
     return !is_paced && !read.watchers.empty() &&
@@ -235,6 +237,7 @@ void CatchUp::deliver(const Read& read, Watcher& watcher, bool is_its_turn) {
   });
   // A sharer keeps its place in the queue unless it is served now.
   if (!is_its_turn && !stream.sink_.has_room(std::min(bytes, limit))) return stream.block(true);
+  if (!is_its_turn && watcher.replays() && bytes > stream.sink_.max_replay_bytes()) return;
   const bool must_wait = bytes != 0 && watcher.replays() &&
                          !stream.sink_.may_replay(excess == first ? bytes : std::min(bytes, limit));
   if (must_wait && !is_its_turn) return;

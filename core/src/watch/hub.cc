@@ -383,7 +383,9 @@ bool Hub::from_recent(Watcher& w) {
     bytes += size_for(w, *at->event);
   }
   if (bytes > kSmallResponseBytes && w.stream->sink_.takes_only_pieces()) return false;
-  if (bytes != 0 && w.replays() && !w.stream->sink_.may_replay(bytes)) return false;
+  if (bytes != 0 && w.replays() &&
+      (bytes > w.stream->sink_.max_replay_bytes() || !w.stream->sink_.may_replay(bytes)))
+    return false;
   sync(w);
   for (auto at = begin; at != recent_.end(); ++at) {
     if (wanted(*at)) owe(w, at->event);

@@ -105,6 +105,8 @@ class StreamSink {
   virtual bool charge(int64_t bytes) = 0;
   // Whether the client's limits allow history now. If so, `bytes` of it are charged.
   virtual bool may_replay(uint64_t /*bytes*/) { return true; }
+  // How much history they allow in one response. A larger revision comes alone.
+  virtual uint64_t max_replay_bytes() { return UINT64_MAX; }
   // For counting, with the first key that the watcher watches. None of them may end the stream. `is_only`:
   // the stream has no other watcher. `past_revisions`: it has to read so much history.
   virtual void on_watch_opened(std::string_view key, bool is_only, uint64_t past_revisions) = 0;

@@ -169,6 +169,11 @@ bool ClientLoad::may_replay(const Call& call, uint64_t bytes) {
   return verdict.is_allowed;
 }
 
+uint64_t ClientLoad::max_replay_bytes(const Call& call) {
+  if (!has_limits() || !is_own_client(call)) return UINT64_MAX;
+  return limiter_.max_batch_bytes(replica_.now_ns(), client_of(call));
+}
+
 bool ClientLoad::may_watch(const Call& call, std::string_view key) {
   if (!has_limits() || !is_own_client(call)) return true;
   const load::Client client = client_of(call);

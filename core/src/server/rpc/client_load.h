@@ -68,6 +68,7 @@ class ClientLoad {
   void hold_response(plugin::Ref<Call> call, CallUsage* usage, uint64_t bytes, Task again);
   // Charges history for a watch. False: the caller must first pay for what it has got.
   bool may_replay(const Call& call, uint64_t bytes);
+  uint64_t max_replay_bytes(const Call& call);  // in one response
   bool may_watch(const Call& call, std::string_view key);
 
   // ---- Counting
