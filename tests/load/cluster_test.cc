@@ -486,6 +486,29 @@ TEST_F(Load, LargeResponsesAreLimitedInEveryForm) {
   expect_limited(Id::kKVRange, 0);
 }
 
+TEST_F(Load, TheResponsesOfAppliedWritesWaitOnlyBrieflyAndArePaidForLater) {
+  fill(50, 4000);
+  limit({.bytes = 20'000});
+  const api::DeleteRangeRequest write{.key = "x", .range_end = "y"};
+  const api::RangeRequest small{.key = "a", .range_end = "b"};
+  api::RequestOp ops[2];
+  ops[0].set_request_range(&small);
+  ops[1].set_request_delete_range(&write);
+  const api::TxnRequest txn{.success = {ops, 2}};
+  ASSERT_EQ(as(mallory, Id::kKVTxn, txn), "");
+  ops[0].set_request_range(&list);
+  std::vector<CallRef> calls(4);
+  for (CallRef& call : calls) {
+    call = open(mallory, Id::kKVTxn);
+    call->write(wire::encode_to_buffer(txn));
+    call->half_close();
+  }
+  rig.time.run_for(4 * kSecond);
+  for (const CallRef& call : calls) EXPECT_TRUE(call->ended && call->ok()) << call->text;
+  rig.time.run_for(20 * kSecond);
+  EXPECT_EQ(put(mallory, "k"), kTooMany);
+}
+
 TEST_F(Load, ReplayedHistoryIsPacedAndLiveEventsAreNot) {
   fill(100, 20'000);
   limit({.bytes = 0});

@@ -33,6 +33,15 @@ load::CallerName caller_name(const Call& call) {
   return caller_name(user, user.empty() ? load::without_port(call.remote()) : std::string_view());
 }
 
+// The write is applied, so its client must not time out. Its response also holds up a physical compaction.
+bool has_held_write_long(const Call& call, const CallUsage& usage) {
+  constexpr uint64_t kMaxHoldNs = 3'000'000'000;
+  if (usage.kind != CallUsage::Kind::kWrite) return false;
+  const uint64_t delay_ns = usage.delayed_ns + kRetryNs;
+  return delay_ns > kMaxHoldNs ||
+         (call.deadline_ns() != 0 && call.started_ns() + 2 * delay_ns > call.deadline_ns());
+}
+
 }  // namespace
 
 // The code is that of etcd's table of errors, for which its gateway answers 429.
@@ -141,7 +150,7 @@ bool ClientLoad::fits_limits(const Call& call, CallUsage* usage, uint64_t bytes)
   const load::Client client = client_of(call);
   const load::Verdict verdict =
       limiter_.revise(replica_.now_ns(), client, usage->demand(), bytes, is_stream, &usage->estimates);
-  if (verdict.is_allowed) return true;
+  if (verdict.is_allowed || has_held_write_long(call, *usage)) return true;
   usage->is_limited = true;
   log_excess(client, verdict);
   return false;

@@ -64,7 +64,7 @@ class ClientLoad {
     return bytes <= kSmallResponse || !has_limits() || fits_limits(call, usage, bytes);
   }
   // Refuses a unary read. A write has had its effect, and a stream has begun: for them `again` runs once the
-  // response is charged, unless the call ends first. `usage` lives as long as the call.
+  // response may go, unless the call ends first. `usage` lives as long as the call.
   void hold_response(plugin::Ref<Call> call, CallUsage* usage, uint64_t bytes, Task again);
   // Charges history for a watch. False: the caller must first pay for what it has got.
   bool may_replay(const Call& call, uint64_t bytes);
