@@ -49,10 +49,14 @@ host_library(quorate_host_offline "config/.*" auth/exception_barrier
 target_link_libraries(quorate_host_offline PUBLIC quorate_host_runtime quorate_command_line
   PRIVATE Boost::program_options ${QUORATE_YAML_CPP} resolv)
 
+# The simulator runs this too.
+host_library(quorate_bridge "bridge/.*")
+target_link_libraries(quorate_bridge PUBLIC quorate_core)
+
 # The rest of the server but main(), so that tests link what the binary runs.
 host_library(quorate_host ".*")
 set_property(SOURCE commands/host_metrics.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(quorate_host PUBLIC quorate_host_offline PRIVATE quorate_console ${QUORATE_CRYPT}
+target_link_libraries(quorate_host PUBLIC quorate_host_offline quorate_bridge PRIVATE quorate_console ${QUORATE_CRYPT}
   ${QUORATE_STATIC_z} -Wl,--exclude-libs,libz.a)
 
 find_package(Git QUIET)

@@ -189,7 +189,7 @@ class Run {
     for (const auto& [key, value] : plugin_config_.storage.request.options)
       if (key == "open_files") engine_files = std::strtoul(value.c_str(), nullptr, 10);
     const uint64_t limit = raise_open_file_limit();
-    const DescriptorPlan plan = plan_descriptors(limit, engine_files);
+    const DescriptorPlan plan = plan_descriptors(limit, engine_files, config_.io_threads);
     if (limit < plan.wanted)
       say(LogLevel::kWarn, "the limit on open files is low; raise the hard limit (LimitNOFILE=, ulimit -Hn)",
           json_fields({{"limit", std::to_string(limit)},

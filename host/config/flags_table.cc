@@ -332,11 +332,10 @@ const std::vector<FlagRow> kFlags = {
      "which is on if the quota is above 8 GiB or disabled. Release 0.2.0 refuses such data until one start "
      "with off."},
     {kQuorate, "io-threads", kText, "auto", kHonoured,
-     "Threads for the sockets and TLS of busy client connections, up to 32. auto: none below 4 CPUs, "
-     "otherwise "
+     "Threads for the sockets, TLS and protocols of clients, up to 32. auto: none below 4 CPUs, otherwise "
      "one for every 3 CPUs, and 4 at most."},
     {kQuorate, "io-threads-eager", kBool, "false", kHonoured,
-     "Give quiet connections to the I/O threads, too. It adds latency, and is meant for testing plugins."},
+     "Run the I/O threads under a light load too. It adds latency, and is meant for testing plugins."},
     {kQuorate, "leader-priority", kSigned, "5", kHonoured,
      "From 0 to 9. The healthy voter with the highest priority becomes the leader."},
     {kQuorate, "snapshot-bytes-per-second", kUnsigned, "268435456", kHonoured,

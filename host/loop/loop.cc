@@ -379,6 +379,33 @@ void AsioExecutor::turn(bool wait) {
   this_threads_loop = outer;
 }
 
+int AsioExecutor::descriptor() const { return impl_->set.native_handle(); }
+
+void AsioExecutor::begin_nested_turn() {
+  const void* outer = std::exchange(this_threads_loop, impl_.get());
+  impl_->must_not_block = false;
+  impl_->in_turn = impl_->set_is_ready = true;
+  impl_->now_ns = real_monotonic_ns();
+  impl_->run_ready();
+  this_threads_loop = outer;
+}
+
+bool AsioExecutor::has_posted() const {
+  std::lock_guard lock(impl_->mutex);
+  return !impl_->posted.empty();
+}
+
+uint64_t AsioExecutor::end_nested_turn() {
+  const void* outer = std::exchange(this_threads_loop, impl_.get());
+  if (!std::exchange(impl_->in_turn, true)) impl_->now_ns = real_monotonic_ns();
+  impl_->run_posted();
+  impl_->run_timers();
+  impl_->run_deferred();
+  impl_->in_turn = false;
+  this_threads_loop = outer;
+  return impl_->must_not_block || has_posted() ? impl_->now_ns : impl_->timers.next();
+}
+
 void AsioExecutor::stop() {
   {
     std::lock_guard lock(impl_->mutex);

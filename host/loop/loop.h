@@ -103,6 +103,13 @@ class AsioExecutor final : public Executor {
   // [loop] Makes sure that turn-end hooks run soon even if nothing happens: for callers outside any turn.
   void need_turn_end();
 
+  // For running this loop within the turns of another, while no thread runs it. Nothing of context() runs
+  // then.
+  int descriptor() const;    // readable when one of its sockets is ready
+  void begin_nested_turn();  // the sockets
+  bool has_posted() const;
+  uint64_t end_nested_turn();  // all else. Returns when the next turn is due; 0: at the next event
+
   // For what is rare enough to go through Asio: acceptors, connecting, signals. One thread runs it.
   boost::asio::io_context& context();
 

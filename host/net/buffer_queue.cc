@@ -7,15 +7,6 @@ namespace quorate::host {
 
 using plugin::Buffer;
 
-void BufferQueue::take_all(BufferQueue* other) {
-  const auto first = other->pieces_.begin() + static_cast<ptrdiff_t>(other->begin_);
-  pieces_.insert(pieces_.end(), std::make_move_iterator(first),
-                 std::make_move_iterator(other->pieces_.end()));
-  bytes_ += std::exchange(other->bytes_, 0);
-  other->begin_ = other->pieces_.size();
-  other->drop(0);
-}
-
 std::span<iovec> BufferQueue::gather(std::span<iovec> into) const {
   const size_t count = std::min(pieces(), into.size());
   for (size_t i = 0; i < count; ++i) {

@@ -26,8 +26,6 @@ class BufferQueue {
     bytes_ += piece.size();
     pieces_.push_back(piece);
   }
-  // Moves all of `other` to the end.
-  void take_all(BufferQueue* other);
 
   // Describes the first pieces, as many as fit, and returns the part of `into` that it filled.
   std::span<iovec> gather(std::span<iovec> into) const;

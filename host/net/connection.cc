@@ -118,6 +118,16 @@ SocketConnection::SocketConnection(Hub* hub, int fd, std::shared_ptr<const Liste
   }
 }
 
+SocketConnection::SocketConnection(Hub* hub, const SocketConnection& loop_half)
+    : hub_(hub),
+      fd_(loop_half.fd_),
+      state_(State::kOpen),
+      is_client_(true),
+      most_queued_(loop_half.most_queued_),
+      info_(loop_half.info_),
+      options_(loop_half.options_),
+      remote_(loop_half.remote_) {}
+
 SocketConnection::~SocketConnection() {
   QUORATE_ASSERT(fd_ < 0, "a connection dies only after it was closed");
 }
@@ -240,7 +250,7 @@ void SocketConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
     add_queued(b.size());
     secure_ ? send_secured(b) : out_.push(b);
   }
-  if (marked_bytes() >= most_queued_) over_mark_ = true;
+  if (queued_ >= most_queued_) over_mark_ = true;
   if (!blocked_) hub_->mark_dirty(this);
 }
 
@@ -252,7 +262,7 @@ void SocketConnection::request_flush() noexcept {
 
 void SocketConnection::resume_read() noexcept {
   paused_ = false;
-  if ((readable_ || link_) && reads()) hub_->read_again(this);
+  if (readable_ && reads()) hub_->read_again(this);
 }
 
 void SocketConnection::arm(uint64_t at_ns) noexcept {
@@ -274,21 +284,28 @@ bool SocketConnection::charge(int64_t bytes) noexcept {
   count_unread();
   const NetOptions& o = hub_->options;
   if (is_client_ && all > o.total_budget) hub_->review_budgets_soon(true);
-  const uint64_t kept = std::min(kept_, charged_);
-  return charged_ - kept <= budget() && kept <= std::max(budget(), kMostKept) &&
-         (all <= (to_peer() ? std::max(o.total_budget, o.min_peer_budget) : o.total_budget) ||
-          charged_ <= o.fair_share);
+  const uint64_t own = charged_ + charged_by_core_, kept = std::min(kept_, own);
+  const uint64_t total = all + hub_->charged_elsewhere.load(std::memory_order_relaxed);
+  return own - kept <= budget() && kept <= std::max(budget(), kMostKept) &&
+         (total <= (to_peer() ? std::max(o.total_budget, o.min_peer_budget) : o.total_budget) ||
+          own <= o.fair_share);
+}
+
+uint64_t SocketConnection::open_calls() const {
+  return to_thread_ ? to_thread_->open_calls() : session_ ? session_->open_calls() : 0;
 }
 
 // Without the calls themselves, which may be many and have nothing to say.
 uint64_t SocketConnection::much_unread() const {
   const uint64_t all = charged_ + (blocked_ ? queued_ : 0);
-  if (!is_client_ || !session_ || all <= kLittleUnread) return 0;
-  const uint64_t others = kept_ + kOpenCall * session_->open_calls();
+  if (!is_client_ || !(session_ || to_thread_) || all <= kLittleUnread) return 0;
+  const uint64_t others = kept_ + kOpenCall * open_calls();
   return all > others + kLittleUnread ? all - others : 0;
 }
 
 void SocketConnection::count_unread() {
+  if (to_loop_) return to_loop_->on_transport_usage();
+  if (to_thread_) to_thread_->on_core_usage();
   const uint64_t now = much_unread();
   if (now == unread_) return;
   reader_.observe(now);
@@ -332,7 +349,7 @@ bool SocketConnection::has_room(uint64_t bytes) noexcept {
   const uint64_t kept = std::min(kept_, charged_), unread = charged_ - kept;
   const uint64_t most = std::max(budget() - std::min(kept, budget()), budget() / 4);
   if (unread <= o.fair_share) return bytes <= most - most / 3;
-  const uint64_t to_come = kCallSize * (most_calls() - std::min(most_calls(), session_->open_calls()));
+  const uint64_t to_come = kCallSize * (most_calls() - std::min(most_calls(), open_calls()));
   return unread + bytes + std::min(to_come + kCallsGrow, most * 2 / 3) <= most;
 }
 
@@ -352,14 +369,15 @@ uint64_t SocketConnection::queued_bytes() noexcept {
   const uint64_t room = kQueuedForAll - std::min(kQueuedForAll, hub_->queued);
   most_queued_ = std::min(mark, std::max(room, kLeastQueued));
   // The share may have shrunk since the last send(). A session that is told to wait must be woken.
-  const uint64_t queued = marked_bytes();
-  if (queued >= most_queued_ && !std::exchange(over_mark_, true) && link_) hub_->mark_dirty(this);
-  return std::max(queued, mark - (most_queued_ - std::min(most_queued_, queued)));
+  if (queued_ >= most_queued_) over_mark_ = true;
+  return std::max(queued_, mark - (most_queued_ - std::min(most_queued_, queued_)));
 }
 
 void SocketConnection::close(plugin::CloseMode mode) noexcept {
   if (mode == plugin::CloseMode::kAbort) {
     abort(Status(Code::kOk));
+  } else if (to_thread_) {
+    to_thread_->forward([mode](SocketConnection& half) { half.close(mode); });
   } else if (is_live()) {
     state_ = State::kClosing;
     set_deadline(now_ns() + kCloseTimeout);
@@ -370,6 +388,7 @@ void SocketConnection::close(plugin::CloseMode mode) noexcept {
 void SocketConnection::abort(const Status& why) {
   if (!is_live() && state_ != State::kClosing) return;
   state_ = State::kAborting;
+  if (to_thread_) return to_thread_->forward([why](SocketConnection& half) { half.abort(why); });
   why_ = why;
   hub_->mark_dirty(this);
 }
@@ -399,7 +418,7 @@ void SocketConnection::on_ready(uint32_t events) noexcept {
 
 void SocketConnection::read_ahead(uint32_t events, std::span<uint8_t> room) noexcept {
   if ((events & ~uint32_t{EPOLLOUT}) != EPOLLIN || state_ != State::kOpen) return;
-  if (!is_client_ || paused_ || eof_ || reads_again || link_) return;
+  if (!is_client_ || paused_ || eof_ || reads_again) return;
   plugin::prefetch(session_.get(), kSessionFront);
   ahead_ = receive(room.first(std::min(room.size(), ReadPace::kLeastShare)));
 }
@@ -407,7 +426,6 @@ void SocketConnection::read_ahead(uint32_t events, std::span<uint8_t> room) noex
 void SocketConnection::read() {
   plugin::prefetch(session_.get(), kSessionFront);  // arrives while the kernel reads
   uint64_t share = hub_->read_share(this);
-  if (link_ && !read_from_thread(&share)) return;
   if (const Received ahead = std::exchange(ahead_, {}); ahead.bytes != nullptr && reads())
     share -= take(ahead);
   while (readable_ && !paused_ && !eof_ && reads()) {
@@ -417,13 +435,12 @@ void SocketConnection::read() {
 }
 
 uint64_t SocketConnection::read_size() const {
-  return is_client_ && taken_ < kYoung ? kYoungRead : Hub::kReadBuffer;
+  return is_client_ && received_ < kYoung ? kYoungRead : Hub::kReadBuffer;
 }
 
 void SocketConnection::count_read(uint32_t bytes) {
-  if (taken_ < kYoung) taken_ += bytes;
+  received_ += bytes;
   if (!to_peer()) hub_->pace.took(bytes);
-  if (is_client_) hub_->received += bytes;
 }
 
 SocketConnection::Received SocketConnection::receive(std::span<uint8_t> room) const {
@@ -462,7 +479,7 @@ void SocketConnection::deliver_plaintext(ByteView bytes) {
 // The client library makes its next call wait, and says nothing of it.
 void SocketConnection::look_for_many_calls() {
   if (state_ != State::kOpen || !is_client_ || is_full_) return;
-  is_full_ = session_->open_calls() >= most_calls();
+  is_full_ = open_calls() >= most_calls();
   if (!is_full_) return;
   hub_->log.write(CauseLog::Cause::kMostCalls, now_ns(),
                   "a connection reached its limit of concurrent calls; further calls wait", remote_,
@@ -529,16 +546,22 @@ void SocketConnection::serve(plugin::Transport* transport, ByteView first, ByteV
   set_deadline(0);
   is_offer_ = false;
   if (closed_) std::exchange(closed_, nullptr)(Status());  // what was offered is taken
+  if (!ThreadLink::hand_over(this, transport, first, rest))
+    start_session(transport, hub_->handler, options_->http, first, rest);
+  first_bytes_ = std::vector<uint8_t>();
+}
+
+void SocketConnection::start_session(plugin::Transport* transport, plugin::CallHandler* calls,
+                                     plugin::HttpHandler* requests, ByteView first, ByteView rest) {
   auto* const http = static_cast<plugin::HttpTransport*>(
       options_->http == nullptr ? nullptr : transport->query(plugin::HttpTransport::kId));
-  plugin::CallHandler* const calls = options_->http_only ? nullptr : hub_->handler;
-  Status status = http != nullptr ? http->serve_http(this, calls, options_->http, session_.out())
+  if (options_->http_only) calls = nullptr;
+  Status status = http != nullptr ? http->serve_http(this, calls, requests, session_.out())
                                   : transport->serve(this, calls, session_.out());
   if (status.ok() && !session_) status = Status(Code::kInternal, "the transport plugin returned no session");
   accept_status(status);
   if (state_ == State::kOpen) accept_status(session_->on_data(first));
   if (state_ == State::kOpen && !rest.empty()) accept_status(session_->on_data(rest));
-  first_bytes_ = std::vector<uint8_t>();
 }
 
 void SocketConnection::got_eof() {
@@ -566,9 +589,8 @@ void SocketConnection::accept_status(const Status& status) {
 
 void SocketConnection::end_of_turn() {
   if (is_lent_) return;  // collect() comes back to it
+  if (to_thread_) return;
   flush_session();
-  if (link_ && over_mark_) queue_ahead();
-  if (link_ && state_ != State::kOpen) return_to_loop();
   if (is_live() || state_ == State::kClosing) write_out();
   if (state_ == State::kClosing && queued_ == 0 && secure_) {
     close_filter();
@@ -591,7 +613,7 @@ void SocketConnection::flush_session() {
 }
 
 bool SocketConnection::end_of_turn_with(SendHelper* helper) {
-  if (is_lent_) return false;
+  if (is_lent_ || to_thread_) return false;
   flush_session();
   if (state_ == State::kOpen && queued_ != 0 && !blocked_ && (!secure_ || encrypt_more())) {
     job_.fd = fd_;
@@ -628,9 +650,7 @@ void SocketConnection::await_helper() {
 }
 
 void SocketConnection::write_out() {
-  if (is_on_thread()) write_to_thread();
-  while (!is_on_thread() && state_ != State::kAborting && queued_ != 0 && !blocked_ &&
-         (!secure_ || encrypt_more())) {
+  while (state_ != State::kAborting && queued_ != 0 && !blocked_ && (!secure_ || encrypt_more())) {
     iovec pieces[BufferQueue::kPiecesPerSend];
     const int64_t n = send_now(fd_, out_.gather(pieces));
     if (n >= 0) {
@@ -649,7 +669,7 @@ void SocketConnection::drop_sent(uint64_t bytes) {
   add_queued(-bytes);
   out_.drop(bytes);
   reader_.sent += bytes;
-  if (is_client_) hub_->sent += bytes;
+  if (to_loop_) to_loop_->on_transport_usage();
 }
 
 void SocketConnection::maybe_writable() {
@@ -659,6 +679,7 @@ void SocketConnection::maybe_writable() {
 }
 
 void SocketConnection::drain() {
+  if (to_thread_) return to_thread_->forward([](SocketConnection& half) { half.drain(); });
   if (state_ == State::kSniffing || state_ == State::kSecuring)
     abort(Status(Code::kOk));
   else if (state_ == State::kOpen)
@@ -683,8 +704,6 @@ void SocketConnection::end_session(const Status& reason) {
                    (secure_ ? ", or rejected this member's certificate (see its log)" : ""));
   }
   await_helper();
-  return_to_loop();
-  drop_link();
   state_ = State::kLingering;  // whatever the session does now, nothing of it counts
   out_ = {};
   add_queued(-queued_);
@@ -700,19 +719,23 @@ void SocketConnection::end_session(const Status& reason) {
 // A close() with unread bytes in the kernel would send a reset, which may overtake what we sent last.
 void SocketConnection::linger() {
   end_session(Status());
-  if (eof_ || shutdown(fd_, SHUT_WR) != 0) return close_socket();
+  if (to_loop_ || eof_ || shutdown(fd_, SHUT_WR) != 0) return close_socket(true);
   paused_ = false;
   set_deadline(now_ns() + kLingerTimeout);
   read();
 }
 
-void SocketConnection::close_socket() {
+void SocketConnection::close_socket(bool is_graceful) {
   if (state_ == State::kClosed) return;
   closed_at_ = hub_->now_ns();
   state_ = State::kClosed;
   hub_->executor->cancel(std::exchange(timer_, 0));
   hub_->executor->unwatch(fd_, this);
-  ::close(std::exchange(fd_, -1));
+  if (to_loop_)
+    to_loop_->hand_back(is_graceful);
+  else
+    ::close(fd_);
+  fd_ = -1;
   if (counted_in_ != nullptr) --*counted_in_;
   if (is_offer_) std::erase_if(hub_->offers, [this](const auto& offer) { return offer.second == this; });
   first_bytes_ = std::vector<uint8_t>();

@@ -12,6 +12,7 @@
 // method here ever calls back into its caller.
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <map>
@@ -19,7 +20,6 @@
 
 #include "host/net/address.h"
 #include "host/net/buffer_queue.h"
-#include "host/net/io/io_threads.h"
 #include "host/net/net.h"
 #include "host/net/net_log.h"
 #include "host/net/read_pace.h"
@@ -31,7 +31,9 @@
 
 namespace quorate::host {
 
+class IoThreads;
 class SocketConnection;
+class ThreadLink;
 
 inline constexpr char kNoFilter[] = "the URL needs TLS, but the auth plugin is configured for plaintext";
 
@@ -40,10 +42,11 @@ plugin::Status socket_error(const char* what, int error);
 // The transports' ALPN names, comma-separated. Their order is the server's preference.
 std::string alpn_of(const std::vector<plugin::Transport*>& transports);
 
-// What the connections of one Net share.
+// What the connections of one Net share, or those of one of its I/O threads.
 class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
  public:
   Hub(AsioExecutor* executor, plugin::CallHandler* handler, const NetOptions& options);
+  ~Hub();
 
   void start();  // before the first connection
   void stop();   // after close_all(): the executor forgets the hub
@@ -61,26 +64,21 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   SendHelper* helper() { return helper_.get(); }         // null until it is of use
   IoThreads* io_threads() { return io_threads_.get(); }  // null: there are none
 
-  // How often connections on I/O threads are checked for being quiet, and how long one that came back stays.
-  static constexpr uint64_t kReviewNs = 1'000'000'000;
-
   AsioExecutor* const executor;
   plugin::CallHandler* handler;
   const NetOptions options;
   CauseLog log;
+  bool is_main = true;                          // only the main loop's hub reviews the budgets
+  std::atomic<uint64_t> charged_elsewhere = 0;  // for the others: the rest of the main hub's `charged`
   uint64_t next_id = 1;
   uint64_t charged = 0;  // by all but peers
   uint64_t charged_by_peers = 0;
-  uint64_t unread = 0;        // by clients, of what they have been answered: beyond a little of each
-  uint64_t remembered = 0;    // by core, of answers to them
-  uint64_t queued = 0;        // for their sockets
-  uint64_t queued_ahead = 0;  // the same, beyond their send marks; not in `queued`
-  uint64_t sent = 0;          // to them by the loop itself, ever
-  uint64_t received = 0;      // from them, since the loop last sent
-  uint64_t held_input = 0;    // of `charged`: received by I/O threads, and not yet delivered
-  uint64_t clients = 0;       // connections of client listeners
-  uint64_t peers = 0;         // accepted by peer listeners, or offered to other members
-  uint64_t metrics = 0;       // accepted by metrics listeners
+  uint64_t unread = 0;      // by clients, of what they have been answered: beyond a little of each
+  uint64_t remembered = 0;  // by core, of answers to them
+  uint64_t queued = 0;      // for their sockets
+  uint64_t clients = 0;     // connections of client listeners
+  uint64_t peers = 0;       // accepted by peer listeners, or offered to other members
+  uint64_t metrics = 0;     // accepted by metrics listeners
   uint64_t closed_as_stalled = 0;
   ReadPace pace;
   std::vector<SocketConnection*> all;
@@ -97,9 +95,6 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   static constexpr size_t kLeastAgain = 16;    // of those that have more go on in every turn
   static constexpr size_t kWorthSharing = 16;  // connections: for fewer it is not woken
   void end_turn_of_working();
-  void move_working_to_threads(uint64_t bytes);
-  void on_thread_reports();
-  void review_threads();
   void review_budgets();
   bool has_helper();
   void collect_sent();
@@ -115,9 +110,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   std::unique_ptr<SendHelper> helper_;
   bool is_alone_ = false;                   // there was no thread for a helper
   std::vector<SocketConnection*> sending_;  // with the helper
-  std::unique_ptr<IoThreads> io_threads_;   // with them there is no helper
-  IoThreads::Sockets reports_;              // kept for its capacity
-  TimerId review_timer_ = 0;
+  std::unique_ptr<IoThreads> io_threads_;
   TimerId budget_timer_ = 0;
   bool is_short_of_memory_ = false;  // from a refusal until half of the total budget is free
 };
@@ -131,6 +124,8 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   // Takes the descriptor over.
   SocketConnection(Hub* hub, int fd, std::shared_ptr<const ListenOptions> options, const SocketAddress& local,
                    const SocketAddress& remote);
+  // The I/O half of `loop_half`; see ThreadLink.
+  SocketConnection(Hub* hub, const SocketConnection& loop_half);
   ~SocketConnection() override;
 
   // Both register with the loop and the hub, or close the connection.
@@ -181,13 +176,6 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void abort(const plugin::Status& why);
   void finish_now(const plugin::Status& why);  // abort, and tell the session before this returns
 
-  // For the hub's I/O threads; in thread_link.cc. A move that is not possible now does nothing.
-  bool is_on_thread() const;
-  void move_to_thread();
-  void return_to_loop();
-  void on_thread_report();
-  uint64_t take_traffic();  // about the system calls since the last call. REQUIRES: is_on_thread().
-
   // For the hub's review of the budgets; in shared_budgets.cc.
   struct Review {
     SocketConnection* connection = nullptr;
@@ -210,6 +198,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   size_t position = 0;      // in Hub::all
 
  private:
+  friend class ThreadLink;
   enum class State : uint8_t { kSecuring, kSniffing, kOpen, kClosing, kAborting, kLingering, kClosed };
 
   bool reads() const { return is_live() || state_ == State::kLingering; }
@@ -220,11 +209,8 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void add_queued(uint64_t bytes) {  // may be negative
     queued_ += bytes;
     if (is_client_) hub_->queued += bytes;
-    if (queued_ahead_ != 0 && static_cast<int64_t>(bytes) < 0)
-      set_queued_ahead(queued_ahead_ - std::min(queued_ahead_, -bytes));
   }
-  // What counts against the send mark.
-  uint64_t marked_bytes() const { return link_ ? queued_ - queued_ahead_ : queued_; }
+  uint64_t open_calls() const;
   uint64_t much_unread() const;
   void count_unread();
   bool shared_budgets_allow(uint64_t bytes);
@@ -249,6 +235,8 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   plugin::Status call_on(const DialOptions& options, Net::Closed closed, plugin::ClientSession** session);
   void refuse(plugin::ByteView first);
   void serve(plugin::Transport* transport, plugin::ByteView first, plugin::ByteView rest);
+  void start_session(plugin::Transport* transport, plugin::CallHandler* calls, plugin::HttpHandler* requests,
+                     plugin::ByteView first, plugin::ByteView rest);
   void got_eof();
   void accept_status(const plugin::Status& status);
   void flush_session();
@@ -258,19 +246,9 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void maybe_writable();
   void end_session(const plugin::Status& why);
   void linger();
-  void close_socket();
+  void close_socket(bool is_graceful = false);
   void set_deadline(uint64_t at_ns);
   void on_timer();
-
-  // In thread_link.cc.
-  struct ThreadLink;
-  bool read_from_thread(uint64_t* share);
-  void write_to_thread();
-  void queue_ahead();
-  void set_queued_ahead(uint64_t bytes);
-  void take_news(const IoSocket::News& news);
-  void hold_input();
-  void drop_link();
 
   // In secure_layer.cc.
   struct SecureLayer;
@@ -307,15 +285,15 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
 
   Received ahead_;  // until on_ready
   plugin::Ref<plugin::Session> session_;
-  std::unique_ptr<SecureLayer> secure_;  // null: plaintext
-  std::unique_ptr<ThreadLink> link_;     // null: the loop does all I/O
+  std::unique_ptr<SecureLayer> secure_;          // null: plaintext
+  plugin::Ref<ThreadLink> to_thread_, to_loop_;  // of the loop's half and of the I/O half, if it is split
   BufferQueue out_;
-  uint64_t queued_ = 0;  // bytes not sent: of out_, those that secure_ has yet to encrypt, and a thread's
-  uint64_t queued_ahead_ = 0;  // of them, see queue_ahead()
-  uint64_t most_queued_;       // as the session was told last: when there are fewer it hears of it
+  uint64_t queued_ = 0;   // bytes not sent: of out_, and those that secure_ has yet to encrypt
+  uint64_t most_queued_;  // as the session was told last: when there are fewer it hears of it
   SendHelper::Job job_;
   bool is_lent_ = false;  // what job_ names is the helper's
-  uint32_t taken_ = 0;    // bytes, until it is no longer young
+  uint64_t received_ = 0;
+  uint64_t charged_by_core_ = 0;  // to the loop's half, if this is the I/O half
   uint64_t charged_ = 0;
   uint64_t kept_ = 0;    // of them: what no reading frees
   uint64_t unread_ = 0;  // counted in Hub::unread
@@ -326,8 +304,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   uint64_t timer_at_ = 0;
   TimerId timer_ = 0;
   uint64_t closed_at_ = 0;
-  uint64_t stays_until_ns_ = 0;  // on the loop
-  plugin::Status why_;           // of an abort
+  plugin::Status why_;  // of an abort
   std::vector<uint8_t> first_bytes_;
 
   plugin::ConnectionInfo info_;

@@ -21,10 +21,12 @@ uint64_t raise_open_file_limit() {
   return open_file_limit();
 }
 
-DescriptorPlan plan_descriptors(uint64_t limit, uint64_t engine_files) {
+DescriptorPlan plan_descriptors(uint64_t limit, uint64_t engine_files, uint64_t io_threads) {
   constexpr uint64_t kBaseReserve = 150;  // etcd's figure
   constexpr uint64_t kFewClients = 800;
-  const uint64_t reserve = kBaseReserve + 2 * engine_files;
+  constexpr uint64_t kPerThread = 5, kThreadsInReserve = 4;
+  const uint64_t more_threads = io_threads - std::min(io_threads, kThreadsInReserve);
+  const uint64_t reserve = kBaseReserve + 2 * engine_files + kPerThread * more_threads;
   DescriptorPlan plan;
   plan.max_clients = std::max({limit - std::min(limit, reserve), limit / 4, uint64_t{1}});
   plan.wanted = reserve + std::max(kFewClients, (reserve + 2) / 3);

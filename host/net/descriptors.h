@@ -22,6 +22,6 @@ struct DescriptorPlan {
 
 // Reserves 150 descriptors, and `engine_files` twice, because a member has two stores open while it installs
 // a snapshot. Clients get the rest, and at least a quarter of `limit`.
-DescriptorPlan plan_descriptors(uint64_t limit, uint64_t engine_files);
+DescriptorPlan plan_descriptors(uint64_t limit, uint64_t engine_files, uint64_t io_threads = 0);
 
 }  // namespace quorate::host

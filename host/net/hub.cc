@@ -3,6 +3,7 @@
 #include <system_error>
 
 #include "host/net/connection.h"
+#include "host/net/io/io_threads.h"
 #include "quorate/plugin/prefetch.h"
 
 namespace quorate::host {
@@ -21,24 +22,19 @@ void prefetch_next(const std::vector<SocketConnection*>& list, size_t i, int ste
 Hub::Hub(AsioExecutor* e, plugin::CallHandler* h, const NetOptions& o)
     : executor(e), handler(h), options(o), log(o.log), read_buffer(new uint8_t[kReadBuffer]) {}
 
+Hub::~Hub() = default;
+
 void Hub::start() {
-  if (options.io_threads != 0) {
-    io_threads_ = std::make_unique<IoThreads>(options.io_threads, [this] {
-      executor->post([weak = weak_from_this()] {
-        if (const auto hub = weak.lock(); hub && hub->io_threads_) hub->on_thread_reports();
-      });
-    });
-  }
+  if (options.io_threads != 0) io_threads_ = std::make_unique<IoThreads>(this);
   executor->add_turn_end(this);
 }
 
 void Hub::stop() {
+  io_threads_.reset();
   on_turn_end();
   executor->remove_turn_end(this);
-  executor->cancel(std::exchange(review_timer_, 0));
   executor->cancel(std::exchange(budget_timer_, 0));
   helper_.reset();
-  io_threads_.reset();
 }
 
 void Hub::mark_dirty(SocketConnection* c) {
@@ -59,7 +55,7 @@ void Hub::on_turn_end() noexcept {
     std::partition(working_.begin(), working_.end(), [](SocketConnection* c) { return c->to_peer(); });
     end_turn_of_working();
   }
-  if (io_threads_) io_threads_->flush();
+  if (io_threads_) io_threads_->on_turn_end();
   // What the helper was given just now it may send while the next turn reads.
   if (!dirty_.empty() || sending_.size() > awaited) executor->again();
   if (removed_.empty()) return;
@@ -78,9 +74,7 @@ void Hub::on_turn_end() noexcept {
 }
 
 void Hub::end_turn_of_working() {
-  const bool is_shared =
-      !io_threads_ && working_.size() >= kWorthSharing && executor->is_busy() && has_helper();
-  const uint64_t sent_before = sent;
+  const bool is_shared = is_main && working_.size() >= kWorthSharing && executor->is_busy() && has_helper();
   for (size_t i = 0; i < working_.size(); ++i) {
     SocketConnection* c = working_[i];
     prefetch_next(working_, i, 1);
@@ -91,50 +85,7 @@ void Hub::end_turn_of_working() {
       sending_.push_back(c);
     }
   }
-  if (io_threads_) move_working_to_threads(sent - sent_before + std::exchange(received, 0));
   working_.clear();
-}
-
-// A thread adds two wake-ups to a request. That pays only if the loop is busy, and its turns carry much for
-// several clients.
-void Hub::move_working_to_threads(uint64_t bytes) {
-  constexpr uint64_t kWorthBytes = 16u << 10, kMostHeld = 8u << 20;
-  const auto clients = static_cast<size_t>(
-      std::count_if(working_.begin(), working_.end(), [](SocketConnection* c) { return c->is_client(); }));
-  const bool is_worth = clients >= kWorthSharing || (clients >= 2 && bytes >= kWorthBytes);
-  if (held_input > kMostHeld || !(options.eager_io_threads || (is_worth && executor->is_busy()))) return;
-  for (SocketConnection* c : working_) c->move_to_thread();
-  if (review_timer_ == 0 && !options.eager_io_threads)
-    review_timer_ = executor->at(now_ns() + kReviewNs, [this] { review_threads(); });
-}
-
-// Takes back the connections that were quiet, and all of them once the load is light.
-void Hub::review_threads() {
-  constexpr uint64_t kLeastTraffic = 5000;
-  review_timer_ = 0;
-  std::vector<SocketConnection*> active;
-  uint64_t traffic = 0;
-  for (SocketConnection* c : all) {
-    if (!c->is_on_thread()) continue;
-    const uint64_t own = c->take_traffic();
-    traffic += own;
-    own != 0 ? active.push_back(c) : c->return_to_loop();
-  }
-  if (active.size() >= 2 && traffic >= kLeastTraffic) {
-    review_timer_ = executor->at(now_ns() + kReviewNs, [this] { review_threads(); });
-    return;
-  }
-  for (SocketConnection* c : active) c->return_to_loop();
-}
-
-void Hub::on_thread_reports() {
-  io_threads_->take_reports(&reports_);
-  for (size_t i = 0; i < reports_.size(); ++i) {
-    if (i + 2 < reports_.size()) plugin::prefetch(reports_[i + 2].get(), sizeof(IoSocket));
-    if (i + 1 < reports_.size()) plugin::prefetch(reports_[i + 1]->owner, sizeof(SocketConnection));
-    if (SocketConnection* c = reports_[i]->owner) c->on_thread_report();
-  }
-  reports_.clear();
 }
 
 bool Hub::has_helper() {
@@ -214,6 +165,7 @@ void Hub::remove(SocketConnection* c) {
 }
 
 void Hub::close_all() {
+  if (io_threads_) io_threads_->close_all();
   while (!all.empty()) all.back()->finish_now(plugin::Status());
   run_again(true);
 }

@@ -15,6 +15,7 @@
 #include "host/net/connection.h"
 #include "host/net/descriptors.h"
 #include "host/net/dialling.h"
+#include "host/net/io/io_threads.h"
 #include "host/net/resolver.h"
 
 namespace quorate::host {
@@ -373,7 +374,7 @@ uint64_t Net::client_connection_limit() const {
 }
 uint64_t Net::connections_on_threads() const {
   const IoThreads* threads = impl_->hub->io_threads();
-  return threads == nullptr ? 0 : threads->sockets();
+  return threads == nullptr ? 0 : threads->connections_on_threads();
 }
 uint64_t Net::charged_bytes() const { return impl_->hub->charged + impl_->hub->charged_by_peers; }
 uint64_t Net::closed_as_stalled() const { return impl_->hub->closed_as_stalled; }

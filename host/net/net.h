@@ -54,10 +54,10 @@ struct NetOptions {
   // than 8 is let in beyond the total.
   uint64_t max_handshakes = 4096;
   uint64_t max_handshakes_per_address = 2048;
-  // Threads for the sockets and filters of busy client connections. Net's constructor throws
-  // std::system_error if it cannot start them.
+  // Threads for the client connections of transports that opt in. Net's constructor throws std::system_error
+  // if it cannot prepare them.
   uint32_t io_threads = 0;
-  bool eager_io_threads = false;  // also for quiet connections
+  bool eager_io_threads = false;  // they run under a light load too
 };
 
 struct ListenOptions {

@@ -28,6 +28,7 @@ class CauseLog {
     kTls,
     kProtocol,
     kStalled,
+    kIoThread,
     kCount
   };
   // Writes "message {remote, error}", or counts it as left out; the next line of its cause tells how many
@@ -42,7 +43,8 @@ class CauseLog {
   };
   // Members come again every second, for as long as they are configured wrongly, and clients as they are.
   static constexpr Rate rate_of(Cause cause) {
-    const bool stays = cause == Cause::kPeerTransport || cause == Cause::kMostCalls;
+    const bool stays =
+        cause == Cause::kPeerTransport || cause == Cause::kMostCalls || cause == Cause::kIoThread;
     return stays ? Rate{2, 60'000'000'000} : Rate{10, 1'000'000'000};
   }
   struct Window {

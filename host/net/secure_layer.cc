@@ -109,8 +109,7 @@ void SocketConnection::on_filter_job_begun() {
 }
 
 void SocketConnection::on_filter_job_done() {
-  if (!is_live()) return;
-  return_to_loop();
+  if (!is_live() || to_thread_) return;
   if (state_ == State::kSecuring) resume_read();
   run_filter({});
 }
@@ -209,7 +208,8 @@ void SocketConnection::close_filter() {
   SecureLayer& layer = *secure_;
   layer.end = nullptr;
   layer.movable = nullptr;
-  if (const auto filter = std::exchange(layer.filter, nullptr)) (void)filter->close(&layer);
+  if (const auto filter = std::exchange(layer.filter, nullptr); filter && !to_loop_)
+    (void)filter->close(&layer);
 }
 
 void SocketConnection::end_secure_layer(const Status& why) {

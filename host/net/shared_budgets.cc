@@ -64,7 +64,7 @@ void SocketConnection::close_as_stalled() {
 
 void Hub::review_budgets_soon(bool is_short) {
   is_short_of_memory_ = is_short_of_memory_ || is_short;
-  if (budget_timer_ == 0)
+  if (is_main && budget_timer_ == 0)
     budget_timer_ = executor->at(now_ns() + options.budget_review_ns, [this] { review_budgets(); });
 }
 

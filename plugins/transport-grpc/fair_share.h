@@ -7,6 +7,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -15,6 +16,8 @@
 
 namespace quorate::grpc {
 
+using Total = std::atomic<uint64_t>;  // the instances of all I/O threads share it
+
 template <uint64_t All, uint64_t Least, uint64_t Most = All>
 class FairShare {
  public:
@@ -22,12 +25,14 @@ class FairShare {
   static constexpr uint64_t kLeast = Least;
 
   // `all`: what the clients of one transport have together.
-  explicit FairShare(std::shared_ptr<uint64_t> all) : all_(std::move(all)) {}
+  explicit FairShare(std::shared_ptr<Total> all) : all_(std::move(all)) {}
   ~FairShare() { set(0); }
   FairShare(const FairShare&) = delete;
   FairShare& operator=(const FairShare&) = delete;
 
-  bool has_room() const { return own_ < std::clamp(kAll - std::min(kAll, *all_), kLeast, Most); }
+  bool has_room() const {
+    return own_ < std::clamp(kAll - std::min(kAll, all_->load(std::memory_order_relaxed)), kLeast, Most);
+  }
   // Whether one more may be had; it counts from then on.
   bool take() {
     if (!has_room()) return false;
@@ -35,12 +40,12 @@ class FairShare {
     return true;
   }
   void set(uint64_t own) {
-    *all_ = *all_ - own_ + own;
+    if (own != own_) all_->fetch_add(own - own_, std::memory_order_relaxed);
     own_ = own;
   }
 
  private:
-  std::shared_ptr<uint64_t> all_;
+  std::shared_ptr<Total> all_;
   uint64_t own_ = 0;
 };
 
@@ -49,10 +54,12 @@ using WaitingShare = FairShare<4u << 20, 2u << 10>;
 
 // What the clients of one transport have together.
 struct Unread {
-  std::shared_ptr<uint64_t> calls = std::make_shared<uint64_t>(0);
-  std::shared_ptr<uint64_t> silent = std::make_shared<uint64_t>(0);
-  std::shared_ptr<uint64_t> waiting = std::make_shared<uint64_t>(0);
+  std::shared_ptr<Total> calls = std::make_shared<Total>(0);
+  std::shared_ptr<Total> silent = std::make_shared<Total>(0);
+  std::shared_ptr<Total> waiting = std::make_shared<Total>(0);
   std::shared_ptr<plugin::Intake> intake = std::make_shared<plugin::Intake>();
+
+  Unread for_another_thread() const { return {calls, silent, waiting}; }
 };
 
 // Calls that have begun: those that are worked on, or whose answers are not read; and those that have asked

@@ -6,6 +6,7 @@
 #include "options.h"
 #include "quorate/plugin/abi.h"
 #include "quorate/plugin/http.h"
+#include "quorate/plugin/transport_threads.h"
 #include "server_session.h"
 
 namespace quorate::grpc {
@@ -18,11 +19,16 @@ using plugin::Status;
 constexpr char kPreface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 constexpr uint64_t kPrefaceSize = sizeof kPreface - 1;
 
-class GrpcTransport final : public plugin::Counted<plugin::Transport>, public plugin::HttpTransport {
+class GrpcTransport final : public plugin::Counted<plugin::Transport>,
+                            public plugin::HttpTransport,
+                            public plugin::ThreadedTransport {
  public:
-  explicit GrpcTransport(const Options& options) : options_(options) {}
+  explicit GrpcTransport(const Options& options, Unread unread = {})
+      : options_(options), common_{std::move(unread)} {}
 
   void* query(const char* id) noexcept override {
+    if (std::strcmp(id, plugin::ThreadedTransport::kId) == 0)
+      return static_cast<plugin::ThreadedTransport*>(this);
     if (std::strcmp(id, plugin::HttpTransport::kId) == 0) return static_cast<plugin::HttpTransport*>(this);
     return std::strcmp(id, plugin::Transport::kId) == 0 ? static_cast<plugin::Transport*>(this) : nullptr;
   }
@@ -46,6 +52,12 @@ class GrpcTransport final : public plugin::Counted<plugin::Transport>, public pl
   Status dial(plugin::Connection* connection, const plugin::DialInfo& info,
               plugin::ClientSession** out) noexcept override {
     return plugin::guarded([&] { return ClientSessionImpl::make(connection, options_, info, out); });
+  }
+  Status create_instance(plugin::Transport** out) noexcept override {
+    return plugin::guarded([&] {
+      *out = new GrpcTransport(options_, common_.unread.for_another_thread());
+      return Status();
+    });
   }
 
  private:

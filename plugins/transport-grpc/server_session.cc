@@ -108,7 +108,10 @@ bool ServerCall::admit_message(uint64_t size) {
 }
 
 void ServerCall::request(uint64_t messages) noexcept {
-  if (open()) session->add_credit(this, messages);
+  if (!open()) return;
+  // Other calls or uploads may wait for this one's place.
+  if (Call::request != 0 || static_cast<ServerSession*>(session)->gate_.holds()) session->want_flush();
+  session->add_credit(this, messages);
 }
 
 void ServerCall::headers(plugin::View<plugin::Header> metadata) noexcept {

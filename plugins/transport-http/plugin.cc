@@ -5,6 +5,7 @@
 #include "quorate/plugin/abi.h"
 #include "quorate/plugin/http.h"
 #include "quorate/plugin/options.h"
+#include "quorate/plugin/transport_threads.h"
 #include "session.h"
 
 namespace quorate::http {
@@ -16,10 +17,13 @@ using plugin::Status;
 
 constexpr std::string_view kAlpn = "http/1.1";
 
-class Transport final : public plugin::Counted<plugin::Transport>, public plugin::HttpTransport {
+class Transport final : public plugin::Counted<plugin::Transport>,
+                        public plugin::HttpTransport,
+                        public plugin::ThreadedTransport {
  public:
   void* query(const char* id) noexcept override {
     const std::string_view wanted(id);
+    if (wanted == plugin::ThreadedTransport::kId) return static_cast<plugin::ThreadedTransport*>(this);
     if (wanted == plugin::HttpTransport::kId) return static_cast<plugin::HttpTransport*>(this);
     return wanted == plugin::Transport::kId ? static_cast<plugin::Transport*>(this) : nullptr;
   }
@@ -48,6 +52,12 @@ class Transport final : public plugin::Counted<plugin::Transport>, public plugin
   Status dial(plugin::Connection*, const plugin::DialInfo&, plugin::ClientSession**) noexcept override {
     return Status(plugin::Code::kUnsupported,
                   "transport-http cannot call other members; name transport-grpc as [peer] transport");
+  }
+  Status create_instance(plugin::Transport** out) noexcept override {
+    return plugin::guarded([&] {
+      *out = new http::Transport;
+      return Status();
+    });
   }
 
  private:

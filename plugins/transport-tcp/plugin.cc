@@ -6,6 +6,7 @@
 #include "options.h"
 #include "quorate/plugin/abi.h"
 #include "quorate/plugin/transport.h"
+#include "quorate/plugin/transport_threads.h"
 #include "server_session.h"
 
 namespace quorate::tcp {
@@ -17,11 +18,13 @@ using plugin::Status;
 
 constexpr std::string_view kAlpn = "quorate-tcp/1";
 
-class TcpTransport final : public plugin::Counted<plugin::Transport> {
+class TcpTransport final : public plugin::Counted<plugin::Transport>, public plugin::ThreadedTransport {
  public:
   explicit TcpTransport(const Options& options) : options_(options) {}
 
   void* query(const char* id) noexcept override {
+    if (std::strcmp(id, plugin::ThreadedTransport::kId) == 0)
+      return static_cast<plugin::ThreadedTransport*>(this);
     return std::strcmp(id, plugin::Transport::kId) == 0 ? static_cast<plugin::Transport*>(this) : nullptr;
   }
   // Another ALPN is someone else's; without one the magic decides.
@@ -39,6 +42,12 @@ class TcpTransport final : public plugin::Counted<plugin::Transport> {
   Status dial(plugin::Connection* connection, const plugin::DialInfo& info,
               plugin::ClientSession** out) noexcept override {
     return plugin::guarded([&] { return ClientSessionImpl::make(connection, options_, info, out); });
+  }
+  Status create_instance(plugin::Transport** out) noexcept override {
+    return plugin::guarded([&] {
+      *out = new TcpTransport(options_);
+      return Status();
+    });
   }
 
  private:

@@ -24,7 +24,11 @@ void ServerCall::write(plugin::View<plugin::Buffer> message) noexcept {
 }
 
 void ServerCall::request(uint64_t messages) noexcept {
-  if (open()) session->add_credit(this, messages);
+  if (!open()) return;
+  auto* const server = static_cast<ServerSession*>(session);
+  const bool was_counted = Call::request != 0 && server->is_limited_;
+  server->add_credit(this, messages);
+  if (was_counted) server->limit_unfinished();  // other uploads may wait for its place
 }
 
 void ServerCall::headers(plugin::View<plugin::Header> initial) noexcept {

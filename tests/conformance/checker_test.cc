@@ -117,13 +117,15 @@ TEST(Checker, AServerOnlyTransportIsCheckedWithASample) {
   const test::TempDir folder;
   const std::string file = broken("transport-lines"), sample = "--sample=" + folder / "sample";
   test::write_text(folder / "sample", "LINE /p.S/M hello\n");
-  const std::string only = "--only=create,match,splits,resets,handshake-timeout,garbage";
-  expect_pass({"transport", file, only}, {"match", "splits", "resets", "handshake-timeout", "garbage"});
+  const std::string only = "--only=create,match,splits,resets,handshake-timeout,io-threads,garbage";
+  expect_pass({"transport", file, only},
+              {"match", "splits", "resets", "handshake-timeout", "io-threads", "garbage"});
   expect_pass({"transport", file, only, sample}, {});
   expect_broken({"transport", file, sample, "fault=assumes-whole-lines"}, "splits", "no request arrived");
   expect_broken({"transport", file, sample, "fault=forgets-calls"}, "splits",
                 "on_closed() must end every call");
   expect_broken({"transport", file, sample, "fault=leaks"}, "resets", "still charged");
+  expect_broken({"transport", file, sample, "fault=needs-one-thread"}, "io-threads", "depend on its thread");
   expect_pass({"transport", file, only, sample, "fault=waits"}, {"handshake-timeout"});
 }
 

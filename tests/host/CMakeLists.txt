@@ -1,2 +1,1 @@
-quorate_add_tests(host WAITS TIMEOUT 180 LIBRARIES quorate_host quorate_test_server DEPENDS quorate_node
-  LARGE_MACHINE FlowTest.*)
+quorate_add_tests(host WAITS TIMEOUT 180 LIBRARIES quorate_host quorate_test_server DEPENDS quorate_node)

@@ -1,7 +1,11 @@
-// Connections on I/O threads: when they move, and that neither sessions nor clients can tell.
+// Connections on I/O threads: when the threads run, the shared budgets, and the ways to end.
+#include <poll.h>
+
 #include <random>
 
 #include "net_fixture.h"
+#include "quorate/plugin/transport_room.h"
+#include "stream_transport.h"
 
 namespace quorate::host::test {
 namespace {
@@ -15,15 +19,19 @@ std::string pattern(uint64_t from, uint64_t size) {
 
 class IoThreadsTest : public NetTest {
  protected:
-  void serve(bool eager) {
-    NetOptions options;
+  ~IoThreadsTest() override {
+    net.reset();
+    for (const auto& call : core_.calls) EXPECT_FALSE(call->writer);
+  }
+  void serve(bool eager, NetOptions options = {}) {
     options.io_threads = 2;
     options.eager_io_threads = eager;
-    net = std::make_unique<Net>(&loop, nullptr, options);
+    net = std::make_unique<Net>(&loop, &core_, options);
+    listener_.transports = {stream_.get()};
     listener_.limits.send_mark = 100'000;
     address_ = listen(listener_);
   }
-  EchoSession* connect(Client* client) {
+  EchoCalls::Call* connect(Client* client) {
     client->connect(address_);
     bool wrote = false;
     std::string answer;
@@ -32,7 +40,7 @@ class IoThreadsTest : public NetTest {
       client->read(&answer);
       return answer == "ECHO";
     }));
-    return echo.live.back();
+    return core_.calls.back().get();
   }
   // Every client sends a request, and waits for its echo without letting the loop sleep.
   void round(std::vector<Client>& clients) {
@@ -44,6 +52,8 @@ class IoThreadsTest : public NetTest {
     }
   }
 
+  plugin::Ref<StreamTransport> stream_ = plugin::make<StreamTransport>();
+  EchoCalls core_;
   ListenOptions listener_;
   std::string address_;
 };
@@ -57,7 +67,10 @@ TEST_F(IoThreadsTest, BusyConnectionsMoveAndQuietOnesComeBack) {
   ASSERT_EQ(net->connections_on_threads(), clients.size());
   round(clients);
   EXPECT_TRUE(until([&] { return net->connections_on_threads() == 0; }));
+  EXPECT_NE(stream_->counts.bytes_on_threads.exchange(0), 0u);
+  clients.resize(1);
   round(clients);
+  EXPECT_EQ(stream_->counts.bytes_on_threads, 0u);
 }
 
 TEST_F(IoThreadsTest, OneClientStaysOnTheLoopHoweverBusy) {
@@ -77,102 +90,125 @@ TEST_F(IoThreadsTest, MembersStayOnTheLoop) {
   EXPECT_EQ(net->connections_on_threads(), 0u);
 }
 
-TEST_F(IoThreadsTest, WhatCameBeforeTheEndIsDeliveredAndAnswered) {
+TEST_F(IoThreadsTest, ATransportWithoutAnInstanceStaysOnTheLoop) {
+  serve(true);
+  stream_->fails = true;
+  for (const bool opts_in : {false, true}) {
+    stream_->opts_in = opts_in;
+    Client client;
+    connect(&client);
+  }
+  EXPECT_EQ(stream_->counts.bytes_on_loop, 8u);
+}
+
+TEST_F(IoThreadsTest, AThreadStopsReadingWhileTheLoopStandsStill) {
   serve(true);
   Client client;
   connect(&client);
-  ASSERT_EQ(net->connections_on_threads(), 1u);
+  uint64_t sent = 0;
+  for (pollfd socket{client.fd, POLLOUT, 0}; sent < 100'000'000 && poll(&socket, 1, 300) == 1;)
+    sent += static_cast<uint64_t>(std::max<ssize_t>(client.write(pattern(sent, 65'536)), 0));
+  ASSERT_LT(stream_->counts.bytes_on_threads, 4'000'000u);
+  std::string received;
+  ASSERT_TRUE(until([&] { return client.read(&received) && received.size() == sent; }, 60'000));
+  EXPECT_TRUE(received == pattern(0, sent));
+}
+
+// The parameter: the threads run. Otherwise the loop begins by running their groups.
+class IoGroupTest : public IoThreadsTest, public ::testing::WithParamInterface<bool> {
+ protected:
+  // Has the transport charge that much. False: it was refused.
+  bool charge(Client& client, uint64_t bytes) {
+    stream_->counts.charge_per_read = bytes;
+    client.write("x");
+    std::string answer;
+    EXPECT_TRUE(until([&] { return !client.read(&answer) || !answer.empty(); }));
+    return !answer.empty();
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Threads, IoGroupTest, ::testing::Bool());
+
+TEST_P(IoGroupTest, WhatCameBeforeTheEndIsDeliveredAndAnswered) {
+  serve(GetParam());
+  Client client;
+  connect(&client);
   const std::string last = pattern(0, 30'000);
   ASSERT_EQ(client.write(last), std::ssize(last));
   shutdown(client.fd, SHUT_WR);
   std::string answer;
   ASSERT_TRUE(until([&] { return !client.read(&answer); }));
   EXPECT_TRUE(answer == last);
-  EXPECT_EQ(echo.eof, 1);
 }
 
-TEST_F(IoThreadsTest, AResetEndsTheSession) {
-  serve(true);
+TEST_P(IoGroupTest, AResetEndsTheCall) {
+  serve(GetParam());
   Client client;
-  connect(&client);
+  const auto* call = connect(&client);
   const linger at_once{1, 0};
   setsockopt(client.fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
   client.close();
   EXPECT_TRUE(until([&] { return net->connections() == 0; }));
+  EXPECT_FALSE(call->writer);
   EXPECT_EQ(net->connections_on_threads(), 0u);
 }
 
-TEST_F(IoThreadsTest, InputForAPausedSessionIsBoundedAndCharged) {
-  serve(true);
+TEST_P(IoGroupTest, ADrainReachesTheSessionAndItsTimerRuns) {
+  serve(GetParam());
   Client client;
-  EchoSession* session = connect(&client);
-  std::string received;
-  echo.on_data = [&](EchoSession*, plugin::ByteView bytes) {
-    received.append(bytes.chars(), bytes.size);
-    return plugin::Status();
-  };
-  session->connection->pause_read();
-  uint64_t sent = 0;
-  ASSERT_TRUE(until([&] {
-    const ssize_t size = client.write(pattern(sent, 65'536));
-    sent += static_cast<uint64_t>(std::max<ssize_t>(size, 0));
-    return size < 0 && net->connections_on_threads() == 0;
-  }));
-  EXPECT_EQ(received, "");
-  EXPECT_GT(net->charged_bytes(), 0u);
-  EXPECT_LE(net->charged_bytes(), 512u << 10);
-  session->connection->resume_read();
-  ASSERT_TRUE(until([&] { return received.size() == sent; }));
-  EXPECT_TRUE(received == pattern(0, sent));
-  EXPECT_EQ(net->charged_bytes(), 0u);
+  connect(&client);
+  bool is_drained = false;
+  net->drain([&] { is_drained = true; });
+  std::string rest;
+  EXPECT_TRUE(until([&] { return !client.read(&rest); }));
+  client.close();
+  EXPECT_TRUE(until([&] { return is_drained; }));
 }
 
-// The client reads all the time, so most of these wake-ups come from the thread and not from a full socket.
-TEST_F(IoThreadsTest, ASessionThatWaitsForRoomIsWoken) {
-  serve(true);
+TEST_P(IoGroupTest, AllThreadsShareOneTotalBudget) {
+  serve(GetParam(), {.total_budget = 10'000'000});
+  Client first, second;
+  connect(&first);
+  plugin::Room* const room = room_of(connect(&second)->connection.get());
+  EXPECT_TRUE(room->has_room(2'000'000));
+  EXPECT_TRUE(charge(first, 9'000'000));
+  ASSERT_TRUE(until([&] { return net->charged_bytes() >= 9'000'000; }));
+  EXPECT_FALSE(room->has_room(2'000'000));
+  EXPECT_FALSE(charge(second, 2'000'000));
+}
+
+TEST_P(IoGroupTest, CoreAndTheTransportShareAConnectionsBudget) {
+  serve(GetParam(), {.connection_budget = 1'000'000});
   Client client;
+  EXPECT_TRUE(connect(&client)->connection->charge(600'000));
+  EXPECT_TRUE(charge(client, 300'000));
+  EXPECT_FALSE(charge(client, 300'000));
+  EXPECT_TRUE(until([&] { return net->charged_bytes() == 0; }));
+}
+
+TEST_P(IoGroupTest, ACallThatWaitsForItsClientIsWoken) {
+  serve(GetParam());
+  Client client;
+  auto* call = connect(&client);
   constexpr uint64_t kAll = 20'000'000, kPiece = 20'000;
   uint64_t sent = 0;
-  echo.on_writable = [&](EchoSession* session) {
-    for (; sent < kAll && session->connection->queued_bytes() < listener_.limits.send_mark; sent += kPiece)
-      session->send(pattern(sent, kPiece));
-  };
-  echo.on_writable(connect(&client));
+  call->writables = 1;
   std::string received;
-  ASSERT_TRUE(until([&] { return client.read(&received) && received.size() == kAll; }, 60'000));
+  ASSERT_TRUE(until(
+      [&] {
+        const bool is_woken = std::exchange(call->writables, 0) != 0;
+        for (; is_woken && sent < kAll && call->writer->queued_bytes() < listener_.limits.send_mark;
+             sent += kPiece) {
+          const plugin::Buffer piece = plugin::Buffer::copy_of({pattern(sent, kPiece).data(), kPiece});
+          call->writer->write({&piece, 1});
+        }
+        return client.read(&received) && received.size() == kAll;
+      },
+      60'000));
   EXPECT_TRUE(received == pattern(0, kAll));
 }
 
-TEST_F(IoThreadsTest, OnlyAClientThatHasReadMuchIsGivenMoreThanTheSendMark) {
-  serve(true);
-  Client client;
-  EchoSession* const session = connect(&client);
-  uint64_t sent = 0, allowed = 0;
-  echo.on_writable = [&](EchoSession*) {
-    for (; sent < allowed && session->connection->queued_bytes() < listener_.limits.send_mark; sent += 20'000)
-      session->send(pattern(sent, 20'000));
-  };
-  std::string received;
-  // Returns how much of it the session could queue in one loop iteration.
-  const auto transfer = [&](uint64_t bytes) {
-    EXPECT_TRUE(until([&] { return session->connection->queued_bytes() < 1000; }));
-    allowed += bytes;
-    echo.on_writable(session);
-    loop.turn(false);
-    const uint64_t at_once = sent - received.size();
-    EXPECT_TRUE(until([&] { return client.read(&received) && received.size() == allowed; }, 60'000));
-    return at_once;
-  };
-  EXPECT_LT(transfer(2'000'000), 1'000'000u);
-  while (allowed < 9'000'000) transfer(100'000);
-  const uint64_t at_once = transfer(5'000'000);
-  EXPECT_GT(at_once, 1'000'000u);
-  EXPECT_LT(at_once, 3'000'000u);
-  EXPECT_TRUE(received == pattern(0, allowed));
-}
-
-// Clients write and read at random paces, sessions pause and resume, and connections end in every way.
-TEST_F(IoThreadsTest, EveryByteArrivesOnceAndInOrder) {
+// Clients write and read at random paces, and connections end in every way.
+TEST_P(IoGroupTest, EveryByteArrivesOnceAndInOrder) {
   const char* given = std::getenv("QUORATE_SEED");
   const uint64_t seed = given == nullptr ? 1 : std::strtoull(given, nullptr, 10);
   SCOPED_TRACE("QUORATE_SEED=" + std::to_string(seed));
@@ -189,33 +225,27 @@ TEST_F(IoThreadsTest, EveryByteArrivesOnceAndInOrder) {
       return bytes == pattern(received - bytes.size(), bytes.size());
     }
   };
-  serve(true);
+  serve(GetParam());
   std::vector<Stream> streams(20);
   const auto renew = [&](Stream& s) {
-    if (s.connection) s.connection->resume_read();  // or it would never see the end
     s.client.close();
     s.sent = s.received = 0;
     s.connection = connect(&s.client)->connection;
   };
   for (Stream& s : streams) renew(s);
-  uint64_t on_threads = 0;
   for (int turn = 0; turn < 600; ++turn) {
     for (Stream& s : streams) {
       const ssize_t size = s.client.write(pattern(s.sent, 1 + random() % (one_in(30) ? 200'000 : 300)));
       s.sent += static_cast<uint64_t>(std::max<ssize_t>(size, 0));
       ASSERT_TRUE(!one_in(3) || s.read()) << "turn " << turn;
-      one_in(20) ? s.connection->pause_read() : s.connection->resume_read();
       if (!one_in(200)) continue;
       if (one_in(2))
         s.connection->close(one_in(2) ? plugin::CloseMode::kAbort : plugin::CloseMode::kGraceful);
       renew(s);
     }
     loop.turn(false);
-    on_threads += net->connections_on_threads();
   }
-  EXPECT_GT(on_threads, 600u);
   for (Stream& s : streams) {
-    s.connection->resume_read();
     bool is_right = true;
     ASSERT_TRUE(until([&] { return !(is_right = is_right && s.read()) || s.received == s.sent; }));
     EXPECT_TRUE(is_right);

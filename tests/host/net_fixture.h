@@ -60,14 +60,7 @@ class NetTest : public ::testing::Test {
     EXPECT_TRUE(echo.live.empty());
     EXPECT_EQ(echo.served, echo.closed);
   }
-  // Takes the same variables as the servers that other tests start.
-  void start(NetOptions options = {}) {
-    if (const char* threads = std::getenv("QUORATE_IO_THREADS"); threads != nullptr && takes_io_threads) {
-      options.io_threads = static_cast<uint32_t>(std::stoul(threads));
-      options.eager_io_threads = std::getenv("QUORATE_IO_THREADS_EAGER") != nullptr;
-    }
-    net = std::make_unique<Net>(&loop, nullptr, options);
-  }
+  void start(const NetOptions& options = {}) { net = std::make_unique<Net>(&loop, nullptr, options); }
   std::string listen(ListenOptions options = {}) {
     if (options.address.empty()) options.address = "127.0.0.1:0";
     if (options.transports.empty()) options.transports = {transport.get()};
@@ -92,7 +85,6 @@ class NetTest : public ::testing::Test {
                        : ::testing::AssertionFailure() << "not within " << limit_ms << " ms";
   }
 
-  bool takes_io_threads = true;  // false: the test is about what the loop does without them
   AsioExecutor loop;
   Echo echo;
   plugin::Ref<EchoTransport> transport = plugin::make<EchoTransport>(&echo);

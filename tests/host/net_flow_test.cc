@@ -101,18 +101,14 @@ TEST_F(FlowTest, ASocketThatTakesNothingIsAsGoodAsFull) {
   }
   ASSERT_LT(sent, 100'000'000u) << "nobody reads";
   EXPECT_EQ(s->connection->queued_bytes(), 100'000u) << "of less than 10,000";
-  // An I/O thread that lags lets the queue pass the mark, and drain, before the socket is full. So with
-  // threads there may have been calls, but each one finds room, and one more follows.
-  const int calls_before = echo.writable;
-  EXPECT_TRUE(calls_before == 0 || std::getenv("QUORATE_IO_THREADS") != nullptr) << calls_before;
+  EXPECT_EQ(echo.writable, 0);
   std::string got;
   ASSERT_TRUE(until([&] {
     c.read(&got);
     return got.size() == sent;
   }));
-  // An I/O thread reports to the loop after it has sent.
-  EXPECT_TRUE(until([&] { return s->connection->queued_bytes() == 0 && echo.writable > calls_before; }));
-  EXPECT_EQ(echo.writable, calls_before + 1);
+  EXPECT_EQ(s->connection->queued_bytes(), 0u);
+  EXPECT_EQ(echo.writable, 1);
 }
 
 TEST(ReadPace, KeepsTurnsShortAndSharesThem) {

@@ -82,7 +82,6 @@ TEST_F(SendHelperTest, EveryByteArrivesOnceAndInOrder) {
   SCOPED_TRACE("QUORATE_SEED=" + std::to_string(seed));
   std::mt19937_64 random(seed);
   auto one_in = [&](uint64_t n) { return random() % n == 0; };
-  takes_io_threads = false;
   start();
   echo.echoes = false;
   const std::string address = listen();

@@ -16,6 +16,7 @@
 #include "quorate/plugin/transport_close.h"
 #include "quorate/plugin/transport_intake.h"
 #include "quorate/plugin/transport_room.h"
+#include "quorate/plugin/transport_threads.h"
 #include "sdk_source.h"
 
 namespace quorate::host::test {
@@ -268,6 +269,7 @@ std::vector<Layout> optional_layouts() {
       {LAYOUT(SpaceReclaimer), {}, {SLOT(SpaceReclaimer, reclaim)}},
       {LAYOUT(CloseLog), {}, {SLOT(CloseLog, log_close)}},
       {LAYOUT(UploadBudget), {}, {SLOT(UploadBudget, upload_bytes)}},
+      {LAYOUT(ThreadedTransport), {}, {SLOT(ThreadedTransport, create_instance)}},
       {LAYOUT(Room),
        {},
        {SLOT(Room, has_room), SLOT(Room, keep), SLOT(Room, remember), SLOT(Room, forget),

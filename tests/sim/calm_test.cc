@@ -96,6 +96,7 @@ class Scenario {
       member.options.election_ms = election_ns_ / kMs;
       member.options.heartbeat_ms = election_ns_ / kMs / 10;
       member.options.cache_bytes = 0;
+      member.options.worker_threads = i % 2 * 2;
       member.options.budget.memory = 128 << 20;
       member.disk.sync_ns = sync_ns + dice_.below(sync_ns);
     }

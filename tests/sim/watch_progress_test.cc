@@ -49,6 +49,7 @@ class Scenario {
     for (size_t i = 0; i < rig_.size(); ++i) {
       rig_.member(i).options.cache_bytes = dice_.below(3) << 16;
       rig_.member(i).options.max_request_bytes = 128 << 10;
+      rig_.member(i).options.worker_threads = i % 2 * 2;
     }
     rig_.start_all();
     if (!rig_.run_until_ready(30 * kSecond)) return "the cluster did not start";

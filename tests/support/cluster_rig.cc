@@ -259,7 +259,8 @@ void ClusterRig::listen(Member& m) {
                 peers && m.peer_proxy != nullptr ? m.peer_proxy : m.node.get(),
                 {m.transport.get()},
                 role,
-                peer_limits()});
+                peer_limits(),
+                !peers && m.options.worker_threads != 0});  // a large machine has both
   }
 }
 

@@ -5,6 +5,8 @@
 #include <memory>
 #include <utility>
 
+#include "support/delayed_bridge.h"
+
 namespace quorate::test {
 
 using plugin::Code;
@@ -151,6 +153,7 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   Ref<VirtualConnection> other_;
   plugin::CallHandler* handler_ = nullptr;      // not sniffed yet
   std::vector<plugin::Transport*> transports_;  // to choose from
+  Ref<host::BridgedConnection> bridged_;
   Dialer::Closed on_closed_;
   plugin::DialEvents* events_ = nullptr;
 
@@ -177,6 +180,7 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
     if (std::exchange(wants_flush_, false) && session_) check(session_->on_flush());
     if (closed_) return;
     if (!out_.empty()) {
+      if (bridged_) bridged_->on_change(0);
       wire_bytes_ += out_.size();
       dispatch({std::exchange(out_, {}), Chunk::kBytes});
     }
@@ -307,6 +311,7 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   }
   void end(const Status& why) {
     if (auto session = std::exchange(session_, {})) session->on_closed(why);
+    if (bridged_) std::exchange(bridged_, nullptr)->close();
     if (auto closed = std::exchange(on_closed_, nullptr)) closed(why);
     if (!draining_) forget();
   }
@@ -427,6 +432,13 @@ void VirtualNet::connect(const Caller& from, const std::string& url, plugin::Lan
   client->meet(server);
   server->meet(client);
   server->handler_ = listener.handler;
+  if (listener.has_io_thread) {
+    auto& bridge = bridges_[listener.machine];
+    if (!bridge) bridge = std::make_unique<DelayedBridge>(listener.executor, dice_.next());
+    server->bridged_ =
+        plugin::make<host::BridgedConnection>(bridge->get(), server.get(), listener.handler, nullptr);
+    server->handler_ = server->bridged_.get();
+  }
   server->transports_ = listener.transports;
   client->on_closed_ = std::move(closed);
   ends_[client->info().id] = client;
@@ -463,19 +475,19 @@ void VirtualNet::stop_listening_on(const std::string& machine) {
   std::erase_if(listeners_, [&](const auto& listener) { return listener.second.machine == machine; });
 }
 
-void VirtualNet::kill(const std::string& machine) {
+void VirtualNet::end_process(const std::string& machine, bool tells_others) {
   stop_listening_on(machine);
   for (auto& end : all()) {
-    if (end->machine_ == machine) end->kill(true);
+    if (end->machine_ == machine) end->kill(tells_others);
   }
+  if (const auto bridge = bridges_.extract(machine)) bridge.mapped()->get()->drain();
 }
+
+void VirtualNet::kill(const std::string& machine) { end_process(machine, true); }
 
 void VirtualNet::power_off(const std::string& machine) {
   off_.insert(machine);
-  stop_listening_on(machine);
-  for (auto& end : all()) {
-    if (end->machine_ == machine) end->kill(false);
-  }
+  end_process(machine, false);
 }
 
 void VirtualNet::power_on(const std::string& machine) {

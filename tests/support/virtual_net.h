@@ -21,6 +21,7 @@
 
 namespace quorate::test {
 
+class DelayedBridge;
 class VirtualConnection;
 
 class VirtualNet {
@@ -35,6 +36,7 @@ class VirtualNet {
     std::vector<plugin::Transport*> transports;  // asked in this order
     plugin::ListenerRole role = plugin::ListenerRole::kPeer;
     plugin::TransportLimits limits;
+    bool has_io_thread = false;  // calls reach the handler over the host's bridge
   };
   void listen(const std::string& url, Listener listener);
   void stop_listening(const std::string& url);
@@ -93,6 +95,7 @@ class VirtualNet {
                Dialer::Connected connected, Dialer::Closed closed);
   std::vector<plugin::Ref<VirtualConnection>> all() const;
   void stop_listening_on(const std::string& machine);
+  void end_process(const std::string& machine, bool tells_others);
   void send_reset(const std::string& from, plugin::Ref<VirtualConnection> to);
 
   Dice dice_;
@@ -101,6 +104,7 @@ class VirtualNet {
   std::map<uint64_t, plugin::Ref<VirtualConnection>> ends_;
   std::map<std::pair<std::string, std::string>, Direction> directions_;
   std::set<std::pair<std::string, std::string>> flips_;
+  std::map<std::string, std::unique_ptr<DelayedBridge>> bridges_;  // by machine
   std::set<std::string> off_;
   std::vector<std::pair<std::string, plugin::Ref<VirtualConnection>>> owed_resets_;
   uint64_t next_id_ = 1;

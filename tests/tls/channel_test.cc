@@ -7,6 +7,7 @@
 #include "host/net/auth_offload.h"
 #include "host/net/host_names.h"
 #include "host/net_fixture.h"
+#include "host/stream_transport.h"
 #include "pki.h"
 #include "record.h"
 #include "runtime/posix_files.h"
@@ -215,41 +216,45 @@ TEST_F(ChannelTest, LargeDataArrivesWholeThroughASlowReaderAndEndsWithCloseNotif
   }
 }
 
-// The socket fills up, so the connection goes back to the loop with bytes in every queue.
-TEST_F(ChannelTest, AConnectionMovesBetweenTheLoopAndAnIoThread) {
-  net_options.io_threads = 2;
-  net_options.eager_io_threads = true;
-  const auto client = connect(serve(mutual()), presenting(alice));
-  std::string large;
-  for (uint32_t i = 0; large.size() < (12u << 20); ++i) large += std::to_string(i * 2654435761u);
-  for (int round = 0; round < 2; ++round) {
-    ASSERT_TRUE(echoes(*client));
-    ASSERT_TRUE(until([&] { return net->connections_on_threads() == 1; }));
+class ThreadedChannelTest : public ChannelTest {
+ protected:
+  ~ThreadedChannelTest() override { net.reset(); }
+  std::unique_ptr<TlsClient> connect_to_thread() {
+    net_options.io_threads = 2;
+    net_options.eager_io_threads = true;
+    const std::string address = serve(mutual(), ListenerRole::kClient, {.transports = {stream.get()}});
+    net->serve(&core);
+    auto client = connect(address, presenting(alice));
     EXPECT_TRUE(echoes(*client));
-    EXPECT_TRUE(beside_loop([&] { return client->write(large) && client->read(large.size()) == large; }));
+    EXPECT_EQ(stream->counts.bytes_on_loop, 0u);
+    return client;
   }
-  ASSERT_TRUE(echoes(*client));
+
+  Ref<StreamTransport> stream = plugin::make<StreamTransport>();
+  EchoCalls core;
+};
+
+TEST_F(ThreadedChannelTest, AConnectionKeepsItsPrincipalAndEndsWithCloseNotify) {
+  const auto client = connect_to_thread();
+  EXPECT_EQ(text_of(core.calls.at(0)->connection->info().principal), "alice");
+  std::string large;  // fills the socket
+  for (uint32_t i = 0; large.size() < (12u << 20); ++i) large += std::to_string(i * 2654435761u);
+  EXPECT_TRUE(beside_loop([&] { return client->write(large) && client->read(large.size()) == large; }));
   EXPECT_EQ(beside_loop([&] { return SSL_shutdown(client->ssl()) >= 0 ? SSL_shutdown(client->ssl()) : -1; }),
             1);
-  EXPECT_EQ(echo.eof, 1);
 }
 
-TEST_F(ChannelTest, ADamagedRecordOnAnIoThreadEndsTheConnection) {
-  net_options.io_threads = 1;
-  net_options.eager_io_threads = true;
-  const auto client = connect(serve(mutual()), presenting(alice));
-  ASSERT_TRUE(echoes(*client));
-  ASSERT_EQ(net->connections_on_threads(), 1u);
+TEST_F(ThreadedChannelTest, ADamagedRecordEndsTheConnection) {
+  const auto client = connect_to_thread();
   const std::string record = std::string("\x17\x03\x03\x00\x20", 5) + std::string(32, 'x');
   ASSERT_EQ(::send(SSL_get_fd(client->ssl()), record.data(), record.size(), MSG_NOSIGNAL),
             std::ssize(record));
-  ASSERT_TRUE(until([&] { return echo.closed == 1; }));
-  EXPECT_CONTAINS(echo.reasons[0], "TLS: ");
+  ASSERT_TRUE(until([&] { return net->connections() == 0; }));
+  EXPECT_CONTAINS(core.calls.at(0)->why, "TLS: ");
 }
 
 // A busy loop with this many connections gives the sending to another thread.
 TEST_F(ChannelTest, ManyConnectionsOfABusyLoopGetTheirBytesInOrder) {
-  takes_io_threads = false;
   const std::string address = serve(mutual());
   std::vector<std::unique_ptr<TlsClient>> clients(24);
   for (auto& client : clients) {

@@ -352,6 +352,14 @@ plugin::HttpReader* serve(plugin::CallHandler* calls, const std::function<bool()
 
 }  // namespace
 
+bool has_object_stream(const plugin::HttpRequest& head) {
+  const std::string_view target = text(head.target);
+  std::string path;
+  if (!percent_decode(target.substr(0, target.find('?')), false, &path)) return false;
+  const api::Method* method = find_route(path);
+  return method != nullptr && (method->kind == api::MethodKind::kBidi || head.is_websocket != 0);
+}
+
 void add_json_api(Router* router, plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens,
                   Executor* workers) {
   for (const char* prefix : {"/v3/", "/v3beta/"}) {

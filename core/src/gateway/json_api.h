@@ -13,4 +13,8 @@ namespace quorate::gateway {
 void add_json_api(Router* router, plugin::CallHandler* calls, const std::function<bool()>& verifies_tokens,
                   Executor* workers = nullptr);
 
+// [thread-safe] Whether the request's reader splits the body with a JsonSplitter. Any other body is one
+// message.
+bool has_object_stream(const plugin::HttpRequest& head);
+
 }  // namespace quorate::gateway

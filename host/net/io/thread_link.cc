@@ -1,155 +1,143 @@
-// A connection's move to an I/O thread and back, and its traffic meanwhile.
 #include "host/net/io/thread_link.h"
-
-#include <algorithm>
-#include <cerrno>
 
 #include "host/net/io/io_threads.h"
 #include "host/net/secure_layer.h"
 
 namespace quorate::host {
-
-using plugin::Status;
-
 namespace {
 
-// A smaller answer is taken off the count of queued bytes with the next request, which saves a wake-up.
-constexpr uint64_t kWorthReporting = 1024;
-constexpr uint64_t kBytesPerTraffic = 4096;  // that cost about as much as one more system call
+uint64_t distance(uint64_t a, uint64_t b) { return std::max(a, b) - std::min(a, b); }
 
 }  // namespace
 
-bool SocketConnection::is_on_thread() const { return link_ && link_->socket; }
+using plugin::Ref;
 
-void SocketConnection::move_to_thread() {
-  const bool is_plain_case = state_ == State::kOpen && is_client_ && !link_ && queued_ == 0 && !paused_ &&
-                             !blocked_ && !readable_ && !eof_ && !end_expected_;
-  if (!is_plain_case || now_ns() < stays_until_ns_) return;
-  if (secure_ && (secure_->movable == nullptr || !secure_->movable->can_move())) return;
-  auto socket = std::make_shared<IoSocket>(fd_, secure_ ? secure_->filter.get() : nullptr,
-                                           secure_ ? secure_->end : nullptr);
-  socket->owner = this;
-  if (!hub_->io_threads()->add(socket)) return;
-  hub_->executor->unwatch(fd_, this);
-  link_ = std::make_unique<ThreadLink>();
-  link_->socket = std::move(socket);
-}
-
-void SocketConnection::return_to_loop() {
-  if (!is_on_thread()) return;
-  const std::shared_ptr<IoSocket> socket = std::exchange(link_->socket, nullptr);
-  socket->owner = nullptr;
-  hub_->io_threads()->remove(socket);
-  hub_->executor->need_turn_end();
-  BufferQueue wire, unencrypted;
-  Status status = socket->take_back(&link_->input, &wire, &unencrypted);
-  wire.take_all(&out_);
-  out_ = std::move(wire);
-  if (secure_) {
-    unencrypted.take_all(&secure_->unsent);
-    secure_->unsent = std::move(unencrypted);
-  }
-  add_queued(out_.bytes() + (secure_ ? secure_->unsent.bytes() : 0) - queued_);
-  link_->has_news = false;
-  hold_input();
-  // Epoll reports the socket's state anew, in the next turn. So it must stay at least until then.
-  stays_until_ns_ = now_ns() + (hub_->options.eager_io_threads ? 1 : Hub::kReviewNs);
-  if (!hub_->executor->watch(fd_, this) && status.ok())
-    status = socket_error("cannot register the socket with epoll", errno);
-  if (!status.ok()) return accept_status(status);
-  hub_->mark_dirty(this);
-  hub_->read_again(this);
-}
-
-uint64_t SocketConnection::take_traffic() { return std::exchange(link_->traffic, 0); }
-
-void SocketConnection::on_thread_report() {
-  link_->has_news = true;
-  if (!reads_again) read();
-}
-
-// Input that waits for its turn, or for the session to resume, is memory that the client makes us keep.
-void SocketConnection::hold_input() {
-  const uint64_t held = link_->has_input() ? link_->input.capacity() : 0;
-  const uint64_t more = held - std::exchange(link_->held, held);  // wraps if it is less
-  hub_->charged += more;
-  hub_->held_input += more;
-}
-
-void SocketConnection::drop_link() {
-  if (!link_) return;
-  link_->input_begin = link_->input.size();
-  hold_input();
-  link_.reset();
-}
-
-void SocketConnection::take_news(const IoSocket::News& news) {
-  add_queued(-news.sent);
-  reader_.sent += news.sent;
-  link_->traffic += news.sent / kBytesPerTraffic;
-  if (news.needs_thread) hub_->io_threads()->schedule(link_->socket);
-  if (news.has_stopped) return_to_loop();
-}
-
-// False: the loop must not read from the socket yet.
-bool SocketConnection::read_from_thread(uint64_t* share) {
-  constexpr size_t kCapacityToKeep = 4096;
-  ThreadLink& link = *link_;
-  while (state_ == State::kOpen && !paused_ && (link.has_input() ? *share != 0 : link.has_news)) {
-    if (link.has_input()) {
-      const uint64_t size = std::min({*share, read_size(), uint64_t{link.input.size() - link.input_begin}});
-      const plugin::ByteView bytes(link.input.data() + link.input_begin, size);
-      link.input_begin += size;
-      link.traffic += 1 + size / kBytesPerTraffic;
-      *share -= size;
-      count_read(static_cast<uint32_t>(size));
-      deliver_plaintext(bytes);
-      continue;
-    }
-    link.has_news = false;
-    link.input.clear();
-    link.input_begin = 0;
-    take_news(link.socket->collect(&link.input));
-    if (over_mark_) hub_->mark_dirty(this);
-  }
-  if (!link.has_input() && link.input.capacity() > kCapacityToKeep) {
-    link.input = std::vector<uint8_t>();
-    link.input_begin = 0;
-  }
-  if (paused_ || state_ != State::kOpen) return_to_loop();
-  hold_input();
-  if (state_ == State::kOpen && link.has_input() && !paused_) hub_->read_again(this);
-  if (link.socket || (state_ == State::kOpen && link.has_input())) return false;
-  drop_link();
-  if (secure_) check_filter_end();
+bool ThreadLink::hand_over(SocketConnection* connection, plugin::Transport* transport, plugin::ByteView first,
+                           plugin::ByteView rest) {
+  IoThreads* const threads = connection->hub_->io_threads();
+  if (threads == nullptr || !connection->is_client()) return false;
+  if (const auto& secure = connection->secure_;
+      secure && (secure->movable == nullptr || !secure->movable->can_move()))
+    return false;
+  IoThread* const thread = threads->least_used();
+  plugin::Transport* const instance = thread->instance_of(transport);
+  if (instance == nullptr) return false;
+  std::vector<uint8_t> bytes(first.data, first.data + first.size);
+  bytes.insert(bytes.end(), rest.data, rest.data + rest.size);
+  connection->to_thread_ = Ref<ThreadLink>::adopt(new ThreadLink(connection, thread));
+  thread->bridge()->to_io().push([link = connection->to_thread_, instance, bytes = std::move(bytes)] {
+    link->start(instance, {bytes.data(), bytes.size()});
+  });
   return true;
 }
 
-// A session stops at the send mark, and each trip to the thread costs the loop two wake-ups. So a client that
-// is known to read gets several marks' worth at once. Clients that then stall can use up the budget for
-// this, which leaves the others with one mark at a time.
-void SocketConnection::queue_ahead() {
-  constexpr uint64_t kMaxBytes = 1u << 20, kShareOfBudget = 64;
-  while (over_mark_ && state_ == State::kOpen && is_on_thread() && reader_.is_proven() &&
-         marked_bytes() != 0 && queued_ <= kMaxBytes &&
-         hub_->queued_ahead + marked_bytes() <= hub_->options.total_budget / kShareOfBudget) {
-    set_queued_ahead(queued_);
-    over_mark_ = false;
-    accept_status(session_->on_writable());
-  }
+ThreadLink::ThreadLink(SocketConnection* connection, IoThread* thread)
+    : BridgedConnection(thread->bridge(), connection, connection->hub_->handler, connection->options_->http),
+      io_half_(plugin::make<SocketConnection>(thread->hub(), *connection)),
+      loop_half_(*connection),
+      thread_(*thread),
+      told_calls_(connection->most_calls()) {
+  ++thread_.connections;
+  loop_half_.hub_->executor->unwatch(loop_half_.fd_, connection);
+  loop_half_.readable_ = loop_half_.blocked_ = false;
+  loop_half_.add_queued(-loop_half_.queued_);
+  io_half_->out_ = std::exchange(loop_half_.out_, {});
+  if (!loop_half_.secure_) return;
+  io_half_->secure_ = std::make_unique<SocketConnection::SecureLayer>(io_half_.get());
+  io_half_->secure_->filter = loop_half_.secure_->filter;
+  io_half_->secure_->end = std::exchange(loop_half_.secure_->end, nullptr);
+  io_half_->secure_->is_secured = true;
 }
 
-void SocketConnection::set_queued_ahead(uint64_t bytes) {
-  const uint64_t more = bytes - std::exchange(queued_ahead_, bytes);  // wraps if it is less
-  hub_->queued_ahead += more;
-  hub_->queued -= more;
+void ThreadLink::start(plugin::Transport* instance, plugin::ByteView first) {
+  const Ref<SocketConnection> half = io_half_;
+  half->to_loop_ = Ref<ThreadLink>::share(this);
+  half->add_queued(half->out_.bytes());
+  if (!half->register_socket().ok()) return;
+  half->hub_->mark_dirty(half.get());
+  half->start_session(instance, this, this, first, {});
+  if (half->secure_) half->check_filter_end();
 }
 
-void SocketConnection::write_to_thread() {
-  BufferQueue& plaintext = secure_ ? secure_->unsent : out_;
-  if (plaintext.empty() && !over_mark_) return;
-  link_->traffic += plaintext.empty() ? 0 : 1;
-  take_news(link_->socket->send(&plaintext, over_mark_ || queued_ > kWorthReporting));
+void ThreadLink::forward(UniqueFunction<void(SocketConnection&)> action) {
+  bridge().to_io().push([self = Ref<ThreadLink>::share(this), action = std::move(action)]() mutable {
+    if (self->io_half_) action(*self->io_half_);
+  });
+}
+
+// ---- Budgets
+
+// `bytes` may be negative.
+bool ThreadLink::charge_for_thread(uint64_t bytes) {
+  thread_.charged += bytes;
+  return loop_half_.charge(static_cast<int64_t>(bytes));
+}
+
+// The transport has the exact figures, so it decides, unless much would pile up before it can.
+bool ThreadLink::charge_output(uint64_t bytes) {
+  constexpr uint64_t kMaxUnchecked = 1u << 20;
+  loop_half_.hub_->io_threads()->count_output(this, bytes);
+  in_flight_ += bytes;
+  return charge_for_thread(bytes) || bytes < kSlackBytes || in_flight_ - bytes < kMaxUnchecked;
+}
+
+void ThreadLink::on_core_usage() {
+  constexpr uint64_t kGrain = 16u << 10;
+  const uint64_t charged = loop_half_.charged_ - known_.charged - in_flight_;
+  if (distance(charged, told_charged_) < kGrain && loop_half_.most_calls() == told_calls_) return;
+  told_charged_ = charged;
+  told_calls_ = loop_half_.most_calls();
+  forward([charged, kept = loop_half_.kept_, calls = loop_half_.kept_calls_](SocketConnection& half) {
+    half.charged_by_core_ = charged;
+    half.kept_ = kept;
+    half.kept_calls_ = calls;
+  });
+}
+
+void ThreadLink::on_transport_usage() {
+  if (!io_half_) return;
+  const SocketConnection& half = *io_half_;
+  const bool has_flipped = half.blocked_ != (reported_.blocked_bytes != 0);
+  on_change(has_flipped ? kSlackBytes : distance(half.charged_, reported_.charged));
+}
+
+void ThreadLink::send_report(uint64_t delivered) {
+  const SocketConnection& half = *io_half_;
+  const uint64_t growth = half.charged_ - std::min(half.charged_, reported_.charged);
+  reported_ = {half.charged_, half.open_calls(), half.blocked_ ? half.queued_ : 0, half.reader_.sent,
+               half.received_};
+  // The loop's half keeps this alive until take_back(), which comes later.
+  bridge().to_loop().push([this, usage = reported_, delivered] { on_report(usage, delivered); }, growth);
+}
+
+void ThreadLink::on_report(const Usage& usage, uint64_t delivered) {
+  const Usage before = std::exchange(known_, usage);
+  in_flight_ -= delivered;
+  thread_.received += usage.received - before.received;
+  loop_half_.add_queued(usage.blocked_bytes - before.blocked_bytes);
+  loop_half_.blocked_ = usage.blocked_bytes != 0;
+  loop_half_.reader_.sent = usage.sent;
+  charge_for_thread(usage.charged - before.charged - delivered);
+}
+
+// ---- The end
+
+void ThreadLink::hand_back(bool is_graceful) {
+  close();
+  bridge().to_loop().push([self = Ref<ThreadLink>::share(this), is_graceful, has_eof = io_half_->eof_] {
+    self->take_back(is_graceful, has_eof);
+  });
+  io_half_.reset();
+}
+
+void ThreadLink::take_back(bool is_graceful, bool has_eof) {
+  loop_half_.to_thread_.reset();
+  --thread_.connections;
+  on_report({.received = known_.received}, in_flight_);
+  loop_half_.eof_ = has_eof;
+  if (is_graceful && loop_half_.is_live() && loop_half_.hub_->executor->watch(loop_half_.fd_, &loop_half_))
+    return loop_half_.close(plugin::CloseMode::kGraceful);
+  loop_half_.finish_now({});
 }
 
 }  // namespace quorate::host

@@ -1,9 +1,10 @@
 // A server-only transport whose connection carries one request, "LINE method message\n", and no response. The
 // option `fault` breaks it.
 #include <string>
+#include <thread>
 
 #include "quorate/plugin/options.h"
-#include "quorate/plugin/transport.h"
+#include "quorate/plugin/transport_threads.h"
 
 namespace {
 
@@ -14,7 +15,7 @@ using plugin::Status;
 using plugin::View;
 
 constexpr std::string_view kMagic = "LINE ";
-enum Fault : uint64_t { kNone, kAssumesWholeLines, kForgetsCalls, kLeaks, kWaits };
+enum Fault : uint64_t { kNone, kAssumesWholeLines, kForgetsCalls, kLeaks, kWaits, kNeedsOneThread };
 
 class Discard final : public plugin::Counted<plugin::ServerWriter> {
  public:
@@ -35,7 +36,8 @@ class LineSession final : public plugin::Counted<plugin::Session> {
 
   Status on_data(ByteView bytes) noexcept override {
     if (reader_) return Status(Code::kInvalid, "bytes after the request");
-    if (fault_ == kAssumesWholeLines) drop_input();
+    if (fault_ == kAssumesWholeLines || (fault_ == kNeedsOneThread && thread_ != std::this_thread::get_id()))
+      drop_input();
     input_.append(bytes.chars(), bytes.size);
     connection_->charge(static_cast<int64_t>(bytes.size));
     const size_t end = input_.find('\n'), space = input_.find(' ', kMagic.size());
@@ -70,12 +72,20 @@ class LineSession final : public plugin::Counted<plugin::Session> {
   plugin::Connection* const connection_;
   plugin::CallHandler* const handler_;
   const uint64_t fault_;
+  const std::thread::id thread_ = std::this_thread::get_id();
   std::string input_;
   plugin::Ref<plugin::StreamReader> reader_;
 };
 
-struct Lines final : plugin::Counted<plugin::Transport> {
-  void* query(const char* id) noexcept override { return std::string_view(id) == kId ? this : nullptr; }
+struct Lines final : plugin::Counted<plugin::Transport>, plugin::ThreadedTransport {
+  void* query(const char* id) noexcept override {
+    if (std::string_view(id) == ThreadedTransport::kId) return static_cast<ThreadedTransport*>(this);
+    return std::string_view(id) == Transport::kId ? this : nullptr;
+  }
+  Status create_instance(Transport** out) noexcept override {
+    *out = plugin::Ref<Lines>::share(this).detach();
+    return {};
+  }
   plugin::Match match(ByteView first, ByteView) noexcept override {
     const std::string_view start(first.chars(), first.size);
     if (start.starts_with(kMagic)) return plugin::Match::kYes;
@@ -98,7 +108,8 @@ Status create(plugin::HostServices*, View<plugin::Option> options, plugin::Objec
   auto lines = plugin::make<Lines>();
   Status status =
       plugin::OptionTable()
-          .choice("fault", &lines->fault, {"none", "assumes-whole-lines", "forgets-calls", "leaks", "waits"})
+          .choice("fault", &lines->fault,
+                  {"none", "assumes-whole-lines", "forgets-calls", "leaks", "waits", "needs-one-thread"})
           .apply(options);
   if (status.ok()) *out = lines.detach();
   return status;

@@ -1,5 +1,9 @@
 #include "tools/check/transport/rig.h"
 
+#include <atomic>
+
+#include "quorate/plugin/transport_threads.h"
+
 namespace quorate::check {
 namespace {
 
@@ -29,7 +33,7 @@ struct Headers {
 struct InWriter {
   explicit InWriter(const char* method) { name = method; }
   ~InWriter() { name = nullptr; }
-  static inline const char* name = nullptr;
+  static inline thread_local const char* name = nullptr;
 };
 
 plugin::DialInfo dial_info(plugin::DialEvents* events) {
@@ -42,7 +46,7 @@ plugin::DialInfo dial_info(plugin::DialEvents* events) {
 }  // namespace
 
 Socket::Socket(const plugin::TransportLimits& limits) : limits_(limits) {
-  static uint64_t last_id = 0;
+  static std::atomic<uint64_t> last_id = 0;
   info_.id = ++last_id;
   info_.limits = &limits_;
   info_.local_address = as_bytes("127.0.0.1:2379");
@@ -241,6 +245,20 @@ Plugin::Plugin(const Target& target) : root_(target.create(host_.get())) {
 
 plugin::HttpTransport* Plugin::http() const {
   return static_cast<plugin::HttpTransport*>(transport_->query(plugin::HttpTransport::kId));
+}
+
+Plugin Plugin::instance() const {
+  auto* const threaded =
+      static_cast<plugin::ThreadedTransport*>(transport_->query(plugin::ThreadedTransport::kId));
+  Ref<plugin::Transport> created;
+  require_ok(threaded->create_instance(created.out()), "create_instance()");
+  require(created.get() != nullptr, "create_instance() returned ok without a transport");
+  Plugin result = *this;
+  result.transport_ = created.get();
+  result.root_ = std::move(created);
+  require(http() == nullptr || result.http() != nullptr,
+          "the root offers HttpTransport, but its instance does not");
+  return result;
 }
 
 bool Plugin::can_dial() const {

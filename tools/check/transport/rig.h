@@ -1,5 +1,5 @@
 // The host's and the core's side of a transport, in memory and in virtual time. Every object here fails the
-// check when the plugin breaks a rule of quorate/plugin/transport.h. One thread.
+// check when the plugin breaks a rule of quorate/plugin/transport.h. One thread at a time for each.
 #pragma once
 
 #include <random>
@@ -119,6 +119,7 @@ class Plugin {
   plugin::Transport* operator->() const { return transport_; }
   plugin::HttpTransport* http() const;  // null: not offered
   bool can_dial() const;
+  Plugin instance() const;  // for an I/O thread. REQUIRES: the plugin offers ThreadedTransport
 
  private:
   const plugin::Ref<Host> host_ = plugin::make<Host>();

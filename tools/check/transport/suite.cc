@@ -1,8 +1,11 @@
 // The list of transport checks, and those that feed a session recorded bytes: split, cut short or damaged.
 #include <algorithm>
+#include <deque>
 #include <fstream>
 #include <sstream>
+#include <thread>
 
+#include "quorate/plugin/transport_threads.h"
 #include "tools/check/transport/rig.h"
 
 namespace quorate::check {
@@ -265,6 +268,53 @@ void check_back_pressure(const Target& target) {
   });
 }
 
+// The root and three instances serve at once, and each step runs on new threads.
+void check_io_threads(const Target& target) {
+  constexpr size_t kInstances = 4, kConnections = 200, kRounds = 5;
+  const Plugin root(target);
+  if (root->query(plugin::ThreadedTransport::kId) == nullptr) return;
+  const std::string sample = sample_of(target);
+  const size_t middle = (magic_of(root, sample).size() + sample.size()) / 2;
+  Server alone(root);
+  alone.echoes = false;
+  feed(&alone, sample);
+  needs_replay(alone);
+  const auto respond = [](Server& server) {
+    server.socket->take();
+    server.calls[0]->write("a late response");
+    server.calls[0]->finish();
+    server.socket->run();
+    return !server.socket->take().empty();
+  };
+  const bool responds = respond(alone);
+  std::vector<Plugin> instances{root};
+  while (instances.size() < kInstances) instances.push_back(root.instance());
+
+  for (size_t round = 0; round < kRounds; ++round) {
+    std::deque<Server> servers;
+    for (size_t n = 0; n < kConnections; ++n) servers.emplace_back(instances[n % kInstances]).echoes = false;
+    const auto on_threads = [&](const std::string& what, const std::function<void(Server&)>& action) {
+      step(what + ", with each instance on a new thread");
+      std::vector<std::jthread> threads(kInstances);
+      for (size_t i = 0; i < kInstances; ++i) {
+        threads[i] = std::jthread([&, i] {
+          for (size_t n = i; n < kConnections; n += kInstances) action(servers[n]);
+        });
+      }
+    };
+    on_threads("the start of a request", [&](Server& server) { feed(&server, sample.substr(0, middle)); });
+    on_threads("the rest of a request", [&](Server& server) {
+      feed(&server, sample.substr(middle));
+      require(
+          !server.calls.empty() && server.calls[0]->messages == alone.calls[0]->messages,
+          "the request is lost or changed; an instance must not depend on its thread, or on other instances");
+    });
+    on_threads("a response",
+               [&](Server& server) { require(respond(server) == responds, "the response was not sent"); });
+    on_threads("a reset", [](Server& server) { server.reset(); });
+  }
+}
+
 }  // namespace
 
 Suite transport_suite() {
@@ -287,6 +337,7 @@ Suite transport_suite() {
       {"drain", "drain() lets open calls finish, then closes", check_drain},
       {"resets", "a connection that ends at any byte leaves no call and no charged memory", check_resets},
       {"handshake-timeout", "a client that stalls in its handshake is disconnected", check_handshake_timeout},
+      {"io-threads", "instances, if it offers any, work side by side and change threads", check_io_threads},
       {"garbage", "a server survives random bytes and damaged requests", check_garbage},
       {"damaged-responses", "a client survives damaged responses", check_damaged_responses},
   };

@@ -1,0 +1,132 @@
+#include "host/net/io/io_thread.h"
+
+#include <cerrno>
+#include <system_error>
+
+#include "host/loop/lanes.h"
+#include "quorate/plugin/transport_threads.h"
+
+namespace quorate::host {
+namespace {
+
+NetOptions options_of_thread(NetOptions options) {
+  // A smaller share would not hold one large request beside another client's small ones.
+  const uint64_t min_uploads = std::min(options.upload_budget, plugin::Intake::kAll / 2);
+  options.upload_budget = std::max(options.upload_budget / options.io_threads, min_uploads);
+  options.io_threads = 0;
+  options.offload = nullptr;
+  return options;
+}
+
+}  // namespace
+
+IoThread::IoThread(Hub* main)
+    : main_(*main),
+      executor_({.log = main->options.log}),
+      hub_(std::make_shared<Hub>(&executor_, nullptr, options_of_thread(main->options))),
+      bridge_(std::make_shared<Bridge>(main->executor, &executor_)) {
+  if (!main_.executor->watch(executor_.descriptor(), this))
+    throw std::system_error(errno, std::generic_category(),
+                            "cannot prepare an I/O thread; lower --io-threads");
+  hub_->is_main = false;
+  hub_->start();
+  reporter_.bridge = bridge_.get();
+  executor_.add_turn_end(&reporter_);
+}
+
+IoThread::~IoThread() {
+  main_.executor->cancel(timer_);
+  main_.executor->unwatch(executor_.descriptor(), this);
+  hub_->stop();
+}
+
+plugin::Transport* IoThread::instance_of(plugin::Transport* root) {
+  plugin::Ref<plugin::Transport>& instance = instances_[root];
+  auto* threaded = static_cast<plugin::ThreadedTransport*>(root->query(plugin::ThreadedTransport::kId));
+  if (instance || threaded == nullptr) return instance.get();
+  if (const plugin::Status status = threaded->create_instance(instance.out()); !status.ok()) {
+    instance.reset();
+    main_.log.write(CauseLog::Cause::kIoThread, main_.now_ns(),
+                    "a transport failed to start on an I/O thread; it stays on the event loop", {},
+                    status.text());
+  }
+  return instance.get();
+}
+
+// ---- On its own thread
+
+void IoThread::start() {
+  if (is_running()) return;
+  executor_.again();
+  try {
+    thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
+  } catch (const std::system_error& error) {
+    return main_.log.write(CauseLog::Cause::kIoThread, main_.now_ns(),
+                           "cannot start an I/O thread; raise the limit on threads (TasksMax=, ulimit -u)",
+                           {}, error.what());
+  }
+  main_.executor->unwatch(executor_.descriptor(), this);
+  main_.executor->cancel(std::exchange(timer_, 0));
+}
+
+void IoThread::run(const std::stop_token& stop) {
+  constexpr uint64_t kMaxBacklog = 2u << 20;
+  become_helper_thread("io");
+  while (!stop.stop_requested()) {
+    // Its timers wait too, so that no client is taken for silent because the main loop is slow.
+    if (bridge_->to_loop().backlog() > kMaxBacklog)
+      std::this_thread::sleep_for(std::chrono::microseconds(200));
+    else
+      executor_.turn(true);
+  }
+}
+
+void IoThread::stop() {
+  if (is_running() && main_.executor->watch(executor_.descriptor(), this)) join();
+}
+
+void IoThread::join() {
+  thread_.request_stop();
+  executor_.post([] {});
+  thread_.join();
+  wake_at(main_.now_ns());
+}
+
+void IoThread::close_all() {
+  stop();
+  if (is_running()) join();
+  bridge_->drain();
+  hub_->close_all();
+  bridge_->drain();
+}
+
+// ---- On the main loop
+
+// Core answers between the two halves of the turn, so a response leaves in one packet with what else is due.
+void IoThread::on_ready(uint32_t) noexcept {
+  is_in_turn_ = true;
+  executor_.begin_nested_turn();
+  bridge_->to_loop().flush();
+}
+
+void IoThread::on_main_turn_end() {
+  constexpr uint64_t kGrain = 64u << 10;  // spares the thread a cache miss in each iteration
+  const uint64_t elsewhere = (main_.charged - charged) / kGrain * kGrain;
+  if (std::exchange(charged_elsewhere_, elsewhere) != elsewhere)
+    hub_->charged_elsewhere.store(elsewhere, std::memory_order_relaxed);
+  if (!is_running() && (std::exchange(is_in_turn_, false) || executor_.has_posted()))
+    wake_at(executor_.end_nested_turn());
+}
+
+void IoThread::wake_at(uint64_t at_ns) {
+  if (at_ns == 0 || (timer_ != 0 && timer_ns_ <= at_ns)) return;
+  main_.executor->cancel(timer_);
+  timer_ns_ = at_ns;
+  timer_ = main_.executor->at(at_ns, [this] {
+    timer_ = 0;
+    on_ready(0);
+  });
+  if (at_ns <= executor_.clock().monotonic_ns()) main_.executor->again();
+}
+
+}  // namespace quorate::host

@@ -1,0 +1,64 @@
+// A group of client connections with an event loop, a hub and transport instances of its own. Either its
+// thread runs it, or the main loop does so within its own iterations, which spares a request two wake-ups.
+// Internal to net.
+#pragma once
+
+#include <map>
+#include <thread>
+
+#include "host/bridge/bridge.h"
+#include "host/net/connection.h"
+
+namespace quorate::host {
+
+// [loop] unless said otherwise. It begins on the main loop.
+class IoThread final : private Readiness {
+ public:
+  // Throws std::system_error without descriptors.
+  explicit IoThread(Hub* main);
+  ~IoThread();  // REQUIRES: close_all() was called
+  IoThread(const IoThread&) = delete;
+  IoThread& operator=(const IoThread&) = delete;
+
+  // If the system refuses, the group stays where it is.
+  void start();
+  void stop();  // waits for the end of the thread's iteration
+  bool is_running() const { return thread_.joinable(); }
+  // Stops the thread and ends every connection, on both sides.
+  void close_all();
+  void on_main_turn_end();
+
+  // Null: the transport must stay on the main loop.
+  plugin::Transport* instance_of(plugin::Transport* root);
+  Bridge* bridge() { return bridge_.get(); }
+  Hub* hub() { return hub_.get(); }  // to be used only by tasks of the bridge
+
+  uint64_t connections = 0;
+  uint64_t received = 0;  // bytes, since IoThreads last counted them
+  uint64_t charged = 0;   // of the main hub's bytes, those that this group's hub counts too, or soon will
+
+ private:
+  struct Reporter final : TurnEnd {
+    void on_turn_end() noexcept override { bridge->send_urgent_reports(); }
+    Bridge* bridge = nullptr;
+  };
+  void on_ready(uint32_t events) noexcept override;
+  void run(const std::stop_token& stop);
+  void join();
+  void wake_at(uint64_t at_ns);
+
+  Hub& main_;
+  std::map<plugin::Transport*, plugin::Ref<plugin::Transport>> instances_;
+  AsioExecutor executor_;
+  const std::shared_ptr<Hub> hub_;
+  const std::shared_ptr<Bridge> bridge_;
+  Reporter reporter_;
+  uint64_t charged_elsewhere_ = 0;  // as its hub was told
+  // While the main loop runs it.
+  bool is_in_turn_ = false;
+  TimerId timer_ = 0;
+  uint64_t timer_ns_ = 0;
+  std::jthread thread_;
+};
+
+}  // namespace quorate::host
