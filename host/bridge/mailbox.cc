@@ -55,13 +55,24 @@ bool Mailbox::run() {
     std::swap(sent_, running_);
     backlog_.store(0, std::memory_order_relaxed);
   }
+  run_tasks();
+  return true;
+}
+
+void Mailbox::run_in_place() {
+  if (backlog() != 0) run();
+  std::swap(filling_, running_);
+  filling_bytes_ = 0;
+  run_tasks();
+}
+
+void Mailbox::run_tasks() {
   next_buffer_ = 0;
   for (Task& task : running_.tasks) {
     task();
     task = nullptr;
   }
   running_.clear();
-  return true;
 }
 
 }  // namespace quorate::host

@@ -27,6 +27,8 @@ class Mailbox : public std::enable_shared_from_this<Mailbox> {
   plugin::View<plugin::Buffer> take_attached(uint64_t count);
   // [receiver] Runs what was sent, without waiting for the executor to do so. False: there was nothing.
   bool run();
+  // Sends and runs. REQUIRES: this thread runs both executors.
+  void run_in_place();
 
   // [thread-safe] Bytes that were sent, and that the receiver has not begun on.
   uint64_t backlog() const { return backlog_.load(std::memory_order_relaxed); }
@@ -37,6 +39,7 @@ class Mailbox : public std::enable_shared_from_this<Mailbox> {
     std::vector<plugin::Buffer> buffers;
     void clear();
   };
+  void run_tasks();
   static constexpr size_t kCacheLine = 64;
 
   alignas(kCacheLine) Batch filling_;

@@ -121,11 +121,12 @@ struct AsioExecutor::Impl final : public Readiness {
         set(io, epoll_create1(EPOLL_CLOEXEC)),
         wake_fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
         clock(plugin::make<LoopClock>(this)),
+        uses_asio(options.uses_asio),
         watchdog(options.stall_ns, options.log),
         lanes(std::make_unique<Lanes>(self, options.read_threads)) {
     QUORATE_ASSERT(wake_fd >= 0 && watch(wake_fd, this),
                    "no file descriptor is available for the event loop");
-    wait_for_set();
+    if (uses_asio) wait_for_set();
   }
   ~Impl() { close(wake_fd); }
 
@@ -163,7 +164,11 @@ struct AsioExecutor::Impl final : public Readiness {
     watchdog.idle();
     const uint64_t began = real_monotonic_ns();
     const uint64_t deadline = timers.next();
-    if (event_is_near && wait_for_set_alone(began, deadline)) {
+    if (!uses_asio) {
+      const uint64_t ms = (deadline - std::min(deadline, began) + 999'999) / 1'000'000;
+      const int timeout = deadline == 0 ? -1 : static_cast<int>(std::min<uint64_t>(ms, INT32_MAX));
+      event_count = std::max(0, epoll_wait(set.native_handle(), events, kEventsPerTurn, timeout));
+    } else if (event_is_near && wait_for_set_alone(began, deadline)) {
       pass_by_asio();
     } else {
       turns_without_asio = 0;
@@ -188,6 +193,7 @@ struct AsioExecutor::Impl final : public Readiness {
 
   // What Asio itself waits for is rare: it has its share of a busy loop, but not a system call in every turn.
   void pass_by_asio() {
+    if (!uses_asio) return;
     if (++turns_without_asio < kTurnsWithoutAsio && now_ns < asio_due_ns) return;
     turns_without_asio = 0;
     asio_due_ns = now_ns + kTimeWithoutAsio;
@@ -309,6 +315,7 @@ struct AsioExecutor::Impl final : public Readiness {
   asio::posix::stream_descriptor set;  // our epoll set
   int wake_fd;
   plugin::Ref<LoopClock> clock;
+  const bool uses_asio;
 
   // Touched by the loop only.
   Timers timers;
@@ -379,31 +386,31 @@ void AsioExecutor::turn(bool wait) {
   this_threads_loop = outer;
 }
 
-int AsioExecutor::descriptor() const { return impl_->set.native_handle(); }
-
-void AsioExecutor::begin_nested_turn() {
+void AsioExecutor::nested_event(uint64_t now_ns, Readiness* who, uint32_t events) {
   const void* outer = std::exchange(this_threads_loop, impl_.get());
-  impl_->must_not_block = false;
-  impl_->in_turn = impl_->set_is_ready = true;
-  impl_->now_ns = real_monotonic_ns();
-  impl_->run_ready();
+  impl_->in_turn = true;
+  impl_->now_ns = std::max(impl_->now_ns, now_ns);
+  who->on_ready(events);
   this_threads_loop = outer;
 }
 
-bool AsioExecutor::has_posted() const {
+bool AsioExecutor::needs_nested_turn() const {
+  if (impl_->in_turn || impl_->must_not_block) return true;
   std::lock_guard lock(impl_->mutex);
   return !impl_->posted.empty();
 }
 
-uint64_t AsioExecutor::end_nested_turn() {
+uint64_t AsioExecutor::nested_turn(uint64_t now_ns) {
   const void* outer = std::exchange(this_threads_loop, impl_.get());
-  if (!std::exchange(impl_->in_turn, true)) impl_->now_ns = real_monotonic_ns();
+  impl_->in_turn = true;
+  impl_->must_not_block = false;
+  impl_->now_ns = std::max(impl_->now_ns, now_ns);
   impl_->run_posted();
   impl_->run_timers();
   impl_->run_deferred();
   impl_->in_turn = false;
   this_threads_loop = outer;
-  return impl_->must_not_block || has_posted() ? impl_->now_ns : impl_->timers.next();
+  return needs_nested_turn() ? now_ns : impl_->timers.next();
 }
 
 void AsioExecutor::stop() {

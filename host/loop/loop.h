@@ -53,6 +53,7 @@ struct LoopOptions {
   // watchdog.
   uint64_t stall_ns = 1'000'000'000;
   plugin::Log* log = nullptr;  // borrowed; may be null
+  bool uses_asio = true;       // false: nothing of context() runs, and waiting is cheaper
 };
 
 class AsioExecutor final : public Executor {
@@ -103,12 +104,11 @@ class AsioExecutor final : public Executor {
   // [loop] Makes sure that turn-end hooks run soon even if nothing happens: for callers outside any turn.
   void need_turn_end();
 
-  // For running this loop within the turns of another, while no thread runs it. Nothing of context() runs
-  // then.
-  int descriptor() const;    // readable when one of its sockets is ready
-  void begin_nested_turn();  // the sockets
-  bool has_posted() const;
-  uint64_t end_nested_turn();  // all else. Returns when the next turn is due; 0: at the next event
+  // For running this loop within a turn of another, which began at `now_ns`, while no thread runs it. The
+  // other loop watches the sockets then, and passes their events on.
+  void nested_event(uint64_t now_ns, Readiness* who, uint32_t events);
+  bool needs_nested_turn() const;
+  uint64_t nested_turn(uint64_t now_ns);  // returns when the next is due; 0: at the next event
 
   // For what is rare enough to go through Asio: acceptors, connecting, signals. One thread runs it.
   boost::asio::io_context& context();

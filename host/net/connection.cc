@@ -397,6 +397,7 @@ void SocketConnection::abort(const Status& why) {
 // ----------------------------------------------------------------------------------------------------
 
 void SocketConnection::on_ready(uint32_t events) noexcept {
+  if (to_thread_) return to_thread_->on_ready(events);
   if (state_ == State::kClosed) return;
   if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) end_expected_ = true;
   if ((events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) readable_ = true;
@@ -418,7 +419,7 @@ void SocketConnection::on_ready(uint32_t events) noexcept {
 
 void SocketConnection::read_ahead(uint32_t events, std::span<uint8_t> room) noexcept {
   if ((events & ~uint32_t{EPOLLOUT}) != EPOLLIN || state_ != State::kOpen) return;
-  if (!is_client_ || paused_ || eof_ || reads_again) return;
+  if (!is_client_ || paused_ || eof_ || reads_again || to_thread_) return;
   plugin::prefetch(session_.get(), kSessionFront);
   ahead_ = receive(room.first(std::min(room.size(), ReadPace::kLeastShare)));
 }

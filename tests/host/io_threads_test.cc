@@ -103,11 +103,14 @@ TEST_F(IoThreadsTest, ATransportWithoutAnInstanceStaysOnTheLoop) {
 
 TEST_F(IoThreadsTest, AThreadStopsReadingWhileTheLoopStandsStill) {
   serve(true);
-  Client client;
+  std::vector<Client> clients(1);
+  Client& client = clients[0];
   connect(&client);
+  round(clients);  // the thread watches the socket from now on
   uint64_t sent = 0;
   for (pollfd socket{client.fd, POLLOUT, 0}; sent < 100'000'000 && poll(&socket, 1, 300) == 1;)
     sent += static_cast<uint64_t>(std::max<ssize_t>(client.write(pattern(sent, 65'536)), 0));
+  EXPECT_GT(stream_->counts.bytes_on_threads, 100'000u);
   ASSERT_LT(stream_->counts.bytes_on_threads, 4'000'000u);
   std::string received;
   ASSERT_TRUE(until([&] { return client.read(&received) && received.size() == sent; }, 60'000));

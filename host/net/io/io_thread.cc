@@ -1,9 +1,9 @@
 #include "host/net/io/io_thread.h"
 
-#include <cerrno>
 #include <system_error>
 
 #include "host/loop/lanes.h"
+#include "host/net/io/thread_link.h"
 #include "quorate/plugin/transport_threads.h"
 
 namespace quorate::host {
@@ -22,12 +22,9 @@ NetOptions options_of_thread(NetOptions options) {
 
 IoThread::IoThread(Hub* main)
     : main_(*main),
-      executor_({.log = main->options.log}),
+      executor_({.log = main->options.log, .uses_asio = false}),
       hub_(std::make_shared<Hub>(&executor_, nullptr, options_of_thread(main->options))),
       bridge_(std::make_shared<Bridge>(main->executor, &executor_)) {
-  if (!main_.executor->watch(executor_.descriptor(), this))
-    throw std::system_error(errno, std::generic_category(),
-                            "cannot prepare an I/O thread; lower --io-threads");
   hub_->is_main = false;
   hub_->start();
   reporter_.bridge = bridge_.get();
@@ -36,7 +33,6 @@ IoThread::IoThread(Hub* main)
 
 IoThread::~IoThread() {
   main_.executor->cancel(timer_);
-  main_.executor->unwatch(executor_.descriptor(), this);
   hub_->stop();
 }
 
@@ -65,7 +61,6 @@ void IoThread::start() {
                            "cannot start an I/O thread; raise the limit on threads (TasksMax=, ulimit -u)",
                            {}, error.what());
   }
-  main_.executor->unwatch(executor_.descriptor(), this);
   main_.executor->cancel(std::exchange(timer_, 0));
 }
 
@@ -82,19 +77,17 @@ void IoThread::run(const std::stop_token& stop) {
 }
 
 void IoThread::stop() {
-  if (is_running() && main_.executor->watch(executor_.descriptor(), this)) join();
-}
-
-void IoThread::join() {
+  if (!is_running()) return;
   thread_.request_stop();
   executor_.post([] {});
   thread_.join();
-  wake_at(main_.now_ns());
+  bridge_->drain();
+  for (SocketConnection* io_half : hub_->all) ThreadLink::watch_on_loop(io_half);
+  executor_.again();
 }
 
 void IoThread::close_all() {
   stop();
-  if (is_running()) join();
   bridge_->drain();
   hub_->close_all();
   bridge_->drain();
@@ -102,11 +95,9 @@ void IoThread::close_all() {
 
 // ---- On the main loop
 
-// Core answers between the two halves of the turn, so a response leaves in one packet with what else is due.
-void IoThread::on_ready(uint32_t) noexcept {
-  is_in_turn_ = true;
-  executor_.begin_nested_turn();
-  bridge_->to_loop().flush();
+void IoThread::on_ready(SocketConnection* io_half, uint32_t events) {
+  executor_.nested_event(main_.now_ns(), io_half, events);
+  bridge_->to_loop().run_in_place();
 }
 
 void IoThread::on_main_turn_end() {
@@ -114,8 +105,7 @@ void IoThread::on_main_turn_end() {
   const uint64_t elsewhere = (main_.charged - charged) / kGrain * kGrain;
   if (std::exchange(charged_elsewhere_, elsewhere) != elsewhere)
     hub_->charged_elsewhere.store(elsewhere, std::memory_order_relaxed);
-  if (!is_running() && (std::exchange(is_in_turn_, false) || executor_.has_posted()))
-    wake_at(executor_.end_nested_turn());
+  if (!is_running() && executor_.needs_nested_turn()) wake_at(executor_.nested_turn(main_.now_ns()));
 }
 
 void IoThread::wake_at(uint64_t at_ns) {
@@ -124,9 +114,9 @@ void IoThread::wake_at(uint64_t at_ns) {
   timer_ns_ = at_ns;
   timer_ = main_.executor->at(at_ns, [this] {
     timer_ = 0;
-    on_ready(0);
+    executor_.again();
   });
-  if (at_ns <= executor_.clock().monotonic_ns()) main_.executor->again();
+  if (at_ns <= main_.now_ns()) main_.executor->again();
 }
 
 }  // namespace quorate::host

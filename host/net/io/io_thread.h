@@ -12,7 +12,7 @@
 namespace quorate::host {
 
 // [loop] unless said otherwise. It begins on the main loop.
-class IoThread final : private Readiness {
+class IoThread {
  public:
   // Throws std::system_error without descriptors.
   explicit IoThread(Hub* main);
@@ -20,12 +20,14 @@ class IoThread final : private Readiness {
   IoThread(const IoThread&) = delete;
   IoThread& operator=(const IoThread&) = delete;
 
-  // If the system refuses, the group stays where it is.
+  // If the system refuses, the group stays on the main loop.
   void start();
   void stop();  // waits for the end of the thread's iteration
   bool is_running() const { return thread_.joinable(); }
   // Stops the thread and ends every connection, on both sides.
   void close_all();
+  // REQUIRES: !is_running().
+  void on_ready(SocketConnection* io_half, uint32_t events);
   void on_main_turn_end();
 
   // Null: the transport must stay on the main loop.
@@ -42,9 +44,7 @@ class IoThread final : private Readiness {
     void on_turn_end() noexcept override { bridge->send_urgent_reports(); }
     Bridge* bridge = nullptr;
   };
-  void on_ready(uint32_t events) noexcept override;
   void run(const std::stop_token& stop);
-  void join();
   void wake_at(uint64_t at_ns);
 
   Hub& main_;
@@ -55,7 +55,6 @@ class IoThread final : private Readiness {
   Reporter reporter_;
   uint64_t charged_elsewhere_ = 0;  // as its hub was told
   // While the main loop runs it.
-  bool is_in_turn_ = false;
   TimerId timer_ = 0;
   uint64_t timer_ns_ = 0;
   std::jthread thread_;

@@ -1,5 +1,7 @@
 #include "host/net/io/thread_link.h"
 
+#include <cerrno>
+
 #include "host/net/io/io_threads.h"
 #include "host/net/secure_layer.h"
 
@@ -7,6 +9,8 @@ namespace quorate::host {
 namespace {
 
 uint64_t distance(uint64_t a, uint64_t b) { return std::max(a, b) - std::min(a, b); }
+
+plugin::Status watch_error() { return socket_error("cannot register the socket with epoll", errno); }
 
 }  // namespace
 
@@ -38,8 +42,9 @@ ThreadLink::ThreadLink(SocketConnection* connection, IoThread* thread)
       thread_(*thread),
       told_calls_(connection->most_calls()) {
   ++thread_.connections;
-  loop_half_.hub_->executor->unwatch(loop_half_.fd_, connection);
-  loop_half_.readable_ = loop_half_.blocked_ = false;
+  io_half_->readable_ = std::exchange(loop_half_.readable_, false);
+  io_half_->end_expected_ = loop_half_.end_expected_;
+  loop_half_.blocked_ = false;
   loop_half_.add_queued(-loop_half_.queued_);
   io_half_->out_ = std::exchange(loop_half_.out_, {});
   if (!loop_half_.secure_) return;
@@ -53,10 +58,32 @@ void ThreadLink::start(plugin::Transport* instance, plugin::ByteView first) {
   const Ref<SocketConnection> half = io_half_;
   half->to_loop_ = Ref<ThreadLink>::share(this);
   half->add_queued(half->out_.bytes());
-  if (!half->register_socket().ok()) return;
+  half->hub_->add(half.get());
   half->hub_->mark_dirty(half.get());
   half->start_session(instance, this, this, first, {});
   if (half->secure_) half->check_filter_end();
+  half->read();
+}
+
+void ThreadLink::on_ready(uint32_t events) {
+  if (!thread_.is_running()) {
+    if (io_half_) thread_.on_ready(io_half_.get(), events);
+    return;
+  }
+  // Epoll reports the socket's state anew to whoever begins to watch it.
+  is_watched_by_loop_ = false;
+  loop_half_.hub_->executor->unwatch(loop_half_.fd_, &loop_half_);
+  forward([](SocketConnection& half) {
+    if (!half.hub_->executor->watch(half.fd_, &half)) half.accept_status(watch_error());
+  });
+}
+
+void ThreadLink::watch_on_loop(SocketConnection* io_half) {
+  ThreadLink& link = *io_half->to_loop_;
+  if (std::exchange(link.is_watched_by_loop_, true)) return;
+  io_half->hub_->executor->unwatch(io_half->fd_, io_half);
+  if (!link.loop_half_.hub_->executor->watch(io_half->fd_, &link.loop_half_))
+    io_half->accept_status(watch_error());
 }
 
 void ThreadLink::forward(UniqueFunction<void(SocketConnection&)> action) {
@@ -135,6 +162,8 @@ void ThreadLink::take_back(bool is_graceful, bool has_eof) {
   --thread_.connections;
   on_report({.received = known_.received}, in_flight_);
   loop_half_.eof_ = has_eof;
+  if (is_watched_by_loop_)
+    loop_half_.hub_->executor->unwatch(loop_half_.fd_, &loop_half_);  // for the events that it dropped
   if (is_graceful && loop_half_.is_live() && loop_half_.hub_->executor->watch(loop_half_.fd_, &loop_half_))
     return loop_half_.close(plugin::CloseMode::kGraceful);
   loop_half_.finish_now({});

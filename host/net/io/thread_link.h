@@ -17,6 +17,11 @@ class ThreadLink final : public BridgedConnection {
   static bool hand_over(SocketConnection* connection, plugin::Transport* transport, plugin::ByteView first,
                         plugin::ByteView rest);
 
+  // [loop] The loop watches the socket until its first event while the thread runs, so idle ones never move.
+  void on_ready(uint32_t events);
+  // [loop] After the thread has stopped.
+  static void watch_on_loop(SocketConnection* io_half);
+
   // [loop] Runs `action` on the I/O half, unless that has closed by then.
   void forward(UniqueFunction<void(SocketConnection&)> action);
   // [loop] The transport's charges share a budget with core's, which may have changed.
@@ -50,6 +55,7 @@ class ThreadLink final : public BridgedConnection {
   SocketConnection& loop_half_;
   IoThread& thread_;
   Usage known_;
+  bool is_watched_by_loop_ = true;
   uint64_t in_flight_ = 0;
   uint64_t told_charged_ = 0, told_calls_;
 };
