@@ -146,42 +146,40 @@ INSTANTIATE_TEST_SUITE_P(Of, ManyWatches,
 // Client libraries of Java and others, and Kubernetes, open a stream for each watch.
 TEST_F(Readers, AWatchWithAStreamOfItsOwn) {
   const uint64_t watches = count_of(36'000, 20'000), connections = 4;
-  // The buffers into which I/O threads read ahead are no cost of a watch.
-  const uint64_t read_ahead = env_or("QUORATE_IO_THREADS", "0") == "0" ? 0 : 2 * kMiB;
-  const uint64_t requests = watches * 128;  // the peak includes their freed buffers
-  attack(std::to_string(watches) + " watches, each with a stream", watches * 1024 + requests + read_ahead,
-         [&] {
-           const uint64_t before = footprint().memory + read_ahead;
-           std::vector<std::unique_ptr<RawClient>> clients;
-           for (uint64_t c = 0; c < connections; ++c) {
-             std::string bytes = client_hello() + frame(kWindowUpdate, 0, 0, u32(1u << 30));
-             for (uint32_t n = 0; n < watches / connections; ++n) {
-               api::WatchRequest request;
-               request.mutable_create_request()->set_key("registry/" + std::to_string(c) + "/" +
-                                                         std::to_string(n));
-               bytes += call_of(2 * n + 1, "Watch/Watch") +
-                        data_frames(2 * n + 1, message(request.SerializeAsString()));
-             }
-             clients.push_back(std::make_unique<RawClient>(server_->port()));
-             EXPECT_TRUE(clients.back()->send(bytes, true));
-           }
-           // What was answered is read, until the server has nothing to say.
-           EXPECT_TRUE(wait_until(Millis(20'000), [&] {
-             bool quiet = true;
-             for (auto& client : clients) {
-               if (!client->has_input(Millis(200))) continue;
-               quiet = false;
-               EXPECT_TRUE(client->drop_input());
-             }
-             return quiet;
-           }));
-           // The allocator keeps the buffers of the requests for a second after they are freed.
-           (void)wait_until(Millis(3000), [&] { return grown_since(before) / watches <= 1024; });
-           const uint64_t each = grown_since(before) / watches;
-           std::printf("%lu watches, each with a stream: %lu bytes each\n", watches, each);
-           EXPECT_LE(each, 1024u);
-           EXPECT_GE(each, kMeasuresMemory ? 300u : 0u) << "nothing was measured";
-         });
+  const uint64_t most =
+      env_or("QUORATE_IO_THREADS", "0") == "0" ? 1024 : 1400;  // a call also has a part in the bridge
+  const uint64_t requests = watches * 128;                     // the peak includes their freed buffers
+  attack(std::to_string(watches) + " watches, each with a stream", watches * most + requests, [&] {
+    const uint64_t before = footprint().memory;
+    std::vector<std::unique_ptr<RawClient>> clients;
+    for (uint64_t c = 0; c < connections; ++c) {
+      std::string bytes = client_hello() + frame(kWindowUpdate, 0, 0, u32(1u << 30));
+      for (uint32_t n = 0; n < watches / connections; ++n) {
+        api::WatchRequest request;
+        request.mutable_create_request()->set_key("registry/" + std::to_string(c) + "/" + std::to_string(n));
+        bytes +=
+            call_of(2 * n + 1, "Watch/Watch") + data_frames(2 * n + 1, message(request.SerializeAsString()));
+      }
+      clients.push_back(std::make_unique<RawClient>(server_->port()));
+      EXPECT_TRUE(clients.back()->send(bytes, true));
+    }
+    // What was answered is read, until the server has nothing to say.
+    EXPECT_TRUE(wait_until(Millis(20'000), [&] {
+      bool quiet = true;
+      for (auto& client : clients) {
+        if (!client->has_input(Millis(200))) continue;
+        quiet = false;
+        EXPECT_TRUE(client->drop_input());
+      }
+      return quiet;
+    }));
+    // The allocator keeps the buffers of the requests for a second after they are freed.
+    (void)wait_until(Millis(3000), [&] { return grown_since(before) / watches <= most; });
+    const uint64_t each = grown_since(before) / watches;
+    std::printf("%lu watches, each with a stream: %lu bytes each\n", watches, each);
+    EXPECT_LE(each, most);
+    EXPECT_GE(each, kMeasuresMemory ? 300u : 0u) << "nothing was measured";
+  });
 }
 
 // Events that are there already, and the client takes none of them. (Events as they happen: tests/watch,

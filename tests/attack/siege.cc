@@ -167,9 +167,11 @@ uint64_t Siege::measure(const std::string& name, const std::function<void()>& as
   Peak peak(server_->process().pid());
   assault();
   const auto ended = Clock::now();
+  // A thread's allocator cache keeps pages in use until the thread stops, which an eager one never does.
+  const uint64_t thread_caches = 2 * kMiB * std::stoul(env_or("QUORATE_IO_THREADS", "0"));
   auto back = [&] {
     const Footprint now = footprint();
-    return now.memory <= before_.memory + kNoise && now.sockets <= before_.sockets &&
+    return now.memory <= before_.memory + kNoise + thread_caches && now.sockets <= before_.sockets &&
            now.threads <= before_.threads + kLateThreads;
   };
   const bool all_back = wait_until(kPatience, back);
