@@ -178,6 +178,26 @@ TEST_F(Upgrade, MembersOneByOneUnderLoad) {
   EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
 }
 
+TEST_F(Upgrade, EachVersionJoinsByASnapshotOfTheOther) {
+  if (!allows_rollback_) GTEST_SKIP() << "only from 0.4.0 on";
+  ServerKind kind{"quorate", old_binary(), true};
+  const ServerSetup setup{.flags = {"--snapshot-count=100"}};
+  Cluster cluster(kind, {setup});
+  ASSERT_TRUE(cluster.start()) << cluster.log();
+  Load load(cluster.endpoints(), {.patience = Millis(10000)});
+  for (const std::string& binary : {quorate().binary, old_binary()}) {
+    ASSERT_TRUE(load.progress(3000)) << cluster.log();
+    kind.binary = binary;
+    ASSERT_EQ(cluster.add(setup), "") << cluster.log();
+    const size_t joined = cluster.size() - 1;
+    ASSERT_TRUE(cluster.caught_up()) << cluster.log();
+    EXPECT_PRED_FORMAT2(testing::IsSubstring, "a snapshot has arrived", cluster[joined].log());
+    ASSERT_EQ(cluster.move_leader(joined), "") << cluster.log();
+  }
+  load.stop();
+  EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
+}
+
 // A user of the directory gets a JWT, and a client certificate names a user.
 void Upgrade::check_released_auth_plugins() const {
   const Slapd slapd;
