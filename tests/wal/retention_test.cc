@@ -115,6 +115,19 @@ TEST_F(Retention, ItTakesAtMostHalfOfTheFreeSpace) {
   EXPECT_GT(m.wal->discarded(), Index(0));
 }
 
+TEST_F(Retention, ItGivesWayWhenOthersFillTheDisk) {
+  retain(Index(0));
+  write(1, 1, 300);
+  release(290);
+  for (const uint64_t free_segments : {10, 4}) {
+    m.files->set_quota(m.wal->stats().bytes_on_disk + free_segments * kSegment);
+    m.executor.advance(1'000'000'000);
+    retain(Index(0));
+    EXPECT_EQ(retained().empty(), free_segments == 4);
+  }
+  EXPECT_GT(m.wal->discarded(), Index(0));
+}
+
 TEST_F(Retention, DamageFailsTheReadAndNothingElse) {
   retain(Index(0));
   write(1, 1, 300);

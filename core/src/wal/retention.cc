@@ -19,6 +19,24 @@ void Writer::retain(std::optional<Index> after, uint64_t max_bytes) {
   retain_after_ = after;
   max_retained_bytes_ = max_bytes;
   prune_retained(false);
+  check_reserve();
+}
+
+// The engine or another program may fill the disk while no segment is released.
+void Writer::check_reserve() {
+  constexpr uint64_t kIntervalNs = 1'000'000'000;
+  const uint64_t now = runtime_.executor->clock().monotonic_ns();
+  if (retained_.empty() || now < next_reserve_check_ns_) return;
+  next_reserve_check_ns_ = UINT64_MAX;
+  offload_retrying(
+      Lane::kBulk,
+      [d = directory_, reserve = kReserveSegments * options_.segment_bytes] {
+        return d.has_free_space(reserve) ? Status() : Status(plugin::Code::kNoSpace);
+      },
+      [this, now](const Status& s) {
+        next_reserve_check_ns_ = now + kIntervalNs;
+        if (!s.ok()) prune_retained(true);
+      });
 }
 
 // The free space without which the segment is not retained; 0: it is not wanted.

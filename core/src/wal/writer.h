@@ -116,6 +116,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   // retention.cc
   uint64_t space_to_retain(const SegmentInfo& segment) const;
   void on_retired(const SegmentInfo& segment, bool retained);
+  void check_reserve();
   void prune_retained(bool all);
 
   uint64_t now() const { return clock_->monotonic_ns(); }
@@ -149,6 +150,7 @@ class Writer : public std::enable_shared_from_this<Writer> {
   uint64_t retained_bytes_ = 0;
   std::optional<Index> retain_after_;
   uint64_t max_retained_bytes_ = 0;
+  uint64_t next_reserve_check_ns_ = 0;
   Index discarded_;
 
   std::deque<Request> queue_;
