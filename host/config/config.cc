@@ -343,8 +343,10 @@ Status read_io_threads(Config* config) {
   constexpr uint64_t kMost = 32;
   if (config->cpus == 0) config->cpus = available_cpus();
   const std::string& text = config->values.text("io-threads");
+  constexpr uint64_t kBytesPerThread = 128u << 20;  // its buffers may take a tenth of that
+  const auto suitable = std::min<uint64_t>({config->cpus / 3, config->memory_bytes / kBytesPerThread, 4});
   const std::optional<uint64_t> count =
-      text == "auto" ? (config->cpus < 4 ? 0 : std::min(config->cpus / 3, 4u)) : parse_unsigned(text);
+      text == "auto" ? (config->cpus < 4 ? 0 : suitable) : parse_unsigned(text);
   if (!count || *count > kMost)
     return invalid(config->values.where("io-threads") + ": " + in_quotes(text) +
                    " is neither auto nor a number from 0 to " + std::to_string(kMost));

@@ -333,7 +333,7 @@ const std::vector<FlagRow> kFlags = {
      "with off."},
     {kQuorate, "io-threads", kText, "auto", kHonoured,
      "Threads for the sockets, TLS and protocols of clients, up to 32. auto: none below 4 CPUs, otherwise "
-     "one for every 3 CPUs, and 4 at most."},
+     "one for every 3 CPUs and 128 MiB, and 4 at most."},
     {kQuorate, "io-threads-eager", kBool, "false", kHonoured,
      "Run the I/O threads under a light load too. It adds latency, and is meant for testing plugins."},
     {kQuorate, "leader-priority", kSigned, "5", kHonoured,

@@ -352,6 +352,10 @@ TEST(IoThreads, TheDefaultGrowsWithTheCpus) {
     Action action = Action::kRun;
     ASSERT_EQ(read_config({}, {}, &config, &action).message, "");
     EXPECT_EQ(config.io_threads, threads) << cpus;
+    Config small;
+    small.cpus = cpus;
+    ASSERT_EQ(read_config({"--memory-bytes=268435456"}, {}, &small, &action).message, "");
+    EXPECT_EQ(small.io_threads, std::min(threads, 2u)) << cpus;
   }
   EXPECT_EQ(from_flags({"--io-threads=32", "--memory-bytes=8000000000"}).config.node.worker_threads, 16u);
   EXPECT_EQ(from_flags({"--io-threads=32", "--memory-bytes=268435456"}).config.node.worker_threads, 4u);
