@@ -188,6 +188,14 @@ class Verifier::Search {
   Verdict dead_end_;  // the first certificate without an issuer
 };
 
+// OpenSSL decodes a certificate's extensions on first use, which would be in several handshakes at once.
+Verifier::Verifier(std::vector<Certificate> authorities, std::string source)
+    : authorities_(std::move(authorities)), source_(std::move(source)) {
+  ERR_set_mark();
+  for (const Certificate& authority : authorities_) X509_get_extension_flags(authority.get());
+  ERR_pop_to_mark();
+}
+
 std::optional<Rejection> Verifier::verify(const std::vector<X509*>& presented, Usage usage,
                                           int64_t now_s) const {
   // Issuers that do not fit leave errors, which a handshake would take for its own.

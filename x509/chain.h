@@ -21,8 +21,7 @@ class Verifier {
  public:
   // Each of `authorities` is a trust anchor. If there are none, the system's are read on first use, which
   // blocks. `source` stands for them in messages, as in "is not in SOURCE".
-  Verifier(std::vector<Certificate> authorities, std::string source)
-      : authorities_(std::move(authorities)), source_(std::move(source)) {}
+  Verifier(std::vector<Certificate> authorities, std::string source);
 
   // `presented` is the leaf, then any intermediates in any order; it is borrowed for the call, and must not
   // be empty. Host names and revocation are the caller's to check. Nothing: a valid chain exists.
