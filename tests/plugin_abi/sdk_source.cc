@@ -138,7 +138,7 @@ SdkSource read_sdk_source(const std::string& source_dir) {
   for (const char* header :
        {"base.h", "abi.h", "host.h", "storage.h", "transport.h", "http.h", "auth.h", "auth_policy.h",
         "options.h", "auth_channel.h", "storage_load.h", "storage_space.h", "transport_close.h",
-        "transport_intake.h", "transport_room.h"}) {
+        "transport_intake.h", "transport_room.h", "transport_threads.h"}) {
     std::string text = contents_of(source_dir + "/core/include/quorate/plugin/" + header);
     EXPECT_FALSE(text.empty()) << header;
     read_text(stripped(text), &out);
