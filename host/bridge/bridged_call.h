@@ -80,7 +80,7 @@ class BridgedCall final : public plugin::Counted<plugin::HttpReader>,
 
   const bool is_http_;
   const plugin::Ref<BridgedConnection> connection_;
-  plugin::LongMessage* const long_message_ = nullptr;  // of the transport's writer, if it has one
+  plugin::LongMessage* long_message_ = nullptr;  // of the transport's writer, if it has one
 
   // [loop]
   plugin::Ref<plugin::StreamReader> reader_;
