@@ -308,7 +308,7 @@ Findings check_folders(const Tree& tree) {
        {"services/", "standby/", "rpc/", "leases/", "integrity/", "replication/", "disk/", "state/"}},
       {"host/",
        "host/",
-       {"proxy/", "commands/", "auth/", "config/", "loader/", "net/", "loop/", "log/", "base/"}}};
+       {"proxy/", "commands/", "auth/", "config/", "loader/", "net/", "bridge/", "loop/", "log/", "base/"}}};
   constexpr int kUnknown = -1;
   const auto rank = [](const Order& order, std::string_view name) {
     if (name.find('/') == std::string_view::npos) return 0;
