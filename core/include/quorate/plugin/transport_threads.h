@@ -1,4 +1,4 @@
-// How a transport opts in to the I/O threads (--io-threads). Transports that do not stay on the event loop.
+// How a transport opts in to the I/O threads (--io-threads). Other transports run on the event loop.
 #pragma once
 
 #include "quorate/plugin/transport.h"
