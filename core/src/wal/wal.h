@@ -216,8 +216,8 @@ class Wal {
   // committed: it is not overwritten any more. Lower than before: ignored.
   void release(Index index);
   // Keeps released segments with entries behind `after` for read(); no value: none. The oldest ones go when
-  // they exceed `max_bytes`. All go when another one would leave less free space than they take, plus a
-  // reserve of eight segments.
+  // they exceed `max_bytes`. All go when another would leave less free space than they take plus eight
+  // segments, or when less than eight are free. Call it often: it checks the latter, at most once a second.
   void retain(std::optional<Index> after, uint64_t max_bytes);
   // Segments with entries up to here have been deleted or recycled since the log was opened.
   Index discarded() const;
