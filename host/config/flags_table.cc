@@ -254,10 +254,8 @@ const std::vector<FlagRow> kFlags = {
      "How often to check whether a downgrade is complete.", "downgrades are not supported"},
     {kBehaviour, "feature-gates", kText, "", kHonoured,
      "NAME=true,NAME=false. With SetMemberLocalAddr, a member dials the others from its advertised IP "
-     "address. With LeaseCheckpoint, elections do not keep a lease alive; checkpoints are always persisted, "
-     "so "
-     "LeaseCheckpointPersist adds nothing. The other gates of etcd 3.7.1 are accepted and logged as having "
-     "no effect."},
+     "address, and with LeaseCheckpoint, elections do not keep a lease alive (LeaseCheckpointPersist is "
+     "implied). The other gates of etcd 3.7.1 are accepted and logged as having no effect."},
     {kBehaviour, "v2-deprecation", kText, "write-only", kNoEffect, "How the v2 store is phased out.",
      "deprecated; the default is enforced, as in etcd"},
 
@@ -341,9 +339,9 @@ const std::vector<FlagRow> kFlags = {
     {kQuorate, "snapshot-bytes-per-second", kUnsigned, "268435456", kHonoured,
      "The rate at which this member fetches a snapshot from the leader; at least 65536. 0: no limit."},
     {kQuorate, "storage-call-timeout", kDuration, "2m0s", kHonoured,
-     "Exit if a call to the storage plugin or a write of the WAL takes longer. In a cluster, only time "
-     "in which the other members can serve counts. Opening, closing and defragmenting may take 60 times as "
-     "long. 0: never."},
+     "Exit if a call to the storage plugin or a write of the WAL takes longer (0: never). In a cluster, only "
+     "time in which the other members can serve counts. Opening, closing and defragmenting may take 60 times "
+     "as long."},
 
     {kLegacy, "cluster-active-size", kIgnored, "", kNoEffect, "", kLongGone, ""},
     {kLegacy, "cluster-remove-delay", kIgnored, "", kNoEffect, "", kLongGone, ""},
