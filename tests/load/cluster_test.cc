@@ -497,9 +497,11 @@ TEST_F(Load, TheResponsesOfAppliedWritesWaitOnlyBrieflyAndArePaidForLater) {
   const api::TxnRequest txn{.success = {ops, 2}};
   ASSERT_EQ(as(mallory, Id::kKVTxn, txn), "");
   ops[0].set_request_range(&list);
-  std::vector<CallRef> calls(4);
-  for (CallRef& call : calls) {
-    call = open(mallory, Id::kKVTxn);
+  std::vector<CallRef> calls;
+  for (const uint64_t timeout_seconds : {0, 0, 0, 1}) {
+    const CallRef call = calls.emplace_back(rig.client().open(
+        rig.member(member).client_url, api::method(Id::kKVTxn).path, timeout_seconds * kSecond));
+    call->token = mallory;
     call->write(wire::encode_to_buffer(txn));
     call->half_close();
   }
