@@ -1,5 +1,7 @@
 #include "host/bridge/bridge.h"
 
+#include <algorithm>
+
 #include "host/bridge/bridged_call.h"
 
 namespace quorate::host {
@@ -29,7 +31,18 @@ void Bridge::send_urgent_reports() {
   urgent_.clear();
 }
 
+uint32_t Bridge::count_call() {
+  concurrency_ = std::max(concurrency_, ++recent_calls_);
+  return period_;
+}
+
+void Bridge::uncount_call(uint32_t period) {
+  if (period == period_) --recent_calls_;
+}
+
 void Bridge::send_all_reports() {
+  ++period_;
+  recent_calls_ = concurrency_ = 0;
   for (const auto& connection : std::exchange(changed_, {})) {
     connection->has_changed_ = false;
     connection->report(true);

@@ -28,6 +28,9 @@ class Bridge : public std::enable_shared_from_this<Bridge> {
 
   // [io] Best called after the sessions have flushed. Otherwise it runs in the next iteration.
   void send_urgent_reports();
+  // [io] The most calls that were open at once, of those that began since the last periodic report. Watches
+  // and lock waiters therefore soon stop counting.
+  uint32_t concurrency() const { return concurrency_; }
   // Runs both sides until nothing is in flight. REQUIRES: neither executor runs on another thread.
   void drain();
 
@@ -36,6 +39,9 @@ class Bridge : public std::enable_shared_from_this<Bridge> {
   friend class BridgedConnection;
   Task guarded(void (Bridge::*method)());
   void send_all_reports();
+  // [io] The first returns the argument of the second.
+  uint32_t count_call();
+  void uncount_call(uint32_t period);
   // [loop] For what must not happen inside a method of a writer.
   void resume_later(BridgedCall* call);
   void resume_calls();
@@ -47,6 +53,7 @@ class Bridge : public std::enable_shared_from_this<Bridge> {
   alignas(64) std::vector<plugin::Ref<BridgedConnection>> urgent_;
   std::vector<plugin::Ref<BridgedConnection>> changed_;
   TimerId urgent_timer_ = 0;
+  uint32_t period_ = 0, recent_calls_ = 0, concurrency_ = 0;
 };
 
 // The handler of one session. The last reference may be released on either thread.

@@ -96,6 +96,7 @@ class BridgedCall final : public plugin::Counted<plugin::HttpReader>,
   uint64_t transport_credit_ = 1;
   uint64_t delivered_ = 0, reported_queue_ = 0;
   std::optional<gateway::JsonSplitter> splitter_;
+  const uint32_t period_ = connection_->bridge().count_call();
   uint16_t credit_ahead_ = 0;  // that core has not given
   bool is_stream_ = false, was_small_ = false;
 };

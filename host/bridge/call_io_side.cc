@@ -104,6 +104,7 @@ void BridgedCall::on_end(const plugin::End& end) noexcept {
 }
 
 void BridgedCall::drop_writer() {
+  if (writer_) connection_->bridge().uncount_call(period_);
   connection_->early_messages_ -= std::exchange(credit_ahead_, 0);
   writer_.reset();
   // A unary call ends right after its write, and need not stay in memory for a report.

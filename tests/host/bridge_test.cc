@@ -147,6 +147,29 @@ TEST_F(BridgeTest, OutputOverTheBudgetFailsItsCall) {
   EXPECT_EQ(transport_->codes, std::vector<uint32_t>{14});
 }
 
+// Otherwise the I/O thread would batch, and delay, the requests of a few clients.
+TEST_F(BridgeTest, OldStreamsAndSequentialCallsAreNotConcurrency) {
+  const auto other_core = plugin::make<CoreEnd>();
+  const auto other =
+      plugin::make<BridgedConnection>(bridge_.get(), connection_.get(), other_core.get(), nullptr);
+  const auto call_together = [&](size_t count) {
+    std::vector<plugin::Ref<plugin::StreamReader>> calls(count);
+    for (auto& call : calls) other->on_call({}, transport_.get(), call.out());
+    for (auto& call : calls) call->on_end({.cause = plugin::EndCause::kCancelled});
+    round_trip();
+  };
+  call_together(20);
+  EXPECT_EQ(bridge_->concurrency(), 21u);
+  respond(1);
+  round_trip();
+  settle();
+  EXPECT_EQ(bridge_->concurrency(), 0u);
+  cancel();
+  for (int i = 0; i < 20; ++i) call_together(1);
+  EXPECT_EQ(bridge_->concurrency(), 1u);
+  other->close();
+}
+
 TEST_F(BridgeTest, AUnaryCallGetsNoCreditAhead) {
   send("a");
   core_->writer->request(0);

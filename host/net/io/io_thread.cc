@@ -66,13 +66,19 @@ void IoThread::start() {
 
 void IoThread::run(const std::stop_token& stop) {
   constexpr uint64_t kMaxBacklog = 2u << 20;
+  constexpr uint32_t kManyCalls = 16;
+  constexpr std::chrono::microseconds kBatchInterval(100);
   become_helper_thread("io");
   while (!stop.stop_requested()) {
     // Its timers wait too, so that no client is taken for silent because the main loop is slow.
-    if (bridge_->to_loop().backlog() > kMaxBacklog)
+    if (bridge_->to_loop().backlog() > kMaxBacklog) {
       std::this_thread::sleep_for(std::chrono::microseconds(200));
-    else
-      executor_.turn(true);
+      continue;
+    }
+    const auto began = std::chrono::steady_clock::now();
+    executor_.turn(true);
+    // So many calls queue behind each other anyway, so larger batches save wake-ups at little cost.
+    if (bridge_->concurrency() >= kManyCalls) std::this_thread::sleep_until(began + kBatchInterval);
   }
 }
 
