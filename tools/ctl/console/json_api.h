@@ -1,6 +1,6 @@
-// The routes of the JSON gateway (docs/reference/http.md), served by gRPC calls. The cluster's own gateway would not
-// do: etcd's is often off and refuses certificates that name a user, and the client library fails over and
-// logs in.
+// The routes of the JSON gateway (docs/reference/http.md), served by gRPC calls. The cluster's own gateway
+// would not do: etcd's is often off and refuses certificates that name a user, and the client library fails
+// over and logs in.
 #pragma once
 
 #include <memory>
