@@ -555,19 +555,31 @@ TEST_F(Load, AReplayOnlyDelaysTheOtherCallsOfItsCaller) {
   EXPECT_EQ(events, 200u);
 }
 
+// The follower lacks the caller's permission, or even its token, and gives up asking the leader after 1 s.
 TEST_F(Load, ASickFollowerLimitsItsClientsWhileTheLeaderPauses) {
-  const size_t full = member, leader = rig.leader();
+  const size_t full = member;
+  const std::string carol = user_with_role("carol");
   fill_disk(full);
+  const std::string dave = user_with_role("dave");
+  for (const char* role : {"carol", "dave"}) grant(role, Type::kReadWrite, kNoEnd, kNoEnd);
   member = full;
-  limit({.writes = 0});
-  for (const uint64_t pause_ms : {600, 1100}) {
-    rig.member(leader).machine->pause();
-    rig.client_machine().at(rig.client_machine().clock().monotonic_ns() + pause_ms * 1'000'000,
-                            [&] { rig.member(leader).machine->resume(); });
-    EXPECT_NE(put(mallory, "k"), "") << pause_ms;
-    rig.time.run_for(3 * kSecond);
+  for (const std::string& token : {carol, dave}) ASSERT_EQ(put(token, "before"), "");
+  ASSERT_FALSE(replica(full).store->get("before"));
+  rig.member(full).node->set_limits(
+      {.limits = {{.name = "carol", .writes = 0}, {.name = "dave", .writes = 0}}});
+  auto& leader = *rig.member(rig.leader()).machine;
+  leader.pause();
+  const CallRef calls[] = {open(carol, Id::kKVPut), open(dave, Id::kKVPut)};
+  for (const CallRef& call : calls) {
+    call->send(api::PutRequest{.key = "k"});
+    call->half_close();
   }
-  EXPECT_FALSE(replica(leader).store->get("k"));
+  rig.time.run_for(kSecond + kSecond / 50);
+  leader.resume();
+  rig.time.run_for(3 * kSecond);
+  EXPECT_EQ(calls[0]->text, kTooMany);
+  EXPECT_EQ(calls[1]->code, api::GrpcCode::kUnavailable) << calls[1]->text;
+  EXPECT_FALSE(replica(rig.leader()).store->get("k"));
 }
 
 TEST_F(Load, AReleaseInATransactionIsNotRefused) {
