@@ -39,7 +39,7 @@ class Bridge : public std::enable_shared_from_this<Bridge> {
   friend class BridgedConnection;
   Task guarded(void (Bridge::*method)());
   void send_all_reports();
-  // [io] The first returns the argument of the second.
+  // [io] For concurrency(). A call keeps the report period in which it was counted, to pass it back.
   uint32_t count_call();
   void uncount_call(uint32_t period);
   // [loop] For what must not happen inside a method of a writer.

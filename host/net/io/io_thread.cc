@@ -77,7 +77,7 @@ void IoThread::run(const std::stop_token& stop) {
     }
     const auto began = std::chrono::steady_clock::now();
     executor_.turn(true);
-    // So many calls queue behind each other anyway, so larger batches save wake-ups at little cost.
+    // With this many calls, each waits in a queue anyway. Larger batches then save wake-ups.
     if (bridge_->concurrency() >= kManyCalls) std::this_thread::sleep_until(began + kBatchInterval);
   }
 }
