@@ -24,10 +24,6 @@ using plugin::Status;
 
 constexpr uint32_t kPluginThreads = 4;
 
-// bcrypt runs at the member's own priority, since a lower one makes logins time out on a busy machine. What
-// protects the loop from a flood of logins is that bcrypt gets only half of the CPUs.
-uint32_t bcrypt_threads() { return std::clamp(usable_cpus() / 2, 1u, 4u); }
-
 ByteView view(std::string_view text) { return {text.data(), text.size()}; }
 
 Status named(const std::string& plugin_name, const Status& status) {
@@ -178,7 +174,7 @@ class Backend final : public HostAuthBackend {
   Backend(Executor* executor, const AuthBackendOptions& options)
       : executor_(executor),
         options_(options),
-        bcrypt_("bcrypt", bcrypt_threads()),
+        bcrypt_("bcrypt", options.bcrypt_threads),
         cache_(options.token_cache_bytes),
         pending_(executor) {
     for (const AuthPlugin& entry : options_.plugins) {

@@ -27,6 +27,7 @@ struct AuthPlugin {
 
 struct AuthBackendOptions {
   uint32_t bcrypt_cost = 10;
+  uint32_t bcrypt_threads = 1;
   std::vector<AuthPlugin> plugins;  // asked in this order
   uint64_t plugin_timeout_ns = 5'000'000'000;
   size_t token_cache_bytes = 16u << 20;

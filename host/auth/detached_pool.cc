@@ -1,7 +1,5 @@
 #include "host/auth/detached_pool.h"
 
-#include <sched.h>
-
 #include <condition_variable>
 #include <deque>
 #include <mutex>
@@ -11,12 +9,6 @@
 #include "host/loop/lanes.h"
 
 namespace quorate::host {
-
-uint32_t usable_cpus() {
-  cpu_set_t allowed;
-  if (sched_getaffinity(0, sizeof allowed, &allowed) != 0) return std::thread::hardware_concurrency();
-  return static_cast<uint32_t>(CPU_COUNT(&allowed));
-}
 
 struct DetachedPool::State {
   const char* name = "";

@@ -8,9 +8,6 @@
 
 namespace quorate::host {
 
-// The CPUs that the calling thread may run on, which taskset or a cpuset makes fewer than the machine has.
-uint32_t usable_cpus();
-
 class DetachedPool {
  public:
   static constexpr size_t kMaxQueued = 4096;

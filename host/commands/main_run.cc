@@ -125,7 +125,7 @@ class Run {
     if (Status s = prepare_data(config_, storage.name, engine, sink_); !s.ok()) return s;
     LoopOptions loop;
     loop.log = host_log_;
-    loop.read_threads = std::max(loop.read_threads, config_.node.worker_threads);
+    loop.read_threads = config_.read_threads;
     executor_ = std::make_unique<AsioExecutor>(loop);
     peer_limits_ = peer_limits(config_.peer_silence_ns, config_.node.election_ms * 1'000'000);
     dialer_ = std::make_unique<PeerDialer>(executor_.get(), peer_transport(), peer_limits_,
@@ -134,7 +134,7 @@ class Run {
     dialer_->dial_from(config_.peer_source);
     // As in etcd. Whoever forges the records can name a host for which a public CA gives them a certificate.
     if (discovers && !has_peer_ca(plugin_config_)) dialer_->expect_name(config_.values.text("discovery-srv"));
-    plugins_.auth_offload()->start(executor_.get());
+    plugins_.auth_offload()->start(executor_.get(), config_.handshake_threads);
     NetOptions net;
     net.offload = plugins_.auth_offload();
     net.log = host_log_;
@@ -207,6 +207,7 @@ class Run {
   Status start_node() {
     AuthBackendOptions auth;
     auth.bcrypt_cost = bcrypt_cost(config_);
+    auth.bcrypt_threads = config_.bcrypt_threads;
     auth.plugins = plugins_.auth();
     auth.log = sink_;
     if (!config_.values.text("audit-log").empty()) auth.audit_log = &audit_log_;

@@ -341,7 +341,6 @@ void read_cache(Config* config) {
 // The threads and the loop share the CPUs with the log, the engine and the kernel. Four keep the loop busy.
 Status read_io_threads(Config* config) {
   constexpr uint64_t kMost = 32;
-  if (config->cpus == 0) config->cpus = available_cpus();
   const std::string& text = config->values.text("io-threads");
   constexpr uint64_t kBytesPerThread = 128u << 20;  // its buffers may take a tenth of that
   const auto suitable = std::min<uint64_t>({config->cpus / 3, config->memory_bytes / kBytesPerThread, 4});
@@ -351,10 +350,24 @@ Status read_io_threads(Config* config) {
     return invalid(config->values.where("io-threads") + ": " + in_quotes(text) +
                    " is neither auto nor a number from 0 to " + std::to_string(kMost));
   config->io_threads = static_cast<uint32_t>(*count);
+  return {};
+}
+
+// Everything that depends on the number of CPUs is derived here, so that --cpus stands for a whole machine.
+Status read_threads(Config* config) {
+  if (const uint64_t given = config->values.number("cpus"); given != 0)
+    config->cpus = static_cast<uint32_t>(given);
+  if (config->cpus == 0) config->cpus = available_cpus();
+  if (Status s = read_io_threads(config); !s.ok()) return s;
   constexpr uint64_t kMostWorkers = 16, kBytesPerWorker = 64u << 20;
   const uint64_t workers = std::max(config->cpus < 4 ? 0 : config->cpus / 2, config->io_threads);
   config->node.worker_threads =
       static_cast<uint32_t>(std::min({workers, kMostWorkers, config->memory_bytes / kBytesPerWorker}));
+  config->read_threads = std::max(config->node.worker_threads, 2u);
+  // In a flood of handshakes or logins, half of the CPUs stay with the loop and the disk. A lower priority
+  // would make logins time out on a busy machine.
+  config->handshake_threads = std::clamp(config->cpus / 2, 2u, 8u);
+  config->bcrypt_threads = std::clamp(config->cpus / 2, 1u, 4u);
   return {};
 }
 
@@ -388,7 +401,7 @@ Status read_limits(Config* config) {
       static_cast<uint32_t>(at_most(config, "max-txn-ops", values.number("max-txn-ops"), UINT32_MAX));
   node.quota_bytes = values.signed_number("quota-backend-bytes");
   read_cache(config);
-  if (Status s = read_io_threads(config); !s.ok()) return s;
+  if (Status s = read_threads(config); !s.ok()) return s;
   if (Status s = read_index_records(config); !s.ok()) return s;
   constexpr uint64_t kUsualEntries = 10000;  // what etcd takes 0 for
   node.snapshot_entries = values.number("snapshot-count");

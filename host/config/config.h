@@ -24,6 +24,9 @@ struct Config {
   uint64_t peer_silence_ns = 0;    // --raft-read-timeout
   bool reuse_port = false;
   uint32_t io_threads = 0;
+  uint32_t read_threads = 0;       // for uncached values
+  uint32_t handshake_threads = 0;  // for the TLS handshakes of clients
+  uint32_t bcrypt_threads = 0;
   Members initial_cluster;
   std::vector<Url> advertise_peer;
   SocketAddress
@@ -61,7 +64,7 @@ plugin::Status check_bootstrap(const Config& config, const NameWait& wait = {});
 
 // One line per flag: name: "value"  # where from. The value is what the node goes by, not what was written:
 // for an empty --data-dir the folder, for a quota of 0 its bytes. Given as flags, the values say the same
-// again.
+// again. Comments at the end give what follows from the number of CPUs and has no flag.
 std::string describe(const Config& config);
 
 // ---- Parts, for tests

@@ -67,6 +67,8 @@ constexpr Effect kEffects[] = {
     {"snapshot-count", [](const Config& c) { return std::to_string(c.node.snapshot_entries); }},
     {"compaction-batch-limit", [](const Config& c) { return std::to_string(c.node.compaction_batch_limit); }},
     {"cache-bytes", [](const Config& c) { return std::to_string(c.node.cache_bytes); }},
+    {"memory-bytes", [](const Config& c) { return std::to_string(c.memory_bytes); }},
+    {"cpus", [](const Config& c) { return std::to_string(c.cpus); }},
     {"index-records",
      [](const Config& c) { return std::string(c.node.keeps_index_records() ? "on" : "off"); }},
     {"io-threads", [](const Config& c) { return std::to_string(c.io_threads); }},
@@ -110,6 +112,21 @@ std::string effective(const Config& config, const FlagRow& row) {
   }
 }
 
+std::string derived_from_cpus(const Config& config) {
+  const uint32_t workers = config.node.worker_threads;
+  const std::pair<const char*, uint64_t> rows[] = {
+      {"I/O threads", config.io_threads},
+      {"threads that build long responses", workers},
+      {"bytes of long responses being built", config.node.budget.long_responses(workers)},
+      {"threads that read uncached values", config.read_threads},
+      {"threads for TLS handshakes of clients", config.handshake_threads},
+      {"threads for password checks", config.bcrypt_threads}};
+  std::string text = "\n# Sized by cpus and memory-bytes:\n";
+  for (const auto& [name, value] : rows)
+    text += std::string("#   ") + name + ": " + std::to_string(value) + "\n";
+  return text;
+}
+
 }  // namespace
 
 std::string describe(const Config& config) {
@@ -122,7 +139,7 @@ std::string describe(const Config& config) {
     if (row.verdict == Verdict::kNoEffect) text += std::string(", without effect: ") + row.why;
     text += "\n";
   }
-  return text;
+  return text + derived_from_cpus(config);
 }
 
 }  // namespace quorate::host

@@ -324,6 +324,9 @@ const std::vector<FlagRow> kFlags = {
     {kQuorate, "memory-bytes", kUnsigned, "0", kHonoured,
      "The memory for which the cache, queues and buffers are sized. It is no hard limit. 0: the machine's "
      "memory, or the cgroup's limit."},
+    {kQuorate, "cpus", kUnsigned32, "0", kHonoured,
+     "The number of CPUs for which the thread pools are sized. It is no hard limit. 0: the CPUs that the "
+     "process may run on, or the cgroup's quota."},
     {kQuorate, "index-records", kText, "auto", kHonoured,
      "Keep a copy of each record without its value, so that a start need not read the values: on, off or "
      "auto, "

@@ -1,7 +1,5 @@
 #include "host/net/auth_offload.h"
 
-#include <algorithm>
-
 #include "host/net/connection.h"
 
 namespace quorate::host {
@@ -9,11 +7,8 @@ namespace quorate::host {
 using plugin::Ref;
 using plugin::Status;
 
-void AuthOffload::start(Executor* executor) {
-  // On a large machine, half of the cores stay with the loop and the disk. A peer's handshake may wait for
-  // DNS.
-  const uint32_t threads = std::clamp(std::thread::hardware_concurrency() / 2, 2u, 8u);
-  constexpr uint32_t kPeerThreads = 16;
+void AuthOffload::start(Executor* executor, uint32_t threads) {
+  constexpr uint32_t kPeerThreads = 16;  // a peer's handshake may wait for DNS
   client_handshakes_ = std::make_unique<WorkerPool>(executor, "tls-client", threads);
   peer_handshakes_ = std::make_unique<WorkerPool>(executor, "tls-peer", kPeerThreads);
   others_ = std::make_unique<WorkerPool>(executor, "auth", threads);

@@ -15,7 +15,8 @@ class SocketConnection;
 class AuthOffload final : public plugin::Counted<plugin::Offload> {
  public:
   // Plugins are created before the loop. Until start() and after stop(), submit() answers retryable.
-  void start(Executor* executor);
+  // The handshakes of clients get `threads` threads, and so do the other jobs.
+  void start(Executor* executor, uint32_t threads);
   // Finishes the queued jobs and joins the threads. REQUIRES: the executor still exists.
   void stop();
 

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <future>
 
-#include "host/auth/detached_pool.h"
+#include "host/config/system_info.h"
 #include "plugins/member.h"
 
 namespace quorate::test {
@@ -20,9 +20,13 @@ std::vector<pid_t> bcrypt_threads_of(pid_t process) {
   return threads;
 }
 
-TEST(BcryptThreads, HaveTheLoopsPriorityAndAtMostHalfOfTheCpus) {
+class BcryptThreadsOnCpus : public testing::TestWithParam<uint32_t> {};
+INSTANTIATE_TEST_SUITE_P(Machines, BcryptThreadsOnCpus, testing::Values(2, 6));
+
+TEST_P(BcryptThreadsOnCpus, HaveTheLoopsPriorityAndHalfOfTheCpus) {
   AuthMember member("");
   member.command.argv.back() = "--bcrypt-cost=10";  // so that the logins overlap
+  member.command.env.push_back("QUORATE_CPUS=" + std::to_string(GetParam()));
   member.start();
   std::vector<std::future<std::string>> logins(8);
   for (auto& login : logins)
@@ -30,8 +34,9 @@ TEST(BcryptThreads, HaveTheLoopsPriorityAndAtMostHalfOfTheCpus) {
   for (auto& login : logins) EXPECT_EQ(member.put_team_key(login.get()), "ok");
 
   const std::vector<pid_t> threads = bcrypt_threads_of(member.pid());
+  EXPECT_EQ(threads.size() > 1, GetParam() > 2) << threads.size();
   EXPECT_GE(threads.size(), 1u);
-  EXPECT_LE(threads.size(), std::max(host::usable_cpus() / 2, 1u));
+  EXPECT_LE(threads.size(), GetParam() / 2);
   // On Linux, each thread has its own nice value and policy.
   for (const pid_t thread : threads) {
     EXPECT_EQ(getpriority(PRIO_PROCESS, static_cast<id_t>(thread)),
@@ -46,7 +51,7 @@ TEST(BcryptThreads, OnlyTheCpusOfTheAffinityMaskCount) {
     cpu_set_t one{};
     CPU_SET(static_cast<size_t>(sched_getcpu()), &one);
     EXPECT_EQ(sched_setaffinity(0, sizeof one, &one), 0);
-    return host::usable_cpus();
+    return host::available_cpus();
   };
   EXPECT_EQ(std::async(std::launch::async, count_when_pinned).get(), 1u);
 }

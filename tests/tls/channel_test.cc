@@ -63,7 +63,7 @@ struct NamedTransport final : plugin::Counted<plugin::Transport> {
 class ChannelTest : public NetTest {
  protected:
   ChannelTest() {
-    offload->start(&loop);
+    offload->start(&loop, 2);
     services->offer_to_auth(offload.get(), &names);
     write_text(dir / "ca.crt", ca.cert_pem);
     member.write(dir / "member");

@@ -79,7 +79,7 @@ Process::Process(const std::vector<std::string>& argv, const std::string& log) {
     const std::string_view variable = *entry;
     const bool configures = variable.starts_with("ETCD_") || variable.starts_with("QUORATE_");
     if (!configures || variable.starts_with("QUORATE_PLUGINS_IN_PLACE=") ||
-        variable.starts_with("ETCD_UNSUPPORTED_ARCH="))
+        variable.starts_with("QUORATE_CPUS=") || variable.starts_with("ETCD_UNSUPPORTED_ARCH="))
       environment.push_back(*entry);
   }
   environment.push_back(nullptr);

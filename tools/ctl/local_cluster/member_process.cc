@@ -25,8 +25,10 @@ std::vector<char*> member_environment() {
   std::vector<char*> entries;
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string_view text = *entry;
-    if (!text.starts_with("ETCD_") && !text.starts_with("QUORATE_") && !text.starts_with("NOTIFY_SOCKET="))
-      entries.push_back(*entry);
+    const bool is_setting =
+        text.starts_with("ETCD_") || text.starts_with("QUORATE_") || text.starts_with("NOTIFY_SOCKET=");
+    const bool describes_machine = text.starts_with("QUORATE_CPUS=");
+    if (!is_setting || describes_machine) entries.push_back(*entry);
   }
   entries.push_back(nullptr);
   return entries;
