@@ -48,15 +48,17 @@ function(quorate_add_test_library name)
 endfunction()
 
 # quorate_add_tests(<folder> [TIMEOUT seconds] [LIBRARIES lib ...] [DEPENDS target ...] [OPTIMISED] [GRPC_PCH]
-#                   [WAITS] [SHARDS n] [ALONE pattern ...] [LARGE_MACHINE pattern ...])
+#                   [WAITS] [SHARDS n] [ALONE pattern ...] [SMALL_MACHINE] [LARGE_MACHINE pattern ...])
 #
 # One test binary from every .cc of the calling folder, and the jobs that run it. TIMEOUT applies to each job.
 #   WAITS          the tests wait on a real clock; other folders yield the CPU to them, and get three times TIMEOUT
 #   SHARDS         the cases are dealt out to so many jobs
 #   ALONE          these cases measure time or memory, and run beside no other job
-#   LARGE_MACHINE  these cases run a second time, with I/O threads and index records
+#   SMALL_MACHINE  the cases also run as on 2 CPUs; otherwise servers are sized for 8 (scripts/test-job)
+#   LARGE_MACHINE  these cases also run as on 64 CPUs, with eager I/O threads and index records
 function(quorate_add_tests folder)
-  cmake_parse_arguments(ARG "OPTIMISED;GRPC_PCH;WAITS" "TIMEOUT;SHARDS" "LIBRARIES;DEPENDS;ALONE;LARGE_MACHINE" ${ARGN})
+  cmake_parse_arguments(ARG "OPTIMISED;GRPC_PCH;WAITS;SMALL_MACHINE" "TIMEOUT;SHARDS"
+    "LIBRARIES;DEPENDS;ALONE;LARGE_MACHINE" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
@@ -83,15 +85,23 @@ function(quorate_add_tests folder)
   list(JOIN ARG_ALONE ":" alone)
   set(jobs "")
   foreach(shard RANGE 1 ${ARG_SHARDS})
-    quorate_add_test_job(${folder}.${shard} ${ARG_TIMEOUT} ${binary} --except=${alone} --shard=${shard}/${ARG_SHARDS})
+    set(command ${binary} --except=${alone} --shard=${shard}/${ARG_SHARDS})
+    quorate_add_test_job(${folder}.${shard} ${ARG_TIMEOUT} ${command})
     list(APPEND jobs ${folder}.${shard})
+    if(ARG_SMALL_MACHINE)
+      quorate_add_test_job(${folder}.small-machine-${shard} ${ARG_TIMEOUT} env QUORATE_CPUS=2 ${command})
+      list(APPEND jobs ${folder}.small-machine-${shard})
+    endif()
   endforeach()
   if(ARG_LARGE_MACHINE)
     list(JOIN ARG_LARGE_MACHINE ":" cases)
     quorate_add_test_job(${folder}.large-machine ${ARG_TIMEOUT}
-      env QUORATE_IO_THREADS=2 QUORATE_IO_THREADS_EAGER=true QUORATE_INDEX_RECORDS=on
+      env QUORATE_CPUS=64 QUORATE_IO_THREADS_EAGER=true QUORATE_INDEX_RECORDS=on
       ${binary} --only=${cases} --except=${alone})
     list(APPEND jobs ${folder}.large-machine)
+  endif()
+  if(NOT ARG_WAITS)
+    set_property(TEST ${jobs} APPEND PROPERTY LABELS no-server)
   endif()
   if(QUORATE_SANITIZE)  # every test computes there
     set_tests_properties(${jobs} PROPERTIES PROCESSORS 2)

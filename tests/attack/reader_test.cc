@@ -146,9 +146,8 @@ INSTANTIATE_TEST_SUITE_P(Of, ManyWatches,
 // Client libraries of Java and others, and Kubernetes, open a stream for each watch.
 TEST_F(Readers, AWatchWithAStreamOfItsOwn) {
   const uint64_t watches = count_of(36'000, 20'000), connections = 4;
-  const uint64_t most =
-      env_or("QUORATE_IO_THREADS", "0") == "0" ? 1024 : 1400;  // a call also has a part in the bridge
-  const uint64_t requests = watches * 128;                     // the peak includes their freed buffers
+  const uint64_t most = io_threads() == 0 ? 1024 : 1400;  // a call also has a part in the bridge
+  const uint64_t requests = watches * 128;                // the peak includes their freed buffers
   attack(std::to_string(watches) + " watches, each with a stream", watches * most + requests, [&] {
     const uint64_t before = footprint().memory;
     std::vector<std::unique_ptr<RawClient>> clients;

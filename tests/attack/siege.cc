@@ -20,7 +20,18 @@ constexpr Millis kSlowest{kSanitized ? 20000 : 5000};
 constexpr uint64_t kNoise = 6 * kMiB;
 constexpr uint64_t kFewRounds = 3;
 constexpr Millis kFewRoundsTake{kMeasuresMemory ? 5000 : 20000};  // a sanitizer slows the server
-constexpr uint64_t kLateThreads = 6;  // the lanes' threads, each started when its work first comes up
+
+// A figure that --check-config derives for the server.
+uint64_t derived(const std::string& name) {
+  static const std::string text =
+      run({{quorate().binary, "--check-config", "--memory-bytes=1073741824"}}).out;
+  return std::stoull(text.substr(text.find(name + ": ")).substr(name.size() + 2));
+}
+
+// The threads that start when their work first comes up.
+uint64_t late_threads() {
+  return 2 + io_threads() + derived("build long responses") + 2 * derived("read uncached values");
+}
 
 uint64_t number_after(const std::string& line) { return std::stoull(line.substr(line.find(':') + 1)); }
 
@@ -127,6 +138,8 @@ void Bystander::run() {
 
 // ---- Siege
 
+uint64_t io_threads() { return derived("I/O threads"); }
+
 void Siege::start(const std::string& engine, std::vector<std::string> flags) {
   flags.emplace_back(
       "--memory-bytes=1073741824");  // the budgets, and so the limits here, grow with the memory
@@ -168,11 +181,11 @@ uint64_t Siege::measure(const std::string& name, const std::function<void()>& as
   assault();
   const auto ended = Clock::now();
   // A thread's allocator cache keeps pages in use until the thread stops, which an eager one never does.
-  const uint64_t thread_caches = 2 * kMiB * std::stoul(env_or("QUORATE_IO_THREADS", "0"));
+  const uint64_t thread_caches = env_or("QUORATE_IO_THREADS_EAGER", "").empty() ? 0 : 2 * kMiB * io_threads();
   auto back = [&] {
     const Footprint now = footprint();
     return now.memory <= before_.memory + kNoise + thread_caches && now.sockets <= before_.sockets &&
-           now.threads <= before_.threads + kLateThreads;
+           now.threads <= before_.threads + late_threads();
   };
   const bool all_back = wait_until(kPatience, back);
   const Footprint after = footprint();

@@ -31,6 +31,9 @@ constexpr bool kMeasuresMemory = !kSanitized;
 // What the long variant (QUORATE_SOAK) runs, or the short one.
 uint64_t count_of(uint64_t soak, uint64_t quick);
 
+// Of a server on the machine that QUORATE_CPUS describes.
+uint64_t io_threads();
+
 struct Footprint {
   uint64_t memory = 0;  // bytes, RssAnon; 0 unless kMeasuresMemory
   uint64_t sockets = 0, threads = 0;

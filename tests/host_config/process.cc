@@ -50,6 +50,7 @@ std::vector<std::string> environment_texts(const Process::Environment& environme
   for (char** entry = environ; *entry != nullptr; ++entry) {
     std::string text = *entry;
     if (text.compare(0, 5, "ETCD_") != 0 && text.compare(0, 8, "QUORATE_") != 0) texts.push_back(text);
+    if (text.starts_with("QUORATE_CPUS=")) texts.push_back(text);
   }
   return texts;
 }

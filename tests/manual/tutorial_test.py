@@ -85,6 +85,7 @@ class Terminal(contextlib.AbstractContextManager):
         self.log, self.done = Path(folder, f"terminal-{name}.log"), Path(folder, f"terminal-{name}.done")
         self.expected = []  # since the last command
         environment = {key: value for key, value in os.environ.items() if not key.startswith(("ETCD", "QUORATE_"))}
+        environment["QUORATE_CPUS"] = os.environ.get("QUORATE_CPUS", "8")
         # A loaded machine may need longer than the default 5 s.
         environment.update(PATH=f"{PROGRAMS}:{os.environ['PATH']}", ETCDCTL_COMMAND_TIMEOUT="60s")
         with open(self.log, "ab") as log:

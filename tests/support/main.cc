@@ -46,6 +46,7 @@ void leave_out_cases_on_request() {
 
 int main(int argc, char** argv) {
   testing::InitGoogleTest(&argc, argv);
+  setenv("QUORATE_CPUS", "8", 0);  // as scripts/test-job does, for a binary that is run by hand
   take_rounds(&argc, argv);
   leave_out_cases_on_request();
   quorate::test::select_cases(argc, argv);

@@ -129,12 +129,26 @@ bool wait_until(Millis limit, const std::function<bool()>& condition) {
   }
 }
 
+// Whether the command has its own value for an inherited NAME=value, as a variable or as the server's flag.
+static bool overrides(const Command& command, std::string_view inherited) {
+  constexpr std::string_view kPrefix = "QUORATE_";
+  const auto name_of = [](std::string_view text) { return text.substr(0, text.find('=')); };
+  const std::string_view name = name_of(inherited);
+  if (std::ranges::count(command.env, name, name_of) != 0) return true;
+  if (!name.starts_with(kPrefix)) return false;
+  std::string flag = "--";
+  for (const char c : name.substr(kPrefix.size()))
+    flag += c == '_' ? '-' : static_cast<char>(std::tolower(c));
+  return std::ranges::count(command.argv, flag, name_of) != 0;
+}
+
 Process::Process(const Command& command, const std::string& log) : log_(log) {
   std::vector<char*> argv, env;
   for (const std::string& a : command.argv) argv.push_back(const_cast<char*>(a.c_str()));
   argv.push_back(nullptr);
   for (const std::string& e : command.env) env.push_back(const_cast<char*>(e.c_str()));
-  for (char** e = environ; *e != nullptr; ++e) env.push_back(*e);
+  for (char** e = environ; *e != nullptr; ++e)
+    if (!overrides(command, *e)) env.push_back(*e);
   env.push_back(nullptr);
 
   const std::string in = command.input.empty() ? "/dev/null" : log + ".in";
