@@ -63,6 +63,22 @@ class LockHolder : public RigTest, public testing::WithParamInterface<bool> {
     EXPECT_FALSE(exists("m/2"));
     EXPECT_TRUE(third->ok()) << third->text;
   }
+  void restart_as_old_release(size_t i) {
+    ASSERT_TRUE(rig.stop(i, kSecond));
+    ASSERT_TRUE(rig.start(i).ok());
+    server(i).newest_protocol = peer::kLeaseCheckpointVersion;
+    rig.time.run_for(5 * kSecond);
+  }
+  // Lease 2 asks the follower for the free lock. Its write takes effect, but the call fails.
+  void time_out_on_free_lock() {
+    remove("m/1");
+    block_to_follower();
+    const CallRef second = contend(follower, 2);
+    rig.time.run_for(20 * kSecond);
+    ASSERT_TRUE(second->ended && !second->ok());
+    ASSERT_TRUE(exists("m/2"));
+  }
+  bool logged_a_kept_key() { return rig.logs().find("keeping the key of a failed") != std::string::npos; }
 
   size_t leader = 0, follower = 0, other = 0;
 };
@@ -132,12 +148,33 @@ TEST_P(LockHolder, AMemberWithAStalledDiskRemovesTheKeysOfTheCallsThatItEnds) {
 }
 
 TEST_P(LockHolder, AWriteThatTimedOutButTookEffectIsUndone) {
-  remove("m/1");
-  block_to_follower();
-  const CallRef second = contend(follower, 2);
-  rig.time.run_for(20 * kSecond);
-  ASSERT_TRUE(second->ended && !second->ok());
-  ASSERT_TRUE(exists("m/2"));
+  time_out_on_free_lock();
+  rig.net.unblock_all();
+  EXPECT_TRUE(disappears("m/2"));
+  EXPECT_FALSE(logged_a_kept_key());
+}
+
+TEST_P(LockHolder, BesideAnOldMemberTheOldestKeyIsKept) {
+  restart_as_old_release(other);
+  time_out_on_free_lock();
+  reconnect();
+  EXPECT_TRUE(exists("m/2"));
+  EXPECT_TRUE(logged_a_kept_key());
+}
+
+TEST_P(LockHolder, BesideAnOldMemberTheKeyOfAWaiterIsRemoved) {
+  restart_as_old_release(other);
+  contend(follower, 2)->cancel();
+  EXPECT_TRUE(disappears("m/2"));
+  EXPECT_FALSE(logged_a_kept_key());
+}
+
+TEST_P(LockHolder, TheOldestKeyIsRemovedAgainAfterTheUpgrade) {
+  restart_as_old_release(other);
+  ASSERT_TRUE(rig.stop(other, kSecond));
+  ASSERT_TRUE(rig.start(other).ok());
+  rig.time.run_for(5 * kSecond);
+  time_out_on_free_lock();
   rig.net.unblock_all();
   EXPECT_TRUE(disappears("m/2"));
 }

@@ -4,6 +4,11 @@
 #include "server/replication/replica.h"
 
 namespace quorate::server {
+namespace {
+
+bool has_run(const MemberInfo& info) { return !info.client_urls.empty() || !info.node_id.empty(); }
+
+}  // namespace
 
 ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby& standby)
     : replica_(replica),
@@ -88,8 +93,7 @@ std::optional<api::RpcError> Admin::require_protocol(uint32_t version, std::stri
     const uint32_t spoken = id == replica_.membership.self ? replica_.newest_protocol
                                                            : replica_.cluster->protocol_of(MemberId(id));
     // One that has never run is refused when it connects, should it be older.
-    const bool has_run = !info.client_urls.empty() || !info.node_id.empty();
-    if (spoken >= version || (spoken == 0 && !has_run)) continue;
+    if (spoken >= version || (spoken == 0 && !has_run(info))) continue;
     std::string text = "etcdserver: ";
     text.append(feature).append(" need all members to be upgraded, and member ").append(api::to_hex(id));
     if (!info.name.empty()) text.append(" (").append(info.name).append(")");
@@ -98,6 +102,21 @@ std::optional<api::RpcError> Admin::require_protocol(uint32_t version, std::stri
     return api::RpcError{api::GrpcCode::kFailedPrecondition, std::move(text)};
   }
   return std::nullopt;
+}
+
+bool Admin::may_have_member_before_0_5() const {
+  Cluster& cluster = *replica_.cluster;
+  for (const auto& [id, info] : replica_.membership.members()) {
+    if (id == replica_.membership.self) continue;
+    const MemberId member(id);
+    if (const uint32_t spoken = cluster.protocol_of(member); spoken != 0) {
+      // 0.5.0 kept the protocol's version, and is the first to announce that it verifies digests.
+      if (spoken < peer::kStandbyVersion || !cluster.verifies_digest(member)) return true;
+    } else if (has_run(info) && (cluster.peers() == nullptr || !cluster.peers()->is_down(member))) {
+      return true;
+    }
+  }
+  return false;
 }
 
 const telemetry::PeerMetrics* Admin::peer_metrics(MemberId member) const {
