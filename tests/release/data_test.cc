@@ -26,6 +26,7 @@ struct Variant {
   // Only this value makes 0.2.0 write a segment of version 2, so its clusters have users in version 1.
   bool has_huge_value() const { return release == "0.2.0" && members == 1; }
   bool has_checkpoints() const { return has_users() && release != "0.2.0"; }  // of leases, and index records
+  bool has_quotas() const { return release >= "0.5.0"; }                      // and leader priorities
   std::string engine_of(int member) const {
     return engine == "mixed" ? std::array{"rocksdb", "leveldb", "lmdb"}.at(member - 1) : engine;
   }
@@ -86,6 +87,11 @@ class ReleasedData : public testing::TestWithParam<Variant> {
       if (GetParam().has_users()) setup.flags.insert(setup.flags.end(), {"--enable-v2", "--bcrypt-cost=4"});
       if (GetParam().has_checkpoints())
         setup.flags.insert(setup.flags.end(), {"--feature-gates=LeaseCheckpoint=true", "--index-records=on"});
+      if (GetParam().has_quotas()) {
+        write_text(folder / (name + ".toml"), "[[quota]]\nprefix = 'txn/'\nsize = '1 MB'\nkeys = 1000\n");
+        setup.flags.insert(setup.flags.end(), {"--limits-file=" + name + ".toml",
+                                               "--leader-priority=" + std::to_string(12 - 3 * i)});
+      }
       setup.flags.insert(setup.flags.end(), flags.begin(), flags.end());
       servers_.push_back(std::make_unique<Server>(quorate(), setup));
       servers_.back()->launch();
@@ -237,6 +243,31 @@ TEST_P(ReleasedSnapshot, RestoresWhole) {
   check_writes_and_restart();
 }
 
+class ReleasedCompactionSamples : public ReleasedData {};
+
+TEST_P(ReleasedCompactionSamples, AreContinued) {
+  const std::string archive = GetParam().folder() + "compaction_samples.tar.gz";
+  const std::string file = "m1/member/compaction-samples";
+  const auto add_sample = [&](const TempDir& folder) {
+    const std::string before = read_text(folder / file);
+    ASSERT_NO_FATAL_FAILURE(start(folder, {"--auto-compaction-retention=30s"}));
+    call_text(*servers_[0], "Put", "key: 'k'");
+    ASSERT_TRUE(wait_until(kCallLimit, [&] { return read_text(folder / file) != before; }));
+    stop();
+  };
+  if (env_or("QUORATE_MAKE_DATA", "") == GetParam().release) {
+    const TempDir folder;
+    ASSERT_NO_FATAL_FAILURE(add_sample(folder));
+    pack(folder, "m1", archive);
+  }
+  ASSERT_NO_FATAL_FAILURE(unpack(archive, folder_));
+  const std::string released = read_text(folder_ / file);
+  constexpr size_t kCrcBytes = 4;
+  ASSERT_GT(released.size(), kCrcBytes);
+  ASSERT_NO_FATAL_FAILURE(add_sample(folder_));
+  EXPECT_TRUE(read_text(folder_ / file).starts_with(released.substr(0, released.size() - kCrcBytes)));
+}
+
 // WAL version 3. A member with the gate LeaseCheckpoint was killed 40 s after the grant of lease 7.
 TEST(LeaseCheckpointData, KeepsTheRemainingTime) {
   const TempDir folder;
@@ -322,6 +353,14 @@ INSTANTIATE_TEST_SUITE_P(Release_0_4_0, ReleasedData,
                          testing::ValuesIn(variants("0.4.0", {"rocksdb"}, {"mixed"})),
                          [](const auto& test) { return test.param.name(); });
 INSTANTIATE_TEST_SUITE_P(Release_0_4_0, ReleasedSnapshot, testing::Values(Variant{"0.4.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_5_0, ReleasedData,
+                         testing::ValuesIn(variants("0.5.0", {"rocksdb"}, {"mixed"})),
+                         [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_5_0, ReleasedSnapshot, testing::Values(Variant{"0.5.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_5_0, ReleasedCompactionSamples,
+                         testing::Values(Variant{"0.5.0", "rocksdb"}),
                          [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Releases, ConvertedData,
                          testing::Values(Variant{"0.1.0", "rocksdb", true}, Variant{"0.1.0", "leveldb"},

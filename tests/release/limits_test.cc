@@ -56,7 +56,28 @@ TEST_P(ReleasedLimits, AreEnforced) {
   EXPECT_EQ(call_as("writer", "Put"), "ok");
 }
 
+class ReleasedQuotas : public ReleasedLimits {};
+
+TEST_P(ReleasedQuotas, AreEnforced) {
+  Server server(quorate(), {.flags = {"--limits-file=" + path()}, .engine = "storage-memory"});
+  ASSERT_TRUE(server.start()) << server.log();
+  const auto accepted_of_five = [&](const std::string& prefix) {
+    int accepted = 0;
+    for (int i = 0; i < 5; ++i) {
+      const std::string request =
+          "key: '" + prefix + std::to_string(i) + "' value: '" + std::string(800, 'v') + "'";
+      accepted += try_as("", server, "Put", request) == "ok" ? 1 : 0;
+    }
+    return accepted;
+  };
+  EXPECT_EQ(accepted_of_five("/few/"), 2);
+  EXPECT_EQ(accepted_of_five("/small/"), 3);
+  EXPECT_EQ(accepted_of_five("/reported/"), 5);
+}
+
+INSTANTIATE_TEST_SUITE_P(Release_0_5_0, ReleasedQuotas, testing::Values("0.5.0"));
 INSTANTIATE_TEST_SUITE_P(Release_0_4_0, ReleasedLimits, testing::Values("0.4.0"));
+INSTANTIATE_TEST_SUITE_P(Release_0_5_0, ReleasedLimits, testing::Values("0.5.0"));
 
 }  // namespace
 }  // namespace quorate::test
