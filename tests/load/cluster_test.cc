@@ -555,6 +555,27 @@ TEST_F(Load, AReplayOnlyDelaysTheOtherCallsOfItsCaller) {
   EXPECT_EQ(events, 200u);
 }
 
+TEST_F(Load, AWatchAndARangeStreamProceedBesideALoopOfGets) {
+  fill(40, 10'000);
+  limit({.bytes = 200'000});
+  const api::RangeRequest get{.key = "/app/big/0"};
+  flood(mallory, Id::kKVRange, get, 2, 2);
+  const api::WatchCreateRequest replay{.key = list.key, .range_end = list.range_end, .start_revision = 1};
+  api::WatchRequest request;
+  request.set_create_request(&replay);
+  const CallRef watch = open(mallory, Id::kWatch), range = open(mallory, Id::kKVRangeStream);
+  watch->send(request);
+  range->send(list);
+  range->half_close();
+  const Flood gets = flood(mallory, Id::kKVRange, get, 2, 10);
+  size_t events = 0;
+  for (size_t n = 0; n < watch->messages.size(); ++n)
+    events += watch->reply<api::WatchResponse>(arena, n).events.size();
+  EXPECT_EQ(events, 40u);
+  EXPECT_TRUE(range->ended && range->ok()) << range->text;
+  EXPECT_NEAR(gets.bytes, 1'200'000, 100'000) << "what the streams leave of the rate";
+}
+
 // The follower lacks the caller's permission, or even its token, and gives up asking the leader after 1 s.
 TEST_F(Load, ASickFollowerLimitsItsClientsWhileTheLeaderPauses) {
   const size_t full = member;

@@ -18,15 +18,18 @@ constexpr uint64_t kReportIntervalNs = 60'000'000'000;
 // Keeps sums of times far from overflow, whatever the rate.
 constexpr int64_t kMaxDebtNs = 86'400'000'000'000;
 
+int64_t cost_ns(int64_t amount, double rate) {
+  const auto max_cost = static_cast<double>(kMaxDebtNs);
+  return static_cast<int64_t>(std::clamp(static_cast<double>(amount) * 1e9 / rate, -max_cost, max_cost));
+}
+
 // Adds `amount`, which is negative for a refund, to what the caller has to pay for.
 void charge(int64_t* paid_at_ns, uint64_t now_ns, const CallerLimit& limit, Resource resource,
             int64_t amount) {
   const std::optional<double>& rate = limit.*kRates[resource];
   if (!rate || *rate <= 0) return;
   const auto now = static_cast<int64_t>(now_ns);
-  const auto max_cost = static_cast<double>(kMaxDebtNs);
-  const auto cost =
-      static_cast<int64_t>(std::clamp(static_cast<double>(amount) * 1e9 / *rate, -max_cost, max_cost));
+  const int64_t cost = cost_ns(amount, *rate);
   const int64_t earliest = now - static_cast<int64_t>(Limiter::kBurstNs);
   // A limit that only reports does not slow its caller down, whose debt would grow for as long as that lasts.
   const int64_t latest = now + (limit.enforce ? kMaxDebtNs : static_cast<int64_t>(Limiter::kMaxDelayNs));
@@ -38,6 +41,22 @@ uint64_t wait_for(int64_t paid_at_ns, uint64_t now_ns, const std::optional<doubl
   if (*rate <= 0) return UINT64_MAX;
   const auto now = static_cast<int64_t>(now_ns);
   return paid_at_ns > now ? static_cast<uint64_t>(paid_at_ns - now) : 0;
+}
+
+bool has_share(int64_t due_ns, uint64_t now_ns, const CallerLimit& limit) {
+  return wait_for(due_ns, now_ns, limit.bytes) == 0 && !QUORATE_MUTANT(157);
+}
+
+// Call it before the bytes are charged to `paid_at_ns`. Without a debt a stream may use the whole rate, so
+// only its latest bytes count against its share then.
+void charge_share(int64_t* due_ns, int64_t paid_at_ns, uint64_t now_ns, const CallerLimit& limit,
+                  int64_t bytes) {
+  constexpr int64_t kShares = 3;
+  constexpr int64_t kSavedNs = 200'000'000;  // more than the time between two attempts of a stream
+  const double rate = limit.bytes.value_or(0);
+  if (!limit.enforce || rate <= 0 || bytes == 0 || QUORATE_MUTANT(158)) return;
+  const auto now = static_cast<int64_t>(now_ns);
+  *due_ns = (paid_at_ns > now ? std::max(*due_ns, now - kSavedNs) : now) + kShares * cost_ns(bytes, rate);
 }
 
 // Until one of a caller's lists has been answered, only a few begin at once.
@@ -170,13 +189,16 @@ Verdict Limiter::revise(uint64_t now_ns, const Client& client, const Demand& dem
     if (!limit->enforce ||
         wait_for(bucket->paid_at_ns[kBytes], now_ns, limit->bytes) <= (is_stream ? 0 : kBurstNs))
       continue;
+    if (is_stream && has_share(bucket->stream_due_ns, now_ns, *limit)) continue;
     report(now_ns, matches[i], kResourceNames[kBytes], &verdict);
     verdict.is_allowed = false;
   }
   for (size_t i = 0; verdict.is_allowed && i < matches.size(); ++i) {
     if (!is_underestimated(i)) continue;
-    charge(&matches[i].bucket->paid_at_ns[kBytes], now_ns, *matches[i].limit, kBytes,
-           bytes - std::exchange((*estimates)[i], bytes));
+    const auto [limit, bucket] = matches[i];
+    const int64_t excess = bytes - std::exchange((*estimates)[i], bytes);
+    if (is_stream) charge_share(&bucket->stream_due_ns, bucket->paid_at_ns[kBytes], now_ns, *limit, excess);
+    charge(&bucket->paid_at_ns[kBytes], now_ns, *limit, kBytes, excess);
   }
   return verdict;
 }
@@ -188,11 +210,14 @@ Verdict Limiter::acquire_bytes(uint64_t now_ns, const Client& client, uint64_t b
     if (match.limit == nullptr || wait_for(match.bucket->paid_at_ns[kBytes], now_ns, match.limit->bytes) == 0)
       continue;
     report(now_ns, match, kResourceNames[kBytes], &verdict);
-    if (match.limit->enforce) verdict.is_allowed = false;
+    if (match.limit->enforce && !has_share(match.bucket->replay_due_ns, now_ns, *match.limit))
+      verdict.is_allowed = false;
   }
   for (const auto [limit, bucket] : matches) {
-    if (limit != nullptr && verdict.is_allowed)
-      charge(&bucket->paid_at_ns[kBytes], now_ns, *limit, kBytes, static_cast<int64_t>(bytes));
+    if (limit == nullptr || !verdict.is_allowed) continue;
+    charge_share(&bucket->replay_due_ns, bucket->paid_at_ns[kBytes], now_ns, *limit,
+                 static_cast<int64_t>(bytes));
+    charge(&bucket->paid_at_ns[kBytes], now_ns, *limit, kBytes, static_cast<int64_t>(bytes));
   }
   return verdict;
 }

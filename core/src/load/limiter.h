@@ -5,6 +5,9 @@
 // for what it was given. A call reserves its place at once, so waiting calls keep their order. The size of a
 // response is not known then: the caller's previous one stands in for it until settle() is called.
 //
+// Such calls can keep a bucket in debt for ever. Replayed history and range streams, which reserve no place,
+// may therefore each take a third of the rate even then. The caller's other calls pay for it.
+//
 // [loop]
 #pragma once
 
@@ -64,10 +67,10 @@ class Limiter {
                   Estimates* estimates);
   // Raises the estimates to the size of a response that is not sent yet. Refuses it if it is far larger than
   // estimated, and such responses have used up the allowance meanwhile. For a stream, `response_bytes` is
-  // the sum so far, and any excess is refused while the caller is in debt.
+  // the sum so far, and any excess is refused while the caller is in debt and the streams' share is used up.
   Verdict revise(uint64_t now_ns, const Client& client, const Demand& demand, uint64_t response_bytes,
                  bool is_stream, Estimates* estimates);
-  // Charges bytes that belong to no request, unless the caller is in debt.
+  // Charges replayed history, unless the caller is in debt and the replays' share is used up.
   Verdict acquire_bytes(uint64_t now_ns, const Client& client, uint64_t bytes);
   // The most to acquire at once, so that the debt only delays the caller's requests. UINT64_MAX: any amount.
   uint64_t max_batch_bytes(uint64_t now_ns, const Client& client);
@@ -85,6 +88,8 @@ class Limiter {
     std::array<int64_t, 3> paid_at_ns = {INT64_MIN, INT64_MIN, INT64_MIN};  // reads, writes, bytes
     std::array<uint64_t, 2> response_bytes{};                               // by Demand::is_list
     uint64_t exceeded_ns = 0, reported_ns = 0;                              // 0: never
+    // From these times on, that kind of stream may add to a debt.
+    int64_t replay_due_ns = INT64_MIN, stream_due_ns = INT64_MIN;
     bool is_enforced = true;
   };
   struct Buckets {
