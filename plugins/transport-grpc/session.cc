@@ -9,6 +9,10 @@
 #include "grpc_text.h"
 #include "quorate/plugin/transport_close.h"
 
+// New in nghttp2 1.67. It is weak, because the library may be newer or older than the build's.
+extern "C" [[gnu::weak, gnu::visibility("default")]] void nghttp2_option_set_glitch_rate_limit(
+    nghttp2_option* option, uint64_t burst, uint64_t rate);
+
 namespace quorate::grpc {
 namespace {
 
@@ -55,6 +59,9 @@ nghttp2_option* make_option(const Options& options, bool server) {
   nghttp2_option_set_max_deflate_dynamic_table_size(o, options.header_table_size);
   // It would read the system's clock; resets_ counts on the host's.
   nghttp2_option_set_stream_reset_rate_limit(o, UINT64_MAX, UINT64_MAX);
+  // It would count the DATA that was on its way when a call ended. noise_ limits useless frames.
+  if (nghttp2_option_set_glitch_rate_limit != nullptr)
+    nghttp2_option_set_glitch_rate_limit(o, UINT64_MAX, UINT64_MAX);
   return o;
 }
 

@@ -37,6 +37,14 @@ constexpr uint64_t kPingsWithoutCalls =
 // A GOAWAY of our own for when nghttp2 has given the session up: last stream 0, ENHANCE_YOUR_CALM.
 constexpr uint8_t kRawGoaway[] = {0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x0b};
 
+// Whether the DATA frame may be a whole message that core has not asked for yet. Its refund as noise would
+// come too late, and the stream's window bounds such frames. `call` may be null.
+bool waits_for_core(const nghttp2_frame_hd& frame, const Call* call) {
+  if (call == nullptr || call->skips_body) return false;
+  if (frame.length < kMessagePrefix || (frame.flags & NGHTTP2_FLAG_PADDED) != 0) return false;
+  return call->credit == 0 || call->in.held() != 0 || call->is_parked;
+}
+
 }  // namespace
 
 Status SessionCore::data(plugin::ByteView bytes) {
@@ -133,7 +141,9 @@ int SessionCore::frame_begins(const nghttp2_frame_hd& frame) {
         goaway(NGHTTP2_PROTOCOL_ERROR, "stream_id_goes_back");
       break;
     case NGHTTP2_DATA:
-      if (frame.length < kTinyData && (frame.flags & NGHTTP2_FLAG_END_STREAM) == 0) noise(1);
+      if (frame.length < kTinyData && (frame.flags & NGHTTP2_FLAG_END_STREAM) == 0 &&
+          !waits_for_core(frame, call_of(frame.stream_id)))
+        noise(1);
       break;
     case NGHTTP2_RST_STREAM:
       reset_received(frame.stream_id);

@@ -33,6 +33,13 @@ uint64_t flood(RawServer* raw, uint64_t most, HeapWatch* heap,
 
 uint32_t nth_stream(uint64_t i) { return static_cast<uint32_t>(2 * i + 1); }
 
+// Newer versions of nghttp2 close the connection where older ones reset the stream.
+bool is_closed_for_flow_control(const RawServer& raw) {
+  const Frame* goaway = raw.find(kGoaway);
+  return goaway != nullptr && goaway->number(4) == NGHTTP2_FLOW_CONTROL_ERROR &&
+         raw.connection->close_asked();
+}
+
 TEST(Attack, RapidResets) {
   RawServer raw;
   raw.handler.keep = false;
@@ -82,7 +89,7 @@ TEST(Attack, ResetsThatTheServerIsMadeToSend) {
     return headers(nth_stream(i), request()) + frame(kWindowUpdate, 0, nth_stream(i), u32(0x7fffffff));
   });
   EXPECT_LT(sent, 5100u);
-  EXPECT_TRUE(raw.goaway(kEnhanceYourCalm, "too_many_resets"));
+  EXPECT_TRUE(raw.goaway(kEnhanceYourCalm, "too_many_resets") || is_closed_for_flow_control(raw));
 }
 
 struct Useless {
@@ -337,13 +344,14 @@ TEST(Attack, TinyMessagesWithoutCredit) {
   HeapWatch heap;
   Recorder& reader = *raw.handler.calls.at(0)->reader;
   uint64_t sent = 0;
-  for (; sent < 100'000 && !reader.ended; ++sent) {
+  for (; sent < 100'000 && !reader.ended && !raw.connection->close_asked(); ++sent) {
     raw.send(frame(kData, 0, 1, message("")));
     heap.look();
   }
   EXPECT_EQ(sent, 65'536 / 5) << "beyond the window it is a flow-control error";
-  ASSERT_NE(raw.find(kRstStream, 1), nullptr);
-  EXPECT_EQ(raw.find(kRstStream, 1)->number(), 3u);
+  const Frame* reset = raw.find(kRstStream, 1);
+  EXPECT_TRUE(reset != nullptr ? reset->number() == NGHTTP2_FLOW_CONTROL_ERROR
+                               : is_closed_for_flow_control(raw));
   EXPECT_EQ(reader.messages.size(), 1u);
   EXPECT_LT(raw.connection->peak_charge(), 4 * 65'536);
   EXPECT_LT(heap.grown(), 1u << 20);

@@ -167,6 +167,11 @@ TEST(Client, AnswersThatAreNotHttp) {
     RawClient raw;
     raw.open();
     raw.receive(headers(1, fields, kEndHeaders | kEndStream));
+    if (raw.connection->close_asked()) {  // newer versions of nghttp2 take it for an error of the connection
+      EXPECT_EQ(raw.frames.back().type, kGoaway);
+      EXPECT_EQ(raw.frames.back().number(4), NGHTTP2_PROTOCOL_ERROR);
+      continue;
+    }
     ASSERT_TRUE(raw.reader->ended) << hpack(fields);
     EXPECT_EQ(raw.reader->cause, EndCause::kProtocolError) << hpack(fields);
     EXPECT_EQ(raw.reader->code, 13u);
