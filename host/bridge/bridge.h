@@ -1,9 +1,9 @@
 // Carries calls between transports on an I/O thread and core on the event loop (ADR 23). Each side sees the
 // interfaces of quorate/plugin/transport.h and http.h, and its objects are used only on its own thread.
 //
-// Core's questions about queues are answered on the loop: output counts from the moment it is written, until
-// the I/O side reports that the transport has it. Large changes are reported at once, small ones within 50
-// ms.
+// Core's questions about queues are answered on the loop: output is charged from the moment it is written,
+// until the I/O side reports that the transport has it. Large changes are reported at once, small ones within
+// 50 ms.
 //
 // [loop] and [io] name the two executors.
 #pragma once
@@ -83,6 +83,9 @@ class BridgedConnection : public plugin::Counted<plugin::Object>,
   Bridge& bridge() const { return *bridge_; }
   // [loop] Charges output that is on its way to the transport. False: the call must fail.
   virtual bool charge_output(uint64_t bytes);
+  // [loop] So much more output may be on its way without counting as queued. Without it, a call that pauses
+  // at the send mark gets only half of that mark through in each round trip between the threads.
+  virtual uint64_t free_output_window() const { return 0; }
   // [io] Has the loop release the charge for `delivered` bytes.
   virtual void send_report(uint64_t delivered);
 

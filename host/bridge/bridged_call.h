@@ -87,6 +87,7 @@ class BridgedCall final : public plugin::Counted<plugin::HttpReader>,
   std::unique_ptr<std::list<plugin::Buffer>> early_;  // messages that core has not asked for; null: none
   uint64_t credit_ = 1;
   uint64_t in_flight_ = 0, queued_ = 0;
+  uint64_t in_window_ = 0;  // of in_flight_, what does not count as queued
   uint8_t code_ = 0;
   bool is_open_ = true, has_failed_ = false, is_websocket_ = false;
   bool owes_half_close_ = false, owes_writable_ = false;

@@ -122,6 +122,7 @@ void BridgedCall::send(Output kind, View<Buffer> bytes) {
   if (!is_open_) return;
   uint64_t size = 0;
   for (const Buffer& piece : bytes) size += piece.size();
+  in_window_ += std::min(size, connection_->free_output_window());
   if (!connection_->charge_output(size)) {
     fail(kGrpcUnavailable, "the connection is over its memory budget; retry");
     bytes = {};  // a refused charge counts too, and is released like any other
@@ -135,7 +136,7 @@ void BridgedCall::send(Output kind, View<Buffer> bytes) {
 
 // Bytes that are merely unreported must not make a client look slow.
 uint64_t BridgedCall::queued_bytes() noexcept {
-  return queued_ + in_flight_ - std::min(in_flight_, BridgedConnection::kSlackBytes);
+  return queued_ + in_flight_ - std::min(in_flight_, in_window_ + BridgedConnection::kSlackBytes);
 }
 
 bool BridgedCall::is_congested() {
@@ -148,6 +149,7 @@ bool BridgedCall::is_congested() {
 void BridgedCall::receive_report(uint64_t delivered, uint64_t queued) {
   if (!is_open_) return;
   in_flight_ -= delivered;
+  in_window_ -= std::min(in_window_, delivered);
   queued_ = queued;
   const bool was_congested = std::exchange(owes_writable_, is_congested());
   if (was_congested && !owes_writable_) reader_->on_writable();

@@ -329,6 +329,7 @@ uint64_t SocketConnection::budget() const {
 void* SocketConnection::query(const char* id) noexcept {
   if (std::strcmp(id, Room::kId) == 0) return static_cast<Room*>(this);
   if (std::strcmp(id, UploadBudget::kId) == 0) return static_cast<UploadBudget*>(this);
+  if (std::strcmp(id, TotalUploadBudget::kId) == 0) return static_cast<TotalUploadBudget*>(this);
   return std::strcmp(id, CloseLog::kId) == 0 ? static_cast<CloseLog*>(this) : nullptr;
 }
 

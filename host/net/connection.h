@@ -70,6 +70,7 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   CauseLog log;
   bool is_main = true;                          // only the main loop's hub reviews the budgets
   std::atomic<uint64_t> charged_elsewhere = 0;  // for the others: the rest of the main hub's `charged`
+  uint64_t total_upload_budget = options.upload_budget;  // for the others, the main hub's
   uint64_t next_id = 1;
   uint64_t charged = 0;  // by all but peers
   uint64_t charged_by_peers = 0;
@@ -119,6 +120,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
                                public plugin::Room,
                                public plugin::CloseLog,
                                public plugin::UploadBudget,
+                               public plugin::TotalUploadBudget,
                                public Readiness {
  public:
   // Takes the descriptor over.
@@ -149,6 +151,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void keep_calls(int64_t calls) noexcept override { kept_calls_ += static_cast<uint32_t>(calls); }
   uint64_t most_calls() const noexcept override;
   uint64_t upload_bytes() const noexcept override { return hub_->options.upload_budget; }
+  uint64_t total_upload_bytes() const noexcept override { return hub_->total_upload_budget; }
   void log_close(plugin::ByteView reason) noexcept override;
   const plugin::ConnectionInfo& info() noexcept override { return info_; }
   uint64_t now_ns() noexcept override;
@@ -214,6 +217,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   uint64_t much_unread() const;
   void count_unread();
   bool shared_budgets_allow(uint64_t bytes);
+  uint64_t output_window() const;
   uint64_t budget() const;
   // What one recv() gave.
   struct Received {

@@ -36,6 +36,15 @@ bool SocketConnection::shared_budgets_allow(uint64_t bytes) {
   return false;
 }
 
+// How far core may write ahead of an I/O thread. If the client stops reading, all of that stays in memory.
+uint64_t SocketConnection::output_window() const {
+  constexpr uint64_t kMaxBytes = 512u << 10;  // what a hub can send to one client in an iteration
+  const NetOptions& options = hub_->options;
+  if (blocked_ || hub_->charged > options.total_budget / 2) return 0;
+  if (hub_->unread > options.unread_budget && !reader_.is_proven()) return 0;
+  return reader_.sent >= kMaxBytes ? kMaxBytes : 0;
+}
+
 SocketConnection::Review SocketConnection::review() {
   const bool has_progressed = std::exchange(reader_.has_progressed, false);
   const bool was_throttled = std::exchange(reader_.was_throttled, false);

@@ -59,7 +59,7 @@ struct Unread {
   std::shared_ptr<Total> waiting = std::make_shared<Total>(0);
   std::shared_ptr<plugin::Intake> intake = std::make_shared<plugin::Intake>();
 
-  Unread for_another_thread() const { return {calls, silent, waiting}; }
+  Unread for_another_thread() const { return {calls, silent, waiting, intake->for_another_thread()}; }
 };
 
 // Calls that have begun: those that are worked on, or whose answers are not read; and those that have asked

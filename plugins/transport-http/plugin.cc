@@ -21,6 +21,9 @@ class Transport final : public plugin::Counted<plugin::Transport>,
                         public plugin::HttpTransport,
                         public plugin::ThreadedTransport {
  public:
+  explicit Transport(std::shared_ptr<plugin::Intake> intake = std::make_shared<plugin::Intake>())
+      : intake_(std::move(intake)) {}
+
   void* query(const char* id) noexcept override {
     const std::string_view wanted(id);
     if (wanted == plugin::ThreadedTransport::kId) return static_cast<plugin::ThreadedTransport*>(this);
@@ -55,13 +58,13 @@ class Transport final : public plugin::Counted<plugin::Transport>,
   }
   Status create_instance(plugin::Transport** out) noexcept override {
     return plugin::guarded([&] {
-      *out = new http::Transport;
+      *out = new http::Transport(intake_->for_another_thread());
       return Status();
     });
   }
 
  private:
-  const std::shared_ptr<plugin::Intake> intake_ = std::make_shared<plugin::Intake>();
+  const std::shared_ptr<plugin::Intake> intake_;
 };
 
 Status check(plugin::View<plugin::Option> given) noexcept {

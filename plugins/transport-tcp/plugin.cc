@@ -20,7 +20,9 @@ constexpr std::string_view kAlpn = "quorate-tcp/1";
 
 class TcpTransport final : public plugin::Counted<plugin::Transport>, public plugin::ThreadedTransport {
  public:
-  explicit TcpTransport(const Options& options) : options_(options) {}
+  explicit TcpTransport(const Options& options,
+                        std::shared_ptr<plugin::Intake> intake = std::make_shared<plugin::Intake>())
+      : options_(options), intake_(std::move(intake)) {}
 
   void* query(const char* id) noexcept override {
     if (std::strcmp(id, plugin::ThreadedTransport::kId) == 0)
@@ -45,14 +47,14 @@ class TcpTransport final : public plugin::Counted<plugin::Transport>, public plu
   }
   Status create_instance(plugin::Transport** out) noexcept override {
     return plugin::guarded([&] {
-      *out = new TcpTransport(options_);
+      *out = new TcpTransport(options_, intake_->for_another_thread());
       return Status();
     });
   }
 
  private:
   const Options options_;
-  const std::shared_ptr<plugin::Intake> intake_ = std::make_shared<plugin::Intake>();
+  const std::shared_ptr<plugin::Intake> intake_;
 };
 
 Status create(plugin::HostServices*, plugin::View<plugin::Option> given, plugin::Object** out) noexcept {

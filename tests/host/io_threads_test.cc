@@ -210,6 +210,66 @@ TEST_P(IoGroupTest, ACallThatWaitsForItsClientIsWoken) {
   EXPECT_TRUE(received == pattern(0, kAll));
 }
 
+class OutputWindowTest : public IoGroupTest {
+ protected:
+  // Writes as core does, in one iteration, until the call looks congested. Returns the bytes.
+  uint64_t burst(EchoCalls::Call* call) const {
+    static const plugin::Buffer kPiece = plugin::Buffer::copy_of({pattern(0, 10'000).data(), 10'000});
+    uint64_t bytes = 0;
+    for (; bytes < 5'000'000 && call->writer->queued_bytes() <= listener_.limits.send_mark / 2;
+         bytes += kPiece.size())
+      call->writer->write({&kPiece, 1});
+    return bytes;
+  }
+  void transfer(EchoCalls::Call* call, Client& client, uint64_t bytes) {
+    const uint64_t charged = net->charged_bytes();
+    uint64_t sent = 0;
+    std::string received;
+    ASSERT_TRUE(until(
+        [&] {
+          const bool is_idle =
+              client.read(&received) && received.size() == sent && net->charged_bytes() <= charged;
+          if (!is_idle || sent >= bytes) return is_idle;
+          // Small enough not to fill the socket.
+          const plugin::Buffer piece = plugin::Buffer::copy_of({pattern(0, 40'000).data(), 40'000});
+          call->writer->write({&piece, 1});
+          sent += piece.size();
+          return false;
+        },
+        60'000));
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Threads, OutputWindowTest, ::testing::Bool());
+
+TEST_P(OutputWindowTest, OnlyAClientThatReadsGetsMuchInOneRoundTrip) {
+  serve(GetParam());
+  Client reader, newcomer;
+  auto* call = connect(&reader);
+  transfer(call, reader, 1'000'000);
+  EXPECT_NEAR(burst(call), 550'000, 100'000);
+  EXPECT_LT(burst(connect(&newcomer)), listener_.limits.send_mark);
+}
+
+TEST_P(OutputWindowTest, BesideMuchUnreadOutputOnlyAProvenReaderHasIt) {
+  serve(GetParam());
+  Client proven, unproven, stalled;
+  auto *first = connect(&proven), *second = connect(&unproven);
+  transfer(first, proven, 9'000'000);
+  transfer(second, unproven, 1'000'000);
+  connect(&stalled)->connection->charge(3'000'000);
+  EXPECT_GT(burst(first), 450'000u);
+  EXPECT_LT(burst(second), listener_.limits.send_mark);
+}
+
+TEST_P(OutputWindowTest, NobodyHasItWhenMemoryIsShort) {
+  serve(GetParam(), {.total_budget = 10'000'000});
+  Client proven, stalled;
+  auto* call = connect(&proven);
+  transfer(call, proven, 9'000'000);
+  connect(&stalled)->connection->charge(6'000'000);
+  EXPECT_LT(burst(call), listener_.limits.send_mark);
+}
+
 // Clients write and read at random paces, and connections end in every way.
 TEST_P(IoGroupTest, EveryByteArrivesOnceAndInOrder) {
   const char* given = std::getenv("QUORATE_SEED");

@@ -28,6 +28,8 @@ TEST(Clients, Etcd3gw) { expect_success("clients.py", {"Etcd3gw"}); }
 TEST(Clients, WebSocket) { expect_success("clients.py", {"WebSocket"}); }
 TEST(Clients, Flags) { expect_success("clients.py", {"Flags"}); }
 
+TEST(IoThreads, ShareTheBudgetForUploads) { expect_success("uploads.py", {}); }
+
 TEST(Clients, MemoryIsBounded) {
   if (kSanitized) GTEST_SKIP() << "a sanitizer keeps freed memory";
   expect_success("clients.py", {"Memory"});

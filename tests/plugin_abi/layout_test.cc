@@ -269,6 +269,7 @@ std::vector<Layout> optional_layouts() {
       {LAYOUT(SpaceReclaimer), {}, {SLOT(SpaceReclaimer, reclaim)}},
       {LAYOUT(CloseLog), {}, {SLOT(CloseLog, log_close)}},
       {LAYOUT(UploadBudget), {}, {SLOT(UploadBudget, upload_bytes)}},
+      {LAYOUT(TotalUploadBudget), {}, {SLOT(TotalUploadBudget, total_upload_bytes)}},
       {LAYOUT(ThreadedTransport), {}, {SLOT(ThreadedTransport, create_instance)}},
       {LAYOUT(Room),
        {},

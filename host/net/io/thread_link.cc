@@ -108,6 +108,13 @@ bool ThreadLink::charge_output(uint64_t bytes) {
   return charge_for_thread(bytes) || bytes < kSlackBytes || in_flight_ - bytes < kMaxUnchecked;
 }
 
+uint64_t ThreadLink::free_output_window() const {
+  constexpr uint64_t kCallBytes = 1024;  // what a transport charges for an idle call
+  const uint64_t used =
+      in_flight_ + known_.charged - std::min(known_.charged, kCallBytes * known_.open_calls);
+  return std::max(loop_half_.output_window(), used) - used;
+}
+
 void ThreadLink::on_core_usage() {
   constexpr uint64_t kGrain = 16u << 10;
   const uint64_t charged = loop_half_.charged_ - known_.charged - in_flight_;

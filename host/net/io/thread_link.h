@@ -42,6 +42,7 @@ class ThreadLink final : public BridgedConnection {
   ThreadLink(SocketConnection* connection, IoThread* thread);
   void start(plugin::Transport* instance, plugin::ByteView first);
   bool charge_output(uint64_t bytes) override;
+  uint64_t free_output_window() const override;
   bool charge_for_thread(uint64_t bytes);
   void send_report(uint64_t delivered) override;
   void on_report(const Usage& usage, uint64_t delivered);

@@ -19,8 +19,10 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <set>
 #include <utility>
 #include <vector>
@@ -32,11 +34,23 @@ namespace quorate::plugin {
 class UploadBudget {
  public:
   static constexpr const char* kId = "quorate.transport.upload-budget/1";
-  // What the unfinished requests of all clients of one transport may take.
+  // What the unfinished requests of all clients of one transport may take. On an I/O thread, it is that
+  // thread's part.
   virtual uint64_t upload_bytes() const noexcept = 0;
 
  protected:
   ~UploadBudget() = default;
+};
+
+// [loop] From Connection::query(); hosts before 0.6.0 do not offer it. It lives as long as the connection.
+class TotalUploadBudget {
+ public:
+  static constexpr const char* kId = "quorate.transport.total-upload-budget/1";
+  // As UploadBudget, for the instances of all I/O threads together.
+  virtual uint64_t total_upload_bytes() const noexcept = 0;
+
+ protected:
+  ~TotalUploadBudget() = default;
 };
 
 class Intake {
@@ -82,10 +96,20 @@ class Intake {
     bool waits_ = false;
   };
 
+  // For an instance of a ThreadedTransport. It may use all of the total budget that the others leave. It
+  // keeps its own part in any case, because it cannot drop their stalled clients.
+  std::shared_ptr<Intake> for_another_thread() {
+    if (!all_threads_) all_threads_ = std::make_shared<std::atomic<uint64_t>>(all_);
+    auto other = std::make_shared<Intake>();
+    other->all_threads_ = all_threads_;
+    return other;
+  }
   // Takes the budget of the connection's host, if that has one.
   void size_for(Connection* connection) {
     if (const auto* host = static_cast<UploadBudget*>(connection->query(UploadBudget::kId)))
-      budget_ = host->upload_bytes();
+      own_budget_ = host->upload_bytes();
+    if (const auto* host = static_cast<TotalUploadBudget*>(connection->query(TotalUploadBudget::kId)))
+      total_budget_ = host->total_upload_bytes();
   }
   // What the client holds now. False: it is not to be read until read_on(). Without `now_ns`, no client is
   // quick.
@@ -101,6 +125,7 @@ class Intake {
  private:
   bool weigh(Client* client, uint64_t bytes, bool has_proved_itself);
   void count(Client* client, uint64_t bytes);
+  void update_budget();
   void stop_waiting(Client* client);
   static void measure_pace(Client* client, uint64_t now_ns);
   bool may_pass(const Client* client) const;
@@ -111,6 +136,8 @@ class Intake {
 
   static constexpr uint64_t kOthersTurn = 4;  // every so many
 
+  std::shared_ptr<std::atomic<uint64_t>> all_threads_;  // the sum of their all_; null: no budget is shared
+  uint64_t own_budget_ = kAll, total_budget_ = 0;
   uint64_t budget_ = kAll;
   uint64_t all_ = 0;
   uint64_t turns_ = 1;
@@ -186,9 +213,17 @@ inline void Intake::stop_waiting(Client* client) {
   std::erase(strange_, client);
 }
 
+inline void Intake::update_budget() {
+  const uint64_t others = all_threads_ ? all_threads_->load(std::memory_order_relaxed) - all_ : UINT64_MAX;
+  budget_ = std::max(own_budget_, total_budget_ - std::min(total_budget_, others));
+}
+
 inline void Intake::count(Client* client, uint64_t bytes) {
+  if (all_threads_ && bytes != client->bytes_)
+    all_threads_->fetch_add(bytes - client->bytes_, std::memory_order_relaxed);
   all_ = all_ - client->bytes_ + bytes;
   client->bytes_ = bytes;
+  update_budget();
   if (all_ <= budget_ / 2) has_slow_turns_ = false;
   if (bytes <= kLittle) {
     read_.erase(client);
@@ -244,6 +279,7 @@ inline void Intake::look(uint64_t now_ns) {
   const uint64_t waiting = proven_.size() + strange_.size();
   if (now_ns - looked_ns_ < kPause || waiting == 0) return;
   looked_ns_ = now_ns;
+  update_budget();
   if (++turn_looks_ > kSilentLooks) is_slow_ = true;
   const uint64_t pace = std::clamp(waiting * kPaceForEach, kLittle, kMostPace);
   std::vector<Client*> silent;
