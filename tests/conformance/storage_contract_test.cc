@@ -76,10 +76,18 @@ TEST(RocksDb, ATrickleLeavesFewTablesAndAFloodIsNotMerged) {
     }
   };
   write_and_sync(100, 100);
-  EXPECT_TRUE(eventually([&] {
+  // The two tables from before the trickle was noticed, the merged one, and up to seven that wait for an
+  // eighth. How many wait by now depends on when the merges ran, so this goes through every number.
+  constexpr uint64_t kMaxTables = 10;
+  for (int i = 0; i < 16; ++i) {
+    write_and_sync(1, 100);
     Tables tables;
-    return subject.disk().files->list(subject.disk().directory.c_str(), &tables).ok() && tables.count < 10;
-  }));
+    ASSERT_TRUE(eventually([&] {
+      tables.count = 0;
+      return subject.disk().files->list(subject.disk().directory.c_str(), &tables).ok() &&
+             tables.count <= kMaxTables;
+    })) << tables.count;
+  }
 
   constexpr uint64_t kSyncs = 100, kSize = 600'000;
   const uint64_t before = subject.disk().files->counters().bytes_written;
