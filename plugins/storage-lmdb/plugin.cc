@@ -4,7 +4,7 @@
 
 #include "database.h"
 #include "quorate/plugin/storage_support.h"
-#include "verify.h"
+#include "verified_file.h"
 
 namespace quorate::lmdb {
 namespace {
@@ -237,7 +237,8 @@ class LmdbStore final : public plugin::Counted<plugin::Store> {
     plugin::FileStat stat;
     Status s = files_->stat(path_.c_str(), &stat);
     if (s.code() == Code::kNotFound && !read_only_) return replace_file(nullptr);
-    if (s.ok() && settings_.verify) s = verify_file(files_.get(), path_);
+    static VerifiedFile verified;
+    if (s.ok() && settings_.verify) s = verified.verify(files_.get(), path_, read_only_);
     if (!s.ok()) return s;
     auto database = std::make_shared<Database>(files_.get(), directory_);
     s = database->open(path_, keyspaces_, read_only_ ? Database::Mode::kRead : Database::Mode::kWrite,
