@@ -220,6 +220,9 @@ void on_signal(int number, siginfo_t* info, void* context) {
     sleep(kDeadlineSeconds);  // the first one ends the process
     return;
   }
+  // The kernel drops a signal to PID 1 that has no handler, unless an instruction has caused it.
+  const bool is_init = getpid() == 1;
+  if (is_init) std::signal(SIGALRM, [](int) { _exit(128 + SIGALRM); });
   alarm(kDeadlineSeconds);  // the unwinder or a log's disk may hang
   const std::span<const uintptr_t> frames = stack_of(*static_cast<ucontext_t*>(context));
   sigset_t blocked;
@@ -238,6 +241,10 @@ void on_signal(int number, siginfo_t* info, void* context) {
   }
   alarm(0);
   for (const Signal& signal : signals) sigaction(signal.number, &signal.previous, nullptr);
+  if (is_init && info->si_code <= 0) {
+    if (info->si_pid == 1) __builtin_trap();  // its own abort(), which deserves a core
+    _exit(128 + number);
+  }
   raise(number);  // delivered when the handler returns, so the core shows the interrupted code
 }
 
