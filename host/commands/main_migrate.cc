@@ -21,6 +21,9 @@ using plugin::Status;
 namespace {
 
 constexpr char kCaller[] = "host/migrate";
+constexpr char kGuessWarning[] =
+    "if the member starts with --plugins, change only [storage] in that file: this output lacks its other "
+    "plugins";
 
 // Nothing that a signal interrupts here is worse than a power cut, which does no harm either.
 void let_signals_end_us() {
@@ -115,11 +118,17 @@ int migrate_data(const Config& config, const PluginsConfig& plugins, const std::
   }
   if (plugins.storage.request.name != to) {
     log->write(LogLevel::kWarn, kCaller,
-               "the next start would use another engine; replace plugins.toml with the text on stdout",
+               "the next start would use another engine; change [storage] in the member's plugins.toml",
                json_fields({{"plugins", plugins.source}}));
   }
+  // The data directory does not record the member's --plugins, so the default profile is only a guess.
+  const bool is_guess = config.plugins_file.empty() && plugins.source != data + "/plugins.toml";
+  if (is_guess)
+    log->write(LogLevel::kWarn, kCaller, kGuessWarning, json_fields({{"plugins", plugins.source}}));
   // Also if nothing changes: an empty output that is copied over the file would drop every plugin.
   log->flush(500);
+  if (is_guess && plugins.text.find(kGuessWarning) == std::string::npos)
+    write_out(std::string("# ") + kGuessWarning + "\n");
   write_out(plugins.storage.request.name == to ? plugins.text : with_engine(plugins, to));
   return 0;
 }
