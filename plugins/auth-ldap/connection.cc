@@ -180,12 +180,7 @@ Sockbuf_IO* Connection::deadline_layer() {
   return &layer;
 }
 
-Status Connection::connect(const Server& server) {
-  addrinfo hints{}, *list = nullptr;
-  hints.ai_socktype = SOCK_STREAM;
-  if (const int error = getaddrinfo(server.host.c_str(), server.port.c_str(), &hints, &list); error != 0)
-    return Status(Code::kIo, std::string("cannot resolve the host: ") + gai_strerror(error));
-  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owner(list, freeaddrinfo);
+Status Connection::connect(const addrinfo* list) {
   int error = 0;
   for (const addrinfo* address = list; address != nullptr; address = address->ai_next) {
     fd_ = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -217,8 +212,8 @@ void Connection::limit_next_wait() {
   ldap_set_option(handle_, LDAP_OPT_TIMEOUT, &limit);
 }
 
-Status Connection::open(const Server& server, const TlsContext& tls) {
-  if (Status s = connect(server); !s.ok()) return s;
+Status Connection::open(const Server& server, const addrinfo* addresses, const TlsContext& tls) {
+  if (Status s = connect(addresses); !s.ok()) return s;
   if (const int result = ldap_init_fd(fd_, LDAP_PROTO_TCP, server.url.c_str(), &handle_);
       result != LDAP_SUCCESS)
     return failure("initialising libldap", result);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <ldap.h>
+#include <netdb.h>
 
 #include <chrono>
 #include <memory>
@@ -32,7 +33,7 @@ class Connection {
   Connection& operator=(const Connection&) = delete;
 
   // Connects, and verifies the server's certificate. After an error no other method may be called.
-  plugin::Status open(const Server& server, const TlsContext& tls);
+  plugin::Status open(const Server& server, const addrinfo* addresses, const TlsContext& tls);
   // A simple bind. An empty password is refused without being sent.
   int bind(const std::string& dn, std::string_view password);
   // Sends a search for at most two entries. Several may be outstanding.
@@ -44,7 +45,7 @@ class Connection {
 
  private:
   static Sockbuf_IO* deadline_layer();
-  plugin::Status connect(const Server& server);
+  plugin::Status connect(const addrinfo* list);
   bool wait_for(short events) const;
   ber_slen_t receive(void* into, ber_len_t size);
   ber_slen_t send(const void* bytes, ber_len_t size) const;

@@ -90,6 +90,9 @@ Status Directory::current_tls_context(TlsContext* out) {
 }
 
 Status Directory::load() {
+  const plugin::CaFile system = plugin::readable_system_ca_file();
+  if (!system.warning.empty() && options_.ca_file == system.path)
+    warn(system.warning, "ca-file", system.path);
   if (Status s = check_filters(options_); !s.ok()) return s;
   TlsContext tls;
   if (Status s = current_tls_context(&tls); !s.ok()) return s;
@@ -192,22 +195,34 @@ Status Directory::log_in(std::string_view name, std::string_view password, User*
   const size_t count = options_.servers.size(), first = preferred_server_;
   Status status;
   std::string errors;
+  const bool is_undivided = needs_whole_timeout_;
+  bool has_timed_out = false;
   for (size_t tried = 0; tried < count; ++tried) {
     const size_t index = (first + tried) % count;
     const Server& server = options_.servers[index];
     const auto now = steady_clock::now();
-    Connection connection(now + (deadline - now) / static_cast<int>(count - tried));
+    if (tried != 0 && now >= deadline) break;
+    const Deadline end_of_share = now + (deadline - now) / static_cast<int>(count - tried);
+    const Deadline limit = is_undivided ? deadline : end_of_share;
+    Connection connection(limit);
     *user = {};
-    status = connection.open(server, tls);
+    ServerAddresses::List addresses;
+    status = addresses_[index].get(server, limit, &addresses);
+    if (status.ok()) status = connection.open(server, addresses.get(), tls);
     if (status.ok()) status = authenticate(&connection, name, password, user);
     if (status.ok()) status = find_roles(&connection, name, user);
     if (is_verdict(status)) {
       preferred_server_ = index;
+      // A refusal takes fewer round trips than a login.
+      if (status.ok()) needs_whole_timeout_ = steady_clock::now() > end_of_share;
       if (!errors.empty()) warn("switched to another LDAP server", "error", errors);
       return status;
     }
     errors.append(errors.empty() ? "" : "; ").append(server.url).append(": ").append(status.text());
+    has_timed_out = has_timed_out || steady_clock::now() >= limit;
   }
+  needs_whole_timeout_ = has_timed_out;
+  if (is_undivided) preferred_server_ = (first + 1) % count;
   return Status(status.code(), errors);
 }
 

@@ -4,6 +4,7 @@
 #include <atomic>
 
 #include "connection.h"
+#include "server_addresses.h"
 #include "tls_context_cache.h"
 
 namespace quorate::ldap {
@@ -21,7 +22,7 @@ class Directory {
 
   // Checks the files and filters. Does not connect, so that a member starts while the directory is down.
   plugin::Status load();
-  // [thread-safe] Blocks for at most the timeout, plus the time of DNS. The codes are those of auth.h.
+  // [thread-safe] Blocks for at most the timeout. The codes are those of auth.h.
   plugin::Status log_in(std::string_view name, std::string_view password, User* user);
 
  private:
@@ -42,6 +43,9 @@ class Directory {
   plugin::Log* const log_;
   TlsContextCache tls_contexts_;
   std::atomic<size_t> preferred_server_{0};  // the one that answered last
+  // No server answers within its share of the timeout, so the first one gets all of it.
+  std::atomic<bool> needs_whole_timeout_{false};
+  std::vector<ServerAddresses> addresses_{options_.servers.size()};
 };
 
 }  // namespace quorate::ldap

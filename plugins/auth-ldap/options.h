@@ -18,7 +18,7 @@ struct Server {
 
 struct Options {
   std::vector<Server> servers;
-  std::string ca_file = plugin::system_ca_file(), cert_file, key_file;
+  std::string ca_file = plugin::readable_system_ca_file().path, cert_file, key_file;
   std::string user_dn, user_base, user_filter;
   std::string bind_dn, bind_password_file;
   std::string group_filter = "(|(member={dn})(uniqueMember={dn}))";

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "quorate/plugin/json_string.h"
+#include "quorate/plugin/system_cas.h"
 
 namespace quorate::oidc {
 namespace {
@@ -32,6 +33,10 @@ KeyCache::~KeyCache() {
 
 Status KeyCache::start() {
   if (Status s = source_.prepare(); !s.ok()) return s;
+  if (log_ != nullptr && provider_.ca_file.empty() && provider_.keys_file.empty()) {
+    const std::string warning = plugin::readable_system_ca_file().warning;
+    if (!warning.empty()) log_->write(plugin::LogLevel::kWarn, {warning.data(), warning.size()}, {});
+  }
   thread_ = std::thread([this] { run(); });
   return {};
 }

@@ -14,7 +14,8 @@ using plugin::Code;
 using plugin::Status;
 
 constexpr size_t kMaxBytes = 1u << 20;
-constexpr std::chrono::seconds kFetchTimeout(4);  // a token may wait for it, and the host gives up after 5 s
+// Tokens may wait for a request, so it is short at first. Keys that come too late for them serve the next.
+constexpr std::chrono::seconds kRequestTimeout(4), kSlowRequestTimeout(30);
 
 Status failed(const std::string& text) { return Status(Code::kRetryable, text); }
 
@@ -77,14 +78,13 @@ Status KeySource::prepare() const {
   return provider_.keys_file.empty() ? Status() : fetch(&keys);
 }
 
-Status KeySource::get(const std::string& url, Deadline deadline, std::string* body) const {
+Status KeySource::get(const std::string& url, std::chrono::seconds timeout, std::string* body) const {
   std::string token;
   if (Status s = read_bearer_token(&token); !s.ok()) return s;
   char error[CURL_ERROR_SIZE] = "";
   const std::unique_ptr<CURL, Deleter<curl_easy_cleanup>> handle(curl_easy_init());
   if (!handle) return failed("libcurl cannot start a request");
   body->reserve(kMaxBytes);
-  const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
   CURLcode result = CURLE_OK;
   const auto set = [&](CURLoption option, auto value) {
     if (result == CURLE_OK) result = curl_easy_setopt(handle.get(), option, value);
@@ -94,7 +94,7 @@ Status KeySource::get(const std::string& url, Deadline deadline, std::string* bo
   set(CURLOPT_SSLVERSION, static_cast<long>(CURL_SSLVERSION_TLSv1_2));
   set(CURLOPT_USERAGENT, "quorate-auth-oidc");
   set(CURLOPT_NOSIGNAL, 1L);
-  set(CURLOPT_TIMEOUT_MS, std::max<long>(1, left.count()));
+  set(CURLOPT_TIMEOUT, static_cast<long>(timeout.count()));
   set(CURLOPT_ERRORBUFFER, error);
   set(CURLOPT_WRITEFUNCTION, append_to_body);
   set(CURLOPT_WRITEDATA, body);
@@ -103,9 +103,9 @@ Status KeySource::get(const std::string& url, Deadline deadline, std::string* bo
   set(CURLOPT_NOPROGRESS, 0L);
   if (!provider_.ca_file.empty()) {
     set(CURLOPT_CAINFO, provider_.ca_file.c_str());
-    set(CURLOPT_CAPATH, nullptr);  // otherwise the system's CAs are trusted as well
+    set(CURLOPT_CAPATH, plugin::kNoCaDirectory);  // otherwise the system's CAs are trusted as well
   } else {
-    const std::string ca_file = plugin::system_ca_file();
+    const std::string ca_file = plugin::readable_system_ca_file().path;
     set(CURLOPT_CAINFO, ca_file.empty() ? nullptr : ca_file.c_str());
     set(CURLOPT_CAPATH, plugin::system_ca_directory().c_str());
   }
@@ -113,7 +113,9 @@ Status KeySource::get(const std::string& url, Deadline deadline, std::string* bo
     set(CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
     set(CURLOPT_XOAUTH2_BEARER, token.c_str());
   }
+  const auto began = std::chrono::steady_clock::now();
   if (result == CURLE_OK) result = curl_easy_perform(handle.get());
+  if (std::chrono::steady_clock::now() - began > kRequestTimeout / 2) was_slow_ = true;
   long status = 0;
   if (result == CURLE_OK) result = curl_easy_getinfo(handle.get(), CURLINFO_RESPONSE_CODE, &status);
   if (result == CURLE_OK && status == 200) return {};
@@ -124,12 +126,12 @@ Status KeySource::get(const std::string& url, Deadline deadline, std::string* bo
   return failed(url.substr(0, 200) + ": " + cause + advice_for(result, status));
 }
 
-Status KeySource::discover(Deadline deadline, std::string* keys_url) const {
+Status KeySource::discover(std::chrono::seconds timeout, std::string* keys_url) const {
   const std::string& issuer = provider_.issuer;
   const std::string url =
       issuer.substr(0, issuer.size() - (issuer.ends_with('/') ? 1 : 0)) + "/.well-known/openid-configuration";
   std::string body;
-  if (Status s = get(url, deadline, &body); !s.ok()) return s;
+  if (Status s = get(url, timeout, &body); !s.ok()) return s;
   const Json document = parse_object(body);
   if (!document) return failed(url + ": is not a JSON object; check the option issuer, or set keys-url");
   if (const std::string_view named = text_at(document.get(), "issuer"); named != issuer)
@@ -140,14 +142,14 @@ Status KeySource::discover(Deadline deadline, std::string* keys_url) const {
 }
 
 Status KeySource::fetch(KeySet* out) const {
-  const Deadline deadline = std::chrono::steady_clock::now() + kFetchTimeout;
+  const std::chrono::seconds timeout = was_slow_.exchange(false) ? kSlowRequestTimeout : kRequestTimeout;
   std::string place = provider_.keys_url, body;
   if (!provider_.keys_file.empty()) {
     place = "keys-file: " + provider_.keys_file;
     if (Status s = read_file("keys-file", provider_.keys_file, &body); !s.ok()) return s;
   } else {
-    if (Status s = place.empty() ? discover(deadline, &place) : Status(); !s.ok()) return s;
-    if (Status s = get(place, deadline, &body); !s.ok()) return s;
+    if (Status s = place.empty() ? discover(timeout, &place) : Status(); !s.ok()) return s;
+    if (Status s = get(place, timeout, &body); !s.ok()) return s;
   }
   const Status parsed = KeySet::parse(body, out);
   return parsed.ok() ? parsed : failed(place + ": " + parsed.text());

@@ -38,7 +38,7 @@ void Curl::reset() {
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_PROTOCOLS_STR, "http,https");  // URLs also come from servers
   set(CURLOPT_ERRORBUFFER, +error_);
-  static const std::string ca_file = plugin::system_ca_file();
+  static const std::string ca_file = plugin::readable_system_ca_file().path;
   set(CURLOPT_CAINFO, ca_file.empty() ? nullptr : ca_file.c_str());
   set(CURLOPT_CAPATH, plugin::system_ca_directory());
 }
@@ -53,7 +53,7 @@ void Curl::set_tls_files(const std::string& ca_file, const std::string& cert_fil
                          const std::string& key_file) {
   if (!ca_file.empty()) {
     set(CURLOPT_CAINFO, ca_file);
-    set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+    set(CURLOPT_CAPATH, plugin::kNoCaDirectory);
   }
   if (!cert_file.empty()) {
     set(CURLOPT_SSLCERT, cert_file);

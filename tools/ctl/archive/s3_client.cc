@@ -196,8 +196,9 @@ void S3Client::perform(Transfer& transfer) {
     curl.set(CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.body.size()));
     curl.set(CURLOPT_POSTFIELDS, request.body.empty() ? "" : request.body.data());
   }
-  if (!options_.ca_file.empty()) curl.set(CURLOPT_CAINFO, options_.ca_file);
-  curl.set(CURLOPT_CONNECTTIMEOUT, 5L);
+  curl.set_tls_files(options_.ca_file);
+  const long connect_seconds = connect_seconds_;
+  curl.set(CURLOPT_CONNECTTIMEOUT, connect_seconds);
   curl.set(CURLOPT_WRITEFUNCTION, &Transfer::on_data);
   curl.set(CURLOPT_WRITEDATA, &transfer);
   curl.set(CURLOPT_NOPROGRESS, 0L);
@@ -207,10 +208,17 @@ void S3Client::perform(Transfer& transfer) {
   transfer.moved_at = Clock::now();
   const CURLcode code = curl.perform();
   if (transfer.thrown) std::rethrow_exception(transfer.thrown);
+  if (code == CURLE_OPERATION_TIMEDOUT) connect_seconds_ = std::min(2 * connect_seconds, kMaxConnectSeconds);
 
   reply.status = curl.status();
   reply.etag = transfer.header("ETag");
   if (reply.status != 0) has_answered_ = true;
+  long connections = 0;
+  curl_off_t connect_us = 0;
+  curl_easy_getinfo(curl.handle(), CURLINFO_NUM_CONNECTS, &connections);
+  curl_easy_getinfo(curl.handle(), CURLINFO_PRETRANSFER_TIME_T, &connect_us);
+  if (reply.status != 0 && connections != 0)
+    connect_seconds_ = std::clamp<long>(2 * connect_us / 1'000'000, kMinConnectSeconds, kMaxConnectSeconds);
   const Xml error = reply.body.find("<Error") == std::string::npos ? Xml() : parse_xml(reply.body);
   reply.code = error.get("Error.Code", "");
   transfer.is_cut_off = code != CURLE_OK && !transfer.has_enough();

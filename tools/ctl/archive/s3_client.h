@@ -44,6 +44,8 @@ class S3Client {
   void stop_retrying() { is_stopping_ = true; }
 
  private:
+  static constexpr long kMinConnectSeconds = 5, kMaxConnectSeconds = 30;
+
   struct Transfer;
   void perform(Transfer& transfer);
   void sign(Transfer& transfer, const Credentials& credentials) const;
@@ -55,6 +57,8 @@ class S3Client {
   CredentialSource credentials_{options_};
   std::atomic<bool> is_stopping_ = false, has_answered_ = false;
   std::atomic<int64_t> clock_offset_ = 0;  // of the server's clock, in seconds
+  // For the look-up, the connection and TLS: twice what they last took, or were given in vain.
+  std::atomic<long> connect_seconds_ = kMinConnectSeconds;
   std::mutex mutex_;
   std::vector<std::unique_ptr<tools::Curl>> idle_;
 };

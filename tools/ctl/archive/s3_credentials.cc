@@ -56,13 +56,15 @@ Credentials read_profile(const std::string& path) {
                                              " is not supported, so use `aws configure export-credentials`"));
 }
 
-// The body of a success.
-std::string fetch_credentials(tools::Curl& curl, const std::string& url, const char* cure) {
+// The body of a success. After a slow request, the next one gets more time.
+std::string fetch_credentials(tools::Curl& curl, bool* was_slow, const std::string& url, const char* cure) {
   std::string body;
   curl.set(CURLOPT_URL, url);
-  curl.set(CURLOPT_TIMEOUT, 10L);
+  curl.set(CURLOPT_TIMEOUT, *was_slow ? 30L : 10L);
   curl.collect_body(&body, 1 << 20);
+  const auto began = std::chrono::steady_clock::now();
   const CURLcode code = curl.perform();
+  *was_slow = std::chrono::steady_clock::now() - began > std::chrono::seconds(5);
   const long status = curl.status();
   if (code == CURLE_OK && status == 200) return body;
   const std::string what = "cannot get credentials from " + url + ": ";
@@ -150,10 +152,10 @@ std::string CredentialSource::assume_role() {
       uri_escape(text_of_file(first_variable({"AWS_WEB_IDENTITY_TOKEN_FILE"}), "the web identity token"));
   tools::Curl curl;
   curl.set(CURLOPT_POSTFIELDS, form);
-  if (!options_.ca_file.empty()) curl.set(CURLOPT_CAINFO, options_.ca_file);
-  const Xml xml =
-      parse_xml(fetch_credentials(curl, url.empty() ? "https://" + amazon_host("sts", options_.region) : url,
-                                  "; check AWS_ROLE_ARN, the role's trust policy and AWS_ENDPOINT_URL_STS"));
+  curl.set_tls_files(options_.ca_file);
+  const Xml xml = parse_xml(fetch_credentials(
+      curl, &was_slow_, url.empty() ? "https://" + amazon_host("sts", options_.region) : url,
+      "; check AWS_ROLE_ARN, the role's trust policy and AWS_ENDPOINT_URL_STS"));
   const std::string at = "AssumeRoleWithWebIdentityResponse.AssumeRoleWithWebIdentityResult.Credentials.";
   current_ = {xml.get(at + "AccessKeyId", ""), xml.get(at + "SecretAccessKey", ""),
               xml.get(at + "SessionToken", ""), "the role " + go_quote(role)};
@@ -168,10 +170,10 @@ std::string CredentialSource::ask_container_agent() {
   tools::Curl curl;
   curl.set(CURLOPT_NOPROXY, "*");  // the agent is on this node
   if (!token.empty()) curl.add_header("Authorization: " + token);
-  const nlohmann::json json =
-      nlohmann::json::parse(fetch_credentials(curl, first_variable({"AWS_CONTAINER_CREDENTIALS_FULL_URI"}),
-                                              "; check the pod's identity association"),
-                            nullptr, false);
+  const nlohmann::json json = nlohmann::json::parse(
+      fetch_credentials(curl, &was_slow_, first_variable({"AWS_CONTAINER_CREDENTIALS_FULL_URI"}),
+                        "; check the pod's identity association"),
+      nullptr, false);
   const auto text = [&](const char* name) {
     return json.contains(name) && json[name].is_string() ? json[name].get<std::string>() : "";
   };

@@ -40,6 +40,7 @@ class CredentialSource {
   std::string path_ = options_.credentials_file;
   std::mutex mutex_;
   Credentials current_;
+  bool was_slow_ = false;  // the latest request
   std::chrono::steady_clock::time_point renew_at_, expires_at_;
 };
 

@@ -1,3 +1,4 @@
+#include "quorate/plugin/system_cas.h"
 #include "tools/ctl/agent_log.h"
 #include "tools/ctl/archive/s3_client.h"
 #include "tools/ctl/text.h"
@@ -168,6 +169,10 @@ std::unique_ptr<Store> open_s3(S3Options options) {
   if (!options.endpoint.empty() && !options.endpoint.starts_with("http://") &&
       !options.endpoint.starts_with("https://"))
     throw Failure(kBadArguments, "the S3 endpoint must begin with https:// or http://");
+  if (options.ca_file.empty() && !options.endpoint.starts_with("http://")) {
+    const std::string warning = plugin::readable_system_ca_file().warning;
+    if (!warning.empty()) AgentLog("backup").warn(warning);
+  }
   options.endpoint.erase(options.endpoint.find_last_not_of('/') + 1);
   std::string prefix;
   for (const std::string& part : split(options.prefix, '/'))

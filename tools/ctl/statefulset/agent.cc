@@ -26,6 +26,7 @@ using Clock = std::chrono::steady_clock;
 
 // With the server's own shutdown, this fits into the chart's grace period of 60 s.
 constexpr auto kLeaveTimeout = 30s;
+constexpr auto kShortTimeout = 3s, kLongTimeout = 15s;
 
 // The server as a child process. [serial]
 class Server {
@@ -123,6 +124,7 @@ class Agent {
                            "--listen-metrics-urls=" + Pods::url(false, ip, pods_.health_port)});
     while (pause(&server)) {
       if (!log_.attempt("cannot manage the members", [this] { supervise(); })) own_member_.reset();
+      ++round_;
     }
     if (!server.has_exited()) leave_if_surplus(server);
     return server.stop();
@@ -140,6 +142,7 @@ class Agent {
                             [this](std::string_view path) { return answer_while_empty(path); });
       std::optional<Cluster> cluster;
       View view = look(&cluster);
+      ++round_;
       const Step step = next_start_step(pods_, view);
       if (step.kind == Step::kRefuse) throw Failure(kError, step.reason);
       if (!step.reason.empty()) log_.info(step.reason);
@@ -210,7 +213,8 @@ class Agent {
   std::vector<PodState> probe_pods(int count) const {
     std::vector<std::future<PodState>> probes(count);
     for (int ordinal = 0; ordinal < count; ++ordinal)
-      if (ordinal != ordinal_) probes[ordinal] = std::async(std::launch::async, probe, pods_, ordinal);
+      if (ordinal != ordinal_)
+        probes[ordinal] = std::async(std::launch::async, probe, pods_, ordinal, timeout());
     std::vector<PodState> states(count, PodState::kAbsent);
     for (int ordinal = 0; ordinal < count; ++ordinal)
       if (ordinal != ordinal_) states[ordinal] = probes[ordinal].get();
@@ -315,8 +319,9 @@ class Agent {
     std::vector<std::string> endpoints;
     endpoints.reserve(*count);
     for (int ordinal = 0; ordinal < *count; ++ordinal) endpoints.push_back(pods_.client_url(ordinal));
+    std::optional<Cluster> others;  // kept, so that a slow look-up serves the next attempt
     const auto leave = [&] {
-      const Cluster cluster(options(endpoints));
+      const Cluster& cluster = others ? *others : others.emplace(options(endpoints));
       const pb::MemberListResponse list = cluster.members();
       if (const pb::Member* member = pods_.member_of(ordinal_, list)) cluster.remove(member->id());
     };
@@ -328,6 +333,12 @@ class Agent {
   }
 
   // ---- Shared
+
+  // Most requests that time out go to absent pods. Every second round allows for a slow network or name
+  // server.
+  std::chrono::seconds timeout() const {
+    return round_ % 2 == 1 && !is_stopping_ ? kLongTimeout : kShortTimeout;
+  }
 
   std::string only_this_pod() const { return pods_.name(ordinal_) + "=" + pods_.peer_url(ordinal_); }
 
@@ -356,7 +367,7 @@ class Agent {
   }
 
   client::Options options(std::vector<std::string> endpoints) const {
-    client::Options options{.endpoints = std::move(endpoints), .request_timeout = 5s};
+    client::Options options{.endpoints = std::move(endpoints), .request_timeout = std::max(timeout(), 5s)};
     options.tls = {arguments_.text("cacert"), arguments_.text("cert"), arguments_.text("key")};
     options.password_file = arguments_.text("root-password-file");
     if (!options.password_file.empty()) options.user = "root";
@@ -365,7 +376,7 @@ class Agent {
 
   std::optional<int> replicas() {
     const client::Result<int> count =
-        read_replicas(api_server_, arguments_.text("service-account"), pods_.set);
+        read_replicas(api_server_, arguments_.text("service-account"), pods_.set, timeout());
     if (count.ok()) return *count;
     log_.warn("cannot read the number of replicas", count.status().message);
     return std::nullopt;
@@ -392,6 +403,7 @@ class Agent {
   const Volume volume_;
   const ServerFlags flags_{arguments_.operands};
   const bool is_survivor_ = arguments_.given("survivor") && arguments_.integer("survivor") == ordinal_;
+  uint64_t round_ = 0;
   std::optional<Cluster> own_member_;
   AgentLog log_{"pod-agent"};
   std::mutex mutex_;

@@ -1,7 +1,8 @@
 // The pod agent's HTTP requests: to the Kubernetes API server and to the other pods' health ports.
-// All functions are [thread-safe], and block for at most a few seconds.
+// All functions are [thread-safe], and block for about `timeout` at most.
 #pragma once
 
+#include <chrono>
 #include <string>
 
 #include "quorate/client/status.h"
@@ -14,10 +15,10 @@ inline constexpr std::string_view kStatePath = "/pod-state";
 // What that route returns. It has the host name, because a stale DNS record can lead to another pod.
 std::string empty_state(const Pods& pods, int ordinal);
 
-PodState probe(const Pods& pods, int ordinal);
+PodState probe(const Pods& pods, int ordinal, std::chrono::seconds timeout);
 
 // The StatefulSet's spec.replicas. `service_account` is the directory with ca.crt, namespace and token.
 client::Result<int> read_replicas(const std::string& api_server, const std::string& service_account,
-                                  const std::string& set);
+                                  const std::string& set, std::chrono::seconds timeout);
 
 }  // namespace quorate::ctl::statefulset
