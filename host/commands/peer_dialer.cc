@@ -55,7 +55,23 @@ void PeerDialer::dial(const std::string& url, plugin::Lane lane, plugin::DialEve
   if (Status status = options_for(url, lane, events, &options); !status.ok())
     return executor_->post(
         [connected = std::move(connected), status]() mutable { connected(status, nullptr); });
-  net_->dial(options, std::move(connected), std::move(closed));
+  // An unanswered connect earns no more time: after a partition, a new attempt is the first to get through.
+  const uint64_t timeout_ns = limits_.dial_timeout_ns;
+  if (slow_->erase({url, lane}) != 0) options.limits.handshake_timeout_ns = 4 * timeout_ns;
+  const auto opened_ns = std::make_shared<uint64_t>(0);
+  auto on_connected = [executor = executor_, opened_ns, connected = std::move(connected)](
+                          const Status& status, plugin::ClientSession* session) mutable {
+    *opened_ns = executor->clock().monotonic_ns();
+    connected(status, session);
+  };
+  auto on_closed = [executor = executor_, slow = slow_, url, lane, timeout_ns, opened_ns,
+                    closed = std::move(closed)](const Status& why) mutable {
+    // Transports have no common error for it, so a timeout is known by the connection's age.
+    const uint64_t age_ns = executor->clock().monotonic_ns() - *opened_ns;
+    if (age_ns > timeout_ns / 10 * 9 && age_ns < timeout_ns / 2 * 3) slow->emplace(url, lane);
+    if (closed) closed(why);
+  };
+  net_->dial(options, std::move(on_connected), std::move(on_closed));
 }
 
 void PeerDialer::offer(const std::string& url, uint64_t self, Closed over) {

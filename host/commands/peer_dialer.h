@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
+#include <set>
 #include <string>
 
 #include "host/net/net.h"
@@ -20,6 +22,9 @@ struct PeerLimits {
 // election timeout, from which the patience of a dial follows as in etcd.
 PeerLimits peer_limits(uint64_t silence_ns, uint64_t election_ns);
 
+// The URLs and lanes whose latest connection ended when the handshake's time was up. The next one gets more.
+using SlowHandshakes = std::set<std::pair<std::string, plugin::Lane>>;
+
 class PeerDialer final : public Dialer {
  public:
   // All borrowed; the transport outlives `net`. `name`: the transport's, for errors.
@@ -31,6 +36,8 @@ class PeerDialer final : public Dialer {
   void use(Net* net) { net_ = net; }
   // For https and unixs URLs. Borrowed; without one they cannot be dialled.
   void secure_with(plugin::Channel* channel) { channel_ = channel; }
+  // For a dialer that lives for only one dial.
+  void remember_in(std::shared_ptr<SlowHandshakes> slow) { slow_ = std::move(slow); }
   // See DialOptions::source.
   void dial_from(const SocketAddress& source) { source_ = source; }
   // The other members' certificates must be valid for this domain, in place of the hosts in their URLs.
@@ -55,6 +62,7 @@ class PeerDialer final : public Dialer {
   const std::string name_;
   Net* net_ = nullptr;
   plugin::Channel* channel_ = nullptr;
+  std::shared_ptr<SlowHandshakes> slow_ = std::make_shared<SlowHandshakes>();
   SocketAddress source_;
   std::string server_name_;  // empty: that of each URL
 };

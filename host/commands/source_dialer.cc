@@ -12,19 +12,22 @@ using plugin::Code;
 using plugin::Ref;
 using plugin::Status;
 
-constexpr uint64_t kTimeoutNs = 2'000'000'000;  // of a dial, and of a page
+constexpr uint64_t kTimeoutNs = 2'000'000'000;  // of a dial
+constexpr uint64_t kMaxPageTimeoutNs = 8'000'000'000;
+constexpr std::string_view kPageTimedOut = "timed out";
 constexpr size_t kMaxPageBytes = 16u << 20;
 
 // One GET. With HTTP/1.0 the body is not chunked, and ends with the connection.
 class MetricsSession final : public plugin::Counted<plugin::ClientSession> {
  public:
-  MetricsSession(plugin::Connection* connection, ByteView authority, std::shared_ptr<std::string> response)
+  MetricsSession(plugin::Connection* connection, ByteView authority, std::shared_ptr<std::string> response,
+                 uint64_t timeout_ns)
       : connection_(connection), response_(std::move(response)) {
     const std::string request =
         "GET /metrics HTTP/1.0\r\nHost: " + std::string(authority.chars(), authority.size) + "\r\n\r\n";
     const plugin::Buffer bytes = plugin::Buffer::copy_of({request.data(), request.size()});
     connection_->send({&bytes, 1});
-    connection_->arm(connection_->now_ns() + kTimeoutNs);
+    connection_->arm(connection_->now_ns() + timeout_ns);
   }
 
   Status on_data(ByteView bytes) noexcept override {
@@ -34,7 +37,7 @@ class MetricsSession final : public plugin::Counted<plugin::ClientSession> {
   }
   Status on_writable() noexcept override { return {}; }
   Status on_flush() noexcept override { return {}; }
-  Status on_timer(uint64_t) noexcept override { return {Code::kRetryable, "timed out"}; }
+  Status on_timer(uint64_t) noexcept override { return {Code::kRetryable, kPageTimedOut}; }
   Status on_eof() noexcept override {
     connection_->close(plugin::CloseMode::kGraceful);
     return {};
@@ -60,11 +63,12 @@ class MetricsTransport final : public plugin::Counted<plugin::Transport> {
   }
   Status dial(plugin::Connection* connection, const plugin::DialInfo& info,
               plugin::ClientSession** out) noexcept override {
-    *out = new MetricsSession(connection, info.authority, response);
+    *out = new MetricsSession(connection, info.authority, response, timeout_ns);
     return {};
   }
 
   const std::shared_ptr<std::string> response = std::make_shared<std::string>();
+  uint64_t timeout_ns = 0;
 };
 
 // Go's servers may end TLS without its closing message, so a whole header counts for more than `closed`.
@@ -74,8 +78,8 @@ Status body_of(const std::string& response, const Status& closed, std::string* b
     return closed.ok() ? Status(Code::kInvalid, "the response is not HTTP/1") : closed;
   if (response.compare(8, 4, " 200") != 0) return {Code::kInvalid, "HTTP status " + response.substr(9, 3)};
   // Both servers end the page with a complete line. A timeout may have cut it between two.
-  if (!response.ends_with('\n') || closed.text() == std::string_view("timed out"))
-    return {Code::kRetryable, "the page was cut short"};
+  if (closed.text() == kPageTimedOut) return closed;
+  if (!response.ends_with('\n')) return {Code::kRetryable, "the page was cut short"};
   *body = response.substr(header_end + 4);
   return {};
 }
@@ -123,6 +127,7 @@ PeerDialer HostSourceDialer::dialer_for(plugin::Transport* transport) const {
   limits.transport.keepalive_interval_ns = limits.transport.keepalive_min_time_ns = 0;
   PeerDialer dialer(executor_, transport, limits, transport == grpc_ ? "transport-grpc" : "HTTP");
   dialer.use(net_);
+  dialer.remember_in(slow_);
   dialer.secure_with(channel_.get());
   return dialer;
 }
@@ -136,6 +141,7 @@ std::string HostSourceDialer::reread_password() { return read_line_file(password
 
 void HostSourceDialer::fetch_metrics(const std::string& url, Fetched done) {
   const auto transport = plugin::make<MetricsTransport>();
+  transport->timeout_ns = *page_timeout_ns_;
   const auto shared = std::make_shared<Fetched>(std::move(done));
   dialer_for(transport.get())
       .dial(
@@ -143,7 +149,9 @@ void HostSourceDialer::fetch_metrics(const std::string& url, Fetched done) {
           [shared](const Status& status, plugin::ClientSession*) {
             if (!status.ok()) (*shared)(status, {});
           },
-          [shared, transport](const Status& why) {
+          [shared, transport, timeout_ns = page_timeout_ns_](const Status& why) {
+            if (why.text() == kPageTimedOut)
+              *timeout_ns = std::min(2 * transport->timeout_ns, kMaxPageTimeoutNs);
             std::string page;
             const Status status = body_of(*transport->response, why, &page);
             (*shared)(status, page);

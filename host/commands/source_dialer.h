@@ -35,6 +35,9 @@ class HostSourceDialer final : public SourceDialer {
   SecureChannel channel_;
   Executor* executor_ = nullptr;
   Net* net_ = nullptr;
+  const std::shared_ptr<SlowHandshakes> slow_ = std::make_shared<SlowHandshakes>();
+  // For a page of metrics. It grows when one times out, and is shared with the fetches in progress.
+  const std::shared_ptr<uint64_t> page_timeout_ns_ = std::make_shared<uint64_t>(2'000'000'000);
 };
 
 }  // namespace quorate::host

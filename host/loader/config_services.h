@@ -18,9 +18,10 @@ class Services final : public plugin::Counted<plugin::HostServices>, public plug
       : files_(files), clock_(clock), random_(random), log_(std::move(log)) {}
 
   // What only auth plugins get. Borrowed as well.
-  void offer_to_auth(plugin::Offload* offload, plugin::HostNames* names) {
+  void offer_to_auth(plugin::Offload* offload, plugin::HostNames* names, plugin::HostNameCheck* name_check) {
     offload_ = offload;
     names_ = names;
+    name_check_ = name_check;
   }
 
   // Empty: the plugin's options come from no file.
@@ -36,6 +37,7 @@ class Services final : public plugin::Counted<plugin::HostServices>, public plug
     if (wanted == plugin::Log::kId) return log_.get();
     if (wanted == plugin::Offload::kId) return offload_;
     if (wanted == plugin::HostNames::kId) return names_;
+    if (wanted == plugin::HostNameCheck::kId) return name_check_;
     if (wanted == ConfigFolder::kId && !config_folder_.empty()) return static_cast<ConfigFolder*>(this);
     return nullptr;
   }
@@ -47,6 +49,7 @@ class Services final : public plugin::Counted<plugin::HostServices>, public plug
   plugin::Ref<plugin::Log> log_;
   plugin::Offload* offload_ = nullptr;
   plugin::HostNames* names_ = nullptr;
+  plugin::HostNameCheck* name_check_ = nullptr;
   std::string config_folder_;
 };
 

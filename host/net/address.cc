@@ -86,7 +86,9 @@ Status resolve(const std::string& address, bool to_listen, std::vector<SocketAdd
   int error = getaddrinfo(host.empty() ? nullptr : host.c_str(), port.c_str(), &hints, &list);
   // A small container or chroot may have no /etc/hosts; the name means the same everywhere (RFC 6761, 6.3).
   if (error != 0 && host == "localhost") error = getaddrinfo("127.0.0.1", port.c_str(), &hints, &list);
-  if (error != 0) return Status(Code::kNotFound, address + ": " + gai_strerror(error));
+  if (error != 0)
+    return Status(error == EAI_AGAIN ? Code::kRetryable : Code::kNotFound,
+                  address + ": " + gai_strerror(error));
   for (addrinfo* i = list; i != nullptr; i = i->ai_next) {
     if (i->ai_addrlen > sizeof(sockaddr_storage)) continue;
     SocketAddress a;

@@ -26,7 +26,8 @@ struct SocketAddress {
 };
 
 // May ask the resolver for names, and so may block; numeric ones and unix paths do not.
-// Errors: invalid, with a text that names what is wrong; not_found for a name that does not resolve.
+// Errors: invalid, with a text that names what is wrong; not_found for a name that does not resolve;
+// retryable if the name servers did not respond, or failed.
 plugin::Status resolve(const std::string& address, bool to_listen, std::vector<SocketAddress>* out);
 
 // Whether resolve() has to ask the system's resolver: the host is neither empty nor an IP address.

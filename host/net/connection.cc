@@ -226,7 +226,9 @@ Status SocketConnection::take(const DialOptions& options, Net::Closed closed,
                               plugin::ClientSession** session) {
   std::erase_if(hub_->offers, [this](const auto& offer) { return offer.second == this; });
   if (options.channel != nullptr && info_.secure == 0) {
-    Status status(Code::kRetryable, "the member's URL needs TLS, but it offered a plaintext connection");
+    Status status(Code::kRetryable,
+                  "the member's URL needs TLS, but it offered a plaintext connection; to move a running "
+                  "cluster to TLS, follow docs/operate/tls.md");
     abort(status);
     return status;
   }

@@ -39,7 +39,10 @@ void Dialling::start() {
   deadline_ns_ = hub_->now_ns() + options_.limits.handshake_timeout_ns;
   timer_ = hub_->executor->at(deadline_ns_, [self = shared_from_this()] {
     self->timer_ = 0;
-    self->fail(self->error(Code::kRetryable, "timed out while connecting"));
+    const bool is_resolving = self->addresses_.empty() && needs_lookup(self->options_.address);
+    self->fail(self->error(Code::kRetryable, is_resolving
+                                                 ? "the name look-up timed out; check the name servers"
+                                                 : "timed out while connecting"));
   });
 }
 

@@ -15,6 +15,7 @@
 
 #include "host/loop/lanes.h"
 #include "host/net/address.h"
+#include "host/net/slow_answers.h"
 
 namespace quorate::host {
 namespace {
@@ -103,24 +104,29 @@ std::vector<std::string> names_in_response(std::span<const unsigned char> respon
   return names;
 }
 
-std::vector<std::string> lookup_name_or_address(const std::string& text, bool reverse) {
+LookupResult lookup_name_or_address(const std::string& text, bool reverse) {
   std::vector<SocketAddress> addresses;
   std::vector<std::string> found;
   if (const std::string ip = canonical_ip(text); reverse && !ip.empty()) found = all_names_of(ip);
   // The system may have other sources of names than those two.
-  if (!found.empty() || !resolve("[" + text + "]:0", false, &addresses).ok()) return found;
+  if (!found.empty()) return found;
+  if (resolve("[" + text + "]:0", false, &addresses).code() == plugin::Code::kRetryable) return std::nullopt;
   for (const SocketAddress& address : addresses) {
     char host[NI_MAXHOST];
-    if (getnameinfo(address.raw(), address.size, host, sizeof host, nullptr, 0,
-                    reverse ? NI_NAMEREQD : NI_NUMERICHOST) == 0)
-      found.emplace_back(host);
+    const int error = getnameinfo(address.raw(), address.size, host, sizeof host, nullptr, 0,
+                                  reverse ? NI_NAMEREQD : NI_NUMERICHOST);
+    if (error == EAI_AGAIN) return std::nullopt;
+    if (error == 0) found.emplace_back(host);
   }
   return found;
 }
 
 struct SystemHostNames::Shared : std::enable_shared_from_this<Shared> {
   using Question = std::pair<std::string, bool>;  // the arguments of `lookup`
-  using Answer = std::optional<std::vector<std::string>>;
+  struct Answer {
+    bool is_done = false;
+    LookupResult found;
+  };
 
   // Joins the same look-up if it is running. Null: too many are. REQUIRES: `mutex` is held.
   std::shared_ptr<Answer> start(const Question& question) {
@@ -129,9 +135,11 @@ struct SystemHostNames::Shared : std::enable_shared_from_this<Shared> {
     auto answer = std::make_shared<Answer>();
     std::thread([self = shared_from_this(), question, answer] {
       become_helper_thread("names");
-      std::vector<std::string> found = self->lookup(question.first, question.second);
+      const auto began = std::chrono::steady_clock::now();
+      LookupResult found = self->lookup(question.first, question.second);
       const std::lock_guard lock(self->mutex);
-      *answer = std::move(found);
+      if (found) self->slow.record(question, *found, began);
+      *answer = {true, std::move(found)};
       self->running.erase(question);
       self->answered.notify_all();
     }).detach();
@@ -143,14 +151,15 @@ struct SystemHostNames::Shared : std::enable_shared_from_this<Shared> {
   std::mutex mutex;
   std::condition_variable answered;
   std::map<Question, std::shared_ptr<Answer>> running;
+  SlowAnswers<Question, std::vector<std::string>> slow;
 };
 
 SystemHostNames::SystemHostNames(Lookup lookup) : shared_(std::make_shared<Shared>()) {
   shared_->lookup = lookup;
 }
 
-bool SystemHostNames::address_has_name(plugin::ByteView ip_bytes,
-                                       plugin::View<plugin::ByteView> names) noexcept {
+plugin::Status SystemHostNames::check_address(plugin::ByteView ip_bytes,
+                                              plugin::View<plugin::ByteView> names) noexcept {
   try {
     const std::string ip(ip_bytes.chars(), ip_bytes.size);
     std::vector<std::string> patterns;
@@ -167,22 +176,27 @@ bool SystemHostNames::address_has_name(plugin::ByteView ip_bytes,
     };
     const auto deadline = std::chrono::steady_clock::now() + kTimeout;
     std::unique_lock lock(shared_->mutex);
+    std::string problem;
     do {
       bool is_complete = true;
+      problem.clear();
       for (auto& [question, answer] : asked) {
         if (!answer) answer = shared_->start(question);
-        if (!answer || !answer->has_value()) {
-          is_complete = false;
+        const auto* known = answer && answer->found ? &*answer->found : shared_->slow.find(question);
+        if (known == nullptr) {
+          const bool has_failed = answer && answer->is_done;
+          is_complete = is_complete && has_failed;
+          problem = "the look-up of " + question.first + (has_failed ? " timed out or failed" : " timed out");
           continue;
         }
-        for (const std::string& found : **answer)
-          if (question.second ? is_listed(found) : found == ip) return true;
+        for (const std::string& found : *known)
+          if (question.second ? is_listed(found) : found == ip) return {};
       }
       if (is_complete) break;
     } while (shared_->answered.wait_until(lock, deadline) == std::cv_status::no_timeout);
-    return false;
-  } catch (const std::exception&) {
-    return false;  // no thread or memory: the peer is refused, and dials again
+    return {problem.empty() ? plugin::Code::kNotFound : plugin::Code::kRetryable, problem};
+  } catch (const std::exception& error) {
+    return {plugin::Code::kRetryable, error.what()};  // no thread or memory
   }
 }
 

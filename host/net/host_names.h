@@ -4,6 +4,7 @@
 
 #include <iosfwd>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -12,20 +13,26 @@
 
 namespace quorate::host {
 
+// Nothing: the name servers did not respond, or failed.
+using LookupResult = std::optional<std::vector<std::string>>;
+
 // The addresses of a name, or with `reverse` all names of an address. Blocks; empty if there is none.
-std::vector<std::string> lookup_name_or_address(const std::string& text, bool reverse);
+LookupResult lookup_name_or_address(const std::string& text, bool reverse);
 
 // Every name that the contents of a hosts file give to `ip`, which is in the form of inet_ntop().
 std::vector<std::string> names_in_hosts(std::istream& hosts, const std::string& ip);
 // The names in the PTR records of a DNS response, as far as it is intact.
 std::vector<std::string> names_in_response(std::span<const unsigned char> response);
 
-class SystemHostNames final : public plugin::HostNames {
+class SystemHostNames final : public plugin::HostNames, public plugin::HostNameCheck {
  public:
-  using Lookup = std::vector<std::string> (*)(const std::string& text, bool reverse);
+  using Lookup = LookupResult (*)(const std::string& text, bool reverse);
   explicit SystemHostNames(Lookup lookup = lookup_name_or_address);
 
-  bool address_has_name(plugin::ByteView ip, plugin::View<plugin::ByteView> names) noexcept override;
+  bool address_has_name(plugin::ByteView ip, plugin::View<plugin::ByteView> names) noexcept override {
+    return check_address(ip, names).ok();
+  }
+  plugin::Status check_address(plugin::ByteView ip, plugin::View<plugin::ByteView> names) noexcept override;
 
  private:
   struct Shared;

@@ -49,7 +49,7 @@ struct NetOptions {
   Resolver::Lookup lookup = resolve;
   // What the channels were given as their Offload service. Borrowed; may be null.
   AuthOffload* offload = nullptr;
-  uint64_t tls_timeout_ns = 5'000'000'000;
+  uint64_t tls_timeout_ns = 10'000'000'000;  // as in etcd
   // Accepted connections' handshakes at a time; further connections are closed. An address that has fewer
   // than 8 is let in beyond the total.
   uint64_t max_handshakes = 4096;

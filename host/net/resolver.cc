@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "host/loop/lanes.h"
+#include "host/net/slow_answers.h"
 
 namespace quorate::host {
 
@@ -27,6 +28,7 @@ struct Resolver::Mailbox {
 // [loop] Who waits for which address.
 struct Resolver::Waiting {
   std::map<std::string, std::vector<Done>> by_address;
+  SlowAnswers<std::string, std::pair<Status, std::vector<SocketAddress>>> slow;
 
   void answer(const std::string& address, const Status& status, const std::vector<SocketAddress>& found) {
     auto at = by_address.find(address);
@@ -55,16 +57,27 @@ void Resolver::resolve(const std::string& address, Done done) {
       done(Status(Code::kBusy, address + ": too many name look-ups are in progress"), {});
     });
   }
-  all[address].push_back(std::move(done));
+  std::vector<Done>& waiters = all[address];
+  if (const auto* kept = waiting_->slow.find(address)) {
+    mailbox_->post([waiting = std::weak_ptr(waiting_), done = std::move(done), result = *kept]() mutable {
+      if (!waiting.expired()) done(result.first, result.second);
+    });
+  } else {
+    waiters.push_back(std::move(done));
+  }
   if (is_new) start(address);
 }
 
 void Resolver::start(const std::string& address) {
   // The answer may come when the resolver is gone, and what waited with it.
-  auto answer = [mailbox = mailbox_, waiting = std::weak_ptr(waiting_), address](
-                    const Status& status, std::vector<SocketAddress> found) {
-    mailbox->post([waiting, address, status, found = std::move(found)] {
-      if (auto w = waiting.lock()) w->answer(address, status, found);
+  auto answer = [mailbox = mailbox_, waiting = std::weak_ptr(waiting_), address,
+                 began = std::chrono::steady_clock::now()](const Status& status,
+                                                           std::vector<SocketAddress> found) {
+    mailbox->post([waiting, address, status, found = std::move(found), began] {
+      const auto w = waiting.lock();
+      if (!w) return;
+      if (status.ok() || status.code() == Code::kNotFound) w->slow.record(address, {status, found}, began);
+      w->answer(address, status, found);
     });
   };
   try {

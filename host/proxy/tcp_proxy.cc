@@ -152,13 +152,13 @@ class Dial : public std::enable_shared_from_this<Dial> {
         timeout_(timeout),
         done_(std::move(done)) {}
 
-  void start(Resolver* resolver, const std::string& endpoint) {
+  void start(Resolver* resolver, const std::string& endpoint, std::chrono::nanoseconds lookup_timeout) {
     if (!needs_lookup(endpoint)) {
       std::vector<SocketAddress> addresses;
       const Status status = resolve(endpoint, false, &addresses);
       return on_resolved(status, addresses);
     }
-    const uint64_t step = begin_step("the name lookup timed out");
+    const uint64_t step = begin_step(lookup_timeout, "the name lookup timed out");
     resolver->resolve(endpoint, [weak = weak_from_this(), step](const Status& status, const auto& addresses) {
       if (auto self = weak.lock(); self && self->step_ == step) self->on_resolved(status, addresses);
     });
@@ -166,8 +166,8 @@ class Dial : public std::enable_shared_from_this<Dial> {
 
  private:
   // A step ends by its result or by its timeout, whichever comes first; the other finds a later step.
-  uint64_t begin_step(const char* timeout_error) {
-    timer_.expires_after(timeout_);
+  uint64_t begin_step(std::chrono::nanoseconds timeout, const char* timeout_error) {
+    timer_.expires_after(timeout);
     timer_.async_wait([self = shared_from_this(), step = ++step_, timeout_error](const error_code&) {
       if (self->step_ == step) self->try_next(timeout_error);
     });
@@ -186,7 +186,7 @@ class Dial : public std::enable_shared_from_this<Dial> {
     if (next_ == addresses_.size()) return finish();
     const tcp::endpoint& address = addresses_[next_++];
     if (reaches(address, listener_)) return try_next(kOwnAddress);  // the name has changed since the start
-    const uint64_t step = begin_step("the connection attempt timed out");
+    const uint64_t step = begin_step(timeout_, "the connection attempt timed out");
     result_.socket.async_connect(address, [self = shared_from_this(), step](const error_code& error) {
       if (self->step_ != step) return;
       if (!error) return self->finish();
@@ -341,22 +341,25 @@ class TcpProxy::Impl {
     const size_t index = pick(tried);
     if (index == members_.size()) return log_limited("refused a client", remote, "no endpoint is reachable");
     tried[index] = true;
-    dial(&members_[index], [this, tunnel, remote, tried = std::move(tried)](DialResult result) {
+    const bool is_last = std::ranges::count(tried, false) == 0;
+    dial(&members_[index], is_last, [this, tunnel, remote, tried = std::move(tried)](DialResult result) {
       if (result.socket.is_open()) return tunnel->start(std::move(result.socket));
       if (result.is_local_failure) return log_limited("refused a client", remote, result.error);
       route(tunnel, remote, tried);
     });
   }
 
-  // Every dial, for a client or as a probe, updates the member's state.
-  void dial(Member* member, Dial::Done done) {
+  // Every dial, for a client or as a probe, updates the member's state. With `is_last` no other member is
+  // left to try, so a slow name server is worth waiting for.
+  void dial(Member* member, bool is_last, Dial::Done done) {
+    const std::chrono::nanoseconds min_lookup = std::chrono::seconds(is_last ? 30 : 0);
     auto on_done = [this, member, done = std::move(done)](DialResult result) {
       if (result.socket.is_open() || !result.is_local_failure)
         set_active(member, result.socket.is_open(), result.error);
       done(std::move(result));
     };
     std::make_shared<Dial>(loop_->context(), listener_, options_.dial_timeout, std::move(on_done))
-        ->start(&resolver_, member->address);
+        ->start(&resolver_, member->address, std::max(min_lookup, options_.dial_timeout));
   }
 
   void set_active(Member* member, bool active, const std::string& error) {
@@ -370,7 +373,7 @@ class TcpProxy::Impl {
     probe_timer_.async_wait([this](const error_code&) {
       for (Member& member : members_) {
         if (member.active || std::exchange(member.probing, true)) continue;
-        dial(&member, [&member](const DialResult&) { member.probing = false; });
+        dial(&member, true, [&member](const DialResult&) { member.probing = false; });
       }
       schedule_probes();
     });

@@ -25,6 +25,9 @@ constexpr size_t kMaxWaitingBytes = 256u << 10;  // received during the handshak
 constexpr std::string_view kUseHttps =
     "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\nThis port uses TLS: change http:// to "
     "https://\n";
+constexpr char kPeerCaAdvice[] =
+    "; it needs this member's CA in --peer-trusted-ca-file. To move a running cluster to TLS, follow "
+    "docs/operate/tls.md";
 
 ByteView view_of(std::string_view text) { return {text.data(), text.size()}; }
 
@@ -88,7 +91,7 @@ bool complete_records(std::string_view bytes, size_t* length) {
 }
 
 // The error in this thread's queue, with its usual cause.
-std::string explain_failure() {
+std::string explain_failure(bool accepts_peer = false) {
   const int reason = ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL ? ERR_GET_REASON(ERR_peek_error()) : 0;
   std::string text = openssl_error();
   if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
@@ -99,7 +102,8 @@ std::string explain_failure() {
   if (reason < SSL_AD_REASON_OFFSET) return text;
   const int alert = reason - SSL_AD_REASON_OFFSET;
   if ((alert >= SSL_AD_BAD_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN) || alert == SSL_AD_UNKNOWN_CA)
-    return "the other side rejected this member's certificate (" + text + ")";
+    return "the other side rejected this member's certificate (" + text + ")" +
+           (accepts_peer && alert == SSL_AD_UNKNOWN_CA ? kPeerCaAdvice : "");
   return "the other side ended the connection (" + text + ")";
 }
 
@@ -225,7 +229,9 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
       const int result = SSL_do_handshake(ssl_.get());
       if (result == 1) return check_peer();
       if (SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) return Status();
-      return Status(Code::kInvalid, handshake_.rejection.empty() ? explain_failure() : handshake_.rejection);
+      const bool accepts_peer = policy_->options().is_peer && setup_.side == Side::kServer;
+      return Status(Code::kInvalid,
+                    handshake_.rejection.empty() ? explain_failure(accepts_peer) : handshake_.rejection);
     });
   }
 

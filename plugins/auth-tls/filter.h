@@ -9,7 +9,7 @@ namespace quorate::tls {
 struct FilterSetup {
   std::shared_ptr<const CurrentPolicy> policy;
   plugin::Offload* offload = nullptr;  // null: handshakes run in the caller
-  plugin::HostNames* names = nullptr;
+  plugin::HostNameCheck* names = nullptr;
   plugin::Side side = plugin::Side::kServer;
   std::string remote_address;
   std::string server_name;

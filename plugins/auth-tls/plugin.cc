@@ -21,7 +21,7 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
       : options_(options),
         log_(services.log),
         offload_(plugin::service<plugin::Offload>(host)),
-        names_(plugin::service<plugin::HostNames>(host)),
+        names_(plugin::service<plugin::HostNameCheck>(host)),
         client_(services, options.client, options.protocol),
         peer_(services, options.peer, options.protocol) {}
 
@@ -84,7 +84,7 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
   const Options options_;
   plugin::Log* const log_;
   plugin::Offload* const offload_;
-  plugin::HostNames* const names_;
+  plugin::HostNameCheck* const names_;
   Endpoint client_, peer_;
 };
 

@@ -172,7 +172,8 @@ const std::string* Policy::find_revoked(const std::vector<std::string>& serials)
   return nullptr;
 }
 
-Status Policy::check_address(X509* certificate, const std::string& address, plugin::HostNames* names) const {
+Status Policy::check_address(X509* certificate, const std::string& address,
+                             plugin::HostNameCheck* names) const {
   if (!options_.is_peer || options_.skip_address_check || address.starts_with("unix:")) return {};
   const x509::Names listed = x509::alternative_names(certificate);
   const std::string ip = ip_of(address);
@@ -181,12 +182,18 @@ Status Policy::check_address(X509* certificate, const std::string& address, plug
   std::vector<plugin::ByteView> views;
   views.reserve(listed.dns.size());
   for (const std::string& name : listed.dns) views.emplace_back(name.data(), name.size());
-  if (names != nullptr && !views.empty() &&
-      names->address_has_name({ip.data(), ip.size()}, {views.data(), views.size()}))
-    return {};
+  if (names != nullptr && !views.empty()) {
+    const Status status = names->check_address({ip.data(), ip.size()}, {views.data(), views.size()});
+    if (status.ok()) return {};
+    if (status.code() != Code::kNotFound)
+      return Status(Code::kRetryable, describe(certificate) + "cannot be compared with the address " + ip +
+                                          ": " + status.text() +
+                                          "; check the name servers, or add the address to the certificate");
+  }
   return Status(Code::kInvalid, describe(certificate) +
                                     "has no subject alternative name that matches the address " + ip +
-                                    "; add one, or set --peer-skip-client-san-verification");
+                                    "; add one. Behind NAT, set --peer-skip-client-san-verification, which "
+                                    "accepts a trusted certificate from any address");
 }
 
 }  // namespace quorate::tls

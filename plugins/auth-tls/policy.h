@@ -60,7 +60,8 @@ class Policy {
   const std::string* find_revoked(const std::vector<std::string>& serials) const;
 
   // Whether a peer's verified certificate belongs to the address it connects from. May block for DNS.
-  plugin::Status check_address(X509* certificate, const std::string& address, plugin::HostNames* names) const;
+  plugin::Status check_address(X509* certificate, const std::string& address,
+                               plugin::HostNameCheck* names) const;
 
  private:
   plugin::Status configure(plugin::Side side, SSL_CTX* context);

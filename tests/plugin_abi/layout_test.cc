@@ -265,6 +265,7 @@ std::vector<Layout> optional_layouts() {
       {LAYOUT(FilterEnd), {}, {SLOT(FilterEnd, has_ended)}},
       {LAYOUT(MovableFilter), {}, {SLOT(MovableFilter, can_move)}},
       {LAYOUT(HostNames), {}, {SLOT(HostNames, address_has_name)}},
+      {LAYOUT(HostNameCheck), {}, {SLOT(HostNameCheck, check_address)}},
       {LAYOUT(BulkLoader), {}, {SLOT(BulkLoader, load), SLOT(BulkLoader, finish_load)}},
       {LAYOUT(SpaceReclaimer), {}, {SLOT(SpaceReclaimer, reclaim)}},
       {LAYOUT(CloseLog), {}, {SLOT(CloseLog, log_close)}},

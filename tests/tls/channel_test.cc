@@ -34,14 +34,15 @@ std::string text_of(ByteView bytes) { return {bytes.chars(), bytes.size}; }
 // DNS in which a look-up of "slow" waits for `slow_name`, and 127.0.0.1 is "db1" and "pod.cluster.test".
 std::mutex slow_name;
 std::atomic<int> slow_lookups = 0;
-std::vector<std::string> fake_lookup(const std::string& text, bool reverse) {
-  if (reverse) return {"pod.cluster.test."};
+LookupResult fake_lookup(const std::string& text, bool reverse) {
+  if (text == "failing") return std::nullopt;
+  if (reverse) return std::vector<std::string>{"pod.cluster.test."};
   if (text == "slow") {
     ++slow_lookups;
     const std::lock_guard wait(slow_name);
-    return {};
+    return std::vector<std::string>();
   }
-  return {text == "db1" || text == "localhost" ? "127.0.0.1" : "127.0.0.9"};
+  return std::vector<std::string>{text == "db1" || text == "localhost" ? "127.0.0.1" : "127.0.0.9"};
 }
 
 // The echo transport under an ALPN name.
@@ -64,7 +65,7 @@ class ChannelTest : public NetTest {
  protected:
   ChannelTest() {
     offload->start(&loop, 2);
-    services->offer_to_auth(offload.get(), &names);
+    services->offer_to_auth(offload.get(), &names, &names);
     write_text(dir / "ca.crt", ca.cert_pem);
     member.write(dir / "member");
     net_options.log = log.get();
@@ -468,6 +469,13 @@ TEST_F(ChannelTest, APeersCertificateMustMatchItsAddress) {
   EXPECT_TRUE(accepts(serve(mutual()), elsewhere)) << "clients connect from anywhere";
 }
 
+TEST_F(ChannelTest, AFailureOfDnsIsNotReportedAsAMismatch) {
+  const std::string address = serve(mutual(), ListenerRole::kPeer);
+  EXPECT_FALSE(accepts(address, presenting(ca.issue({.names = "DNS:db2,DNS:failing"}))));
+  EXPECT_TRUE(logs("the look-up of failing timed out or failed; check the name servers"));
+  EXPECT_TRUE(accepts(address, presenting(ca.issue({.names = "DNS:failing,DNS:db1"}))));
+}
+
 TEST_F(ChannelTest, AHandshakeThatWaitsForDnsDelaysNoOtherConnection) {
   const std::string peers = serve(mutual(), ListenerRole::kPeer), clients = serve(mutual());
   const TlsClientOptions shared = presenting(ca.issue({.names = "DNS:slow,DNS:db1"}));
@@ -482,7 +490,7 @@ TEST_F(ChannelTest, AHandshakeThatWaitsForDnsDelaysNoOtherConnection) {
 }
 
 TEST_F(ChannelTest, Ghsa6vch_StalledHandshakesTimeOut) {
-  EXPECT_EQ(NetOptions().tls_timeout_ns, 5'000 * kMs);
+  EXPECT_EQ(NetOptions().tls_timeout_ns, 10'000 * kMs);
   net_options.tls_timeout_ns = 100 * kMs;
   const std::string address = serve(mutual());
   Client silent(address), partial(address);

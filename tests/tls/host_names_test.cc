@@ -5,6 +5,8 @@
 
 #include <sstream>
 
+#include "host/net/slow_answers.h"
+
 namespace quorate::host {
 namespace {
 
@@ -15,6 +17,19 @@ TEST(HostNames, TheSystemResolvesLocalhost) {
   SystemHostNames names;
   const plugin::ByteView localhost("localhost", 9);
   EXPECT_TRUE(names.address_has_name({"127.0.0.1", 9}, {&localhost, 1}));
+}
+
+TEST(SlowAnswers, OnlySlowOnesAreKeptAndNotForLong) {
+  using Answers = SlowAnswers<int, int>;
+  Answers answers;
+  const Answers::Clock::time_point began, late = began + Answers::kSlow;
+  answers.record(1, 7, began, late);
+  answers.record(1, 8, began, late);
+  ASSERT_NE(answers.find(1, late), nullptr);
+  EXPECT_EQ(*answers.find(1, late), 8);
+  EXPECT_EQ(answers.find(1, late + Answers::kLifetime), nullptr);
+  answers.record(1, 9, late, late);
+  EXPECT_EQ(answers.find(1, late), nullptr) << "the resolver is fast again";
 }
 
 TEST(HostNames, EveryLineAndAliasOfTheHostsFileCounts) {

@@ -20,6 +20,7 @@ Instance::Instance(const Target& target, plugin::Offload* offload) {
   static auto* const names = new host::SystemHostNames;
   Host* services = hosts->emplace_back(plugin::make<Host>()).get();
   services->offer<plugin::HostNames>(names);
+  services->offer<plugin::HostNameCheck>(names);
   if (offload != nullptr) services->offer(offload);
   step("create()");
   root_ = target.create(services);

@@ -105,4 +105,16 @@ class HostNames {
   ~HostNames() = default;
 };
 
+// The same service, which also tells a mismatch from a failure of DNS. Hosts before 0.6.0 lack it.
+class HostNameCheck {
+ public:
+  static constexpr const char* kId = "quorate.host.name-check/1";
+  // [thread-safe] As address_has_name(). Errors: not_found if no name matches; retryable, with the cause, if
+  // a look-up timed out or failed. A look-up that ends late serves the next call.
+  virtual Status check_address(ByteView ip, View<ByteView> names) noexcept = 0;
+
+ protected:
+  ~HostNameCheck() = default;
+};
+
 }  // namespace quorate::plugin

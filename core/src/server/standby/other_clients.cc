@@ -71,9 +71,12 @@ class Census : public std::enable_shared_from_this<Census> {
     ClientCounts total;
     for (const auto& [id, member] : members_) {
       if (member.samples.size() < kRounds) {
+        const std::string& error = errors_[member.url];
+        const char* const advice = error.find("timed out") != error.npos
+                                       ? "try again, or see docs/operate/standby.md if that member is down"
+                                       : "check that yourself, and use --ignore-clients";
         findings.push_back("cannot tell whether the source's member " + member.name + " has clients (" +
-                           member.url + "/metrics: " + errors_[member.url] +
-                           "); check that yourself, and use --ignore-clients");
+                           member.url + "/metrics: " + error + "); " + advice);
         continue;
       }
       ClientCounts least = member.samples.front();
