@@ -18,8 +18,8 @@ target_compile_definitions(storage-faulty PRIVATE INNER_PLUGIN="$<TARGET_FILE:st
 
 quorate_add_tests(plugins WAITS SHARDS 2 TIMEOUT 900
   LIBRARIES OpenSSL::SSL OpenSSL::Crypto quorate_host quorate_test_server ${CMAKE_DL_LIBS}
-  DEPENDS quorate_node quorate-plugin-check auth-sound auth-never-completes auth-accepts-any-token auth-file
-          storage-faulty quorate_raft)
+  DEPENDS quorate_node quoratectl quorate-plugin-check auth-sound auth-never-completes auth-accepts-any-token
+          auth-file storage-faulty quorate_raft)
 target_link_libraries(test_plugins PRIVATE quorate_test_pki)
 set_property(SOURCE templates_test.cc PROPERTY COMPILE_DEFINITIONS QUORATE_CMAKE="${CMAKE_COMMAND}")
 # LMDB does its own I/O, so lmdb_engine_test.cc replaces some of libc's functions.

@@ -27,7 +27,7 @@ class AuthMember {
   explicit AuthMember(const std::string& toml, const std::vector<std::string>& flags = {}) {
     write_text(dir_ / "plugins.toml", "[storage]\nplugin = 'storage-memory'\n" + toml);
     const std::string peer = "http://127.0.0.1:" + std::to_string(free_port());
-    command.argv = {std::string(QUORATE_BINARY_DIR) + "/bin/quorate",
+    command.argv = {env_or("QUORATE_BIN", QUORATE_BINARY_DIR "/bin/quorate"),
                     "--data-dir=" + dir_ / "data",
                     "--plugins=" + dir_ / "plugins.toml",
                     "--listen-client-urls=" + url_,
