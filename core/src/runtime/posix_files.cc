@@ -72,6 +72,12 @@ auto retried(Call&& call) {
   return result;
 }
 
+using Location = PinnedDirectories::Location;
+
+int open_at(Location at, int flags) {
+  return retried([&] { return ::openat(at.directory, at.path, flags | O_CLOEXEC, 0600); });
+}
+
 class Descriptor {
  public:
   explicit Descriptor(int fd) : fd_(fd) {}
@@ -223,16 +229,16 @@ class PosixFile final : public plugin::Counted<File> {
 
 Status PosixFiles::open(const char* path, uint32_t flags, File** out) noexcept {
   bool write = (flags & (plugin::kOpenWrite | plugin::kOpenCreate | plugin::kOpenTruncate)) != 0;
-  int mode = O_CLOEXEC | O_NOCTTY | (write ? O_RDWR | O_NOFOLLOW : O_RDONLY);
+  int mode = O_NOCTTY | (write ? O_RDWR | O_NOFOLLOW : O_RDONLY);
   if ((flags & plugin::kOpenCreate) != 0) mode |= O_CREAT;
   if ((flags & plugin::kOpenExclusive) != 0) mode |= O_EXCL;
   if ((flags & plugin::kOpenTruncate) != 0) mode |= O_TRUNC;
   int direct = (flags & plugin::kOpenDirect) != 0 ? O_DIRECT : 0;
-  Descriptor fd(retried([&] { return ::open(path, mode | direct, 0600); }));
+  Descriptor fd(open_at(pins_.resolve(path), mode | direct));
   if (!fd.ok() && direct != 0 && errno == EINVAL) {
     unsupported_.fetch_add(1, std::memory_order_relaxed);
     // The failed attempt may have created the file.
-    fd = Descriptor(retried([&] { return ::open(path, mode & ~O_EXCL, 0600); }));
+    fd = Descriptor(open_at(pins_.resolve(path), mode & ~O_EXCL));
   }
   if (!fd.ok()) return failure("open", path, errno);
   struct ::stat s {};
@@ -243,20 +249,29 @@ Status PosixFiles::open(const char* path, uint32_t flags, File** out) noexcept {
 }
 
 Status PosixFiles::rename(const char* from, const char* to) noexcept {
-  return ::rename(from, to) == 0 ? Status() : failure("rename", from, errno);
+  const Location source = pins_.resolve(from), target = pins_.resolve(to);
+  if (::renameat(source.directory, source.path, target.directory, target.path) == 0) return {};
+  return failure("rename", from, errno);
 }
 
 Status PosixFiles::remove(const char* path) noexcept {
-  return ::remove(path) == 0 ? Status() : failure("remove", path, errno);
+  const Location at = pins_.resolve(path);
+  if (::unlinkat(at.directory, at.path, 0) == 0) return {};
+  if (errno == EISDIR && ::unlinkat(at.directory, at.path, AT_REMOVEDIR) == 0) return {};
+  return failure("remove", path, errno);
 }
 
 Status PosixFiles::link(const char* from, const char* to) noexcept {
-  return ::link(from, to) == 0 ? Status() : failure("link", to, errno);
+  const Location source = pins_.resolve(from), target = pins_.resolve(to);
+  if (::linkat(source.directory, source.path, target.directory, target.path, 0) == 0) return {};
+  return failure("link", to, errno);
 }
 
 Status PosixFiles::list(const char* directory, plugin::NameSink* sink) noexcept {
-  DIR* d = ::opendir(directory);
+  Descriptor fd(open_at(pins_.resolve(directory), O_RDONLY | O_DIRECTORY));
+  DIR* d = fd.ok() ? ::fdopendir(fd.get()) : nullptr;
   if (d == nullptr) return failure("list", directory, errno);
+  fd.detach();
   errno = 0;
   while (const dirent* entry = ::readdir(d)) {
     const char* name = entry->d_name;
@@ -269,35 +284,37 @@ Status PosixFiles::list(const char* directory, plugin::NameSink* sink) noexcept 
 }
 
 // Apart from stat(2): some sandboxes forbid statx(2).
-static uint64_t birth_ns(const char* path) {
+static uint64_t birth_ns(Location at) {
   struct ::statx s {};
-  if (::statx(AT_FDCWD, path, 0, STATX_BTIME, &s) != 0 || (s.stx_mask & STATX_BTIME) == 0) return 0;
+  if (::statx(at.directory, at.path, 0, STATX_BTIME, &s) != 0 || (s.stx_mask & STATX_BTIME) == 0) return 0;
   return static_cast<uint64_t>(s.stx_btime.tv_sec) * 1'000'000'000 + s.stx_btime.tv_nsec;
 }
 
 Status PosixFiles::stat(const char* path, FileStat* out) noexcept {
   struct ::stat s {};
-  if (::stat(path, &s) != 0) return failure("stat", path, errno);
+  const Location at = pins_.resolve(path);
+  if (::fstatat(at.directory, at.path, &s, 0) != 0) return failure("stat", path, errno);
   out->size = static_cast<uint64_t>(s.st_size);
   out->allocated = static_cast<uint64_t>(s.st_blocks) * 512;
   out->modified_unix_ns =
       static_cast<uint64_t>(s.st_mtim.tv_sec) * 1'000'000'000 + static_cast<uint64_t>(s.st_mtim.tv_nsec);
   out->is_directory = S_ISDIR(s.st_mode) ? 1 : 0;
   out->mode = s.st_mode & 07777;
-  if (out->struct_size > offsetof(FileStat, born_unix_ns)) out->born_unix_ns = birth_ns(path);
+  if (out->struct_size > offsetof(FileStat, born_unix_ns)) out->born_unix_ns = birth_ns(at);
   return {};
 }
 
 Status PosixFiles::make_dir(const char* path) noexcept {
-  if (::mkdir(path, 0700) == 0) return {};
+  const Location at = pins_.resolve(path);
+  if (::mkdirat(at.directory, at.path, 0700) == 0) return {};
   int error = errno;
   struct ::stat s {};
-  if (error == EEXIST && ::stat(path, &s) == 0 && S_ISDIR(s.st_mode)) return {};
+  if (error == EEXIST && ::fstatat(at.directory, at.path, &s, 0) == 0 && S_ISDIR(s.st_mode)) return {};
   return failure("mkdir", path, error);
 }
 
 Status PosixFiles::sync_dir(const char* path) noexcept {
-  Descriptor fd(retried([&] { return ::open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
+  Descriptor fd(open_at(pins_.resolve(path), O_RDONLY | O_DIRECTORY));
   if (!fd.ok()) return failure("open", path, errno);
   uint64_t began = clock_->monotonic_ns();
   bool ok = retried([&] { return ::fsync(fd.get()); }) == 0;
@@ -311,8 +328,7 @@ Status PosixFiles::sync_dir(const char* path) noexcept {
 }
 
 Status PosixFiles::lock(const char* path, File** out) noexcept {
-  Descriptor fd(
-      retried([&] { return ::open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY, 0600); }));
+  Descriptor fd(open_at(pins_.resolve(path), O_RDWR | O_CREAT | O_NOFOLLOW | O_NOCTTY));
   // Here busy means that another process holds the lock.
   if (!fd.ok() && class_of(errno) == Code::kBusy) return failure("open", path, errno, Code::kIo);
   if (!fd.ok()) return failure("open", path, errno);
@@ -323,6 +339,7 @@ Status PosixFiles::lock(const char* path, File** out) noexcept {
     bool held = errno == EAGAIN || errno == EACCES;
     return held ? failure("lock", path, errno, Code::kBusy) : failure("lock", path, errno);
   }
+  if (!pins_.on_locked(path)) return failure("open", path, errno, Code::kIo);
   *out = new PosixFile(this, fd.detach(), path, 0);
   return {};
 }
@@ -335,6 +352,7 @@ Status PosixFiles::free_space(const char* path, uint64_t* bytes) noexcept {
 }
 
 void* PosixFiles::query(const char* id) noexcept {
+  if (std::strcmp(id, PinnedDirectories::kId) == 0) return pins_.empty() ? nullptr : &pins_;
   return std::strcmp(id, plugin::Files::kId) == 0 ? static_cast<plugin::Files*>(this) : nullptr;
 }
 

@@ -17,6 +17,7 @@
 
 #include "base/recent_max.h"
 #include "quorate/runtime.h"
+#include "runtime/pinned_directories.h"
 
 namespace quorate {
 
@@ -52,12 +53,14 @@ class PosixFiles final : public plugin::Counted<plugin::Files> {
   void* query(const char* id) noexcept override;
 
   FileStats stats();  // [thread-safe]
+  PinnedDirectories& pins() { return pins_; }
 
  private:
   friend class PosixFile;
   void count_sync(uint64_t began_ns, bool ok, bool directory);
 
   Clock* const clock_;
+  PinnedDirectories pins_;
   std::atomic<uint64_t> bytes_read_{0};
   std::atomic<uint64_t> bytes_written_{0};
   std::atomic<uint64_t> unsupported_{0};
