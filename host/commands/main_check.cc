@@ -125,7 +125,8 @@ Status check_log(const Config& config) {
                   "--data-dir: " + node.data_directory +
                       " belongs to a member whose write-ahead log is gone" +
                       (node.wal_directory.empty() ? "" : " from " + node.wal_directory) +
-                      "; mount or restore the log, or start with an empty data directory");
+                      "; mount or restore the log. If it is lost, keep the directory: `quoratectl snapshot "
+                      "save --data-dir DIR --salvage FILE` saves the engine's data");
   }
   return Status(plugin::Code::kCorruption,
                 "--wal-dir: the log of the member in " + node.data_directory + " is " +

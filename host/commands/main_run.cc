@@ -222,6 +222,9 @@ class Run {
     environment.source = &source_;
     environment.new_sha256 = new_sha256;
     const NodeOptions& node = config_.node;
+    PosixFiles& files = machine().files;
+    files.pins().add(server::DataDir::member_of(files, node.data_directory));
+    files.pins().add(server::DataDir::wal_of(files, node.data_directory, node.wal_directory));
     wal_watchdog_ = std::make_unique<WalWatchdog>(
         sink_, node.wal_directory.empty() ? node.data_directory : node.wal_directory,
         std::chrono::nanoseconds(config_.values.signed_number("storage-call-timeout")));
@@ -336,7 +339,8 @@ class Run {
     say(LogLevel::kWarn, "data-dir used by this member must be removed",
         json_fields({{"data-dir", config_.node.data_directory},
                      {"to-rejoin",
-                      "remove the data directory, add the member again, and start it with "
+                      "check with `quoratectl status` that the remaining members are healthy and have the "
+                      "data; then move the data directory aside, add the member again, and start it with "
                       "--initial-cluster-state=existing"}}));
     drain(0);  // what came meanwhile could not be answered
   }

@@ -112,7 +112,7 @@ void copy_writable(const std::filesystem::path& from, const std::filesystem::pat
     copy_writable(entry, to / entry.path().filename());
 }
 
-Status copy_member(const NodeOptions& node, const std::string& scratch) {
+Status copy_member(const NodeOptions& node, const std::string& scratch, bool is_salvage) {
   FileSystem& files = machine().files;
   const std::string member = server::DataDir::member_of(files, node.data_directory),
                     wal = server::DataDir::wal_of(files, node.data_directory, node.wal_directory);
@@ -127,15 +127,19 @@ Status copy_member(const NodeOptions& node, const std::string& scratch) {
       return {Code::kBusy,
               node.data_directory + " or its log is in use; stop the member first, or ask its endpoint"};
   const std::filesystem::path copy = scratch + "/member";
+  const auto is_quarantined = [&](const std::filesystem::path& path) {
+    return is_salvage && (path.extension() == server::kAside || path.filename() == server::kNewLog);
+  };
   try {
     std::filesystem::create_directories(copy / "wal");
     for (const std::filesystem::path& path : std::filesystem::directory_iterator(member))
       if (const std::string name = path.filename();
-          server::DataDir::is_engine(name) || name == server::kIdentity)
+          server::DataDir::is_engine(name) || name == server::kIdentity || is_quarantined(path))
         copy_writable(path, copy / name);
     if (!std::filesystem::exists(wal)) return {};
     for (const std::filesystem::path& path : std::filesystem::directory_iterator(wal))
-      if (path.extension() == ".wal") copy_writable(path, copy / "wal" / path.filename());
+      if (path.extension() == ".wal" || is_quarantined(path))
+        copy_writable(path, copy / "wal" / path.filename());
   } catch (const std::filesystem::filesystem_error& error) {
     // copy_file() reports a full disk as an I/O error.
     uint64_t free = 0;
@@ -184,7 +188,7 @@ Status save_offline(const StoppedPaths& paths, const std::string& scratch, bool 
                     const std::function<void(std::string_view)>& output, SavedMember* out) {
   Config config;
   if (Status s = find_member(paths, &config); !s.ok()) return s;
-  if (Status s = copy_member(config.node, scratch); !s.ok()) return s;
+  if (Status s = copy_member(config.node, scratch, is_salvage); !s.ok()) return s;
   NodeOptions copy;
   copy.data_directory = scratch;
   return run_stopped(config, [&](const MigrateEnvironment& environment) {

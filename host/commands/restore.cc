@@ -59,7 +59,7 @@ class DataLoader {
       log_->write(LogLevel::kWarn, kCaller,
                   "--initial-cluster-state=existing is ignored, because a restore forms a new cluster of the "
                   "members in --initial-cluster; to join a running cluster, start without --restore-from and "
-                  "with an empty --data-dir",
+                  "with a new --data-dir",
                   "{}");
     }
     return run("restored",

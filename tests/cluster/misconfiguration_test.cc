@@ -17,7 +17,7 @@ TEST_F(MisconfigurationTest, DifferentTokensAreNamedAsACauseOfTheMismatch) {
   rig.start_all();
   ASSERT_TRUE(runs_until([&] { return logged("a member refuses this one"); })) << rig.logs();
   for (const char* text : {"cluster ID mismatch", "--initial-cluster-token",
-                           "--initial-cluster-state existing", "ran alone", "delete the data directory"})
+                           "--initial-cluster-state existing", "ran alone", "move the data directory aside"})
     EXPECT_TRUE(logged(text)) << text << "\n" << rig.logs();
 }
 

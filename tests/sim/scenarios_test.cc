@@ -71,6 +71,17 @@ class Scenario {
     }
   }
 
+  void move_directories_away_and_back() {
+    start_writers(4, 100, 100 * kMs);
+    for (int round = 0; round < 8; ++round) {
+      server::LogAppender& appender = *replica(round == 0 ? leader_ : dice_.below(rig_.size())).appender;
+      appender.set_directory_error(appender.directory_error().empty() ? "gone" : "");
+      ASSERT_TRUE(round != 0 || wait([&] { return rig_.leader() != leader_; }));
+      rig_.time.run_for(dice_.below(2 * kSecond));
+    }
+    for (size_t i = 0; i < rig_.size(); ++i) replica(i).appender->set_directory_error("");
+  }
+
   void lose_the_leaders_large_packets() {
     start_writers(3, 4000, 400 * kMs);
     const auto limit_packets = [&](uint64_t bytes) {
@@ -196,6 +207,9 @@ void run_seeds(void (Scenario::*body)()) {
 
 TEST(Scenarios, ARunningMemberThatIsRemovedStops) { run_seeds(&Scenario::remove_running_member); }
 TEST(Scenarios, OldMembersStopBesideAForcedCluster) { run_seeds(&Scenario::force_new_cluster); }
+TEST(Scenarios, MembersResumeWhenTheirDirectoriesReturn) {
+  run_seeds(&Scenario::move_directories_away_and_back);
+}
 TEST(Scenarios, ALeaderThatCommitsNothingResigns) { run_seeds(&Scenario::lose_the_leaders_large_packets); }
 TEST(Scenarios, ALargeLogIsTrimmedOnceNoMemberNeedsIt) { run_seeds(&Scenario::write_a_large_log); }
 TEST(Scenarios, HundredsOfWritersShareBatchesAndSurviveACrash) {

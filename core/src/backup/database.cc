@@ -229,8 +229,9 @@ Status Database::load(const Load& load, const std::function<Status(plugin::ByteV
     if (QUORATE_MUTANT(79) && !value.empty() && record.revision.main - 2 == last) ++last;
     if (!load.allow_gaps &&
         (record.revision.main - 1 > last || (value.empty() && record.revision.main > last))) {
-      return Status(Code::kCorruption, "the database is damaged: revision " + std::to_string(last + 1) +
-                                           " is missing; --skip-hash-check restores the rest");
+      return Status(Code::kCorruption,
+                    "the database is damaged: revision " + std::to_string(last + 1) +
+                        " is missing; if there is no other backup, --skip-hash-check restores the rest");
     }
     last = std::max(last, record.revision.main);
     if (value.empty()) return Status();

@@ -7,6 +7,7 @@
 #include "base/buggify.h"
 #include "base/mutant.h"
 #include "mvcc/index/index_records.h"
+#include "runtime/pinned_directories.h"
 #include "telemetry/log.h"
 
 namespace quorate::mvcc {
@@ -444,9 +445,12 @@ void EngineWriter::start_sync() {
   job->store = store_;
   runtime_.executor->offload(
       Lane::kEngineSync,
-      [job, number = written_number_, clock = limits_.stopwatch] {
+      [job, number = written_number_, clock = limits_.stopwatch, files = runtime_.files] {
         const uint64_t began = clock->monotonic_ns();
-        job->status = job->store->sync(number);
+        // A sync in a deleted directory would fail the engine, whose open files may be the only copy.
+        const plugin::Status found = verify_directories(files);
+        job->status =
+            found.ok() ? job->store->sync(number) : plugin::Status(plugin::Code::kRetryable, found.text());
         job->took_ns = clock->monotonic_ns() - began;
         job->disk_size = job->store->approximate_size();
       },
@@ -607,6 +611,8 @@ void EngineWriter::try_reopen() {
   runtime_.executor->offload(
       Lane::kEngine,
       [this, job] {
+        // The path would lead to nothing, or to other data.
+        if (job->status = verify_directories(runtime_.files); !job->status.ok()) return;
         // A full disk fails the reopening of most engines, and with it every cold read: look before closing.
         uint64_t free = 0;
         if (job->store && job->space_needed != 0 && runtime_.files != nullptr &&

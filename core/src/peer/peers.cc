@@ -35,14 +35,11 @@ constexpr char kProxyAdvice[] =
 // What an operator can do about a refused Hello. Neither side can tell which of the causes it is.
 LogField advice_for(std::string_view refusal) {
   constexpr std::string_view kOtherCluster =
-      "the two members were initialized for different clusters. If one was added with `member add` and "
-      "started "
-      "without --initial-cluster-state existing, delete its data directory and start it with that flag. If "
-      "--initial-cluster or --initial-cluster-token differed between them at their first start, or one ran "
-      "alone "
-      "before, make the flags equal and delete the data directory of the member that was started wrongly "
-      "(save "
-      "its keys first if clients wrote to it). After a restore, restore all members from the same file";
+      "the two members were initialized for different clusters, and both log this. Delete nothing: first "
+      "compare their keys, to find the one that was started wrongly. It lacked --initial-cluster-state "
+      "existing after `member add`, had another --initial-cluster or --initial-cluster-token at its first "
+      "start, or ran alone before. Only on that member, move the data directory aside, correct the flags and "
+      "start again. After a restore, restore all members from the same file";
   const bool other_cluster = refusal.find(kOtherClusterText) != std::string_view::npos;
   return LogField::if_present("action", other_cluster ? kOtherCluster : std::string_view());
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "server/disk/force_marker.h"
 #include "server/disk/member_check.h"
 #include "server/disk/rollback_guard.h"
 #include "server/state/members_record.h"
@@ -24,12 +25,26 @@ LogNote note_from(const wal::Recovered& log) {
   return {log.metadata, log.hard_state.term, members_in(log), {}, {}};
 }
 
+// Empty if the list is malformed, which restore() reports.
+Membership membership_in(const wal::Recovered& log) {
+  Membership members;
+  return decode_members(members_in(log), &members) ? members : Membership();
+}
+
+std::string force_hint(const NodeOptions& options) {
+  return options.force_new_cluster
+             ? ". If other members are running, remove --force-new-cluster, which prevents a repair from them"
+             : "";
+}
+
 }  // namespace
 
 Status Bootstrap::open() {
   const NodeOptions& options = replica_.options;
   if (Status s = replica_.data_dir.open(files(), options.data_directory, options.wal_directory); !s.ok())
     return s;
+  const ForceMarker marker(files(), replica_.data_dir);
+  if (Status s = options.force_new_cluster ? Status() : marker.remove(); !s.ok()) return s;
   LogNote note;
   Status status = read_note(files(), replica_.data_dir.path(kNewLog), &note);
   if (status.code() != Code::kNotFound) {
@@ -37,11 +52,13 @@ Status Bootstrap::open() {
     if (status = renew_log(note); !status.ok()) return status;
   }
   status = open_existing();
-  if (status.ok()) warn_if_initial_cluster_differs();
+  if (status.ok() && !warn_if_peer_urls_differ()) warn_if_initial_cluster_differs();
   if (status.code() != Code::kNotFound) return status;
   status = replace_lost_log();
   if (status.ok()) return open_existing();
   if (status.code() != Code::kNotFound) return status;
+  // A new member has no data to continue with. Forced, it would serve an empty store under its cluster's id.
+  if (Status s = options.force_new_cluster ? marker.write(Index(), {}) : Status(); !s.ok()) return s;
   if (options.join_existing) {
     if (replica_.environment.dialer == nullptr)
       return Status(Code::kUnsupported, "a running cluster cannot be joined without a peer transport");
@@ -136,9 +153,11 @@ Status Bootstrap::open_existing() {
   log_info(replica_.runtime.log, "the write-ahead log was read",
            {{"last-term", log.last.term}, {"last-index", log.last.index}});
 
+  if (status = decide_force(log); !status.ok()) return status;
   mvcc::Recovered recovered;
   status = open_store(log, &recovered);
-  if (!status.ok() && recovered.applied > log.last.index) {
+  if (!status.ok() &&
+      (recovered.applied > log.last.index || (status.code() == Code::kCorruption && has_newer_engine(log)))) {
     open_log = nullptr;
     status = replace_older_log(status, log);
     return status.ok() ? open_existing() : status;
@@ -173,7 +192,12 @@ Status Bootstrap::open_store(const wal::Recovered& log, mvcc::Recovered* recover
     return mvcc::Store::open(replica_.runtime, replica_.environment.engine, path, options.engine_options,
                              store, store_events_(), &replica_.store, recovered);
   };
-  return open_checked_store(files(), replica_.data_dir, log, replica_.store_options(), open);
+  mvcc::StoreOptions store = replica_.store_options();
+  if (forces_) {  // the member is ready only when the engine has synced the removals
+    store.sync_entries = 1;
+    store.sync_pause_ns = 0;
+  }
+  return open_checked_store(files(), replica_.data_dir, log, store, open);
 }
 
 // Rebuilds the replicated state and the Raft core from what was recovered.
@@ -193,7 +217,7 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   replica_.base_members = log.base.members;
   if (Status s = replica_.restore_state(recovered); !s.ok()) return s;
   replica_.wal->require_version(wal_version_for_entries(log.entries));
-  if (options.force_new_cluster) {
+  if (forces_) {
     if (Status s = force_new_cluster(&log); !s.ok()) return s;
   }
   replica_.ids = std::make_unique<api::IdGenerator>(MemberId(membership.self),
@@ -225,6 +249,35 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   return {};
 }
 
+// Silent members never renew the flag, because late ones look like lost ones.
+Status Bootstrap::decide_force(const wal::Recovered& log) {
+  if (!replica_.options.force_new_cluster) return {};
+  bool is_used_up = false;
+  if (Status s = ForceMarker(files(), replica_.data_dir).is_used_up(log, membership_in(log), &is_used_up);
+      !s.ok())
+    return s;
+  forces_ = !is_used_up;
+  if (forces_) return {};
+  log_warn(replica_.runtime.log,
+           "--force-new-cluster is ignored, because it was already set before the current members were added",
+           {{"action",
+             "remove the flag. If the majority is lost for good, start this member once without the flag, "
+             "and then with it"}});
+  return {};
+}
+
+void Bootstrap::remember_force(const wal::Recovered& log) const {
+  std::vector<uint64_t> ids;
+  for (const Membership& members : {membership_in(log), replica_.membership}) {
+    for (const auto& [id, info] : members.members()) ids.push_back(id);
+  }
+  // A full disk must not prevent the start.
+  if (Status s = ForceMarker(files(), replica_.data_dir).write(log.last.index, ids); !s.ok())
+    log_error(replica_.runtime.log,
+              "cannot record the use of --force-new-cluster; remove the flag before you add members",
+              {{"error", s.text()}});
+}
+
 // Continues as the only member. Membership changes that the engine does not hold yet are skipped; the first
 // entry that this member proposes as leader removes the others for good.
 Status Bootstrap::force_new_cluster(wal::Recovered* log) {
@@ -239,8 +292,10 @@ Status Bootstrap::force_new_cluster(wal::Recovered* log) {
   if (!log->base.index) {
     return Status(Code::kInvalid,
                   "--force-new-cluster: this member has not received its data from the others yet, and would "
-                  "start empty: use the data directory of another member, or a backup");
+                  "start empty: use the data directory of another member, or a backup. " +
+                      std::string(kQuarantineHint));
   }
+  remember_force(*log);
   MemberInfo self = *known;
   for (const auto& [id, info] : membership.members()) {
     if (id != membership.self) result_.dropped_members.set(info);
@@ -261,6 +316,27 @@ Status Bootstrap::force_new_cluster(wal::Recovered* log) {
   return {};
 }
 
+bool Bootstrap::warn_if_peer_urls_differ() const {
+  const MemberInfo* self = replica_.membership.find(replica_.membership.self);
+  const std::vector<std::string>& given = replica_.options.peer_urls;
+  // A restart may leave the flag at its default.
+  if (self == nullptr || replica_.membership.members().size() < 2 || given.empty() ||
+      given.front() == "http://localhost:2380" || std::ranges::is_permutation(given, self->peer_urls))
+    return false;
+  std::string action =
+      "none if the stored URLs are right. Otherwise keep the data, and run `quoratectl member update " +
+      api::to_hex(self->id) + " --peer-urls=";
+  for (const std::string& url : given) action.append(url).append(&url == &given.back() ? "`" : ",");
+  action +=
+      ". That needs a leader: if there is none, restore the old flags, and change one member at a time. For "
+      "https, see docs/operate/tls.md";
+  log_warn(replica_.runtime.log,
+           "--initial-advertise-peer-urls is ignored because the data directory is initialized; the other "
+           "members use the stored URLs",
+           {{"stored-peer-urls", self->peer_urls}, {"action", action}});
+  return true;
+}
+
 void Bootstrap::warn_if_initial_cluster_differs() const {
   const NodeOptions& options = replica_.options;
   // Without the flag, the list holds this member alone.
@@ -270,46 +346,60 @@ void Bootstrap::warn_if_initial_cluster_differs() const {
   for (const auto& [id, info] : replica_.membership.members())
     stored.insert(info.peer_urls.begin(), info.peer_urls.end());
   if (given == stored) return;
-  log_warn(
-      replica_.runtime.log,
-      "--initial-cluster is ignored because the data directory is initialized, and it differs from the "
-      "stored members",
-      {{"initial-cluster-peer-urls", std::vector(given.begin(), given.end())},
-       {"stored-peer-urls", std::vector(stored.begin(), stored.end())},
-       {"action",
-        "none if the members were changed with `etcdctl member`; to form the cluster of the flag instead, "
-        "start with an empty --data-dir"}});
+  log_warn(replica_.runtime.log,
+           "--initial-cluster is ignored because the data directory is initialized, and it differs from the "
+           "stored members",
+           {{"initial-cluster-peer-urls", std::vector(given.begin(), given.end())},
+            {"stored-peer-urls", std::vector(stored.begin(), stored.end())},
+            {"action",
+             "none if the members were changed with `quoratectl member`. Otherwise keep the data: change "
+             "peer URLs with `quoratectl member update`, and add members with `quoratectl member add`"}});
 }
 
 // ---- Replacing what is damaged or lost
 
-bool Bootstrap::has_other_members(std::string_view members) const {
+// A learner never leads, and so cannot send a snapshot.
+bool Bootstrap::has_other_voters(const LogNote& note) const {
   Membership known;
   return replica_.environment.dialer != nullptr && !replica_.options.force_new_cluster &&
-         decode_members(members, &known) && known.members().size() > 1;
+         decode_members(note.members, &known) &&
+         std::ranges::any_of(known.members(), [&](const auto& member) {
+           return member.first != note.metadata.member.value && !member.second.is_learner;
+         });
+}
+
+// The log names an engine that is gone, and another one has data, which must not be taken for garbage.
+bool Bootstrap::has_newer_engine(const wal::Recovered& log) const {
+  plugin::FileStat stat;
+  std::string other;
+  return files().stat(replica_.data_dir.path(log.base.directory).c_str(), &stat).code() == Code::kNotFound &&
+         replica_.data_dir.find_used_engine(&other).ok() && !other.empty();
 }
 
 Status Bootstrap::unrecoverable(const Status& why) const {
-  return Status(Code::kCorruption, std::string(why.text()) +
-                                       "; there is no other member to recover from. Restore " +
-                                       replica_.options.data_directory +
-                                       ", with the log, from a copy. Without one, " + kSalvageHint);
+  return Status(
+      Code::kCorruption,
+      std::string(why.text()) +
+          "; there is no other member to recover from. First move the damaged files aside. Restore " +
+          replica_.options.data_directory + ", with the log, from a copy. Without one, " + kSalvageHint +
+          force_hint(replica_.options));
 }
 
 // A damaged log is never guessed at, but the other members have what it held.
 Status Bootstrap::replace_damaged_log(const Status& why, const wal::Recovered& log) {
   LogNote note = note_from(log);
-  if (identify(&note) && has_other_members(note.members)) return begin_new_log(why.text(), note);
-  return {Code::kCorruption, std::string(why.text()) +
-                                 "; nothing was changed. Restore the data directory from a copy, or " +
-                                 std::string(kReplaceMember) + ". Otherwise " + kSalvageHint};
+  if (identify(&note) && has_other_voters(note)) return begin_new_log(why.text(), note);
+  return {Code::kCorruption,
+          std::string(why.text()) +
+              "; nothing was changed. Move the data directory aside and restore it from a copy, or " +
+              std::string(kReplaceMember) + ". Otherwise " + kSalvageHint + force_hint(replica_.options)};
 }
 
 // The engine holds entries that the log lacks: the log's end is gone, or an older log came back. The member
 // has forgotten what it acknowledged, as with a damaged log.
 Status Bootstrap::replace_older_log(const Status& why, const wal::Recovered& log) {
   LogNote note = note_from(log);
-  if (!identify(&note) || !has_other_members(note.members)) return unrecoverable(why);
+  if (!identify(&note) || !has_other_voters(note)) return unrecoverable(why);
   return begin_new_log(why.text(), note);
 }
 
@@ -332,22 +422,25 @@ Status Bootstrap::replace_lost_log() {
   plugin::FileStat stat;
   const bool lost = !moved && (flag.empty() || files().stat((directory + "/lock").c_str(), &stat).ok());
   LogNote note;
-  if (lost && identify(&note) && has_other_members(note.members)) return begin_new_log(why, note);
+  if (lost && identify(&note) && has_other_voters(note)) return begin_new_log(why, note);
   data_dir.leave_as_found();
   const std::string where = !moved ? "elsewhere (is its disk mounted?) or lost"
                             : kept.log_directory.empty()
                                 ? "in " + data_dir.path("wal") + ", without --wal-dir"
                                 : "in " + kept.log_directory + ": give --wal-dir";
-  return Status(Code::kCorruption,
-                why + ". The log is " + where +
-                    "; nothing was changed. If it is lost, restore both from one copy, or " +
-                    std::string(kReplaceMember) + ". Otherwise " + kSalvageHint);
+  return Status(Code::kCorruption, why + ". The log is " + where +
+                                       "; nothing was changed. If it is lost, move the data directory aside "
+                                       "and restore both from one copy, or " +
+                                       std::string(kReplaceMember) + ". Otherwise " + kSalvageHint +
+                                       force_hint(replica_.options));
 }
 
 Status Bootstrap::begin_new_log(const std::string& why, const LogNote& note) {
-  log_error(replica_.runtime.log, why +
-                                      "; starting a new log and recovering from the other members. The old "
-                                      "files (*.damaged) are kept until that is done");
+  log_error(replica_.runtime.log,
+            why +
+                "; starting a new log and recovering from the other members. The old "
+                "files (*.damaged) are kept until that is done. If the others are lost, stop this member: " +
+                kSalvageHint);
   if (Status s = write_note(files(), replica_.data_dir.path(kNewLog), note); !s.ok()) return s;
   return renew_log(note);
 }
@@ -367,10 +460,13 @@ Status Bootstrap::renew_log(const LogNote& note) {
 // It starts with an empty store, refuses clients, and asks for a snapshot.
 Status Bootstrap::replace_state(const Status& why, const wal::Recovered& log, mvcc::Recovered* recovered) {
   if (why.code() != Code::kCorruption) return why;
-  if (!has_other_members(members_in(log))) return unrecoverable(why);
+  const bool log_is_complete = log.base.term <= Term(1) && log.start.index == log.base.index;
+  const bool can_replay =
+      log_is_complete && !replica_.options.force_new_cluster && membership_in(log).members().size() > 1;
+  if (!can_replay && !has_other_voters(note_from(log))) return unrecoverable(why);
   if (Status s = replica_.data_dir.remove_others(log.base.directory); !s.ok()) return s;
   if (Status s = files().make_dir(replica_.data_dir.path(log.base.directory).c_str()); !s.ok()) return s;
-  if (log.base.term <= Term(1) && log.start.index == log.base.index) {
+  if (log_is_complete) {
     result_.replay_until = log.last.index;
     return replay_log(why, log, recovered);
   }

@@ -57,11 +57,15 @@ class Bootstrap {
   plugin::Status open_existing();
   plugin::Status open_store(const wal::Recovered& log, mvcc::Recovered* recovered);
   plugin::Status restore(wal::Recovered log, const mvcc::Recovered& recovered);
+  plugin::Status decide_force(const wal::Recovered& log);
+  void remember_force(const wal::Recovered& log) const;
   plugin::Status force_new_cluster(wal::Recovered* log);
   void warn_if_initial_cluster_differs() const;
+  bool warn_if_peer_urls_differ() const;
 
   // ---- Replacing what is damaged or lost
-  bool has_other_members(std::string_view members) const;
+  bool has_other_voters(const LogNote& note) const;
+  bool has_newer_engine(const wal::Recovered& log) const;
   plugin::Status unrecoverable(const plugin::Status& why) const;
   plugin::Status replace_damaged_log(const plugin::Status& why, const wal::Recovered& log);
   plugin::Status replace_older_log(const plugin::Status& why, const wal::Recovered& log);
@@ -81,6 +85,7 @@ class Bootstrap {
   const std::function<mvcc::Store::Events()> store_events_;
   std::unique_ptr<Joiner> joiner_;
   OpenResult result_;
+  bool forces_ = false;  // --force-new-cluster is set, and not used up
 };
 
 }  // namespace quorate::server

@@ -108,7 +108,10 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
   out->gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", wal.bytes_written);
   out->gauge("quorate_wal_size_bytes", "Disk space of the WAL's segments and spares.", wal.bytes_on_disk);
   out->gauge("quorate_disk_full", "1 while the disk of the WAL or of the engine is full.",
-             replica.member_health->is_out_of_space());
+             replica.appender->is_full() || replica.member_health->facts().engine_is_full);
+  out->gauge("quorate_data_directory_lost",
+             "1 while the member's directory or that of its WAL is moved or deleted.",
+             replica.member_health->facts().directory_is_lost);
 }
 
 void write_store(const Replica& replica, ServiceContext& context, MetricsWriter* out) {

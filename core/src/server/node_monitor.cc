@@ -36,6 +36,7 @@ void NodeMonitor::probe(Probe probe, ProbeDone done) {
   if (const auto error = context_.admin().standby_error()) return done(error->text);
   if (probe == Probe::kSerializableRead)
     return done(context_.requests().serves_local_reads() ? std::string() : member_is_behind().text);
+  if (replica_.member_health->facts().directory_is_lost) return done(directory_is_gone().text);
   if (replica_.member_health->is_leaderless()) return done(api::rpc_error(api::Error::kNoLeader).text);
   if (replica_.member_health->is_unready()) return done(member_is_behind().text);
   if (const std::string outage = context_.standby().outage(); !outage.empty()) return done(outage);

@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "peer/methods.h"
 #include "server/disk/log_repair.h"
 #include "server/rpc/dispatcher.h"
@@ -164,6 +165,7 @@ void StateRepair::install(Received received) {
   if (!status.ok()) return hooks_.on_fatal(status.text());
   replica_.hub->replace_store(*replica_.store);
   self_check_->reset();
+  replica_.known_damage.clear();
   replica_.pipeline->install({received.meta, replica_.store_directory, received.members});
   ++replica_.metrics->installed_snapshots;
   hooks_.on_installed();
@@ -221,15 +223,34 @@ void StateRepair::on_contradicted() {
   if (!told) log_error(replica_.runtime.log, kText);
 }
 
-// What is on this member's disk is not what was written there. Alone there is nothing better to be had: who
-// asks for a record that is damaged or missing is told, everything else is served.
+// A connected voter that has had the data: a joining member publishes its name only after its snapshot.
+bool StateRepair::has_source() const {
+  if (!replica_.cluster) return false;
+  if (QUORATE_MUTANT(155)) return !replica_.cluster->alone();
+  if (replica_.raft->leader() && !replica_.raft->is_leader()) return true;
+  for (const auto& [id, info] : replica_.membership.members()) {
+    if (id == replica_.membership.self || info.is_learner || info.name.empty()) continue;
+    if (replica_.cluster->connected_since_ns(MemberId(id)) != 0) return true;
+  }
+  return false;
+}
+
+void StateRepair::tick() {
+  if (!replica_.known_damage.empty() && has_source())
+    rebuild(std::exchange(replica_.known_damage, {}), replica_.store->applied());
+}
+
+// Until there is a source, only the reads of a damaged or missing record fail.
 void StateRepair::on_damage(const std::string& why) {
   ++replica_.metrics->damage_reports;
-  if (replica_.cluster && !replica_.cluster->alone()) return rebuild(why, replica_.store->applied());
+  if (replica_.health == StateHealth::kRebuilding || has_source())
+    return rebuild(why, replica_.store->applied());
   if (std::exchange(replica_.known_damage, why) == why) return;
-  const std::string text = "the storage engine has lost data: " + why +
-                           "; there is no other member to recover from: copy the data directory and the log, "
-                           "then restore from a backup";
+  const std::string text =
+      "the storage engine has lost data: " + why +
+      "; there is no other member to recover from at present, so this one serves what is intact. If no other "
+      "voter has the data, copy the readable keys before you stop this member, keep its data directory and "
+      "log, and restore a backup into a new directory";
   log_error(replica_.runtime.log, text);
 }
 

@@ -32,6 +32,8 @@ class StateRepair {
   void assemble(Index replay_until, const std::string& damaged_store);
   // Asks the leader for a snapshot, again and again, for as long as the state or the log is lost.
   void ask_for_snapshot();
+  // To be called periodically: starts a repair that has waited for a source.
+  void tick();
   // Cancels the timer, and closes the stores that were replaced.
   void close();
 
@@ -66,6 +68,7 @@ class StateRepair {
   void offer_snapshot(MemberId member, const raft::SnapshotMeta& meta);
   void install(Received received);
   void drop_damaged();
+  bool has_source() const;
   void on_verdict(Verdict verdict, Index index);
   void on_other_contents(Verdict verdict, const mvcc::Proof& own);
   void set_health(StateHealth health, Index index);

@@ -47,7 +47,7 @@ ApplyQueue::Events Server::apply_events() {
     standby_.update();
   };
   events.on_state_lost = [this](const std::string& why) {
-    replica_.cluster->alone() ? fatal(why) : repair_.rebuild(why, replica_.store->applied());
+    replica_.is_only_voter() ? fatal(why) : repair_.rebuild(why, replica_.store->applied());
   };
   events.on_members_changed = [this] {
     on_members_changed();
@@ -124,6 +124,8 @@ void Server::on_removed() {
 void Server::housekeeping() {
   const uint64_t now = replica_.now_ns();
   replica_.member_health->sample_disks();
+  directory_monitor_.tick();
+  repair_.tick();
   end_stalled_calls();
   permit_exit();
   peer_service_.responses().tick();

@@ -15,6 +15,7 @@
 
 #include "quorate/node.h"
 #include "server/bootstrap.h"
+#include "server/disk/directory_monitor.h"
 #include "server/leases/lease_keeper.h"
 #include "server/node_monitor.h"
 #include "server/peer_service.h"
@@ -90,6 +91,8 @@ class Server final : public Node {
   PeerService peer_service_;
   NodeMonitor monitor_{replica_, context_, repair_};
   Standby standby_{replica_, context_, [this] { leases_->take_over(); }};
+  DirectoryMonitor directory_monitor_{
+      replica_.runtime, [this](const std::string& error) { replica_.appender->set_directory_error(error); }};
   std::unique_ptr<Compactor> compactor_;
   const uint64_t started_ns_ = replica_.now_ns();
   TimerId housekeeping_timer_ = 0;

@@ -120,7 +120,8 @@ std::function<Status(plugin::Store*)> load_kept(FileSystem* files, const std::st
     if (status.code() == Code::kNotFound)
       return Status(Code::kCorruption, path +
                                            " is missing, and the log starts after it: restore it from a "
-                                           "copy, or remove this member from its cluster and add it again");
+                                           "copy, or, if the other members are healthy, remove this member "
+                                           "from its cluster and add it again");
     return status.ok() ? load_file(file.get(), path, store) : status;
   };
 }

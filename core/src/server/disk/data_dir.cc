@@ -4,6 +4,8 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "runtime/pinned_directories.h"
+
 namespace quorate::server {
 namespace {
 
@@ -127,6 +129,7 @@ Status DataDir::list(std::vector<std::string>* names) {
 }
 
 Status DataDir::new_engine_directory(std::string_view engine, std::string* name) {
+  if (Status s = verify_directories(files_); !s.ok()) return s;  // an engine may open it by its path
   std::vector<std::string> names;
   if (Status s = list(&names); !s.ok()) return s;
   unsigned long long highest = 0;

@@ -13,7 +13,6 @@ using plugin::Status;
 
 constexpr uint64_t kMaxNote = 1u << 20;
 constexpr size_t kChecksum = 4;
-constexpr std::string_view kAside = ".damaged";  // behind the names of what was put aside
 
 std::string encode(const LogNote& note) {
   wire::Writer out;
@@ -111,6 +110,30 @@ Status put_aside(FileSystem& files, const std::string& member_directory, const s
   if (!status.ok()) return status;
   if (Status s = files.sync_dir(wal_directory.c_str()); !s.ok()) return s;
   return files.sync_dir(member_directory.c_str());
+}
+
+Status undo_quarantine(FileSystem& files, const std::string& member_directory,
+                       const std::string& wal_directory, bool drops_current) {
+  for (const std::string& directory : {member_directory, wal_directory}) {
+    Status status;
+    // The names are sorted, so each comes before its quarantined version.
+    for (const std::string& name : list_names(files, directory, &status)) {
+      const std::string path = directory + "/" + name;
+      if (name.ends_with(kAside)) {
+        const std::string original = path.substr(0, path.size() - kAside.size());
+        if (DataDir::is_engine(name.substr(0, name.size() - kAside.size())))
+          (void)remove_tree(files, original);
+        status = files.rename(path.c_str(), original.c_str());
+      } else if (drops_current && DataDir::is_engine(name)) {
+        status = remove_tree(files, path);
+      } else if (drops_current && name.ends_with(".wal")) {
+        status = files.remove(path.c_str());
+      }
+      if (!status.ok()) break;
+    }
+    if (!status.ok()) return status;
+  }
+  return {};
 }
 
 void drop_aside(FileSystem& files, const std::string& member_directory, const std::string& wal_directory) {

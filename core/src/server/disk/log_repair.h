@@ -27,9 +27,11 @@ inline constexpr std::string_view kRelearns = "relearns";  // wal::Metadata::con
 
 // What is left to do where a member cannot help itself.
 inline constexpr std::string_view kReplaceMember =
-    "where the cluster has other members, replace this one: etcdctl member remove, etcdctl member add, then "
-    "a "
-    "start with an empty --data-dir and --initial-cluster-state existing";
+    "if `quoratectl status` shows a healthy majority of other members, replace this one: etcdctl member "
+    "remove, etcdctl member add, move --data-dir aside, and start with --initial-cluster-state existing";
+inline constexpr std::string_view kQuarantineHint =
+    "If this member has *.damaged files, `quoratectl snapshot save --data-dir DIR --salvage FILE` reads them";
+inline constexpr std::string_view kAside = ".damaged";  // the suffix of quarantined files
 
 struct LogNote {
   wal::Metadata metadata;
@@ -61,6 +63,10 @@ plugin::Status put_aside(FileSystem& files, const std::string& member_directory,
 // Puts one engine's directory aside.
 plugin::Status put_engine_aside(FileSystem& files, const std::string& member_directory,
                                 const std::string& name);
+// Undoes put_aside(), for a salvage. `drops_current`: first deletes the log and the engines that have
+// replaced the quarantined ones. REQUIRES: the directories are a copy.
+plugin::Status undo_quarantine(FileSystem& files, const std::string& member_directory,
+                               const std::string& wal_directory, bool drops_current);
 // Deletes what was put aside. On any thread; errors are of no interest: the next time tries again.
 void drop_aside(FileSystem& files, const std::string& member_directory, const std::string& wal_directory);
 

@@ -71,7 +71,8 @@ class OfflineMember : server::StoppedMember {
     if (Status s = read_log(); !s.ok()) return s;
     if (!log_.base.index)
       return {Code::kInvalid,
-              "this member has not received its data from the others yet; use another member's directory"};
+              "this member has not received its data from the others yet; use another member's directory. " +
+                  std::string(server::kQuarantineHint)};
     const Status status = open_engine();
     return status.ok() ? apply_log() : status;
   }

@@ -206,7 +206,8 @@ void mark_directory(FileSystem& files, Log* log, const NodeOptions& node) {
   log_warn(
       log,
       "etcd's database in the data directory gets no writes, so a copy of it is not a backup. Back up with "
-      "`etcdctl snapshot save`, and delete member/snap unless etcd is to start on it again",
+      "`etcdctl snapshot save`, and then move member/snap out of the data directory unless etcd is to start "
+      "on it again",
       {{"file", etcd_database(node)}});
 }
 

@@ -140,7 +140,7 @@ Status make_standby(const RestoreOptions& options, const backup::Database& datab
     if (record.first.starts_with(v2::kNodeRecord))
       return {Code::kIncompatible,
               "it holds keys of the v2 API, which a standby cannot follow; remove "
-              "--standby-of, or delete them on the source and save again"};
+              "--standby-of, or, if no client needs them, delete them on the source and save again"};
   }
   std::erase_if(*records, [](const auto& record) { return record.first.starts_with("alarm/"); });
   (*records)[std::string(server::kStandbyRecord)] =

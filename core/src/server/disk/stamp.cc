@@ -43,7 +43,7 @@ Stamp::Stamp(const Runtime& runtime, std::string log_directory, bool matters)
   log_warn(runtime_.log,
            "the write-ahead log is a copy, and may be out of date: this member does not vote or accept "
            "entries until the other members have a leader, or all voters run. If that is impossible and the "
-           "files were only moved, stop this member, delete " +
+           "files were only moved (an older copy can lose acknowledged writes), stop this member, delete " +
                path_ + " and start it again");
 }
 

@@ -1,5 +1,6 @@
 #include "server/disk/stopped_member.h"
 
+#include "server/disk/log_repair.h"
 #include "snapshot/receiver.h"
 
 namespace quorate::server {
@@ -37,7 +38,15 @@ Status StoppedMember::read_log(bool is_salvage) {
                              .segment_bytes = options_.wal_segment_bytes,
                              .reads_up_to_damage = is_salvage};
   Status status = read_checked_log(runtime_, directory_, options, &log_, &open_log_);
-  if (is_salvage) return status;
+  if (is_salvage) {
+    // A start may have quarantined the files, or some of them, and received nothing in their place.
+    const bool is_empty = status.ok() && !log_.base.index;
+    if (!is_empty && !files.stat(directory_.path(kNewLog).c_str(), &stat).ok()) return status;
+    open_log_ = nullptr;
+    log_ = {};
+    status = undo_quarantine(files, directory_.member_directory(), directory_.wal_directory(), is_empty);
+    return status.ok() ? read_checked_log(runtime_, directory_, options, &log_, &open_log_) : status;
+  }
   if (status.code() != Code::kNotFound) return with_hint(status);
   directory_.leave_as_found();
   return {Code::kNotFound, "there is no write-ahead log in " + directory_.wal_directory() +

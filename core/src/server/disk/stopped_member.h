@@ -18,7 +18,7 @@ class StoppedMember {
     directory_.close();
   }
 
-  // Takes the directory's lock, and changes nothing.
+  // Takes the directory's lock. Only a salvage, which works on a copy, changes files.
   plugin::Status read_log(bool is_salvage = false);
   // The one that the log names, with all checks. Sets store_, recovered_ and wal_.
   plugin::Status open_engine();

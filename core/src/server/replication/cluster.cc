@@ -72,15 +72,18 @@ peer::Peers::Hooks Cluster::peer_hooks() {
   };
   hooks.on_other_directory = [this](MemberId from) {
     if (parts_.raft.leader()) return;
-    hooks_.on_fatal("member " + api::to_hex(from.value) +
-                    " refuses this one: " + std::string(peer::kOtherDirectoryText) +
-                    ". If you are restoring a backup, that member still has its old data: stop it, move its "
-                    "data away and restore it, too. Otherwise, a member whose data is lost must be removed "
-                    "and added again: etcdctl member remove " +
-                    api::to_hex(parts_.membership.self) +
-                    ", etcdctl member add, then a start with an empty --data-dir and "
-                    "--initial-cluster-state existing. Where a majority of the members lost their data, "
-                    "start one that still has its data with --force-new-cluster");
+    const std::string self = api::to_hex(parts_.membership.self);
+    hooks_.on_fatal(
+        "member " + self + " has already been bootstrapped, and member " + api::to_hex(from.value) +
+        " refuses this one: " + std::string(peer::kOtherDirectoryText) +
+        ". Check --data-dir, and that its disk is mounted. If you are restoring a backup, that member still "
+        "has its old data: stop it, move its data aside and restore it, too. If this member's data is lost "
+        "and `quoratectl status` shows a healthy majority, it must be removed and added again: etcdctl "
+        "member remove " +
+        self +
+        ", etcdctl member add, move this --data-dir aside, and start with --initial-cluster-state existing. "
+        "If a majority has lost its data, stop all members, and start only the most up-to-date one with "
+        "--force-new-cluster (docs/operate/recovery.md)");
   };
   return hooks;
 }
@@ -208,7 +211,8 @@ void Cluster::watch_disk() {
   parts_.health.on_transfer_started();
   log_warn(parts_.runtime.log,
            stalls ? parts_.health.disks().slowest().name + " is stalled; transferring leadership"
-                  : "the disk is full; transferring leadership",
+           : parts_.health.facts().directory_is_lost ? "the data directory is gone; transferring leadership"
+                                                     : "the disk is full; transferring leadership",
            {{"transferee-member-id", target}});
   parts_.raft.transfer_leadership(target);
   parts_.scheduler.schedule();

@@ -13,7 +13,8 @@ struct Facts {
   bool is_leaderless = false;  // for three election timeouts
   bool has_just_resigned = false;
 
-  bool log_is_full = false;
+  bool log_is_full = false;  // or takes no appends because its directory is gone
+  bool directory_is_lost = false;
   bool engine_is_full = false;
   bool engine_has_failed = false;
   // Applied writes that the engine has not synced: three quarters of their budget, and all of it.
@@ -53,11 +54,12 @@ constexpr bool cannot_store(const Facts& f) {
   return f.log_is_full || (f.engine_is_full && f.unsynced_is_high);
 }
 
-enum class Admission { kAccept, kBusy, kNoSpace, kStopped };
+enum class Admission { kAccept, kBusy, kNoSpace, kNoDirectory, kStopped };
 
 // The leader decides whether there is space. A follower need only apply the write, to learn its outcome.
 constexpr Admission admit_write(const Facts& f) {
   if (f.engine_has_failed) return Admission::kStopped;
+  if (f.directory_is_lost) return Admission::kNoDirectory;
   if (f.is_leader ? is_out_of_space(f) : cannot_store(f)) return Admission::kNoSpace;
   // The followers commit without a leader whose disk hangs, and it keeps all that they commit.
   const bool is_overrun = f.is_leader && f.disk_is_blocked && f.log_memory_is_high;

@@ -33,6 +33,11 @@ bool Replica::is_learner() const {
   return self != nullptr && self->is_learner;
 }
 
+bool Replica::is_only_voter() const {
+  const raft::Config& config = raft->config();
+  return config.voters.size() == 1 && !config.joint() && config.voters.contains(raft->id());
+}
+
 wal::Options Replica::wal_options() const {
   return {.directory = data_dir.wal_directory(),
           .segment_bytes = options.wal_segment_bytes,
@@ -50,10 +55,6 @@ mvcc::StoreOptions Replica::store_options() const {
                          .compaction_batch = options.compaction_batch_limit,
                          .compaction_pause_ns = options.compaction_sleep_ns,
                          .scrub_interval_ns = kScrubIntervalNs};
-  if (options.force_new_cluster) {
-    out.sync_entries = 1;
-    out.sync_pause_ns = 0;
-  }
   out.index_records = options.keeps_index_records();
   out.worker_threads = options.worker_threads;
   out.cold_read_bytes = options.budget.long_responses(options.worker_threads);

@@ -82,7 +82,7 @@ struct Replica {
   std::unique_ptr<watch::Hub> hub;
 
   StateHealth health = StateHealth::kGood;
-  std::string known_damage;  // what a single-member cluster's engine has lost; empty: nothing is known
+  std::string known_damage;  // what the engine has lost, while no other member can repair it
   // The log holds changes of users and roles from before the start, and the member has not caught up.
   bool auth_replay_pending = false;
   uint32_t newest_protocol = peer::kNewestVersion;  // tests lower it to act as an older release
@@ -105,6 +105,8 @@ struct Replica {
   bool halted() const { return stopping || failed; }
   bool state_is_good() const { return health == StateHealth::kGood; }
   bool is_learner() const;
+  // Snapshots come from leaders, so such a member cannot get one.
+  bool is_only_voter() const;
   bool can_reach_source() const { return environment.source != nullptr && !options.standby.urls.empty(); }
   bool engine_is_volatile() const { return (environment.engine_capabilities & plugin::kCapVolatile) != 0; }
 

@@ -31,6 +31,10 @@ class Admin {
   uint64_t disk_size() const;
   // Problems of the member's disks, as texts for Status.errors.
   std::vector<std::string> disk_errors() const;
+  // Set while the data directory is moved or deleted.
+  std::optional<api::RpcError> directory_error() const;
+  // The engine has lost data, and no other voter could send a snapshot.
+  bool is_only_copy_damaged() const;
   // Null unless it is another member.
   const telemetry::PeerMetrics* peer_metrics(MemberId member) const;
   // Calls a method of peer/methods.h on another member. `done` runs once.

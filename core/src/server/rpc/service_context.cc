@@ -53,7 +53,7 @@ api::RpcError ServiceContext::to_error(mvcc::ReadError error, const std::string&
       return api::rpc_error(api::Error::kFutureRev);
     case mvcc::ReadError::kCorrupt:
       // In a cluster the read has started a repair, and the other members have the record.
-      if (!replica_.cluster->alone()) return member_is_repairing();
+      if (!replica_.is_only_voter()) return member_is_repairing();
       return {api::GrpcCode::kDataLoss,
               "etcdserver: " + text + " (storage-" + replica_.options.engine_name + ")"};
     case mvcc::ReadError::kEngine:
@@ -71,10 +71,18 @@ Index Admin::commit_index() const { return replica_.raft->commit_index(); }
 Index Admin::last_index() const { return replica_.raft->log().last().index; }
 uint64_t Admin::disk_size() const { return replica_.store->disk_size() + replica_.store->retained_bytes(); }
 
+std::optional<api::RpcError> Admin::directory_error() const {
+  return replica_.appender->directory_error().empty() ? std::nullopt : std::optional(directory_is_gone());
+}
+
+bool Admin::is_only_copy_damaged() const {
+  return !replica_.known_damage.empty() && replica_.is_only_voter();
+}
+
 std::vector<std::string> Admin::disk_errors() const {
   std::vector<std::string> errors = replica_.member_health->disks().errors();
-  if (replica_.member_health->facts().log_is_full)
-    errors.emplace_back("the disk of the write-ahead log is full");
+  if (directory_error()) errors.push_back(replica_.appender->directory_error());
+  if (replica_.appender->is_full()) errors.emplace_back("the disk of the write-ahead log is full");
   if (replica_.member_health->facts().engine_is_full) errors.emplace_back("the storage engine has no space");
   if (replica_.store->engine_state() == mvcc::EngineState::kRecovering)
     errors.push_back("the storage engine storage-" + replica_.options.engine_name +

@@ -110,6 +110,7 @@ plugin::Buffer encoded_status(ServiceContext& context) {
 }
 
 void defragment(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+  if (const auto error = context.admin().directory_error()) return call->finish(*error);
   // A client whose time is over asks again, and would have the whole done several times.
   auto wanted = [call] { return !call->ended(); };
   context.store().compact_engine(std::move(wanted), [call = std::move(call)](plugin::Status status) {

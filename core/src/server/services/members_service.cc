@@ -188,9 +188,17 @@ std::optional<api::RpcError> decode_and_judge(ServiceContext& context, std::stri
 }
 
 std::optional<api::RpcError> judge(ServiceContext& context, const AskCall& call, Change* out) {
+  if (auto error = context.admin().directory_error()) return error;
   switch (static_cast<MethodId>(call.number)) {
     case MethodId::kClusterMemberAdd:
-      return decode_and_judge<api::MemberAddRequest>(context, call.bytes, judge_add, out);
+      if (auto error = decode_and_judge<api::MemberAddRequest>(context, call.bytes, judge_add, out))
+        return error;
+      if (out->info.is_learner || !context.options().strict_reconfig ||
+          !context.admin().is_only_copy_damaged())
+        return std::nullopt;
+      return api::RpcError{api::GrpcCode::kFailedPrecondition,
+                           "etcdserver: the only voter's data is damaged, so a new voter could not catch up, "
+                           "and the quorum would be lost; restore from a backup"};
     case MethodId::kClusterMemberRemove:
       return decode_and_judge<api::MemberRemoveRequest>(context, call.bytes, judge_remove, out);
     case MethodId::kClusterMemberUpdate:

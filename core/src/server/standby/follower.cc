@@ -86,7 +86,8 @@ void Follower::suspect(const std::string& cause) {
   session_.source.move_on(cluster, cause);
   is_costly_ = true;
   ++costly_attempts_;
-  restart(cause + (cluster == 0 ? "; check --standby-of, or restore the standby from a new snapshot"
+  restart(cause + (cluster == 0 ? "; check --standby-of, or run `snapshot save` here and then restore the "
+                                  "standby from a new snapshot"
                                 : "; checking again"));
 }
 

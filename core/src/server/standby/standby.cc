@@ -28,8 +28,9 @@ Standby::~Standby() = default;
 plugin::Status Standby::check_options() const {
   if (replica_.options.standby.urls.empty() || replica_.standby.role != StandbyRole::kNone) return {};
   return {plugin::Code::kInvalid,
-          "--standby-of: this member's data is not a standby's. Start every member with an empty --data-dir, "
-          "--restore-from and --standby-of; or remove the flag to serve this data on its own"};
+          "--standby-of: this member's data is not a standby's; remove the flag to serve this data on its "
+          "own. To make a standby instead, check that the source has the data that you need, move each "
+          "member's --data-dir aside, and start with --restore-from and --standby-of"};
 }
 
 void Standby::update() {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "server/disk/rollback_guard.h"
 #include "server/replication/single_member.h"
 #include "telemetry/log.h"
@@ -19,7 +20,14 @@ void LogAppender::append(raft::AppendTask task) {
     batch.base = pending_base_;
   }
   unsynced_.push_back({task.id, std::move(batch)});
-  if (!awaits_retry_) write(unsynced_.back());
+  // A single member refuses writes when they are proposed, and needs its log for logins.
+  if (!directory_error_.empty() && !is_single_member(parts_.raft) && !QUORATE_MUTANT(154)) is_held_ = true;
+  if (!awaits_retry_ && !is_held_) write(unsynced_.back());
+}
+
+void LogAppender::set_directory_error(std::string error) {
+  directory_error_ = std::move(error);
+  if (is_held_ && directory_error_.empty()) retry_later();
 }
 
 // A sync on the loop is cheaper than one on a worker thread, but a member cannot respond while it hangs. A
@@ -62,17 +70,21 @@ void LogAppender::on_durable(const raft::AppendId& id, std::optional<Index> base
 
 // Nothing was written. The entries are in Raft's log and cannot be refused any more, so their clients wait.
 void LogAppender::on_no_space() {
-  constexpr uint64_t kRetryNs = 200'000'000;
   awaits_retry_ = true;
   if (!std::exchange(was_full_, true))
     log_error(parts_.log, "the disk of the write-ahead log is full; writes are refused until there is space");
-  if (writes_in_flight_ != 0) return;
+  if (writes_in_flight_ == 0) retry_later();
+}
+
+void LogAppender::retry_later() {
+  constexpr uint64_t kRetryNs = 200'000'000;
   Executor& executor = parts_.scheduler.executor();
   executor.cancel(retry_timer_);
   retry_timer_ = executor.at(parts_.scheduler.now_ns() + kRetryNs, [this] {
     if (parts_.scheduler.stop_error()) return;
+    if (is_held_ && (writes_in_flight_ != 0 || !directory_error_.empty())) return retry_later();
     QUORATE_ASSERT(writes_in_flight_ == 0, "nothing is written while a retry is awaited");
-    awaits_retry_ = false;
+    awaits_retry_ = is_held_ = false;
     for (const Append& append : unsynced_) write(append);
   });
 }

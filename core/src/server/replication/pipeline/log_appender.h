@@ -41,6 +41,10 @@ class LogAppender {
   // To be called periodically too, because others also write to the WAL.
   void choose_sync_thread();
 
+  // While this is not empty, a restart would not find the log. Appends wait, as they do on a full disk.
+  void set_directory_error(std::string error);
+  const std::string& directory_error() const { return directory_error_; }
+
   // From a write that found no space until one succeeds.
   bool is_full() const { return awaits_retry_ || was_full_; }
   bool is_idle() const { return unsynced_.empty(); }
@@ -53,6 +57,7 @@ class LogAppender {
   void write(const Append& append);
   void on_durable(const raft::AppendId& id, std::optional<Index> base);
   void on_no_space();
+  void retry_later();
 
   const Parts parts_;
   std::deque<Append> unsynced_;
@@ -61,6 +66,8 @@ class LogAppender {
   uint64_t last_write_ns_ = 0;
   bool awaits_retry_ = false;
   bool was_full_ = false;
+  bool is_held_ = false;  // some appends wait for the directory
+  std::string directory_error_;
   TimerId retry_timer_ = 0;
 };
 

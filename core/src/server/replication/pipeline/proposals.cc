@@ -21,7 +21,17 @@ void fail(Pending& proposal, api::RpcError error) {
 }
 void fail(Pending& proposal, api::Error error) { fail(proposal, api::rpc_error(error)); }
 
+bool is_login_entry(const plugin::Buffer& entry) {
+  const std::optional<EntryView> view = decode_entry(entry);
+  return view && view->kind == EntryKind::kLogin;
+}
+
 }  // namespace
+
+api::RpcError directory_is_gone() {
+  return {api::GrpcCode::kUnavailable,
+          "etcdserver: the member's data directory is gone; read its log before you restart it"};
+}
 
 Proposals::Proposals(Parts parts)
     : parts_(std::move(parts)), waiters_(parts_.raft.id().value, parts_.first_request) {}
@@ -31,6 +41,7 @@ MaybeError Proposals::refusal() const {
   if (const MaybeError& error = parts_.scheduler.stop_error()) return error;
   const Admission admission = parts_.health.admit_write();
   if (admission == Admission::kStopped) return api::rpc_error(api::Error::kStopped);
+  if (admission == Admission::kNoDirectory) return directory_is_gone();
   if (admission == Admission::kNoSpace) return api::rpc_error(api::Error::kNoSpace);
   if (admission == Admission::kBusy || queued_bytes_ > parts_.max_queued_bytes ||
       buggify("server: a write is refused for now"))
@@ -40,7 +51,11 @@ MaybeError Proposals::refusal() const {
 
 MaybeError Proposals::propose(plugin::Buffer entry, Waiter waiter, bool as_leader, const Uses& uses,
                               bool awaits_late_outcome) {
-  if (MaybeError error = refusal()) return error;
+  if (MaybeError error = refusal()) {
+    // The operator must be able to log in, to save what only this process still has.
+    if (*error != directory_is_gone() || !is_single_member(parts_.raft) || !is_login_entry(entry))
+      return error;
+  }
   if (as_leader && !parts_.raft.is_leader()) return api::rpc_error(api::Error::kNotLeader);
   queued_bytes_ += entry.size();
   queue_.push_back({std::move(entry), std::move(waiter), parts_.scheduler.now_ns() + parts_.timeout_ns,

@@ -22,6 +22,8 @@
 
 namespace quorate::server {
 
+api::RpcError directory_is_gone();
+
 class Proposals {
  public:
   struct Parts {
