@@ -4,7 +4,7 @@ import { it } from "node:test";
 
 import shared from "../../tests/tools/testdata/findings.json";
 import { findProblems } from "../src/cluster/findings";
-import { leaderOf, METRICS, toMember, type WireInspection, type WireMember } from "../src/cluster/model";
+import { leaderOf, METRICS, toMember, type WireInspection, type WireMember, withRivals } from "../src/cluster/model";
 import { logIn, shows, withPage } from "./support/browser";
 import { withCluster } from "./support/cluster";
 
@@ -28,13 +28,14 @@ function inspectionOf({ status, metrics = {} }: Given): WireInspection {
 }
 
 export function findingsTests() {
-  for (const { name, members: patches, findings } of shared.cases) {
+  for (const { name, members: patches, findings, lasts } of shared.cases) {
     it(name, () => {
       const given = patches.map((patch, i) => ({ ID: `${i + 1}`, ...(mergePatch(shared.healthy, patch) as Given) }));
       const members = given.map((one) => toMember(one, inspectionOf(one)));
       const { ID: self = "1", readError } = given.find((one) => one.readError) ?? {};
       const cluster = { id: "7", self, members, leader: leaderOf(members), readError, time: 0 };
-      const found = findProblems(cluster, shared.now * 1000).map(
+      const later = withRivals({ ...cluster, time: lasts ? 3000 : 2000 }, withRivals(cluster, undefined));
+      const found = findProblems(later, shared.now * 1000).map(
         ({ kind, member, isError }) => kind + (member ? `@${member}` : "") + (isError ? "!" : ""),
       );
       assert.deepEqual(found.sort(), [...findings].sort());

@@ -34,6 +34,16 @@ groups:
           summary: "No majority of {{ $labels.job }} can be scraped."
           description: Restart the missing members. Learners count as members here.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratequorumlost
+      - alert: QuorateClusterSplit
+        expr: >-
+          sum by (job) (etcd_server_is_leader{job=~".*quorate.*"}) > 1
+          or count by (job) (quorate_membership_conflict{job=~".*quorate.*"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has two leaders, or its members disagree about who is a member."
+          description: Two clusters may be taking different writes. Stop the clients, and delete no data.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateclustersplit
       - alert: QuorateFrequentElections
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~".*quorate.*"}[15m])) > 4
         for: 5m
@@ -95,7 +105,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
-          description: Delete keys and compact, or raise --quota-backend-bytes.
+          description: Raise --quota-backend-bytes, or save a snapshot, delete unneeded keys and compact.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratequotanearlyused
       - alert: QuoratePrefixQuotaNearlyUsed
         expr: max by (job, prefix) (quorate_prefix_quota_used_ratio{job=~".*quorate.*"}) > 0.85
@@ -103,7 +113,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The prefix {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its quota."
-          description: Delete its keys and compact, or raise its quota in --limits-file.
+          description: Raise its quota in --limits-file, or save a snapshot, delete unneeded keys and compact.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateprefixquotanearlyused
       - alert: QuorateStorageRefusesWrites
         expr: quorate_disk_full{job=~".*quorate.*"} == 1 or quorate_engine_healthy{job=~".*quorate.*"} == 0
@@ -111,7 +121,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} is full or failing."
-          description: Free space or replace the disk. The member's log names the error.
+          description: Free space, but delete no file of the member. The member's log names the error.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratestoragerefuseswrites
       - alert: QuorateDiskStalled
         expr: quorate_disk_delay_seconds{job=~".*quorate.*"} > 1
@@ -136,7 +146,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} found damaged or diverged data."
-          description: Check its disk and memory. A single member cannot repair itself; restore it from a backup.
+          description: Check its disk and memory. A single member cannot repair itself; do not restart it yet.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratedatadamaged
 
   - name: quorate-latency
@@ -194,7 +204,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The standby {{ $labels.job }} is broken and serves no keys."
-          description: quoratectl standby status names the cause. Restore it from a new snapshot of its source.
+          description: quoratectl standby status names the cause. Keep its data until you know that the source has it.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratestandbybroken
       - alert: QuorateStandbyNeedsAttention
         expr: max by (job) (quorate_standby_problems{job=~".*quorate.*"}) > 0

@@ -271,8 +271,9 @@ class Kubeadm(unittest.TestCase):
         self.assertIn("SUCCESS", run(["promtool", "check", "rules", RULES]))
         with open(RULES) as rules:
             for name in re.findall(r"\b(?:etcd|quorate|grpc_server)_\w+", rules.read()):
-                # There is no alarm or quota, the backup agent has a port of its own, and this is no standby.
-                elsewhere = ("etcd_debugging_server_alarms", "quorate_backup_", "quorate_standby_", "quorate_prefix_")
+                # There is no alarm, quota or split, the backup agent has its own port, and this is no standby.
+                elsewhere = ("etcd_debugging_server_alarms", "quorate_backup_", "quorate_standby_", "quorate_prefix_",
+                             "quorate_membership_conflict")
                 if not name.startswith(elsewhere):
                     self.assertTrue(scrape.select(name), name)
         # Exit code 3: advice on style. etcd's own names get it, and must stay as they are.

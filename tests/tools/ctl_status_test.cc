@@ -66,6 +66,7 @@ TEST(SharedFindings, AreThoseOfTheConsole) {
       if (given.contains("status")) reports.push_back(report_of(id, given));
     }
     status::add_reports(reports, &cluster);
+    cluster.has_lasting_rivals = one.value("lasts", false);
     const std::vector<std::string> found = findings_of(cluster, shared["now"]);
     EXPECT_EQ(std::multiset(found.begin(), found.end()), one["findings"].get<std::multiset<std::string>>())
         << one["name"];

@@ -2,13 +2,14 @@
 // tests/tools/testdata/findings.json tests both.
 import { formatBytes, formatCount, formatId, formatPercent, plural } from "../lib/format";
 import { named, type Sample, total } from "./metrics";
-import { type Cluster, labelOf, lagOf, type Member, pluginsOf, type Report, reportsOf } from "./model";
+import { claimantsOf, type Cluster, labelOf, lagOf, type Member, pluginsOf, type Report, reportsOf } from "./model";
 
 export const QUOTA_WARNING = 0.85;
 export const MAX_LAG = 5000;
 const CONNECTION_PERCENT = 80;
 const WATCH_LAG_SECONDS = 10;
 const PLUGIN_CALL_SECONDS = 10;
+const RIVAL_MS = 3000;
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 14 * DAY_MS;
 const MAX_OLD_VERSIONS = 100_000;
@@ -34,13 +35,36 @@ const formatDate = (unixMs: number) => new Date(unixMs).toISOString().slice(0, 1
 const isLeaderless = ({ leader, members }: Cluster) =>
   leader === undefined && members.some(({ isLearner, report }) => !isLearner && report);
 
+const hasLastingRivals = ({ rivals, time }: Cluster) => rivals !== undefined && time - rivals.since >= RIVAL_MS;
+
+function* checkSplit(cluster: Cluster): Generator<Finding> {
+  const advice =
+    "The cluster may have split into two that take different writes. Delete no data, and follow " +
+    "QuorateClusterSplit in docs/operate/runbooks.md.";
+  if (hasLastingRivals(cluster)) {
+    const leaders = claimantsOf(cluster.members).map(labelOf).join(", ");
+    yield error("two-leaders", `Several members lead at once: ${leaders}.`, advice);
+  }
+  const nameOf = (hex = "") =>
+    cluster.members.filter(({ id }) => BigInt(id).toString(16) === hex).map(labelOf)[0] ?? hex;
+  for (const member of cluster.members) {
+    const conflicts = named(member.report?.metrics ?? [], "quorate_membership_conflict");
+    const others = conflicts.map(({ labels }) => nameOf(labels.member)).join(", ");
+    const problem = `${labelOf(member)} disagrees with ${others} about who is a member.`;
+    if (others) yield { ...error("members-disagree", problem, advice), member: member.id };
+  }
+}
+
 function* checkQuorum(cluster: Cluster): Generator<Finding> {
   const voters = cluster.members.filter((member) => !member.isLearner);
   const up = voters.filter(({ state }) => state === "up" || state === "older release").length;
   const quorum = Math.floor(voters.length / 2) + 1;
   const count = `${up} of ${voters.length} voting members respond, and a quorum is ${quorum}.`;
   if (isLeaderless(cluster)) {
-    const advice = up < quorum ? "Start the others." : "If this lasts, check the network between them.";
+    const advice =
+      up < quorum
+        ? "Start the others. If a majority is lost for good, see docs/operate/recovery.md."
+        : "If this lasts, check the network between them.";
     yield error("no-leader", "The cluster has no leader and accepts no writes.", `${count} ${advice}`);
   } else if (up < quorum) {
     yield error("no-quorum", count, "Unless the others are unreachable only from here, writes fail.");
@@ -74,8 +98,8 @@ function* checkAlarms(cluster: Cluster): Generator<Finding> {
     const labels = [...ids].map((id) => cluster.members.filter((m) => m.id === id).map(labelOf)[0] ?? formatId(id));
     const isFull = type === "NOSPACE";
     const advice = isFull
-      ? "The cluster accepts only reads and deletes. Delete keys, compact and defragment, or raise " +
-        "--quota-backend-bytes. Then run “quoratectl alarm disarm”."
+      ? "The cluster accepts only reads and deletes. Raise --quota-backend-bytes, or save a snapshot and then " +
+        "delete keys, compact and defragment. Then run “quoratectl alarm disarm”."
       : "The data there may be wrong. Read the member's log before you disarm the alarm.";
     const problem = `The alarm ${type} is active for ${labels.join(", ")}.`;
     yield { ...error("alarm", problem, advice), page: isFull ? "space" : undefined };
@@ -101,7 +125,8 @@ function* checkRaft(cluster: Cluster, member: Member, report: Report): Generator
     const advice = "Check that it can reach a quorum of the members.";
     if (!isLeaderless(cluster)) yield error("no-leader", `${label} has no leader and accepts no writes.`, advice);
   } else if (report.leader !== cluster.leader) {
-    yield warning("old-leader", `${label} is still in term ${report.term}.`, "If this lasts, check its connections.");
+    if (!hasLastingRivals(cluster))
+      yield warning("old-leader", `${label} is still in term ${report.term}.`, "If this lasts, check its connections.");
   } else if (member.isLearner && lag <= MAX_LAG) {
     const advice = `To give it a vote, run “quoratectl member promote ${formatId(member.id)}”.`;
     yield warning("learner", `${label} is a learner that has caught up.`, advice);
@@ -220,7 +245,7 @@ function* checkMember(cluster: Cluster, member: Member, report: Report, now: num
   for (const text of report.errors) yield error("member-error", `${label} reports: ${text}.`);
   if (report.quota > 0 && report.used >= QUOTA_WARNING * report.quota) {
     const share = `${formatPercent(report.used, report.quota)} of its quota of ${formatBytes(report.quota)}`;
-    const advice = `Compact${report.isEtcd ? " and defragment" : ""}, delete keys, or raise --quota-backend-bytes.`;
+    const advice = `Compact${report.isEtcd ? " and defragment" : ""}, delete unneeded keys, or raise --quota-backend-bytes.`;
     yield { ...warning("quota", `${label} uses ${share}.`, advice), page: "space" };
   }
   const expiry = report.certificateExpiryMs;
@@ -256,7 +281,7 @@ function* checkPlugins({ members }: Cluster): Generator<Finding> {
 
 /** Errors come first. */
 export function findProblems(cluster: Cluster, now: number): Finding[] {
-  const findings = [...checkQuorum(cluster), ...checkAlarms(cluster), ...checkPlugins(cluster)];
+  const findings = [...checkSplit(cluster), ...checkQuorum(cluster), ...checkAlarms(cluster), ...checkPlugins(cluster)];
   for (const member of cluster.members) {
     const { id, report } = member;
     const own = report ? [...checkMember(cluster, member, report, now)] : [explainAbsence(member)];

@@ -28,6 +28,7 @@ export const METRICS = [
   "quorate_leader_priority",
   "quorate_limited_callers",
   "quorate_limits_file_invalid",
+  "quorate_membership_conflict",
   "quorate_prefix_quota_used_ratio",
   "quorate_plugin_info",
   "quorate_preferred_leader_wait_seconds",
@@ -76,6 +77,8 @@ export interface Cluster {
   leader?: string;
   /** Why a linearizable read through `self` failed. */
   readError?: string;
+  /** Several members have claimed to lead since then, in the same terms. */
+  rivals?: { claims: string; since: number };
   time: number;
 }
 
@@ -141,6 +144,16 @@ export function toMember(listed: WireMember, response: WireInspection): Member {
 export function leaderOf(members: Member[]): string | undefined {
   const reports = members.flatMap(({ report }) => (report?.leader ? [report] : []));
   return reports.sort((a, b) => b.term - a.term)[0]?.leader;
+}
+
+export const claimantsOf = (members: Member[]): Member[] => members.filter(({ id, report }) => report?.leader === id);
+
+/** Adds `rivals`, which continue those of the poll `before`. */
+export function withRivals(cluster: Cluster, before: Cluster | undefined): Cluster {
+  const leaders = claimantsOf(cluster.members);
+  if (leaders.length < 2) return cluster;
+  const claims = JSON.stringify(leaders.map(({ id, report }) => [id, report?.term]));
+  return { ...cluster, rivals: before?.rivals?.claims === claims ? before.rivals : { claims, since: cluster.time } };
 }
 
 export const labelOf = (member: Member): string => (member.name ? escapeText(member.name) : formatId(member.id));

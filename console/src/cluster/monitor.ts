@@ -4,7 +4,7 @@ import { route } from "../lib/route";
 import { Store } from "../lib/store";
 import { pause } from "../lib/time";
 import { growth, quantile, total } from "./metrics";
-import { bestReport, type Cluster } from "./model";
+import { bestReport, type Cluster, withRivals } from "./model";
 import { pollCluster } from "./poll";
 
 export const HISTORY_MS = 300_000;
@@ -55,7 +55,7 @@ export async function runMonitor(signal: AbortSignal): Promise<void> {
     const { cluster: before, history } = monitor.get();
     const recent = history.filter(({ time }) => time > Date.now() - HISTORY_MS);
     try {
-      const cluster = await pollCluster(before?.leader, signal);
+      const cluster = withRivals(await pollCluster(before?.leader, signal), before);
       monitor.set({ cluster, history: [...recent, measure(before, cluster)] });
     } catch (thrown) {
       monitor.set({ cluster: before, error: toApiError(thrown), history: [...recent, { time: Date.now() }] });

@@ -297,8 +297,10 @@ void Peers::refused(MemberId member, const api::RpcError& error) {
   if (error.text == kRunsTwiceText && hooks_.on_doubted) hooks_.on_doubted(member);
   if (error.grpc_code != api::GrpcCode::kPermissionDenied) return;
   const bool left_behind = error.text == kLeftBehindText;
-  if ((left_behind || error.text == kRemovedText) && hooks_.on_removed)
-    hooks_.on_removed(member, left_behind);
+  if (left_behind || error.text == kRemovedText) {
+    conflicts_.on_refusal(member, boot_, runtime_.executor->clock().monotonic_ns());
+    if (hooks_.on_removed) hooks_.on_removed(member, left_behind);
+  }
   if (error.text == kOtherDirectoryText && hooks_.on_other_directory) hooks_.on_other_directory(member);
 }
 
@@ -312,6 +314,8 @@ std::optional<api::RpcError> Peers::judge_hello(const Hello& hello, Welcome* wel
   const auto gone = removed_.find(hello.from);
   auto error = judge(hello, self_.cluster, self_.member, gone == removed_.end() ? nullptr : &gone->second,
                      &welcome->version);
+  if (error && (error->text == kRemovedText || error->text == kLeftBehindText))
+    conflicts_.on_refusal(hello.from, hello.boot, runtime_.executor->clock().monotonic_ns());
   const Versions versions = hooks_.versions ? hooks_.versions() : Versions();
   welcome->version = std::min(welcome->version, versions.newest);
   if (!error && welcome->version < std::max(versions.oldest, hello.oldest)) {

@@ -14,6 +14,7 @@
 
 #include "peer/acceptor.h"
 #include "peer/link.h"
+#include "peer/membership_conflicts.h"
 
 namespace quorate::peer {
 
@@ -85,6 +86,7 @@ class Peers {
   bool is_down(MemberId member) const;
   // Null: it is not known.
   const telemetry::PeerMetrics* metrics(MemberId member) const { return counters(member); }
+  const MembershipConflicts& conflicts() const { return conflicts_; }
 
   // Calls of other members (methods.h), from listeners of role peer.
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out) {
@@ -124,6 +126,7 @@ class Peers {
   std::vector<std::unique_ptr<Peer>>
       forgotten_;  // until the end of the turn: their links may be on the stack
   std::string last_refusal_;
+  MembershipConflicts conflicts_;
   Acceptor acceptor_;
   bool stopped_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

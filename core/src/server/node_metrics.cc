@@ -176,6 +176,10 @@ void write_leases_and_watches(const Replica& replica, MetricsWriter* out) {
 void write_peers(const Replica& replica, MetricsWriter* out) {
   peer::Peers* peers = replica.cluster->peers();
   if (peers == nullptr) return;
+  for (const MemberId other :
+       peers->conflicts().lasting(replica.options.election_ms * 1'000'000ull, replica.now_ns()))
+    out->gauge("quorate_membership_conflict", "1 for each member that disagrees about who is a member.", 1,
+               {{"member", api::to_hex(other.value)}});
   const std::string self = api::to_hex(replica.membership.self);
   const auto for_each = [&](const auto& visit) {
     for (const auto& [id, member] : replica.membership.members())

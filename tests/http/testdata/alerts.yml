@@ -120,3 +120,17 @@ tests:
       - expr: count by (prefix) (ALERTS{alertname="QuoratePrefixQuotaNearlyUsed", alertstate="firing"})
         eval_time: 8m
         exp_samples: [{labels: '{prefix="/a/"}', value: 1}]
+
+  - name: a split, but no election or removal
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_is_leader{job="quorate-leaders", instance="0"}', values: 1+0x5}
+      - {series: 'etcd_server_is_leader{job="quorate-leaders", instance="1"}', values: 0 1+0x4}
+      - {series: 'quorate_membership_conflict{job="quorate-members", instance="0", member="b"}', values: 1+0x5}
+      - {series: 'etcd_server_is_leader{job="quorate-election", instance="0"}', values: 1 1 1 1 1 0}
+      - {series: 'etcd_server_is_leader{job="quorate-election", instance="1"}', values: 0 0 0 1 1 1}
+      - {series: 'quorate_membership_conflict{job="quorate-removal", instance="0", member="b"}', values: _ 1 1 stale}
+    promql_expr_test:
+      - expr: count by (job) (count_over_time(ALERTS{alertname="QuorateClusterSplit", alertstate="firing"}[5m]))
+        eval_time: 5m
+        exp_samples: [{labels: '{job="quorate-leaders"}', value: 1}, {labels: '{job="quorate-members"}', value: 1}]

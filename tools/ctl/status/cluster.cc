@@ -89,6 +89,19 @@ uint64_t leader_of(const Cluster& cluster) {
   return leader;
 }
 
+std::map<uint64_t, uint64_t> rival_leaders(const Cluster& cluster) {
+  std::map<uint64_t, uint64_t> terms;
+  const auto add = [&](const Report& report) {
+    if (report.is_leader && (report.cluster_id == 0 || report.cluster_id == cluster.id))
+      terms[report.id] = report.term;
+  };
+  for (const Member& member : cluster.members)
+    if (member.report) add(*member.report);
+  std::ranges::for_each(cluster.strangers, add);
+  if (terms.size() < 2) terms.clear();
+  return terms;
+}
+
 uint64_t lag_of(const Cluster& cluster, const Report& report) {
   uint64_t committed = report.applied;
   for (const Member& member : cluster.members)

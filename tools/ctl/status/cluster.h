@@ -61,6 +61,7 @@ struct Report {
     uint64_t wait_s = 0;
   };
   std::vector<Preferred> preferred;
+  std::vector<uint64_t> conflicts;  // running members that have removed this one, or that it has removed
 };
 
 struct Member {
@@ -78,7 +79,8 @@ struct Cluster {
   uint64_t id = 0;
   std::string list_error;  // not empty: `members` has only those behind the given endpoints
   std::vector<Member> members;
-  std::vector<Report> strangers;  // endpoints that belong to none of the members
+  std::vector<Report> strangers;    // endpoints that belong to none of the members
+  bool has_lasting_rivals = false;  // rival_leaders() has stayed the same for kRivalSeconds
 };
 
 // Files each report under the member whose ID it has, whichever URL it came from. Sorts the members by name.
@@ -89,6 +91,10 @@ void add_status_error(std::string_view text, Report* report);
 
 // The leader of the latest term that has one, or 0.
 uint64_t leader_of(const Cluster& cluster);
+// The IDs and terms of the members that claim to lead, if there are several. That is normal for a moment,
+// until a deposed leader notices.
+std::map<uint64_t, uint64_t> rival_leaders(const Cluster& cluster);
+inline constexpr int kRivalSeconds = 3;
 // The entries that some member has committed and `report`'s member has not applied.
 uint64_t lag_of(const Cluster& cluster, const Report& report);
 // The alarms that any member knows of.

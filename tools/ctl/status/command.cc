@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ctime>
 #include <future>
+#include <thread>
 
 #include "client/internal/address.h"
 #include "client/internal/reason.h"
@@ -173,7 +174,12 @@ Cluster inspect(const Context& context) {
 
 int run(const Arguments& arguments) {
   const Context context(arguments);
-  const Cluster cluster = inspect(context);
+  Cluster cluster = inspect(context);
+  if (const auto rivals = rival_leaders(cluster); !rivals.empty()) {
+    std::this_thread::sleep_for(std::chrono::seconds(kRivalSeconds));
+    cluster = inspect(context);
+    cluster.has_lasting_rivals = rival_leaders(cluster) == rivals;
+  }
   const std::vector<Finding> findings = find_problems(cluster, std::time(nullptr));
   Printer::Forms forms;
   forms.simple = forms.table = [&] { return to_text(cluster, findings); };

@@ -31,6 +31,7 @@ class Inspection {
       : cluster_(cluster), now_(now), leader_(leader_of(cluster)) {}
 
   std::vector<Finding> run() && {
+    check_split();
     if (is_listed())
       check_quorum();
     else
@@ -76,6 +77,31 @@ class Inspection {
     findings_.push_back({false, kind, member, std::move(text)});
   }
 
+  std::string labels_of(const std::vector<uint64_t>& ids) const {
+    std::vector<std::string> labels;
+    for (const uint64_t id : ids) {
+      const auto member = std::ranges::find(cluster_.members, id, &Member::id);
+      labels.push_back(member != cluster_.members.end() ? label_of(*member) : hex(id));
+    }
+    return join(labels, ", ");
+  }
+
+  void check_split() {
+    constexpr char kAdvice[] =
+        ". The cluster may have split into two that take different writes. Delete no data, and follow "
+        "QuorateClusterSplit in docs/operate/runbooks.md.";
+    std::vector<uint64_t> leaders;
+    for (const auto& [id, term] : rival_leaders(cluster_)) leaders.push_back(id);
+    if (cluster_.has_lasting_rivals && !leaders.empty())
+      error("two-leaders", 0, "Several members lead at once: " + labels_of(leaders) + kAdvice);
+    for (const Member& member : cluster_.members) {
+      if (member.report && !member.report->conflicts.empty())
+        error("members-disagree", member.id,
+              label_of(member) + " disagrees with " + labels_of(member.report->conflicts) +
+                  " about who is a member" + kAdvice);
+    }
+  }
+
   void check_quorum() {
     size_t voters = 0, answering = 0;
     for (const Member& member : cluster_.members) {
@@ -89,10 +115,11 @@ class Inspection {
         cluster_.members, [](const Member& member) { return member.report && member.report->has_leader; });
     if (!has_leader && answering > 0) {
       is_leaderless_ = true;
-      error(
-          "no-leader", 0,
-          "The cluster has no leader and accepts no writes. " + count +
-              (answering < quorum ? "Start the others." : "If this lasts, check the network between them."));
+      error("no-leader", 0,
+            "The cluster has no leader and accepts no writes. " + count +
+                (answering < quorum
+                     ? "Start the others. If a majority is lost for good, see docs/operate/recovery.md."
+                     : "If this lasts, check the network between them."));
     } else if (answering < quorum) {
       error("no-quorum", 0, count + "Unless the others are unreachable only from here, writes fail.");
     } else if (answering == quorum && answering < voters) {
@@ -124,8 +151,8 @@ class Inspection {
       std::string text = "The alarm " + printable(type) + " is active for " + join(labels, ", ") + ". ";
       if (type == "NOSPACE")
         text +=
-            "The cluster accepts only reads and deletes. Delete keys, compact and defragment, or raise "
-            "--quota-backend-bytes. Then run \"quoratectl alarm disarm\".";
+            "The cluster accepts only reads and deletes. Raise --quota-backend-bytes, or save a snapshot and "
+            "then delete keys, compact and defragment. Then run \"quoratectl alarm disarm\".";
       else if (type == "CORRUPT")
         text += "The data there may be wrong. Read the member's log before you disarm the alarm.";
       else
@@ -151,13 +178,15 @@ class Inspection {
     const uint64_t lag = lag_of(cluster_, report);
     if (!report.has_leader) {
       if (!is_leaderless_)
-        error(
-            "no-leader", member.id,
-            label + " has no leader and accepts no writes. Check that it can reach a quorum of the members.");
+        error("no-leader", member.id,
+              label +
+                  " has no leader and accepts no writes. Check that it can reach a quorum of the members." +
+                  (leader_ == 0 ? " If a majority is lost for good, see docs/operate/recovery.md." : ""));
     } else if (report.leader != 0 && report.leader != leader_) {
-      warn("old-leader", member.id,
-           label + " is still in the earlier term " + to_string(report.term) +
-               ". If this lasts, check its connections to the other members.");
+      if (!cluster_.has_lasting_rivals)
+        warn("old-leader", member.id,
+             label + " is still in the earlier term " + to_string(report.term) +
+                 ". If this lasts, check its connections to the other members.");
     } else if (member.is_learner && lag <= kMaxLag) {
       warn("learner", member.id,
            label + " is a learner that has caught up. To give it a vote, run \"quoratectl member promote " +
@@ -202,7 +231,7 @@ class Inspection {
       warn("quota", member.id,
            label_of(member) + " uses " + to_string(percent_of_quota(report)) + "% of its quota of " +
                format_bytes(report.quota) + ". " + (report.is_etcd ? "Compact and defragment" : "Compact") +
-               ", delete keys, or raise --quota-backend-bytes.");
+               ", delete unneeded keys, or raise --quota-backend-bytes.");
   }
 
   // The leader's, because automatic compaction runs there.

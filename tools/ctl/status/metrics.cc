@@ -147,6 +147,8 @@ Report parse_metrics(std::string_view text) {
       report.alarms.insert({to_uint(labels["server_id"], 16).value_or(0), labels["alarm_type"]});
     if (name == "quorate_prefix_quota_used_ratio")
       report.prefix_quotas[labels["prefix"]] = {sample->exact, labels["enforced"] == "true"};
+    if (name == "quorate_membership_conflict")
+      report.conflicts.push_back(to_uint(labels["member"], 16).value_or(0));
     if (name == "quorate_leader_priority") report.leader_priority = sample->value;
     if (name == "quorate_preferred_leader_wait_seconds")
       report.preferred.push_back(
