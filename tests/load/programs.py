@@ -112,7 +112,7 @@ class Limits(MemberTest):
         output = self.ctl("restore-keys", "/t/**", f"--revision={revision}", "--apply")
         self.assertIn("Raise the quota", output)
         self.assertNotIn("outcome unknown", output)
-        self.assertIn('quorate_prefix_quota_exceeded_total{prefix="/t/"} 1\n', self.ask("GET", "/metrics")[1])
+        self.assertIn('quorate_prefix_quota_exceeded_total{prefix="/t/"} 0\n', self.ask("GET", "/metrics")[1])
 
     def test_a_quota_shows_in_du_status_and_the_metrics(self):
         self.put("/t/a")

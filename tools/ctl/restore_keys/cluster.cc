@@ -60,7 +60,7 @@ client::Status Cluster::call(std::string_view method, const Message& request, Me
   for (const auto deadline = std::chrono::steady_clock::now() + 1min;; std::this_thread::sleep_for(200ms)) {
     client::Status status = context_.try_call(method, request, response);
     if (says(status, "database space exceeded"))
-      throw Failure(kError, describe(status) + "; " + kQuotaAdvice + ". Then run `quoratectl alarm disarm`");
+      throw Failure(kError, describe(status) + "; " + kQuotaAdvice + kAlarmAdvice);
     if (says(status, "the quota of the prefix"))
       throw Failure(kError,
                     describe(status) + ". Raise the quota: a compaction may drop the keys to restore");
@@ -83,11 +83,20 @@ pb::RangeResponse Cluster::range(const pb::RangeRequest& request) const {
   return response;
 }
 
-std::optional<uint64_t> Cluster::free_bytes() const {
-  pb::StatusResponse status;
-  if (!context_.try_call("Maintenance/Status", pb::StatusRequest(), status).ok() || status.dbsizequota() <= 0)
-    return std::nullopt;
-  return std::max<int64_t>(status.dbsizequota() - status.dbsizeinuse(), 0);
+bool Cluster::may_check_permissions() const {
+  pb::AuthStatusResponse response;
+  return !context_.try_call("Auth/AuthStatus", pb::AuthStatusRequest(), response).ok() || response.enabled();
+}
+
+bool Cluster::rehearse(std::vector<KeyValue> keys) const {
+  for (KeyValue& kv : keys) kv.set_mod_revision(INT64_MAX);
+  pb::TxnRequest request;
+  pb::TxnResponse response;
+  add_puts(keys, &request);
+  const client::Status status = call("KV/Txn", request, response);
+  if (is_too_large(status)) return false;
+  check_access(status);
+  return true;
 }
 
 std::vector<KeyValue> Cluster::look_up(std::span<const KeyValue> keys) {

@@ -13,6 +13,8 @@ using KeyValue = mvccpb::KeyValue;
 inline constexpr char kQuotaAdvice[] =
     "raise --quota-backend-bytes, or restore fewer keys. Save a snapshot before you compact: that destroys "
     "what --revision reads";
+inline constexpr char kAlarmAdvice[] =
+    ". Then run `quoratectl alarm disarm`, if `quoratectl status` advises it";
 
 class Cluster {
  public:
@@ -23,8 +25,11 @@ class Cluster {
   // The current state of each key. A missing one has mod_revision 0.
   std::vector<KeyValue> look_up(std::span<const KeyValue> keys);
 
-  // What is left of the quota. Nothing: the server does not say.
-  std::optional<uint64_t> free_bytes() const;
+  // False only if the server says that authentication is off.
+  bool may_check_permissions() const;
+  // Sends the transaction of write() with conditions that never hold, so that only its size and permissions
+  // are checked. False: it is too large.
+  bool rehearse(std::vector<KeyValue> keys) const;
 
   struct Written {
     int64_t revision = 0;

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "tools/ctl/restore_keys/plan.h"
+#include "tools/ctl/restore_keys/quotas.h"
 #include "tools/ctl/restore_keys/source.h"
 #include "tools/ctl/snapshot_file.h"
 #include "tools/ctl/terminal.h"
@@ -18,6 +19,7 @@ namespace {
 using std::to_string;
 
 constexpr uint64_t kDefaultRequestBytes = 1536 << 10, kBytesPerPart = 512 << 10;
+constexpr uint64_t kMaxKeysPerPart = kBytesPerPart / 32;  // a key counts as more than 32 bytes
 // Of one transaction, for this program's memory.
 constexpr uint64_t kMaxRequestBytes = 32 << 20, kMaxKeys = 100'000;
 constexpr char kInParts[] =
@@ -75,6 +77,7 @@ class Writer {
   int run() {
     if (!in_parts_ && (plan_.request_bytes() > kMaxRequestBytes || plan_.writes() > kMaxKeys))
       throw too_large();
+    if (in_parts_) rehearse_parts();
     const SignalHandler signals([](int) {
       print_error("\nError: interrupted; run the command again to write what is missing\n");
       _exit(kInterrupted);
@@ -96,6 +99,33 @@ class Writer {
                         ") do not fit into one transaction, and nothing was written. " + kInParts};
   }
 
+  static Failure too_large(const KeyValue& kv) {
+    return {kError, go_quote(kv.key()) + " is too large for the cluster; raise its --max-request-bytes"};
+  }
+
+  // Otherwise a key that is too large, or that the user may not write, would stop the run halfway.
+  void rehearse_parts() const {
+    constexpr size_t kKeysPerRehearsal = 512;
+    const bool checks_permissions = cluster_.may_check_permissions();
+    const auto size_of = [](const KeyValue& kv) { return 2 * kv.key().size() + kv.value().size(); };
+    KeyValue largest;
+    std::vector<KeyValue> names;
+    plan_.for_each_write([&](const KeyValue& kv) {
+      if (size_of(kv) > size_of(largest)) largest = kv;
+      if (checks_permissions) names.emplace_back().set_key(kv.key());
+      if (names.size() == kKeysPerRehearsal) rehearse(std::exchange(names, {}));
+    });
+    rehearse(names);
+    rehearse({&largest, 1});
+  }
+
+  void rehearse(std::span<const KeyValue> keys) const {
+    if (keys.empty() || cluster_.rehearse({keys.begin(), keys.end()})) return;
+    if (keys.size() == 1) throw too_large(keys[0]);
+    rehearse(keys.first(keys.size() / 2));
+    rehearse(keys.subspan(keys.size() / 2));
+  }
+
   void write(std::span<const KeyValue> keys) {
     if (const std::optional<Cluster::Written> written = cluster_.write(keys)) {
       ++transactions_;
@@ -104,9 +134,7 @@ class Writer {
       for (const std::string& key : written->conflicts) conflicts_.add(key, limit_);
       return;
     }
-    if (keys.size() == 1)
-      throw Failure(kError,
-                    go_quote(keys[0].key()) + " is too large for the cluster; raise its --max-request-bytes");
+    if (keys.size() == 1) throw too_large(keys[0]);
     if (!in_parts_) throw too_large();
     write(keys.first(keys.size() / 2));
     write(keys.subspan(keys.size() / 2));
@@ -148,10 +176,7 @@ int run(const Arguments& arguments) {
   make_plan(arguments, patterns, cluster, plan);
   print_plan(plan);
   if (plan.writes() == 0) return print("There is nothing to write.\n"), 0;
-  // A full quota stops the writes of every client.
-  if (const auto free = cluster.free_bytes(); free && *free < plan.request_bytes())
-    throw Failure(kError, "this needs about " + format_bytes(plan.request_bytes()) + ", and the quota has " +
-                              format_bytes(*free) + " left; " + kQuotaAdvice);
+  check_quotas(context, plan, arguments.boolean("in-parts") ? kMaxKeysPerPart : kMaxKeys);
   if (arguments.boolean("apply")) return Writer(cluster, plan, arguments.boolean("in-parts"), limit).run();
   if (plan.request_bytes() > kDefaultRequestBytes && !arguments.boolean("in-parts"))
     print("With " + format_bytes(plan.request_bytes()) + ", this may be too much for one transaction. " +

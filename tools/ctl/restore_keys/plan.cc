@@ -83,18 +83,32 @@ std::vector<std::string> Plan::warnings() const {
   return texts;
 }
 
+pb::RangeResponse Plan::read_batch(uint64_t offset, uint64_t size) const {
+  std::string encoded(size, 0);
+  uint64_t got = 0;
+  require_ok(spool_->read_at(offset, encoded.data(), size, &got));
+  pb::RangeResponse batch;
+  if (got != size || !batch.ParseFromString(encoded))
+    throw Failure(kError, "the plan in --spool-dir is damaged");
+  return batch;
+}
+
+void Plan::for_each_write(const std::function<void(const KeyValue&)>& visit) const {
+  uint64_t offset = spool_offset_;
+  for (const auto& sizes : batches_) {
+    const pb::RangeResponse batch = read_batch(offset, sizes.first);
+    offset += sizes.first;
+    for (const KeyValue& kv : batch.kvs()) visit(kv);
+  }
+}
+
 std::vector<KeyValue> Plan::take(uint64_t max_request_bytes) {
   std::vector<KeyValue> keys;
   for (uint64_t bytes = 0; !batches_.empty(); batches_.pop_front()) {
     bytes += batches_.front().second;
     if (bytes > max_request_bytes && !keys.empty()) break;
-    std::string encoded(batches_.front().first, 0);
-    uint64_t got = 0;
-    require_ok(spool_->read_at(spool_offset_, encoded.data(), encoded.size(), &got));
-    spool_offset_ += got;
-    pb::RangeResponse batch;
-    if (got != encoded.size() || !batch.ParseFromString(encoded))
-      throw Failure(kError, "the plan in --spool-dir is damaged");
+    pb::RangeResponse batch = read_batch(spool_offset_, batches_.front().first);
+    spool_offset_ += batches_.front().first;
     for (KeyValue& kv : *batch.mutable_kvs()) keys.push_back(std::move(kv));
   }
   return keys;

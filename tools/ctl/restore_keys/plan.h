@@ -4,6 +4,7 @@
 
 #include <array>
 #include <deque>
+#include <functional>
 
 #include "quorate/runtime.h"
 #include "tools/ctl/restore_keys/cluster.h"
@@ -37,10 +38,13 @@ class Plan {
   // Kubernetes would delete the restored objects again.
   std::vector<std::string> warnings() const;
 
+  // Visits the writes that are left, without taking them.
+  void for_each_write(const std::function<void(const KeyValue&)>& visit) const;
   // The next writes, for Cluster::write(): at least one, and up to about that size. Empty: none are left.
   std::vector<KeyValue> take(uint64_t max_request_bytes);
 
  private:
+  pb::RangeResponse read_batch(uint64_t offset, uint64_t size) const;
   Action decide(const KeyValue& old, const KeyValue& current) const;
 
   Cluster& cluster_;

@@ -37,7 +37,8 @@ std::vector<client::KeyRange> ranges_of(std::vector<Pattern> patterns) {
 plugin::Status check_hash(const backup::Database& database) {
   if (!database.has_digest())
     return {plugin::Code::kCorruption,
-            "it has no SHA-256, so it may be cut off; --skip-hash-check accepts it"};
+            "it has no SHA-256, so it may be cut off; copy it again. If it is an etcd's member/snap/db, "
+            "which has none, use --skip-hash-check"};
   ProgressBar bar("Checking the file", ProgressBar::Unit::kBytes);
   std::string digest;
   const plugin::Status status = database.compute_digest(

@@ -7,6 +7,7 @@
 #include "server/disk/rollback_guard.h"
 #include "server/state/members_record.h"
 #include "snapshot/receiver.h"
+#include "telemetry/log.h"
 #include "wal/wal.h"
 
 namespace quorate::server {
@@ -225,6 +226,13 @@ void NewMember::close_store() {
 }
 
 Status NewMember::commit(const Membership& membership, Restored* out) {
+  // No refusal: the data can still be read, and an offline restore does not know the member's quota.
+  const int64_t quota = node_.quota_bytes == 0 ? kDefaultQuotaBytes : node_.quota_bytes;
+  if (store_ && quota > 0 && store_->logical_size() >= static_cast<uint64_t>(quota))
+    log_warn(environment_.runtime.log,
+             "the data exceeds the quota, so writes will fail unless the member has a larger "
+             "--quota-backend-bytes",
+             {{"data-bytes", store_->logical_size()}, {"quota-bytes", quota}});
   close_store();
   wal::Metadata metadata{.cluster = ClusterId(membership.cluster_id), .member = MemberId(membership.self)};
   metadata.node_id = node_id_;
