@@ -347,7 +347,8 @@ class Run {
 
   // On the signals' thread.
   void on_hangup() {
-    say(LogLevel::kInfo, "received SIGHUP; reloading the TLS files and reopening the audit log, if any");
+    sink_->reopen();
+    say(LogLevel::kInfo, "received SIGHUP; reloading the TLS files and reopening the log files, if any");
     audit_log_.reopen();
     channel_.reload_now();
     source_.channel().reload_now();

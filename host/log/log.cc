@@ -72,7 +72,7 @@ std::string_view text(ByteView v) { return {v.chars(), static_cast<size_t>(v.siz
 class LogSink::Output {
  public:
   Output(std::unique_ptr<LogTarget> target, LogFormat format, LogLevel least)
-      : format_(format), least_(least) {
+      : format_(format), least_(least), target_(target.get()) {
     auto sink = std::make_shared<TargetSink>(std::move(target), &abandoned_);
     logger_ = std::make_unique<spdlog::logger>("quorate", sink);
     logger_->set_level(spdlog::level::trace);
@@ -120,6 +120,7 @@ class LogSink::Output {
                         [&] { return ended_; });
   }
 
+  void reopen() { must_reopen_ = true; }
   uint64_t dropped() const { return dropped_total_.load(); }
 
  private:
@@ -147,6 +148,14 @@ class LogSink::Output {
                                         "{\"count\":" + std::to_string(count) + "}"));
   }
 
+  void reopen_target() {
+    const Status status = target_->reopen();
+    if (status.ok()) return;
+    push(LogLevel::kError,
+         format_line(format_, LogLevel::kError, unix_now_ns(), "host/log",
+                     "cannot reopen the log; keeping the old file", json_fields({{"error", status.text()}})));
+  }
+
   void run() {
     pthread_setname_np(pthread_self(), "log");
     std::unique_lock lock(mutex_);
@@ -155,6 +164,7 @@ class LogSink::Output {
       if (lines_.empty()) break;
       std::vector<Line> batch = std::exchange(lines_, {});
       lock.unlock();
+      if (must_reopen_.exchange(false)) reopen_target();
       for (const Line& line : batch) logger_->log(level_of(line.level), spdlog::string_view_t(line.text));
       lock.lock();
       // Only now: what is being written counts against the bound, too.
@@ -169,6 +179,8 @@ class LogSink::Output {
 
   const LogFormat format_;
   const LogLevel least_;
+  LogTarget* const target_;  // owned by logger_
+  std::atomic<bool> must_reopen_{false};
   std::unique_ptr<spdlog::logger> logger_;
   std::atomic<bool> abandoned_{false};
   std::atomic<uint64_t> dropped_total_{0};
@@ -226,6 +238,10 @@ void LogSink::write(LogLevel level, std::string_view caller, std::string_view me
   std::string line =
       format_line(format_, level, unix_now_ns(), caller, message.substr(0, kMost), fields_json);
   for (const auto& output : outputs_) output->push(level, line);
+}
+
+void LogSink::reopen() {
+  for (const auto& output : outputs_) output->reopen();
 }
 
 bool LogSink::flush(uint32_t milliseconds) {

@@ -71,6 +71,10 @@ class LogSink {
   // The log as one component sees it; `caller` names it in its lines. Must not outlive the sink.
   plugin::Ref<plugin::Log> named(const std::string& caller);
 
+  // [thread-safe, no-block] Each file is opened again before its next line, in case it was moved. If that
+  // fails, the old file stays and gets the error.
+  void reopen();
+
   // Waits until everything queued so far is written, `milliseconds` at most. False: some is not.
   bool flush(uint32_t milliseconds);
   uint64_t dropped() const;  // [thread-safe] lines, of all outputs

@@ -88,6 +88,18 @@ Status LogTarget::open_file() {
   return {};
 }
 
+Status LogTarget::reopen() {
+  struct stat info {};
+  if (path_.empty() || fstat(fd_, &info) != 0 || !S_ISREG(info.st_mode)) return {};
+  const int before = fd_;
+  Status status = open_file();
+  if (status.ok())
+    close(before);
+  else
+    fd_ = before;
+  return status;
+}
+
 bool LogTarget::write(std::string_view line, const std::atomic<bool>& abandoned) {
   if (rotation_ && size_ + line.size() > rotation_->max_bytes && size_ > 0) rotate();
   size_ += line.size();

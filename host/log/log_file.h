@@ -24,6 +24,8 @@ class LogTarget {
 
   // Waits for room, until *abandoned. False: some of it was not written.
   bool write(std::string_view line, const std::atomic<bool>& abandoned);
+  // Opens a regular file by its path again. After an error, the old one stays open.
+  plugin::Status reopen();
 
  private:
   LogTarget() = default;
