@@ -17,6 +17,7 @@
 #include "host/commands/main_output.h"
 #include "host/commands/main_run.h"
 #include "host/commands/main_signals.h"
+#include "host/commands/plugin_settings.h"
 #include "host/commands/service_user.h"
 #include "host/commands/startup_errors.h"
 #include "host/config/config_auth.h"
@@ -143,6 +144,11 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
   if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
   status = read_standby_flags(config);
   if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
+  for (const std::string& problem : unworkable_settings(*plugins, config->memory_bytes)) {
+    if (config->check_only)
+      return fail({1, "invalid configuration", {{"error", problem}}}, *config, log.get());
+    log->write(plugin::LogLevel::kWarn, kCaller, problem, "{}");
+  }
   add_tls_options(*config, plugins);
   add_jwt_options(*config, plugins);
   if (!config->check_only && migrate_to.empty()) {
