@@ -1,6 +1,7 @@
 #include "tools/ctl/archive/times.h"
 
 #include <algorithm>
+#include <charconv>
 #include <chrono>
 #include <ctime>
 #include <filesystem>
@@ -20,6 +21,18 @@ std::optional<int64_t> parse_zone(const std::string& text) {
   return end != nullptr && *end == 0 ? std::optional<int64_t>(fields.tm_gmtoff) : std::nullopt;
 }
 
+// A POSIX rule begins with a name of three letters or more, or one in <>, and then the hours west of UTC.
+bool is_zone_rule(const std::string& zone) {
+  int name_end = 0, hours = 0;
+  const bool is_quoted = zone.starts_with('<');
+  while (isalpha(static_cast<unsigned char>(zone[name_end])) != 0) ++name_end;
+  if (is_quoted) name_end = static_cast<int>(zone.find('>') + 1);
+  if (name_end < (is_quoted ? 5 : 3)) return false;
+  const char* digits = zone.data() + name_end + (zone[name_end] == '+' || zone[name_end] == '-' ? 1 : 0);
+  return std::from_chars(digits, zone.data() + zone.size(), hours).ec == std::errc() && hours >= 0 &&
+         hours <= 24;
+}
+
 // The C library takes a zone that it cannot find for UTC.
 void require_local_zone() {
   const char *set = getenv("TZ"), *folder = getenv("TZDIR");
@@ -27,7 +40,7 @@ void require_local_zone() {
   // UTC, or a rule as in "CET-1CEST", needs no file.
   for (const char* utc : {"", "UTC", "GMT", "Etc/UTC", "Etc/GMT"})
     if (zone == utc) return;
-  if (zone.find_first_of("0123456789") < zone.find('/')) return;
+  if (is_zone_rule(zone)) return;
   const auto path =
       std::filesystem::path(folder != nullptr && *folder != 0 ? folder : "/usr/share/zoneinfo") / zone;
   if (std::error_code ignored; std::filesystem::is_regular_file(path, ignored)) return;
