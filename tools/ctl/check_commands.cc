@@ -59,8 +59,8 @@ class Check {
     if (prefix_.empty())
       throw Failure(kBadArguments, "--prefix must not be empty: all keys below it are deleted");
     if (!value_of(client_.get(client::KeyRange::prefix(prefix_), {.limit = 1})).kvs.empty())
-      throw Failure(kInvalidInput,
-                    "the prefix " + go_quote(prefix_) + " has keys; delete them, or choose another --prefix");
+      throw Failure(kInvalidInput, "the prefix " + go_quote(prefix_) +
+                                       " has keys, which the check would delete; choose another --prefix");
   }
 
   const client::Options& options() const { return context_.connection()->options(); }

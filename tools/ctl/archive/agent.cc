@@ -106,7 +106,8 @@ void Agent::expire_if_due() {
       env_.log.info("deleted " + std::to_string(expired.objects) + " expired objects");
     for (const uint64_t number : expired.foreign_timelines)
       env_.log.info("timeline " + std::to_string(number) +
-                    " has another cluster ID and does not expire; delete its folder when it is not needed");
+                    " has another cluster ID and does not expire; it may be the only backup of that cluster, "
+                    "so check `quoratectl backup list` before you delete its folder");
   });
 }
 

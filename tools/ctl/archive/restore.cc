@@ -244,7 +244,8 @@ class Restorer {
              "; give them one, for example with --unknown-lease-ttl=1h");
     if (lacks_users() || users_changed_unseen_)
       report(target_.accepts_old_users, "the backup may lack a change of users or roles before that moment",
-             "; restore the earlier ones with --accept-old-users");
+             "; restore the earlier ones with --accept-old-users, and check them before clients connect: "
+             "revoked access may be back");
     if (!refusals.empty()) throw Failure(kError, join(refusals, "\nAlso, "));
   }
 

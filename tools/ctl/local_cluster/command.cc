@@ -74,7 +74,7 @@ bool is_free(uint16_t port) {
 // The members' URLs are part of their data, so an existing cluster can move to no other ports.
 void check_existing(const Plan& plan, const Request& request, const Directory& directory) {
   const std::string cluster = "the cluster in " + go_quote(directory.path().string());
-  const std::string cure = ", choose another --data-dir, or delete the directory to start afresh";
+  const std::string cure = ", or choose another --data-dir for a new cluster";
   if (const std::string flags = conflicts(plan, request); !flags.empty())
     throw Failure(kBadArguments, cluster + " was created with " + flags + "; keep that" + cure);
   for (const Plan::Member& member : plan.members) {

@@ -34,7 +34,8 @@ Step step_with_data(const Pods& pods, const View& view) {
   if (cluster_id != view.identity->cluster_id)
     return {Step::kRefuse, "this volume holds data of the cluster " + hex(view.identity->cluster_id) +
                                ", but the other pods run the cluster " + hex(cluster_id) +
-                               "; delete the volumes of the cluster that you do not need"};
+                               "; this may be the only copy of its data. Save a snapshot of each cluster and "
+                               "compare them, before you delete the volumes of one"};
   for (const pb::Member& member : view.cluster->members())
     if (member.id() == view.identity->member_id) return {Step::kStart};
   return {Step::kDiscardData, "the cluster has removed this member; deleting its obsolete data"};
