@@ -2,3 +2,11 @@
 add_custom_target(test_manual ALL)
 add_dependencies(test_manual quorate_node quoratectl)
 quorate_add_test_job(manual 300 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/tutorial_test.py ${PROJECT_BINARY_DIR}/bin)
+
+# The manual's procedures with an operator's slips. Their members load a policy, which no slip may turn off.
+quorate_add_plugin(auth-freeze SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/authorizer-plugin/plugin.cc
+  NO_INSTALL OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+add_dependencies(test_manual auth-freeze)
+foreach(name slips safeguards)
+  quorate_add_test_job(manual.${name} 600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${PROJECT_BINARY_DIR})
+endforeach()
