@@ -123,6 +123,13 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full or failing."
           description: Free space, but delete no file of the member. The member's log names the error.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratestoragerefuseswrites
+      - alert: QuorateDataDirectoryLost
+        expr: quorate_data_directory_lost{job=~".*quorate.*"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The data directory of {{ $labels.instance }} was moved or deleted."
+          description: Do not restart the member. Move the directory back, or save a snapshot at once.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratedatadirectorylost
       - alert: QuorateDiskStalled
         expr: quorate_disk_delay_seconds{job=~".*quorate.*"} > 1
         for: 30s

@@ -245,7 +245,8 @@ function* checkMember(cluster: Cluster, member: Member, report: Report, now: num
   for (const text of report.errors) yield error("member-error", `${label} reports: ${text}.`);
   if (report.quota > 0 && report.used >= QUOTA_WARNING * report.quota) {
     const share = `${formatPercent(report.used, report.quota)} of its quota of ${formatBytes(report.quota)}`;
-    const advice = `Compact${report.isEtcd ? " and defragment" : ""}, delete unneeded keys, or raise --quota-backend-bytes.`;
+    const compact = report.isEtcd ? "Compact and defragment" : "Compact";
+    const advice = `${compact}, delete unneeded keys, or raise --quota-backend-bytes.`;
     yield { ...warning("quota", `${label} uses ${share}.`, advice), page: "space" };
   }
   const expiry = report.certificateExpiryMs;

@@ -134,3 +134,13 @@ tests:
       - expr: count by (job) (count_over_time(ALERTS{alertname="QuorateClusterSplit", alertstate="firing"}[5m]))
         eval_time: 5m
         exp_samples: [{labels: '{job="quorate-leaders"}', value: 1}, {labels: '{job="quorate-members"}', value: 1}]
+
+  - name: a lost data directory, at once
+    interval: 1m
+    input_series:
+      - {series: 'quorate_data_directory_lost{job="quorate", instance="lost"}', values: 0 1}
+      - {series: 'quorate_data_directory_lost{job="quorate", instance="well"}', values: 0 0}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: [{labels: '{alertname="QuorateDataDirectoryLost", instance="lost"}', value: 1}]
