@@ -1,5 +1,6 @@
 // Elections: pre-vote (thesis 9.6), leases that keep a live leader from being voted out (6.2, 4.2.3),
 // timeouts staggered by rank, and leadership transfer as its target sees it (3.10).
+// docs/adr/0035-slow-elections.md explains how they succeed with slow disks and networks.
 #include <utility>
 
 #include "base/assert.h"
@@ -40,6 +41,14 @@ void RaftCore::set_timer(uint32_t base_ticks) {
       base_ticks + rank() * options_.rank_ticks + static_cast<uint32_t>(random(options_.jitter_ticks + 1));
 }
 
+// Votes keep splitting if a message takes longer than the ranks are apart, so the ranks move apart.
+void RaftCore::set_vote_timer(uint32_t base_ticks) {
+  set_timer(base_ticks);
+  if (votes_cast_ < 2 || QUORATE_MUTANT(151)) return;
+  const uint32_t step = options_.election_ticks / (votes_cast_ == 2 ? 4 : 2);
+  timer_ += rank() * step + static_cast<uint32_t>(random(step / 2 + 1));
+}
+
 void RaftCore::vote_refused() {
   become_follower(term_, MemberId(0));
   const uint32_t ticks = buggify("raft: a candidate tries again at once", 300'000) ? 1 : options_.retry_ticks;
@@ -50,12 +59,19 @@ void RaftCore::vote_refused() {
 // last pre-vote counts in the next one, too, so that may come soon; a new term makes votes under way void.
 void RaftCore::expect_less(bool pre_vote) {
   const uint32_t before = timer_;
-  set_timer(pre_vote ? options_.retry_ticks : options_.election_ticks / 4);
+  pre_vote ? set_timer(options_.retry_ticks) : set_vote_timer(options_.election_ticks / 4);
   timer_ = std::min(timer_, before);
 }
 
 void RaftCore::tick_election() {
   if (since_leader_ < UINT32_MAX) ++since_leader_;
+  // A vote or its requests leave only after the sync, so no response can be late yet. The other members'
+  // syncs probably take as long, so the timer grows by that time.
+  if (is_syncing_vote() && !leader() && !QUORATE_MUTANT(148)) {
+    constexpr uint32_t kMaxTimeouts = 4;
+    if (timer_ < kMaxTimeouts * options_.election_ticks) ++timer_;
+    return;
+  }
   if (timer_ > 0) --timer_;
   if (timer_ > 0) return;
   // Who yields waits once more: anybody else may win meanwhile.
@@ -70,6 +86,7 @@ void RaftCore::leader_alive(MemberId leader) {
   leader_suspect_ = false;
   since_leader_ = 0;
   yielded_ = false;
+  votes_cast_ = 0;
   // One tick more than the others' lease on the leader, whose ticks may come a little later than ours.
   set_timer(options_.election_ticks + 1);
 }
@@ -131,6 +148,7 @@ void RaftCore::start_election(bool transfer) {
 
 void RaftCore::become_pre_candidate() {
   fail_forwarded_reads();
+  if (auto* candidate = std::get_if<Candidate>(&role_)) timed_out_ = std::move(*candidate);
   role_ = PreCandidate{};
   set_timer(options_.election_ticks / 2);
   const RaftLog::Position last = log_.last();
@@ -145,7 +163,9 @@ void RaftCore::become_candidate(bool transfer) {
   ++term_;
   vote_ = options_.id;
   role_ = Candidate{{}, transfer};
-  set_timer(options_.election_ticks);
+  timed_out_.reset();
+  ++votes_cast_;
+  set_vote_timer(options_.election_ticks);
   const RaftLog::Position last = log_.last();
   // Held until the term and the log they speak of are durable: a candidate that forgets both in a crash and
   // then campaigns in the same term again must not collect answers to the first attempt.
@@ -161,6 +181,7 @@ void RaftCore::become_follower(Term term, MemberId leader) {
   fail_forwarded_reads();
   if (auto* leading = std::get_if<Leader>(&role_)) fail_leader_reads(*leading);
   if (term > term_) vote_ = MemberId(0);
+  if (term > term_ || leader) timed_out_.reset();
   term_ = term;
   offered_.reset();
   const bool was_follower = role() == RoleKind::kFollower;
@@ -180,6 +201,7 @@ void RaftCore::become_leader() {
   leader.first_own = leader.pending_change = last + 1;
   role_ = std::move(leader);
   last_leader_ = options_.id;
+  votes_cast_ = 0;
   // Only an entry of its own term lets a leader count what earlier terms left behind (thesis 3.6.2).
   append_own(EntryType::kNoOp, {});
 }
@@ -226,6 +248,8 @@ void RaftCore::receive(MemberId from, PreVoteRequest& m) {
     ++counters_.in_lease;
   else
     answer.granted = (may_vote_ || from == trusted_) && m.term > term_ && current;
+  // A new term would void the election that this member's disk is still working for.
+  if (is_syncing_vote() && !QUORATE_MUTANT(149)) answer.granted = false;
   // There is no leader, and the sender cannot win against this log: it is this member's turn.
   if (!in_lease() && !current && role() == RoleKind::kFollower) {
     timer_ = std::min(timer_, 1u);
@@ -274,8 +298,10 @@ void RaftCore::receive(MemberId from, VoteRequest& m) {
     send(from, VoteResponse{term_, false, commit_, *log_.term_at(commit_)});
     return;
   }
-  vote_ = from;
-  set_timer(options_.election_ticks);
+  // Its own pre-vote could still succeed, and would interrupt the candidate.
+  if (role() == RoleKind::kPreCandidate) become_follower(term_, MemberId(0));
+  if (std::exchange(vote_, from) != from) ++votes_cast_;
+  set_vote_timer(options_.election_ticks);
   const VoteResponse granted{term_, true, commit_, *log_.term_at(commit_)};
   if (QUORATE_MUTANT(1)) return send(from, granted);
   send_durable(from, granted);
@@ -291,6 +317,12 @@ void RaftCore::receive(MemberId from, VoteResponse& m) {
     become_follower(m.term, MemberId(0));
     return;
   }
+  // A pre-vote changes neither term, vote nor log, so this is as if the candidate had waited longer.
+  if (m.term == term_ && m.granted && timed_out_ && promotable() && !QUORATE_MUTANT(150)) {
+    role_ = std::move(*timed_out_);
+    timed_out_.reset();
+    set_vote_timer(options_.election_ticks / 4);
+  }
   if (m.term < term_ || role() != RoleKind::kCandidate) {
     ++counters_.wrong_role;
     return;
@@ -300,7 +332,9 @@ void RaftCore::receive(MemberId from, VoteResponse& m) {
 
 void RaftCore::receive(MemberId from, TimeoutNow& m) {
   auto* follower = std::get_if<Follower>(&role_);
-  if (follower == nullptr || m.term != term_ || follower->leader != from || declines()) {
+  // A slow disk is nearly always busy, and must not defeat every transfer that an operator requests.
+  const bool accepts = m.is_requested ? promotable() : !declines();
+  if (follower == nullptr || m.term != term_ || follower->leader != from || !accepts) {
     ++counters_.wrong_role;
     return;
   }

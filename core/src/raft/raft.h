@@ -218,6 +218,7 @@ struct Leader {
   Index pending_change;  // the last membership change in the log; < commit: none pending
   MemberId transfer_to;  // 0: none
   uint32_t transfer_ticks = 0;
+  uint32_t transfer_commit_ticks = 0;  // those of them in which entries were uncommitted
   uint32_t heartbeat_elapsed = 0;
   uint32_t quorum_elapsed = 0;
   uint64_t uncommitted_bytes = 0;
@@ -253,7 +254,8 @@ class RaftCore {
   // An index that a linearizable read must wait for; `context` comes back in reads or reads_failed. False: no
   // leader is known or too many wait; nothing was recorded.
   bool read_index(uint64_t context);
-  // Leader only; false: not the leader, or the target is not another voter. Given up after election_ticks.
+  // Leader only; false: not the leader, or the target is not another voter. Given up election_ticks after
+  // the last entry is committed, and at the latest after eight times as long.
   bool transfer_leadership(MemberId target);
   // Leader: gives up the lead to whoever is elected, as one that can tell that it commits nothing.
   void resign();
@@ -367,6 +369,8 @@ class RaftCore {
   void become_leader();
   void leader_alive(MemberId leader);
   void set_timer(uint32_t base_ticks);
+  void set_vote_timer(uint32_t base_ticks);
+  bool is_syncing_vote() const { return durable_hard_state_ != hard_state(); }
   void vote_refused();
   void expect_less(bool pre_vote);
   void count_vote(MemberId from, bool granted);
@@ -385,6 +389,7 @@ class RaftCore {
 
   // replication.cc
   void tick_leader(Leader& leader);
+  void tick_transfer(Leader& leader);
   bool check_quorum(Leader& leader);
   bool accept_leader(MemberId from, Term term);
   const char* malformed(const AppendEntries& m) const;
@@ -479,7 +484,12 @@ class RaftCore {
   bool yielded_ = false;  // since a leader was heard: the others have had their chance
   std::set<MemberId> removed_;
 
+  uint32_t votes_cast_ = 0;  // since a leader was known
+  // This term's candidacy after its timeout. A late vote resumes it.
+  std::optional<Candidate> timed_out_;
+
   HardState handed_hard_state_;
+  HardState durable_hard_state_;
   std::optional<SnapshotMeta> new_base_;
   bool rebuilding_ = false;
   std::optional<SnapshotOffer> offered_;  // told the caller, so that a repeated offer is not told again

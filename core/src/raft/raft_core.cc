@@ -66,7 +66,7 @@ RaftCore::RaftCore(const Options& options, Restored restored)
     term_ = log_.last().term;
     vote_ = MemberId(0);
   }
-  handed_hard_state_ = hard_state();
+  handed_hard_state_ = durable_hard_state_ = hard_state();
   forward_id_ = random(kMaxNumber);
   restore_changes(restored.commit);
   taken_soft_state_ = soft_state();
@@ -236,16 +236,15 @@ void RaftCore::on_append_done(const AppendId& id) {
     return;  // completed with a later one
   }
   dirty_ = true;
-  HardState durable;
   while (!in_flight_.empty() && in_flight_.front().id.number <= id.number) {
     InFlight& task = in_flight_.front();
     QUORATE_ASSERT(task.id.number != id.number || task.id == id, "a completion names its task");
     completed(task);
-    durable = task.hard_state;
+    durable_hard_state_ = task.hard_state;
     in_flight_.pop_front();
   }
   // A candidate's own vote counts like any other: once it is durable.
-  if (role() == RoleKind::kCandidate && durable == hard_state()) count_vote(options_.id, true);
+  if (role() == RoleKind::kCandidate && !is_syncing_vote()) count_vote(options_.id, true);
   maybe_commit();
 }
 

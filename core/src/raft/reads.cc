@@ -97,14 +97,16 @@ void RaftCore::forward_reads() {
 }
 
 void RaftCore::tick_forwarded_reads() {
+  // A read takes two round trips, and a leader can last with round trips of about one election timeout.
+  const uint32_t timeout_ticks = 3 * options_.election_ticks;
   for (auto at = forwarded_.begin(); at != forwarded_.end();) {
     ForwardedReads& batch = at->second;
-    if (++batch.ticks >= options_.election_ticks) {
+    if (++batch.ticks >= timeout_ticks) {
       for (uint64_t context : batch.contexts) pending_.reads_failed.push_back(context);
       at = forwarded_.erase(at);
       continue;
     }
-    if (batch.ticks % options_.heartbeat_ticks == 0 && leader())
+    if (at->first == forward_id_ && batch.ticks % options_.heartbeat_ticks == 0 && leader())
       send(leader(), ReadIndexRequest{term_, at->first});
     ++at;
   }
@@ -124,8 +126,11 @@ void RaftCore::receive(MemberId from, ReadIndexResponse& m) {
     ++counters_.wrong_role;
     return;
   }
-  for (uint64_t context : at->second.contexts) pending_.reads.push_back({context, m.index});
-  forwarded_.erase(at);
+  // Earlier batches also began before this request was sent. So only the newest one is ever sent again.
+  const auto end = std::next(at);
+  for (auto batch = forwarded_.begin(); batch != end; ++batch)
+    for (uint64_t context : batch->second.contexts) pending_.reads.push_back({context, m.index});
+  forwarded_.erase(forwarded_.begin(), end);
 }
 
 }  // namespace quorate::raft

@@ -11,8 +11,7 @@ namespace quorate::raft {
 // --------------------------------------------------------------------------------------------
 
 void RaftCore::tick_leader(Leader& leader) {
-  if (leader.transfer_to && ++leader.transfer_ticks >= options_.election_ticks)
-    leader.transfer_to = MemberId(0);
+  if (leader.transfer_to) tick_transfer(leader);
   if (++leader.quorum_elapsed >= options_.election_ticks) {
     leader.quorum_elapsed = 0;
     if (options_.check_quorum && (!check_quorum(leader) || buggify("raft: a leader steps down"))) {
@@ -392,9 +391,19 @@ bool RaftCore::transfer_leadership(MemberId target) {
   dirty_ = true;
   if (leader->transfer_to == target) return true;
   leader->transfer_to = target;
-  leader->transfer_ticks = 0;
+  leader->transfer_ticks = leader->transfer_commit_ticks = 0;
   finish_transfer(*leader);
   return true;
+}
+
+// The target is not late while the majority lacks the last entry too.
+void RaftCore::tick_transfer(Leader& leader) {
+  constexpr uint32_t kMaxTimeouts = 8;
+  ++leader.transfer_ticks;
+  if (commit_ < log_.last().index && !QUORATE_MUTANT(152)) ++leader.transfer_commit_ticks;
+  if (leader.transfer_ticks - leader.transfer_commit_ticks >= options_.election_ticks ||
+      leader.transfer_ticks >= kMaxTimeouts * options_.election_ticks)
+    leader.transfer_to = MemberId(0);
 }
 
 void RaftCore::finish_transfer(Leader& leader) {

@@ -271,6 +271,8 @@ void Cluster::on_message(MemberId from, raft::Message message) {
   parts_.health.on_received(from, message);
   count_idle_ticks();
   restrict_core();  // it may ask for a vote, or hand over the lead
+  // An operator's request overrides a busy disk, but not a full one.
+  if (std::holds_alternative<raft::TimeoutNow>(message) && parts_.health.is_out_of_space()) return;
   const uint64_t conflicts = parts_.raft.counters().conflict_committed;
   if (parts_.votes.admits(message)) parts_.raft.step(from, std::move(message));
   if (parts_.raft.counters().conflict_committed != conflicts) hooks_.on_contradicted();
@@ -370,7 +372,8 @@ bool Cluster::transfer(MemberId target, uint64_t deadline_ns, UniqueFunction<voi
   if (leader == nullptr) return false;
   // It would refuse, and writes would have waited for nothing.
   auto at = leader->members.find(target);
-  if (at == leader->members.end() || at->second.declines) return false;
+  if (at == leader->members.end()) return false;
+  if (at->second.declines && !(is_requested && parts_.health.is_equally_slow(target))) return false;
   if (!parts_.raft.transfer_leadership(target)) return false;
   transfers_.push_back({target, deadline_ns, std::move(done), is_requested});
   parts_.scheduler.schedule();

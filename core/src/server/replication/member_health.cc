@@ -240,7 +240,7 @@ rules::LeaderFacts MemberHealth::leader_facts() const {
     const auto at = leader->members.find(id);
     return at != leader->members.end() && at->second.recent_active && !at->second.declines;
   };
-  // Raft gives a transfer up after one election timeout.
+  // Raft normally gives a transfer up after one election timeout.
   const uint64_t pause_ns = QUORATE_MUTANT(106) ? 30'000'000'000 : 2 * election_ns_;
   const bool has_successor = static_cast<bool>(successor());
   const Index commit = raft.commit_index(), last = raft.log().last().index;
@@ -290,7 +290,21 @@ bool MemberHealth::must_end_calls() const { return rules::must_end_calls(facts()
 bool MemberHealth::must_refuse_streams() const { return rules::must_refuse_streams(facts()); }
 bool MemberHealth::is_unready() const { return rules::is_unready(facts()); }
 bool MemberHealth::must_pause_leases() const { return rules::must_pause_leases(facts(), leader_facts()); }
-bool MemberHealth::must_resign() const { return rules::must_resign(facts(), leader_facts()); }
+
+// A commit may wait for a sync in flight and then for its own, and so would the next leader's.
+bool MemberHealth::must_resign() const {
+  rules::LeaderFacts leader = leader_facts();
+  uint64_t sync_ns = 0;
+  for (const MemberId id : parts_.raft.config().voters)
+    sync_ns = std::max(sync_ns, std::min(disks_.reported_delay_ns(id), 3 * election_ns_));
+  leader.commit_wait_ns -= std::min(leader.commit_wait_ns, 2 * sync_ns);
+  return rules::must_resign(facts(), leader);
+}
+
+bool MemberHealth::is_equally_slow(MemberId member) const {
+  const uint64_t delay_ns = disks_.reported_delay_ns(member);
+  return delay_ns >= disks_.blocked_ns() && delay_ns <= 3 * disks_.delay_ns();
+}
 
 MemberHealth::Transfer MemberHealth::wanted_transfer() const {
   rules::Facts own = facts();

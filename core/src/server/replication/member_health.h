@@ -78,6 +78,8 @@ class MemberHealth {
   bool declines_leadership() const;
   bool must_pause_leases() const;
   bool must_resign() const;
+  // That member's disk is slow, and this one's is not much faster.
+  bool is_equally_slow(MemberId member) const;
   struct Transfer {
     health_rules::TransferReason reason = health_rules::TransferReason::kNone;
     MemberId target;  // 0 exactly if there is no reason
