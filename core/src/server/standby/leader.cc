@@ -217,7 +217,7 @@ void Leader::force(const Shared& request) {
                     return finish(request, describe_foreign_fence(*fence));
                   finish(request, "the source answers; promote without --force, or stop the source first");
                 }),
-                std::min(deadline - now, SourceClient::kTimeoutNs));
+                std::min(deadline - now, session_.source.adaptive_timeout_ns(api::MethodId::kKVTxn)));
   };
   ask(ask);
 }

@@ -24,7 +24,7 @@ void count(SourceClient& source, std::string_view range_end, int64_t revision, u
 
 // The revisions before `low` are compacted, and `end` is not, or is beyond the search.
 void bisect(SourceClient& source, int64_t low, int64_t probe, int64_t end, SourceClient::Done<int64_t> done) {
-  count(source, {}, probe, SourceClient::kTimeoutNs,
+  count(source, {}, probe, SourceClient::kAdaptiveTimeout,
         [&source, low, probe, end, done = std::move(done)](const api::RpcError& error,
                                                            const api::TxnResponse&) mutable {
           if (!error.ok() && error != api::rpc_error(api::Error::kCompacted)) return done(error, 0);

@@ -14,7 +14,7 @@ namespace quorate::server::standby {
 
 // Linearizable. The member that the header names has applied the header's revision.
 void read_header(SourceClient& source, SourceClient::Done<api::ResponseHeader> done,
-                 uint64_t timeout_ns = SourceClient::kTimeoutNs);
+                 uint64_t timeout_ns = SourceClient::kAdaptiveTimeout);
 
 struct SourceState {
   int64_t revision = 0;

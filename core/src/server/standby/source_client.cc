@@ -168,7 +168,8 @@ void SourceClient::connect() {
 
 template <typename Response, typename Request>
 void SourceClient::call_in_handshake(MethodId method, const Request& request, Done<Response> done) {
-  SourceCall::Options options{method, wire::encode_to_buffer(request), now_ns() + kTimeoutNs};
+  SourceCall::Options options{method, wire::encode_to_buffer(request),
+                              now_ns() + adaptive_timeout_ns(method)};
   gather_response(&options, decoding<Response>(handshake_.guard(std::move(done))));
   const Ref<SourceCall> call = make_call(std::move(options));
   call->is_handshake_ = true;
@@ -322,10 +323,16 @@ api::RpcError SourceClient::unreachable() const {
   return {api::GrpcCode::kUnavailable, what + (causes.empty() ? "no response yet" : causes)};
 }
 
+uint64_t SourceClient::adaptive_timeout_ns(MethodId method) const {
+  const auto at = timeouts_.find(method);
+  return at == timeouts_.end() ? kTimeoutNs : backoff_ns(2 * kTimeoutNs, at->second, 4 * kTimeoutNs);
+}
+
 void SourceClient::on_expired(SourceCall& call) {
   if (!call.writer_) return call.finish(unreachable(), false);
   // A client's own deadline may be too short to say anything about the server.
   const bool is_silent = now_ns() - call.sent_ns_ >= kTimeoutNs / 2;
+  if (is_silent) ++timeouts_[call.options_.method];
   if (is_silent && !call.is_handshake_ && call.connection_ == connection_number_)
     disconnect("a request timed out");
   if (!call.is_over()) call.finish(api::rpc_error(Error::kTimeout), true);
@@ -338,6 +345,7 @@ void SourceClient::on_ended(SourceCall& call, const plugin::End& end) {
   if ((!is_answer && code != api::GrpcCode::kResourceExhausted) || code > api::GrpcCode::kUnauthenticated)
     error = {api::GrpcCode::kUnavailable,
              "etcdserver: the call to the standby's source failed: " + error.text};
+  if (error.ok() && now_ns() - call.sent_ns_ < kTimeoutNs / 2) timeouts_.erase(call.options_.method);
   if (is_refusal(error.grpc_code)) {
     if (call.is_handshake_) handshake_refused_ns_ = now_ns();
     refused_ns_ = now_ns();

@@ -67,6 +67,7 @@ class SourceCall final : public plugin::Counted<plugin::StreamReader> {
 class SourceClient {
  public:
   static constexpr uint64_t kTimeoutNs = 3 * kSecond;
+  static constexpr uint64_t kAdaptiveTimeout = 0;
 
   // All are borrowed. `cluster`: the id that the source must have; 0: that of the first server.
   // REQUIRES: options.urls is not empty.
@@ -89,9 +90,12 @@ class SourceClient {
   using Done = UniqueFunction<void(const api::RpcError&, const Response&)>;
   template <typename Response, typename Request>
   void call(api::MethodId method, const Request& request, Done<Response> done,
-            uint64_t timeout_ns = kTimeoutNs) {
+            uint64_t timeout_ns = kAdaptiveTimeout) {
+    if (timeout_ns == kAdaptiveTimeout) timeout_ns = adaptive_timeout_ns(method);
     call_raw({method, wire::encode_to_buffer(request), now_ns() + timeout_ns}, decoding(std::move(done)));
   }
+  // kTimeoutNs, or up to four times that if the method has timed out since its last quick response.
+  uint64_t adaptive_timeout_ns(api::MethodId method) const;
   // Fails the calls that have not been sent, and connects no more. The others go on.
   void close();
 
@@ -157,6 +161,7 @@ class SourceClient {
   std::string password_ = options_.password, refusal_;
   std::string token_;
   std::map<std::string, std::string> url_failures_;  // since a connection last served
+  std::map<api::MethodId, int> timeouts_;
   std::deque<plugin::Ref<SourceCall>> waiting_;
 };
 
