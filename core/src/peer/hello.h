@@ -107,6 +107,7 @@ inline constexpr std::string_view kRemovedText = "the member has been removed fr
 inline constexpr std::string_view kLeftBehindText =
     "the cluster goes on without the member, and has all that it can have acknowledged";
 // No reason to give up: after a loss of power the connections of the process before may seem to live on.
+inline constexpr std::string_view kJoiningText = "etcdserver: this member is joining its cluster";
 inline constexpr std::string_view kRunsTwiceText =
     "another process runs as this member, perhaps on a copy of its data directory";
 inline constexpr std::string_view kOtherDirectoryText =

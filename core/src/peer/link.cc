@@ -22,7 +22,7 @@ constexpr uint64_t kLongestPause = 1000 * kMillisecond;
 // pause: chances are that the other side has just restarted, and if it is gone its followers learn it so.
 constexpr uint64_t kHurryAgain = 1000 * kMillisecond;
 // For the transport's handshake and the Hello, after the connection was made.
-constexpr uint64_t kGreetingTime = 5000 * kMillisecond;
+constexpr uint64_t kGreetingTime = 5000 * kMillisecond, kLongGreetingTime = 20'000 * kMillisecond;
 // Between a frame and the question whether it has arrived; between that and the next, if it had not: it may
 // have been on its way through the other side.
 constexpr uint64_t kCheckAfter = 2000 * kMillisecond;
@@ -175,11 +175,14 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     }
     session_ = Ref<plugin::ClientSession>::share(session);
     if (link_ == nullptr) return leave();
-    timer_ = link_->runtime_.executor->at(link_->runtime_.executor->clock().monotonic_ns() + kGreetingTime,
-                                          [self = shared_from_this()] {
-                                            self->timer_ = 0;
-                                            self->fail(Status(Code::kUnsupported, "the handshake timed out"));
-                                          });
+    Executor& executor = *link_->runtime_.executor;
+    const uint64_t timeout_ns = link_->has_slow_handshake_ ? kLongGreetingTime : kGreetingTime;
+    timer_ = executor.at(executor.clock().monotonic_ns() + timeout_ns, [self = shared_from_this()] {
+      self->timer_ = 0;
+      // If nothing at all has arrived, a longer wait would only delay the recovery from a partition.
+      if (self->link_ != nullptr) self->link_->has_slow_handshake_ = self->ready_;
+      self->fail(Status(Code::kUnsupported, "the handshake timed out"));
+    });
     greet();
   }
 
@@ -390,7 +393,7 @@ uint64_t Link::random(uint64_t bound) {
 
 void Link::opened(const Welcome& welcome) {
   open_ = true;
-  failed_ = false;
+  failed_ = has_slow_handshake_ = false;
   sent_ = lacking_ = unanswered_since_ns_ = 0;
   flow_ = {};
   checking_ = false;

@@ -112,7 +112,8 @@ class Link {
   TimerId timer_ = 0;
   std::shared_ptr<Attempt> attempt_;
   bool open_ = false;
-  bool failed_ = false;  // the last try
+  bool failed_ = false;              // the last try
+  bool has_slow_handshake_ = false;  // one has timed out since the link was last open
   FrameWriter frame_;
   uint64_t sent_ = 0;     // frames on this connection ...
   uint64_t lacking_ = 0;  // ... and how many of them had not all arrived when it was asked; 0: they had

@@ -286,6 +286,8 @@ void Peers::refused(MemberId member, const api::RpcError& error) {
   auto at = peers_.find(member);
   if (at == peers_.end()) return;
   if (std::exchange(at->second->last_complaint, error.text) != error.text) {
+    if (error.text == kJoiningText)
+      return log_info(runtime_.log, "a new member is still joining; retrying", {{kPeerField, member}});
     // Only the refused side logs this field, as in etcd: an entry point that finds it discards the data.
     const std::string_view mismatch = error.text.starts_with(kOtherClusterText) ? kOtherClusterText : "";
     log_error(runtime_.log, "a member refuses this one",

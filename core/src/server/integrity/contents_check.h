@@ -25,7 +25,7 @@ namespace quorate::server {
 
 class ContentsCheck {
  public:
-  static constexpr uint64_t kPatience = 1'000'000'000;  // ns, for the others' answers
+  static constexpr uint64_t kPatience = 3'000'000'000;  // ns, for the others' answers
 
   struct Hooks {
     std::function<const raft::Config&()> config;

@@ -14,6 +14,7 @@ constexpr uint64_t kStride = 1024;
 constexpr uint64_t kMoment = 200'000'000;
 constexpr uint64_t kTiePatience = 2'000'000'000;
 constexpr uint64_t kAskAgain = 20'000'000;
+constexpr uint64_t kResponseTimeoutNs = 3'000'000'000;
 
 plugin::Buffer encode(Index index, std::optional<uint64_t> hash) {
   wire::Writer out(32);
@@ -60,6 +61,8 @@ void SelfCheck::reset() {
 
 void SelfCheck::tick(uint64_t now_ns) {
   if (on_compared_ || (is_tie() && now_ns < asked_ns_ + kTiePatience)) return;
+  // A new round discards late responses, so a distant member would never be compared.
+  if (asked_ && answers_.empty() && unanswered_ != 0 && now_ns < asked_ns_ + kResponseTimeoutNs) return;
   if (now_ns < next_ns_ && !buggify("server: states are compared early")) return;
   next_ns_ = now_ns + kInterval;
   judge(true);
@@ -68,7 +71,7 @@ void SelfCheck::tick(uint64_t now_ns) {
   Index index = previous_;
   if (last - index > StateHashes::kKept / 2) index = Index(last.value / kStride * kStride);
   previous_ = last;
-  if (index && hash_at(index)) ask(index, now_ns + kInterval);
+  if (index && hash_at(index)) ask(index, now_ns + kResponseTimeoutNs);
 }
 
 void SelfCheck::compare_now(Index index, uint64_t state_hash, uint64_t now_ns, Task done) {

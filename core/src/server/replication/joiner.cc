@@ -17,6 +17,7 @@ using plugin::Status;
 constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kOneAnswer = 3 * kSecond;
 constexpr uint64_t kOneTry = kOneAnswer + 2 * kSecond;  // with the connection
+constexpr uint64_t kLongTry = 20 * kSecond;             // after a timeout
 constexpr uint64_t kPause = kSecond / 5;
 constexpr uint64_t kForMajority = 5 * kSecond;  // then it is taken to be lost
 // Between two lines about one address: another error, the same error.
@@ -166,13 +167,15 @@ void Joiner::ask() {
   if (others_.empty())
     return finish(Status(Code::kInvalid, "--initial-cluster names no other member to ask"), {});
   // Transports leave keeping a deadline to us.
-  after(kOneTry, [this] {
+  const std::string& url = others_[next_++ % others_.size()];
+  after(slow_urls_.contains(url) ? kLongTry : kOneTry, [this, url] {
+    slow_urls_.insert(url);
     attempt_->abandon();
     failed(Status(Code::kRetryable, "no answer in time"));
   });
   attempt_ = std::make_shared<Attempt>(this);
   auto attempt = attempt_;
-  attempt->start(others_[next_++ % others_.size()]);
+  attempt->start(url);
 }
 
 void Joiner::ask_again() {
@@ -266,7 +269,8 @@ void Joiner::failed(const Status& why) {
   asks_majority_ = now < majority_until_ns_;
   complain(why, now);
   if (now >= deadline_ns_ && !objection_.empty()) return finish(Status(Code::kInvalid, objection_), {});
-  if (now >= deadline_ns_) {
+  // In a large cluster, the short attempts alone can use up the time.
+  if (now >= deadline_ns_ && next_ > others_.size()) {
     return finish(Status(Code::kRetryable,
                          "cannot fetch the cluster's members from the peer URLs of --initial-cluster: " +
                              std::string(why.text())),

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -58,7 +59,8 @@ class Joiner {
   Done done_;
   const uint64_t deadline_ns_;
   size_t next_ = 0;
-  std::string said_;  // by the member that is being asked
+  std::set<std::string> slow_urls_;  // an attempt has timed out there
+  std::string said_;                 // by the member that is being asked
   struct Complaint {
     std::string text;
     uint64_t at_ns = 0;

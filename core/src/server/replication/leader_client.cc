@@ -64,7 +64,10 @@ void LeaderClient::attempt(const std::shared_ptr<Request>& request) {
                             request](const LeaderAnswer& response) {
     if (alive.expired() || !request->done) return;
     if (response.kind == LeaderAnswer::Kind::kNotLeader) return retry_after(request, kRetryAfterRefusalNs);
-    finish(*request, response);
+    // A deposed leader's read barrier expires together with the request, and either may be first.
+    const bool lacks_leader = request->is_idempotent && !parts_.raft.leader() &&
+                              response.error == api::rpc_error(api::Error::kTimeout);
+    finish(*request, lacks_leader ? failed_with(api::Error::kNoLeader) : response);
   };
   if (member == parts_.raft.id()) {
     if (std::exchange(request->is_served_locally, true)) return;

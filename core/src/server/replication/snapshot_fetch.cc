@@ -21,6 +21,7 @@ constexpr uint32_t kMostBuffered = 16;
 // Chunks that come together share the way: on a slow one none of them would be there in time.
 constexpr uint64_t kSlowAnswer = 2000 * kMillisecond;
 constexpr uint64_t kAnswerTime = 30'000 * kMillisecond;
+constexpr uint64_t kLongAnswerTime = 120'000 * kMillisecond;  // after a timeout
 constexpr uint64_t kFirstPause = 100 * kMillisecond;
 constexpr uint64_t kLongestPause = 2000 * kMillisecond;
 // A pause of this length, such as the sync of a table, may be made up for within the rate limit.
@@ -96,7 +97,8 @@ Status SnapshotFetch::prepare() {
 void SnapshotFetch::ask_more() {
   if (over_ || is_here_) return;
   const uint64_t time = now();
-  const uint64_t timeout = stream_ == 0 ? parts_.options.patience_ns : parts_.options.resume_ns;
+  const uint64_t timeout =
+      stream_ == 0 && !has_timed_out_ ? parts_.options.patience_ns : parts_.options.resume_ns;
   if (time - progress_ns_ > timeout) {
     return finish(Status(Code::kRetryable, "the leader has sent nothing for " +
                                                std::to_string(timeout / 1'000'000'000) + " seconds"));
@@ -132,7 +134,7 @@ void SnapshotFetch::ask(uint64_t number) {
   ++under_way_;
   parts_.hooks.call(
       offer_.from, peer::kSnapshotMethod, plugin::Buffer::copy_of({bytes.data(), bytes.size()}),
-      now() + kAnswerTime,
+      now() + (has_timed_out_ ? kLongAnswerTime : kAnswerTime),
       [weak = weak_from_this(), number, since = now()](const api::RpcError& error, plugin::Buffer reply) {
         if (auto self = weak.lock()) self->answered(number, since, error, reply);
       });
@@ -143,6 +145,7 @@ void SnapshotFetch::answered(uint64_t number, uint64_t asked_ns, const api::RpcE
   --under_way_;
   // The first chunk may be small, and says nothing of the way then.
   if (const bool late = now() - asked_ns > kSlowAnswer; late || (error.ok() && number != 0)) is_slow_ = late;
+  has_timed_out_ = is_slow_ && (has_timed_out_ || now() - asked_ns >= kAnswerTime);
   if (over_ || is_here_) return;
   if (error.grpc_code == api::GrpcCode::kOutOfRange) {
     // Asked ahead, past the end.

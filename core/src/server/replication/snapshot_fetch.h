@@ -84,6 +84,7 @@ class SnapshotFetch : public std::enable_shared_from_this<SnapshotFetch> {
   uint32_t damaged_ = 0;
   uint64_t pause_ns_ = 0;
   uint64_t under_way_ = 0;      // questions
+  bool has_timed_out_ = false;  // since a chunk last came quickly
   bool is_slow_ = true;         // the way, until a chunk has come soon
   uint64_t not_before_ns_ = 0;  // of the next question: pace, and pauses after failures
   uint64_t progress_ns_ = 0;

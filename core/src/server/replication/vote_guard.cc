@@ -109,12 +109,13 @@ void VoteGuard::on_leader_log_end(const peer::Promised& end) {
 }
 
 void VoteGuard::check_copy() {
-  constexpr uint64_t kTimeoutNs = 1'000'000'000;
+  // It takes two round trips. LeaderClient repeats a lost request meanwhile.
+  const uint64_t timeout_ns = std::max<uint64_t>(3 * parts_.election_ns, 1'000'000'000);
   if (!is_unchecked_copy()) return;
   if (const auto longest = own_.longest(parts_.raft))
     return set_target_of_copy({parts_.raft.term(), longest->index});
   if (!parts_.raft.leader() || std::exchange(is_asking_leader_, true)) return;
-  parts_.leader.ask({Question::kLogEnd, 0, {}}, now_ns() + kTimeoutNs, true,
+  parts_.leader.ask({Question::kLogEnd, 0, {}}, now_ns() + timeout_ns, true,
                     [this](const LeaderAnswer& response) {
                       QUORATE_ASSERT(is_asking_leader_, "one request at a time is open");
                       is_asking_leader_ = false;

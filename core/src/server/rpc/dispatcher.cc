@@ -91,8 +91,7 @@ void Dispatcher::admit(const plugin::CallInfo& info, Caller caller, plugin::Serv
   if (info.deadline_ns != 0 && info.deadline_ns <= replica_.now_ns() + kMinTimeNs)
     return refuse(api::context_deadline_exceeded());
   if (replica_.halted()) return refuse(api::rpc_error(api::Error::kStopped));
-  if (replica_.joining)
-    return refuse({api::GrpcCode::kUnavailable, "etcdserver: this member is joining its cluster"});
+  if (replica_.joining) return refuse({api::GrpcCode::kUnavailable, std::string(peer::kJoiningText)});
 
   const std::string_view path = text_of(info.method);
   const bool from_peer = caller.origin == Caller::Origin::kPeer;

@@ -180,7 +180,10 @@ void Proposals::forward(std::vector<Waiters::Marked> batch, Index applied) {
     if (!error.ok() || !decode(reply, &response)) return on_not_accepted(requests, nullptr);
     if (response.kind != LeaderAnswer::Kind::kDone) on_not_accepted(requests, &response);
   };
-  parts_.leader.call(peer::kProposeMethod, encode(call), parts_.scheduler.now_ns() + kForwardTimeoutNs,
+  // A retry sends everything again, so a narrow link gets time for the bytes in flight.
+  constexpr uint64_t kNsPerByte = 1'000'000'000 / (64 << 10);
+  const uint64_t timeout_ns = std::min(kForwardTimeoutNs + forwarded_bytes_ * kNsPerByte, parts_.timeout_ns);
+  parts_.leader.call(peer::kProposeMethod, encode(call), parts_.scheduler.now_ns() + timeout_ns,
                      std::move(on_reply));
 }
 
