@@ -7,7 +7,7 @@
 #include "base/buggify.h"
 #include "base/mutant.h"
 #include "mvcc/index/index_records.h"
-#include "runtime/pinned_directories.h"
+#include "runtime/posix_pins.h"
 #include "telemetry/log.h"
 
 namespace quorate::mvcc {

@@ -17,7 +17,7 @@
 
 #include "base/recent_max.h"
 #include "quorate/runtime.h"
-#include "runtime/pinned_directories.h"
+#include "runtime/posix_pins.h"
 
 namespace quorate {
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/mutant.h"
 #include "server/disk/force_marker.h"
 #include "server/disk/member_check.h"
 #include "server/disk/rollback_guard.h"
@@ -364,7 +365,8 @@ bool Bootstrap::has_other_voters(const LogNote& note) const {
   return replica_.environment.dialer != nullptr && !replica_.options.force_new_cluster &&
          decode_members(note.members, &known) &&
          std::ranges::any_of(known.members(), [&](const auto& member) {
-           return member.first != note.metadata.member.value && !member.second.is_learner;
+           return member.first != note.metadata.member.value &&
+                  (!member.second.is_learner || QUORATE_MUTANT(156));
          });
 }
 

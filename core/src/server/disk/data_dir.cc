@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "runtime/pinned_directories.h"
+#include "runtime/posix_pins.h"
 
 namespace quorate::server {
 namespace {

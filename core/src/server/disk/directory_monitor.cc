@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "runtime/pinned_directories.h"
+#include "runtime/posix_pins.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {

@@ -1,4 +1,4 @@
-#include "runtime/pinned_directories.h"
+#include "runtime/posix_pins.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
