@@ -106,8 +106,8 @@ std::optional<api::RpcError> judge(const Hello& hello, ClusterId cluster, Member
 inline constexpr std::string_view kRemovedText = "the member has been removed from the cluster";
 inline constexpr std::string_view kLeftBehindText =
     "the cluster goes on without the member, and has all that it can have acknowledged";
-// No reason to give up: after a loss of power the connections of the process before may seem to live on.
 inline constexpr std::string_view kJoiningText = "etcdserver: this member is joining its cluster";
+// No reason to give up: after a loss of power the connections of the process before may seem to live on.
 inline constexpr std::string_view kRunsTwiceText =
     "another process runs as this member, perhaps on a copy of its data directory";
 inline constexpr std::string_view kOtherDirectoryText =
