@@ -1,7 +1,9 @@
 // The log lines that peers can cause, at most a few a second for each cause, so that nobody floods the log.
-// [serial]
+// [thread-safe] Copies share their limits.
 #pragma once
 
+#include <memory>
+#include <mutex>
 #include <set>
 #include <string>
 #include <string_view>
@@ -15,7 +17,7 @@ std::string json_quoted(std::string_view text);
 
 class CauseLog {
  public:
-  explicit CauseLog(plugin::Log* log) : log_(log) {}
+  explicit CauseLog(plugin::Log* log) : log_(log), state_(std::make_shared<State>()) {}
 
   enum class Cause : uint32_t {
     kAbort,
@@ -52,12 +54,17 @@ class CauseLog {
     uint32_t lines = 0;
     uint64_t left_out = 0;
   };
-  bool is_repeated(uint64_t now_ns, std::string_view remote, std::string_view error);
+  struct State {
+    bool is_repeated(uint64_t now_ns, std::string_view remote, std::string_view error);
+
+    std::mutex mutex;
+    std::set<std::string> recent;  // hosts with their errors, since recent_since_ns
+    uint64_t recent_since_ns = 0;
+    Window windows[static_cast<uint32_t>(Cause::kCount)];
+  };
 
   plugin::Log* log_;
-  std::set<std::string> recent_;  // hosts with their errors, since recent_since_ns_
-  uint64_t recent_since_ns_ = 0;
-  Window windows_[static_cast<uint32_t>(Cause::kCount)];
+  std::shared_ptr<State> state_;
 };
 
 }  // namespace quorate::host

@@ -26,6 +26,7 @@ IoThread::IoThread(Hub* main)
       hub_(std::make_shared<Hub>(&executor_, nullptr, options_of_thread(main->options))),
       bridge_(std::make_shared<Bridge>(main->executor, &executor_)) {
   hub_->is_main = false;
+  hub_->log = main->log;
   hub_->total_upload_budget = main->options.upload_budget;
   hub_->start();
   reporter_.bridge = bridge_.get();
