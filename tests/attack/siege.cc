@@ -163,6 +163,9 @@ uint64_t Siege::grown_since(uint64_t memory) {
 
 void Siege::attack(const std::string& name, uint64_t limit, const std::function<void()>& assault) {
   SCOPED_TRACE(name);
+  // Each I/O thread may hold 2 MiB of requests for the loop and 2 MiB for its sockets. Only large loads fill
+  // them.
+  limit += io_threads() * std::min(limit / 8, 4 * kMiB);
   uint64_t cost = measure(name, assault);
   if (cost > limit) {
     RecordProperty("retried", name + " first took " + std::to_string(cost / kMiB) + " MiB");
