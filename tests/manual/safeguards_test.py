@@ -84,6 +84,14 @@ class RestoreKeys(DeploymentTest):
         member.call("maintenance/hash")  # commits etcd's batch
         self.assert_refused(member, "the quota has", source)
 
+    def test_etcd_counts_the_pages_that_large_values_free(self):
+        member, = self.start({}, binary=ETCD)
+        source = self.lose(member, {f"/app/{i}": "v" * 100_000 for i in range(12)})
+        member.call("maintenance/hash")
+        member.flags["quota-backend-bytes"] = int(member.call("maintenance/status")["dbSize"]) + 1_800_000
+        self.site.form([member])
+        self.assert_refused(member, "the quota has", source, "--in-parts")
+
     def test_the_smallest_quota_counts(self):
         member, small = self.start({}, {"quota-backend-bytes": 1_000_000})
         source = self.lose(small, {"/app/1": "v", "/app/2": "v" * 600_000})

@@ -22,9 +22,12 @@ struct Demand {
     bytes += record;
     // etcd's quota counts whole pages, and each of its leaves has at least two records.
     etcd_bytes += record + std::min(record, kHalfPage);
+    largest = std::max(largest, record);
     new_keys += kv.mod_revision() == 0 ? 1 : 0;
   }
-  uint64_t bytes = 0, etcd_bytes = 0, new_keys = 0;
+  // etcd rewrites its last leaf with each commit, and the pages that this frees count until they are reused.
+  uint64_t in_etcd() const { return etcd_bytes + std::min(32 * largest, 4 * bytes); }
+  uint64_t bytes = 0, etcd_bytes = 0, largest = 0, new_keys = 0;
 };
 
 void warn_unchecked(const std::string& subject, const std::string& cause) {
@@ -81,7 +84,7 @@ void check_member_quota(const status::Member& member, const Demand& demand, uint
   const status::Report& report = *member.report;
   if (report.quota == 0) return;
   const uint64_t needed =
-      (report.is_etcd ? demand.etcd_bytes : demand.bytes) + keys_per_txn * (kPutOverhead - kRecordOverhead);
+      (report.is_etcd ? demand.in_etcd() : demand.bytes) + keys_per_txn * (kPutOverhead - kRecordOverhead);
   const uint64_t left = report.quota - std::min(report.used, report.quota);
   const uint64_t reserve = std::min<uint64_t>(report.quota / 20, 4 << 20);
   if (needed + reserve <= left) return;
