@@ -153,6 +153,48 @@ TEST_F(Mistakes, ALeaderWhoseLogIsMovedGivesWayUntilItIsBack) {
   EXPECT_TRUE(cluster_->caught_up());
 }
 
+TEST_F(Mistakes, APasswordSavesAClusterWhoseDirectoriesAreAllDeleted) {
+  create({"--bcrypt-cost=4"});
+  start();
+  for (const char* line : {"put key v", "user add root:pw", "auth enable"}) ctl(member(0), line);
+  ASSERT_TRUE(cluster_->caught_up());
+  for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(delete_tree(member(i).folder() + "/wal"));
+  for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(will_log(member(i), kGone));
+  const std::string saved = member(0).folder() + "/saved.db";
+  // First at whichever member leads, and then at one that has no leader.
+  for (const size_t running : {3, 1}) {
+    for (size_t i = running; i < 3; ++i) member(i).kill9();
+    ASSERT_TRUE(running == 3 || wait_until(kEventually, [&] {
+                  return http_get(member(0), "/metrics").find("\netcd_server_has_leader 0") !=
+                         std::string::npos;
+                }));
+    std::string output;
+    for (size_t i = 0; i < running && !fs::exists(saved); ++i) {
+      EXPECT_PRED_FORMAT2(IsSubstring, "failed", ctl(member(i), "--user=root:wrong snapshot save " + saved));
+      output += ctl(member(i), "--user=root:pw snapshot save " + saved);
+    }
+    EXPECT_EQ(ask_restored(saved, "--user=root:pw get key"), "key\nv\n") << output;
+    fs::remove(saved);
+  }
+}
+
+TEST(LostSegment, EndsWritesAlthoughTheLockFileStays) {
+  Server server(quorate());
+  ASSERT_TRUE(server.start());
+  // The member's own renaming of segments is no loss.
+  const Channel channel = server.connect();
+  for (int i = 0; i < 150; ++i) ASSERT_EQ(put(channel, "key", std::string(1 << 20, 'v')), "");
+  await_lease_expiry(server, 2);
+  ASSERT_PRED_FORMAT2(IsNotSubstring, kGone, server.log());
+  fs::path newest;
+  for (const auto& entry : fs::directory_iterator(server.data_dir() + "/member/wal"))
+    if (entry.path().extension() == ".wal") newest = std::max(newest, entry.path());
+  fs::copy_file(newest, server.folder() + "/copy");  // as rsync does
+  fs::rename(server.folder() + "/copy", newest);
+  EXPECT_TRUE(will_log(server, ".wal was moved, replaced or deleted"));
+  EXPECT_PRED_FORMAT2(IsSubstring, kGone, ctl(server, "put refused v"));
+}
+
 TEST_F(Mistakes, PausesSnapshotsAndNewMembersAreNoLostDirectory) {
   create({}, 1);
   start();

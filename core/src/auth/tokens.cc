@@ -110,8 +110,17 @@ void TokenTable::add(const std::string& digest, Identity identity, uint64_t now_
   // Confirmations take some time, which must not shorten a new token's life.
   const uint64_t since_ns =
       QUORATE_MUTANT(71) ? now_ns : std::min(now_ns, *current_at_ns_ + 2 * confirm_interval_ns());
-  by_age_.push_back({digest, std::make_shared<const Identity>(std::move(identity)), since_ns});
-  by_digest_[digest] = std::prev(by_age_.end());
+  insert({digest, std::make_shared<const Identity>(std::move(identity)), since_ns}, now_ns);
+}
+
+void TokenTable::add_local(std::string_view token, Principal principal, uint64_t now_ns) {
+  Identity identity{.principal = std::move(principal), .method = "token"};
+  insert({digest_of(token), std::make_shared<const Identity>(std::move(identity)), now_ns}, now_ns);
+}
+
+void TokenTable::insert(Token token, uint64_t now_ns) {
+  by_age_.push_back(std::move(token));
+  by_digest_[by_age_.back().digest] = std::prev(by_age_.end());
   expire(now_ns);
 }
 

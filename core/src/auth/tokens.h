@@ -43,6 +43,8 @@ class TokenTable {
   void confirm(uint64_t at_ns);
   bool needs_confirmation(uint64_t now_ns) const;
   void add(const std::string& digest, Identity identity, uint64_t now_ns);
+  // For a login that only this member knows, and whose time is therefore certain.
+  void add_local(std::string_view token, Principal principal, uint64_t now_ns);
   // Null: unknown or expired. A use extends the life of a cluster user's token. An external user's is not
   // extended, so that the plugin is asked again from time to time.
   std::shared_ptr<const Identity> find(std::string_view token, uint64_t now_ns);
@@ -55,6 +57,7 @@ class TokenTable {
     uint64_t since_ns;
   };
   uint64_t confirm_interval_ns() const;
+  void insert(Token token, uint64_t now_ns);
   void expire(uint64_t now_ns);
 
   const uint64_t ttl_ns_;

@@ -244,17 +244,21 @@ Status PosixFiles::open(const char* path, uint32_t flags, File** out) noexcept {
   struct ::stat s {};
   if (::fstat(fd.get(), &s) != 0) return failure("stat", path, errno);
   if (S_ISDIR(s.st_mode)) return failure("open", path, EISDIR);
+  if (write) pins_.on_opened_for_writing(path, fd.get());
   *out = new PosixFile(this, fd.detach(), path, static_cast<uint64_t>(s.st_size));
   return {};
 }
 
 Status PosixFiles::rename(const char* from, const char* to) noexcept {
+  pins_.before_rename_or_removal(from);
+  pins_.before_rename_or_removal(to);
   const Location source = pins_.resolve(from), target = pins_.resolve(to);
   if (::renameat(source.directory, source.path, target.directory, target.path) == 0) return {};
   return failure("rename", from, errno);
 }
 
 Status PosixFiles::remove(const char* path) noexcept {
+  pins_.before_rename_or_removal(path);
   const Location at = pins_.resolve(path);
   if (::unlinkat(at.directory, at.path, 0) == 0) return {};
   if (errno == EISDIR && ::unlinkat(at.directory, at.path, AT_REMOVEDIR) == 0) return {};

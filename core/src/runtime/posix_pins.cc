@@ -12,14 +12,30 @@ namespace quorate {
 namespace {
 
 // Both sides are read each time, because overlay and network file systems may renumber an inode.
-bool has_lost_name(int file, const std::string& path) {
+bool differs_from_name(int file, const std::string& path) {
   struct ::stat named {};
   struct ::stat held {};
   if (::stat(path.c_str(), &named) != 0) return errno == ENOENT || errno == ENOTDIR;
   return ::fstat(file, &held) == 0 && (held.st_dev != named.st_dev || held.st_ino != named.st_ino);
 }
 
+bool has_lost_name(int file, const std::string& path) {
+  if (!differs_from_name(file, path)) return false;
+  return differs_from_name(file, path);  // the inode may have been renumbered between the two reads
+}
+
 }  // namespace
+
+struct PinnedDirectories::Segment {
+  Segment(const char* name, int original) : path(name), file(::fcntl(original, F_DUPFD_CLOEXEC, 0)) {}
+  Segment(const Segment&) = delete;
+  Segment& operator=(const Segment&) = delete;
+  ~Segment() {
+    if (file >= 0) ::close(file);
+  }
+  const std::string path;
+  const int file;  // -1: only the name is checked
+};
 
 PinnedDirectories::~PinnedDirectories() {
   for (const Pin& pin : pins_) {
@@ -60,6 +76,22 @@ bool PinnedDirectories::on_locked(const char* path) {
   return true;
 }
 
+void PinnedDirectories::on_opened_for_writing(const char* path, int file) {
+  if (!std::string_view(path).ends_with(".wal")) return;
+  // An engine's files lie in a subdirectory.
+  const Location at = resolve(path);
+  if (at.directory == AT_FDCWD || std::string_view(at.path).find('/') != std::string_view::npos) return;
+  auto segment = std::make_shared<const Segment>(path, file);
+  const std::lock_guard guard(mutex_);
+  if (!segment_ || segment_->path < path) segment_.swap(segment);  // the names sort by sequence
+}
+
+void PinnedDirectories::before_rename_or_removal(const char* path) {
+  std::shared_ptr<const Segment> dropped;  // closed without the mutex
+  const std::lock_guard guard(mutex_);
+  if (segment_ && segment_->path.starts_with(path)) segment_.swap(dropped);
+}
+
 PinnedDirectories::Location PinnedDirectories::resolve(const char* path) const {
   const std::lock_guard guard(mutex_);
   const Pin* innermost = nullptr;
@@ -77,15 +109,18 @@ PinnedDirectories::Location PinnedDirectories::resolve(const char* path) const {
 plugin::Status PinnedDirectories::verify() const {
   std::unique_lock guard(mutex_);
   const std::list<Pin> pins = pins_;
+  const std::shared_ptr<const Segment> segment = segment_;
   guard.unlock();
   for (const Pin& pin : pins) {
-    const std::string lock = pin.path + "/lock";
-    if (pin.lock < 0 || !has_lost_name(pin.lock, lock)) continue;
-    // The inode may have been renumbered between the two reads.
-    if (has_lost_name(pin.lock, lock))
+    if (pin.lock >= 0 && has_lost_name(pin.lock, pin.path + "/lock"))
       return {plugin::Code::kNotFound, pin.path + " or its lock file was moved, replaced or deleted"};
   }
-  return {};
+  if (!segment || !has_lost_name(segment->file, segment->path)) return {};
+  guard.lock();
+  const bool is_in_use = segment == segment_;  // otherwise this process may have recycled it
+  guard.unlock();
+  if (!is_in_use) return {};
+  return {plugin::Code::kNotFound, segment->path + " was moved, replaced or deleted"};
 }
 
 }  // namespace quorate

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <list>
+#include <memory>
 #include <mutex>
 #include <string>
 
@@ -30,6 +31,9 @@ class PinnedDirectories {
   bool empty() const;
   // False: see errno.
   bool on_locked(const char* path);
+  // The newest WAL segment is verified too: rsync replaces it, and leaves the unchanged lock file alone.
+  void on_opened_for_writing(const char* path, int file);
+  void before_rename_or_removal(const char* path);
 
   // The arguments for openat() and its relatives.
   struct Location {
@@ -47,8 +51,10 @@ class PinnedDirectories {
     std::string path;
     int directory = -1, lock = -1;
   };
+  struct Segment;
   mutable std::mutex mutex_;  // never held during I/O
   std::list<Pin> pins_;
+  std::shared_ptr<const Segment> segment_;
 };
 
 inline plugin::Status verify_directories(FileSystem* files) {

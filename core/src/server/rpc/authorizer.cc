@@ -101,6 +101,15 @@ bool Authorizer::state_may_be_stale(const Call& call) const {
 
 bool Authorizer::has_other_leader() const { return replica_.raft->leader() && !replica_.raft->is_leader(); }
 
+bool Authorizer::logs_in_locally() const {
+  return replica_.member_health->facts().directory_is_lost && !has_other_leader() &&
+         !replica_.auth_replay_pending;
+}
+
+void Authorizer::add_local_token(std::string_view token, Principal principal) {
+  replica_.tokens.add_local(token, std::move(principal), replica_.now_ns());
+}
+
 bool Authorizer::needs_leader(const Call& call, const auth::Access& access) const {
   // The leader checks each renewal anyway.
   if (call.method().id == api::MethodId::kLeaseKeepAlive) return state_may_be_stale(call);

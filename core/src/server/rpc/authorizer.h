@@ -51,6 +51,11 @@ class Authorizer {
   // Logs that, once each time that it becomes true.
   void check_plugins();
 
+  // The data directory is gone, and no other member leads. A login cannot go through the log then, but the
+  // operator needs one to save what only this process still has.
+  bool logs_in_locally() const;
+  void add_local_token(std::string_view token, Principal principal);
+
   // ---- Records
   // An admitted request has failed, which may be by a later check.
   void on_failed(const Call& call, const plugin::Buffer& request, const api::RpcError& error);

@@ -108,7 +108,7 @@ class Login : public std::enable_shared_from_this<Login> {
     call_->remember_remote();
   }
 
-  // The state is current.
+  // The state is current, unless the login is local.
   void start() {
     if (!context_.auth().enabled()) return call_->finish(api::rpc_error(Error::kAuthNotEnabled));
     if (is_limited()) return;
@@ -190,6 +190,10 @@ class Login : public std::enable_shared_from_this<Login> {
 
   void issue_simple() {
     std::string token = auth::make_token(*context_.runtime().random, context_.store().applied());
+    if (context_.authorizer().logs_in_locally()) {
+      context_.authorizer().add_local_token(token, principal_);
+      return succeed(token);
+    }
     const std::string entry = auth::encode_login(token, principal_, password_hash_);
     context_.requests().propose(EntryKind::kLogin, plugin::Buffer::copy_of({entry.data(), entry.size()}),
                                 call_,
@@ -292,6 +296,14 @@ void log_in(ServiceContext&, UnaryCall& call, const api::AuthenticateRequest& re
   std::make_shared<Login>(Ref<UnaryCall>::share(&call), request)->start();
 }
 
+void authenticate(ServiceContext& context, Ref<UnaryCall> call) {
+  if (!context.authorizer().logs_in_locally())
+    return read<api::AuthenticateRequest>(context, std::move(call), log_in);
+  wire::Arena arena;
+  api::AuthenticateRequest request;
+  if (decode_call(*call, arena, &request)) log_in(context, *call, request);
+}
+
 }  // namespace
 
 void serve(ServiceContext& context, Ref<UnaryCall> call) {
@@ -300,7 +312,7 @@ void serve(ServiceContext& context, Ref<UnaryCall> call) {
     case Id::kAuthStatus:
       return read<api::AuthStatusRequest>(context, std::move(call), answer_status);
     case Id::kAuthenticate:
-      return read<api::AuthenticateRequest>(context, std::move(call), log_in);
+      return authenticate(context, std::move(call));
     case Id::kAuthUserGet:
       return read<api::AuthUserGetRequest>(context, std::move(call), answer_user);
     case Id::kAuthUserList:

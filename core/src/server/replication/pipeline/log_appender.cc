@@ -20,7 +20,7 @@ void LogAppender::append(raft::AppendTask task) {
     batch.base = pending_base_;
   }
   unsynced_.push_back({task.id, std::move(batch)});
-  // A single member refuses writes when they are proposed, and needs its log for logins.
+  // A single member refuses writes when they are proposed. A held entry would only block its reads.
   if (!directory_error_.empty() && !is_single_member(parts_.raft) && !QUORATE_MUTANT(154)) is_held_ = true;
   if (!awaits_retry_ && !is_held_) write(unsynced_.back());
 }

@@ -21,11 +21,6 @@ void fail(Pending& proposal, api::RpcError error) {
 }
 void fail(Pending& proposal, api::Error error) { fail(proposal, api::rpc_error(error)); }
 
-bool is_login_entry(const plugin::Buffer& entry) {
-  const std::optional<EntryView> view = decode_entry(entry);
-  return view && view->kind == EntryKind::kLogin;
-}
-
 }  // namespace
 
 api::RpcError directory_is_gone() {
@@ -51,11 +46,7 @@ MaybeError Proposals::refusal() const {
 
 MaybeError Proposals::propose(plugin::Buffer entry, Waiter waiter, bool as_leader, const Uses& uses,
                               bool awaits_late_outcome) {
-  if (MaybeError error = refusal()) {
-    // The operator must be able to log in, to save what only this process still has.
-    if (*error != directory_is_gone() || !is_single_member(parts_.raft) || !is_login_entry(entry))
-      return error;
-  }
+  if (MaybeError error = refusal()) return error;
   if (as_leader && !parts_.raft.is_leader()) return api::rpc_error(api::Error::kNotLeader);
   queued_bytes_ += entry.size();
   queue_.push_back({std::move(entry), std::move(waiter), parts_.scheduler.now_ns() + parts_.timeout_ns,
