@@ -157,7 +157,7 @@ TEST_F(Mistakes, APasswordSavesAClusterWhoseDirectoriesAreAllDeleted) {
   create({"--bcrypt-cost=4"});
   start();
   for (const char* line : {"put key v", "user add root:pw", "auth enable"}) ctl(member(0), line);
-  ASSERT_TRUE(cluster_->caught_up());
+  for (size_t i = 3; i-- > 0;) ASSERT_EQ(ctl(member(i), "--user=root:pw get key"), "key\nv\n");
   for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(delete_tree(member(i).folder() + "/wal"));
   for (size_t i = 0; i < 3; ++i) ASSERT_TRUE(will_log(member(i), kGone));
   const std::string saved = member(0).folder() + "/saved.db";
