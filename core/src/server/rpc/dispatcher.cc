@@ -127,8 +127,10 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     const std::string_view name = text_of(header.name), value = text_of(header.value);
     if (name == "client-api-version" && !wire::valid_utf8(value))
       return api::rpc_error(api::Error::kInvalidClientAPIVersion);
-    if (name == "hasleader" && value == "true" &&
-        (replica_.cluster->lacks_leader() || (api::is_watch(method->id) && lacks_source(context_))))
+    if (name != "hasleader" || value != "true") continue;
+    // quoratectl asks for a leader in every login, also in the one that saves a deleted directory.
+    if (method->id == api::MethodId::kAuthenticate && context_.authorizer().logs_in_locally()) continue;
+    if (replica_.cluster->lacks_leader() || (api::is_watch(method->id) && lacks_source(context_)))
       return api::rpc_error(api::Error::kNoLeader);
   }
   if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))
