@@ -31,18 +31,6 @@ const char* type_name(FlagType type) {
   return "";
 }
 
-const char* verdict_name(Verdict verdict) {
-  switch (verdict) {
-    case Verdict::kHonoured:
-      return "honoured";
-    case Verdict::kNoEffect:
-      return "without effect";
-    case Verdict::kRefused:
-      return "refused";
-  }
-  return "";
-}
-
 size_t flag_index(std::string_view name) {
   for (size_t i = 0; i < kFlags.size(); ++i)
     if (name == kFlags[i].name) return i;

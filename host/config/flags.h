@@ -28,7 +28,6 @@ enum class Verdict : uint32_t {
   kNoEffect,  // accepted and, when given, logged as without effect
   kRefused,   // a value other than the default stops the start: to ignore it would break a promise
 };
-const char* verdict_name(Verdict verdict);
 
 struct FlagRow {
   const char* section;

@@ -126,8 +126,6 @@ std::string to_string(const RpcError& error) {
 
 RpcError untranslated(std::string_view text) { return {GrpcCode::kUnknown, std::string(text)}; }
 
-RpcError context_canceled() { return {GrpcCode::kCanceled, "context canceled"}; }
-
 RpcError context_deadline_exceeded() { return {GrpcCode::kDeadlineExceeded, "context deadline exceeded"}; }
 
 RpcError unknown_method(std::string_view path) {

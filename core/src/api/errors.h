@@ -141,7 +141,6 @@ inline constexpr std::string_view kNoElectionLeader = "election: no leader";
 inline constexpr std::string_view kLeaderFieldMissing = "\"leader\" field must be provided";
 
 // The call's own end, as gRPC words it, without `etcdserver: `.
-RpcError context_canceled();
 RpcError context_deadline_exceeded();
 // A path nobody serves: `unknown method Foo for service etcdserverpb.KV` or `unknown service
 // etcdserverpb.Foo`.

@@ -139,18 +139,6 @@ struct ResponseOp {
   const PutResponse* response_put = nullptr;
   const DeleteRangeResponse* response_delete_range = nullptr;
   const TxnResponse* response_txn = nullptr;
-  void set_response_range(const RangeResponse* v) {
-    response_case = ResponseCase::kResponseRange, response_range = v;
-  }
-  void set_response_put(const PutResponse* v) {
-    response_case = ResponseCase::kResponsePut, response_put = v;
-  }
-  void set_response_delete_range(const DeleteRangeResponse* v) {
-    response_case = ResponseCase::kResponseDeleteRange, response_delete_range = v;
-  }
-  void set_response_txn(const TxnResponse* v) {
-    response_case = ResponseCase::kResponseTxn, response_txn = v;
-  }
   static const wire::MessageTable kTable;
 };
 

@@ -181,11 +181,6 @@ void Lessor::revoke_failed(LeaseId id) {
   if (leading_) due_.push({at->second.deadline_ns, id});
 }
 
-bool Lessor::revoke_under_way(LeaseId id) const {
-  auto at = leases_.find(id);
-  return at != leases_.end() && at->second.revoking;
-}
-
 int64_t Lessor::granted_ttl(LeaseId id) const {
   auto at = leases_.find(id);
   return at == leases_.end() ? 0 : at->second.ttl_seconds;

@@ -90,7 +90,6 @@ class Lessor {
   std::vector<LeaseId> take_expired(uint64_t now_ns, size_t limit);
   // The revoke of `id` failed: ask again at the next sweep.
   void revoke_failed(LeaseId id);
-  bool revoke_under_way(LeaseId id) const;
 
   // ---- Questions.
   int64_t granted_ttl(LeaseId id) const;                         // 0: unknown

@@ -402,7 +402,6 @@ class RaftCore {
   bool store_entries(AppendEntries& m);
   void truncate_log(Index from);
   void broadcast_heartbeat(Leader& leader);
-  void send_heartbeat(Leader& leader, MemberId to);
   void fill_appends(Leader& leader);
   void fill_appends(Leader& leader, MemberId to, Progress& p);
   bool send_append(Leader& leader, MemberId to, Progress& p, bool empty);

@@ -135,15 +135,6 @@ KeyIndex::Position KeyIndex::lower_bound(std::string_view key) const {
   return {path.leaf, path.slot};
 }
 
-KeyEntry* KeyIndex::next_key(std::string_view key) const {
-  Path path;
-  descend(key, &path);
-  uint32_t slot = path.slot + (path.found ? 1 : 0);
-  for (const Leaf* leaf = path.leaf; leaf != nullptr; leaf = leaf->next, slot = 0)
-    if (slot < leaf->size) return leaf->entries[slot];
-  return nullptr;
-}
-
 void KeyIndex::descend(std::string_view key, Path* path) const {
   void* node = root_;
   for (uint32_t h = height_; h > 0; --h) {

@@ -82,8 +82,6 @@ class KeyIndex {
       }
     }
   }
-  // The entry after `key`, deleted ones included; null: none.
-  KeyEntry* next_key(std::string_view key) const;
 
   // The number of keys of the interval that were live at `revision`. Walks at most `leaf_budget` leaves; when
   // it must stop there, *resume is where to go on (count the interval from that key and add), else it is
