@@ -70,12 +70,12 @@ class Container : public testing::Test {
   }
 
   // Starts a program other than the build's binary; `as_user` with kFsGroup as a supplementary group.
-  static Process start(const std::string& program, std::vector<std::string> words, bool as_user,
-                       const Process::Environment& environment = {}) {
+  static NodeRun start(const std::string& program, std::vector<std::string> words, bool as_user,
+                       const NodeRun::Environment& environment = {}) {
     words.insert(words.begin(), program);
     std::vector<char*> argv(words.size() + 1);
     for (size_t i = 0; i < words.size(); ++i) argv[i] = words[i].data();
-    return Process({}, {}, [&] {
+    return NodeRun({}, {}, [&] {
       if (as_user && (setgroups(1, &kFsGroup) != 0 || setgid(kUser) != 0 || setuid(kUser) != 0)) _exit(126);
       unsetenv("QUORATE_PRESET");
       unsetenv("QUORATE_PLUGINS");
@@ -84,7 +84,7 @@ class Container : public testing::Test {
       _exit(127);
     });
   }
-  Process installed(const std::vector<std::string>& more, bool as_user) const {
+  NodeRun installed(const std::vector<std::string>& more, bool as_user) const {
     return start(folder / "bin/quorate", node(more), as_user);
   }
 
@@ -100,7 +100,7 @@ TEST_F(Container, AConfigMapIsAcceptedOnlyWhenMountedReadOnly) {
   fs::create_symlink("..data/plugins.toml", map + "/plugins.toml");
   chmod(map.c_str(), 0777);
   const std::vector<std::string> arguments = node({"--check-config", "--plugins=" + map + "/plugins.toml"});
-  Process read_only(arguments, {}, [&] {
+  NodeRun read_only(arguments, {}, [&] {
     if (own_mounts()) bind_read_only(map, map);
   });
   EXPECT_EQ(read_only.wait(), 0) << read_only.err();
@@ -117,7 +117,7 @@ TEST_F(Container, AFileOnAnFsGroupVolumeMayNameOnlyInstalledPlugins) {
   ASSERT_EQ(chown(data.c_str(), 0, kFsGroup), 0);
   chmod(data.c_str(), 02775);
   const auto check = [&](int code) {
-    Process process = installed({"--check-config"}, true);
+    NodeRun process = installed({"--check-config"}, true);
     EXPECT_EQ(process.wait(), code) << process.err();
     return process.err();
   };
@@ -143,7 +143,7 @@ TEST_F(Container, TheOwnerStartsAgainAfterRootWasKilled) {
   fs::create_directory(data);
   ASSERT_EQ(chown(data.c_str(), kUser, kUser), 0);
   for (const bool as_user : {true, false, true}) {
-    Process process =
+    NodeRun process =
         installed({as_user ? "--log-level=info" : "--log-outputs=stderr," + data + "/log"}, as_user);
     ASSERT_TRUE(process.wait_for(kReady)) << process.err();
   }
@@ -153,7 +153,7 @@ TEST_F(Container, TheOwnerStartsAgainAfterRootWasKilled) {
     EXPECT_EQ(info.st_uid, kUser) << entry.path();
   }
   chmod(folder.write("data/member/of-root", "").c_str(), 0600);
-  Process refused = installed({}, true);
+  NodeRun refused = installed({}, true);
   EXPECT_EQ(refused.wait(), 1);
   EXPECT_TRUE(has(refused.err(), "run `chown -R 12345 " + data + "` as root"));
 }
@@ -161,7 +161,7 @@ TEST_F(Container, TheOwnerStartsAgainAfterRootWasKilled) {
 TEST_F(Container, AMemberWaitsForItsNameAndThenServes) {
   if (!can_mount()) GTEST_SKIP() << "needs the right to mount";
   const std::string hosts = folder.write("hosts", ""), sources = folder.write("nsswitch", "hosts: files\n");
-  Process process(node({"--plugins=" + folder.write("p.toml", kMemory), "--initial-cluster=n1=http://n1.db:1",
+  NodeRun process(node({"--plugins=" + folder.write("p.toml", kMemory), "--initial-cluster=n1=http://n1.db:1",
                         "--initial-advertise-peer-urls=http://127.0.0.1:1"}),
                   {}, [&] {
                     if (!own_mounts()) _exit(126);
@@ -175,7 +175,7 @@ TEST_F(Container, AMemberWaitsForItsNameAndThenServes) {
 
 TEST_F(Container, TheBinaryAloneSaysWhatIsMissing) {
   install({});
-  Process process = installed({}, false);
+  NodeRun process = installed({}, false);
   EXPECT_EQ(process.wait(), 1);
   EXPECT_TRUE(has(process.err(), "copy the whole installation"));
 }
@@ -185,7 +185,7 @@ TEST_F(Container, SystemErrorsNameTheirCure) {
       has(run({"--config-file=" + (folder / "none")}).err, "No such file or directory; check the path"));
   const std::vector<std::string> arguments = node(
       {"--plugins=" + folder.write("p.toml", kMemory), "--listen-client-urls=unix://" + (folder / "socket")});
-  Process first(arguments);
+  NodeRun first(arguments);
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
   std::vector<std::string> second = arguments;
   second.push_back("--data-dir=" + (folder / "other"));
@@ -201,7 +201,7 @@ TEST_F(Container, DevRunReadsTheRepositorysPluginsFile) {
   fs::create_symlink(QUORATE_BINARY_DIR "/bin", folder / "build/release/bin");
   const std::string own = folder.write("plugins.toml", kMemory), other = folder.write("other.toml", kMemory);
   const auto dev_run = [&](const std::string& flag, const std::string& variable) {
-    Process process = start(folder / "dev", {"run", "--check-config", "--data-dir=" + data, flag}, false,
+    NodeRun process = start(folder / "dev", {"run", "--check-config", "--data-dir=" + data, flag}, false,
                             {{"PATH", folder / "tools:/usr/bin:/bin"}, {"QUORATE_PLUGINS", variable}});
     EXPECT_EQ(process.wait(), 0) << process.err();
     return process.out();

@@ -19,7 +19,7 @@
 namespace quorate::host {
 namespace {
 
-using test::Process;
+using test::NodeRun;
 using Words = std::vector<std::string>;
 using Records = std::map<std::string, std::optional<Words>>;  // nothing: the lookup fails
 
@@ -192,14 +192,14 @@ class WithNameServer : public testing::Test {
   }
 
   // Member 0 advertises its address, and the others their names.
-  std::unique_ptr<Process> member(int i, const std::string& scheme = "http", Words flags = {}) const {
+  std::unique_ptr<NodeRun> member(int i, const std::string& scheme = "http", Words flags = {}) const {
     const std::string n = std::to_string(i), host = i == 0 ? "127.0.0.1" : "n" + n + ".kv.test";
     flags.insert(flags.end(), {"--name=m" + n, "--data-dir=" + folder / ("data/" + n),
                                "--discovery-srv=kv.test", "--listen-client-urls=http://127.0.0.1:237" + n,
                                "--advertise-client-urls=http://127.0.0.1:237" + n,
                                "--listen-peer-urls=" + scheme + "://127.0.0.1:238" + n,
                                "--initial-advertise-peer-urls=" + scheme + "://" + host + ":238" + n});
-    return std::make_unique<Process>(flags, Process::Environment{{"SSL_CERT_FILE", folder / "peer.crt"}});
+    return std::make_unique<NodeRun>(flags, NodeRun::Environment{{"SSL_CERT_FILE", folder / "peer.crt"}});
   }
 
   test::TempFolder folder;
@@ -214,7 +214,7 @@ TEST_F(WithNameServer, ThreeMembersFormAClusterAndRestartWithoutIt) {
 
     std::optional<NameServer> dns;
     dns.emplace(std::map<std::string, int>{{kPlain, 2380}, {"_etcd-client-x._tcp.kv.test", 2370}});
-    std::unique_ptr<Process> members[] = {member(0), member(1), member(2)};
+    std::unique_ptr<NodeRun> members[] = {member(0), member(1), member(2)};
     for (const auto& process : members) ASSERT_TRUE(process->wait_for(kReady)) << process->err();
 
     Words arguments = {"gateway", "start", "--discovery-srv=kv.test", "--discovery-srv-name=x"};
@@ -222,7 +222,7 @@ TEST_F(WithNameServer, ThreeMembersFormAClusterAndRestartWithoutIt) {
     EXPECT_EQ(secure_only.code, 1);
     EXPECT_TRUE(has(secure_only.err, "_etcd-client-ssl-x._tcp.kv.test"));
     arguments.emplace_back("--insecure-discovery");
-    Process gateway(arguments);
+    NodeRun gateway(arguments);
     ASSERT_TRUE(gateway.wait_for("ready to proxy")) << gateway.err();
     const std::string list = post(23790, "/v3/cluster/member/list");
     for (const char* url : {"http://n0.kv.test:2380", "http://n1.kv.test:2381", "http://n2.kv.test:2382"})

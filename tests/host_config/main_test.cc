@@ -210,7 +210,7 @@ TEST(Program, SaysWhatClientsMaySpeak) {
                      "[storage]\nplugin = 'storage-memory'\n[[transport]]\nplugin = 'transport-grpc'\n"
                      "[[transport]]\nplugin = 'transport-tcp'\n" +
                          std::string(both ? "" : "listeners = ['peer']\n"));
-    Process process(node(folder, {"--plugins=" + plugins}));
+    NodeRun process(node(folder, {"--plugins=" + plugins}));
     ASSERT_TRUE(process.wait_for("\"msg\":\"serving client traffic insecurely")) << process.err();
     process.signal(SIGTERM);
     EXPECT_EQ(process.wait(), 0) << process.err();
@@ -287,10 +287,10 @@ TEST(Program, ManyMayStartAtOnceInAFolderThatIsNew) {
   std::string deep;  // so that they do get in each other's way
   for (int i = 0; i < 500; ++i) deep += "/a";
   for (int round = 0; round < 5; ++round) {
-    std::vector<std::unique_ptr<Process>> nodes;
+    std::vector<std::unique_ptr<NodeRun>> nodes;
     for (int i = 0; i < 6; ++i) {
       const std::string data = "/" + std::to_string(round) + deep + "/" + std::to_string(i);
-      nodes.push_back(std::make_unique<Process>(node(folder, {"--data-dir=" + folder.path() + data})));
+      nodes.push_back(std::make_unique<NodeRun>(node(folder, {"--data-dir=" + folder.path() + data})));
     }
     for (auto& node : nodes) ASSERT_TRUE(node->wait_for("loaded plugin")) << node->err();
   }
@@ -305,7 +305,7 @@ TEST(Program, InspectsPlugins) {
 TEST(Program, ServesUntilSigterm) {
   for (int number : {SIGTERM, SIGINT}) {
     TempFolder folder;
-    Process process(node(folder));
+    NodeRun process(node(folder));
     ASSERT_TRUE(process.wait_for(kReady)) << process.err();
     EXPECT_TRUE(contains(process.err(), "\"msg\":\"serving client traffic\",\"address\":\"127.0.0.1:"));
     EXPECT_TRUE(contains(process.err(), "\"msg\":\"serving peer traffic\",\"address\":\"127.0.0.1:"));
@@ -328,7 +328,7 @@ TEST(Program, ServesWithExtremeTimers) {
   };
   for (const std::vector<std::string>& flags : kCases) {
     TempFolder folder;
-    Process process(node(folder, flags));
+    NodeRun process(node(folder, flags));
     EXPECT_TRUE(process.wait_for(kReady)) << process.err();
     process.signal(SIGTERM);
     EXPECT_EQ(process.wait(), 0) << process.err();
@@ -339,17 +339,17 @@ TEST(Program, WaitingForItsConfigurationItCanBeEnded) {
   TempFolder folder;
   const std::string pipe = folder / "pipe";
   ASSERT_EQ(mkfifo(pipe.c_str(), 0600), 0);
-  Process process({"--config-file=" + pipe});
+  NodeRun process({"--config-file=" + pipe});
   const int writer = open(pipe.c_str(), O_WRONLY);  // returns once it has been opened for reading
   process.signal(SIGTERM);
-  EXPECT_EQ(process.wait(), -SIGTERM);
+  EXPECT_EQ(process.wait(), 128 + SIGTERM);
   close(writer);
 }
 
 // timeout(1) signals its child and then its whole group, the child among them.
 TEST(Program, ASignalThatIsToldTwiceIsOne) {
   TempFolder folder;
-  Process process(node(folder));
+  NodeRun process(node(folder));
   ASSERT_TRUE(process.wait_for(kReady)) << process.err();
   process.signal(SIGTERM);
   process.wait_for("\"msg\":\"received signal; shutting down\"");
@@ -398,7 +398,7 @@ TEST(Program, WithoutDescriptorsItSaysSo) {
 
 TEST(Program, ASecondProcessOnItsDataEndsAtOnce) {
   TempFolder folder;
-  Process first(node(folder));
+  NodeRun first(node(folder));
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
   Result second = run(node(folder));
   EXPECT_EQ(second.code, 1);
@@ -417,7 +417,7 @@ TEST(Program, AnAddressInUseIsNamed) {
   TempFolder folder;
   TempFolder other;
   std::string socket = "unix://" + (folder / "c.sock");
-  Process first(node(folder, {"--listen-client-urls=" + socket}));
+  NodeRun first(node(folder, {"--listen-client-urls=" + socket}));
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
   Result second = run(node(other, {"--listen-client-urls=" + socket}));
   EXPECT_EQ(second.code, 1);
@@ -434,7 +434,7 @@ TEST(Program, ANewMemberIsNotMadeWhereAnAddressIsInUse) {
   TempFolder folder;
   TempFolder other;
   const std::string socket = "unix://" + (folder / "p.sock");
-  Process first(node(folder, {"--listen-peer-urls=" + socket}));
+  NodeRun first(node(folder, {"--listen-peer-urls=" + socket}));
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
   for (const char* flag : {"--listen-peer-urls=", "--listen-client-urls="}) {
     Result second = run(node(other, {flag + socket}));
@@ -451,7 +451,7 @@ TEST(Program, ClientsMayConnectWhileItStarts) {
   TempFolder folder;
   std::vector<std::string> arguments = node(folder, {"--listen-client-urls=unix://" + (folder / "c.sock")});
   folder.write("plugins.toml", "[storage]\nplugin = 'storage-leveldb'\n");
-  Process first(arguments);
+  NodeRun first(arguments);
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
   first.signal(SIGTERM);
   ASSERT_EQ(first.wait(), 0) << first.err();
@@ -459,7 +459,7 @@ TEST(Program, ClientsMayConnectWhileItStarts) {
   const std::string current = folder / "data/member/leveldb-0000000000000001/CURRENT";
   ASSERT_TRUE(std::filesystem::remove(current));
   ASSERT_EQ(mkfifo(current.c_str(), 0600), 0);
-  Process second(arguments);
+  NodeRun second(arguments);
   ASSERT_TRUE(second.wait_for("\"msg\":\"the write-ahead log was read\"")) << second.err();
   const int client = connect_to(folder / "c.sock");
   EXPECT_GE(client, 0) << strerror(errno);
@@ -469,7 +469,7 @@ TEST(Program, ClientsMayConnectWhileItStarts) {
 // An idle client is told to go; one that does not even begin is not waited for.
 TEST(Program, AnIdleConnectionDoesNotKeepItAlive) {
   TempFolder folder;
-  Process process(node(folder, {"--listen-client-urls=unix://" + (folder / "c.sock")}));
+  NodeRun process(node(folder, {"--listen-client-urls=unix://" + (folder / "c.sock")}));
   ASSERT_TRUE(process.wait_for(kReady)) << process.err();
   const int fd = connect_to(folder / "c.sock");
   ASSERT_GE(fd, 0) << strerror(errno);
@@ -487,7 +487,7 @@ TEST(Program, TellsSystemd) {
   ASSERT_EQ(bind(fd, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
   timeval patience{30, 0};
   setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
-  Process process(node(folder), {{"NOTIFY_SOCKET", folder / "notify"}});
+  NodeRun process(node(folder), {{"NOTIFY_SOCKET", folder / "notify"}});
   auto receive = [fd] {
     char buffer[256];
     ssize_t n = recv(fd, buffer, sizeof buffer, 0);
@@ -502,7 +502,7 @@ TEST(Program, TellsSystemd) {
 
 TEST(Program, LogsWhereAndHowItIsTold) {
   TempFolder folder;
-  Process process(
+  NodeRun process(
       node(folder, {"--log-outputs=stderr,stdout," + (folder / "n.log"), "--log-format=console"}));
   ASSERT_TRUE(process.wait_for("\tready to serve client requests")) << process.err();
   process.signal(SIGTERM);
@@ -583,7 +583,7 @@ TEST(Program, CheckConfigMissesTheLogOfAMember) {
     more.insert(more.begin(), "--check-config");
     return run(node(folder, more));
   };
-  Process first(node(folder, {"--wal-dir=" + log}));
+  NodeRun first(node(folder, {"--wal-dir=" + log}));
   ASSERT_TRUE(first.wait_for(kReady)) << first.err();
   first.signal(SIGTERM);
   ASSERT_EQ(first.wait(), 0) << first.err();

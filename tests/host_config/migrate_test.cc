@@ -26,7 +26,7 @@ struct Node {
   }
   // Until it serves; then it is stopped.
   void serve_once(const std::string& engine) const {
-    Process node(start(engine));
+    NodeRun node(start(engine));
     ASSERT_TRUE(node.wait_for("\"msg\":\"ready to serve client requests\"")) << node.err();
     node.signal(SIGTERM);
     EXPECT_EQ(node.wait(), 0) << node.err();
@@ -104,7 +104,7 @@ TEST(MigrateCommand, WhatRootMovesStaysItsOwners) {
 
 TEST(MigrateCommand, RefusesWhileANodeRuns) {
   Node node;
-  Process running(node.start("leveldb"));
+  NodeRun running(node.start("leveldb"));
   ASSERT_TRUE(running.wait_for("\"msg\":\"ready to serve client requests\"")) << running.err();
   Result refused = node.migrate("rocksdb", "leveldb");
   EXPECT_EQ(refused.code, 1);

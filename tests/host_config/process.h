@@ -1,12 +1,12 @@
 // The real binary, run by the tests.
 #pragma once
 
-#include <sys/types.h>
-
 #include <functional>
 #include <string>
 #include <utility>
 #include <vector>
+
+#include "support/process.h"
 
 namespace quorate::test {
 
@@ -26,33 +26,17 @@ class TempFolder {
 
 std::string read_file(const std::string& path);
 
-// A process of the node's binary. Its standard output and error are collected; it is killed at the end if it
-// lives.
-class Process {
+// A Process of the node's binary, without this process's settings.
+class NodeRun : private TempDir, public Process {
  public:
   using Environment = std::vector<std::pair<std::string, std::string>>;
-  // `before_exec` runs in the child, for example to change its user or its mounts.
-  explicit Process(const std::vector<std::string>& arguments, const Environment& environment = {},
+  explicit NodeRun(const std::vector<std::string>& arguments, const Environment& environment = {},
                    const std::function<void()>& before_exec = {});
-  ~Process();
 
   // Waits until standard error contains `text`. False: it ended, or 30 s are over.
   bool wait_for(const std::string& text);
-  // Waits for its end (30 s). The exit code, or minus the signal that ended it.
+  // As Process::wait, for 30 s. -1: it runs on.
   int wait();
-  void signal(int number);
-  const std::string& out() const { return out_; }
-  const std::string& err() const { return err_; }
-  pid_t pid() const { return pid_; }
-
- private:
-  bool pump(int timeout_ms);  // false: both pipes are at their end
-
-  pid_t pid_ = -1;
-  int out_fd_ = -1;
-  int err_fd_ = -1;
-  std::string out_;
-  std::string err_;
 };
 
 // Runs it to its end.
@@ -61,6 +45,6 @@ struct Result {
   std::string out;
   std::string err;
 };
-Result run(const std::vector<std::string>& arguments, const Process::Environment& environment = {});
+Result run(const std::vector<std::string>& arguments, const NodeRun::Environment& environment = {});
 
 }  // namespace quorate::test

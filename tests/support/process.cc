@@ -135,6 +135,8 @@ static bool overrides(const Command& command, std::string_view inherited) {
   const auto name_of = [](std::string_view text) { return text.substr(0, text.find('=')); };
   const std::string_view name = name_of(inherited);
   if (std::ranges::count(command.env, name, name_of) != 0) return true;
+  if (!command.inherits_settings && name != "QUORATE_CPUS")
+    return name.starts_with("ETCD_") || name.starts_with(kPrefix);
   if (!name.starts_with(kPrefix)) return false;
   std::string flag = "--";
   for (const char c : name.substr(kPrefix.size()))
@@ -153,6 +155,19 @@ Process::Process(const Command& command, const std::string& log) : log_(log) {
 
   const std::string in = command.input.empty() ? "/dev/null" : log + ".in";
   if (!command.input.empty()) write_text(in, command.input);
+  if (command.before_exec) {
+    const std::string out = log + ".out", err = log + ".err";
+    constexpr int kAppend = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC;
+    pid_ = fork();
+    if (pid_ < 0) throw std::runtime_error("cannot start " + command.argv[0] + ": " + strerror(errno));
+    if (pid_ != 0) return;
+    dup2(open(in.c_str(), O_RDONLY | O_CLOEXEC), STDIN_FILENO);
+    dup2(open(out.c_str(), kAppend, 0600), STDOUT_FILENO);
+    dup2(open(err.c_str(), kAppend, 0600), STDERR_FILENO);
+    command.before_exec();
+    execve(argv[0], argv.data(), env.data());
+    _exit(127);
+  }
   posix_spawn_file_actions_t files;
   posix_spawn_file_actions_init(&files);
   posix_spawn_file_actions_addopen(&files, 0, in.c_str(), O_RDONLY, 0);

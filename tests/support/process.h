@@ -54,6 +54,9 @@ struct Command {
   std::vector<std::string> argv;  // [0]: a path
   std::vector<std::string> env;   // NAME=value, added to this process's environment
   std::string input;              // standard input; then its end
+  // Optional; runs in the child, for example to change its user or its mounts.
+  std::function<void()> before_exec;
+  bool inherits_settings = true;  // false: of this process's ETCD_ and QUORATE_ variables, only QUORATE_CPUS
 };
 
 // How a process ended: its exit code, or 128 and the number of the signal, as a shell has it.
