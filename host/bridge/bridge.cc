@@ -8,11 +8,13 @@ namespace quorate::host {
 
 using plugin::Ref;
 
-Bridge::Bridge(Executor* loop, Executor* io)
+Bridge::Bridge(Executor* loop, Executor* io, const flow::BufferPool* pool)
     : loop_(loop),
       io_(io),
       to_loop_(std::make_shared<Mailbox>(io, loop)),
-      to_io_(std::make_shared<Mailbox>(loop, io)) {}
+      to_io_(std::make_shared<Mailbox>(loop, io)),
+      pool_(*pool),
+      remote_pool_(pool->limits()) {}
 
 Bridge::~Bridge() = default;
 
@@ -72,7 +74,11 @@ BridgedConnection::BridgedConnection(Bridge* bridge, plugin::Connection* connect
     : bridge_(bridge),
       connection_(Ref<plugin::Connection>::share(connection)),
       calls_(calls),
-      requests_(requests) {}
+      requests_(requests),
+      account_(*flow::account_of(connection)),
+      remote_account_(&bridge->remote_pool_, account_.terms(), this) {
+  account_.attach(&bridge->remote_pool_, this);
+}
 
 BridgedConnection::~BridgedConnection() = default;
 
@@ -104,7 +110,15 @@ void BridgedConnection::on_change(uint64_t bytes) {
 // The connection's figures go first, so that a call that becomes writable finds the space.
 void BridgedConnection::report(bool has_all_calls) {
   if (is_closed_) return;
-  send_report(std::exchange(delivered_, 0));
+  const uint64_t before = remote_account_.last_report().charged;
+  const flow::TransportReport usage = remote_account_.take_report();
+  // Only close()'s task, which comes later, can release the last reference.
+  bridge_->to_loop().push(
+      [this, usage, delivered = std::exchange(delivered_, 0), received = std::exchange(received_, 0)] {
+        on_received(received);
+        account_.on_report(usage, delivered);
+      },
+      flow::rules::minus(usage.charged, before));
   for (auto& call : changed_calls_) {
     call->has_changed = false;
     if (call->report() && !std::exchange(call->has_queue, true)) queued_calls_.push_back(std::move(call));
@@ -118,19 +132,16 @@ void BridgedConnection::report(bool has_all_calls) {
 }
 
 void BridgedConnection::close() {
-  is_closed_ = true;
+  if (std::exchange(is_closed_, true)) return;
+  remote_account_.close();
   changed_calls_.clear();
   queued_calls_.clear();
+  bridge_->to_loop().push([self = Ref<BridgedConnection>::share(this)] { self->account_.detach(); });
 }
 
-bool BridgedConnection::charge_output(uint64_t bytes) {
-  return connection_->charge(static_cast<int64_t>(bytes));
-}
-
-void BridgedConnection::send_report(uint64_t delivered) {
-  if (delivered == 0) return;
-  bridge_->to_loop().push(
-      [connection = connection_, delivered] { connection->charge(-static_cast<int64_t>(delivered)); });
+void BridgedConnection::on_core_usage(const flow::CoreReport& report) {
+  bridge_->to_io().push(
+      [self = Ref<BridgedConnection>::share(this), report] { self->remote_account_.on_report(report); });
 }
 
 }  // namespace quorate::host

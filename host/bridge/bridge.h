@@ -2,12 +2,13 @@
 // interfaces of quorate/plugin/transport.h and http.h, and its objects are used only on its own thread.
 //
 // Core's questions about queues are answered on the loop: output is charged from the moment it is written,
-// until the I/O side reports that the transport has it. Large changes are reported at once, small ones within
-// 50 ms.
+// until the I/O side reports that the transport has it. Large changes are reported at once, and so is any
+// release while a response waits for memory. Others follow within 50 ms.
 //
 // [loop] and [io] name the two executors.
 #pragma once
 
+#include "flow/buffer_pool.h"
 #include "host/bridge/mailbox.h"
 #include "quorate/plugin/http.h"
 
@@ -19,13 +20,16 @@ class BridgedConnection;
 // Owned by a shared_ptr. Before it is destroyed, close its connections and call drain().
 class Bridge : public std::enable_shared_from_this<Bridge> {
  public:
-  Bridge(Executor* loop, Executor* io);
+  // All borrowed. `pool` has the accounts of its connections.
+  Bridge(Executor* loop, Executor* io, const flow::BufferPool* pool);
   ~Bridge();
 
   // The owner's tasks keep their order with the events of calls.
   Mailbox& to_loop() { return *to_loop_; }
   Mailbox& to_io() { return *to_io_; }
 
+  // [loop] Tells the I/O side what the other connections hold.
+  void publish_totals() { remote_pool_.publish(pool_.totals()); }
   // [io] Best called after the sessions have flushed. Otherwise it runs in the next iteration.
   void send_urgent_reports();
   // [io] The most calls that were open at once, of those that began since the last periodic report. Watches
@@ -49,6 +53,8 @@ class Bridge : public std::enable_shared_from_this<Bridge> {
   Executor* const loop_;
   Executor* const io_;
   const std::shared_ptr<Mailbox> to_loop_, to_io_;
+  const flow::BufferPool& pool_;
+  alignas(64) flow::RemotePool remote_pool_;
   alignas(64) std::vector<plugin::Ref<BridgedCall>> to_resume_;
   alignas(64) std::vector<plugin::Ref<BridgedConnection>> urgent_;
   std::vector<plugin::Ref<BridgedConnection>> changed_;
@@ -59,12 +65,14 @@ class Bridge : public std::enable_shared_from_this<Bridge> {
 // The handler of one session. The last reference may be released on either thread.
 class BridgedConnection : public plugin::Counted<plugin::Object>,
                           public plugin::CallHandler,
-                          public plugin::HttpHandler {
+                          public plugin::HttpHandler,
+                          private flow::Account::Link,
+                          private flow::RemoteAccount::Link {
  public:
-  // Less than this may stay unreported for a while. The host's budgets ignore so little.
-  static constexpr uint64_t kSlackBytes = 3u << 10;
+  static constexpr uint64_t kSlackBytes = flow::rules::kUnreportedBytes;
 
-  // `connection` is what core sees. The handlers are core's, and are borrowed.
+  // [loop] `connection` is what core sees, and must have an account. The handlers are core's, and are
+  // borrowed.
   BridgedConnection(Bridge* bridge, plugin::Connection* connection, plugin::CallHandler* calls,
                     plugin::HttpHandler* requests);
 
@@ -75,34 +83,37 @@ class BridgedConnection : public plugin::Counted<plugin::Object>,
                   plugin::HttpReader** out) noexcept override;
   // [io] The session has sent something, or its memory differs by `bytes` from the last report.
   void on_change(uint64_t bytes);
-  // [io] After the session's on_closed(). Nothing more is sent to the loop, so output stays charged.
+  // [io] What the session's connection reports to.
+  flow::RemoteAccount& remote_account() { return remote_account_; }
+  void count_received(uint64_t bytes) { received_ += bytes; }
+  // [io] After the session's on_closed(). The loop then releases what the transport was charged for.
   void close();
 
  protected:
   ~BridgedConnection() override;
   Bridge& bridge() const { return *bridge_; }
-  // [loop] Charges output that is on its way to the transport. False: the call must fail.
-  virtual bool charge_output(uint64_t bytes);
-  // [loop] So much more output may be on its way without counting as queued. Without it, a call that pauses
-  // at the send mark gets only half of that mark through in each round trip between the threads.
-  virtual uint64_t free_output_window() const { return 0; }
-  // [io] Has the loop release the charge for `delivered` bytes.
-  virtual void send_report(uint64_t delivered);
+  // [loop] For measuring the load.
+  virtual void on_output(uint64_t /*bytes*/) {}
+  virtual void on_received(uint64_t /*bytes*/) {}
 
  private:
   friend class Bridge;
   friend class BridgedCall;
   void report(bool has_all_calls);
+  void on_core_usage(const flow::CoreReport& report) override;
+  void on_transport_usage(uint64_t bytes) override { on_change(bytes); }
 
   Bridge* const bridge_;
   const plugin::Ref<plugin::Connection> connection_;
   plugin::CallHandler* const calls_;
   plugin::HttpHandler* const requests_;
+  flow::Account& account_;  // [loop]
 
   // [io]
+  flow::RemoteAccount remote_account_;
   std::vector<plugin::Ref<BridgedCall>> changed_calls_;
   std::vector<plugin::Ref<BridgedCall>> queued_calls_;  // a transport does not say when their queues empty
-  uint64_t delivered_ = 0;
+  uint64_t delivered_ = 0, received_ = 0;
   uint32_t early_messages_ = 0;  // see BridgedCall::read_ahead()
   bool is_urgent_ = false, has_changed_ = false, is_closed_ = false;
 };

@@ -58,7 +58,7 @@ void BridgedCall::receive(Buffer message) {
     --credit_;
     return reader_->on_message(std::move(message));
   }
-  connection_->connection_->charge(memory_of_early(message));
+  connection_->account_.charge(memory_of_early(message));
   // It no longer waits only for core, and must not hold up other clients' uploads.
   if (message.size() >= plugin::Intake::kLargeRequest) request(0);
   if (!early_) early_ = std::make_unique<std::list<Buffer>>();
@@ -69,7 +69,7 @@ Buffer BridgedCall::take_early() {
   Buffer message = std::move(early_->front());
   early_->pop_front();
   if (early_->empty()) early_.reset();
-  connection_->connection_->charge(-memory_of_early(message));
+  connection_->account_.charge(-memory_of_early(message));
   return message;
 }
 
@@ -122,8 +122,9 @@ void BridgedCall::send(Output kind, View<Buffer> bytes) {
   if (!is_open_) return;
   uint64_t size = 0;
   for (const Buffer& piece : bytes) size += piece.size();
-  in_window_ += std::min(size, connection_->free_output_window());
-  if (!connection_->charge_output(size)) {
+  in_window_ += std::min(size, connection_->account_.free_output_window());
+  connection_->on_output(size);
+  if (!connection_->account_.charge_output(size)) {
     fail(kGrpcUnavailable, "the connection is over its memory budget; retry");
     bytes = {};  // a refused charge counts too, and is released like any other
   }

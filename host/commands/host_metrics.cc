@@ -9,6 +9,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "flow/buffer_pool.h"
 #include "host/commands/limits_file.h"
 #include "host/net/net.h"
 #include "quorate/plugin/auth_channel.h"
@@ -57,6 +58,20 @@ class CertificateWriter final : public plugin::CertificateSink {
   MetricsWriter* out_;
 };
 
+void write_buffers(const Net& net, MetricsWriter* out) {
+  const flow::BufferPool& clients = net.client_buffers();
+  const flow::Totals& totals = clients.totals();
+  for (const auto& [use, bytes] : {std::pair{"clients", totals.charged + totals.granted},
+                                   {"unread", totals.unread},
+                                   {"peers", net.peer_buffers().totals().charged}})
+    out->gauge("quorate_connection_buffer_bytes", "Memory held for connections.", bytes, {{"use", use}});
+  out->gauge("quorate_connection_buffer_limit_bytes", "The budget of all client connections.",
+             clients.limits().total_budget);
+  out->counter("quorate_stalled_connections_closed_total",
+               "Client connections closed for holding buffers that others needed.",
+               clients.closed_as_stalled());
+}
+
 }  // namespace
 
 HostMetrics::HostMetrics(const Plugins* plugins, const HostAuthBackend* auth, plugin::Channel* channel,
@@ -79,9 +94,7 @@ void HostMetrics::write(MetricsWriter* out) {
              net_->connections_on_threads());
   out->gauge("quorate_limits_file_invalid", "1 while --limits-file is wrong and earlier limits are in force.",
              limits_->is_invalid());
-  out->counter("quorate_stalled_connections_closed_total",
-               "Client connections closed for holding buffers that others needed.",
-               net_->closed_as_stalled());
+  write_buffers(*net_, out);
   out->gauge("quorate_build_info", "Quorate's version.", 1, {{"version", QUORATE_VERSION}});
   for (const LoadedPlugin* loaded : plugins_->loaded()) {
     const DescriptorInfo& info = loaded->info;

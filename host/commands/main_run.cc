@@ -140,7 +140,9 @@ class Run {
     net.log = host_log_;
     net.max_connections = max_connections();
     // The largest request must fit, and other members may accept larger ones than this one does.
-    net.total_budget = std::max(config_.node.budget.connections(), 4 * config_.node.max_request_bytes);
+    net.buffers.total_budget =
+        std::max(config_.node.budget.connections(), 4 * config_.node.max_request_bytes);
+    net.buffers.unread_budget = config_.node.budget.slow_clients();
     net.min_peer_budget = 2 * peer_limits_.budget;
     net.upload_budget = config_.node.budget.uploads();
     net.io_threads = config_.io_threads;

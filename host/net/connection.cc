@@ -28,21 +28,12 @@ constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kMostFirstBytes = 4096;        // that transports may ask for before they decide
 constexpr uint64_t kCloseTimeout = 10 * kSecond;  // for a graceful close to get its bytes out
 constexpr uint64_t kLingerTimeout = kSecond;
-constexpr uint8_t kTlsHandshake = 0x16;       // the first byte that a TLS client sends
-constexpr uint64_t kUsualMessage = 2u << 20;  // what a client may send at most, where no limit is set
-constexpr uint64_t kMostCalls = 10'000;  // at a time on a connection, where no limit is set: transport-grpc's
-constexpr uint64_t kCallsGrow = 2u << 20;  // by trailers and the like, all of a connection
-// For what a client asks to be kept: 100,000 watches of keys, or prefixes, of up to 95 bytes.
-constexpr uint64_t kMostKept = 27u << 20;
-constexpr uint64_t kMostKeptCalls = 100'000, kKeptCallsStep = 1000;
+constexpr uint8_t kTlsHandshake = 0x16;  // the first byte that a TLS client sends
 constexpr uint64_t kQueuedForAll = 2u << 20, kLeastQueued = 4u << 10;
-constexpr uint64_t kLittleUnread = 4u << 10;  // what any client may have to read, whatever others have
 // A crowd of new clients may send what never comes to an end: a session looks at it in small pieces, and can
 // stop reading before there is much of each.
 constexpr uint32_t kYoung = 256u << 10;
 constexpr uint64_t kYoungRead = 4u << 10;
-constexpr uint64_t kCallSize = 1700;  // bytes that one takes with its request, if that is small
-constexpr uint64_t kOpenCall = 1024;  // the same, once the request is read
 constexpr int kProbeSeconds = 30;  // of silence before the kernel asks whether the other side is still there
 // An offered connection begins with this and the member's id, eight bytes, the highest first. It is renewed
 // now and then: one that broke without a word would never be found out.
@@ -132,7 +123,15 @@ SocketConnection::~SocketConnection() {
   QUORATE_ASSERT(fd_ < 0, "a connection dies only after it was closed");
 }
 
+void SocketConnection::open_account() {
+  own_account_ =
+      plugin::make<flow::Account>(to_peer() ? &hub_->peer_buffers : &hub_->client_buffers,
+                                  flow::terms_of(options_->limits, is_client_, options_->budget), this);
+  account_ = own_account_.get();
+}
+
 Status SocketConnection::register_socket() {
+  open_account();
   hub_->add(this);
   if (hub_->executor->watch(fd_, this)) return {};
   Status status = socket_error("cannot register the socket with epoll", errno);
@@ -253,7 +252,7 @@ void SocketConnection::send(plugin::View<plugin::Buffer> bytes) noexcept {
     secure_ ? send_secured(b) : out_.push(b);
   }
   if (queued_ >= most_queued_) over_mark_ = true;
-  if (!blocked_) hub_->mark_dirty(this);
+  blocked_ ? account_->on_blocked(queued_) : hub_->mark_dirty(this);
 }
 
 void SocketConnection::request_flush() noexcept {
@@ -271,65 +270,9 @@ void SocketConnection::arm(uint64_t at_ns) noexcept {
   if (state_ == State::kOpen) set_deadline(at_ns);
 }
 
-bool SocketConnection::charge(int64_t bytes) noexcept {
-  if (state_ == State::kClosed) return true;
-  uint64_t& all = charged_by_all();
-  if (bytes < 0) {
-    uint64_t back = std::min(charged_, -static_cast<uint64_t>(bytes));
-    charged_ -= back;
-    all -= back;
-    count_unread();
-    return true;
-  }
-  charged_ += static_cast<uint64_t>(bytes);
-  all += static_cast<uint64_t>(bytes);
-  count_unread();
-  const NetOptions& o = hub_->options;
-  if (is_client_ && all > o.total_budget) hub_->review_budgets_soon(true);
-  const uint64_t own = charged_ + charged_by_core_, kept = std::min(kept_, own);
-  const uint64_t total = all + hub_->charged_elsewhere.load(std::memory_order_relaxed);
-  return own - kept <= budget() && kept <= std::max(budget(), kMostKept) &&
-         (total <= (to_peer() ? std::max(o.total_budget, o.min_peer_budget) : o.total_budget) ||
-          own <= o.fair_share);
-}
-
-uint64_t SocketConnection::open_calls() const {
-  return to_thread_ ? to_thread_->open_calls() : session_ ? session_->open_calls() : 0;
-}
-
-// Without the calls themselves, which may be many and have nothing to say.
-uint64_t SocketConnection::much_unread() const {
-  const uint64_t all = charged_ + (blocked_ ? queued_ : 0);
-  if (!is_client_ || !(session_ || to_thread_) || all <= kLittleUnread) return 0;
-  const uint64_t others = kept_ + kOpenCall * open_calls();
-  return all > others + kLittleUnread ? all - others : 0;
-}
-
-void SocketConnection::count_unread() {
-  if (to_loop_) return to_loop_->on_transport_usage();
-  if (to_thread_) to_thread_->on_core_usage();
-  const uint64_t now = much_unread();
-  if (now == unread_) return;
-  reader_.observe(now);
-  hub_->unread += now - std::exchange(unread_, now);
-}
-
-// Calls that come and go may as well wait at the client; watches would wait for ever.
-uint64_t SocketConnection::most_calls() const noexcept {
-  const uint32_t limit = options_->limits.max_concurrent_streams;
-  if (limit != 0 && limit != UINT32_MAX) return limit;
-  return kMostCalls + std::min<uint64_t>(kept_calls_, kMostKeptCalls) / kKeptCallsStep * kKeptCallsStep;
-}
-
-// Who allows a connection more calls than usual, or larger messages, allows the memory for them, too.
-uint64_t SocketConnection::budget() const {
-  const uint64_t larger = std::max(options_->limits.max_receive_message, kUsualMessage) - kUsualMessage;
-  const uint64_t usual = options_->budget != 0 ? options_->budget : hub_->options.connection_budget + larger;
-  return usual + kCallSize * (std::max(most_calls(), kMostCalls) - kMostCalls);
-}
-
 void* SocketConnection::query(const char* id) noexcept {
-  if (std::strcmp(id, Room::kId) == 0) return static_cast<Room*>(this);
+  if (std::strcmp(id, flow::Account::kId) == 0) return own_account_.get();
+  if (std::strcmp(id, plugin::Room::kId) == 0) return static_cast<plugin::Room*>(account_);
   if (std::strcmp(id, UploadBudget::kId) == 0) return static_cast<UploadBudget*>(this);
   if (std::strcmp(id, TotalUploadBudget::kId) == 0) return static_cast<TotalUploadBudget*>(this);
   return std::strcmp(id, CloseLog::kId) == 0 ? static_cast<CloseLog*>(this) : nullptr;
@@ -341,26 +284,12 @@ void SocketConnection::log_close(plugin::ByteView reason) noexcept {
                   {reason.chars(), std::min(reason.size, kMaxBytes)});
 }
 
-// A client that sends ten thousand questions at once gets the first answers while most of them are still on
-// their way: what they will need is kept free.
-bool SocketConnection::has_room(uint64_t bytes) noexcept {
-  // It is about to go, and its calls with it: thousands that wait must not make their answers before.
-  if (state_ != State::kOpen) return false;
-  const NetOptions& o = hub_->options;
-  if (!shared_budgets_allow(bytes)) return false;
-  // However much is kept, who has nothing to read gets an answer: else it would wait for ever.
-  const uint64_t kept = std::min(kept_, charged_), unread = charged_ - kept;
-  const uint64_t most = std::max(budget() - std::min(kept, budget()), budget() / 4);
-  if (unread <= o.fair_share) return bytes <= most - most / 3;
-  const uint64_t to_come = kCallSize * (most_calls() - std::min(most_calls(), open_calls()));
-  return unread + bytes + std::min(to_come + kCallsGrow, most * 2 / 3) <= most;
-}
-
-bool SocketConnection::remember(uint64_t bytes) noexcept {
-  if (remembered_ != 0 && hub_->remembered + bytes > hub_->options.unread_budget) return false;
-  remembered_ += bytes;
-  hub_->remembered += bytes;
-  return true;
+void SocketConnection::close_as_stalled(uint64_t charged) {
+  const std::string why = "the buffers of all connections are used up, and this one holds " +
+                          std::to_string(charged) +
+                          " bytes without progress; make the client read, or raise --memory-bytes";
+  hub_->log.write(CauseLog::Cause::kStalled, now_ns(), "closed a stalled connection", remote_, why);
+  abort(Status(Code::kBusy, why));
 }
 
 // While the socket takes nothing it is as good as full: what it will take is better left where it is. Whether
@@ -383,6 +312,7 @@ void SocketConnection::close(plugin::CloseMode mode) noexcept {
     to_thread_->forward([mode](SocketConnection& half) { half.close(mode); });
   } else if (is_live()) {
     state_ = State::kClosing;
+    account_->on_closing();
     set_deadline(now_ns() + kCloseTimeout);
     hub_->mark_dirty(this);
   }
@@ -391,6 +321,7 @@ void SocketConnection::close(plugin::CloseMode mode) noexcept {
 void SocketConnection::abort(const Status& why) {
   if (!is_live() && state_ != State::kClosing) return;
   state_ = State::kAborting;
+  account_->on_closing();
   if (to_thread_) return to_thread_->forward([why](SocketConnection& half) { half.abort(why); });
   why_ = why;
   hub_->mark_dirty(this);
@@ -406,7 +337,7 @@ void SocketConnection::on_ready(uint32_t events) noexcept {
   if ((events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) readable_ = true;
   if ((events & EPOLLOUT) != 0 && blocked_) {
     blocked_ = false;
-    count_unread();
+    account_->on_blocked(0);
     hub_->mark_dirty(this);
   }
   // One that reads finds out by itself, after the last bytes.
@@ -444,6 +375,7 @@ uint64_t SocketConnection::read_size() const {
 
 void SocketConnection::count_read(uint32_t bytes) {
   received_ += bytes;
+  if (to_loop_) to_loop_->count_received(bytes);
   if (!to_peer()) hub_->pace.took(bytes);
 }
 
@@ -483,7 +415,7 @@ void SocketConnection::deliver_plaintext(ByteView bytes) {
 // The client library makes its next call wait, and says nothing of it.
 void SocketConnection::look_for_many_calls() {
   if (state_ != State::kOpen || !is_client_ || is_full_) return;
-  is_full_ = open_calls() >= most_calls();
+  is_full_ = open_calls() >= account_->most_calls();
   if (!is_full_) return;
   hub_->log.write(CauseLog::Cause::kMostCalls, now_ns(),
                   "a connection reached its limit of concurrent calls; further calls wait", remote_,
@@ -661,7 +593,7 @@ void SocketConnection::write_out() {
       drop_sent(static_cast<uint64_t>(n));
     } else if (n == -EAGAIN) {
       blocked_ = over_mark_ = true;
-      count_unread();
+      account_->on_blocked(queued_);
     } else {
       return abort(socket_error("the connection failed", static_cast<int>(-n)));
     }
@@ -672,8 +604,7 @@ void SocketConnection::write_out() {
 void SocketConnection::drop_sent(uint64_t bytes) {
   add_queued(-bytes);
   out_.drop(bytes);
-  reader_.sent += bytes;
-  if (to_loop_) to_loop_->on_transport_usage();
+  account_->on_sent(bytes);
 }
 
 void SocketConnection::maybe_writable() {
@@ -711,11 +642,9 @@ void SocketConnection::end_session(const Status& reason) {
   state_ = State::kLingering;  // whatever the session does now, nothing of it counts
   out_ = {};
   add_queued(-queued_);
-  charged_by_all() -= std::exchange(charged_, 0);
-  count_unread();
+  account_->close();
   if (secure_) end_secure_layer(why);
   if (session_) session_->on_closed(why);
-  forget(remembered_);  // by calls that were not told
   session_.reset();
   if (closed_) std::exchange(closed_, nullptr)(why);
 }

@@ -12,22 +12,20 @@
 // method here ever calls back into its caller.
 #pragma once
 
-#include <atomic>
 #include <deque>
 #include <functional>
 #include <map>
 #include <optional>
 
+#include "flow/buffer_pool.h"
 #include "host/net/address.h"
 #include "host/net/buffer_queue.h"
 #include "host/net/net.h"
 #include "host/net/net_log.h"
 #include "host/net/read_pace.h"
-#include "host/net/reader_state.h"
 #include "host/net/send_helper.h"
 #include "quorate/plugin/transport_close.h"
 #include "quorate/plugin/transport_intake.h"
-#include "quorate/plugin/transport_room.h"
 
 namespace quorate::host {
 
@@ -58,8 +56,6 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   void add(SocketConnection* c);                   // takes over one reference
   void remove(SocketConnection* c);                // the reference goes at the end of the turn
   void close_all();
-  // A shared budget has refused a client. `is_short`: it was NetOptions::total_budget.
-  void review_budgets_soon(bool is_short);
   uint64_t now_ns() const { return executor->clock().monotonic_ns(); }
   SendHelper* helper() { return helper_.get(); }         // null until it is of use
   IoThreads* io_threads() { return io_threads_.get(); }  // null: there are none
@@ -68,19 +64,14 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   plugin::CallHandler* handler;
   const NetOptions options;
   CauseLog log;
-  bool is_main = true;                          // only the main loop's hub reviews the budgets
-  std::atomic<uint64_t> charged_elsewhere = 0;  // for the others: the rest of the main hub's `charged`
+  bool is_main = true;  // false: of an I/O thread, whose connections have their accounts in the main hub
+  flow::BufferPool client_buffers, peer_buffers;
   uint64_t total_upload_budget = options.upload_budget;  // for the others, the main hub's
   uint64_t next_id = 1;
-  uint64_t charged = 0;  // by all but peers
-  uint64_t charged_by_peers = 0;
-  uint64_t unread = 0;      // by clients, of what they have been answered: beyond a little of each
-  uint64_t remembered = 0;  // by core, of answers to them
-  uint64_t queued = 0;      // for their sockets
-  uint64_t clients = 0;     // connections of client listeners
-  uint64_t peers = 0;       // accepted by peer listeners, or offered to other members
-  uint64_t metrics = 0;     // accepted by metrics listeners
-  uint64_t closed_as_stalled = 0;
+  uint64_t queued = 0;   // for the sockets of clients
+  uint64_t clients = 0;  // connections of client listeners
+  uint64_t peers = 0;    // accepted by peer listeners, or offered to other members
+  uint64_t metrics = 0;  // accepted by metrics listeners
   ReadPace pace;
   std::vector<SocketConnection*> all;
   std::function<void()> on_removed;              // a connection is gone: there may be room for another
@@ -96,7 +87,6 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   static constexpr size_t kLeastAgain = 16;    // of those that have more go on in every turn
   static constexpr size_t kWorthSharing = 16;  // connections: for fewer it is not woken
   void end_turn_of_working();
-  void review_budgets();
   bool has_helper();
   void collect_sent();
   void run_again(bool all_of_them);
@@ -112,12 +102,10 @@ class Hub final : public TurnEnd, public std::enable_shared_from_this<Hub> {
   bool is_alone_ = false;                   // there was no thread for a helper
   std::vector<SocketConnection*> sending_;  // with the helper
   std::unique_ptr<IoThreads> io_threads_;
-  TimerId budget_timer_ = 0;
-  bool is_short_of_memory_ = false;  // from a refusal until half of the total budget is free
 };
 
 class SocketConnection final : public plugin::Counted<plugin::Connection>,
-                               public plugin::Room,
+                               public flow::AccountOwner,
                                public plugin::CloseLog,
                                public plugin::UploadBudget,
                                public plugin::TotalUploadBudget,
@@ -139,17 +127,8 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   // What the other side does with an offered connection.
   plugin::Status take(const DialOptions& options, Net::Closed closed, plugin::ClientSession** session);
 
-  // plugin::Connection, and Room
+  // plugin::Connection
   void* query(const char* id) noexcept override;
-  bool has_room(uint64_t bytes) noexcept override;
-  void keep(int64_t bytes) noexcept override { kept_ += static_cast<uint64_t>(bytes); }
-  bool remember(uint64_t bytes) noexcept override;
-  void forget(uint64_t bytes) noexcept override {
-    remembered_ -= bytes;
-    hub_->remembered -= bytes;
-  }
-  void keep_calls(int64_t calls) noexcept override { kept_calls_ += static_cast<uint32_t>(calls); }
-  uint64_t most_calls() const noexcept override;
   uint64_t upload_bytes() const noexcept override { return hub_->options.upload_budget; }
   uint64_t total_upload_bytes() const noexcept override { return hub_->total_upload_budget; }
   void log_close(plugin::ByteView reason) noexcept override;
@@ -161,7 +140,7 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void pause_read() noexcept override { paused_ = true; }
   void resume_read() noexcept override;
   void arm(uint64_t at_ns) noexcept override;
-  bool charge(int64_t bytes) noexcept override;
+  bool charge(int64_t bytes) noexcept override { return account_->charge(bytes); }
   void close(plugin::CloseMode mode) noexcept override;
 
   // For the hub.
@@ -179,15 +158,9 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   void abort(const plugin::Status& why);
   void finish_now(const plugin::Status& why);  // abort, and tell the session before this returns
 
-  // For the hub's review of the budgets; in shared_budgets.cc.
-  struct Review {
-    SocketConnection* connection = nullptr;
-    uint64_t unread = 0, charged = 0;
-    uint32_t stalled_reviews = 0, throttled_reviews = 0;
-  };
-  Review review();
-  void raise_allowance();
-  void close_as_stalled();
+  // flow::AccountOwner
+  uint64_t open_calls() const override { return session_ ? session_->open_calls() : 0; }
+  void close_as_stalled(uint64_t charged) override;
 
   // For AuthOffload.
   void on_filter_job_begun();
@@ -206,19 +179,11 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
 
   bool reads() const { return is_live() || state_ == State::kLingering; }
   bool is_live() const { return state_ <= State::kOpen; }
-  uint64_t& charged_by_all() const {
-    return info_.role == plugin::ListenerRole::kPeer ? hub_->charged_by_peers : hub_->charged;
-  }
   void add_queued(uint64_t bytes) {  // may be negative
     queued_ += bytes;
     if (is_client_) hub_->queued += bytes;
   }
-  uint64_t open_calls() const;
-  uint64_t much_unread() const;
-  void count_unread();
-  bool shared_budgets_allow(uint64_t bytes);
-  uint64_t output_window() const;
-  uint64_t budget() const;
+  void open_account();
   // What one recv() gave.
   struct Received {
     const uint8_t* bytes = nullptr;  // null: there was none
@@ -297,13 +262,9 @@ class SocketConnection final : public plugin::Counted<plugin::Connection>,
   SendHelper::Job job_;
   bool is_lent_ = false;  // what job_ names is the helper's
   uint64_t received_ = 0;
-  uint64_t charged_by_core_ = 0;  // to the loop's half, if this is the I/O half
-  uint64_t charged_ = 0;
-  uint64_t kept_ = 0;    // of them: what no reading frees
-  uint64_t unread_ = 0;  // counted in Hub::unread
-  ReaderState reader_;
-  uint64_t remembered_ = 0;
-  uint32_t kept_calls_ = 0;
+  // The I/O half has no `own_account_`, and reports to its link's.
+  plugin::Ref<flow::Account> own_account_;
+  flow::TransportAccount* account_ = nullptr;
   uint64_t deadline_ = 0;  // what it means depends on the state; 0: none
   uint64_t timer_at_ = 0;
   TimerId timer_ = 0;

@@ -17,10 +17,22 @@ void prefetch_next(const std::vector<SocketConnection*>& list, size_t i, int ste
   if (next < list.size()) list[next]->prefetch_parts();
 }
 
+flow::Limits limits_of_peers(const NetOptions& options) {
+  flow::Limits limits = options.buffers;
+  limits.total_budget = std::max(limits.total_budget, options.min_peer_budget);
+  return limits;
+}
+
 }  // namespace
 
 Hub::Hub(AsioExecutor* e, plugin::CallHandler* h, const NetOptions& o)
-    : executor(e), handler(h), options(o), log(o.log), read_buffer(new uint8_t[kReadBuffer]) {}
+    : executor(e),
+      handler(h),
+      options(o),
+      log(o.log),
+      client_buffers(*e, o.buffers),
+      peer_buffers(*e, limits_of_peers(o)),
+      read_buffer(new uint8_t[kReadBuffer]) {}
 
 Hub::~Hub() = default;
 
@@ -33,7 +45,6 @@ void Hub::stop() {
   io_threads_.reset();
   on_turn_end();
   executor->remove_turn_end(this);
-  executor->cancel(std::exchange(budget_timer_, 0));
   helper_.reset();
 }
 

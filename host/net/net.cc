@@ -376,7 +376,7 @@ uint64_t Net::connections_on_threads() const {
   const IoThreads* threads = impl_->hub->io_threads();
   return threads == nullptr ? 0 : threads->connections_on_threads();
 }
-uint64_t Net::charged_bytes() const { return impl_->hub->charged + impl_->hub->charged_by_peers; }
-uint64_t Net::closed_as_stalled() const { return impl_->hub->closed_as_stalled; }
+const flow::BufferPool& Net::client_buffers() const { return impl_->hub->client_buffers; }
+const flow::BufferPool& Net::peer_buffers() const { return impl_->hub->peer_buffers; }
 
 }  // namespace quorate::host

@@ -15,11 +15,16 @@
 #include <string>
 #include <vector>
 
+#include "flow/flow_rules.h"
 #include "host/loop/loop.h"
 #include "host/net/address.h"
 #include "host/net/resolver.h"
 #include "quorate/plugin/auth.h"
 #include "quorate/plugin/http.h"
+
+namespace quorate::flow {
+class BufferPool;
+}
 
 namespace quorate::host {
 
@@ -30,22 +35,11 @@ struct NetOptions {
   // descriptors stay for files. The first 64 of peer listeners and the first 8 of metrics listeners do not
   // count and never wait. 0: what descriptors.h leaves for clients beside an engine with default options.
   uint64_t max_connections = 0;
-  // What charge() accepts: of one connection, and of all. Bytes. What is charged is not all that it takes:
-  // with the rest a connection stays below 32 MiB. Once all together are over their budget, those that hold
-  // less than a fair share are served on: who fills the budget is refused, not who comes next. Clients and
-  // peers have a total of that size each, so that no client can make members lose each other.
-  uint64_t connection_budget = 24u << 20;
-  uint64_t total_budget = 512u << 20;
+  // Clients and peers have a total of that size each, so that no client can make members lose each other.
+  flow::Limits buffers;
   uint64_t min_peer_budget = 0;       // raises the total of the peers
   uint64_t upload_budget = 5u << 20;  // see plugin::UploadBudget
-  uint64_t fair_share = 1u << 20;
-  // What waits for clients to read it, all together. Once it is more, large answers are made only for those
-  // who have little to read: a crowd that reads nothing holds no more than that and a little for each.
-  uint64_t unread_budget = 2u << 20;
-  // How often clients are reviewed while a shared budget is used up. Those that hold the most of the total
-  // are closed after 20 reviews without progress.
-  uint64_t budget_review_ns = 250'000'000;
-  plugin::Log* log = nullptr;  // borrowed; may be null
+  plugin::Log* log = nullptr;         // borrowed; may be null
   Resolver::Lookup lookup = resolve;
   // What the channels were given as their Offload service. Borrowed; may be null.
   AuthOffload* offload = nullptr;
@@ -67,7 +61,7 @@ struct ListenOptions {
   plugin::HttpHandler* http = nullptr;         // null: no HTTP here; borrowed, it outlives Net
   bool http_only = false;  // no calls here; every transport must offer plugin::HttpTransport
   plugin::TransportLimits limits;
-  uint64_t budget = 0;                 // of one connection, if another than NetOptions::connection_budget
+  uint64_t budget = 0;                 // of one connection, if another than that of NetOptions::buffers
   bool reuse_address = true;           // SO_REUSEADDR
   bool reuse_port = false;             // SO_REUSEPORT
   bool held = false;                   // callers wait in the system's queue until Net::admit()
@@ -141,8 +135,8 @@ class Net {
   uint64_t client_connections() const;
   uint64_t client_connection_limit() const;  // at this many, new clients wait
   uint64_t connections_on_threads() const;
-  uint64_t charged_bytes() const;  // what charge() counts, of all
-  uint64_t closed_as_stalled() const;
+  const flow::BufferPool& client_buffers() const;
+  const flow::BufferPool& peer_buffers() const;
 
  private:
   struct Impl;

@@ -39,6 +39,7 @@ void Bystander::start() {
   const Client first = connect(0);
   lease_ = first.grant(testbed_.size(600, 5));
   resumed_ = last_put_ = first.put(kPutKey);
+  for (Task& activity : activities_) activity.start(testbed_.stop_token());
 
   const Schedule often{.pause = Millis(200), .min_steps = 5}, rarely{.pause = Millis(1000), .min_steps = 2};
   add("put", often, [this](const Client& client, int64_t) { last_put_ = client.put(kPutKey); });

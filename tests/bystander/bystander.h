@@ -18,6 +18,10 @@ class Bystander {
   // Writes its keys. Call it before Testbed::write_bulk_data().
   explicit Bystander(const Testbed& testbed);
 
+  // Before start(): an activity of a disturbance whose waits are judged like the ordinary ones.
+  void add_own(const std::string& name, Schedule schedule, Task::Step step) {
+    activities_.emplace_back(name, schedule, std::move(step));
+  }
   void start();
   const std::list<Task>& activities() const { return activities_; }
 

@@ -11,8 +11,9 @@ const Disturbances& all_disturbances() {
   static const Disturbances all = [] {
     Disturbances rows = {{"none", "None", [](Scenario&) {}}};
     rows[0].pairable = false;
-    for (const Disturbances& group : {watch_disturbances(), lock_disturbances(), flood_disturbances(),
-                                      auth_disturbances(), maintenance_disturbances(), disk_disturbances()})
+    for (const Disturbances& group :
+         {watch_disturbances(), lock_disturbances(), flood_disturbances(), auth_disturbances(),
+          maintenance_disturbances(), disk_disturbances(), reader_disturbances()})
       rows.insert(rows.end(), group.begin(), group.end());
     return rows;
   }();

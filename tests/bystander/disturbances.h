@@ -24,6 +24,7 @@ Disturbances flood_disturbances();
 Disturbances auth_disturbances();
 Disturbances maintenance_disturbances();
 Disturbances disk_disturbances();
+Disturbances reader_disturbances();
 
 const Disturbances& all_disturbances();
 // "name", or "name+name" for a pair. Throws if one is unknown.

@@ -44,7 +44,7 @@ struct CoreEnd final : plugin::Counted<plugin::StreamReader>, plugin::CallHandle
 
 class BridgeTest : public ::testing::Test {
  protected:
-  BridgeTest() {
+  explicit BridgeTest(int64_t budget = 24 << 20) : connection_(connection_with(budget)) {
     bridged_->on_call({}, transport_.get(), reader_.out());
     round_trip();
   }
@@ -55,6 +55,12 @@ class BridgeTest : public ::testing::Test {
     EXPECT_EQ(connection_->charged(), 0);
     EXPECT_EQ(core_->events.find('.'), core_->events.size() - 1);
     bridged_->close();
+    bridge_->drain();
+  }
+  static plugin::Ref<quorate::test::FakeConnection> connection_with(int64_t budget) {
+    auto connection = plugin::make<quorate::test::FakeConnection>();
+    connection->set_budget(budget);
+    return connection;
   }
   void round_trip() {
     for (int i = 0; i < 2; ++i) {
@@ -87,8 +93,8 @@ class BridgeTest : public ::testing::Test {
   }
 
   quorate::test::ManualExecutor loop_, io_;
-  std::shared_ptr<Bridge> bridge_ = std::make_shared<Bridge>(&loop_, &io_);
-  plugin::Ref<quorate::test::FakeConnection> connection_ = plugin::make<quorate::test::FakeConnection>();
+  plugin::Ref<quorate::test::FakeConnection> connection_;
+  std::shared_ptr<Bridge> bridge_ = std::make_shared<Bridge>(&loop_, &io_, &connection_->pool());
   plugin::Ref<CoreEnd> core_ = plugin::make<CoreEnd>();
   plugin::Ref<TransportEnd> transport_ = plugin::make<TransportEnd>();
   plugin::Ref<BridgedConnection> bridged_ =
@@ -139,19 +145,40 @@ TEST_F(BridgeTest, ASmallUnreportedResponseDoesNotLookUnread) {
   EXPECT_EQ(core_->writer->queued_bytes(), 0u);
 }
 
-TEST_F(BridgeTest, OutputOverTheBudgetFailsItsCall) {
-  connection_->set_budget(150'000);
-  for (int i = 0; i < 3; ++i) respond(100'000);
+TEST_F(BridgeTest, ASmallReleaseIsReportedAtOnceWhileAResponseWaits) {
+  flow::RemoteAccount& remote = bridged_->remote_account();
+  remote.charge(2000);
+  settle();
+  remote.charge(-1000);
   round_trip();
-  EXPECT_EQ(transport_->queued, 100'000u);
+  EXPECT_EQ(connection_->charged(), 2000);
+
+  flow::Waiter waiter(loop_, {100'000}, 0, [](const std::optional<flow::Reservation>&) {});
+  connection_->account().push_response(waiter, flow::Place::kBack);
+  round_trip();
+  EXPECT_EQ(connection_->charged(), 1000);
+  remote.charge(-1000);
+  round_trip();
+  EXPECT_EQ(connection_->charged(), 0);
+}
+
+struct BridgeWithSmallBudget : BridgeTest {
+  BridgeWithSmallBudget() : BridgeTest(1'500'000) {}
+};
+
+TEST_F(BridgeWithSmallBudget, OutputOverTheBudgetFailsItsCall) {
+  for (int i = 0; i < 3; ++i) respond(1'100'000);
+  round_trip();
+  EXPECT_EQ(transport_->queued, 1'100'000u);
   EXPECT_EQ(transport_->codes, std::vector<uint32_t>{14});
 }
 
 // Otherwise the I/O thread would batch, and delay, the requests of a few clients.
 TEST_F(BridgeTest, OldStreamsAndSequentialCallsAreNotConcurrency) {
   const auto other_core = plugin::make<CoreEnd>();
+  const auto other_connection = connection_with(24 << 20);
   const auto other =
-      plugin::make<BridgedConnection>(bridge_.get(), connection_.get(), other_core.get(), nullptr);
+      plugin::make<BridgedConnection>(bridge_.get(), other_connection.get(), other_core.get(), nullptr);
   const auto call_together = [&](size_t count) {
     std::vector<plugin::Ref<plugin::StreamReader>> calls(count);
     for (auto& call : calls) other->on_call({}, transport_.get(), call.out());
@@ -168,6 +195,7 @@ TEST_F(BridgeTest, OldStreamsAndSequentialCallsAreNotConcurrency) {
   for (int i = 0; i < 20; ++i) call_together(1);
   EXPECT_EQ(bridge_->concurrency(), 1u);
   other->close();
+  bridge_->drain();
 }
 
 TEST_F(BridgeTest, AUnaryCallGetsNoCreditAhead) {

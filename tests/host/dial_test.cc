@@ -242,8 +242,8 @@ TEST_F(DialTest, PeersHaveRoomOfTheirOwn) {
   EXPECT_GT(limits.budget, 2 * kRequest);
   EXPECT_EQ(limits.transport.keepalive_interval_ns + limits.transport.keepalive_timeout_ns, 5'000 * kMs);
   NetOptions options;
-  options.total_budget = 1000;
-  options.fair_share = 10;
+  options.buffers.total_budget = 1000;
+  options.buffers.fair_share = 10;
   start(options);
   ListenOptions client, peer;
   peer.role = plugin::ListenerRole::kPeer;
@@ -256,7 +256,7 @@ TEST_F(DialTest, PeersHaveRoomOfTheirOwn) {
   EXPECT_FALSE(echo.live[0]->connection->charge(1001));
   EXPECT_TRUE(echo.live[1]->connection->charge(600));
   EXPECT_FALSE(echo.live[1]->connection->charge(1));
-  EXPECT_EQ(net->charged_bytes(), 1602u);
+  EXPECT_EQ(charged_bytes(), 1602u);
 }
 
 // A member that nobody can dial gives others a connection, on which they call as if they had dialled.

@@ -168,24 +168,24 @@ TEST_P(IoGroupTest, ADrainReachesTheSessionAndItsTimerRuns) {
 }
 
 TEST_P(IoGroupTest, AllThreadsShareOneTotalBudget) {
-  serve(GetParam(), {.total_budget = 10'000'000});
+  serve(GetParam(), {.buffers = {.total_budget = 10'000'000}});
   Client first, second;
   connect(&first);
   plugin::Room* const room = room_of(connect(&second)->connection.get());
   EXPECT_TRUE(room->has_room(2'000'000));
   EXPECT_TRUE(charge(first, 9'000'000));
-  ASSERT_TRUE(until([&] { return net->charged_bytes() >= 9'000'000; }));
+  ASSERT_TRUE(until([&] { return charged_bytes() >= 9'000'000; }));
   EXPECT_FALSE(room->has_room(2'000'000));
   EXPECT_FALSE(charge(second, 2'000'000));
 }
 
 TEST_P(IoGroupTest, CoreAndTheTransportShareAConnectionsBudget) {
-  serve(GetParam(), {.connection_budget = 1'000'000});
+  serve(GetParam(), {.buffers = {.connection_budget = 1'000'000}});
   Client client;
   EXPECT_TRUE(connect(&client)->connection->charge(600'000));
   EXPECT_TRUE(charge(client, 300'000));
   EXPECT_FALSE(charge(client, 300'000));
-  EXPECT_TRUE(until([&] { return net->charged_bytes() == 0; }));
+  EXPECT_TRUE(until([&] { return charged_bytes() == 0; }));
 }
 
 TEST_P(IoGroupTest, ACallThatWaitsForItsClientIsWoken) {
@@ -222,13 +222,13 @@ class OutputWindowTest : public IoGroupTest {
     return bytes;
   }
   void transfer(EchoCalls::Call* call, Client& client, uint64_t bytes) {
-    const uint64_t charged = net->charged_bytes();
+    const uint64_t charged = charged_bytes();
     uint64_t sent = 0;
     std::string received;
     ASSERT_TRUE(until(
         [&] {
           const bool is_idle =
-              client.read(&received) && received.size() == sent && net->charged_bytes() <= charged;
+              client.read(&received) && received.size() == sent && charged_bytes() <= charged;
           if (!is_idle || sent >= bytes) return is_idle;
           // Small enough not to fill the socket.
           const plugin::Buffer piece = plugin::Buffer::copy_of({pattern(0, 40'000).data(), 40'000});
@@ -262,7 +262,7 @@ TEST_P(OutputWindowTest, BesideMuchUnreadOutputOnlyAProvenReaderHasIt) {
 }
 
 TEST_P(OutputWindowTest, NobodyHasItWhenMemoryIsShort) {
-  serve(GetParam(), {.total_budget = 10'000'000});
+  serve(GetParam(), {.buffers = {.total_budget = 10'000'000}});
   Client proven, stalled;
   auto* call = connect(&proven);
   transfer(call, proven, 9'000'000);
@@ -313,7 +313,7 @@ TEST_P(IoGroupTest, EveryByteArrivesOnceAndInOrder) {
     ASSERT_TRUE(until([&] { return !(is_right = is_right && s.read()) || s.received == s.sent; }));
     EXPECT_TRUE(is_right);
   }
-  EXPECT_TRUE(until([&] { return net->charged_bytes() == 0; }));
+  EXPECT_TRUE(until([&] { return charged_bytes() == 0; }));
 }
 
 }  // namespace

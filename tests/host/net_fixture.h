@@ -12,6 +12,7 @@
 #include <string>
 
 #include "echo_transport.h"
+#include "flow/buffer_pool.h"
 #include "host/net/address.h"
 #include "host/net/net.h"
 
@@ -61,6 +62,9 @@ class NetTest : public ::testing::Test {
     EXPECT_EQ(echo.served, echo.closed);
   }
   void start(const NetOptions& options = {}) { net = std::make_unique<Net>(&loop, nullptr, options); }
+  uint64_t charged_bytes() const {
+    return net->client_buffers().totals().charged + net->peer_buffers().totals().charged;
+  }
   std::string listen(ListenOptions options = {}) {
     if (options.address.empty()) options.address = "127.0.0.1:0";
     if (options.transports.empty()) options.transports = {transport.get()};

@@ -428,29 +428,29 @@ TEST_F(FlowTest, TimersFireOnceAndMoveBothWays) {
 
 TEST_F(TwoClients, ChargesAreCountedPerConnectionAndInAll) {
   NetOptions options;
-  options.connection_budget = 1000;
-  options.total_budget = 1500;
-  options.fair_share = 400;
+  options.buffers.connection_budget = 1000;
+  options.buffers.total_budget = 1500;
+  options.buffers.fair_share = 400;
   ASSERT_NO_FATAL_FAILURE(greet_two(options));
   EXPECT_TRUE(one_->connection->charge(1000));
   EXPECT_FALSE(one_->connection->charge(1));
   EXPECT_TRUE(one_->connection->charge(-1));
   EXPECT_TRUE(two_->connection->charge(500));
   EXPECT_FALSE(two_->connection->charge(1)) << "its own budget would allow it, the total does not";
-  EXPECT_EQ(net->charged_bytes(), 1501u);
+  EXPECT_EQ(charged_bytes(), 1501u);
   EXPECT_TRUE(two_->connection->charge(-101));
   EXPECT_FALSE(one_->connection->charge(200)) << "over the total again, and it holds most of it";
   EXPECT_TRUE(two_->connection->charge(0)) << "who holds less than a fair share is served on";
   EXPECT_FALSE(two_->connection->charge(101));
   one_->connection->close(CloseMode::kAbort);
-  ASSERT_TRUE(until([&] { return net->charged_bytes() == 501; }));
+  ASSERT_TRUE(until([&] { return charged_bytes() == 501; }));
   EXPECT_TRUE(two_->connection->charge(-1'000'000)) << "no more goes back than was counted";
-  EXPECT_EQ(net->charged_bytes(), 0u);
+  EXPECT_EQ(charged_bytes(), 0u);
 }
 
 TEST_F(FlowTest, WhatIsKeptTakesNoRoomFromAnswers) {
   NetOptions options;
-  options.connection_budget = 24 << 20;
+  options.buffers.connection_budget = 24 << 20;
   start(options);
   Client a(listen());
   EchoSession* one = greet(&a);
@@ -468,7 +468,7 @@ TEST_F(FlowTest, WhatIsKeptTakesNoRoomFromAnswers) {
 
 TEST_F(TwoClients, ACrowdThatReadsNothingIsGivenLittle) {
   NetOptions options;
-  options.unread_budget = 1 << 20;
+  options.buffers.unread_budget = 1 << 20;
   ASSERT_NO_FATAL_FAILURE(greet_two(options));
   auto has_room = [](EchoSession* s, uint64_t bytes) {
     return static_cast<plugin::Room*>(s->connection->query(plugin::Room::kId))->has_room(bytes);
@@ -517,7 +517,7 @@ TEST_F(TwoClients, ASessionWhoseShareShrinksIsWoken) {
 
 TEST_F(TwoClients, OfACrowdNobodyHasTwoAnswersRemembered) {
   NetOptions options;
-  options.unread_budget = 1 << 20;
+  options.buffers.unread_budget = 1 << 20;
   ASSERT_NO_FATAL_FAILURE(greet_two(options));
   auto room = [](EchoSession* s) {
     return static_cast<plugin::Room*>(s->connection->query(plugin::Room::kId));

@@ -4,7 +4,6 @@
 #include <deque>
 
 #include "net_fixture.h"
-#include "quorate/plugin/transport_room.h"
 
 namespace quorate::host::test::budgets {
 namespace {
@@ -16,8 +15,8 @@ class SharedBudgets : public NetTest {
  protected:
   void SetUp() override {
     NetOptions options;
-    options.total_budget = 16 * kMebibyte;
-    options.budget_review_ns = kReviewNs;
+    options.buffers.total_budget = 16 * kMebibyte;
+    options.buffers.review_ns = kReviewNs;
     start(options);
     address_ = listen();
   }
@@ -34,7 +33,16 @@ class SharedBudgets : public NetTest {
     echo.live.back()->connection->charge(unread);
     return echo.live.back();
   }
-  static plugin::Room& room(EchoSession* session) { return *plugin::room_of(&*session->connection); }
+  static flow::Account& room(EchoSession* session) { return *flow::account_of(&*session->connection); }
+  // Queues a response, as core does after a refusal. The flag is set when it is granted.
+  const bool& wait_for(EchoSession* session, uint64_t bytes) {
+    bool& is_granted = granted_.emplace_back(false);
+    room(session).push_response(
+        waiters_.emplace_back(loop, flow::Demand{bytes}, 0,
+                              [&](const auto& grant) { is_granted = grant.has_value(); }),
+        flow::Place::kBack);
+    return is_granted;
+  }
   bool is_open(EchoSession* session) const { return std::ranges::count(echo.live, session) != 0; }
   // Calls `step` between all reviews, for three times as long as a client may stall.
   void review_long(const std::function<void()>& step) {
@@ -50,6 +58,8 @@ class SharedBudgets : public NetTest {
 
   std::string address_;
   std::deque<Client> clients_;
+  std::deque<bool> granted_;
+  std::deque<flow::Waiter> waiters_;
 };
 
 TEST_F(SharedBudgets, TheLargestStalledClientsAreClosed) {
@@ -57,6 +67,7 @@ TEST_F(SharedBudgets, TheLargestStalledClientsAreClosed) {
   EchoSession *reading = connect(4 * kMebibyte), *waiting = connect(0);
   EXPECT_FALSE(room(waiting).has_room(2 * kMebibyte));
   EXPECT_TRUE(room(waiting).has_room(kMebibyte / 2));
+  const bool& is_granted = wait_for(waiting, 2 * kMebibyte);
   EXPECT_TRUE(until([&] {
     if (is_open(large)) {  // small responses on its other streams
       large->connection->charge(1000);
@@ -64,32 +75,34 @@ TEST_F(SharedBudgets, TheLargestStalledClientsAreClosed) {
     }
     reading->connection->charge(-100'000);
     reading->connection->charge(100'000);
-    return room(waiting).has_room(2 * kMebibyte);
+    return is_granted;
   }));
   review_long([] {});
   EXPECT_TRUE(!is_open(large) && is_open(small) && is_open(reading));
-  EXPECT_EQ(net->closed_as_stalled(), 1u);
+  EXPECT_EQ(net->client_buffers().closed_as_stalled(), 1u);
 }
 
 TEST_F(SharedBudgets, AClientThatReadsIsNotClosed) {
   EchoSession *reading = connect(14 * kMebibyte), *waiting = connect(0);
+  const bool& is_granted = wait_for(waiting, 2 * kMebibyte);
   review_long([&] {
     ASSERT_TRUE(is_open(reading));
     reading->connection->charge(-100'000);
     reading->connection->charge(100'000);
-    EXPECT_FALSE(room(waiting).has_room(2 * kMebibyte));
+    EXPECT_FALSE(is_granted);
   });
-  EXPECT_EQ(net->closed_as_stalled(), 0u);
+  EXPECT_EQ(net->client_buffers().closed_as_stalled(), 0u);
 }
 
 TEST_F(SharedBudgets, AStalledClientStaysWhileThereIsMemory) {
   EchoSession *stalled = connect(9 * kMebibyte), *other = connect(0);
+  wait_for(stalled, kMebibyte);
   review_long([&] {
     ASSERT_TRUE(is_open(stalled));
     EXPECT_FALSE(room(stalled).has_room(kMebibyte));
     EXPECT_TRUE(room(other).has_room(2 * kMebibyte));
   });
-  EXPECT_EQ(net->closed_as_stalled(), 0u);
+  EXPECT_EQ(net->client_buffers().closed_as_stalled(), 0u);
 }
 
 TEST_F(SharedBudgets, LargeResponsesLeaveMemoryForRequests) {
@@ -104,7 +117,8 @@ TEST_F(SharedBudgets, LargeResponsesLeaveMemoryForRequests) {
 TEST_F(SharedBudgets, AClientWithOnePausedStreamGetsItsOtherResponses) {
   connect(3 * kMebibyte);
   EchoSession* client = connect(100'000);
-  EXPECT_TRUE(until([&] { return room(client).has_room(32'000); }));
+  const bool& is_granted = wait_for(client, 32'000);
+  EXPECT_TRUE(until([&] { return is_granted; }));
   client->connection->charge(kMebibyte);
   EXPECT_FALSE(room(client).has_room(32'000)) << "it gets a little at a time";
 }
@@ -131,10 +145,9 @@ TEST_F(SharedBudgets, WatchesThatUseUpTheBudgetDoNotHangForEver) {
     return session;
   };
   EchoSession *many = watching(10 * kMebibyte), *few = watching(6 * kMebibyte);
-  EXPECT_TRUE(until([&] {
-    EXPECT_TRUE(!is_open(many) || !room(many).has_room(100));
-    return !is_open(few) || room(few).has_room(100);
-  }));
+  const bool &many_is_granted = wait_for(many, 100), &few_is_granted = wait_for(few, 100);
+  EXPECT_TRUE(until([&] { return !is_open(few) || few_is_granted; }));
+  EXPECT_FALSE(many_is_granted);
   EXPECT_TRUE(!is_open(many) && is_open(few));
 }
 

@@ -6,7 +6,6 @@
 #include <random>
 
 #include "base/buggify.h"
-#include "server/rpc/kept_bytes.h"
 #include "server/server.h"
 #include "support/fake_connection.h"
 #include "support/node_rig.h"
@@ -165,9 +164,9 @@ TEST_F(Answers, AreOfOneRevisionHoweverSlowlyTheyAreRead) {
 // on.
 TEST_F(Answers, AreWholeWhereNothingIsKeptForSlowClients) {
   for (int i = 10; i < 99; ++i) large_.put("k" + std::to_string(i), padded(value()));
-  server::KeptRecords others;
   auto& node = static_cast<server::Server&>(large_.node());
-  ASSERT_TRUE(others.keep(node.context().limits().kept_record_bytes, 1u << 30, 0));
+  const auto others = node.context().limits().kept_records->try_reserve(1u << 30);
+  ASSERT_TRUE(others.has_value());
   using Order = api::RangeRequest::SortOrder;
   using Target = api::RangeRequest::SortTarget;
   for (const auto& [order, target] :
@@ -432,6 +431,7 @@ TEST(ManyReads, WaitForEachOther) {
     waiting.erase(done, waiting.end());
   };
   for (size_t i = 0; i < kReads; ++i) {
+    connection->set_open_calls(i + 1);
     connection->charge(kCallCost);
     waiting.push_back(rig.open("/etcdserverpb.KV/Range", {}, 0, connection.get()));
     waiting.back()->send(api::RangeRequest{.key = "k"});
@@ -443,6 +443,7 @@ TEST(ManyReads, WaitForEachOther) {
   look_for_answers();
   EXPECT_GT(waiting.size(), kReads / 2);
   for (int turn = 0; turn < 1000 && !(waiting.empty() && answered.empty()); ++turn) {
+    connection->set_open_calls(waiting.size());
     for (auto& call : answered) {
       ASSERT_TRUE(call->ok()) << call->text;
       connection->charge(-kCallCost - static_cast<int64_t>(call->messages[0].size()));

@@ -71,7 +71,7 @@ TEST_F(Locks, AClientWhoseConnectionClosesDuringTheWriteLeavesNoKey) {
   const auto connection = plugin::make<FakeConnection>();
   const auto second = rig_.open("/v3lockpb.Lock/Lock", {}, 0, connection.get());
   second->send(api::LockRequest{.name = "m", .lease = 2});
-  connection->set_budget(-100);  // a closed connection has no room for a response
+  connection->account().on_closing();  // a closed connection has no room for a response
   second->cancel();
   rig_.executor.run_until_idle();
   EXPECT_FALSE(rig_.get("m/2"));

@@ -119,8 +119,15 @@ ClusterRig::~ClusterRig() {
     if (members_[i]->running()) kill(i);
   }
   net.kill("client");
+  for (const auto& [name, client] : more_clients_) net.kill(name);
   client_machine_->kill();
   client_.reset();
+  more_clients_.clear();
+}
+
+VirtualClient& ClusterRig::add_client(const std::string& name, const plugin::TransportLimits& limits) {
+  const VirtualNet::Caller caller{name, client_machine_.get(), client_transport_.get(), limits};
+  return *(more_clients_[name] = std::make_unique<VirtualClient>(&net, caller));
 }
 
 ClusterRig::Member& ClusterRig::new_machine() {
@@ -259,8 +266,9 @@ void ClusterRig::listen(Member& m) {
                 peers && m.peer_proxy != nullptr ? m.peer_proxy : m.node.get(),
                 {m.transport.get()},
                 role,
-                peer_limits(),
-                !peers && m.options.worker_threads != 0});  // a large machine has both
+                peers ? peer_limits() : m.client_limits,
+                !peers && m.options.worker_threads != 0,  // a large machine has both
+                m.buffers});
   }
 }
 

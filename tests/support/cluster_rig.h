@@ -69,9 +69,11 @@ class ClusterRig {
     std::unique_ptr<FakeAuth> auth;
     plugin::Ref<SeededRandom> random;
     plugin::Ref<plugin::Log> log;
-    NodeOptions options;                        // for the next start
-    CallerLimits limits;                        // for the next start
-    std::string engine;                         // the plugin
+    NodeOptions options;                                    // for the next start
+    CallerLimits limits;                                    // for the next start
+    plugin::TransportLimits client_limits = peer_limits();  // for the next start
+    flow::Limits buffers = VirtualNet::kAmple;              // of its clients, for the next start
+    std::string engine;                                     // the plugin
     plugin::CallHandler* peer_proxy = nullptr;  // borrowed; from the next start on it gets the peers' calls
 
     // Of the process that runs, or ran last.
@@ -126,6 +128,8 @@ class ClusterRig {
 
   // ---- A client on a machine of its own
   VirtualClient& client() { return *client_; }
+  // Another one, whose links the network knows by that name.
+  VirtualClient& add_client(const std::string& name, const plugin::TransportLimits& limits);
   Machine& client_machine() { return *client_machine_; }
   // A unary call to a member; runs until it has ended.
   template <typename Request>
@@ -153,6 +157,7 @@ class ClusterRig {
   plugin::Ref<PluginHost> client_host_;
   plugin::Ref<plugin::Transport> client_transport_;
   std::unique_ptr<VirtualClient> client_;
+  std::map<std::string, std::unique_ptr<VirtualClient>> more_clients_;
 };
 
 }  // namespace quorate::test

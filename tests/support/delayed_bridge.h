@@ -9,13 +9,14 @@ namespace quorate::test {
 
 class DelayedBridge final : private Executor {
  public:
-  DelayedBridge(Executor* loop, uint64_t seed)
-      : loop_(*loop), dice_(seed), bridge_(std::make_shared<host::Bridge>(executor(), executor())) {}
+  DelayedBridge(Executor* loop, const flow::BufferPool* pool, uint64_t seed)
+      : loop_(*loop), dice_(seed), bridge_(std::make_shared<host::Bridge>(executor(), executor(), pool)) {}
   host::Bridge* get() { return bridge_.get(); }
 
  private:
   Executor* executor() { return this; }
   void post(Task task) override {
+    bridge_->publish_totals();
     const uint64_t delay_ns = dice_.below(dice_.chance(20'000) ? 10'000'000 : 100'000);
     loop_.at(clock().monotonic_ns() + delay_ns, std::move(task));
   }

@@ -4,12 +4,58 @@
 
 #include <algorithm>
 
+#include "support/manual_executor.h"
+
 namespace quorate::test {
 
 using plugin::CloseMode;
 using plugin::Status;
 
-FakeConnection::FakeConnection(plugin::TransportLimits limits, uint64_t id) : limits_(limits) {
+namespace {
+constexpr uint64_t kUnlimited = uint64_t{1} << 50;
+}
+
+class FakeConnection::Loop final : public Executor {
+ public:
+  void post(Task task) override { target->post(std::move(task)); }
+  void defer(Task task) override { target->defer(std::move(task)); }
+  TimerId at(uint64_t monotonic_ns, Task task) override { return target->at(monotonic_ns, std::move(task)); }
+  void cancel(TimerId id) override { target->cancel(id); }
+  void offload(Lane lane, Task work, Task done) override {
+    target->offload(lane, std::move(work), std::move(done));
+  }
+  Clock& clock() override { return target->clock(); }
+
+  ManualExecutor never_run;
+  Executor* target = &never_run;
+};
+
+FakeConnection::~FakeConnection() { account_->close(); }
+
+void FakeConnection::open_account(uint64_t budget, uint64_t total_budget) {
+  pool_ = std::make_unique<flow::BufferPool>(
+      *loop_, flow::Limits{.total_budget = total_budget,
+                           .fair_share = std::min<uint64_t>(total_budget / 4, 1u << 20),
+                           .unread_budget = kUnlimited});
+  flow::AccountOwner* const owner = this;
+  account_ = plugin::make<flow::Account>(pool_.get(), flow::terms_of(limits_, true, budget), owner);
+}
+
+void FakeConnection::set_budget(int64_t bytes) { open_account(static_cast<uint64_t>(bytes), kUnlimited); }
+void FakeConnection::set_total_budget(int64_t bytes) {
+  open_account(kUnlimited, static_cast<uint64_t>(bytes));
+}
+void FakeConnection::run_on(Executor* executor) { loop_->target = executor; }
+
+// The account asks after each charge but the smallest.
+uint64_t FakeConnection::open_calls() const {
+  peak_charge_ = std::max(peak_charge_, charged());
+  return session_ && !closed_ ? session_->open_calls() : open_calls_;
+}
+
+FakeConnection::FakeConnection(plugin::TransportLimits limits, uint64_t id)
+    : limits_(limits), loop_(std::make_unique<Loop>()) {
+  open_account(kUnlimited, kUnlimited);
   info_.id = id;
   info_.limits = &limits_;
   info_.local_address = {"127.0.0.1:2379", 14};
@@ -30,11 +76,12 @@ bool FakeConnection::charge(int64_t bytes) noexcept {
   charged_ += bytes;
   EXPECT_GE(charged_, 0) << "more was given back than charged";
   peak_charge_ = std::max(peak_charge_, charged_);
-  return charged_ <= budget_;
+  return account_->charge(bytes);
 }
 
 void* FakeConnection::query(const char* id) noexcept {
-  return std::string_view(id) == Room::kId ? static_cast<Room*>(this) : nullptr;
+  if (std::string_view(id) == flow::Account::kId) return account_.get();
+  return std::string_view(id) == plugin::Room::kId ? static_cast<plugin::Room*>(account_.get()) : nullptr;
 }
 
 void FakeConnection::close(CloseMode mode) noexcept {

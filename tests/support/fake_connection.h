@@ -8,15 +8,16 @@
 #include <string>
 #include <vector>
 
+#include "flow/buffer_pool.h"
 #include "quorate/plugin/transport.h"
-#include "quorate/plugin/transport_room.h"
 
 namespace quorate::test {
 
 // [loop] Not thread-safe. Hands nothing to its session before the session's own call has returned.
-class FakeConnection final : public plugin::Counted<plugin::Connection>, public plugin::Room {
+class FakeConnection final : public plugin::Counted<plugin::Connection>, private flow::AccountOwner {
  public:
   explicit FakeConnection(plugin::TransportLimits limits = {}, uint64_t id = 1);
+  ~FakeConnection() override;
 
   // ---- plugin::Connection --------------------
   const plugin::ConnectionInfo& info() noexcept override { return info_; }
@@ -30,14 +31,6 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, public 
   void arm(uint64_t at_ns) noexcept override { armed_ = at_ns; }
   bool charge(int64_t bytes) noexcept override;
   void* query(const char* id) noexcept override;
-  bool has_room(uint64_t bytes) noexcept override {
-    return charged_ - kept_ + static_cast<int64_t>(bytes) <= budget_ / 3 * 2;
-  }
-  void keep(int64_t bytes) noexcept override { kept_ += bytes; }
-  bool remember(uint64_t) noexcept override { return true; }
-  void forget(uint64_t) noexcept override {}
-  void keep_calls(int64_t calls) noexcept override { kept_calls_ += calls; }
-  uint64_t most_calls() const noexcept override { return 0; }
   void close(plugin::CloseMode mode) noexcept override;
 
   // ---- The test's side
@@ -67,16 +60,28 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, public 
   uint64_t armed() const { return armed_; }
   uint64_t sends() const { return sends_; }
   uint64_t shared_bytes() const { return shared_bytes_; }  // sent in buffers that someone else holds too
-  int64_t charged() const { return charged_; }
+  // It has the real account, in a pool of its own. At first nothing is limited.
+  flow::Account& account() { return *account_; }
+  const flow::BufferPool& pool() const { return *pool_; }
+  int64_t charged() const { return static_cast<int64_t>(account_->usage().charged); }
   int64_t peak_charge() const { return peak_charge_; }
-  int64_t kept() const { return kept_; }
-  int64_t kept_calls() const { return kept_calls_; }
-  void set_budget(int64_t bytes) { budget_ = bytes; }
+  int64_t kept() const { return static_cast<int64_t>(account_->usage().kept); }
+  int64_t kept_calls() const { return static_cast<int64_t>(account_->usage().long_lived_calls); }
+  // Both replace the account with an empty one.
+  void set_budget(int64_t bytes);
+  void set_total_budget(int64_t bytes);
+  void set_open_calls(uint64_t calls) { open_calls_ = calls; }  // if it has no session
+  // Where responses that wait are served. NodeRig::open() sets it.
+  void run_on(Executor* executor);
   plugin::ConnectionInfo& mutable_info() { return info_; }
   const plugin::TransportLimits& limits() const { return limits_; }
 
  private:
+  class Loop;
   bool check(const plugin::Status& status);
+  void open_account(uint64_t budget, uint64_t total_budget);
+  uint64_t open_calls() const override;
+  void close_as_stalled(uint64_t) override { close(plugin::CloseMode::kAbort); }
 
   plugin::TransportLimits limits_;
   plugin::ConnectionInfo info_;
@@ -84,7 +89,6 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, public 
   uint64_t now_ = 1'000'000'000;
   std::deque<std::string> outgoing_;
   uint64_t outgoing_size_ = 0;
-  int64_t kept_calls_ = 0;
   bool above_mark_ = false;
   bool flush_requested_ = false;
   bool paused_ = false;
@@ -96,10 +100,12 @@ class FakeConnection final : public plugin::Counted<plugin::Connection>, public 
   uint64_t armed_ = 0;
   uint64_t sends_ = 0;
   uint64_t shared_bytes_ = 0;
-  int64_t charged_ = 0;
-  int64_t peak_charge_ = 0;
-  int64_t kept_ = 0;
-  int64_t budget_ = INT64_MAX;
+  int64_t charged_ = 0;  // by charge()
+  uint64_t open_calls_ = 0;
+  mutable int64_t peak_charge_ = 0;
+  std::unique_ptr<Loop> loop_;
+  std::unique_ptr<flow::BufferPool> pool_;
+  plugin::Ref<flow::Account> account_;
 };
 
 // Carries bytes between two connections until both are quiet, in random pieces when `random` is given.

@@ -4,6 +4,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "support/fake_connection.h"
 #include "support/zero_digest.h"
 #include "wal/format.h"
 
@@ -161,6 +162,7 @@ plugin::Ref<ClientCall> NodeRig::open(std::string_view method,
   info.metadata = {headers.data(), headers.size()};
   info.deadline_ns = deadline_ns;
   info.connection = connection;
+  if (auto* fake = dynamic_cast<FakeConnection*>(connection)) fake->run_on(&executor);
   node_->on_call(info, call.get(), call->reader.out());
   let_go(false);
   calls_.push_back(call);

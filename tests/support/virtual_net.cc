@@ -24,11 +24,18 @@ Status reset_by_peer() { return Status(Code::kRetryable, "connection reset by pe
 
 }  // namespace
 
-class VirtualConnection final : public plugin::Counted<plugin::Connection>, public plugin::Room {
+class VirtualConnection final : public plugin::Counted<plugin::Connection>, public flow::AccountOwner {
  public:
   VirtualConnection(VirtualNet* net, uint64_t id, std::string machine, Executor* executor,
-                    plugin::ListenerRole role, const plugin::TransportLimits& limits)
-      : net_(net), machine_(std::move(machine)), executor_(executor), limits_(limits) {
+                    plugin::ListenerRole role, const plugin::TransportLimits& limits, flow::BufferPool* pool)
+      : net_(net),
+        machine_(std::move(machine)),
+        executor_(executor),
+        limits_(limits),
+        account_(plugin::make<flow::Account>(
+            pool,
+            flow::terms_of(limits, role == plugin::ListenerRole::kClient, pool->limits().connection_budget),
+            this)) {
     info_.id = id;
     info_.role = role;
     info_.remote_address = {"virtual", 7};
@@ -45,6 +52,7 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
     for (const plugin::Buffer& b : bytes) {
       out_.append(b.chars(), b.size());
       queued += b.size();
+      accepted_ += b.size();
     }
     above_mark_ = above_mark_ || queued >= limits_.send_mark;  // even if the kernel takes it all
     end_of_turn();
@@ -71,25 +79,19 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
       if (self->session_ && !self->closed_) self->check(self->session_->on_timer(self->now_ns()));
     });
   }
-  bool charge(int64_t bytes) noexcept override {
-    charged_ += bytes;
-    return charged_ <= kBudget;
-  }
+  bool charge(int64_t bytes) noexcept override { return transport_account().charge(bytes); }
   void* query(const char* id) noexcept override {
-    return std::string_view(id) == Room::kId ? static_cast<Room*>(this) : nullptr;
+    if (std::string_view(id) == flow::Account::kId) return account_.get();
+    return std::string_view(id) == plugin::Room::kId ? static_cast<plugin::Room*>(&transport_account())
+                                                     : nullptr;
   }
-  bool has_room(uint64_t bytes) noexcept override {
-    return charged_ - kept_ + static_cast<int64_t>(bytes) <= kBudget / 2;
-  }
-  void keep(int64_t bytes) noexcept override { kept_ += bytes; }
-  bool remember(uint64_t) noexcept override { return true; }
-  void forget(uint64_t) noexcept override {}
-  void keep_calls(int64_t) noexcept override {}
-  uint64_t most_calls() const noexcept override { return 0; }
+  uint64_t open_calls() const override { return session_ ? session_->open_calls() : 0; }
+  void close_as_stalled(uint64_t) override { lose(Status(Code::kBusy, "stalled"), true); }
   void close(plugin::CloseMode mode) noexcept override {
     if (closed_) return;
     if (mode == plugin::CloseMode::kAbort) return lose(Status(Code::kRetryable, "aborted"), true);
     closing_ = true;
+    transport_account().on_closing();
     end_of_turn();
   }
 
@@ -110,6 +112,7 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   // Ends this end at the end of the turn; `tell`: the other one sees a reset, when the network lets it.
   void lose(const Status& why, bool tell) {
     if (std::exchange(closed_, true)) return;
+    transport_account().on_closing();
     executor_->cancel(std::exchange(timer_, 0));
     wire_.clear();
     wire_bytes_ = 0;
@@ -158,6 +161,15 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   plugin::DialEvents* events_ = nullptr;
 
  private:
+  flow::TransportAccount& transport_account() {
+    return bridged_ ? static_cast<flow::TransportAccount&>(bridged_->remote_account()) : *account_;
+  }
+  // What the kernels have taken counts as sent.
+  void report_queue() {
+    const uint64_t queued = queued_bytes(), sent = accepted_ - queued;
+    if (sent > reported_sent_) transport_account().on_sent(sent - std::exchange(reported_sent_, sent));
+    if (std::exchange(is_blocked_, queued != 0) || is_blocked_) transport_account().on_blocked(queued);
+  }
   template <typename F>
   void later(F f) {
     auto self = Ref<VirtualConnection>::share(this);
@@ -180,9 +192,9 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
     if (std::exchange(wants_flush_, false) && session_) check(session_->on_flush());
     if (closed_) return;
     if (!out_.empty()) {
-      if (bridged_) bridged_->on_change(0);
       wire_bytes_ += out_.size();
       dispatch({std::exchange(out_, {}), Chunk::kBytes});
+      report_queue();
     }
     if (closing_ && !eof_sent_) {
       eof_sent_ = true;
@@ -195,8 +207,12 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   // Chunks are under way together and arrive in order.
   void dispatch(Chunk chunk) {
     stuck_ |= chunk.bytes.size() > direction_->largest_chunk;
-    const uint64_t pace = direction_->bytes_per_second;
-    const uint64_t arrival = other_->now_ns() + net_->delay(*direction_, chunk.bytes.size());
+    uint64_t pace = direction_->bytes_per_second;
+    uint64_t arrival = other_->now_ns() + net_->delay(*direction_, chunk.bytes.size());
+    if (direction_->read_bytes_per_second != 0) {
+      pace = direction_->read_bytes_per_second;
+      arrival = std::max(arrival, last_arrival_) + chunk.bytes.size() * 1'000'000'000 / pace;
+    }
     // On a slow way it trickles in.
     constexpr size_t kPiece = 16 << 10;
     size_t at = 0;
@@ -236,7 +252,7 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
         net_->on_carried(machine_, other.machine_, {chunk.bytes.data(), chunk.bytes.size()});
       const bool last = chunk.kind == Chunk::kEof;
       hand_over(other, std::move(chunk));
-      if (last || above_mark_) later([last](VirtualConnection& c) { c.sent(last); });
+      if (last || above_mark_ || is_blocked_) later([last](VirtualConnection& c) { c.sent(last); });
     }
     if (!wire_.empty()) return schedule_carry();
     if (std::exchange(draining_, false)) forget();
@@ -269,6 +285,7 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   void sent(bool last) {
     if (closed_) return;
     if (last) return lose(Status(), false);
+    report_queue();
     if (above_mark_ && queued_bytes() <= limits_.send_mark / 2) {
       above_mark_ = false;
       if (session_) check(session_->on_writable());
@@ -310,8 +327,10 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
     if (other_) net_->send_reset(machine_, other_);
   }
   void end(const Status& why) {
+    transport_account().close();
     if (auto session = std::exchange(session_, {})) session->on_closed(why);
     if (bridged_) std::exchange(bridged_, nullptr)->close();
+    account_->close();
     if (auto closed = std::exchange(on_closed_, nullptr)) closed(why);
     if (!draining_) forget();
   }
@@ -325,6 +344,7 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
     uint64_t arrival_ns = 0;  // by the other machine's clock
   };
   const plugin::TransportLimits limits_;
+  const Ref<flow::Account> account_;
   plugin::ConnectionInfo info_;
   const VirtualNet::Direction* direction_ = nullptr;  // to the other machine
   Ref<plugin::Session> session_;
@@ -334,10 +354,9 @@ class VirtualConnection final : public plugin::Counted<plugin::Connection>, publ
   std::deque<Chunk> inbox_;
   uint64_t last_arrival_ = 0;
   uint64_t wire_bytes_ = 0;
-  static constexpr int64_t kBudget = 64 << 20;
-  int64_t charged_ = 0;
-  int64_t kept_ = 0;
+  uint64_t accepted_ = 0, reported_sent_ = 0;
   TimerId timer_ = 0;
+  bool is_blocked_ = false;  // as the account was told
   bool carrying_ = false;
   bool turn_asked_ = false;
   bool wants_flush_ = false;
@@ -360,6 +379,18 @@ VirtualNet::~VirtualNet() {
 void VirtualNet::send_reset(const std::string& from, Ref<VirtualConnection> to) {
   if (direction(from, to->machine_).blocked) return owed_resets_.push_back({from, std::move(to)});
   to->executor_->at(to->now_ns() + delay(), [to] { to->lose(reset_by_peer(), false); });
+}
+
+flow::BufferPool* VirtualNet::pool_of(const std::string& machine, bool of_clients, Executor* executor,
+                                      const flow::Limits& limits) {
+  std::unique_ptr<flow::BufferPool>& pool = pools_[{machine, of_clients}];
+  if (!pool) pool = std::make_unique<flow::BufferPool>(*executor, limits);
+  return pool.get();
+}
+
+const flow::BufferPool* VirtualNet::client_buffers(const std::string& machine) const {
+  const auto at = pools_.find({machine, true});
+  return at == pools_.end() ? nullptr : at->second.get();
 }
 
 void VirtualNet::kick() {
@@ -426,17 +457,22 @@ void VirtualNet::connect(const Caller& from, const std::string& url, plugin::Lan
   if (at == listeners_.end()) return connected(Status(Code::kNotFound, "connection refused"), nullptr);
   const Listener& listener = at->second;
   auto client = plugin::make<VirtualConnection>(this, next_id_++, from.machine, from.executor,
-                                                plugin::ListenerRole::kPeer, from.limits);
+                                                plugin::ListenerRole::kPeer, from.limits,
+                                                pool_of(from.machine, false, from.executor, kAmple));
+  const bool is_client = listener.role == plugin::ListenerRole::kClient;
+  flow::BufferPool* const pool =
+      pool_of(listener.machine, is_client, listener.executor, is_client ? listener.buffers : kAmple);
   auto server = plugin::make<VirtualConnection>(this, next_id_++, listener.machine, listener.executor,
-                                                listener.role, listener.limits);
+                                                listener.role, listener.limits, pool);
   client->meet(server);
   server->meet(client);
   server->handler_ = listener.handler;
   if (listener.has_io_thread) {
     auto& bridge = bridges_[listener.machine];
-    if (!bridge) bridge = std::make_unique<DelayedBridge>(listener.executor, dice_.next());
+    if (!bridge) bridge = std::make_unique<DelayedBridge>(listener.executor, pool, dice_.next());
     server->bridged_ =
         plugin::make<host::BridgedConnection>(bridge->get(), server.get(), listener.handler, nullptr);
+    server->bridged_->remote_account().set_owner(server.get());
     server->handler_ = server->bridged_.get();
   }
   server->transports_ = listener.transports;
@@ -481,6 +517,7 @@ void VirtualNet::end_process(const std::string& machine, bool tells_others) {
     if (end->machine_ == machine) end->kill(tells_others);
   }
   if (const auto bridge = bridges_.extract(machine)) bridge.mapped()->get()->drain();
+  for (const bool of_clients : {false, true}) pools_.erase({machine, of_clients});
 }
 
 void VirtualNet::kill(const std::string& machine) { end_process(machine, true); }

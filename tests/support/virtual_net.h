@@ -9,15 +9,20 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "flow/flow_rules.h"
 #include "quorate/dialer.h"
 #include "quorate/plugin/transport.h"
-#include "quorate/plugin/transport_room.h"
 #include "quorate/runtime.h"
 #include "support/dice.h"
+
+namespace quorate::flow {
+class BufferPool;
+}
 
 namespace quorate::test {
 
@@ -29,6 +34,7 @@ class VirtualNet {
   explicit VirtualNet(uint64_t seed);
   ~VirtualNet();
 
+  static constexpr flow::Limits kAmple{.connection_budget = 64u << 20, .total_budget = 1u << 30};
   struct Listener {
     std::string machine;
     Executor* executor = nullptr;
@@ -36,7 +42,8 @@ class VirtualNet {
     std::vector<plugin::Transport*> transports;  // asked in this order
     plugin::ListenerRole role = plugin::ListenerRole::kPeer;
     plugin::TransportLimits limits;
-    bool has_io_thread = false;  // calls reach the handler over the host's bridge
+    bool has_io_thread = false;     // calls reach the handler over the host's bridge
+    flow::Limits buffers = kAmple;  // of the machine's clients
   };
   void listen(const std::string& url, Listener listener);
   void stop_listening(const std::string& url);
@@ -55,12 +62,13 @@ class VirtualNet {
   uint64_t max_delay_ns = 300'000;
   struct Direction {
     bool blocked = false;
-    uint64_t more_delay_ns = 0;     // up to twice that, on top
-    uint32_t loss_ppm = 0;          // of the chunks: each comes 200 ms later, or 400, or ...
-    uint32_t flip_ppm = 0;          // one bit of the chunk is another
-    uint32_t cut_ppm = 0;           // the connection breaks in the middle of the chunk
-    uint32_t split_ppm = 0;         // the chunk arrives in two pieces
-    uint64_t bytes_per_second = 0;  // 0: any number
+    uint64_t more_delay_ns = 0;          // up to twice that, on top
+    uint32_t loss_ppm = 0;               // of the chunks: each comes 200 ms later, or 400, or ...
+    uint32_t flip_ppm = 0;               // one bit of the chunk is another
+    uint32_t cut_ppm = 0;                // the connection breaks in the middle of the chunk
+    uint32_t split_ppm = 0;              // the chunk arrives in two pieces
+    uint64_t bytes_per_second = 0;       // 0: any number
+    uint64_t read_bytes_per_second = 0;  // of each connection, whose chunks queue behind each other
     // Larger chunks are lost, however often they are sent: what follows one on its connection waits for ever.
     uint64_t largest_chunk = UINT64_MAX;
   };
@@ -84,11 +92,15 @@ class VirtualNet {
 
   // Given every chunk that arrives.
   std::function<void(const std::string& from, const std::string& to, plugin::ByteView)> on_carried;
+  // Null: no client has connected to the process that runs there.
+  const flow::BufferPool* client_buffers(const std::string& machine) const;
   uint64_t connections() const { return ends_.size() / 2; }
   uint64_t bytes_carried() const { return bytes_; }
 
  private:
   friend class VirtualConnection;
+  flow::BufferPool* pool_of(const std::string& machine, bool of_clients, Executor* executor,
+                            const flow::Limits& limits);
   uint64_t delay();
   uint64_t delay(const Direction& direction, uint64_t bytes);
   void connect(const Caller& from, const std::string& url, plugin::Lane lane, plugin::DialEvents* events,
@@ -104,6 +116,7 @@ class VirtualNet {
   std::map<uint64_t, plugin::Ref<VirtualConnection>> ends_;
   std::map<std::pair<std::string, std::string>, Direction> directions_;
   std::set<std::pair<std::string, std::string>> flips_;
+  std::map<std::pair<std::string, bool>, std::unique_ptr<flow::BufferPool>> pools_;
   std::map<std::string, std::unique_ptr<DelayedBridge>> bridges_;  // by machine
   std::set<std::string> off_;
   std::vector<std::pair<std::string, plugin::Ref<VirtualConnection>>> owed_resets_;

@@ -22,11 +22,33 @@ bool names(std::string_view line, std::string_view name) {
   return false;
 }
 
+// See docs/adr/0037-flow-control.md.
+void check_flow(const File& file, Findings* findings) {
+  const std::string code = code_of(file.content);
+  size_t number = 0;
+  for (const std::string_view line : lines_of(code)) {
+    ++number;
+    for (const char* name : {"Call", "Replica", "SocketConnection", "friend"}) {
+      if (names(line, name))
+        findings->push_back(
+            {file.path, number, "components", std::string("flow control must not use ") + name});
+    }
+    const auto includes = [line](const char* path) {
+      return starts_with(line, std::string("#include \"") + path);
+    };
+    if (includes("") && !includes("flow/") && !includes("base/") && !includes("quorate/plugin/") &&
+        !includes("quorate/runtime.h"))
+      findings->push_back(
+          {file.path, number, "components", "flow control includes only base/, the SDK and runtime.h"});
+  }
+}
+
 }  // namespace
 
 Findings check_components(const Tree& tree) {
   Findings findings;
   for (const File& file : tree.files) {
+    if (is_cpp(file.path) && starts_with(file.path, "core/src/flow/")) check_flow(file, &findings);
     if (!is_component(file.path)) continue;
     const std::string code = code_of(file.content);
     size_t number = 0;

@@ -113,9 +113,9 @@ Verdict judge_plugin(std::string_view plugin, const Include& inc) {
     return starts_with(inc.name, "quorate/plugin/") ? Verdict()
                                                     : "a plugin sees of Quorate only quorate/plugin/*";
   if (!inc.angled) {
-    constexpr std::array<std::string_view, 13> kCoreFolders = {
-        "base/",  "runtime/", "wire/", "api/",      "raft/",   "wal/",      "mvcc/",
-        "watch/", "lease/",   "auth/", "snapshot/", "server/", "telemetry/"};
+    constexpr std::array<std::string_view, 14> kCoreFolders = {
+        "base/",  "runtime/", "wire/", "api/",      "raft/",   "wal/",       "mvcc/",
+        "watch/", "lease/",   "auth/", "snapshot/", "server/", "telemetry/", "flow/"};
     return any_prefix(inc.name, kCoreFolders) ? Verdict("a plugin sees nothing of core's src/") : Verdict();
   }
   std::string_view own = backend_of(plugin);

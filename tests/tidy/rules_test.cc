@@ -80,6 +80,13 @@ TEST(Components, DoNotKnowWhatDrivesThem) {
   EXPECT_TRUE(accepts(check_components, "core/src/server/replication/cluster.h", "Pipeline& p;"));
 }
 
+TEST(Components, OfFlowControlKnowNeitherCallsNorSockets) {
+  const char* file = "core/src/flow/a.h";
+  for (const char* code : {"Call& call;", "friend class A;", "#include \"api/errors.h\""})
+    EXPECT_TRUE(refuses(check_components, file, code)) << code;
+  EXPECT_TRUE(accepts(check_components, file, "#include \"quorate/runtime.h\"\n#include <array>"));
+}
+
 TEST(Folders, HoldAnyNumberOfSourceFiles) {
   Tree tree;
   for (int i = 0; i < 100; ++i) tree.add("core/src/raft/" + std::to_string(i) + ".cc", "");

@@ -126,7 +126,7 @@ TEST_F(WatchMemory, HistoryIsReadInBoundedPiecesWhateverItReplaced) {
 TEST_F(WatchMemory, LongKeysCountAgainstTheBudget) {
   start();
   auto connection = plugin::make<FakeConnection>();
-  connection->set_budget(3 * kMiB);
+  connection->set_total_budget(3 * kMiB);
   const std::string key(1 << 20, 'k'), end = key + "z";
   for (bool range : {false, true}) {
     WatchClient client(rig_, connection.get());

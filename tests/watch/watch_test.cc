@@ -526,7 +526,7 @@ TEST_F(WatchTest, PendingEventsPrecedeProgress) {
 
 TEST_F(WatchTest, WatchesCountAgainstTheConnectionsBudget) {
   auto connection = plugin::make<FakeConnection>();
-  connection->set_budget(64 << 10);
+  connection->set_total_budget(64 << 10);
   {
     WatchClient greedy(rig_, connection.get());
     int made = 0;
@@ -744,6 +744,22 @@ TEST_F(LargeWatchTest, IsPutTogetherWhereTheTransportNeedsItWhole) {
   settle();
   EXPECT_TRUE(client_->call().ended);
   EXPECT_EQ(client_->call().code, api::GrpcCode::kResourceExhausted) << client_->call().text;
+  client_ = nullptr;  // before its connection
+}
+
+TEST_F(LargeWatchTest, AWholeMessageWaitsUntilOtherResponsesWereRead) {
+  auto connection = plugin::make<FakeConnection>();
+  connection->set_budget(64 << 20);
+  client_ = std::make_unique<WatchClient>(rig_, connection.get());
+  client_->call().takes_long = false;
+  const int64_t id = create({.key = "k", .range_end = "l", .prev_kv = true});
+  connection->charge(40 << 20);
+  remove("k", "l");
+  settle();
+  EXPECT_FALSE(client_->call().ended) << client_->call().text;
+  EXPECT_FALSE(client_->has_response());
+  connection->charge(-(40 << 20));
+  expect_whole(id);
   client_ = nullptr;  // before its connection
 }
 

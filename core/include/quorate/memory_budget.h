@@ -24,6 +24,9 @@ struct MemoryBudget {
   uint64_t proposals() const { return scaled(64); }
   // The buffers of all client connections. In a small container, the others have left a smaller part.
   uint64_t connections() const { return memory < kGiB ? scaled(256) : scaled(512); }
+  // For clients that read slowly, each of these: unread responses, records that were read for them, and their
+  // large requests.
+  uint64_t slow_clients() const { return 2 * kMiB * std::clamp<uint64_t>(memory / kGiB, 1, 16); }
   // Large requests that are still arriving.
   uint64_t uploads() const { return 5 * kMiB * std::clamp<uint64_t>(memory / kGiB, 1, 16); }
   // The parts of long responses that are being built, and again the records that are being read.

@@ -29,8 +29,7 @@ Exchange::Exchange(const Request& request, plugin::HttpWriter* writer, const Han
 
 // False: the connection is over its budget, and the request is refused.
 bool Exchange::charge(uint64_t size) {
-  charged_ += size;
-  if (connection_->charge(static_cast<int64_t>(size))) return true;
+  if (memory_.grow(size)) return true;
   respond_text(503, "the connection is over its memory budget; retry");
   return false;
 }
@@ -112,7 +111,8 @@ void Exchange::on_writable() noexcept {
 void Exchange::on_end(const plugin::End&) noexcept {
   const bool is_cancelled = is_open();
   writer_.reset();
-  std::exchange(connection_, nullptr)->charge(-static_cast<int64_t>(charged_));
+  connection_ = nullptr;
+  memory_ = {};
   on_writable_ = nullptr;
   UniqueFunction<void()> callback = std::exchange(on_cancel_, nullptr);
   if (is_cancelled && callback) callback();

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "flow/account.h"
 #include "gateway/request.h"
 #include "quorate/base/function.h"
 
@@ -80,7 +81,7 @@ class Exchange final : public plugin::Counted<plugin::HttpReader> {
   Form headers_;
   plugin::Buffer body_;
   UniqueFunction<void()> on_cancel_, on_writable_;
-  uint64_t charged_ = 0;
+  flow::Reservation memory_{flow::account_of(connection_)};
   bool needs_token_;
 };
 

@@ -16,7 +16,6 @@ struct JsonQueue::Job {
 
 JsonQueue::~JsonQueue() {
   if (job_) job_->is_cancelled = true;
-  connection_->charge(-static_cast<int64_t>(bytes_));
 }
 
 bool JsonQueue::add(plugin::View<plugin::Buffer> pieces) {
@@ -25,8 +24,7 @@ bool JsonQueue::add(plugin::View<plugin::Buffer> pieces) {
     size += piece.size();
     if (!piece.empty()) pieces_.push_back(piece);
   }
-  bytes_ += size;
-  return connection_->charge(static_cast<int64_t>(size));
+  return memory_.grow(size);
 }
 
 bool JsonQueue::send(plugin::HttpWriter* writer) {
@@ -80,8 +78,7 @@ bool JsonQueue::finish_job(std::string* json) {
   const std::shared_ptr<Job> job = std::exchange(job_, nullptr);
   transcoder_ = std::move(job->transcoder);
   *json = std::move(job->json);
-  bytes_ -= pieces_.front().size();
-  connection_->charge(-static_cast<int64_t>(pieces_.front().size()));
+  memory_.shrink(pieces_.front().size());
   pieces_.pop_front();
   return job->is_valid;
 }
@@ -98,8 +95,7 @@ bool JsonQueue::transcode_some(std::string* json) {
     piece = piece.slice(size, piece.size() - size);
     if (piece.empty()) pieces_.pop_front();
   }
-  bytes_ -= taken;
-  connection_->charge(-static_cast<int64_t>(taken));
+  memory_.shrink(taken);
   return is_valid;
 }
 

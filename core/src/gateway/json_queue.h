@@ -8,6 +8,7 @@
 #include <optional>
 #include <string_view>
 
+#include "flow/account.h"
 #include "gateway/json_transcoder.h"
 #include "quorate/plugin/http.h"
 #include "quorate/runtime.h"
@@ -23,7 +24,7 @@ class JsonQueue {
  public:
   // `connection` must outlive the queue.
   JsonQueue(const wire::MessageTable& table, Envelope envelope, plugin::Connection* connection)
-      : table_(table), envelope_(envelope), connection_(connection) {}
+      : table_(table), envelope_(envelope), connection_(connection), memory_(flow::account_of(connection)) {}
   ~JsonQueue();
   JsonQueue(const JsonQueue&) = delete;
   JsonQueue& operator=(const JsonQueue&) = delete;
@@ -43,7 +44,7 @@ class JsonQueue {
   // Writes until the transport is congested or the queue has no more bytes. False: a message is invalid.
   bool send(plugin::HttpWriter* writer);
 
-  uint64_t bytes() const { return bytes_; }
+  uint64_t bytes() const { return memory_.bytes(); }
   bool is_converting() const { return job_ != nullptr; }
   // Every message that was begun has been sent.
   bool is_done() const { return messages_.empty(); }
@@ -61,10 +62,10 @@ class JsonQueue {
   const wire::MessageTable& table_;
   const Envelope envelope_;
   plugin::Connection* const connection_;
+  flow::Reservation memory_;  // of pieces_
   std::deque<Message> messages_;
   std::deque<plugin::Buffer> pieces_;
   std::optional<JsonTranscoder> transcoder_;  // of the first message
-  uint64_t bytes_ = 0;
   Executor* executor_ = nullptr;
   std::function<void()> on_converted_;
   std::shared_ptr<Job> job_;  // converts the first piece, and has the transcoder meanwhile

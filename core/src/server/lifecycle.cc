@@ -58,6 +58,7 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
                      on_members_changed();
                      on_auth_changed();
                      standby_.update();
+                     wake_writers();
                      gate_.catch_up();  // clients may have seen more than the snapshot holds
                    },
                .on_fatal = [this](const std::string& why) { fatal(why); }}),

@@ -275,6 +275,30 @@ void write_integrity(const Replica& replica, const SelfCheck& check, MetricsWrit
                m.repairs);
 }
 
+void write_waits(const Limits& limits, uint64_t now_ns, MetricsWriter* out) {
+  const auto for_each = [&](const auto& visit) {
+    for (size_t i = 0; i < flow::kWaitReasons.size(); ++i)
+      visit(flow::kWaitReasons[i], limits.waits.of(static_cast<flow::WaitReason>(i), now_ns));
+  };
+  using Figures = flow::WaitStats::Figures;
+  for_each([&](std::string_view reason, const Figures& f) {
+    out->gauge("quorate_waiting_calls", "Calls that wait for memory, the engine or a quota.", f.waiting,
+               {{"reason", reason}});
+  });
+  for_each([&](std::string_view reason, const Figures& f) {
+    out->gauge("quorate_longest_wait_seconds", "How long the oldest of those calls has waited.",
+               static_cast<double>(f.longest_ns) / 1e9, {{"reason", reason}});
+  });
+  for_each([&](std::string_view reason, const Figures& f) {
+    out->counter("quorate_wait_seconds_total", "The time that calls have waited so.", f.total_seconds,
+                 {{"reason", reason}});
+  });
+  for (const auto& [use, budget] :
+       {std::pair{"records", &limits.kept_records}, {"requests", &limits.kept_requests}})
+    out->gauge("quorate_slow_client_bytes", "Memory that is kept for clients that read slowly.",
+               (*budget)->used(), {{"use", use}});
+}
+
 }  // namespace
 
 void NodeMonitor::enable_extensive_metrics() { replica_.metrics->rpc.extensive = true; }
@@ -296,6 +320,7 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   write_v2(replica_.v2, out);
   write_peers(replica_, out);
   write_integrity(replica_, repair_.self_check(), out);
+  write_waits(context_.limits(), replica_.now_ns(), out);
   context_.load().write_metrics(out);
   context_.quotas().write_metrics(out);
   out->gauge("quorate_authorizer_inactive",

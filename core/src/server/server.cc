@@ -73,6 +73,7 @@ mvcc::Store::Events Server::store_events() {
     if (replica_.pipeline && !replica_.engine_is_volatile()) replica_.pipeline->on_synced(index);
     repair_.on_synced(index);
     gate_.on_synced(index);
+    wake_writers();
   };
   // Not inside the read: who reads is still to be answered.
   events.on_damage = [this](const std::string& what) {
@@ -88,9 +89,16 @@ mvcc::Store::Events Server::store_events() {
                                                               : "the storage engine is being reopened";
     log_at(replica_.runtime.log, state == mvcc::EngineState::kHealthy ? LogLevel::kInfo : LogLevel::kError,
            why.empty() ? what : std::string(what) + ": " + why);
+    wake_writers();
     if (state == mvcc::EngineState::kFailed) fatal(std::string(what) + ": " + why);
   };
   return events;
+}
+
+// The engine holds less that is not synced, or is in another state.
+void Server::wake_writers() {
+  if (replica_.proposals) replica_.proposals->postponed().wake();
+  context_.limits().rewrite_waiters->wake();
 }
 
 void Server::on_members_changed() {
@@ -124,6 +132,7 @@ void Server::on_removed() {
 void Server::housekeeping() {
   const uint64_t now = replica_.now_ns();
   replica_.member_health->sample_disks();
+  replica_.proposals->postponed().wake();  // a disk may no longer count as blocked
   directory_monitor_.tick();
   repair_.tick();
   end_stalled_calls();

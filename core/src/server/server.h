@@ -73,6 +73,7 @@ class Server final : public Node {
   mvcc::Store::Events store_events();
   void on_members_changed();
   void on_auth_changed();
+  void wake_writers();
   void on_removed();
   void housekeeping();
   void end_stalled_calls();

@@ -111,6 +111,7 @@ void CatchUp::serve(Lane& lane) {
     if (Lane& other = lane_for(lag, estimate); &other != &lane) {
       enqueue(lag, other);
     } else if (must_wait) {
+      stream.sink_.release_grant();
       pace(queue);
     } else if (stream.sink_.has_room(std::min(estimate, kSmallResponseBytes))) {
       start_read(lag, lane, estimate);
@@ -130,10 +131,12 @@ uint64_t CatchUp::settle_or_estimate(Watcher& watcher) {
     hub_.cancel_compacted(watcher);
     return 0;
   }
-  if (!watcher.stream->blocked_ && hub_.from_recent(watcher)) return 0;
-  const uint64_t estimate = store.estimate_changes(WatchedChanges(watcher).query());
-  if (estimate == 0) hub_.sync(watcher);
-  return estimate;
+  const bool is_synced = !watcher.stream->blocked_ && hub_.from_recent(watcher);
+  const uint64_t estimate = is_synced ? 0 : store.estimate_changes(WatchedChanges(watcher).query());
+  if (estimate != 0) return estimate;
+  hub_.sync(watcher);
+  watcher.stream->release_grant_if_idle();
+  return 0;
 }
 
 CatchUp::Lane& CatchUp::lane_for(const Lag& lag, uint64_t estimate) {
@@ -258,7 +261,7 @@ void CatchUp::deliver(const Read& read, Watcher& watcher, bool is_its_turn) {
     hub_.sync(watcher);
   else if (!has_response)
     add(watcher);
-  if (!has_response) return;
+  if (!has_response) return stream.sink_.release_grant();
   hub_.mark_dirty(watcher);
   if (!stream.blocked_) stream.send_dirty();
 }
@@ -276,6 +279,7 @@ void CatchUp::pace(StreamQueue& queue) {
 }
 
 void CatchUp::retry_later(LagQueue& watchers) {
+  for (Lag& lag : watchers) lag.watcher.stream->sink_.release_grant();
   const bool has_timer = !failed_.empty();
   failed_.splice(failed_.end(), watchers);
   if (has_timer) return;

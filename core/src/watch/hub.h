@@ -91,11 +91,15 @@ class StreamSink {
   // Whether the client may be given so much more, beside what it has to read on other streams. False:
   // Stream::on_writable follows when it may.
   virtual bool has_room(uint64_t bytes) = 0;
+  // After such a wait the memory is reserved for the stream. It has no use for the rest now.
+  virtual void release_grant() {}
   // Whether there is memory for small responses and for pieces now, but not for a large response.
   virtual bool takes_only_pieces() = 0;
+  // Whether a message of that size may begin. False: Stream::on_writable follows when it may, or the stream
+  // ends because it never can.
+  virtual bool may_begin(uint64_t size) = 0;
   // One message of that size, whose bytes follow in pieces. Until all of them have come nothing else is sent.
-  // False: the client may not hold so much; the stream has ended, and is gone.
-  virtual bool begin(uint64_t size) = 0;
+  virtual void begin(uint64_t size) = 0;
   virtual void piece(const plugin::Buffer& bytes) = 0;
   // Ends the stream, in the middle of such a message.
   virtual void fail(std::string_view why) = 0;
@@ -239,6 +243,7 @@ class Stream {
 
   void respond(const api::WatchResponse& response);
   void block(bool blocked);
+  void release_grant_if_idle();
   void send_dirty();
   void put_off(bool also_little);
   void rewind(Watcher& watcher);

@@ -98,6 +98,8 @@ void LargeRevision::measure(const mvcc::Store::History& history) {
 }
 
 void LargeRevision::begin() {
+  waiting_ = waits_to_begin_ = size_ != 0 && !watcher_.fragment && !stream_.sink_.may_begin(size_);
+  if (waiting_) return;
   sending_ = true;
   left_ = size_;
   at_ = {revision_, 0};
@@ -134,7 +136,7 @@ bool LargeRevision::is_full() const {
 // A fragment is a message of its own, and one event may be most of it.
 bool LargeRevision::begin_fragment() {
   if (!watcher_.fragment || is_begun_ || part_.empty()) return true;
-  if (is_full()) return false;
+  if (is_full() || !stream_.sink_.may_begin(part_.size())) return false;
   is_begun_ = true;
   stream_.begin_long(watcher_, part_.size(), part_.size() < left_);
   return true;
@@ -160,6 +162,7 @@ void LargeRevision::offer() {
 
 void LargeRevision::wait_for_client() {
   waiting_ = true;
+  stream_.sink_.release_grant();
   keep_or_let_go();
   if (kept_ == nullptr) return;
   // Clients that do read need this memory, or they read their parts again for each piece.
@@ -185,6 +188,7 @@ void LargeRevision::on_writable() {
 }
 
 void LargeRevision::go_on() {
+  if (waits_to_begin_) return begin();
   if (part_.empty()) return read();
   hub_.runtime_.executor->post(answer([](LargeRevision& self) { self.offer(); }));
 }

@@ -61,8 +61,9 @@ class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
   uint64_t left_ = 0;  // of them, from this part on
   bool sending_ = false;
   bool waiting_ = false;  // for the client
-  mvcc::Revision at_;     // where this part begins, and
-  mvcc::Revision next_;   // the next one; of another revision: there is none
+  bool waits_to_begin_ = false;
+  mvcc::Revision at_;    // where this part begins, and
+  mvcc::Revision next_;  // the next one; of another revision: there is none
   plugin::Buffer part_;
   bool is_begun_ = false;  // as a fragment
   uint64_t sent_ = 0;      // of it, or of what it was when it was let go of

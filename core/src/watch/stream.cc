@@ -68,6 +68,12 @@ Stream::~Stream() {
 
 void Stream::block(bool blocked) {
   hub_.blocked_ = hub_.blocked_ - std::exchange(blocked_, blocked) + blocked;
+  if (blocked) release_grant_if_idle();
+}
+
+// A grant that is held in vain keeps the other responses of the connection waiting.
+void Stream::release_grant_if_idle() {
+  if (large_ == nullptr && (blocked_ || (unsynced_ == 0 && dirty_.empty()))) sink_.release_grant();
 }
 
 uint64_t Stream::buffer_limit() const { return hub_.options_.stream_buffer_bytes; }
@@ -171,6 +177,7 @@ void Stream::drop(Watcher& w) {
   hub_.remove(w);
   watchers_.erase_and_dispose(watchers_.iterator_to(w), [this](Watcher* gone) { free(gone); });
   sink_.charge(-cost);
+  release_grant_if_idle();
 }
 
 void Stream::drop_compacted(Watcher& w) {
@@ -247,7 +254,7 @@ void Stream::send_dirty() {
     w->is_dirty = w->keeps_pending = false;
   }
   dirty_.erase(dirty_.begin(), dirty_.begin() + static_cast<ptrdiff_t>(sent));
-  if (!dirty_.empty()) put_off(!has_room);
+  dirty_.empty() ? release_grant_if_idle() : put_off(!has_room);
 }
 
 // A client may have thousands of streams, or of watchers, with little to read on each: all of it together
@@ -334,7 +341,8 @@ void Stream::start_large(Watcher& w) {
 void Stream::begin_long(const Watcher& w, uint64_t size, bool more) {
   const plugin::Buffer head = head_of_events(w, w.next, more);
   count_sent(size);
-  if (sink_.begin(head.size() + size)) sink_.piece(head);
+  sink_.begin(head.size() + size);
+  sink_.piece(head);
 }
 
 void Stream::end_large(int64_t next) {

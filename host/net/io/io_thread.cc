@@ -24,7 +24,7 @@ IoThread::IoThread(Hub* main)
     : main_(*main),
       executor_({.log = main->options.log, .uses_asio = false}),
       hub_(std::make_shared<Hub>(&executor_, nullptr, options_of_thread(main->options))),
-      bridge_(std::make_shared<Bridge>(main->executor, &executor_)) {
+      bridge_(std::make_shared<Bridge>(main->executor, &executor_, &main->client_buffers)) {
   hub_->is_main = false;
   hub_->log = main->log;
   hub_->total_upload_budget = main->options.upload_budget;
@@ -109,10 +109,7 @@ void IoThread::on_ready(SocketConnection* io_half, uint32_t events) {
 }
 
 void IoThread::on_main_turn_end() {
-  constexpr uint64_t kGrain = 64u << 10;  // spares the thread a cache miss in each iteration
-  const uint64_t elsewhere = (main_.charged - charged) / kGrain * kGrain;
-  if (std::exchange(charged_elsewhere_, elsewhere) != elsewhere)
-    hub_->charged_elsewhere.store(elsewhere, std::memory_order_relaxed);
+  bridge_->publish_totals();
   if (!is_running() && executor_.needs_nested_turn()) wake_at(executor_.nested_turn(main_.now_ns()));
 }
 

@@ -37,7 +37,6 @@ class IoThread {
 
   uint64_t connections = 0;
   uint64_t received = 0;  // bytes, since IoThreads last counted them
-  uint64_t charged = 0;   // of the main hub's bytes, those that this group's hub counts too, or soon will
 
  private:
   struct Reporter final : TurnEnd {
@@ -53,7 +52,6 @@ class IoThread {
   const std::shared_ptr<Hub> hub_;
   const std::shared_ptr<Bridge> bridge_;
   Reporter reporter_;
-  uint64_t charged_elsewhere_ = 0;  // as its hub was told
   // While the main loop runs it.
   TimerId timer_ = 0;
   uint64_t timer_ns_ = 0;

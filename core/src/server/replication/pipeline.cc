@@ -40,6 +40,7 @@ void Pipeline::turn(Outbox& outbox) {
     while (parts_.raft.has_ready()) handle(parts_.raft.take_ready(), outbox);
   }
   parts_.scheduler.on_drained();
+  parts_.proposals.postponed().wake();
   outbox.flush();
   events_.on_flushed();
   tell_commit_soon();

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "flow/account.h"
 #include "quorate/plugin/transport_intake.h"
-#include "quorate/plugin/transport_room.h"
 #include "server/rpc/pieces.h"
 #include "server/rpc/service_context.h"
 
@@ -71,38 +71,16 @@ void Call::end(const api::RpcError& result) {
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
   if (OpenHook::is_linked()) OpenHook::unlink();
   ended_now();
-  if (waits_ != nullptr && waits_->charged != 0 && connection_ != nullptr)
-    connection_->charge(-static_cast<int64_t>(std::exchange(waits_->charged, 0)));
-  if (stays_open_ && connection_ != nullptr) room_of(connection_)->keep_calls(-1);
-  if (waits_ != nullptr && waits_->remembered != 0 && connection_ != nullptr)
-    room_of(connection_)->forget(std::exchange(waits_->remembered, 0));
+  if (waits_ != nullptr) waits_->release();
+  if (stays_open_ && connection_ != nullptr) flow::account_of(connection_)->keep_calls(-1);
   context_.calls().on_ended();
 }
 
 void Call::stay_open() {
-  plugin::Room* const room = room_of(connection_);
-  if (room == nullptr || ended_ || stays_open_) return;
+  flow::Account* const account = flow::account_of(connection_);
+  if (account == nullptr || ended_ || stays_open_) return;
   stays_open_ = true;
-  room->keep_calls(1);
-}
-
-bool Call::keep_request() {
-  if (request_size() < kLargeRequest || waits().request.holds()) return true;
-  if (!waits().request.keep(context_.limits().kept_request_bytes, request_size(), 0)) return false;
-  writer_->request(0);
-  return true;
-}
-
-bool Call::may_take_long(UniqueFunction<void()> again) {
-  if (keep_request()) return true;
-  wait_for_room(0, std::move(again), api::RpcError(), UINT64_MAX);
-  return false;
-}
-
-void Call::charge(uint64_t bytes) {
-  if (connection_ == nullptr || ended_) return;
-  waits().charged += bytes;
-  connection_->charge(static_cast<int64_t>(bytes));
+  account->keep_calls(1);
 }
 
 void Call::send(plugin::Buffer message) {
@@ -115,49 +93,6 @@ bool Call::has_much_queued() {
   const uint64_t mark =
       (connection_ != nullptr ? *connection_->info().limits : plugin::TransportLimits()).send_mark;
   return mark != 0 && writer_->queued_bytes() > mark / 2;
-}
-
-bool Call::has_room_for(uint64_t bytes) {
-  plugin::Room* of_client = room_of(connection_);
-  if (of_client != nullptr && waits_ != nullptr && waits_->remembered != waits_->to_remember) {
-    if (!of_client->remember(waits_->to_remember)) return false;
-    waits_->remembered = waits_->to_remember;
-  }
-  const bool room = of_client == nullptr || of_client->has_room(bytes);
-  if (room && waits_ != nullptr) waits_->since_ns = 0;
-  return room;
-}
-
-void Call::wait_for_room(uint64_t bytes, UniqueFunction<void()> again, api::RpcError otherwise,
-                         uint64_t patience_ns) {
-  constexpr uint64_t kFirstPause = 1'000'000;  // ns
-  // A call that can time out checks more often, or newer calls would take all the space that becomes free.
-  const uint64_t longest_pause = patience_ns > kPatienceForRoom ? 200'000'000 : 50'000'000;
-  const uint64_t now = context_.now_ns();
-  if (waits().since_ns == 0) waits().since_ns = now;
-  if (patience_ns > kPatienceForRoom) forget_limit();
-  const uint64_t waited = now - waits().since_ns;
-  if (waited > patience_ns) return finish(otherwise);
-  if (!keep_request() && waited > kPatienceForRoom) {
-    return finish({api::GrpcCode::kResourceExhausted,
-                   "etcdserver: too many large requests wait for clients that do not read their answers"});
-  }
-  // Thousands may wait: what they ask for is not read again, only to find that there is still no room.
-  context_.runtime().executor->at(now + std::clamp(waited / 8, kFirstPause, longest_pause),
-                                  [call = plugin::Ref<Call>::share(this), bytes, again = std::move(again),
-                                   otherwise = std::move(otherwise), patience_ns]() mutable {
-                                    if (call->ended()) return;
-                                    if (bytes == 0 || call->has_room_for(bytes)) return again();
-                                    call->wait_for_room(bytes, std::move(again), std::move(otherwise),
-                                                        patience_ns);
-                                  });
-}
-
-api::RpcError Call::no_room(uint64_t bytes) {
-  return {api::GrpcCode::kResourceExhausted,
-          "etcdserver: the answer of " + std::to_string(bytes) +
-              " bytes is more than may wait for one connection; use a limit or "
-              "RangeStream"};
 }
 
 void Call::finish(const api::RpcError& error) {
@@ -295,7 +230,7 @@ void UnaryCall::reply(plugin::Buffer message, plugin::Buffer shared) {
 }
 
 void UnaryCall::pass_on(const plugin::Buffer& shared, uint64_t sent) {
-  if (!may_take_long([this, shared, sent] { pass_on(shared, sent); })) return;
+  if (!keep_request([this, shared, sent] { pass_on(shared, sent); })) return;
   while (!ended() && sent < shared.size()) {
     if (has_much_queued()) {
       // Called by the transport, from within its own calls: it goes on in a turn of its own.

@@ -15,11 +15,12 @@
 
 #include "api/errors.h"
 #include "api/methods.h"
+#include "flow/retry_queue.h"
+#include "flow/wait_stats.h"
 #include "quorate/base/function.h"
 #include "quorate/plugin/transport.h"
 #include "server/rpc/call_usage.h"
 #include "server/rpc/caller.h"
-#include "server/rpc/kept_bytes.h"
 #include "server/rpc/quota_hold.h"
 
 namespace quorate::telemetry {
@@ -86,22 +87,33 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   // What follows waits until the client has read some of it: on_writable() says when.
   bool has_much_queued();
 
-  // To be asked before a large answer is put together: whether the client's connection may hold so much more.
-  // Where it may not now, the client has answers to read: wait_for_room() makes the attempt again soon, but
-  // not before there is room for `bytes`, and ends the call with `otherwise` when it has waited for long.
-  bool has_room_for(uint64_t bytes);
-  static constexpr uint64_t kPatienceForRoom = 6'000'000'000;  // ns; below the limit of a request
-  void wait_for_room(uint64_t bytes, UniqueFunction<void()> again, api::RpcError otherwise,
-                     uint64_t patience_ns = kPatienceForRoom);
+  // ---- Waiting (call_waits.cc). A call has one wait at a time, which its end cancels. Callbacks run in a
+  // later task, and only while the call is open.
+  struct WaitLimit {
+    std::optional<api::RpcError> error;  // ends the call after 6 s; without it, the client's deadline does
+  };
+
+  // Whether a response may be produced now. If not, wait with reserve(), and pass the grant here.
+  bool may_send(flow::Demand demand, const flow::Grant& grant = {});
+  // The same, regardless of the responses that wait.
+  bool would_allow(uint64_t bytes, const flow::Grant& grant = {});
+  // A response that can never fit ends the call. REQUIRES: may_send() or would_allow() has refused.
+  void reserve(flow::Demand demand, WaitLimit limit, UniqueFunction<void(flow::Grant)> then,
+               flow::Place place = flow::Place::kBack);
+  // How much to reserve for the next pieces of a long response.
+  uint64_t turn_bytes(uint64_t min_bytes) const;
   static api::RpcError no_room(uint64_t bytes);
 
-  // Of the answer so much has to be remembered until it has been read: there must be room for that, too.
-  void will_remember(uint64_t bytes) { waits().to_remember = bytes; }
+  // Memory for the outline of a response, until the call ends. REQUIRES, to wait: try_plan() has refused.
+  bool try_plan(uint64_t bytes);
+  void reserve_plan(uint64_t bytes, WaitLimit limit, Task then);
 
-  // To be asked when from now on clients decide how long the call lasts, by their reading or by what they do:
-  // whether its request may be kept for so long. False: large ones of others leave no room, and `again`
-  // follows soon, or the end of the call.
-  bool may_take_long(UniqueFunction<void()> again);
+  // For a call whose length clients decide from now on: moves a large request into the budget for those.
+  // False: `then` follows, or the call ends after 6 s.
+  bool keep_request(Task then);
+
+  // Runs `again` when the queue is woken. After 6 s of waiting, ends the call with `otherwise`.
+  void retry(flow::RetryQueue& queue, flow::WaitReason reason, api::RpcError otherwise, Task again);
 
   // Memory that the call takes until its end, beside what the transport knows of.
   void charge(uint64_t bytes);
@@ -152,12 +164,22 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   plugin::Buffer pop_backlog();
 
  private:
+  struct Wait;
+  struct WaitDeleter {
+    void operator()(Wait* wait) const;
+  };
   // What only those need that wait for their clients: a watch is a call, and there may be very many.
   struct Waits {
-    uint64_t since_ns = 0;  // for room; 0: it has not
-    uint64_t to_remember = 0, remembered = 0;
-    uint64_t charged = 0;
-    KeptRequest request;
+    void release() {
+      wait.reset();
+      wait_for_request.reset();
+      memory = {};
+      plan = {};
+    }
+    std::unique_ptr<Wait, WaitDeleter> wait, wait_for_request;
+    uint64_t give_up_ns = 0;  // of waits with a limit; 0: there was none since the last response
+    flow::Reservation memory, plan;
+    flow::Reservation request;                            // as long as the call has its request
     Caller caller{Caller::Origin::kClient};               // unless it is an anonymous client
     std::unique_ptr<std::deque<plugin::Buffer>> backlog;  // null: empty
   };
@@ -166,7 +188,11 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
     return *waits_;
   }
   void end(const api::RpcError& result);
-  bool keep_request();
+  flow::Waiter* begin_wait(flow::WaitReason reason, flow::Demand demand, WaitLimit limit,
+                           UniqueFunction<void(flow::Reservation)> then);
+  bool try_keep_request();
+  void wait_to_keep_request(Task then);
+  void on_request_kept(flow::Reservation memory);
 
   static const Caller kAnonymousClient;
   ServiceContext& context_;
@@ -183,7 +209,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   const api::MethodId method_;
   bool deadline_is_ours_ : 1 = false;
   bool require_leader_ : 1 = false;
-  bool stays_open_ : 1 = false;  // as the connection's Room was told
+  bool stays_open_ : 1 = false;  // as the connection's account was told
   bool ended_ : 1 = false;
   Stage stage_ : 2 = Stage::kWaiting;
 };

@@ -44,6 +44,10 @@ bool has_held_write_long(const Call& call, const CallUsage& usage) {
 
 }  // namespace
 
+ClientLoad::ClientLoad(Replica& replica)
+    : replica_(replica),
+      waiting_memory_(plugin::make<flow::Budget>(*replica.runtime.executor, kMaxWaitingBytes)) {}
+
 // The code is that of etcd's table of errors, for which its gateway answers 429.
 api::RpcError over_limit() {
   const api::ErrorInfo& error = api::info(api::Error::kRequestTooManyRequests);
@@ -71,7 +75,7 @@ struct ClientLoad::Waiting {
   CallUsage* usage;
   uint64_t give_up_ns;
   Done done;
-  KeptBytes<kMaxWaitingBytes> memory;
+  std::optional<flow::Reservation> memory;
 };
 
 void ClientLoad::admit(plugin::Ref<Call> call, CallUsage* usage, Done done) {
@@ -94,7 +98,8 @@ void ClientLoad::admit(plugin::Ref<Call> call, CallUsage* usage, Done done) {
 void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
   CallUsage& usage = *waiting->usage;
   const uint64_t now = replica_.now_ns(), bytes = kWaitingCallBytes + usage.request_bytes;
-  const bool has_memory = waiting->memory.holds() || *waiting_bytes_ + bytes <= kMaxWaitingBytes;
+  const bool has_memory =
+      waiting->memory || (bytes <= kMaxWaitingBytes && waiting_memory_->is_available(bytes));
   // All clients share the transport's memory for large requests.
   const bool may_wait = has_memory || usage.request_bytes < plugin::Intake::kLargeRequest;
   const uint64_t max_wait = may_wait ? std::max(waiting->give_up_ns, now) - now : 0;
@@ -114,8 +119,10 @@ void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
     return waiting->done(refuses ? std::optional(over_limit()) : std::nullopt);
   }
   // A transport admits few calls of a connection at a time, and the next may be a renewal.
-  if (has_memory && !waiting->memory.holds() && waiting->memory.keep(waiting_bytes_, bytes, 0))
+  if (has_memory && !waiting->memory) {
+    waiting->memory = waiting_memory_->try_reserve(bytes);
     waiting->call->writer().request(0);
+  }
   const bool is_allowed = verdict.is_allowed;
   if (is_allowed) ++delayed_;
   const uint64_t delay = is_allowed ? verdict.wait_ns : std::min(max_wait, kRetryNs);

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "auth/identity.h"
+#include "flow/budget.h"
 #include "load/limiter.h"
 #include "load/meter.h"
 #include "quorate/runtime.h"
@@ -47,7 +48,7 @@ class ClientLoad {
   // is open. Only a pointer, because every watch may have a call of its own.
   using WatchOwner = WatchOwners::value_type*;
 
-  explicit ClientLoad(Replica& replica) : replica_(replica) {}
+  explicit ClientLoad(Replica& replica);
 
   void set_limits(CallerLimits limits);
 
@@ -100,7 +101,7 @@ class ClientLoad {
   load::Limiter limiter_;
   WatchOwners watch_owners_;
   OpenWatches watches_of_users_, watches_of_addresses_;
-  const std::shared_ptr<uint64_t> waiting_bytes_ = std::make_shared<uint64_t>();
+  const plugin::Ref<flow::Budget> waiting_memory_;
   uint64_t delayed_ = 0, refused_ = 0, reported_ = 0;
   uint64_t log_second_ = 0, lines_in_second_ = 0;
   bool has_warned_of_identities_ = false, has_checked_names_ = false;

@@ -37,6 +37,13 @@ Limits::Limits(Replica& replica)
       password_hashes(std::make_shared<Turns>(replica.runtime.executor, kMaxPasswordHashes)),
       external_logins(std::make_shared<Turns>(replica.runtime.executor, kMaxExternalLogins)),
       logins(replica.runtime.executor),
+      // The largest record fits beside another, so that it is not read again for each piece.
+      kept_records(plugin::make<flow::Budget>(
+          *replica.runtime.executor,
+          std::max<uint64_t>(replica.options.budget.slow_clients(), 2 * replica.options.max_request_bytes))),
+      kept_requests(
+          plugin::make<flow::Budget>(*replica.runtime.executor, replica.options.budget.slow_clients())),
+      rewrite_waiters(plugin::make<flow::RetryQueue>(*replica.runtime.executor)),
       replica_(replica) {}
 
 int64_t Limits::quota() const {

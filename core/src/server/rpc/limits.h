@@ -7,6 +7,9 @@
 #include <memory>
 
 #include "auth/login_limiter.h"
+#include "flow/budget.h"
+#include "flow/retry_queue.h"
+#include "flow/wait_stats.h"
 #include "raft/message.h"
 #include "runtime/turns.h"
 
@@ -44,9 +47,15 @@ class Limits {
   auth::LoginLimiter logins;
 
   const Counter piecewise_responses = std::make_shared<uint64_t>();  // see InPieces
-  const Counter kept_record_bytes = std::make_shared<uint64_t>();    // see KeptRecords
-  const Counter kept_request_bytes = std::make_shared<uint64_t>();   // see KeptRequest
   const Counter keep_alive_streams = std::make_shared<uint64_t>();
+
+  // Records that were read for a client which has not taken them yet. Others are dropped, and read again.
+  const plugin::Ref<flow::Budget> kept_records;
+  // Large requests whose calls last as long as clients like.
+  const plugin::Ref<flow::Budget> kept_requests;
+  // A rewrite that waits until the engine has synced.
+  const plugin::Ref<flow::RetryQueue> rewrite_waiters;
+  flow::WaitStats waits;
 
  private:
   Replica& replica_;

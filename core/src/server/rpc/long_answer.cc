@@ -242,7 +242,7 @@ void LongAnswer::measured(const mvcc::RangeTotals& totals) {
   later(&LongAnswer::measure);
 }
 
-void LongAnswer::begin() {
+void LongAnswer::begin(flow::Grant grant) {
   if (!ops_.empty()) {
     wire::Writer header(HeaderWriter::kMaxSize);
     context_.header().write(header, revision_, context_.term());
@@ -252,7 +252,7 @@ void LongAnswer::begin() {
     plan_.shrink();
     ops_ = std::vector<AnswerOp>();
   }
-  if (!call_->may_take_long(weakly([](LongAnswer& self) { self.begin(); }))) {
+  if (!call_->keep_request(weakly([](LongAnswer& self) { self.begin(); }))) {
     seat_ = Seat();
     return;
   }
@@ -261,12 +261,14 @@ void LongAnswer::begin() {
     return rest(true);
   }
   rest(false);
-  const bool room = call_->has_room_for(plan_.size());
+  const bool room = call_->may_send({plan_.size()}, grant);
   at_once_ = message_ == nullptr || (room && plan_.size() <= kPartBytes);
   if (at_once_ && !room) {
     seat_ = Seat();
-    return call_->wait_for_room(plan_.size(), weakly([](LongAnswer& self) { self.begin(); }),
-                                Call::no_room(plan_.size()));
+    return call_->reserve({plan_.size()}, {Call::no_room(plan_.size())},
+                          [weak = weak_from_this()](flow::Grant granted) {
+                            if (auto self = weak.lock()) self->begin(std::move(granted));
+                          });
   }
   if (message_ == nullptr) call_->charge(plan_.size());  // others look whether there is room meanwhile
   if (at_once_) {
@@ -324,17 +326,21 @@ uint64_t LongAnswer::part_bytes() const {
   const uint64_t share = context_.options().budget.long_responses(workers) / in_pieces_.responses();
   const uint64_t large = workers == 0 ? std::min<uint64_t>({256u << 10, share, 2 * read_})
                                       : std::min<uint64_t>({1u << 20, share, 32 * read_});
+  // After a wait the part should fit into the grant, although it may be a record larger than was asked.
+  if (grant_ && large > kPartBytes) return std::clamp(grant_.bytes() / 8 * 7, kPartBytes, large);
   return large > kPartBytes ? large : std::min(kPartBytes, in_pieces_.most_in_turn());
 }
 
 // From the engine it may take a while, and thousands may find that there is room at the same time: they take
 // seats. But not those in another order than that of the keys, which wait for each other (mvcc's own turns).
 void LongAnswer::read(bool again, Seat seat) {
-  if (!at_once_ && !call_->has_room_for(kPartBytes)) {
+  if (!at_once_ && !call_->may_send({kPartBytes}, grant_)) {
     let_go_ = again;
-    return wait_for_room();
+    return wait_for_memory();
   }
   const AnswerRead& asked = *plan_.parts()[at_].read;
+  // A sort may wait for another whose response needs this memory.
+  if (!again && !asked.is_in_order_of_keys()) grant_ = {};
   if (!seat.held() && asked.is_in_order_of_keys()) {
     const std::shared_ptr<Turns>& parts = context_.limits().parts;
     const uint32_t seats = seats_for(asked);
@@ -390,7 +396,7 @@ void LongAnswer::received(const mvcc::Fetched& fetched, bool again) {
     whole_.append({encoded.chars(), encoded.size()});
     return later(&LongAnswer::step);
   }
-  if (size > kPartBytes && sent_ == 0 && !call_->has_much_queued() && call_->has_room_for(size)) {
+  if (size > kPartBytes && sent_ == 0 && !call_->has_much_queued() && call_->may_send({size}, grant_)) {
     message_->piece({&encoded, 1});
     return offer({});
   }
@@ -409,6 +415,7 @@ plugin::Buffer LongAnswer::Lent::copy(uint64_t from, uint64_t size) const {
 // its first bytes; and no more of it, since a client that reads nothing takes little.
 void LongAnswer::offer(const Lent& bytes) {
   const Seat over = std::move(seat_);
+  flow::Grant grant = std::move(grant_);
   const uint64_t before = sent_;
   for (int pieces = 0; sent_ < bytes.size(); ++pieces) {
     if (in_pieces_.is_enough(sent_ - before, kPieceBytes)) {
@@ -417,17 +424,18 @@ void LongAnswer::offer(const Lent& bytes) {
     }
     const bool is_full = call_->has_much_queued();
     // Two at a time: it may have to be read again for the next ones.
-    if (is_full || (pieces % 2 == 0 && !call_->has_room_for(kPartBytes))) {
+    if (is_full || (pieces % 2 == 0 && !call_->may_send({kPartBytes}, grant))) {
       keep_or_let_go(bytes);
-      return is_full ? wait_for_client() : wait_for_room();
+      return is_full ? wait_for_client() : wait_for_memory();
     }
     const uint64_t size = std::min(kPieceBytes, bytes.size() - sent_);
     const plugin::Buffer piece = bytes.copy(sent_, size);
     message_->piece({&piece, 1});
+    grant.use(size);
     sent_ += size;
   }
   ready_ = plugin::Buffer();
-  kept_.release();
+  kept_.reset();
   // What comes last goes out as the client reads, without our help.
   if (call_->has_much_queued() && !nearly_done()) return wait_for_client();
   later(&LongAnswer::step);
@@ -444,17 +452,23 @@ void LongAnswer::wait_for_client() {
 }
 
 // Other calls hold what the client's connection may have: it reads them first, however long it takes.
-void LongAnswer::wait_for_room() {
+void LongAnswer::wait_for_memory() {
+  grant_ = {};  // only a closing connection refuses one
   seat_ = Seat();
   rest(true);
-  call_->wait_for_room(kPartBytes, weakly([](LongAnswer& self) { self.go_on(); }), api::RpcError(),
-                       UINT64_MAX);
+  call_->reserve({call_->turn_bytes(kPartBytes)}, {}, [weak = weak_from_this()](flow::Grant grant) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    self->grant_ = std::move(grant);
+    self->go_on();
+  });
 }
 
 // While its client does not read.
 void LongAnswer::keep_or_let_go(const Lent& bytes) {
-  if (kept_.holds()) return;
-  if (!kept_.keep(context_.limits().kept_record_bytes, bytes.size(), context_.options().max_request_bytes)) {
+  if (kept_) return;
+  kept_ = context_.limits().kept_records->try_reserve(bytes.size());
+  if (!kept_) {
     ready_ = plugin::Buffer();
     let_go_ = true;
   } else if (ready_.empty()) {

@@ -17,7 +17,6 @@
 #include "runtime/in_pieces.h"
 #include "runtime/turns.h"
 #include "server/rpc/call.h"
-#include "server/rpc/kept_bytes.h"
 #include "server/state/txn.h"
 #include "wire/writer.h"
 
@@ -114,7 +113,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   void measure();
   void measured(const mvcc::RangeTotals& totals);
   bool take_turn(const AnswerRead& read, bool measured);
-  void begin();
+  void begin(flow::Grant grant = {});
   void step();
   void send_text(size_t end);
   uint64_t part_bytes() const;
@@ -129,7 +128,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   void offer(const Lent& bytes);
   bool nearly_done();
   void wait_for_client();
-  void wait_for_room();
+  void wait_for_memory();
   void keep_or_let_go(const Lent& bytes);
   void go_on();
   void rest(bool resting);
@@ -155,7 +154,8 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   plugin::Buffer ready_;  // records that the client is given next
   uint64_t sent_ = 0;     // of what was read last
   bool let_go_ = false;
-  KeptRecords kept_;  // ready_, while the client does not read
+  std::optional<flow::Reservation> kept_;  // ready_, while the client does not read
+  flow::Grant grant_;                      // from a wait for memory until the next pieces
   bool waiting_ = false;
   Seat seat_;  // until the client is given something
   const InPieces in_pieces_;

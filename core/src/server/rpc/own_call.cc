@@ -1,4 +1,5 @@
 #include "server/rpc/own_call.h"
+#include "flow/account.h"
 
 #include <algorithm>
 #include <cstring>
@@ -67,7 +68,8 @@ void OwnCall::begin(uint64_t size) noexcept {
                   {});
   }
   long_ = plugin::Buffer::allocate(size, &fill_);
-  charge(static_cast<int64_t>(size));
+  memory_ = flow::Reservation(flow::account_of(connection_.get()));
+  memory_.grow(size);
   left_ = size;
 }
 
@@ -88,10 +90,10 @@ void OwnCall::piece(plugin::View<plugin::Buffer> bytes) noexcept {
 }
 
 void OwnCall::deliver(plugin::Buffer message) {
-  executor_->post([self = plugin::Ref<OwnCall>::share(this), message = std::move(message)] {
-    if (auto reader = self->reader_) reader->message(message);
-    self->charge(-static_cast<int64_t>(message.size()));
-  });
+  executor_->post(
+      [self = plugin::Ref<OwnCall>::share(this), message = std::move(message), memory = std::move(memory_)] {
+        if (auto reader = self->reader_) reader->message(message);
+      });
 }
 
 void OwnCall::finish(uint32_t code, plugin::ByteView text, plugin::View<plugin::Header>) noexcept {

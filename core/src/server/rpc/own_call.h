@@ -8,6 +8,7 @@
 
 #include "api/errors.h"
 #include "api/methods.h"
+#include "flow/reservation.h"
 #include "quorate/base/function.h"
 #include "quorate/plugin/transport.h"
 #include "quorate/runtime.h"
@@ -66,14 +67,10 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
   void finish(uint32_t code, plugin::ByteView text, plugin::View<plugin::Header>) noexcept override;
 
   OwnCall(Executor* executor, Reader reader, const Client& client);
-  ~OwnCall() override { charge(-static_cast<int64_t>(long_.size())); }
 
  private:
   void deliver(plugin::Buffer message);
   void let_go(plugin::EndCause cause);
-  void charge(int64_t bytes) {
-    if (connection_) connection_->charge(bytes);
-  }
 
   Executor* executor_;
   std::shared_ptr<Reader> reader_;  // null: cancelled
@@ -81,7 +78,8 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
   plugin::Ref<plugin::ServerWriter> passed_to_;
   plugin::Ref<plugin::StreamReader> asked_;
   const uint64_t most_bytes_;
-  plugin::Buffer long_;  // being put together
+  plugin::Buffer long_;       // being put together
+  flow::Reservation memory_;  // of it
   uint8_t* fill_ = nullptr;
   uint64_t left_ = 0;
 };

@@ -51,8 +51,11 @@ void PrefixQuotas::set_quotas(std::vector<PrefixQuota> quotas) {
     const auto old =
         std::ranges::find_if(before, [&](const State& s) { return s.quota.prefix == quota.prefix; });
     prefixes.push_back(quota.prefix);
-    states_.emplace_back(old != before.end() ? *old : State()).quota = std::move(quota);
+    State& state = states_.emplace_back(old != before.end() ? *old : State());
+    state.quota = std::move(quota);
+    if (!state.in_flight) state.in_flight = std::make_shared<WritesInFlight>(*replica_.runtime.executor);
   }
+  for (const State& state : before) state.in_flight->waiters->wake();
   prefixes_ = prefixes.empty() ? nullptr : std::make_shared<const mvcc::PrefixSet>(std::move(prefixes));
 }
 
@@ -87,8 +90,8 @@ bool PrefixQuotas::check(UnaryCall& call, const api::PutRequest& request, Retry 
   State& state = states_[at];
   const mvcc::UsageSums& used = counters()[at].sums;
   *out = {&state, {request.key.size() + request.value.size() + kRecordOverheadBytes, 1}};
-  const QuotaDemand highest{used.bytes() + state.in_flight->bytes,
-                            used.keys + state.in_flight->keys + kNearLimitKeys};
+  const QuotaDemand highest{used.bytes() + state.in_flight->sum.bytes,
+                            used.keys + state.in_flight->sum.keys + kNearLimitKeys};
   if (!request.ignore_value && !exceeds(state.quota, highest, true)) return true;
   // This member's counters may be stale. The leader serves the call, and decides.
   if (replica_.member_health->must_proxy()) return true;
@@ -116,12 +119,13 @@ bool PrefixQuotas::check_near_limit(UnaryCall& call, const mvcc::UsageSums& used
     if (quota.enforce) call.finish(quota_error(quota, used, is_new_key));
     return !quota.enforce;
   }
-  const QuotaDemand possible{used.bytes() + state.in_flight->bytes, used.keys + state.in_flight->keys};
-  if (!quota.enforce || !exceeds(quota, possible, is_new_key)) return true;
+  const QuotaDemand possible{used.bytes() + state.in_flight->sum.bytes,
+                             used.keys + state.in_flight->sum.keys};
+  flow::RetryQueue& waiters = *state.in_flight->waiters;
+  if (!quota.enforce || (!exceeds(quota, possible, is_new_key) && !waiters.has_waiters_ahead())) return true;
   // Those writes may fail or take another branch, so they are no reason to refuse this one.
-  call.wait_for_room(
-      0, [retry, call = plugin::Ref<UnaryCall>::share(&call)] { retry(call->context(), call); },
-      api::rpc_error(api::Error::kTimeout));
+  call.retry(waiters, flow::WaitReason::kQuota, api::rpc_error(api::Error::kTimeout),
+             [retry, call = plugin::Ref<UnaryCall>::share(&call)] { retry(call->context(), call); });
   return false;
 }
 

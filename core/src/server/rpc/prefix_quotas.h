@@ -32,7 +32,7 @@ class PrefixQuotas {
   void tick();
 
   // For a call that is authorized. False: it was refused; or writes in flight may fill a quota, and `retry`
-  // gets the call a little later.
+  // gets the call once some have ended.
   template <typename Request>
   bool admit(UnaryCall& call, const Request& request, Retry retry) {
     return states_.empty() || admit_puts(call, request, retry);
@@ -45,7 +45,7 @@ class PrefixQuotas {
  private:
   struct State {
     PrefixQuota quota;
-    std::shared_ptr<QuotaDemand> in_flight = std::make_shared<QuotaDemand>();
+    std::shared_ptr<WritesInFlight> in_flight;
     uint64_t exceeded = 0;  // writes
     uint64_t next_log_ns = 0;
   };

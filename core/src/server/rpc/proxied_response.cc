@@ -64,48 +64,50 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
     });
   }
 
-  void begin() {
-    if (!call_.may_take_long(later(&Receiver::begin))) return;
+  void begin(flow::Grant grant = {}) {
+    if (!call_.keep_request([again = later(&Receiver::begin)] { again({}); })) return;
     if (!call_.admit_response(handle_.bytes)) return;  // the leader would not keep it for long
     if (plugin::LongMessage* message = call_.long_message()) {
       call_.writer().request(0);
       message->begin(handle_.bytes);
-    } else if (call_.has_room_for(handle_.bytes)) {
+    } else if (call_.may_send({handle_.bytes}, grant)) {
       call_.charge(handle_.bytes);
     } else {
-      return call_.wait_for_room(handle_.bytes, later(&Receiver::begin), Call::no_room(handle_.bytes));
+      return call_.reserve({handle_.bytes}, {Call::no_room(handle_.bytes)}, later(&Receiver::begin));
     }
-    request_part();
+    request_part({});
   }
 
   void on_writable() {
     if (std::exchange(waits_for_client_, false))
-      call_.context().runtime().executor->post(later(&Receiver::request_part));
+      call_.context().runtime().executor->post([again = later(&Receiver::request_part)] { again({}); });
   }
 
  private:
-  Task later(void (Receiver::*step)()) {
-    return [weak = weak_from_this(), step] {
-      if (const auto self = weak.lock()) (*self.*step)();
+  std::function<void(flow::Grant)> later(void (Receiver::*step)(flow::Grant)) {
+    return [weak = weak_from_this(), step](flow::Grant grant) {
+      if (const auto self = weak.lock()) (*self.*step)(std::move(grant));
     };
   }
 
-  void request_part() {
+  void request_part(flow::Grant grant) {
     if (call_.ended()) return;
     // Parts grow with what the client has taken.
     uint64_t bytes = std::clamp(2 * received_, 2 * kPartBytes, ProxiedResponses::kMaxPartBytes);
     if (call_.long_message() != nullptr) {
       waits_for_client_ = call_.has_much_queued();
       if (waits_for_client_) return;
-      if (!call_.has_room_for(bytes)) bytes = kPartBytes;
-      if (!call_.has_room_for(bytes))
-        return call_.wait_for_room(bytes, later(&Receiver::request_part), api::RpcError(), UINT64_MAX);
+      if (!call_.may_send({bytes}, grant)) bytes = std::max(kPartBytes, grant.bytes());
+      if (!call_.may_send({bytes}, grant))
+        return call_.reserve({call_.turn_bytes(bytes)}, {}, later(&Receiver::request_part));
     }
-    call_.context().admin().call_member(
-        sender_, peer::kResponseMethod, encode({handle_.id, bytes}), kMaxIdleNs,
-        [weak = weak_from_this()](const api::RpcError& error, const plugin::Buffer& part) {
-          if (const auto self = weak.lock()) self->on_part(error, part);
-        });
+    call_.context().admin().call_member(sender_, peer::kResponseMethod, encode({handle_.id, bytes}),
+                                        kMaxIdleNs,
+                                        [weak = weak_from_this(), grant = std::move(grant)](
+                                            const api::RpcError& error, const plugin::Buffer& part) mutable {
+                                          grant = {};
+                                          if (const auto self = weak.lock()) self->on_part(error, part);
+                                        });
   }
 
   void on_part(const api::RpcError& error, const plugin::Buffer& part) {
@@ -114,7 +116,7 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
     received_ += part.size();
     plugin::LongMessage* const message = call_.long_message();
     message != nullptr ? message->piece({&part, 1}) : whole_.append({part.chars(), part.size()});
-    if (received_ < handle_.bytes) return request_part();
+    if (received_ < handle_.bytes) return request_part({});
     message != nullptr ? call_.finish_slowly({}, received_, 0) : call_.reply(whole_.take());
   }
 

@@ -61,15 +61,15 @@ void Requests::propose(EntryKind kind, plugin::Buffer request, plugin::Ref<Unary
     });
   }
   Proposals& proposals = *replica_.proposals;
-  if (const auto busy = proposals.refusal();
-      busy && *busy == api::rpc_error(api::Error::kRequestTooManyRequests)) {
+  const MaybeError refusal = proposals.refusal();
+  if (refusal ? *refusal == api::rpc_error(api::Error::kRequestTooManyRequests)
+              : proposals.postponed().has_waiters_ahead()) {
     // The engine is behind, and usually catches up soon.
-    return call->wait_for_room(
-        0,
+    return call->retry(
+        proposals.postponed(), flow::WaitReason::kEngine, api::rpc_error(api::Error::kRequestTooManyRequests),
         [this, kind, request = std::move(request), call, answer = std::move(answer)]() mutable {
           propose(kind, std::move(request), std::move(call), std::move(answer));
-        },
-        *busy);
+        });
   }
   call->await_outcome(std::move(answer));
   const auto& identity = call->caller().identity;

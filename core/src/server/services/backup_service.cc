@@ -88,12 +88,12 @@ class SnapshotCall final : public ServerStreamCall {
     admit();
   }
 
-  void admit() {
+  void admit(const flow::Grant& grant = {}) {
     const auto self = plugin::Ref<SnapshotCall>::share(this);
     if (ended()) return;
-    if (!has_room_for(kMemoryBytes))
-      return wait_for_room(
-          kMemoryBytes, [self] { self->admit(); }, no_room(kMemoryBytes));
+    if (!may_send({kMemoryBytes}, grant))
+      return reserve({kMemoryBytes}, {no_room(kMemoryBytes)},
+                     [self](flow::Grant granted) { self->admit(granted); });
     charge(kMemoryBytes);
     context().store().freeze([self](const plugin::Status& status,
                                     mvcc::Store::Frozen frozen) { self->start(status, std::move(frozen)); },

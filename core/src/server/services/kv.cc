@@ -46,7 +46,7 @@ constexpr size_t kMostRecords = 1024;  // that are found in one turn of the loop
 // answer.
 bool fit_at_once(UnaryCall& call, const std::vector<mvcc::KeyVersion>& versions, uint64_t* size) {
   for (const mvcc::KeyVersion& v : versions) *size += v.record_size + 8;
-  return *size <= kMostAtOnce && versions.size() <= kMostRecords && call.has_room_for(*size) &&
+  return *size <= kMostAtOnce && versions.size() <= kMostRecords && call.may_send({*size}) &&
          call.context().load().may_respond(call, &call.usage(), *size);
 }
 
@@ -112,10 +112,13 @@ void answer_put(ServiceContext& context, UnaryCall& call, Outcome& outcome) {
   call.reply(out.take());
 }
 
-void read_range(ServiceContext& context, plugin::Ref<UnaryCall> call, mvcc::RangeQuery query) {
+void read_range(ServiceContext& context, plugin::Ref<UnaryCall> call, mvcc::RangeQuery query,
+                flow::Grant grant = {}) {
   query.max_bytes = buggify("server: an answer in parts") ? 1 : kMostAtOnce;
   UnaryCall* const waits = call.get();  // the answer has a share of it
-  auto answer = [&context, query, call = std::move(call)](const mvcc::RangeResult& result) {
+  auto answer = [&context, query, call = std::move(call),
+                 held = std::move(grant)](const mvcc::RangeResult& result) mutable {
+    flow::Grant granted = std::move(held);
     if (result.error != mvcc::ReadError::kNone)
       return call->finish(context.to_error(result.error, result.text));
     call->usage().scanned_keys += query.scanned(result.count);
@@ -123,9 +126,11 @@ void read_range(ServiceContext& context, plugin::Ref<UnaryCall> call, mvcc::Rang
     if (!call->admit_response(size)) return;
     if (result.cursor != nullptr) return LongAnswer::range(context, call, query, result);
     // The client has other answers to read first, however long it takes.
-    if (!call->has_room_for(size)) {
-      return call->wait_for_room(
-          size, [&context, call, query] { read_range(context, call, query); }, api::RpcError(), UINT64_MAX);
+    if (!call->may_send({size}, granted)) {
+      auto again = [&context, call, query](flow::Grant next) {
+        read_range(context, call, query, std::move(next));
+      };
+      return call->reserve({size}, {}, std::move(again), flow::give_up(granted));
     }
     call->reply(encode_range(context.header(), result.current_revision, context.term(), result.records,
                              result.more, result.count));
@@ -154,31 +159,29 @@ bool finds_much(const api::TxnRequest& txn) {
          std::count_if(txn.failure.begin(), txn.failure.end(), may_find) > kMany;
 }
 
-// For what such a one finds, and for so much of its answer.
-bool has_room(UnaryCall& call, uint64_t bytes) {
-  constexpr uint64_t kOfRequest = 16;  // a read of ten bytes becomes a part of the answer's plan, of some 170
-  call.will_remember(kOfRequest * call.message().size());
-  return call.has_room_for(bytes);
-}
+// For what such a one finds: a read of ten bytes becomes a part of the answer's plan, of some 170.
+uint64_t plan_bytes(const UnaryCall& call) { return 16 * call.message().size(); }
 
 // A transaction of ranges alone: answered from the state as it is now, without the log. However much it
 // compares, it looks at a little of it in each turn of the loop, and holds a little.
 class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
  public:
   // `seat`: to take long; it may have none yet.
-  ReadTxn(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat = Seat())
+  ReadTxn(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat = Seat(), flow::Grant grant = {})
       : context_(context),
         store_(context.store()),
         call_(std::move(call)),
         state_(store_.view()),
-        seat_(std::move(seat)) {}
+        seat_(std::move(seat)),
+        grant_(std::move(grant)) {}
 
   // Of those that find much few begin at a time, and none whose client has much to read already.
   void start() {
     if (!decode_txn(context_, *call_, arena_, &txn_)) return;
     if (finds_much(txn_)) {
       if (!seat_.held()) return wait_for_turn();
-      if (!has_room(*call_, kPartBytes)) return wait_for_room();
+      if (!call_->try_plan(plan_bytes(*call_))) return wait_for_plan();
+      if (!call_->may_send({kPartBytes}, grant_)) return wait_for_memory();
     }
     execution_.emplace(*state_, context_.lessor(), deciding_, true, store_.compacted(), txn_, &outcome_);
     go_on();
@@ -200,6 +203,7 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
     if (auto error = execution_->error()) return call_->finish(api::rpc_error(*error));
     // What it found and has not read yet may go with the view.
     if (store_.compacted() > state_->revision()) return wait_for_turn();
+    grant_ = {};
     answer_txn(context_, *call_, std::move(outcome_), std::move(seat_));
   }
   void later() {
@@ -211,23 +215,28 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
   }
   // Thousands may come at once. Whoever waits has nothing but its request.
   auto begin_anew() {
-    return [weak = context_.weak(), store = &store_, call = call_](bool seated) {
+    return [weak = context_.weak(), store = &store_, call = call_](bool seated, flow::Grant grant) {
       const std::shared_ptr<ServiceContext> context = weak.lock();
       if (context == nullptr) return;
-      auto txn =
-          std::make_shared<ReadTxn>(*context, call, seated ? Seat(context->limits().long_reads) : Seat());
+      auto txn = std::make_shared<ReadTxn>(
+          *context, call, seated ? Seat(context->limits().long_reads) : Seat(), std::move(grant));
       if (call->ended()) return;
       if (&context->store() != store) return call->finish(api::rpc_error(api::Error::kLeaderChanged));
       txn->start();
     };
   }
   void wait_for_turn() {
-    context_.limits().long_reads->take([again = begin_anew()] { again(true); });
+    context_.limits().long_reads->take(
+        [again = begin_anew(), grant = std::move(grant_)]() mutable { again(true, std::move(grant)); });
   }
-  void wait_for_room() {
+  void wait_for_plan() {
     seat_ = Seat();
-    call_->wait_for_room(
-        kPartBytes, [again = begin_anew()] { again(false); }, api::RpcError(), UINT64_MAX);
+    call_->reserve_plan(plan_bytes(*call_), {}, [again = begin_anew()] { again(false, {}); });
+  }
+  void wait_for_memory() {
+    seat_ = Seat();
+    call_->reserve({kPartBytes}, {},
+                   [again = begin_anew()](flow::Grant grant) { again(false, std::move(grant)); });
   }
   void fetched(const mvcc::Store::Fetched& fetched) {
     if (fetched.error != mvcc::ReadError::kNone)
@@ -251,6 +260,7 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
   std::optional<Execution> execution_;
   bool fetched_before_ = false;
   Seat seat_;
+  flow::Grant grant_;
 };
 
 void propose_put(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat) {
@@ -276,11 +286,13 @@ void propose_in_turn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
     Seat seat(turns);
     const std::shared_ptr<ServiceContext> context = weak.lock();
     if (context == nullptr || call->ended()) return;
-    if (has_room(*call, 0)) return propose_txn(*context, call, std::move(seat));
     auto again = [weak, call] {
       if (const auto context = weak.lock()) propose_in_turn(*context, call);
     };
-    call->wait_for_room(0, std::move(again), api::rpc_error(api::Error::kTimeout));
+    const Call::WaitLimit limit{api::rpc_error(api::Error::kTimeout)};
+    if (!call->try_plan(plan_bytes(*call))) return call->reserve_plan(plan_bytes(*call), limit, again);
+    if (!call->may_send({})) return call->reserve({}, limit, [again](flow::Grant) { again(); });
+    propose_txn(*context, call, std::move(seat));
   });
 }
 
@@ -303,12 +315,11 @@ void propose_rewrite(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat 
   if (store.retained_bytes() <= kFew || store.engine_state() != mvcc::EngineState::kHealthy)
     return propose(context, std::move(call), std::move(seat));
   UnaryCall& waits = *call;
-  waits.wait_for_room(
-      0,
-      [&context, call = std::move(call), seat = std::move(seat), propose]() mutable {
-        propose_rewrite(context, std::move(call), std::move(seat), propose);
-      },
-      api::rpc_error(api::Error::kRequestTooManyRequests));
+  waits.retry(*context.limits().rewrite_waiters, flow::WaitReason::kEngine,
+              api::rpc_error(api::Error::kRequestTooManyRequests),
+              [&context, call = std::move(call), seat = std::move(seat), propose]() mutable {
+                propose_rewrite(context, std::move(call), std::move(seat), propose);
+              });
 }
 
 // Whether it was taken care of: it rewrites much.

@@ -73,13 +73,17 @@ std::string encode_leases(const std::vector<lease::LeaseId>& leases) {
 
 // Where an answer goes out as a whole, the client reads first what it has asked for before, however long it
 // takes.
-bool comes_later(UnaryCall& call, uint64_t size, UniqueFunction<void()> again) {
-  if (size == 0 || call.long_message() != nullptr || call.has_room_for(size)) return false;
-  call.wait_for_room(size, std::move(again), api::RpcError(), UINT64_MAX);
+bool comes_later(UnaryCall& call, uint64_t size, flow::Grant& grant,
+                 UniqueFunction<void(flow::Grant)> again) {
+  if (size == 0 || call.long_message() != nullptr || call.may_send({size}, grant)) return false;
+  call.reserve({size}, {}, std::move(again), flow::give_up(grant));
   return true;
 }
 
-void answer_time_to_live(ServiceContext& context, const plugin::Ref<UnaryCall>& call, int64_t left) {
+void ask_time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call, flow::Grant grant);
+
+void answer_time_to_live(ServiceContext& context, const plugin::Ref<UnaryCall>& call, int64_t left,
+                         flow::Grant grant) {
   if (call->ended()) return;
   wire::Arena arena;
   api::LeaseTimeToLiveRequest request;
@@ -93,49 +97,59 @@ void answer_time_to_live(ServiceContext& context, const plugin::Ref<UnaryCall>& 
     if (request.keys) keys = piece_of(context.lessor().encoded_keys(request.ID, encode_keys));
   }
   // What is left by then is asked anew.
-  if (comes_later(*call, keys.size(), [&context, call] { time_to_live(context, call); })) return;
+  const auto again = [&context, call](flow::Grant next) { ask_time_to_live(context, call, std::move(next)); };
+  if (comes_later(*call, keys.size(), grant, again)) return;
   call->reply(wire::encode_to_buffer(response), std::move(keys));
 }
 
 // The lease may have gained keys since the request was admitted.
-void authorize_and_answer(ServiceContext& context, const plugin::Ref<UnaryCall>& call, int64_t left) {
-  if (!context.auth().enabled()) return answer_time_to_live(context, call, left);
+void authorize_and_answer(ServiceContext& context, const plugin::Ref<UnaryCall>& call, int64_t left,
+                          flow::Grant grant) {
+  if (!context.auth().enabled()) return answer_time_to_live(context, call, left, std::move(grant));
   context.authorizer().authorize_again(
-      call, call->message(), [&context, call, left](const Authorizer::Denial& denial) {
-        denial ? call->finish(*denial) : answer_time_to_live(context, call, left);
+      call, call->message(),
+      [&context, call, left, grant = std::move(grant)](const Authorizer::Denial& denial) mutable {
+        denial ? call->finish(*denial) : answer_time_to_live(context, call, left, std::move(grant));
       });
 }
 
-}  // namespace
-
 // What is left of a lease's time only the leader knows; everything else is the same on every member.
-void time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+void ask_time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call, flow::Grant grant) {
   wire::Arena arena;
   api::LeaseTimeToLiveRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (context.requests().must_proxy()) return relay(std::move(call));
   if (Upstream* source = context.requests().upstream())
     return source->forward(call, [&context, call] { time_to_live(context, call); });
+  auto on_response = [&context, call, grant = std::move(grant)](const LeaderAnswer& answer) mutable {
+    if (call->ended()) return;
+    if (answer.kind == LeaderAnswer::Kind::kFailed) return call->finish(answer.error);
+    context.requests().when_applied(
+        answer.index, [&context, call, left = answer.number, grant = std::move(grant)]() mutable {
+          authorize_and_answer(context, call, left, std::move(grant));
+        });
+  };
   context.requests().ask_leader(*call, {Question::kLeaseTime, static_cast<uint64_t>(request.ID), {}}, true,
-                                [&context, call](const LeaderAnswer& answer) {
-                                  if (call->ended()) return;
-                                  if (answer.kind == LeaderAnswer::Kind::kFailed)
-                                    return call->finish(answer.error);
-                                  context.requests().when_applied(answer.index,
-                                                                  [&context, call, left = answer.number] {
-                                                                    authorize_and_answer(context, call, left);
-                                                                  });
-                                });
+                                std::move(on_response));
 }
 
-void list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+void answer_list(ServiceContext& context, const plugin::Ref<UnaryCall>& call, flow::Grant grant) {
   if (Upstream* source = context.requests().upstream())
     return source->forward(call, [&context, call] { list(context, call); });
   plugin::Buffer leases = piece_of(context.lessor().encoded_list(encode_leases));
-  if (comes_later(*call, leases.size(), [&context, call] { list(context, call); })) return;
+  const auto again = [&context, call](flow::Grant next) { answer_list(context, call, std::move(next)); };
+  if (comes_later(*call, leases.size(), grant, again)) return;
   const api::ResponseHeader header = context.make_header(context.store().revision());
   call->reply(wire::encode_to_buffer(api::LeaseLeasesResponse{.header = &header}), std::move(leases));
 }
+
+}  // namespace
+
+void time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+  ask_time_to_live(context, std::move(call), {});
+}
+
+void list(ServiceContext& context, plugin::Ref<UnaryCall> call) { answer_list(context, call, {}); }
 
 namespace {
 
@@ -214,12 +228,12 @@ class KeepAliveCall final : public StreamCall {
   void ask_for_more() {
     constexpr uint64_t kLittle = 2048;  // bytes; some fifty answers
     const bool is_full = has_much_queued();
-    const bool is_read = writer().queued_bytes() <= kLittle || (!is_full && has_room_for(kPartBytes));
+    const bool is_read = writer().queued_bytes() <= kLittle || (!is_full && would_allow(kPartBytes));
     if (is_read && held_back_ == 0) return writer().request(1);
     if (held_back_++ != 0 || is_full) return;
-    wait_for_room(
-        kPartBytes, [this, keep = plugin::Ref<Call>::share(this)] { on_writable(); }, api::RpcError(),
-        UINT64_MAX);
+    // Renewals never wait behind lists.
+    reserve(
+        {.headroom = kPartBytes}, {}, [this](flow::Grant) { on_writable(); }, flow::Place::kFront);
   }
   // Of a crowd each has fewer under way.
   uint64_t at_once() const {

@@ -423,7 +423,7 @@ class ObserveCall final : public ServerStreamCall {
     observe();
   }
   void observe() {
-    if (may_take_long([this, keep = plugin::Ref<Call>::share(this)] { observe(); })) look();
+    if (keep_request([this, keep = plugin::Ref<Call>::share(this)] { observe(); })) look();
   }
   void look() {
     const plugin::Ref<Call> keep = plugin::Ref<Call>::share(this);

@@ -5,7 +5,6 @@
 
 #include "runtime/in_pieces.h"
 #include "runtime/turns.h"
-#include "server/rpc/kept_bytes.h"
 #include "server/rpc/pieces.h"
 #include "server/services/services.h"
 #include "server/state/txn.h"
@@ -107,31 +106,35 @@ class RangeStreamCall final : public ServerStreamCall {
     return std::nullopt;
   }
 
-  void next() {
+  void next(flow::Grant grant = {}) {
     waiting_ = false;
-    if (ended() || !may_take_long([this, keep = plugin::Ref<Call>::share(this)] { next(); })) return;
+    if (ended() || !keep_request([this, keep = plugin::Ref<Call>::share(this)] { next(); })) return;
     if (large_ != nullptr && !large_->record.empty()) {
       const plugin::Buffer kept = large_->record;
-      return give_large({kept.data(), kept.size()});
+      return give_large({kept.data(), kept.size()}, std::move(grant));
     }
     const std::shared_ptr<Turns>& parts = context().limits().parts;
-    if (parts->take_now()) return read(Seat(parts));
-    parts->take([this, parts, keep = plugin::Ref<Call>::share(this)] { read(Seat(parts)); });
+    if (parts->take_now()) return read(Seat(parts), std::move(grant));
+    parts->take([this, parts, keep = plugin::Ref<Call>::share(this), grant = std::move(grant)]() mutable {
+      read(Seat(parts), std::move(grant));
+    });
   }
 
   // `seat`: thousands may look for their first chunk at the same time.
-  void read(Seat seat) {
+  void read(Seat seat, flow::Grant grant) {
     if (ended()) return;
     query_.interval = api::Interval::of(key_, range_end_);
     query_.max_bytes = query_.limit == 1 ? 0 : std::min(kMostBytes, in_pieces_.most_in_turn());
-    context().store().range(query_, [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat)](
-                                        const mvcc::RangeResult& result) { chunk(result); });
+    context().store().range(query_, [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat),
+                                     grant = std::move(grant)](const mvcc::RangeResult& result) mutable {
+      chunk(result, std::move(grant));
+    });
   }
 
-  void chunk(const mvcc::RangeResult& result) {
+  void chunk(const mvcc::RangeResult& result, flow::Grant grant) {
     if (ended()) return;
     if (result.error != mvcc::ReadError::kNone) return finish(context().to_error(result.error, result.text));
-    if (large_ != nullptr) return give_large(result.records.front());
+    if (large_ != nullptr) return give_large(result.records.front(), std::move(grant));
     if (result.cursor != nullptr) {
       query_.limit = std::max<int64_t>(query_.limit / 2, 1);
       return next_soon();
@@ -141,7 +144,7 @@ class RangeStreamCall final : public ServerStreamCall {
     const auto size_of_chunk = static_cast<int64_t>(result.records.size());
     const bool done = query_.count_only || !result.more || sent_ + size_of_chunk == total_;
     // Where more follows, a little is as good as much: thousands of clients that read nothing each had some.
-    if (!may_send(is_large || !done ? kPartBytes : size)) return;
+    if (!may_send_now(is_large || !done ? kPartBytes : size, grant)) return;
     if (!within_limits(size)) return;
     if (header_revision_ == 0) {
       header_revision_ = result.current_revision;
@@ -169,7 +172,7 @@ class RangeStreamCall final : public ServerStreamCall {
       end.varint_field(3, result.more);
       end.varint_field(4, static_cast<uint64_t>(before + result.count));
     }
-    if (is_large) return begin_large(result.records[0], body.view(), end.take(), done);
+    if (is_large) return begin_large(result.records[0], body.view(), end.take(), done, std::move(grant));
     wire::Writer message;
     message.message_header(1, body.size() + end.size());
     message.append(body.view());
@@ -181,10 +184,11 @@ class RangeStreamCall final : public ServerStreamCall {
 
   // Whether the client may be given so much now. False: it has other answers to read first, however long it
   // takes, and next() follows.
-  bool may_send(uint64_t bytes) {
-    if (has_room_for(bytes)) return true;
-    wait_for_room(
-        bytes, [this, keep = plugin::Ref<Call>::share(this)] { next(); }, api::RpcError(), UINT64_MAX);
+  bool may_send_now(uint64_t bytes, flow::Grant& grant) {
+    if (may_send({bytes}, grant)) return true;
+    reserve(
+        {large_ != nullptr ? turn_bytes(bytes) : bytes}, {},
+        [this](flow::Grant granted) { next(std::move(granted)); }, flow::give_up(grant));
     return false;
   }
 
@@ -212,7 +216,8 @@ class RangeStreamCall final : public ServerStreamCall {
   // ---- A chunk of one large record. Where many read, each has a part of it in memory, and it is read again
   // for the next one.
 
-  void begin_large(const mvcc::Record& record, std::string_view begin, plugin::Buffer end, bool is_last) {
+  void begin_large(const mvcc::Record& record, std::string_view begin, plugin::Buffer end, bool is_last,
+                   flow::Grant grant) {
     wire::Writer message;
     message.message_header(1, begin.size() + record.size + end.size());
     message.append(begin);
@@ -223,22 +228,23 @@ class RangeStreamCall final : public ServerStreamCall {
     large_->end = std::move(end);
     large_->is_last = is_last;
     query_.limit = 1;
-    give_large(record);
+    give_large(record, std::move(grant));
   }
   void keep_large(const mvcc::Record& record) {
-    if (!large_->share.holds() && large_->share.keep(context().limits().kept_record_bytes, record.size,
-                                                     context().options().max_request_bytes))
-      large_->record = plugin::Buffer::copy_of({record.data, record.size});
+    if (large_->share) return;
+    large_->share = context().limits().kept_records->try_reserve(record.size);
+    if (large_->share) large_->record = plugin::Buffer::copy_of({record.data, record.size});
   }
-  void give_large(const mvcc::Record& record) {
+  void give_large(const mvcc::Record& record, flow::Grant grant) {
     while (large_->sent < record.size) {
       if (has_much_queued()) {
         waiting_ = true;
         return keep_large(record);
       }
-      if (!may_send(kPartBytes)) return keep_large(record);
+      if (!may_send_now(kPartBytes, grant)) return keep_large(record);
       const uint64_t size = std::min(kPieceBytes, record.size - large_->sent);
       add(plugin::Buffer::copy_of({record.data + large_->sent, size}));
+      grant.use(size);
       large_->sent += size;
       if (ended()) return;
     }
@@ -259,7 +265,7 @@ class RangeStreamCall final : public ServerStreamCall {
     plugin::Buffer end;  // of the message
     bool is_last = false;
     plugin::Buffer record;  // if there is room for it
-    KeptRecords share;
+    std::optional<flow::Reservation> share;
   };
   std::unique_ptr<Large> large_;  // is being sent
   mvcc::RangeQuery query_{.interval = api::Interval::all()};

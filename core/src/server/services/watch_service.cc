@@ -1,7 +1,8 @@
 // The Watch service: requests of a stream, and its way out. What watches mean: watch/hub.h.
 #include <algorithm>
 
-#include "quorate/plugin/transport_room.h"
+#include "base/mutant.h"
+#include "flow/account.h"
 #include "server/services/services.h"
 #include "watch/hub.h"
 
@@ -12,7 +13,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
  public:
   WatchCall(const NewCall& call)
       : StreamCall(call),
-        connection_(plugin::Ref<plugin::Connection>::share(call.info.connection)),
+        account_(plugin::Ref<flow::Account>::share(flow::account_of(call.info.connection))),
         stream_(std::make_unique<watch::Stream>(call.context.hub(), *this)) {}
 
   void on_request(plugin::Buffer message) override {
@@ -87,28 +88,36 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     uint64_t size = 0;
     for (const plugin::Buffer& piece : message) size += piece.size();
     count_sent(size);
+    use_grant(size);
     writer().write(message);
   }
-  bool begin(uint64_t size) override {
+  bool may_begin(uint64_t size) override {
+    if (ended() || long_message() != nullptr) return true;
+    if (late().waits_for_room) return false;
+    if (may_send({size}, grant())) return true;
+    wait_for_memory({size});
+    return false;
+  }
+  void begin(uint64_t size) override {
     if (plugin::LongMessage* message = long_message()) {
       count_sent(size);
-      message->begin(size);
-      return true;
+      return message->begin(size);
     }
-    if (!has_room_for(size)) {
-      finish(no_room(size));
-      return false;
-    }
+    release_grant();
     late().whole = wire::Writer(size);
     late().left = size;
-    return true;
+    late().whole_memory = flow::Reservation(account_.get());
+    late().whole_memory.grow(size);
   }
   void piece(const plugin::Buffer& bytes) override {
     if (ended()) return;
+    use_grant(bytes.size());
     if (plugin::LongMessage* message = long_message()) return message->piece({&bytes, 1});
     late().whole.append({bytes.chars(), bytes.size()});
     late().left -= bytes.size();
-    if (late().left == 0) Call::send(late().whole.take());
+    if (late().left != 0) return;
+    late().whole_memory = {};
+    Call::send(late().whole.take());
   }
   void fail(std::string_view why) override { finish({api::GrpcCode::kUnavailable, std::string(why)}); }
   void on_idle() override {
@@ -120,27 +129,26 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   bool has_room(uint64_t bytes) override {
     constexpr uint64_t kLittle = 4096;
     if (ended() || (late_ != nullptr && late_->waits_for_room)) return ended();
+    if (late_ != nullptr && late_->left != 0) return true;  // begin() has reserved it
     const bool is_little = bytes <= kLittle && writer().queued_bytes() <= kLittle;
-    uint64_t wanted = is_little ? bytes : bytes <= watch::kSmallResponseBytes ? kRoomForSmall : kRoomForLarge;
-    if (has_room_for(wanted)) return true;
-    late().waits_for_room = true;
-    const auto again = [this] {
-      late_->waits_for_room = false;
-      stream_->on_writable();
-    };
-    if (long_message() != nullptr) wanted = std::min(wanted, kRoomForSmall);
-    wait_for_room(wanted, again, api::RpcError(), UINT64_MAX);
+    const uint64_t wanted = is_little                             ? bytes
+                            : bytes <= watch::kSmallResponseBytes ? kRoomForSmall
+                                                                  : kRoomForLarge;
+    if (may_send({std::min(bytes, wanted), wanted}, grant())) return true;
+    const uint64_t headroom = std::min(wanted, kRoomForSmall), turn = is_little ? bytes : turn_bytes(bytes);
+    wait_for_memory({std::min(turn, long_message() != nullptr ? headroom : wanted), headroom});
     return false;
   }
+  void release_grant() override {
+    if (late_ != nullptr) late_->grant = {};
+  }
   bool takes_only_pieces() override {
-    return !ended() && !has_room_for(kRoomForLarge) && long_message() != nullptr &&
-           has_room_for(kRoomForSmall);
+    return !ended() && !would_allow(kRoomForLarge, grant()) && long_message() != nullptr &&
+           would_allow(kRoomForSmall, grant());
   }
   bool charge(int64_t bytes) override {
-    if (!connection_) return true;
-    if (plugin::Room* room = room_of(connection_.get())) room->keep(bytes);
     if (bytes > 0) stay_open();
-    return connection_->charge(bytes);
+    return !account_ || account_->adjust(flow::Use::kKept, bytes);
   }
   void on_watch_opened(std::string_view key, bool is_only, uint64_t past_revisions) override {
     owner_ = context().load().open_watch(*this, key, is_only ? nullptr : owner_);
@@ -156,7 +164,27 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
 
  private:
   void on_sent(uint64_t) override {}  // on_events() knows the key
-  void ended_now() override { stream_.reset(); }
+  void ended_now() override {
+    stream_.reset();
+    release_grant();
+    if (late_ != nullptr) late_->whole_memory = {};
+  }
+  void wait_for_memory(flow::Demand demand) {
+    late().waits_for_room = true;
+    const auto again = [this](flow::Grant granted) {
+      late_->waits_for_room = false;
+      if (!QUORATE_MUTANT(162)) late_->grant = std::move(granted);
+      stream_->on_writable();
+    };
+    reserve(demand, {}, again, flow::give_up(late_->grant));
+  }
+  const flow::Grant& grant() const {
+    static const flow::Grant none;
+    return late_ != nullptr ? late_->grant : none;
+  }
+  void use_grant(uint64_t bytes) {
+    if (late_ != nullptr && late_->grant) late_->grant.use(bytes);
+  }
   // Who does not read the answers to its requests is not asked for more of them.
   void ask_for_more() {
     if (ended()) return;
@@ -169,16 +197,19 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   static constexpr uint64_t kSendMark = 256u << 10;
   // The first is within what a connection may hold when the budget of all connections is used up.
   static constexpr uint64_t kRoomForSmall = 512u << 10, kRoomForLarge = 2u << 20;
-  plugin::Ref<plugin::Connection> connection_;
+  // The stream releases what its watchers take. A Reservation would put the call into the next size class.
+  const plugin::Ref<flow::Account> account_;
   ClientLoad::WatchOwner owner_ = nullptr;
   std::unique_ptr<watch::Stream> stream_;
   // What only a call needs whose client does not keep up, or is sent something very large.
   struct Late {
     bool paused = false;                 // not asked for more requests
     bool waits_for_room = false;         // the client has other things to read
+    flow::Grant grant;                   // after that wait, while the events are read again
     std::optional<plugin::Buffer> held;  // a request that came in the middle of a response
     wire::Writer whole;                  // such a response, where the transport needs all of it
-    uint64_t left = 0;                   // bytes that it lacks
+    flow::Reservation whole_memory;
+    uint64_t left = 0;  // bytes that it lacks
   };
   Late& late() {
     if (late_ == nullptr) late_ = std::make_unique<Late>();

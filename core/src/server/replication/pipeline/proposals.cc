@@ -38,10 +38,10 @@ MaybeError Proposals::refusal() const {
   if (admission == Admission::kStopped) return api::rpc_error(api::Error::kStopped);
   if (admission == Admission::kNoDirectory) return directory_is_gone();
   if (admission == Admission::kNoSpace) return api::rpc_error(api::Error::kNoSpace);
-  if (admission == Admission::kBusy || queued_bytes_ > parts_.max_queued_bytes ||
-      buggify("server: a write is refused for now"))
-    return api::rpc_error(api::Error::kRequestTooManyRequests);
-  return std::nullopt;
+  const bool is_busy = admission == Admission::kBusy || queued_bytes_ > parts_.max_queued_bytes;
+  if (!is_busy && !buggify("server: a write is refused for now")) return std::nullopt;
+  if (!is_busy) parts_.scheduler.schedule();  // its step wakes the postponed calls
+  return api::rpc_error(api::Error::kRequestTooManyRequests);
 }
 
 MaybeError Proposals::propose(plugin::Buffer entry, Waiter waiter, bool as_leader, const Uses& uses,

@@ -15,6 +15,7 @@
 #include <optional>
 #include <vector>
 
+#include "flow/retry_queue.h"
 #include "server/replication/leader_client.h"
 #include "server/replication/member_health.h"
 #include "server/replication/scheduler.h"
@@ -55,6 +56,8 @@ class Proposals {
   raft::Proposed propose_change(const raft::ConfChange& change, Waiter waiter);
   // Why propose() would fail now.
   MaybeError refusal() const;
+  // Calls that wait until this member is no longer too busy. Whoever may have changed that wakes them.
+  flow::RetryQueue& postponed() { return *postponed_; }
   // Those without an outcome.
   size_t size() const { return queue_.size() + waiters_.size(); }
   bool has_unsent() const { return !queue_.empty() || !to_resend_.empty(); }
@@ -84,6 +87,8 @@ class Proposals {
   std::deque<Pending> queue_;
   uint64_t queued_bytes_ = 0;
   Waiters waiters_;
+  const plugin::Ref<flow::RetryQueue> postponed_ =
+      plugin::make<flow::RetryQueue>(parts_.scheduler.executor());
   std::deque<uint64_t> to_resend_;  // ascending numbers of forwarded requests that the leader may lack
   uint64_t forwarded_bytes_ = 0;    // without a response
   uint64_t forward_after_ns_ = 0;

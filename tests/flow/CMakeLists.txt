@@ -1,0 +1,1 @@
+quorate_add_tests(flow TIMEOUT 60)
