@@ -8,6 +8,12 @@ export const QUOTA_WARNING = 0.85;
 export const MAX_LAG = 5000;
 const CONNECTION_PERCENT = 80;
 const WATCH_LAG_SECONDS = 10;
+const CALL_WAIT_SECONDS = 5;
+const WAIT_REASONS = new Map([
+  ["engine", ["the storage engine", "Check the member's disk."]],
+  ["quota", ["other writes to a prefix that is nearly full", "Raise its quota."]],
+]);
+const WAIT_FOR_MEMORY = ["memory, because a client reads slowly or not at all", "See who asks for much under Clients."];
 const PLUGIN_CALL_SECONDS = 10;
 const RIVAL_MS = 3000;
 const DAY_MS = 86_400_000;
@@ -194,6 +200,12 @@ function* checkClients(label: string, metrics: Sample[]): Generator<Finding> {
   if (lag >= WATCH_LAG_SECONDS) {
     const problem = `A watch on ${label} has been behind for ${formatCount(lag)} s.`;
     yield warning("watch-lag", problem, "Run “quoratectl top”, and see the column BEHIND.");
+  }
+  const wait = named(metrics, "quorate_longest_wait_seconds").find(({ value }) => value >= CALL_WAIT_SECONDS);
+  if (wait) {
+    const [cause = "", advice] = WAIT_REASONS.get(wait.labels.reason ?? "") ?? WAIT_FOR_MEMORY;
+    const problem = `A call to ${label} has waited ${formatCount(Math.floor(wait.value))} s for ${cause}.`;
+    yield warning("calls-wait", problem, advice);
   }
 }
 

@@ -18,6 +18,7 @@ constexpr int64_t kExpiryDays = 14;
 constexpr uint64_t kConnectionPercent = 80;
 constexpr uint64_t kWatchLagSeconds = 10;
 constexpr uint64_t kPluginCallSeconds = 10;
+constexpr uint64_t kCallWaitSeconds = 5;
 constexpr uint64_t kMaxLag = 5000;
 constexpr int64_t kDay = 86400;
 // No metric has the retention, and automatic compaction waits for all of it after each start. So these are
@@ -262,6 +263,22 @@ class Inspection {
       warn("watch-lag", member.id,
            "A watch on " + label_of(member) + " has been behind for " + to_string(report.watch_lag_s) +
                " s. Run \"quoratectl top\", and see the column BEHIND.");
+    for (const auto& [reason, seconds] : report.longest_wait_s) {
+      if (seconds < kCallWaitSeconds) continue;
+      const std::string wait =
+          "A call to " + label_of(member) + " has waited " + to_string(seconds) + " s for ";
+      if (reason == "engine")
+        warn("calls-wait", member.id, wait + "the storage engine. Check the member's disk.");
+      else if (reason == "quota")
+        warn("calls-wait", member.id,
+             wait + "other writes to a prefix that is nearly full. Raise its quota.");
+      else
+        warn("calls-wait", member.id,
+             wait +
+                 "memory, because a client reads slowly or not at all. Run \"quoratectl top\" to see who "
+                 "asks for much.");
+      return;
+    }
   }
 
   void check_access(const Member& member, const Report& report) {

@@ -149,6 +149,7 @@ Report parse_metrics(std::string_view text) {
       report.prefix_quotas[labels["prefix"]] = {sample->exact, labels["enforced"] == "true"};
     if (name == "quorate_membership_conflict")
       report.conflicts.push_back(to_uint(labels["member"], 16).value_or(0));
+    if (name == "quorate_longest_wait_seconds") report.longest_wait_s[labels["reason"]] = sample->value;
     if (name == "quorate_leader_priority") report.leader_priority = sample->value;
     if (name == "quorate_preferred_leader_wait_seconds")
       report.preferred.push_back(
