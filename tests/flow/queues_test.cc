@@ -26,8 +26,8 @@ struct Connection final : AccountOwner {
 class Queues : public testing::Test {
  protected:
   // Its end adds `name` to order_, or '!' for a failure. It holds what it gets.
-  Waiter& waiter(char name, uint64_t bytes = 0, uint64_t deadline_ns = 0) {
-    return waiters_.emplace_back(loop_, Demand{bytes}, deadline_ns,
+  Waiter& waiter(char name, uint64_t bytes = 0, uint64_t deadline_ns = 0, uint64_t headroom = 0) {
+    return waiters_.emplace_back(loop_, Demand{bytes, headroom}, deadline_ns,
                                  [this, name](std::optional<Reservation> got) {
                                    order_ += got ? name : '!';
                                    if (got) held_.push_back(std::move(*got));
@@ -35,6 +35,9 @@ class Queues : public testing::Test {
   }
   void ask(Connection& connection, char name, uint64_t bytes) {
     connection.account->push_response(waiter(name, bytes), Place::kBack);
+  }
+  void ask_for_events(Connection& connection, char name, uint64_t bytes) {
+    connection.account->push_response(waiter(name, bytes, 0, 512 * kK), Place::kBack);
   }
   const std::string& run() {
     loop_.run_until_idle();
@@ -66,6 +69,30 @@ TEST_F(Queues, LargeResponsesKeepTheirOrderAndSmallOnesPass) {
   EXPECT_EQ(run(), "a");
   held_.clear();
   EXPECT_EQ(run(), "ab");
+}
+
+TEST_F(Queues, EventsTakeTurnsWithResponsesAlthoughTheyNeedMore) {
+  BufferPool pool(loop_, {.unread_budget = 32 * kM});
+  Connection client(&pool);
+  client.account->charge(8 * kM);
+  for (const char name : {'a', 'b', 'c'}) ask(client, name, 100 * kK);
+  for (const char name : {'1', '2'}) ask_for_events(client, name, 100 * kK);
+  for (int i = 0; i < 30; ++i) {
+    client.account->charge(-100 * static_cast<int64_t>(kK));
+    loop_.advance(kSecond / 10);
+  }
+  EXPECT_EQ(order_, "a1b2c");
+}
+
+TEST_F(Queues, PausedWatchesLeaveTheirHeadroomToOtherResponses) {
+  BufferPool pool(loop_, {.unread_budget = 32 * kM});
+  Connection client(&pool);
+  client.account->charge(8 * kM - 500 * kK);
+  ask_for_events(client, 'e', 100 * kK);
+  for (const char name : {'a', 'b'}) ask(client, name, 30 * kK);
+  loop_.advance(kSecond / 2);
+  EXPECT_EQ(order_, "ab");
+  EXPECT_TRUE(client.account->may_send({30 * kK}, {}));
 }
 
 TEST_F(Queues, AGrantIsSafeFromOthers) {
@@ -208,7 +235,7 @@ TEST_F(Queues, RandomOperationsKeepTheInvariants) {
       account.charge(-static_cast<int64_t>(bytes));
     } else if (kind < 55) {
       ++reasons.at(static_cast<size_t>(account.reason_to_wait({bytes})));
-      ask(*at, 'r', bytes);
+      kind < 50 ? ask(*at, 'r', bytes) : ask_for_events(*at, 'e', bytes);
     } else if (kind < 60) {
       account.push_plan(waiter('p', bytes));
     } else if (kind < 65) {

@@ -150,7 +150,8 @@ bool Account::would_allow(uint64_t bytes, const Grant& grant) {
 
 bool Account::may_send(const Demand& demand, const Grant& grant) {
   if (grant && demand.bytes <= grant.bytes()) return is_serving();
-  if (!grant && kind_of(demand) == kLarge && !queues_[kLarge].empty()) return false;
+  const Kind kind = kind_of(demand);
+  if (!grant && kind != kSmall && (is_stuck_ ? !queues_[kind].empty() : has_large_waiters())) return false;
   return would_allow(demand.required(), grant);
 }
 
@@ -164,10 +165,11 @@ std::optional<Reservation> Account::try_plan(uint64_t bytes) {
 }
 
 bool Account::has_waiters() const {
-  return !queues_[kLarge].empty() || !queues_[kSmall].empty() || !queues_[kPlan].empty();
+  return has_large_waiters() || !queues_[kSmall].empty() || !queues_[kPlan].empty();
 }
 
 void Account::push_response(Waiter& waiter, Place place) {
+  if (!has_large_waiters()) is_stuck_ = false;
   // What can never fit is told so at once, and not after the others.
   if (is_serving() && judge(waiter.demand().required()).refusal == Refusal::kTooLarge) place = Place::kFront;
   queues_[kind_of(waiter.demand())].push(this, waiter, place);
@@ -187,10 +189,15 @@ WaitReason Account::reason_to_wait(const Demand& demand) const {
                                        : WaitReason::kConnection;
 }
 
+bool Account::may_be_served(Kind kind) const {
+  return is_serving() && !queues_[kind].empty() &&
+         (kind != rival_of(turn_) || is_stuck_ || queues_[turn_].empty());
+}
+
 std::optional<Marks> Account::serve_one() {
   Marks marks;
-  for (const Kind kind : {kSmall, kPlan, kLarge}) {
-    if (queues_[kind].empty() || !is_serving()) continue;
+  for (const Kind kind : service_order()) {
+    if (!may_be_served(kind)) continue;
     const Verdict verdict = judge_front(kind);
     Waiter& waiter = queues_[kind].front();
     if (verdict.refusal == Refusal::kTooLarge) {
@@ -198,22 +205,25 @@ std::optional<Marks> Account::serve_one() {
       return std::nullopt;
     }
     if (verdict.is_allowed()) {
-      if (kind == kLarge) reader_.throttled_reviews = 0;
+      if (kind >= kLarge) {
+        reader_.throttled_reviews = 0;
+        turn_ = rival_of(kind);
+      }
       Reservation reservation(this, kind == kPlan ? Use::kPlanned : Use::kGranted);
       reservation.grow(waiter.demand().bytes);
       waiter.finish(std::move(reservation));
       return std::nullopt;
     }
-    if (kind == kLarge) last_refusal_ = verdict.refusal;
+    if (kind >= kLarge) last_refusal_ = verdict.refusal;
     marks = rules::highest(marks, verdict.marks);
   }
   return marks;
 }
 
 bool Account::could_serve() const {
-  return is_serving() && std::ranges::any_of(std::array{kSmall, kPlan, kLarge}, [this](Kind kind) {
-           return !queues_[kind].empty() && judge_front(kind).refusal <= Refusal::kTooLarge;
-         });
+  return std::ranges::any_of(service_order(), [this](Kind kind) {
+    return may_be_served(kind) && judge_front(kind).refusal <= Refusal::kTooLarge;
+  });
 }
 
 // ---- The review
@@ -222,10 +232,10 @@ Account::Review Account::review() {
   const Limits& limits = pool_->limits();
   bool is_starved = false, is_throttled = false;
   uint64_t mark = 0;
-  for (const Kind kind : {kSmall, kLarge}) {
+  for (const Kind kind : {kSmall, kLarge, kEvents}) {
     if (queues_[kind].empty() || !is_serving()) continue;
     const auto [refusal, marks] = judge_front(kind);
-    if (marks.charged != 0) mark = marks.charged;
+    if (marks.charged != 0) mark = mark == 0 ? marks.charged : std::min(mark, marks.charged);
     const bool is_within_share = queues_[kind].front().demand().required() <= limits.fair_share;
     is_starved = is_starved || (refusal == Refusal::kTotal && is_within_share);
     is_throttled = is_throttled || (refusal == Refusal::kUnread && usage_.blocked == 0);
@@ -235,6 +245,10 @@ Account::Review Account::review() {
       is_serving() && rules::is_stalled(limits, usage_, unread_, has_progressed, is_starved);
   reader_.stalled_reviews = is_stalled ? reader_.stalled_reviews + 1 : 0;
   reader_.throttled_reviews = is_throttled ? reader_.throttled_reviews + 1 : 0;
+  // While both queues wait for a client that reads, one would take all that it frees.
+  if (has_progressed && !queues_[kLarge].empty() && !queues_[kEvents].empty()) is_stuck_ = false;
+  if (!has_progressed && usage_.blocked == 0 && has_large_waiters() && !std::exchange(is_stuck_, true))
+    on_change();
   return {reader_, mark};
 }
 

@@ -1,7 +1,7 @@
 // One connection's memory: what it holds, how its client reads, and the responses that wait (ADR 37).
 //
-// Large responses are granted in order. Small ones never wait behind them, and neither do the outlines of
-// transactions, so each kind has a queue of its own.
+// Each kind of waiter has a queue, and is granted in order. Small responses and the outlines of transactions
+// never wait behind large responses. Those take turns with watch events, which also need headroom.
 //
 // [loop] Create it with plugin::make. After close() it is inert, and its last reference may go on any thread.
 #pragma once
@@ -30,6 +30,7 @@ class Account final : public Resource, public TransportAccount {
   const Usage& usage() const { return usage_; }
   uint64_t unread() const { return unread_; }
   bool has_waiters() const;
+  bool has_large_waiters() const { return !queues_[kLarge].empty() || !queues_[kEvents].empty(); }
 
   // ---- For core
   // Whether a response may be produced now, without overtaking another. `grant`: what it has waited for.
@@ -93,11 +94,14 @@ class Account final : public Resource, public TransportAccount {
   void on_waiter_left() override { on_change(); }
 
  private:
-  enum Kind : uint8_t { kSmall, kPlan, kLarge, kKinds };  // in the order of service
+  enum Kind : uint8_t { kSmall, kPlan, kLarge, kEvents, kKinds };
   ~Account() override;
   static Kind kind_of(const Demand& demand) {
-    return demand.required() >= rules::kLargeResponse ? kLarge : kSmall;
+    return demand.required() < rules::kLargeResponse ? kSmall : demand.headroom == 0 ? kLarge : kEvents;
   }
+  static Kind rival_of(Kind kind) { return kind == kLarge ? kEvents : kLarge; }
+  std::array<Kind, kKinds> service_order() const { return {kSmall, kPlan, turn_, rival_of(turn_)}; }
+  bool may_be_served(Kind kind) const;
   bool is_serving() const { return pool_ != nullptr && !is_closing_; }
   Verdict judge(uint64_t bytes, uint64_t own_grant = 0) const;
   Verdict judge_front(Kind kind) const;
@@ -116,6 +120,9 @@ class Account final : public Resource, public TransportAccount {
   uint64_t charged_directly_ = 0, kept_directly_ = 0, planned_directly_ = 0;
   Reader reader_;
   std::array<WaitQueue, kKinds> queues_;
+  Kind turn_ = kLarge;
+  // Paused streams hold the memory that the queue whose turn it is needs, so the other need not wait for it.
+  bool is_stuck_ = false;
   Refusal last_refusal_ = Refusal::kConnection;
   bool is_closing_ = false;
 

@@ -65,7 +65,7 @@ void BufferPool::serve() {
     marks_ = refused_.empty() ? *marks : rules::highest(marks_, *marks);
     refused_.push_back(*account);
     if (account->terms().is_client && marks->charged != 0) on_shortage();
-    if (marks->unread != 0) review_soon();
+    if (account->terms().is_client && account->has_large_waiters()) review_soon();
   }
   is_posted_ = false;
   if (!ready_.empty()) serve_soon();
@@ -88,16 +88,16 @@ void BufferPool::review() {
   std::vector<plugin::Ref<Account>> stalled;
   Account* throttled = nullptr;
   rules::Rank best;
-  bool has_throttled = false, has_waiter = false;
+  bool has_large_waiters = false, needs_total = false;
   uint64_t target = rules::shortage_target(limits_, 0);
   for (Account& account : all_) {
     if (!account.terms().is_client) continue;
     const auto [reader, mark] = account.review();
-    has_waiter = has_waiter || mark != 0;
+    needs_total = needs_total || mark != 0;
     target = std::min(target, rules::shortage_target(limits_, mark));
     if (reader.stalled_reviews >= rules::kStalledReviews)
       stalled.push_back(plugin::Ref<Account>::share(&account));
-    has_throttled = has_throttled || reader.throttled_reviews != 0;
+    has_large_waiters = has_large_waiters || account.has_large_waiters();
     if (reader.throttled_reviews < rules::kThrottledReviews) continue;
     const rules::Rank rank = rules::rank_for_allowance(account.usage(), reader);
     if (throttled != nullptr && rank >= best) continue;
@@ -107,9 +107,9 @@ void BufferPool::review() {
   // A client may have paused one stream and wait for another. One at a time, because it may not read either.
   if (throttled != nullptr) throttled->raise_allowance();
 
-  is_short_ = has_waiter || (is_short_ && totals_.charged > target);
+  is_short_ = needs_total || (is_short_ && totals_.charged > target);
   if (is_short_) close_stalled(std::move(stalled), target);
-  if (is_short_ || has_throttled) review_soon();
+  if (is_short_ || has_large_waiters) review_soon();
 }
 
 void BufferPool::close_stalled(std::vector<plugin::Ref<Account>> stalled, uint64_t target) {
