@@ -733,10 +733,15 @@ TEST_F(LargeWatchTest, IsNotHeldForWhoDoesNotRead) {
 // As over transport-tcp.
 TEST_F(LargeWatchTest, IsPutTogetherWhereTheTransportNeedsItWhole) {
   auto connection = plugin::make<FakeConnection>();
+  connection->set_budget(64 << 20);
   client_ = std::make_unique<WatchClient>(rig_, connection.get());
   client_->call().takes_long = false;
   const int64_t id = create({.key = "k", .range_end = "l", .prev_kv = true});
+  connection->charge(40 << 20);  // it waits until other responses were read
   remove("k", "l");
+  settle();
+  EXPECT_FALSE(client_->call().ended || client_->has_response()) << client_->call().text;
+  connection->charge(-(40 << 20));
   expect_whole(id);
   connection->set_budget(8 << 20);  // less than it is long
   client_->create({.key = "k", .range_end = "l", .start_revision = before_ + 1, .prev_kv = true});
@@ -744,22 +749,6 @@ TEST_F(LargeWatchTest, IsPutTogetherWhereTheTransportNeedsItWhole) {
   settle();
   EXPECT_TRUE(client_->call().ended);
   EXPECT_EQ(client_->call().code, api::GrpcCode::kResourceExhausted) << client_->call().text;
-  client_ = nullptr;  // before its connection
-}
-
-TEST_F(LargeWatchTest, AWholeMessageWaitsUntilOtherResponsesWereRead) {
-  auto connection = plugin::make<FakeConnection>();
-  connection->set_budget(64 << 20);
-  client_ = std::make_unique<WatchClient>(rig_, connection.get());
-  client_->call().takes_long = false;
-  const int64_t id = create({.key = "k", .range_end = "l", .prev_kv = true});
-  connection->charge(40 << 20);
-  remove("k", "l");
-  settle();
-  EXPECT_FALSE(client_->call().ended) << client_->call().text;
-  EXPECT_FALSE(client_->has_response());
-  connection->charge(-(40 << 20));
-  expect_whole(id);
   client_ = nullptr;  // before its connection
 }
 
