@@ -31,9 +31,10 @@ class Scenario {
   Scenario(uint64_t seed, Coverage* coverage)
       : dice_(seed),
         coverage_(*coverage),
+        is_reader_short_(seed % 10 == 0),
         rig_({.seed = seed,
               .members = dice_.chance(150'000) ? 3u : 1u,
-              .transport = dice_.chance(750'000) ? "grpc" : "tcp"}) {}
+              .transport = dice_.chance(750'000) || is_reader_short_ ? "grpc" : "tcp"}) {}
 
   // What went wrong first. Empty: nothing.
   std::string run() {
@@ -100,6 +101,8 @@ class Scenario {
                         .total_budget = dice_.between(4, 16) * kM,
                         .unread_budget = 32 * kK << dice_.below(7),
                         .review_ns = review_ns_};
+    if (is_reader_short_)
+      member().buffers = {.total_budget = 4 * kM, .unread_budget = 4 * kM, .review_ns = review_ns_};
     // Otherwise pings would end the frozen connections.
     member().client_limits.keepalive_interval_ns = member().client_limits.keepalive_timeout_ns =
         600 * kSecond;
@@ -233,8 +236,10 @@ class Scenario {
 
   test::Dice dice_;
   Coverage& coverage_;
+  const bool is_reader_short_;  // the slow client alone makes memory short, and must not be closed for it
   const uint64_t rate_ = dice_.between(1500, 2500) * kK, gets_ = dice_.between(20, 50);
-  const uint64_t value_bytes_ = dice_.between(10, 30) * kK, review_ns_ = dice_.between(25, 50) * kMs;
+  const uint64_t value_bytes_ = is_reader_short_ ? 4 * kM / gets_ : dice_.between(10, 30) * kK;
+  const uint64_t review_ns_ = dice_.between(25, 50) * kMs;
   std::list<plugin::Ref<RemoteCall>> open_, streams_;
   std::vector<std::string> frozen_;
   std::deque<uint64_t> unseen_;  // when each put began whose event has not come
