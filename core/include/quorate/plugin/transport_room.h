@@ -7,7 +7,7 @@
 
 namespace quorate::plugin {
 
-// Whether the client may be given more to read. Core asks before it puts an answer together, and waits where
+// Whether the client may be given more to read. Core applies the same rules to each answer, and waits where
 // there is no room: once the bytes are there, the only way to be rid of them is to fail a call.
 //
 // [loop] Not an object of its own: lives as long as the connection.
