@@ -181,6 +181,8 @@ class Flags(unittest.TestCase):
 class Memory(MemberTest):
     """Each crowd would hold 200 MiB or more if the server took all it sends or asks for."""
     BOUND = 32 * MIB
+    # Each of up to four I/O threads has a budget of at least 2.5 MiB, and reads one whole request beyond it.
+    UPLOAD_BOUND = BOUND + 4 * 5 * MIB
     FLAGS = [f"--memory-bytes={1024 * MIB}"]  # the budgets grow with the memory
 
     def crowd(self, count, data):
@@ -202,11 +204,11 @@ class Memory(MemberTest):
             peak = max(peak, self.member.resident_bytes())
         return peak
 
-    def assert_bounded(self, name, count, data):
+    def assert_bounded(self, name, count, data, bound=BOUND):
         before = self.member.resident_bytes()
         growth = self.crowd(count, data) - before
         print(f"{name}: {count} clients, {growth / MIB:.1f} MiB")
-        self.assertLess(growth, self.BOUND)
+        self.assertLess(growth, bound)
 
     @staticmethod
     def request(route, **fields):
@@ -221,11 +223,11 @@ class Memory(MemberTest):
         return {"key": b64(b"k"), "range_end": b64(b"l")}, value
 
     def test_bodies_that_never_end(self):
-        self.assert_bounded("stalled bodies", 200, self.request("kv/put", value="A" * 2 * MIB)[:-1])
+        self.assert_bounded("stalled bodies", 200, self.request("kv/put", value="A" * 2 * MIB)[:-1], self.UPLOAD_BOUND)
 
     def test_endless_objects_in_a_stream(self):
         head = b"POST /v3/watch HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nffffffff\r\n"
-        self.assert_bounded("endless objects", 200, head + b'{"x": "' + b"x" * 4 * MIB)
+        self.assert_bounded("endless objects", 200, head + b'{"x": "' + b"x" * 4 * MIB, self.UPLOAD_BOUND)
 
     def test_unread_pipelined_responses(self):
         self.call("kv/put", key=b64(b"k"), value=b64(bytes(20_000)))
