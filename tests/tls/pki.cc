@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <map>
 #include <stdexcept>
 
@@ -69,7 +70,7 @@ void sign(const CertificateSpec& spec, X509* certificate, EVP_PKEY* key) {
 }  // namespace
 
 Credential Credential::make(const CertificateSpec& spec, const Credential* issuer) {
-  static long serial = 1000;
+  static std::atomic<long> serial = 1000;
   Credential made;
   made.key = spec.key;
   if (!made.key)
