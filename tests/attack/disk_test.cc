@@ -82,9 +82,9 @@ TEST_P(FullDisk, IsAnAnswerAndNotAnEnd) {
   UnaryCaller caller(server.connect());
   const std::string value(64 << 10, 'v');
   std::map<std::string, std::string> acknowledged;
-  auto write = [&](uint64_t n) {
+  auto write = [&](uint64_t n, Millis limit = Millis(1000)) {
     const std::string key = "k" + std::to_string(n % 40), v = value + std::to_string(n);
-    const grpc::Status status = put(caller, key, v, Millis(1000));
+    const grpc::Status status = put(caller, key, v, limit);
     if (status.ok())
       acknowledged[key] = v;
     else
@@ -92,7 +92,7 @@ TEST_P(FullDisk, IsAnAnswerAndNotAnEnd) {
     return status;
   };
   uint64_t n = 0;
-  for (; n < 60; ++n) ASSERT_TRUE(write(n).ok());
+  for (; n < 60; ++n) ASSERT_TRUE(write(n, kCallLimit).ok());
   ASSERT_TRUE(put(caller, "before", "1", kCallLimit).ok());
   disk.fill(kMiB);
   uint64_t refused = 0, late = 0;
