@@ -2,7 +2,7 @@
 find_path(ROCKSDB_INCLUDE rocksdb/db.h REQUIRED)
 find_library(ROCKSDB_LIBRARY rocksdb REQUIRED)
 quorate_add_plugin(storage-rocksdb SOURCES plugin.cc store.cc view.cc compactor.cc host_files.cc memtable.cc fast_crc.cc
-                   background_writer.cc table_loader.cc LIBRARIES ${ROCKSDB_LIBRARY})
+                   background_writer.cc level0_tables.cc table_loader.cc LIBRARIES ${ROCKSDB_LIBRARY})
 target_include_directories(storage-rocksdb SYSTEM PRIVATE ${ROCKSDB_INCLUDE})
 # One more symbol than other plugins: see fast_crc.cc.
 get_target_property(link_options storage-rocksdb LINK_OPTIONS)

@@ -34,7 +34,11 @@ class Listener final : public rocksdb::EventListener {
  public:
   explicit Listener(RocksStore* store) : store_(store) {}
   void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo& info) override {
+    store_->on_tables_changed();
     store_->on_flushed(info.largest_seqno);
+  }
+  void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    store_->on_tables_changed();
   }
   void OnTableFileCreated(const rocksdb::TableFileCreationInfo& info) override {
     if (info.status.ok()) store_->compactor().note_table(info.file_path, info.table_properties);
@@ -508,6 +512,9 @@ void RocksStore::statistics(plugin::StatisticsSink* sink) noexcept {
     const std::string label = "rocksdb.library_version",
                       version = std::to_string(ROCKSDB_MAJOR * 10000 + ROCKSDB_MINOR * 100 + ROCKSDB_PATCH);
     sink->statistic({label.data(), label.size()}, {version.data(), version.size()});
+    const std::string listings_label = "rocksdb.table_listings",
+                      listings = std::to_string(database_->level0.listings());
+    sink->statistic({listings_label.data(), listings_label.size()}, {listings.data(), listings.size()});
     for (uint32_t i = 0; i < database_->families.size(); ++i) {
       for (const char* name : kNames) {
         std::string value;

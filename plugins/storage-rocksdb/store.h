@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "compactor.h"
+#include "level0_tables.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/storage_load.h"
 #include "quorate/plugin/storage_support.h"
@@ -41,6 +42,7 @@ struct Database : plugin::SharedDatabase<rocksdb::DB, rocksdb::Snapshot> {
   // Whether anything may lie under a deleted range. Where nothing does, scans are told so: an iterator that
   // looks for such ranges ends with "ok" at a table whose first block cannot be read (RocksDB 7.8).
   std::atomic<bool> has_deleted_ranges{false};
+  Level0Tables level0;
   plugin::Status check(uint32_t keyspace) const {
     return keyspace < families.size() ? plugin::Status() : plugin::no_keyspace(keyspace);
   }
@@ -71,6 +73,7 @@ class RocksStore final : public plugin::Counted<plugin::Store>,
 
   // From RocksDB's threads.
   void on_flushed(uint64_t sequence);
+  void on_tables_changed() { database_->level0.forget(); }
   Compactor& compactor() { return compactor_; }
   void on_error(const rocksdb::Status& s);
   void on_stall(rocksdb::WriteStallCondition condition);

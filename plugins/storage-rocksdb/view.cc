@@ -57,7 +57,9 @@ class RocksView final : public plugin::Counted<plugin::ReadView> {
       std::string end(1, options.end.empty() ? kTie : kKeyPrefix);
       end.append(options.end.chars(), options.end.size);
       if (begin >= end) return Status();
-      const std::vector<Table> tables = first_tables(options.keyspace);
+      const Level0Tables::List level0 =
+          database_->level0.of(*database_->db, database_->families[options.keyspace]);
+      const std::vector<Table>& tables = *level0;
       // Who has it read ahead means to come to the end.
       if (options.reverse != 0 || options.read_ahead != 0)
         return scan_part(options, begin, end, tables, sink).status;
@@ -76,6 +78,7 @@ class RocksView final : public plugin::Counted<plugin::ReadView> {
   }
 
  private:
+  using Table = Level0Tables::Table;
   static constexpr uint64_t kMultiGet = 128;  // keys at once: bounds the memory of pinned blocks
 
   ~RocksView() override { database_->drop_snapshot(snapshot_); }
@@ -84,21 +87,6 @@ class RocksView final : public plugin::Counted<plugin::ReadView> {
   Status check(uint32_t keyspace) const {
     Status s = database_->visible();
     return s.ok() ? database_->check(keyspace) : s;
-  }
-
-  struct Table {
-    std::string begin;  // its first key
-    uint64_t number = 0;
-  };
-  // Of level 0, by their first keys.
-  std::vector<Table> first_tables(uint32_t keyspace) const {
-    rocksdb::ColumnFamilyMetaData family;
-    database_->db->GetColumnFamilyMetaData(database_->families[keyspace], &family);
-    std::vector<Table> tables;
-    for (const rocksdb::SstFileMetaData& table : family.levels.front().files)
-      tables.push_back({table.smallestkey, table.file_number});
-    std::sort(tables.begin(), tables.end(), [](const Table& a, const Table& b) { return a.begin < b.begin; });
-    return tables;
   }
 
   struct Part {
