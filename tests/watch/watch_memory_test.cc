@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "server/server.h"
 #include "support/fake_connection.h"
 #include "support/sanitizer.h"
 #include "watch/watch_client.h"
@@ -72,6 +73,32 @@ TEST_F(WatchMemory, AHundredThousandIdleWatchesTakeLessThanAKilobyteEach) {
 
 // Deletes are small and what they remove is not: what is kept for watchers a little behind has a bound in
 // bytes, not in events.
+TEST_F(WatchMemory, TheWatchesOfALargeStreamAreRemovedInSlices) {
+  start();
+  const watch::Hub& hub = *static_cast<server::Server&>(rig_.node()).replica().hub;
+  WatchClient stays(rig_), leaves(rig_);
+  stays.create({.key = "a", .range_end = "b"});
+  stays.take();
+  rig_.put("a", "old");
+  for (int i = 0; i < 5000; ++i) {
+    const std::string end = i % 2 == 0 ? "b" : "b" + std::to_string(i);
+    leaves.create({.key = "a", .range_end = end, .start_revision = i % 3 == 0 ? 1 : 0});
+  }
+  leaves.call().cancel();
+  auto put = rig_.call("/etcdserverpb.KV/Put", api::PutRequest{.key = "a", .value = "new"}, false);
+  uint64_t before = 5001;
+  for (bool more = true; more; more = rig_.executor.step()) {
+    EXPECT_LE(before - hub.watchers(), 600U);
+    before = hub.watchers();
+  }
+  EXPECT_EQ(hub.watchers(), 1U);
+  EXPECT_EQ(hub.unsynced(), 0U);
+  settle();
+  size_t events = 0;
+  while (stays.has_response()) events += stays.take().events.size();
+  EXPECT_EQ(events, 2U);
+}
+
 TEST_F(WatchMemory, WhatWasBeforeCountsAsMemory) {
   if (kSanitized) GTEST_SKIP() << "a sanitizer's allocator does not count for mallinfo2()";
   start();

@@ -87,6 +87,12 @@ Hub::Hub(const Runtime& runtime, mvcc::Store& store, const Options& options, Hea
 Hub::~Hub() {
   *alive_ = false;
   large_reads_->forget();
+  for (Ended& ended : ended_) {
+    ended.watchers.clear_and_dispose([this](Watcher* watcher) {
+      watcher->group->watchers.erase(watcher->group->watchers.iterator_to(*watcher));
+      free(watcher);
+    });
+  }
 }
 
 // ---- The index
@@ -104,6 +110,7 @@ bool Hub::has_room_for(const api::Interval& interval) const {
 }
 
 void Hub::add(Watcher& watcher, const api::Interval& interval) {
+  remove_ended(1);  // clients that keep reconnecting must not outrun the removals
   const Group& group = group_of(interval);
   if (group.watchers.empty()) long_keys_bytes_ += long_part(group.keys.bytes());
   watcher.group = &group;
@@ -130,6 +137,38 @@ void Hub::remove(Watcher& watcher) {
   // A table keeps the size that it had once.
   constexpr size_t kLarge = 4096;
   if (points_.bucket_count() > kLarge && points_.size() < points_.bucket_count() / 8) points_.rehash(0);
+}
+
+void Hub::free(Watcher* watcher) {
+  watcher->~Watcher();
+  watcher_memory_.give(watcher, sizeof(Watcher));
+}
+
+void Hub::remove_later(WatchersById watchers, StreamSink::OnClosed on_closed) {
+  ended_.push_back({std::move(watchers), std::move(on_closed)});
+  schedule_removals();
+}
+
+void Hub::remove_ended(uint32_t most) {
+  for (; most != 0 && !ended_.empty(); --most) {
+    Ended& ended = ended_.front();
+    Watcher& watcher = *ended.watchers.begin();
+    ended.watchers.erase(ended.watchers.begin());
+    if (ended.on_closed) ended.on_closed(watcher.group->keys.begin());
+    remove(watcher);
+    free(&watcher);
+    if (ended.watchers.empty()) ended_.pop_front();
+  }
+}
+
+void Hub::schedule_removals() {
+  if (ended_.empty() || std::exchange(removals_scheduled_, true)) return;
+  runtime_.executor->post([this, alive = alive_] {
+    if (!*alive) return;
+    removals_scheduled_ = false;
+    remove_ended(kRemovalsPerTurn);
+    schedule_removals();
+  });
 }
 
 // A watcher with pending events is queued once they are sent.
@@ -172,7 +211,7 @@ void Hub::replace_store(mvcc::Store& store) {
   auto resume = [&](const Group& group) {
     for (Watcher& w : group.watchers) {
       if (w.stream->is_busy() && &w.stream->large_->watcher() == &w) w.stream->large_->read();
-      if (!w.synced() || QUORATE_MUTANT(20)) continue;
+      if (w.stream == nullptr || !w.synced() || QUORATE_MUTANT(20)) continue;
       w.pending.take_back(published + 1);
       w.next = std::max(w.next, published + 1);
       unsync(w);
@@ -204,7 +243,7 @@ void Hub::publish(std::span<const mvcc::Event> events) {
     };
     match(event.key, [&](Watcher& w) {
       const bool wanted = event.revision.main >= w.next || QUORATE_MUTANT(44);
-      if (!w.synced() || !wanted) return;
+      if (w.stream == nullptr || !w.synced() || !wanted) return;
       if (!encoded) encoded = encode(event);
       offer(w, encoded, add_previous);
     });

@@ -25,6 +25,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <memory>
 #include <span>
 #include <string>
@@ -115,6 +116,10 @@ class StreamSink {
   // the stream has no other watcher. `past_revisions`: it has to read so much history.
   virtual void on_watch_opened(std::string_view key, bool is_only, uint64_t past_revisions) = 0;
   virtual void on_watch_closed(std::string_view key) = 0;
+  // The stream ends, and on_watch_closed() does not follow for its last `count` watchers. The result, unless
+  // it is empty, gets their keys later. It must work without the sink.
+  using OnClosed = std::function<void(std::string_view key)>;
+  virtual OnClosed on_watches_closed(uint64_t /*count*/) { return {}; }
   virtual void on_events(std::string_view key, uint64_t count, uint64_t bytes) = 0;
   virtual void on_behind(std::string_view key) = 0;  // see Hub::report_behind
 
@@ -175,7 +180,7 @@ class Pending {
 // 100,000 of them are a common client: each byte here counts.
 // On its group's list; among those of its stream.
 struct Watcher : GroupHook, IdHook {
-  Stream* stream = nullptr;
+  Stream* stream = nullptr;  // null: it has ended, and the hub is about to remove this
   const Group* group = nullptr;
   bool wants_puts = true, wants_deletes = true, previous = false, fragment = false, progress = false;
   bool quiet = false;          // nothing was sent since the stream's last progress tick
@@ -192,6 +197,15 @@ struct Watcher : GroupHook, IdHook {
   // It reads history that it has asked for, and has not merely fallen behind.
   bool replays() const { return lag != nullptr && next <= lag->replays_until; }
 };
+
+struct IdOf {
+  using type = int64_t;
+  type operator()(const Watcher& w) const { return w.id; }
+};
+// Most clients have a stream with one: a table of its own would cost more than that one.
+using WatchersById =
+    boost::intrusive::set<Watcher, boost::intrusive::base_hook<IdHook>, boost::intrusive::key_of_value<IdOf>,
+                          boost::intrusive::constant_time_size<false>>;
 
 // Watchers of the same keys.
 struct Group {
@@ -252,22 +266,14 @@ class Stream {
   void start_large(Watcher& watcher);
   void begin_long(const Watcher& watcher, uint64_t size, bool more);
   void end_large(int64_t next);
-  void free(Watcher* watcher);
   void drop(Watcher& watcher);
   void drop_compacted(Watcher& watcher);
   void progress_tick();
   void arm_progress();
 
-  struct IdOf {
-    using type = int64_t;
-    type operator()(const Watcher& w) const { return w.id; }
-  };
   Hub& hub_;
   StreamSink& sink_;
-  // Owned. Most clients have a stream with one: a table of its own would cost more than that one.
-  boost::intrusive::set<Watcher, boost::intrusive::base_hook<IdHook>, boost::intrusive::key_of_value<IdOf>,
-                        boost::intrusive::constant_time_size<false>>
-      watchers_;
+  WatchersById watchers_;  // owned
   // Ended by a compaction. The client cancels them as well, perhaps after it made others: their ids stay
   // taken. Null: none.
   std::unique_ptr<std::unordered_set<int64_t>> compacted_;
@@ -317,6 +323,12 @@ class Hub {
   bool has_room_for(const api::Interval& interval) const;
   void add(Watcher& watcher, const api::Interval& interval);
   void remove(Watcher& watcher);
+  void free(Watcher* watcher);
+  // Removing a watcher of a range takes microseconds, so those of a large stream go in slices.
+  static constexpr uint32_t kRemovalsPerTurn = 256;
+  void remove_later(WatchersById watchers, StreamSink::OnClosed on_closed);
+  void remove_ended(uint32_t most);
+  void schedule_removals();
   void unsync(Watcher& watcher);
   void sync(Watcher& watcher);
 
@@ -356,6 +368,12 @@ class Hub {
   BlockPool watcher_memory_, point_memory_;  // first: what is in them goes before
   std::unordered_set<Group, ByKey, ByKey, PoolAllocator<Group>> points_{PoolAllocator<Group>(&point_memory_)};
   IntervalTree<Group> ranges_;
+  struct Ended {
+    WatchersById watchers;  // owned; never empty
+    StreamSink::OnClosed on_closed;
+  };
+  std::list<Ended> ended_;
+  bool removals_scheduled_ = false;
   uint64_t watcher_count_ = 0;
   uint64_t long_keys_bytes_ = 0;
   LinkedList<Lag, &Lag::in_hub> unsynced_;

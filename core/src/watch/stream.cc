@@ -56,12 +56,23 @@ Stream::~Stream() {
   block(false);
   hub_.runtime_.executor->cancel(progress_timer_);
   int64_t cost = compacted_ == nullptr ? 0 : kIdBytes * static_cast<int64_t>(compacted_->size());
-  watchers_.clear_and_dispose([&](Watcher* watcher) {
-    cost += cost_of(*watcher->group);
-    sink_.on_watch_closed(watcher->group->keys.begin());
-    hub_.remove(*watcher);
-    free(watcher);
-  });
+  for (uint32_t i = 0; i < Hub::kRemovalsPerTurn && !watchers_.empty(); ++i) {
+    Watcher& watcher = *watchers_.begin();
+    watchers_.erase(watchers_.begin());
+    cost += cost_of(*watcher.group);
+    sink_.on_watch_closed(watcher.group->keys.begin());
+    hub_.remove(watcher);
+    hub_.free(&watcher);
+  }
+  uint64_t rest = 0;
+  for (Watcher& watcher : watchers_) {
+    cost += cost_of(*watcher.group);
+    hub_.sync(watcher);
+    watcher.pending.clear();
+    watcher.stream = nullptr;
+    ++rest;
+  }
+  if (rest != 0) hub_.remove_later(std::move(watchers_), sink_.on_watches_closed(rest));
   sink_.charge(-cost);
   if (on_dirty_list_) hub_.dirty_[dirty_at_] = nullptr;
 }
@@ -165,17 +176,12 @@ bool Stream::create(const api::WatchCreateRequest& r) {
   return true;
 }
 
-void Stream::free(Watcher* w) {
-  w->~Watcher();
-  hub_.watcher_memory_.give(w, sizeof(Watcher));
-}
-
 void Stream::drop(Watcher& w) {
   if (w.is_dirty) std::replace(dirty_.begin(), dirty_.end(), &w, static_cast<Watcher*>(nullptr));
   const int64_t cost = cost_of(*w.group);
   sink_.on_watch_closed(w.group->keys.begin());
   hub_.remove(w);
-  watchers_.erase_and_dispose(watchers_.iterator_to(w), [this](Watcher* gone) { free(gone); });
+  watchers_.erase_and_dispose(watchers_.iterator_to(w), [this](Watcher* gone) { hub_.free(gone); });
   sink_.charge(-cost);
   release_grant_if_idle();
 }

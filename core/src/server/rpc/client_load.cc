@@ -263,13 +263,25 @@ ClientLoad::WatchOwner ClientLoad::open_watch(const Call& call, std::string_view
 
 void ClientLoad::close_watch(std::string_view key, WatchOwner owner) {
   if (owner == nullptr || QUORATE_MUTANT(120)) return;
-  const auto count_down = [](auto& counts, const auto& name) {
-    if (const auto at = counts.find(name); --at->second == 0) counts.erase(at);
+  meter_.close_watch(caller_name(owner->first.first, owner->first.second), key);
+  count_down_watches(1, owner);
+}
+
+std::function<void(std::string_view)> ClientLoad::close_watches(uint64_t count, WatchOwner owner) {
+  if (owner == nullptr) return {};
+  auto close = [this, caller = owner->first](std::string_view key) {
+    meter_.close_watch(caller_name(caller.first, caller.second), key);
   };
-  const auto& [user, address] = owner->first;
-  meter_.close_watch(caller_name(user, address), key);
-  count_down(watches_of_users_, user);
-  count_down(watches_of_addresses_, address);
+  count_down_watches(count, owner);
+  return close;
+}
+
+void ClientLoad::count_down_watches(uint64_t count, WatchOwner owner) {
+  const auto count_down = [count](auto& counts, const auto& name) {
+    if (const auto at = counts.find(name); (at->second -= count) == 0) counts.erase(at);
+  };
+  count_down(watches_of_users_, owner->first.first);
+  count_down(watches_of_addresses_, owner->first.second);
   count_down(watch_owners_, owner->first);
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -80,6 +81,8 @@ class ClientLoad {
   // `owner` is what this returned for the call's other open watches, or null if it has none.
   WatchOwner open_watch(const Call& call, std::string_view key, WatchOwner owner);
   void close_watch(std::string_view key, WatchOwner owner);
+  // The limits count so many as closed at once. The result, unless it is empty, takes the key of each.
+  std::function<void(std::string_view key)> close_watches(uint64_t count, WatchOwner owner);
   void count_behind(std::string_view key, WatchOwner owner);  // for the next report
 
   load::Report report(load::Order order, bool totals);
@@ -88,6 +91,7 @@ class ClientLoad {
   void check_identities();
 
  private:
+  void count_down_watches(uint64_t count, WatchOwner owner);
   struct Waiting;
   load::Client client_of(const Call& call) const;
   bool fits_limits(const Call& call, CallUsage* usage, uint64_t bytes);

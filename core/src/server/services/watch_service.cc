@@ -157,6 +157,9 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   bool may_replay(uint64_t bytes) override { return context().load().may_replay(*this, bytes); }
   uint64_t max_replay_bytes() override { return context().load().max_replay_bytes(*this); }
   void on_watch_closed(std::string_view key) override { context().load().close_watch(key, owner_); }
+  OnClosed on_watches_closed(uint64_t count) override {
+    return context().load().close_watches(count, owner_);
+  }
   void on_events(std::string_view key, uint64_t count, uint64_t bytes) override {
     context().load().add(*this, key, {.bytes = bytes, .events = count});
   }
