@@ -108,7 +108,11 @@ class Handle final : public plugin::Counted<plugin::Store>, public plugin::Space
     *out = plugin::make<View>(disk_, generation_, expired).detach();
     return {};
   }
-  Status compact(uint32_t, ByteView, ByteView) noexcept override {
+  Status compact(uint32_t keyspace, ByteView begin, ByteView end) noexcept override {
+    const auto& map = disk_->live[keyspace];
+    const auto count =
+        std::distance(map.lower_bound(text(begin)), end.empty() ? map.end() : map.lower_bound(text(end)));
+    if (keyspace == 0) disk_->records_at_compaction.push_back(static_cast<size_t>(count));
     disk_->views_at_compaction.push_back(disk_->views);
     return {};
   }

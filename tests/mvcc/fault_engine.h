@@ -40,9 +40,10 @@ struct FaultDisk {
   uint64_t scanned = 0;  // entries
   uint32_t views = 0;    // that are open
   std::vector<uint32_t> views_at_compaction;
-  bool has_reclaimer = false;           // stores offer a SpaceReclaimer
-  std::vector<uint64_t> reclaim_calls;  // the live bytes of each
-  uint32_t reclaim_steps = 0;           // so many more calls report further work
+  std::vector<size_t> records_at_compaction;  // in each range of keyspace 0
+  bool has_reclaimer = false;                 // stores offer a SpaceReclaimer
+  std::vector<uint64_t> reclaim_calls;        // the live bytes of each
+  uint32_t reclaim_steps = 0;                 // so many more calls report further work
   plugin::Code reclaim_error = plugin::Code::kOk;
   bool expire_next_view = false;
   bool no_views = false;    // asked for one, the store answers ok and gives none

@@ -229,11 +229,15 @@ TEST_F(IndexRecordsTest, TheScrubEndsAPassInTheGivenTime) {
 TEST(Progress, IsLoggedEveryTenSecondsOfLongWork) {
   ManualExecutor executor;
   const auto log = plugin::make<LogLines>();
-  telemetry::Progress progress({&executor, nullptr, nullptr, log.get()}, "copying", "records");
+  static int calls;
+  calls = 0;
+  telemetry::Progress progress({&executor, nullptr, nullptr, log.get(), [] { ++calls; }}, "copying",
+                               "records");
   for (uint64_t second = 1; second <= 25; ++second) {
     executor.advance(kSecond);
     progress.report(second, 40);
   }
+  EXPECT_EQ(calls, 2);
   ASSERT_EQ(log->lines().size(), 2u);
   EXPECT_PRED_FORMAT2(testing::IsSubstring, R"("records":20,"done":"50%","seconds":20)", log->lines()[1]);
 }

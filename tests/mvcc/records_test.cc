@@ -162,6 +162,26 @@ TEST(Records, StateRoundTripsAndDamageIsSeen) {
   }
 }
 
+TEST(Records, TheStateBesideAPartialEntryKeepsItsBytes) {
+  std::string fixture = "QST4";
+  for (const int field : {1, 2, 3, 4, 3, 6, 7, 8, 9, 10, 11, 5})
+    fixture.append(1, static_cast<char>(field)).append(7, '\0');
+  fixture.append("\xce\xbf\x52\xeb", 4);
+  State state;
+  ASSERT_TRUE(State::decode(bytes_of(fixture), &state).ok());
+  EXPECT_TRUE(state.has_partial_entry);
+  EXPECT_EQ(state.revision, 4);
+  EXPECT_EQ(state.contents, (Contents{{7, 8, 9}, {10, 0, 11}}));
+  EXPECT_EQ(state.index_records, IndexRecords::kNone);
+  EXPECT_EQ(state.encode(), fixture);
+  for (const IndexRecords index_records : {IndexRecords::kUnusable, IndexRecords::kComplete}) {
+    state.index_records = index_records;
+    State back;
+    ASSERT_TRUE(State::decode(bytes_of(state.encode()), &back).ok());
+    EXPECT_EQ(back.index_records, index_records);
+  }
+}
+
 // Found by the fuzzer: a compaction above the current revision let the next one meet an assertion.
 TEST(Records, AStateThatNoStoreCanBeInIsRefused) {
   struct Case {

@@ -381,7 +381,7 @@ TEST(Ledger, RangesHoldWhatWasAddedAndNotRemoved) {
       batch.remove_record(RecordKey(at->first, at->second));
       there.erase(at);
     }
-    ledger.add(batch);
+    ledger.add(batch, INT64_MAX);
   }
   std::vector<Tally> expected(ledger.ranges().size());
   Tally all;

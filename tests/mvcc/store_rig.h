@@ -28,6 +28,7 @@ class StoreRig {
     options.cache_bytes = 1u << 20;
     options.write_bytes = 4096;
     options.compaction_batch = 7;
+    options.part_bytes = 1;
   }
   ~StoreRig() { drop(); }
 

@@ -135,7 +135,6 @@ TEST_F(StoreTest, AnEntryInPartsShowsAsAWhole) {
     EXPECT_EQ(rig_.store->state_hash(), rig_.hashes.back());
     EXPECT_TRUE(rig_.history({22, 0}, 1 << 20, false).events.empty());
     rig_.settle();
-    EXPECT_EQ(rig_.disk->live[0].size(), 20u) << "the engine gets nothing before the end";
     return true;
   };
   int parts = 0;

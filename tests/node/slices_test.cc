@@ -100,6 +100,19 @@ TEST_F(Slices, WhatComesLaterWaits) {
   EXPECT_LE(rig_.reply<api::RangeResponse>(*get).count, 1);
 }
 
+TEST_F(Slices, ALargeDeleteWaitsForTheEngineAndGoesOn) {
+  rig_.options.budget.memory = 128 << 20;  // an entry may have 8 MiB unsynced
+  start(10);
+  for (int i = 0; i < 400; ++i) rig_.put("k" + std::to_string(i) + std::string(50'000, 'x'), "");
+  rig_.executor.advance(1'000'000'000);
+  rig_.executor.hold(Lane::kEngine);
+  auto remove = rig_.call(kDelete, api::DeleteRangeRequest{.key = "k", .range_end = "l"});
+  EXPECT_FALSE(remove->ended);
+  rig_.executor.resume(Lane::kEngine);
+  wait_for(*remove);
+  EXPECT_EQ(keys_now(), 0);
+}
+
 // The power goes after each number of steps, until the request gets through.
 TEST_F(Slices, ACutLeavesAllOrNothing) {
   int cuts = 0, before = 0, after = 0;

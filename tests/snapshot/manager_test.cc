@@ -48,6 +48,7 @@ class Managers : public ::testing::Test {
     m.rig.create();
     SnapshotsOptions options{.engine = m.rig.engine.get(), .engine_name = engine, .store = m.rig.options};
     options.chunk_bytes = 8192;
+    if (adjust) adjust(options.store);
     options.bytes_per_second = bytes_per_second;
     Snapshots::Hooks hooks;
     hooks.store = [&m] { return m.rig.store.get(); };
@@ -128,6 +129,7 @@ class Managers : public ::testing::Test {
   uint64_t calls = 0, answers = 0;
   uint64_t lose_every = 0, damage_every = 0;
   bool cut = false;
+  std::function<void(mvcc::StoreOptions&)> adjust;  // of the stores that later members open
   uint64_t bytes_per_second = 1 << 30;
   std::map<uint64_t, std::unique_ptr<Member>> members;
 };
@@ -269,6 +271,33 @@ TEST_F(Managers, WhatTheLeaderNoLongerHasIsGivenUp) {
   executor.run_until_idle();
   EXPECT_EQ(directories(follower), std::vector<std::string>{follower.rig.current}) << "what came is deleted";
   EXPECT_EQ(leader.refused, std::vector<uint64_t>{2}) << "so that Raft asks again";
+}
+
+// The store is read between its two hooks.
+TEST_F(Managers, TheLeaderWaitsWhileAMemberReadsItsNewStore) {
+  Member& leader = start(1, "memory");
+  leader.rig.write(100);
+  const auto take = [this](uint64_t minutes) { executor.advance(minutes * 60 * kSecond); };
+  // Not wait(), which would set the clock back afterwards.
+  const auto fetch = [this](Member& member, uint64_t id) {
+    member.snapshots->fetch(offer(id));
+    while (member.snapshots->fetching())
+      if (!executor.step()) executor.clock().set(executor.next_timer());
+  };
+  uint64_t minutes_before = 25, minutes_after = 25;
+  adjust = [&](mvcc::StoreOptions& options) {
+    options.load = [&](plugin::Store*) { return take(std::exchange(minutes_before, 0)), plugin::Status(); };
+    options.accept = [&](const mvcc::Recovered&) { return take(minutes_after), plugin::Status(); };
+  };
+  Member& slow = start(2, "leveldb");
+  fetch(slow, 2);
+  EXPECT_EQ(slow.received.size(), 1u);
+  EXPECT_TRUE(leader.refused.empty());
+
+  leader.in_want.clear();
+  minutes_after = 35;  // without progress
+  fetch(start(3, "leveldb"), 3);
+  EXPECT_EQ(leader.refused, std::vector<uint64_t>{3});
 }
 
 TEST_F(Managers, WhatFailsAgainAndAgainIsTriedLessOften) {

@@ -45,6 +45,7 @@ class MemberRig {
     options.cache_bytes = 1 << 20;
     options.write_bytes = 4096;
     options.compaction_batch = 50;
+    options.compaction_follows_writes = false;  // the history makes the snapshots large
     options.is_volatile = is_volatile;
   }
 

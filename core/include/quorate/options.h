@@ -103,6 +103,12 @@ struct NodeOptions {
   uint64_t snapshot_bytes_per_second = 256u << 20;  // at which this member fetches a snapshot; 0: no limit
   // Of old log segments that a leader keeps for members that catch up; raised to the size of the data.
   uint64_t retained_log_bytes = uint64_t{2} << 30;
+
+  // Large stores.
+  // If it is below cache_bytes, the cache exceeds it only as far as the current values need.
+  uint64_t min_cache_bytes = UINT64_MAX;
+  // Compaction skips the pauses of compaction_sleep_ns where it would otherwise fall behind the writes.
+  bool compaction_follows_writes = true;
 };
 
 }  // namespace quorate

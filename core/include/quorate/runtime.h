@@ -63,6 +63,9 @@ struct Runtime {
   FileSystem* files = nullptr;
   Random* random = nullptr;
   Log* log = nullptr;
+  // Optional. Called about every ten seconds while work that grows with the data makes progress, on the
+  // thread that does it. Must not block.
+  void (*on_progress)() = nullptr;
 };
 
 }  // namespace quorate

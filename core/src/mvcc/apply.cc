@@ -53,9 +53,17 @@ void ApplyImpl::run(const std::function<void(Apply&)>& body) {
   running_ = false;
 }
 
+void ApplyImpl::run_part(const std::function<void(Apply&)>& body) {
+  is_part_ = true;
+  run(body);
+}
+
 void ApplyImpl::check_writable() const { QUORATE_ASSERT(running_, "only an apply changes anything"); }
 
 void ApplyImpl::end(Index index, Term term) {
+  if (std::exchange(is_part_, false)) {
+    for (const auto& [key, value] : std::exchange(held_meta_, {})) write_meta(key, value);
+  }
   State& state = store_.state_;
   if (std::exchange(next_sub_, 0) != 0) ++state.revision;
   state.applied = index;
@@ -136,8 +144,6 @@ int64_t ApplyImpl::remove(const api::Interval& interval,
                           const std::function<void(std::string_view, const KeyVersion&)>& deleted,
                           Walk* walk) {
   check_writable();
-  if (walk != nullptr && !interval.is_point())
-    store_.writer_.batch().expect(static_cast<uint64_t>(count(interval)));
   std::vector<KeyEntry*> doomed;
   store_.index_.scan(interval, [&](KeyEntry& entry) {
     if (walk != nullptr && !walk->step(entry.key())) return false;
@@ -179,8 +185,15 @@ void ApplyImpl::bury(KeyEntry* entry) {
 
 void ApplyImpl::set_meta(std::string_view key, std::string_view value) {
   check_writable();
-  meta_key_.assign(1, kNodeMetaPrefix).append(key);
   chain(kMeta, key, value);
+  if (is_part_)
+    held_meta_.emplace_back(key, value);
+  else
+    write_meta(key, value);
+}
+
+void ApplyImpl::write_meta(std::string_view key, std::string_view value) {
+  meta_key_.assign(1, kNodeMetaPrefix).append(key);
   if (value.empty()) {
     store_.writer_.batch().remove_meta(meta_key_);
     return;

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "mvcc/store_impl.h"
 
@@ -14,6 +16,7 @@ class ApplyImpl final : public Apply {
   ApplyImpl(StoreImpl* store, ReadPins::Pin pin)
       : store_(*store), pin_(std::move(pin)), published_(store->state_.revision) {}
   void run(const std::function<void(Apply&)>& body);
+  void run_part(const std::function<void(Apply&)>& body);
   // Publishes what was changed.
   void end(Index index, Term term);
 
@@ -39,13 +42,16 @@ class ApplyImpl final : public Apply {
   // The record of that version, for the engine and, unless it is a tombstone, the cache. Sets size and ref.
   plugin::ByteView write(const KeyValueView& kv, KeyVersion* version);
   void bury(KeyEntry* entry);
+  void write_meta(std::string_view key, std::string_view value);
   // What the entry did joins the state's hash, which is published with it: kind and bytes.
   void chain(uint32_t kind, std::string_view a, std::string_view b = {});
 
   StoreImpl& store_;
   ReadPins::Pin pin_;
   bool running_ = false;
-  int64_t published_ = 0;  // revision, before the entry
+  bool is_part_ = false;
+  std::vector<std::pair<std::string, std::string>> held_meta_;  // of the parts, for the entry's last batch
+  int64_t published_ = 0;                                       // revision, before the entry
   int64_t next_sub_ = 0;
   uint64_t hash_ = 0;
   std::string meta_key_;

@@ -22,7 +22,8 @@ void StoreImpl::compact(Apply& apply, int64_t revision) {
   if (!compaction_began_ns_) {
     compaction_began_ns_ = writer_.stopwatch().monotonic_ns();
     compaction_progress_.emplace(runtime_, "removing compacted records", "records");
-    compaction_removed_ = 0;
+    compaction_removed_ = removals_owed_ = 0;
+    writer_.ledger().forget_removed();
   }
   schedule_compaction(0);
 }
@@ -79,10 +80,20 @@ void StoreImpl::compaction_slice() {
          (!superseded_.empty() && superseded_.front().due <= state_.compacted) ||
          (!buried_.empty() && buried_.front().due <= state_.compacted);
   if (more)
-    schedule_compaction(options_.compaction_pause_ns *
+    schedule_compaction(pause_after_slice(dropped >= most) *
                         (buggify("mvcc: a compaction takes a break", 500'000) ? 100 : 1));
   else
     compaction_done();
+}
+
+// At a fixed pace, compaction would never end under enough writes. It does not hurry an engine that is
+// behind.
+uint64_t StoreImpl::pause_after_slice(bool was_full) {
+  if (!options_.compaction_follows_writes || !was_full || removals_owed_ < options_.compaction_batch ||
+      writer_.kept_bytes() > options_.unsynced_bytes)
+    return options_.compaction_pause_ns;
+  removals_owed_ -= options_.compaction_batch;
+  return 0;
 }
 
 uint32_t StoreImpl::remove_records(std::deque<Doomed>* records, uint32_t most) {
@@ -168,8 +179,7 @@ void StoreImpl::begin_engine_compaction(int64_t compacted) {
 }
 
 // An engine cannot be told to stop halfway, and all of it may take minutes: so it is given one range of
-// revisions after the other. They are equally wide, not equally large: where most of the data is of few
-// revisions, one of them takes most of the time.
+// revisions after the other, each with about as many records.
 void StoreImpl::compact_next_range() {
   writer_.with_engine([this](EngineWriter::Handle handle) {
     if (handle.get() == nullptr)
@@ -177,34 +187,30 @@ void StoreImpl::compact_next_range() {
     EngineCompaction& compaction = engine_compactions_.front();
     if (compaction.range == 0) {
       if (!compaction.wanted()) return end_engine_compaction({});
-      compaction.revision = state_.revision;
       compaction.began_ns = writer_.stopwatch().monotonic_ns();
-      compaction.ranges = 1 + static_cast<int64_t>(writer_.disk_size() / options_.engine_range);
+      compaction.borders =
+          writer_.ledger().borders(1 + writer_.disk_size() / options_.engine_range, state_.revision);
     }
     scrub_.release_view();
     struct Job {
       EngineWriter::Handle handle;
-      RecordKey begin, end;
-      bool is_first, is_last;
+      RecordKey begin, end;  // empty: open
+      bool is_last;
       plugin::Status status;
     };
-    auto border = [&](int64_t range) {
-      return RecordKey({compaction.revision / compaction.ranges * range, 0}, false);
-    };
-    const int64_t range = compaction.range++;
+    const std::vector<int64_t>& borders = compaction.borders;
+    const size_t range = compaction.range++;
+    const bool is_last = range == borders.size();
     auto job = std::make_shared<Job>(Job{std::move(handle),
-                                         border(range),
-                                         border(range + 1),
-                                         range == 0,
-                                         compaction.range == compaction.ranges,
+                                         range == 0 ? RecordKey() : RecordKey({borders[range - 1], 0}, false),
+                                         is_last ? RecordKey() : RecordKey({borders[range], 0}, false),
+                                         is_last,
                                          {}});
     runtime_.executor->offload(
         Lane::kBulk,
         [job] {
           plugin::Store& engine = *job->handle.get();
-          job->status =
-              engine.compact(kRecordsKeyspace, job->is_first ? plugin::ByteView() : job->begin.view(),
-                             job->is_last ? plugin::ByteView() : job->end.view());
+          job->status = engine.compact(kRecordsKeyspace, job->begin.view(), job->end.view());
           if (job->status.ok() && job->is_last) job->status = engine.compact(kMetaKeyspace, {}, {});
         },
         guarded([this, job] {

@@ -7,6 +7,7 @@
 #include "base/buggify.h"
 #include "base/mutant.h"
 #include "mvcc/index/index_records.h"
+#include "mvcc/partial_entry.h"
 #include "runtime/posix_pins.h"
 #include "telemetry/log.h"
 
@@ -249,6 +250,7 @@ plugin::Status EngineWriter::open_for_writing(State* state, bool* fresh, bool re
   if (status.ok()) status = open_engine(&store_);
   if (!status.ok()) return status;
   status = read_state(store_.get(), state, fresh);
+  if (status.ok()) status = remove_partial_entry(runtime_, store_.get(), state);
   if (status.ok()) status = convert(state, *fresh, rebuild_index_records);
   if (!status.ok()) return status;
   index_records_ = state->index_records;
@@ -267,7 +269,15 @@ plugin::Status EngineWriter::open_for_writing(State* state, bool* fresh, bool re
 
 void EngineWriter::hold() {
   flush();
-  held_ = was_held_ = true;
+  held_ = true;
+  held_entry_ = entry_state_.applied + 1;
+}
+
+void EngineWriter::split() {
+  if (filling_->records().empty()) return;
+  if (filling_->bytes() < limits_.part_bytes && !buggify("mvcc: an entry spans batches", 500'000)) return;
+  seal_batch();
+  start_write();
 }
 
 void EngineWriter::end_entry(const State& state) {
@@ -295,13 +305,17 @@ void EngineWriter::changed() {
 }
 
 void EngineWriter::seal() {
-  if (!dirty_ || held_) return;
+  if (dirty_ && !held_) seal_batch();
+}
+
+void EngineWriter::seal_batch() {
   dirty_ = false;
   runtime_.executor->cancel(std::exchange(seal_timer_, 0));
   State state = entry_state_;
   state.batch = filling_->number();
   if (QUORATE_MUTANT(27)) state.applied = state.applied - 1;
-  ledger_.add(*filling_);
+  state.has_partial_entry = held_ && !QUORATE_MUTANT(165);
+  ledger_.add(*filling_, state.revision);
   state.contents = ledger_.contents();
   state.index_records = index_records_;
   filling_->has_index_records = index_records_ == IndexRecords::kComplete;
@@ -310,9 +324,21 @@ void EngineWriter::seal() {
   kept_bytes_ += filling_->bytes();
   Revision newest = kept_.empty() ? Revision() : kept_.back().newest;
   if (!filling_->records().empty()) newest = filling_->records().back().revision;
-  if (was_held_) largest_held_ = std::max(largest_held_, filling_->bytes());
-  kept_.push_back({std::move(filling_), Phase::kSealed, newest, std::exchange(was_held_, false)});
+  kept_.push_back({std::move(filling_), Phase::kSealed, newest, held_entry_});
   filling_ = std::make_unique<WriteBatch>(state.batch + 1);
+  if (held_entry_) count_held();
+  if (!held_) held_entry_ = Index();
+}
+
+void EngineWriter::count_held() {
+  largest_held_ = 0;
+  Index entry;
+  uint64_t bytes = 0;
+  for (const Slot& slot : kept_) {
+    if (std::exchange(entry, slot.held) != slot.held) bytes = 0;
+    bytes += slot.batch->bytes();
+    if (entry) largest_held_ = std::max(largest_held_, bytes);
+  }
 }
 
 void EngineWriter::flush() {
@@ -501,23 +527,16 @@ void EngineWriter::release(size_t count) {
   if (count == 0) return;
   Index index = kept_[count - 1].batch->last_index;
   if (QUORATE_MUTANT(57) && count < kept_.size()) index = kept_[count].batch->last_index;
+  const bool was_paused = must_pause_parts();
   for (; count > 0; --count) {
     kept_bytes_ -= kept_.front().batch->bytes();
-    if (kept_.front().held) free_later(std::move(kept_.front().batch));
     kept_.pop_front();
   }
+  if (largest_held_ != 0) count_held();
+  if (was_paused && !must_pause_parts() && events_.on_parts_may_go_on) events_.on_parts_may_go_on();
   if (limits_.is_volatile || index <= synced_index_) return;
   synced_index_ = index;
   if (events_.on_synced) events_.on_synced(index);
-}
-
-// A batch of a large entry: to free a hundred megabytes would keep the loop for tens of milliseconds.
-void EngineWriter::free_later(std::unique_ptr<WriteBatch> batch) {
-  runtime_.executor->offload(
-      Lane::kBulk, [batch = std::move(batch)]() mutable { batch.reset(); }, [] {});
-  largest_held_ = 0;
-  for (const Slot& slot : kept_)
-    if (slot.held && slot.batch) largest_held_ = std::max(largest_held_, slot.batch->bytes());
 }
 
 void EngineWriter::refresh_disk_size(Task done) {
@@ -559,7 +578,9 @@ void EngineWriter::refresh_statistics() {
 
 void EngineWriter::set_state(EngineState state, std::string why) {
   why_ = std::move(why);
+  const bool was_paused = must_pause_parts();
   if (std::exchange(state_, state) == state) return;
+  if (was_paused && events_.on_parts_may_go_on) events_.on_parts_may_go_on();
   if (events_.on_engine) events_.on_engine(state_, why_);
 }
 
@@ -716,10 +737,10 @@ bool EngineWriter::find(Revision revision, plugin::ByteView* record) const {
   return at != kept_.end() && at->batch->find(revision, record);
 }
 
-int64_t EngineWriter::kept_from() const {
+Revision EngineWriter::kept_from() const {
   for (const Slot& slot : kept_)
-    if (!slot.batch->records().empty()) return slot.batch->records().front().revision.main;
-  return filling_->records().empty() ? INT64_MAX : filling_->records().front().revision.main;
+    if (!slot.batch->records().empty()) return slot.batch->records().front().revision;
+  return filling_->records().empty() ? Revision{INT64_MAX, 0} : filling_->records().front().revision;
 }
 
 // ---- The end
@@ -738,6 +759,11 @@ plugin::Status EngineWriter::close() {
   }
   const uint64_t last = filling_->number() - 1;
   if (status.ok() && !poisoned_ && !limits_.is_volatile && last > synced_number_) status = store_->sync(last);
+  // So that an older release can open the engine after a clean stop.
+  if (status.ok() && !poisoned_ && held_) {
+    status = read_state(store_.get(), &state, &fresh);
+    if (status.ok()) status = remove_partial_entry(runtime_, store_.get(), &state);
+  }
   plugin::Status closed = store_->close();
   if (poisoned_) return plugin::Status(plugin::Code::kIo, "the engine had failed: " + why_);
   return status.ok() ? closed : status;

@@ -69,20 +69,30 @@ class EngineWriter {
   // Blocking; after the loop has ended and all offloaded work has been done or dropped.
   plugin::Status close();
 
-  // ---- Filling. Records of an entry, then end_entry(): an entry never spans two batches.
+  // ---- Filling. Records of an entry, then end_entry(). Only hold() lets an entry span batches.
   WriteBatch& batch() { return *filling_; }
   void end_entry(const State& state);
-  // The entry that begins now comes in parts: a batch of its own stays open until end_entry(), whoever wants
-  // to flush. If that never comes, the log has the entry.
+  // The entry that begins now comes in parts. Its batch stays open until split() or end_entry(), whoever
+  // wants to flush. If the end never comes, the log has the entry, and close() or the next start removes its
+  // records.
   void hold();
+  // Between two parts: seals the batch if it is large. REQUIRES: it has no change of a meta record.
+  void split();
+  // As in Store.
+  bool must_pause_parts() const {
+    return state_ == EngineState::kHealthy && largest_held_ >= limits_.unsynced_bytes;
+  }
   // The end of changes that belong to no entry (compaction).
   void end_changes();
 
   // ---- Reading what is kept.
   bool find(Revision revision, plugin::ByteView* record) const;
-  // The first main revision that is surely in the kept batches with everything after it; INT64_MAX: none
-  // kept.
-  int64_t kept_from() const;
+  // The first record that is kept; so are all later ones, and the engine has all earlier ones. INT64_MAX as
+  // its main revision: none.
+  Revision kept_from() const;
+  bool keeps_batches_after(uint64_t number) const {
+    return (kept_.empty() ? filling_ : kept_.front().batch)->number() <= number + 1;
+  }
   // Calls visit(const WriteBatch::Kept&) for each kept record from there on, ascending, until it answers
   // false.
   template <typename F>
@@ -163,7 +173,7 @@ class EngineWriter {
     std::unique_ptr<WriteBatch> batch;
     Phase phase = Phase::kSealed;
     Revision newest;  // of the records up to and including this batch
-    bool held = false;
+    Index held;       // the entry in parts whose records it has; 0: none
   };
   struct Job;
   class EventSink;
@@ -197,6 +207,8 @@ class EngineWriter {
     return limits_.sync_entries != 0 && to > from && to.value - from.value >= limits_.sync_entries;
   }
   void seal();
+  void seal_batch();
+  void count_held();
   void start_write();
   void on_written(Job& job);
   void await_written(bool waits_for_space, UniqueFunction<void(bool written)> done);
@@ -205,7 +217,6 @@ class EngineWriter {
   void sync_written(Task done);
   void on_durable(uint64_t number);
   void release(size_t count);
-  void free_later(std::unique_ptr<WriteBatch> batch);
   void fail(const plugin::Status& status);
   void set_state(EngineState state, std::string why);
   uint64_t space_needed() const;  // before a full disk is worth another attempt
@@ -230,10 +241,10 @@ class EngineWriter {
   State entry_state_;      // as of the last entry
   bool dirty_ = false;     // the filling batch is worth sealing
   bool held_ = false;      // and has a part of an entry
-  bool was_held_ = false;  // and had
+  Index held_entry_;       // the entry in parts of which it has one, or the end; 0: none
   std::deque<Slot> kept_;  // ascending numbers
   uint64_t kept_bytes_ = 0;
-  uint64_t largest_held_ = 0;    // of them
+  uint64_t largest_held_ = 0;    // of them, the most that one entry in parts has
   uint64_t written_number_ = 0;  // the last batch that the engine has
   uint64_t synced_number_ = 0;
   Index synced_index_;

@@ -4,6 +4,7 @@
 #include "base/buggify.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
+#include "mvcc/partial_entry.h"
 #include "mvcc/read/parallel_hash.h"
 #include "mvcc/read/revision_set.h"
 #include "mvcc/store_impl.h"
@@ -87,7 +88,9 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
                                "the record of " + describe(revision) + " fails its checksum");
       return 0;
     }
-    found_ += tally_of(revision, tombstone);
+    last_read_ = revision;
+    if (revision.main <= in_view_.revision || !in_view_.has_partial_entry)
+      found_ += tally_of(revision, tombstone);
     if (counts(revision, tombstone)) add_record(revision, key, record);
     return 1;
   }
@@ -190,6 +193,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
               status_ = plugin::Status(plugin::Code::kInvalid, "nothing has been applied yet");
             if (status_.ok()) status_ = EngineWriter::open_view(handle_.get(), &view_);
             if (status_.ok()) status_ = EngineWriter::open_view(handle_.get(), &frozen_.view);
+            if (status_.ok()) frozen_.view = hide_partial_entry(std::move(frozen_.view), &frozen_.state);
           },
           store_.guarded([self, this] {
             handle_ = EngineWriter::Handle();
@@ -234,16 +238,19 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
           handle_ = EngineWriter::Handle();
           if (!wanted) return give_up();
           if (again && ++tries_ < kMaxTries) return read_engine();
-          if (engine_lags_ && status_.ok() && damage_.ok() && !add_kept()) return start_over();
+          if (!everything_ && status_.ok() && damage_.ok() && !add_kept()) return start_over();
           finish(damage_.ok() ? status_ : damage_);
         }));
   }
 
-  // What the engine had no space for. False: it has taken some of that since, which is kept no more.
+  // What the view lacked, because the engine had no space or was reopened. False: it has taken some of that
+  // since, which is kept no more.
   bool add_kept() {
-    if (in_view_ >= result_.revision) return true;
-    if (store_.writer_.kept_from() > in_view_ + 1) return false;
-    store_.writer_.scan({in_view_ + 1, 0}, [this](const WriteBatch::Kept& kept) {
+    if (in_view_.revision >= result_.revision) return true;
+    if (!store_.writer_.keeps_batches_after(in_view_.batch)) return false;
+    const Revision from =
+        std::max<Revision>({in_view_.revision + 1, 0}, {last_read_.main, last_read_.sub + 1});
+    store_.writer_.scan(from, [this](const WriteBatch::Kept& kept) {
       if (kept.revision.main > result_.revision) return false;
       if (!counts(kept.revision, kept.tombstone)) return true;
       add_record(kept.revision, RecordKey(kept.revision, kept.tombstone).view(), kept.record());
@@ -279,8 +286,9 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       std::string begin = last_key_.empty() ? std::string() : last_key_ + '\0';
       if (begin.empty() && keyspace_ == kMetaKeyspace) begin = kStateKey;  // after the index records
       options.begin = bytes_of(begin);
-      RecordKey end({result_.revision + 1, 0}, false);
-      if (!everything_) options.end = end.view();
+      RecordKey end({(everything_ ? in_view_.revision : result_.revision) + 1, 0}, false);
+      if (!everything_ || (in_view_.has_partial_entry && keyspace_ == kRecordsKeyspace))
+        options.end = end.view();
       options.read_ahead = step_limit_ / 8;  // the last of it is read in vain
       options.fill_cache = 0;
       status = view_->scan(options, this);
@@ -293,12 +301,10 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
 
   // Who reads all records sees, too, whether one is missing.
   plugin::Status expect_all(plugin::ReadView* view) {
-    State state;
     bool fresh = false;
-    plugin::Status status = EngineWriter::read_state(view, &state, &fresh);
-    in_view_ = state.revision;
-    if (!everything_ && state.revision <= result_.revision && state.contents)
-      expected_ = state.contents->records;
+    plugin::Status status = EngineWriter::read_state(view, &in_view_, &fresh);
+    if (!everything_ && in_view_.revision <= result_.revision && in_view_.contents)
+      expected_ = in_view_.contents->records;
     return status;
   }
 
@@ -342,7 +348,8 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   uint32_t tries_ = 0;
   bool started_ = false;
   bool engine_lags_ = false;  // for want of space
-  int64_t in_view_ = 0;       // the revision up to which the engine's view has all
+  State in_view_;
+  Revision last_read_;
   EngineWriter::Handle handle_;
   // Of a frozen state.
   UniqueFunction<void(const plugin::Status&, Store::Frozen)> frozen_done_;

@@ -94,6 +94,12 @@ RecordCache::Moved RecordCache::take_over(RecordCache& other) {
   return moved;
 }
 
+void RecordCache::set_budget(uint64_t bytes) {
+  budget_ = bytes;
+  evict_for(0);
+  while (!spares_.empty() && mapped_ + spares_.size() * slab_size_ > budget_) spares_.pop_back();
+}
+
 void RecordCache::evict_for(uint64_t size) {
   while (mapped_ + size > budget_ || slabs_.size() > std::max(kMaxSlabNumbers, 2 * (budget_ / kPage)))
     evict_oldest();

@@ -71,6 +71,8 @@ class RecordCache {
   void release_spares() { spares_.clear(); }
   uint64_t bytes() const { return mapped_; }  // what the cache occupies, without spare slabs
   uint64_t budget() const { return budget_; }
+  // Ends views as add() does. The slabs keep the size that the first budget gave them.
+  void set_budget(uint64_t bytes);
 
   // While one exists no memory is given back: views stay valid.
   class Pin {

@@ -15,6 +15,8 @@ constexpr uint32_t kStateFormat = 0x32545351;     // "QST2"
 constexpr uint32_t kOldStateFormat = 0x31545351;  // "QST1": without contents
 // "QST3". Releases that would leave index records stale do not know it, and refuse the engine.
 constexpr uint32_t kIndexedStateFormat = 0x33545351;
+// "QST4". Releases that would take the records of a partial entry for damage refuse the engine.
+constexpr uint32_t kPartialStateFormat = 0x34545351;
 
 // Field numbers of mvccpb.KeyValue (kv.proto).
 enum Field : uint32_t { kKey = 1, kCreate = 2, kMod = 3, kVersion = 4, kValue = 5, kLease = 6 };
@@ -22,7 +24,8 @@ enum Field : uint32_t { kKey = 1, kCreate = 2, kMod = 3, kVersion = 4, kValue = 
 constexpr size_t kOldStateSize = 4 + 6 * 8 + kChecksumSize;
 constexpr size_t kStateSize = kOldStateSize + 5 * 8;
 constexpr size_t kIndexedStateSize = kStateSize + 8;
-constexpr uint64_t kHasContents = 1, kIndexIsComplete = 2;  // the flags of QST3
+constexpr uint64_t kHasContents = 1, kIndexIsComplete = 2;  // the flags of QST3 and QST4
+constexpr uint64_t kHasNoIndex = 4;                         // of QST4 only
 
 void store_be64(uint64_t v, uint8_t* into) {
   v = __builtin_bswap64(v);
@@ -214,22 +217,28 @@ bool open_record(plugin::ByteView key, plugin::ByteView stored, plugin::ByteView
 }
 
 std::string State::encode() const {
-  const bool indexed = index_records != IndexRecords::kNone;
-  std::string out(indexed ? kIndexedStateSize : contents ? kStateSize : kOldStateSize, '\0');
+  const bool has_flags = index_records != IndexRecords::kNone || has_partial_entry;
+  std::string out(has_flags ? kIndexedStateSize : contents ? kStateSize : kOldStateSize, '\0');
   auto* begin = reinterpret_cast<uint8_t*>(out.data());
-  std::memcpy(begin, indexed ? &kIndexedStateFormat : contents ? &kStateFormat : &kOldStateFormat, 4);
+  const uint32_t format = has_partial_entry ? kPartialStateFormat
+                          : has_flags       ? kIndexedStateFormat
+                          : contents        ? kStateFormat
+                                            : kOldStateFormat;
+  std::memcpy(begin, &format, 4);
   uint8_t* p = begin + 4;
   for (uint64_t v : {batch, applied.value, applied_term.value, static_cast<uint64_t>(revision),
                      static_cast<uint64_t>(compacted), state_hash})
     p = store_le64(v, p);
-  if (contents || indexed) {
+  if (contents || has_flags) {
     const Contents c = contents.value_or(Contents());
     for (uint64_t v : {c.records.count, c.records.mains, c.records.digest, c.meta.count, c.meta.digest})
       p = store_le64(v, p);
   }
-  if (indexed)
-    p = store_le64(
-        (contents ? kHasContents : 0) | (index_records == IndexRecords::kComplete ? kIndexIsComplete : 0), p);
+  if (has_flags)
+    p = store_le64((contents ? kHasContents : 0) |
+                       (index_records == IndexRecords::kComplete ? kIndexIsComplete : 0) |
+                       (index_records == IndexRecords::kNone ? kHasNoIndex : 0),
+                   p);
   store_checksum(crc32c(begin, out.size() - kChecksumSize), p);
   return out;
 }
@@ -237,7 +246,7 @@ std::string State::encode() const {
 size_t State::encoded_size(plugin::ByteView begin) {
   uint32_t format = 0;
   if (begin.size >= 4) std::memcpy(&format, begin.data, 4);
-  if (format == kIndexedStateFormat) return kIndexedStateSize;
+  if (format == kIndexedStateFormat || format == kPartialStateFormat) return kIndexedStateSize;
   return format == kStateFormat ? kStateSize : format == kOldStateFormat ? kOldStateSize : 0;
 }
 
@@ -264,11 +273,13 @@ plugin::Status State::decode(plugin::ByteView bytes, State* out) {
       p = load_le64(p, v);
   }
   out->index_records = IndexRecords::kNone;
+  out->has_partial_entry = std::memcmp(bytes.data, &kPartialStateFormat, 4) == 0;
   if (size == kIndexedStateSize) {
     uint64_t flags = 0;
     load_le64(p, &flags);
     if ((flags & kHasContents) == 0) out->contents.reset();
     out->index_records = (flags & kIndexIsComplete) != 0 ? IndexRecords::kComplete : IndexRecords::kUnusable;
+    if (out->has_partial_entry && (flags & kHasNoIndex) != 0) out->index_records = IndexRecords::kNone;
   }
   out->revision = static_cast<int64_t>(revision);
   out->compacted = static_cast<int64_t>(compacted);

@@ -96,6 +96,7 @@ struct State {
   uint64_t state_hash = 0;
   std::optional<Contents> contents;  // of the engine; none: written by a version that kept no such tally
   IndexRecords index_records = IndexRecords::kNone;  // of this engine alone: never in a snapshot
+  bool has_partial_entry = false;                    // likewise; see partial_entry.h
 
   static constexpr int64_t kMaxRevision = INT64_MAX / 2;  // of a state that is read: more than any life needs
   std::string encode() const;

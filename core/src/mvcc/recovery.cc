@@ -190,6 +190,7 @@ plugin::Status Recovery::load_records() {
   telemetry::Progress progress(store_.runtime_, "loading the index of keys", "records");
   do {
     progress.report(store_.writer_.ledger().contents().records.count, state.contents ? records : 0);
+    if (store_.options_.on_open_step) store_.options_.on_open_step();
     Runs next = next_runs();
     std::vector<Task> tasks;
     if (!read.empty())
@@ -276,10 +277,12 @@ void RecoveryRun::read(plugin::ReadView* view) {
   items.reserve(most_);  // what a vector leaves behind while it grows would be as much again
   versions.reserve(most_);
   std::string begin = begin_.key;
-  std::string end(to_ == 0 ? std::string_view() : chars_of(RecordKey({to_, 0}, false).view()));
+  // An engine that is open for reading only still has the records of a partial entry.
+  const int64_t to = to_ == 0 && state_.has_partial_entry ? state_.revision + 1 : to_;
+  std::string end(to == 0 ? std::string_view() : chars_of(RecordKey({to, 0}, false).view()));
   if (reads_index_records()) {
     begin.insert(0, kIndexPrefix);
-    end.insert(0, to_ == 0 ? kIndexEnd : kIndexPrefix);
+    end.insert(0, to == 0 ? kIndexEnd : kIndexPrefix);
   }
   plugin::ScanOptions options;
   options.keyspace = reads_index_records() ? kMetaKeyspace : kRecordsKeyspace;

@@ -94,6 +94,7 @@ class Scrub::Part final : public plugin::ReadSink {
   std::vector<uint64_t> digests;
   State state;  // that the first view holds
   uint64_t steps = 0;
+  uint64_t step_ns = 0;  // that the last one took
   plugin::Status status;
   std::string damage;  // of an entry that is there
   std::string index_damage;
@@ -109,6 +110,7 @@ class Scrub::Part final : public plugin::ReadSink {
     if (s.ok()) s = EngineWriter::read_state(view_.get(), &current, &fresh);
     if (!s.ok()) return s;
     if (steps == 0) state = current;
+    partial_revision_ = current.has_partial_entry ? current.revision + 1 : 0;
     compares_index_ = !is_meta_ && current.index_records == IndexRecords::kComplete;
     if (current.batch >= state.batch) return s;
     return plugin::Status(plugin::Code::kViewExpired, "the engine was reopened at an earlier batch");
@@ -158,8 +160,10 @@ class Scrub::Part final : public plugin::ReadSink {
     } else {
       const Tally tally = tally_of(revision, tombstone);
       const auto range = static_cast<size_t>((revision.main - first) / width);
-      found[range] += tally;
-      digests[range] += digest_of(tally, value);
+      if (revision.main != partial_revision_) {
+        found[range] += tally;
+        digests[range] += digest_of(tally, value);
+      }
       index_record_.clear();
       if (compares_index_ && append_index_record(key, record, &index_record_))
         expected_index_.add(key, bytes_of(index_record_));
@@ -179,6 +183,7 @@ class Scrub::Part final : public plugin::ReadSink {
   std::string next_key_, end_key_;
   plugin::Ref<plugin::ReadView> view_;
   uint64_t cost_ = 0;
+  int64_t partial_revision_ = 0;  // of the view; the ledger does not count its records yet
   bool compares_index_ = false;
   IndexSum expected_index_;  // of this step
   std::string index_record_;
@@ -232,7 +237,12 @@ void Scrub::step() {
     if (lease.get() == nullptr || part_ == nullptr) return rest(interval_ns_);
     auto handle = std::make_shared<EngineWriter::Handle>(std::move(lease));
     runtime_.executor->offload(
-        Lane::kBulk, [handle, part = part_] { part->read(handle->get()); },
+        Lane::kBulk,
+        [handle, part = part_, &clock = writer_.stopwatch()] {
+          const uint64_t began_ns = clock.monotonic_ns();
+          part->read(handle->get());
+          part->step_ns = clock.monotonic_ns() - began_ns;
+        },
         [this, handle, part = part_, alive] {
           *handle = EngineWriter::Handle();
           if (!alive.expired()) on_read(part);
@@ -256,6 +266,7 @@ std::shared_ptr<Scrub::Part> Scrub::next_part() const {
 void Scrub::on_read(const std::shared_ptr<Part>& part) {
   if (part != part_) return rest(interval_ns_);  // it was given up meanwhile
   stride_ = part->stride;
+  busy_ns_ += part->step_ns;
   if (part->more && part->status.ok()) return rest(part->is_meta() ? 0 : step_interval_ns());
   part_.reset();
   if (part->status.ok()) {
@@ -317,8 +328,11 @@ void Scrub::advance(const Part& part) {
   }
   next_ = 0;
   const uint64_t now = runtime_.executor->clock().monotonic_ns();
-  pass_began_ns_ = std::max(now + std::max<uint64_t>(part.steps, 1) * interval_ns_,
-                            pass_began_ns_ + kStepsOfPass * interval_ns_);
+  // An engine may step over millions of deleted entries in a store that has hardly any records.
+  constexpr uint64_t kRestPerWork = 100, kMaxIntervals = 300;
+  const uint64_t pass_ns = std::clamp(std::exchange(busy_ns_, 0) * kRestPerWork, kStepsOfPass * interval_ns_,
+                                      kMaxIntervals * interval_ns_);
+  pass_began_ns_ = std::max(now + std::max<uint64_t>(part.steps, 1) * interval_ns_, pass_began_ns_ + pass_ns);
   rest(pass_began_ns_ - now);
 }
 

@@ -78,6 +78,7 @@ class Scrub {
   int64_t next_ = 0;            // main revision: where the next part begins
   int64_t stride_ = INT64_MAX;  // revisions of a step
   uint64_t pass_began_ns_ = 0;
+  uint64_t busy_ns_ = 0;  // in this pass
 };
 
 }  // namespace quorate::mvcc

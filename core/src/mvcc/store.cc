@@ -1,5 +1,7 @@
 #include "mvcc/store.h"
 
+#include <algorithm>
+
 #include "base/assert.h"
 #include "mvcc/apply.h"
 #include "mvcc/mend.h"
@@ -24,7 +26,7 @@ StoreImpl::StoreImpl(Runtime runtime, plugin::Engine* engine, std::string direct
              [this](int64_t from, int64_t to, Scrub::Mended done) {
                std::make_shared<Mend>(this, from, to, std::move(done))->start();
              }),
-      cache_(store_options.cache_bytes),
+      cache_(std::min(store_options.cache_bytes, store_options.min_cache_bytes)),
       cold_(runtime.executor, &writer_, options_.cold_read_bytes),
       slices_(std::make_shared<Slices>(runtime.executor)),
       turns_(std::make_shared<Turns>(runtime.executor, kOrders)),
@@ -72,8 +74,10 @@ plugin::Status Store::open(Runtime runtime, plugin::Engine* engine, std::string 
     *recovered = {};
     status = store->recover(true, recovered, &bad_index_records);
   }
-  if (status.ok()) *out = std::move(store);
-  return status;
+  if (!status.ok()) return status;
+  store->size_cache();
+  *out = std::move(store);
+  return {};
 }
 
 void StoreImpl::forget_events() {
@@ -83,9 +87,22 @@ void StoreImpl::forget_events() {
   if (events_.capacity() > kUsual) events_.shrink_to_fit();
 }
 
+// The cache holds records in the order of their writes, so superseded ones lie between the live ones. A
+// budget that ignored the size of the live data would be filled with history.
+void StoreImpl::size_cache() {
+  constexpr uint64_t kPerLiveByte = 3;
+  if (options_.min_cache_bytes >= options_.cache_bytes) return;
+  const uint64_t budget = cache_.budget();
+  const uint64_t wanted =
+      std::clamp(kPerLiveByte * index_.live_record_bytes(), options_.min_cache_bytes, options_.cache_bytes);
+  // Not for every small delete, since mapping a slab again is costly.
+  if (wanted > budget || wanted < budget - budget / 16) cache_.set_budget(wanted);
+}
+
 std::span<const Event> StoreImpl::apply(Index index, Term term, const std::function<void(Apply&)>& body) {
   QUORATE_ASSERT(index > state_.applied, "entries are applied in order, each once");
   forget_events();
+  size_cache();
   apply_->run(body);
   apply_->end(index, term);
   in_parts_ = false;
@@ -93,9 +110,10 @@ std::span<const Event> StoreImpl::apply(Index index, Term term, const std::funct
 }
 
 std::span<const Event> StoreImpl::apply_part(const std::function<void(Apply&)>& body) {
-  if (!in_parts_) writer_.hold();
+  in_parts_ ? writer_.split() : writer_.hold();
   forget_events();
-  apply_->run(body);
+  size_cache();
+  apply_->run_part(body);
   in_parts_ = true;
   return events_;
 }

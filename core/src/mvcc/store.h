@@ -270,6 +270,12 @@ struct StoreOptions {
   Clock* stopwatch = nullptr;                        // times work for them; null: the executor's clock
   uint32_t worker_threads = 0;                       // of Lane::kEncode; 0: the loop copies records
   uint64_t cold_read_bytes = 2u << 20;               // that are read from the engine at a time
+  // If it is below cache_bytes, the cache exceeds it only as far as the live records need.
+  uint64_t min_cache_bytes = UINT64_MAX;
+  uint64_t part_bytes = 2u << 20;         // an entry in parts starts another batch after so many bytes ...
+  uint64_t unsynced_bytes = 128u << 20;   // ... and pauses while so many are not synced; above sync_bytes
+  bool compaction_follows_writes = true;  // it skips pauses, to remove twice what is superseded meanwhile
+  std::function<void()> on_open_step;     // optional; open() has read some more records
 };
 
 // What writes to the engine meet. Below kFailed the store goes on: batches are kept, reads answered, and the
@@ -292,6 +298,7 @@ class Store {
     UniqueFunction<void(const std::string& what)> on_damage;
     // The scrub has found some revisions as they should be: to be compared with other members'.
     UniqueFunction<void(const Proof&)> on_proof;
+    UniqueFunction<void()> on_parts_may_go_on;  // must_pause_parts() is no longer true
   };
 
   // Blocking; before the loop runs, or on a helper thread: then nobody else may use the
@@ -310,11 +317,14 @@ class Store {
   virtual std::span<const Event> apply(Index index, Term term, const std::function<void(Apply&)>& body) = 0;
   // A part of the apply of the next entry, for what would stop the loop for too long as a whole. Other turns
   // of the loop may follow, and further parts; apply() is the last one. Until then everybody else sees the
-  // state before the entry, and the engine gets nothing of it: a store that is closed has not applied it.
+  // state before the entry, and a store that is closed, or opened after a crash, has not applied it.
   // `body` is given the same Apply each time. The events of this part, as above, are of a revision that is
   // not published.
   virtual std::span<const Event> apply_part(const std::function<void(Apply&)>& body) = 0;
   virtual bool in_parts() const = 0;  // such an entry has begun
+  // The engine is behind: the next part should wait, so that the entry's memory stays bounded. Not while the
+  // engine has failed or lacks space, since a delete may be the cure.
+  virtual bool must_pause_parts() const = 0;
   // Whether apply() answers events, as it does at first. Where nobody watches they would be a copy of every
   // change for nothing.
   virtual void collect_events(bool collect) = 0;
@@ -342,7 +352,7 @@ class Store {
                     Walk* walk = nullptr) const = 0;
   // Every live key that is attached to a lease, in key order: what the lessor is rebuilt from after open().
   virtual void for_each_leased(const std::function<void(std::string_view key, int64_t lease)>&) const = 0;
-  // Inside an apply this also finds what that apply has put.
+  // The record of a version, if it is in memory.
   virtual bool hot(const KeyVersion&, Record* record) = 0;
   // The records of these versions, in order. An absent one (compacted meanwhile) comes as an empty Record.
   using Fetched = mvcc::Fetched;

@@ -12,6 +12,7 @@
 #include "mvcc/index/key_index.h"
 #include "mvcc/read/cold_reader.h"
 #include "mvcc/read/read_pins.h"
+#include "mvcc/read/recent_counts.h"
 #include "mvcc/read/recent_ranges.h"
 #include "mvcc/reclaim_timer.h"
 #include "mvcc/record_cache.h"
@@ -66,11 +67,13 @@ class StoreImpl final : public Store {
 
   // In recovery.cc. *bad_index_records: the error is theirs, so another store that rebuilds them may succeed.
   plugin::Status recover(bool rebuild_index_records, Recovered* out, bool* bad_index_records);
+  void size_cache();
   Events take_events() { return writer_.take_events(); }
 
   std::span<const Event> apply(Index index, Term term, const std::function<void(Apply&)>& body) override;
   std::span<const Event> apply_part(const std::function<void(Apply&)>& body) override;
   bool in_parts() const override { return in_parts_; }
+  bool must_pause_parts() const override { return writer_.must_pause_parts(); }
   void collect_events(bool collect) override { collect_events_ = collect; }
   Index applied() const override { return state_.applied; }
   int64_t revision() const override { return state_.revision; }
@@ -155,9 +158,8 @@ class StoreImpl final : public Store {
   struct EngineCompaction {
     UniqueFunction<bool()> wanted;
     UniqueFunction<void(plugin::Status)> done;
-    int64_t range = 0;  // the next one, of:
-    int64_t ranges = 1;
-    int64_t revision = 0;  // the last one when it began
+    size_t range = 0;              // the next one
+    std::vector<int64_t> borders;  // between the ranges
     uint64_t began_ns = 0;
   };
   void begin_engine_compaction(int64_t compacted);
@@ -192,10 +194,14 @@ class StoreImpl final : public Store {
   uint64_t mean_record_size() const { return logical_size_ / (index_.entries() + superseded_.size() + 1); }
 
   // compaction.cc
-  void superseded(KeyEntry* entry, int64_t due) { superseded_.push_back({due, entry}); }
+  void superseded(KeyEntry* entry, int64_t due) {
+    superseded_.push_back({due, entry});
+    if (compaction_began_ns_) removals_owed_ += 2;
+  }
   void buried(KeyEntry* entry, int64_t due);
   void schedule_compaction(uint64_t delay_ns);
   void compaction_slice();
+  uint64_t pause_after_slice(bool was_full);
   bool compact_one(int64_t limit, uint32_t* dropped);
   uint32_t remove_records(std::deque<Doomed>* records, uint32_t most);  // from the engine; returns how many
   void compaction_done();
@@ -217,6 +223,7 @@ class StoreImpl final : public Store {
   KeyIndex index_;
   RecordCache cache_;
   RecentRanges recent_ranges_;
+  RecentCounts recent_counts_;
   ColdReader cold_;
   ReadPins pins_;
   std::shared_ptr<Slices> slices_;
@@ -246,6 +253,7 @@ class StoreImpl final : public Store {
   std::optional<uint64_t> compaction_began_ns_;  // of the one that is under way
   std::optional<telemetry::Progress> compaction_progress_;
   uint64_t compaction_removed_ = 0;  // records
+  uint64_t removals_owed_ = 0;       // that it makes without a pause
   std::vector<std::pair<int64_t, Task>> when_scrubbed_;
   std::deque<EngineCompaction> engine_compactions_;  // the first is under way
 };

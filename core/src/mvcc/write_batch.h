@@ -10,20 +10,13 @@
 
 namespace quorate::mvcc {
 
-// The changes of one or more whole entries, with the bytes they refer to: kept until the engine has synced
-// them, and readable meanwhile. Built on the loop; once sealed it is only read, by any thread.
+// The changes of one or more entries, or of a part of one, with the bytes they refer to: kept until the
+// engine has synced them, and readable meanwhile. Built on the loop; once sealed it is only read, by any
+// thread.
 class WriteBatch {
  public:
   explicit WriteBatch(uint64_t number) : number_(number) {}
 
-  // So many records will follow: what grows by doubling would copy all that is there, in one turn of the
-  // loop.
-  void expect(uint64_t records) {
-    constexpr uint64_t kOthers = 1024;  // what else the entry may do, and the state behind it
-    if (records <= records_.size()) return;
-    operations_.reserve(operations_.size() + records + kOthers);
-    records_.reserve(records_.size() + records + kOthers);
-  }
   // A record of `size` bytes; the caller fills them in before the next call, then calls seal_record().
   uint8_t* add_record(Revision revision, bool tombstone, size_t size);
   // The same in memory that `owner` keeps: `size` bytes and kChecksumSize more.

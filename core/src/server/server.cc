@@ -81,6 +81,7 @@ mvcc::Store::Events Server::store_events() {
       if (!replica_.halted()) repair_.on_damage(what + " (storage-" + replica_.options.engine_name + ")");
     });
   };
+  events.on_parts_may_go_on = [this] { replica_.scheduler->schedule(); };
   events.on_proof = [this](const mvcc::Proof& proof) { repair_.on_proof(proof); };
   events.on_engine = [this](mvcc::EngineState state, const std::string& why) {
     const char* what = state == mvcc::EngineState::kHealthy   ? "the storage engine works again"

@@ -56,6 +56,7 @@ Status read_head(ByteView body, Head* out) {
   if (body.size < state || body.size - state > kMaxMembersBytes)
     return damaged("head has " + std::to_string(body.size) + " bytes");
   if (Status s = State::decode({body.data, state}, &out->state); !s.ok()) return s;
+  if (out->state.has_partial_entry) return damaged("head describes a partly applied entry");
   out->members.assign(body.chars() + state, body.size - state);
   return {};
 }

@@ -23,6 +23,7 @@ class Progress {
  private:
   Log* log_;
   Clock* clock_;
+  void (*on_progress_)();
   std::string_view message_, unit_;
   uint64_t began_ns_, logged_ns_;
 };

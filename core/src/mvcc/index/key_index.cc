@@ -169,6 +169,7 @@ KeyEntry* KeyIndex::put(std::string_view key, const KeyVersion& v) {
 }
 
 KeyEntry* KeyIndex::put(Path& path, std::string_view key, const KeyVersion& v) {
+  if (!v.tombstone) live_record_bytes_ += v.record_size;
   if (!path.found) {
     KeyEntry* entry = new_entry(key, v);
     insert(path, entry);
@@ -176,7 +177,8 @@ KeyEntry* KeyIndex::put(Path& path, std::string_view key, const KeyVersion& v) {
   }
   KeyEntry* entry = path.leaf->entries[path.slot];
   bool was_live = entry->live();
-  push_old(entry);
+  if (was_live) live_record_bytes_ -= entry->record_size;
+  push_old(entry, v.tombstone);
   entry->set_newest(v);
   if (was_live != entry->live()) {
     set_live(path.leaf, path.slot, entry->live());

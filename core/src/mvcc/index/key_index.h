@@ -90,6 +90,7 @@ class KeyIndex {
                 std::optional<std::string>* resume = nullptr) const;
 
   uint64_t live() const { return live_; }
+  uint64_t live_record_bytes() const { return live_record_bytes_; }
   uint64_t entries() const { return entries_; }
   uint64_t bytes() const { return bytes_; }  // memory of entries, chains and nodes
   // What is kept for entries and chains, used or not.
@@ -171,7 +172,7 @@ class KeyIndex {
   // key_index_memory.cc
   KeyEntry* new_entry(std::string_view key, const KeyVersion& v);
   void free_entry(KeyEntry* entry);
-  void push_old(KeyEntry* entry);
+  void push_old(KeyEntry* entry, bool is_last);  // `is_last`: no further one is expected
   void pop_oldest(KeyEntry* entry);
   static int64_t next_main(const KeyEntry* entry) {
     const OldVersions& older = *entry->older;
@@ -231,6 +232,7 @@ class KeyIndex {
   void* root_ = nullptr;  // a Leaf when height_ is 0
   uint32_t height_ = 0;
   uint64_t live_ = 0;
+  uint64_t live_record_bytes_ = 0;
   uint64_t entries_ = 0;
   uint64_t bytes_ = 0;
 

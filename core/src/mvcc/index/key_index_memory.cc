@@ -45,15 +45,15 @@ void KeyIndex::free_entry(KeyEntry* entry) {
   --entries_;
 }
 
-void KeyIndex::push_old(KeyEntry* entry) {
+void KeyIndex::push_old(KeyEntry* entry, bool is_last) {
   OldVersions* older = entry->older;
   if (older == nullptr || older->end == older->capacity) {
     uint32_t held = older == nullptr ? 0 : older->end - older->begin;
     // Room at the front is reused once it is half of the chain: pushing stays O(1) on average.
-    if (older != nullptr && older->begin >= older->capacity / 2) {
+    if (older != nullptr && older->begin != 0 && older->begin >= older->capacity / 2) {
       std::memmove(older->at(0), older->at(older->begin), held * sizeof(OldVersion));
     } else {
-      uint32_t capacity = held == 0 ? kFirstChain : held * 2;
+      uint32_t capacity = held != 0 ? held * 2 : is_last ? 1 : kFirstChain;
       auto* bigger = static_cast<OldVersions*>(allocate(chain_size(capacity)));
       bigger->capacity = capacity;
       if (held != 0) std::memcpy(bigger->at(0), older->at(older->begin), held * sizeof(OldVersion));

@@ -1,19 +1,21 @@
 // The past, for watchers that are behind.
 #include <algorithm>
 
+#include "base/mutant.h"
 #include "mvcc/store_impl.h"
 
 namespace quorate::mvcc {
 
-// Events of [from, kept) come from the engine, later ones from the kept batches, which hold whole revisions:
-// one call answers from one of the two, and the next goes on where it ended. No view needs to be pinned with
-// the batches.
+// Events before the kept batches come from the engine, later ones from those batches. One call answers from
+// one of the two, unless a revision lies in both, and the next goes on where it ended. No view needs to be
+// pinned with the batches.
 class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_this<HistoryOp> {
  public:
   HistoryOp(StoreImpl* store, Revision from, int64_t to, uint64_t max_bytes, bool with_previous,
             UniqueFunction<void(Store::History)> done)
       : store_(*store),
         next_(from),
+        resume_(from),
         compacted_(store->state_.compacted),
         expected_(std::max(from, Revision{kFirstRevision, 0})),
         to_(to),
@@ -24,14 +26,16 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   }
 
   void start() {
-    int64_t kept = store_.writer_.kept_from();
-    if (next_.main < kept) {
-      to_ = std::min(to_, kept - 1);
+    Revision kept = store_.writer_.kept_from();
+    if (QUORATE_MUTANT(167)) kept.sub = 0;
+    if (resume_ < kept) {
+      if (resume_.main < kept.main) to_ = std::min(to_, kept.main - 1);
+      engine_end_ = kept;
       pin_ = store_.pin_reads(next_.main);
       read_engine();
       return;
     }
-    store_.writer_.scan(next_, [this](const WriteBatch::Kept& record) {
+    store_.writer_.scan(resume_, [this](const WriteBatch::Kept& record) {
       return add(record.revision, record.tombstone, record.record());
     });
     finish(damage_);
@@ -132,9 +136,11 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
             handle_ = EngineWriter::Handle();
             const bool has_more = std::exchange(is_paused_, false) && status_.ok();
             if (has_more || (status_.code() == plugin::Code::kViewExpired && ++tries_ < kMaxTries))
-              read_engine();
-            else
-              finish(damage_.ok() ? status_ : damage_);
+              return read_engine();
+            if (!status_.ok() || !damage_.ok() || within_ || engine_end_.main > to_)
+              return finish(damage_.ok() ? status_ : damage_);
+            resume_ = engine_end_;  // in the middle of a revision
+            start();
           }));
     });
   }
@@ -146,8 +152,8 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
     plugin::Ref<plugin::ReadView> view;
     plugin::Status status = EngineWriter::open_view(handle_.get(), &view);
     if (!status.ok()) return status;
-    RecordKey begin(last_.main == 0 ? next_ : Revision{last_.main, last_.sub + 1}, false);
-    RecordKey end({to_ + 1, 0}, false);
+    RecordKey begin(std::max(resume_, Revision{last_.main, last_.sub + 1}), false);
+    RecordKey end(std::min(engine_end_, Revision{to_ + 1, 0}), false);
     plugin::ScanOptions options;
     options.keyspace = kRecordsKeyspace;
     options.begin = begin.view();
@@ -187,6 +193,8 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   uint64_t pause_at_ns_ = 0;
   bool is_paused_ = false;
   const Revision next_;
+  Revision resume_;          // nothing before it is still to be read
+  Revision engine_end_;      // what was kept when the engine was asked
   const int64_t compacted_;  // at the start; what is pinned stays, whatever is compacted later
   Revision expected_;        // or the next one's first
   int64_t to_;

@@ -123,7 +123,7 @@ void Cursor::measure(UniqueFunction<void(const RangeTotals&)> done) {
   if (refused_ != ReadError::kNone) return measured(refused_, {});
   only_count_ = query_.count_only;
   // Between two entries the index knows the number; within one the keys are looked at.
-  if (only_count_) return position_.sub == 0 ? count() : look();
+  if (only_count_) return position_.sub == 0 ? begin_count() : look();
   if (listed_) return make_list();
   look();
 }
@@ -150,9 +150,7 @@ void Cursor::look() {
     if (list_.full()) return sort();
     go_on([this] { look(); });
   } else if (enough && !is_measured_) {
-    totals_.count = 0;
-    rest_ = query_.interval;
-    count();
+    begin_count();
   } else {
     looked();
   }
@@ -179,13 +177,31 @@ bool Cursor::consider(KeyEntry& entry) {
   return position_.sub != 0 && !is_measured_;
 }
 
-void Cursor::count() {
+void Cursor::begin_count() {
+  totals_.count = 0;
+  rest_ = query_.interval;
+  const RecentCounts::Count* known = store_.recent_counts_.find(totals_.read_revision, query_.interval);
+  if (known == nullptr) return count(1);
+  totals_.count = known->keys;
+  if (known->begin == begin_) return looked();
+  resume_ = known->begin;
+  rest_ = api::Interval::of(resume_, begin_);
+  count(-1);
+}
+
+// Adds the keys of rest_ to the count, or subtracts them.
+void Cursor::count(int64_t sign) {
   std::optional<std::string> resume;
-  totals_.count += store_.index_.count(rest_, totals_.read_revision, kCountSlice, &resume);
-  if (!resume) return looked();
-  resume_ = std::move(*resume);
-  rest_ = query_.interval.rest(resume_);
-  go_on([this] { count(); });
+  totals_.count += sign * store_.index_.count(rest_, totals_.read_revision, kCountSlice, &resume);
+  if (resume) {
+    resume_ = std::move(*resume);
+    rest_ = rest_.rest(resume_);
+    return go_on([this, sign] { count(sign); });
+  }
+  // At the current revision a count costs little.
+  if (totals_.read_revision < totals_.current_revision)
+    store_.recent_counts_.remember(totals_.read_revision, query_.interval, totals_.count);
+  looked();
 }
 
 void Cursor::looked() {

@@ -53,7 +53,8 @@ class Cursor final : public ReadOp, public RangeCursor {
 
   void look();
   bool consider(KeyEntry& entry);
-  void count();
+  void begin_count();
+  void count(int64_t sign);
   void looked();
   void add(const FoundKey& found);
   void measured(ReadError error, std::string text);

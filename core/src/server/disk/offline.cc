@@ -172,6 +172,7 @@ class OfflineMember : server::StoppedMember {
     if (!needs.slices)
       return applier.apply(entry.index, entry.term, entry.data, false, 0, &outcome), Status();
     while (true) {
+      while (store_->must_pause_parts()) env_.turn();
       const Progress progress =
           applier.apply_slice(entry.index, entry.term, entry.data, false, &outcome, [](auto) {});
       if (progress == Progress::kDone) return {};

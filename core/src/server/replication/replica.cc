@@ -55,6 +55,9 @@ mvcc::StoreOptions Replica::store_options() const {
                          .compaction_batch = options.compaction_batch_limit,
                          .compaction_pause_ns = options.compaction_sleep_ns,
                          .scrub_interval_ns = kScrubIntervalNs};
+  out.min_cache_bytes = options.min_cache_bytes;
+  out.unsynced_bytes = options.budget.unsynced_writes() / 2;  // the engine's buffers fill meanwhile, too
+  out.compaction_follows_writes = options.compaction_follows_writes;
   out.index_records = options.keeps_index_records();
   out.worker_threads = options.worker_threads;
   out.cold_read_bytes = options.budget.long_responses(options.worker_threads);

@@ -209,6 +209,7 @@ void SnapshotFetch::write_next() {
         is_here_ = true;
         events_ = parts_.hooks.store_events();
         parts_.runtime.executor->cancel(std::exchange(timer_, 0));
+        report_opening();
         work(
             Lane::kRead, [this] { return open_store(); }, [this] { compare(); });
       });
@@ -237,9 +238,21 @@ Status SnapshotFetch::open_store() {
   const std::string path = parts_.directory.path(directory_);
   mvcc::StoreOptions options = parts_.options.store;
   options.checks_values = true;
+  options.on_open_step = [flag = has_opened_more_] { *flag = true; };
   if (options.is_volatile) options.load = snapshot::load_kept(parts_.runtime.files, path, true);
   return mvcc::Store::open(parts_.runtime, parts_.options.engine, path, parts_.options.engine_options,
                            options, std::move(events_), &store_, &recovered_);
+}
+
+// The leader waits for install_ns after a member's last request. So while the store is being read, this asks
+// for a chunk past the end now and then, which leaders of every release refuse at no cost.
+void SnapshotFetch::report_opening() {
+  timer_ = 0;
+  if (over_) return;
+  if (has_opened_more_->exchange(false)) ask(next_write_);
+  timer_ = parts_.runtime.executor->at(now() + parts_.options.patience_ns / 2, [weak = weak_from_this()] {
+    if (auto self = weak.lock()) self->report_opening();
+  });
 }
 
 // What the engine gives back must be what the leader's holds.

@@ -7,6 +7,7 @@
 // blocks runs on helper lanes, one piece at a time.
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <memory>
 #include <set>
@@ -55,6 +56,7 @@ class SnapshotFetch : public std::enable_shared_from_this<SnapshotFetch> {
   void write_next();
   plugin::Status check_head() const;
   plugin::Status open_store();
+  void report_opening();
   void compare();
   void finish(const plugin::Status& status);
   void clean_up();
@@ -73,6 +75,8 @@ class SnapshotFetch : public std::enable_shared_from_this<SnapshotFetch> {
   mvcc::Store::Events events_;
   std::unique_ptr<mvcc::Store> store_;
   mvcc::Recovered recovered_;
+  // The store keeps its options, and so outlives this with a reference to it.
+  const std::shared_ptr<std::atomic<bool>> has_opened_more_ = std::make_shared<std::atomic<bool>>();
   telemetry::Progress progress_{parts_.runtime, "receiving a snapshot", "records"};
 
   uint64_t stream_ = 0;  // 0: the head has not come

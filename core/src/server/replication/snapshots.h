@@ -49,7 +49,7 @@ struct SnapshotsOptions {
   uint64_t bytes_per_second = 128ull << 20;  // that a follower asks for at most; 0: no limit
   uint64_t patience_ns = 60'000'000'000;     // without progress: a transfer is given up, a view let go
   uint64_t resume_ns = 300'000'000'000;      // the same once it has begun, when there is work to lose
-  uint64_t install_ns = 1'800'000'000'000;   // for a member that has everything to open and install it
+  uint64_t install_ns = 1'800'000'000'000;   // and once the member has everything, and opens it
   uint64_t chunk_bytes = 1 << 20;
 };
 

@@ -83,6 +83,7 @@ void ApplyQueue::run(uint64_t yielded_ns) {
   const uint64_t last_response = responses_ + (buggify("server: answers leave one by one") ? 1 : group);
   while (fetch_id_ == 0 && !has_yielded_ && !parts_.scheduler.stop_error()) {
     if (sliced_) {
+      if (parts_.store->must_pause_parts()) break;
       apply_slice();
       continue;
     }
