@@ -26,6 +26,7 @@
 #include "host/loader/guarded_engine.h"
 #include "host/loader/loader_seal.h"
 #include "host/log/crash_report.h"
+#include "host/net/descriptors.h"
 #include "host/proxy/gateway.h"
 
 namespace quorate::host {
@@ -152,6 +153,7 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
   add_tls_options(*config, plugins);
   add_jwt_options(*config, plugins);
   if (!config->check_only && migrate_to.empty()) {
+    add_open_files_option(raise_open_file_limit(), config->memory_bytes, &plugins->storage.request);
     log->write(plugin::LogLevel::kInfo, kCaller, "starting quorate",
                json_fields({{"version", QUORATE_VERSION}, {"git-sha", QUORATE_GIT_SHA}}));
   }

@@ -216,7 +216,8 @@ class Run {
     auth_ = HostAuthBackend::make(executor_.get(), auth);
     NodeEnvironment environment;
     environment.auth = auth_.get();
-    environment.runtime = {executor_.get(), &machine().files, &machine().random, log_};
+    environment.runtime = {executor_.get(), &machine().files, &machine().random, log_,
+                           extend_systemd_timeout};
     environment.engine = engine_.get();
     environment.engine_capabilities = plugins_.engine_capabilities();
     environment.stopwatch = &machine().clock;

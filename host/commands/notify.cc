@@ -28,4 +28,6 @@ bool notify_systemd(const std::string& state) {
   return sent == static_cast<ssize_t>(state.size());
 }
 
+void extend_systemd_timeout() { notify_systemd("EXTEND_TIMEOUT_USEC=600000000"); }
+
 }  // namespace quorate::host

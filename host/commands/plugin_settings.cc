@@ -1,8 +1,26 @@
 #include "host/commands/plugin_settings.h"
 
+#include <algorithm>
+
+#include "host/net/descriptors.h"
 #include "quorate/plugin/options.h"
 
 namespace quorate::host {
+
+namespace {
+
+// Another engine's options may mean anything.
+bool has_known_options(const PluginRequest& engine) {
+  return engine.name == "rocksdb" || engine.name == "leveldb";
+}
+
+}  // namespace
+
+void add_open_files_option(uint64_t limit, uint64_t memory_bytes, PluginRequest* engine) {
+  const auto is_open_files = [](const auto& option) { return option.first == "open_files"; };
+  if (!has_known_options(*engine) || std::ranges::any_of(engine->options, is_open_files)) return;
+  engine->options.emplace_back("open_files", std::to_string(engine_files_for(limit, memory_bytes)));
+}
 
 std::vector<std::string> unworkable_settings(const PluginsConfig& plugins, uint64_t memory_bytes) {
   std::vector<std::string> problems;
@@ -11,8 +29,7 @@ std::vector<std::string> unworkable_settings(const PluginsConfig& plugins, uint6
                        ": peer.transport: transport-http cannot call other members, so a cluster would elect "
                        "no leader; name transport-grpc or transport-tcp");
   const PluginRequest& engine = plugins.storage.request;
-  // Another engine's options may mean anything.
-  if (engine.name != "rocksdb" && engine.name != "leveldb") return problems;
+  if (!has_known_options(engine)) return problems;
   for (const auto& [name, value] : engine.options) {
     uint64_t bytes = 0;
     plugin::OptionTable sizes;

@@ -31,7 +31,8 @@ class DataLoader {
   DataLoader(const NodeOptions& node, const EngineChoice& engine, LogSink* log, bool is_dry_run,
              const Progress& progress = {})
       : node_(node), log_(log), is_dry_run_(is_dry_run), executor_(loop_options()) {
-    environment_.runtime = {&executor_, &machine().files, &machine().random, lasting(log->named("core"))};
+    environment_.runtime = {&executor_, &machine().files, &machine().random, lasting(log->named("core")),
+                            extend_systemd_timeout};
     environment_.turn = [this] { executor_.turn(true); };
     environment_.new_sha256 = new_sha256;
     environment_.engine = engine;
@@ -84,7 +85,7 @@ class DataLoader {
     const uint64_t now = machine().clock.monotonic_ns();
     if (phase == logged_phase_ && now - logged_at_ < kProgressIntervalNs) return;
     logged_at_ = now;
-    notify_systemd("EXTEND_TIMEOUT_USEC=600000000");  // or a long import is killed, and begun again, for ever
+    extend_systemd_timeout();
     logged_phase_ = phase;
     log_->write(
         LogLevel::kInfo, kCaller, "progress",

@@ -317,8 +317,14 @@ Status read_times(Config* config) {
 // Too large a cache is no error: it fills only with data, and the same flags may serve machines of several
 // sizes.
 void read_cache(Config* config) {
-  if (config->memory_bytes == 0) config->memory_bytes = available_memory();
-  if (const uint64_t given = config->values.number("memory-bytes"); given != 0) config->memory_bytes = given;
+  if (config->memory_bytes == 0) {
+    config->memory_bytes = available_memory();
+    config->has_memory_limit = config->memory_bytes == cgroup_memory_limit();
+  }
+  if (const uint64_t given = config->values.number("memory-bytes"); given != 0) {
+    config->memory_bytes = given;
+    config->has_memory_limit = true;
+  }
   config->node.budget.memory = config->memory_bytes;
   const std::string memory = std::to_string(config->memory_bytes);
   uint64_t& cache = config->node.cache_bytes;
@@ -330,6 +336,13 @@ void read_cache(Config* config) {
     config->notices.push_back({Notice::Level::kInfo,
                                "reduced the default cache size to a quarter of the memory limit",
                                {{"cache-bytes", std::to_string(cache)}, {"memory", memory}}});
+  } else if (!config->values.get("cache-bytes").given()) {
+    // Without a limit, other programs may share the memory. Kubernetes evicts a pod that exceeds its request.
+    const uint64_t most = config->has_memory_limit ? UINT64_MAX
+                          : config->is_in_pod      ? cache
+                                                   : MemoryBudget::kGiB;
+    config->node.min_cache_bytes = cache;
+    cache = std::clamp(config->memory_bytes / 16, cache, most);
   } else if (cache >= config->memory_bytes) {
     config->notices.push_back(
         {Notice::Level::kWarn,
@@ -411,6 +424,8 @@ Status read_limits(Config* config) {
   node.pre_vote = values.boolean("pre-vote");
   int64_t batch = values.signed_number("compaction-batch-limit");
   if (batch < 0) note_adjusted(config, "compaction-batch-limit", std::to_string(node.compaction_batch_limit));
+  node.compaction_follows_writes =
+      !values.get("compaction-batch-limit").given() && !values.get("compaction-sleep-interval").given();
   if (batch > 0)
     node.compaction_batch_limit = static_cast<uint32_t>(
         at_most(config, "compaction-batch-limit", static_cast<uint64_t>(batch), UINT32_MAX));
@@ -719,8 +734,10 @@ FlagError read_config(const std::vector<std::string>& arguments, const Environme
   config->plugins_file = line.values.text("plugins");
   config->check_only = line.values.boolean("check-config");
   config->config_file = line.values.text("config-file");
-  for (const auto& [name, value] : environment)
+  for (const auto& [name, value] : environment) {
     if (config->config_file.empty() && name == "ETCD_CONFIG_FILE") config->config_file = value;
+    if (name == "KUBERNETES_SERVICE_HOST") config->is_in_pod = true;
+  }
   Status status;
   if (config->config_file.empty()) {
     config->values = std::move(line.values);

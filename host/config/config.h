@@ -37,9 +37,11 @@ struct Config {
   bool check_only = false;   // --check-config
   std::vector<Notice> notices;
   // Of the machine. read_config() asks the system for those that are not set.
-  uint64_t memory_bytes = 0;  // physical memory, or the cgroup's limit
-  uint32_t cpus = 0;          // that the process may use
-  std::string default_host;   // the IPv4 address of the default route's interface
+  uint64_t memory_bytes = 0;      // physical memory, or the cgroup's limit
+  bool has_memory_limit = false;  // memory_bytes is the cgroup's, or was given
+  bool is_in_pod = false;         // of Kubernetes
+  uint32_t cpus = 0;              // that the process may use
+  std::string default_host;       // the IPv4 address of the default route's interface
 };
 
 // What the command line asks for.

@@ -247,7 +247,8 @@ const std::vector<FlagRow> kFlags = {
     {kBehaviour, "compaction-batch-limit", kSigned, "1000", kHonoured,
      "Revisions deleted in one step of a compaction. Large ones leave the engine 64 steps at a time."},
     {kBehaviour, "compaction-sleep-interval", kDuration, "10ms", kHonoured,
-     "Pause between two steps of a compaction."},
+     "Pause between two steps of a compaction. Unless this flag or --compaction-batch-limit is set, pauses "
+     "are skipped to keep up with the writes."},
     {kBehaviour, "watch-progress-notify-interval", kDuration, "10m", kHonoured,
      "Interval of progress notifications to idle watches. At least 100ms."},
     {kBehaviour, "downgrade-check-time", kDuration, "5s", kNoEffect,
@@ -319,8 +320,8 @@ const std::vector<FlagRow> kFlags = {
      "A TOML file of limits for callers and quotas for prefixes, reloaded when it changes. Empty: no "
      "limits."},
     {kQuorate, "cache-bytes", kUnsigned, "234881024", kHonoured,
-     "Size of the record cache in bytes. The default is at most a quarter of the memory, or of the cgroup's "
-     "memory limit."},
+     "Size of the record cache in bytes. The default is at most a quarter of the memory. For a large store "
+     "it grows up to a sixteenth of the memory."},
     {kQuorate, "memory-bytes", kUnsigned, "0", kHonoured,
      "The memory for which the cache, queues and buffers are sized. It is no hard limit. 0: the machine's "
      "memory, or the cgroup's limit."},

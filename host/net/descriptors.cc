@@ -21,6 +21,15 @@ uint64_t raise_open_file_limit() {
   return open_file_limit();
 }
 
+uint64_t engine_files_for(uint64_t limit, uint64_t memory_bytes) {
+  constexpr uint64_t kForClients = 65536;
+  constexpr uint64_t kMost = 16384;              // about 160 GB of tables
+  constexpr uint64_t kMemoryPerFile = 1u << 20;  // its index takes about a twentieth of that
+  const uint64_t spare = limit - std::min(limit, kForClients);
+  return std::clamp(std::min(kDefaultEngineFiles + spare / 16, memory_bytes / kMemoryPerFile),
+                    kDefaultEngineFiles, kMost);
+}
+
 DescriptorPlan plan_descriptors(uint64_t limit, uint64_t engine_files, uint64_t io_threads) {
   constexpr uint64_t kBaseReserve = 150;  // etcd's figure
   constexpr uint64_t kFewClients = 800;

@@ -9,6 +9,10 @@ namespace quorate::host {
 // Tables that an engine keeps open, unless its `open_files` option says otherwise.
 inline constexpr uint64_t kDefaultEngineFiles = 512;
 
+// More than that for a large store, where `limit` is above what clients use and `memory_bytes` hold the
+// tables' indexes.
+uint64_t engine_files_for(uint64_t limit, uint64_t memory_bytes);
+
 // The soft limit on open files; UINT64_MAX if there is none.
 uint64_t open_file_limit();
 

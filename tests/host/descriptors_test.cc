@@ -26,6 +26,18 @@ TEST(Descriptors, ClientsGetWhatWalAndEngineDoNotNeed) {
   }
 }
 
+TEST(Descriptors, TheEngineGetsMoreWhereClientsAndMemoryLeaveRoom) {
+  constexpr uint64_t kGiB = 1U << 30;
+  for (const uint64_t limit : {3U, 1024U, 65536U}) EXPECT_EQ(engine_files_for(limit, 64 * kGiB), 512U);
+  EXPECT_EQ(engine_files_for(524288, kGiB / 4), 512U);
+  EXPECT_EQ(engine_files_for(524288, 4 * kGiB), 4096U);
+  EXPECT_EQ(engine_files_for(UINT64_MAX, 64 * kGiB), 16384U);
+  for (const uint64_t limit : {65537U, 70'000U, 100'000U, 524288U}) {
+    EXPECT_GE(plan_descriptors(limit, engine_files_for(limit, 64 * kGiB)).max_clients,
+              plan_descriptors(65536, 512).max_clients);
+  }
+}
+
 size_t open_descriptors(Server& server) {
   const std::filesystem::directory_iterator all("/proc/" + std::to_string(server.process().pid()) + "/fd");
   return static_cast<size_t>(std::distance(begin(all), end(all)));

@@ -1,6 +1,7 @@
 // A configuration that etcd 3.7.1 starts with also starts Quorate, and a mistake is named with its cure.
 #include <gtest/gtest.h>
 
+#include "host/commands/plugin_settings.h"
 #include "host/config/config.h"
 #include "host/config/plugins_toml.h"
 #include "host/config/system_info.h"
@@ -399,11 +400,49 @@ TEST(IndexRecords, FollowTheQuotaUnlessTheFlagIsGiven) {
 
 TEST(Cgroup, TheDefaultCacheFitsAndALargerExplicitOneIsWarnedOf) {
   constexpr uint64_t kLimit = 128u << 20;
-  EXPECT_EQ(from_flags({}).config.node.cache_bytes, 224u << 20);
+  EXPECT_EQ(from_flags({}, 2u << 30).config.node.cache_bytes, 224u << 20);
   EXPECT_EQ(from_flags({}, kLimit).config.node.cache_bytes, 32u << 20);
   const Outcome r = from_flags({"--cache-bytes=234881024"}, kLimit);
   EXPECT_EQ(r.config.node.cache_bytes, 234881024u);
   EXPECT_TRUE(has(r.warnings, "lower --cache-bytes"));
+}
+
+TEST(Defaults, TheCacheMayGrowToASixteenthOfTheMemory) {
+  constexpr uint64_t kLarge = uint64_t{64} << 30;
+  const auto mib = [](const Config& config) {
+    return std::pair(std::min(config.node.min_cache_bytes, config.node.cache_bytes) >> 20,
+                     config.node.cache_bytes >> 20);
+  };
+  EXPECT_EQ(mib(from_flags({}).config), std::pair(224ul, 512ul));
+  EXPECT_EQ(mib(from_flags({}, kLarge).config), std::pair(224ul, 1024ul));
+  EXPECT_EQ(mib(from_flags({"--memory-bytes=" + std::to_string(kLarge)}).config), std::pair(224ul, 4096ul));
+  EXPECT_EQ(mib(from_flags({"--cache-bytes=2147483648"}, kLarge).config), std::pair(2048ul, 2048ul));
+  for (const bool has_limit : {false, true}) {
+    Config pod{.memory_bytes = kLarge, .has_memory_limit = has_limit, .default_host = "192.0.2.7"};
+    Action action = Action::kRun;
+    ASSERT_TRUE(read_config({}, {{"KUBERNETES_SERVICE_HOST", "192.0.2.1"}}, &pod, &action).ok());
+    EXPECT_EQ(mib(pod), std::pair(224ul, has_limit ? 4096ul : 224ul));
+  }
+}
+
+TEST(Defaults, CompactionFollowsTheWritesUnlessItsPaceIsSet) {
+  EXPECT_TRUE(from_flags({}).config.node.compaction_follows_writes);
+  for (const char* flag : {"--compaction-batch-limit=1000", "--compaction-sleep-interval=10ms"})
+    EXPECT_FALSE(from_flags({flag}).config.node.compaction_follows_writes) << flag;
+}
+
+TEST(Defaults, OnlyOurEnginesGetANumberOfOpenFiles) {
+  using Options = decltype(PluginRequest::options);
+  const auto options_of = [](const char* name, const Options& given) {
+    PluginRequest engine;
+    engine.name = name;
+    engine.options = given;
+    add_open_files_option(524288, 2u << 30, &engine);
+    return engine.options;
+  };
+  EXPECT_EQ(options_of("rocksdb", {}), (Options{{"open_files", "2048"}}));
+  EXPECT_EQ(options_of("leveldb", {{"open_files", "100"}}), (Options{{"open_files", "100"}}));
+  EXPECT_EQ(options_of("bbolt", {}), Options());
 }
 
 TEST(MemoryBudgets, FollowTheMemoryWithinBounds) {
