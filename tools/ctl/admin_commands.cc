@@ -1,5 +1,7 @@
 // Members, endpoints, maintenance, users and roles.
+#include <functional>
 #include <future>
+#include <stop_token>
 
 #include "client/internal/reason.h"
 #include "tools/ctl/context.h"
@@ -49,14 +51,35 @@ auto ask_all(const std::vector<std::string>& endpoints, const Ask& ask) {
   return answers;
 }
 
+// For work that grows with the data. Unless --command-timeout is given, it may take as long as the member
+// answers other requests.
+client::Status call_while_alive(const Context& member, const Arguments& arguments, std::string_view method,
+                                const Message& request, Message& response) {
+  if (arguments.given("command-timeout")) return member.try_call(method, request, response);
+  std::stop_source stop;
+  auto answer = std::async(std::launch::async, [&] {
+    return member.try_call(method, request, response,
+                           {.timeout = client::kNoTimeout, .stop = stop.get_token()});
+  });
+  while (answer.wait_for(std::chrono::milliseconds(250)) != std::future_status::ready) {
+    pb::StatusResponse ignored;
+    client::Status alive = member.try_call("Maintenance/Status", pb::StatusRequest(), ignored);
+    if (alive.code != client::Code::kDeadlineExceeded && alive.code != client::Code::kUnavailable) continue;
+    stop.request_stop();
+    return answer.get().ok() ? client::Status() : alive;
+  }
+  return answer.get();
+}
+
 // Reports the endpoints that fail, and leaves the last error in `failed`.
 template <typename Response>
-std::vector<FromEndpoint<Response>> collect(const Context& context, const std::vector<std::string>& endpoints,
-                                            std::string_view method, const Message& request,
-                                            const std::string& what, client::Status* failed) {
+std::vector<FromEndpoint<Response>> collect(
+    const Context& context, const std::vector<std::string>& endpoints,
+    const std::function<client::Status(const Context&, Response&)>& call, const std::string& what,
+    client::Status* failed) {
   auto answers = ask_all(endpoints, [&](const std::string& endpoint) {
     std::pair<client::Status, Response> answer;
-    answer.first = context.at(endpoint).try_call(method, request, answer.second);
+    answer.first = call(context.at(endpoint), answer.second);
     return answer;
   });
   std::vector<FromEndpoint<Response>> results;
@@ -195,9 +218,11 @@ int endpoint_health(const Arguments& arguments) {
 int endpoint_status(const Arguments& arguments) {
   const Context context(arguments);
   client::Status failed;
-  context.printer().status(collect<pb::StatusResponse>(context, context.endpoints_or_cluster(arguments),
-                                                       "Maintenance/Status", pb::StatusRequest(), "status",
-                                                       &failed));
+  const auto call = [](const Context& member, pb::StatusResponse& response) {
+    return member.try_call("Maintenance/Status", pb::StatusRequest(), response);
+  };
+  context.printer().status(
+      collect<pb::StatusResponse>(context, context.endpoints_or_cluster(arguments), call, "status", &failed));
   return failed.ok() ? 0 : kError;
 }
 
@@ -206,8 +231,11 @@ int endpoint_hashkv(const Arguments& arguments) {
   request.set_revision(arguments.integer("rev"));
   const Context context(arguments);
   client::Status failed;
-  context.printer().hashes(collect<pb::HashKVResponse>(context, context.endpoints_or_cluster(arguments),
-                                                       "Maintenance/HashKV", request, "hash", &failed));
+  const auto call = [&](const Context& member, pb::HashKVResponse& response) {
+    return call_while_alive(member, arguments, "Maintenance/HashKV", request, response);
+  };
+  context.printer().hashes(
+      collect<pb::HashKVResponse>(context, context.endpoints_or_cluster(arguments), call, "hash", &failed));
   check(failed);
   return 0;
 }
@@ -245,8 +273,8 @@ int defrag(const Arguments& arguments) {
     std::optional<ProgressBar> bar(std::in_place, "Defragmenting " + endpoint);
     const Clock::time_point start = Clock::now();
     pb::DefragmentResponse response;
-    const client::Status status =
-        context.at(endpoint).try_call("Maintenance/Defragment", pb::DefragmentRequest(), response);
+    const client::Status status = call_while_alive(context.at(endpoint), arguments, "Maintenance/Defragment",
+                                                   pb::DefragmentRequest(), response);
     const std::string member =
         join({" etcd member[", endpoint, "]. took ", format_duration(Clock::now() - start)}, "");
     bar.reset();
