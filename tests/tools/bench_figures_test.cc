@@ -2,11 +2,20 @@
 #include <gtest/gtest.h>
 
 #include "compare/comparison.h"
+#include "growth/growth.h"
 #include "json_output.h"
 #include "result.h"
 
 namespace quorate::bench {
 namespace {
+
+TEST(Growth, MarksOnlyWhatOutgrowsTheJob) {
+  const StepCost small{"list", 1000, kSecond, 100, 100, 50 * kMillisecond};
+  EXPECT_EQ(marks_of(small, {"list", 10'000, 12 * kSecond, 1000, 1000, 120 * kMillisecond}), "");
+  EXPECT_EQ(marks_of(small, {"list", 10'000, 20 * kSecond, 1100, 1100, 500 * kMillisecond}),
+            "CPU, memory, disk, stall");
+  EXPECT_EQ(marks_of({"idle", 5, kMillisecond, 1, 1, 0}, {"idle", 5, 9 * kMillisecond, 1, 1, 0}), "");
+}
 
 Comparison two_servers(const std::string& name) {
   Comparison comparison;

@@ -604,6 +604,31 @@ TEST_F(Compare, RunsALargeStoreForEachValueOfAFlag) {
   EXPECT_EQ(servers(), 0u);
 }
 
+TEST_F(Compare, GrowthRunsEveryStepOfAStoresLife) {
+  const Ended ended = run_bench(
+      "growth --engines=rocksdb --dimensions=leases,watches --scale=0.005 --settle=0 "
+      "--work-dir=" +
+      work_);
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  for (const char* text : {"rocksdb, leases: 100 keys", "\nwatch ", "\nlist ", "\njoin ", "\nkill and start ",
+                           "\ndelete ", "\nidle ", "faster than the job: "})
+    EXPECT_CONTAINS(ended.out, text);
+  EXPECT_TRUE(fs::is_empty(work_));
+  EXPECT_EQ(servers(), 0u);
+  EXPECT_CONTAINS(run_bench("growth --dimensions=size").err, "unknown dimension 'size'");
+}
+
+TEST_F(Compare, ListsAllPodsBesideTheKubernetesMix) {
+  Command compare = command("--engines=rocksdb --restart=false --scale=1 --warmup=0");
+  compare.argv.emplace_back(
+      "--custom=pods=kubernetes --pods=1200 --nodes=10 --watchers=3 --list-interval=1ms --total=2000");
+  const Ended ended = run(compare, kLimit);
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  const std::string csv = read_text(out_ + "/results.csv"), row = ",1,full_lists,";
+  ASSERT_NE(csv.find(row), csv.npos) << csv;
+  EXPECT_GE(std::stod(csv.substr(csv.find(row) + row.size())), 2);
+}
+
 TEST_F(Compare, PacesLargePodsAtAShareOfTheFirstServersRate) {
   Command compare = command("--engines=leveldb --members=3 --restart=false --relative-rate=0.5 --scale=1");
   compare.argv.emplace_back(

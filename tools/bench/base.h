@@ -1,4 +1,4 @@
-// Errors, clocks, random numbers and text helpers. The program has one thread.
+// Errors, clocks, random numbers and text helpers. The load comes from one thread.
 #pragma once
 
 #include <cstdint>

@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "compare/compare.h"
+#include "growth/growth.h"
 #include "load.h"
 #include "workloads/workloads.h"
 
@@ -15,9 +16,9 @@ void print_help(const std::vector<Command>& commands, const Command* command) {
   if (command == nullptr) {
     printf("usage: quorate-bench [FLAGS] COMMAND [FLAGS]\n\nCommands:\n");
     for (const Command& entry : commands) printf("  %-17s %s\n", entry.name.c_str(), entry.summary.c_str());
-    printf("\nFlags of every command but compare:\n%s", describe(connection_flags()).c_str());
+    printf("\nFlags of every command but compare and growth:\n%s", describe(connection_flags()).c_str());
     printf(
-        "\nEvery command but range and compare writes to the cluster, and leaves its keys there.\n"
+        "\nEvery command but range, compare and growth writes to the cluster, and leaves its keys there.\n"
         "`quorate-bench COMMAND --help` lists a command's flags.\n"
         "The exit status is 1 after an error or a wrong answer, and 2 for wrong usage.\n");
     return;
@@ -26,14 +27,15 @@ void print_help(const std::vector<Command>& commands, const Command* command) {
          command->operands.empty() ? "" : " ", command->operands.c_str(), command->summary.c_str(),
          describe(command->flags).c_str());
   if (command->make_workload)
-    printf("\nFlags of every command but compare:\n%s", describe(connection_flags()).c_str());
-  else
+    printf("\nFlags of every command but compare and growth:\n%s", describe(connection_flags()).c_str());
+  else if (command->name == "compare")
     printf("\nWorkloads:\n%s", describe_named_workloads().c_str());
 }
 
 int run_command(const std::vector<std::string>& words) {
   std::vector<Command> commands = load_commands();
   commands.push_back(compare_command());
+  commands.push_back(growth_command());
   const Arguments arguments(words, commands, connection_flags());
   if (arguments.version) printf("quorate-bench %s\n", QUORATE_VERSION);
   if (arguments.help) print_help(commands, arguments.command);
@@ -45,6 +47,7 @@ int run_command(const std::vector<std::string>& words) {
     files.rlim_cur = files.rlim_max;
     setrlimit(RLIMIT_NOFILE, &files);
   }
+  if (arguments.command->name == "growth") return run_growth(arguments);
   return arguments.command->make_workload ? run_load(arguments) : run_compare(arguments, words);
 }
 

@@ -18,9 +18,9 @@ bool Connection::flush() {
 }
 
 void Connection::receive() {
-  // All connections share one buffer, which stays in the processor's cache. Only an unused rest is copied.
+  // The connections of a thread share a buffer, which stays in the cache. Only an unused rest is copied.
   constexpr size_t kReadSize = 1 << 18;
-  static std::string buffer;
+  thread_local std::string buffer;
   size_t size = 0;
   do {
     if (buffer.size() < in_.size() + kReadSize) buffer.resize(in_.size() + kReadSize);

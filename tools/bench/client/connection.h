@@ -20,6 +20,7 @@ enum class Method {
   kCompact,
   kWatch,
   kLeaseGrant,
+  kLeaseRevoke,
   kLeaseKeepAlive,
   kStatus,
   kHashKv,

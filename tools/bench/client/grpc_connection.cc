@@ -25,6 +25,7 @@ constexpr std::array<std::string_view, kMethodCount> kPaths = {
     "/etcdserverpb.KV/Compact",
     "/etcdserverpb.Watch/Watch",
     "/etcdserverpb.Lease/LeaseGrant",
+    "/etcdserverpb.Lease/LeaseRevoke",
     "/etcdserverpb.Lease/LeaseKeepAlive",
     "/etcdserverpb.Maintenance/Status",
     "/etcdserverpb.Maintenance/HashKV",

@@ -79,6 +79,7 @@ const std::array<Route, kMethodCount> kRoutes = {{
     {"kv/compaction", &kRevision, &kHeaderOnly},
     {"watch", &kWatch, &kWatchLine},
     {"lease/grant", &kGrant, &kLeaseResponse},
+    {"lease/revoke", &kLease, &kHeaderOnly},
     {"lease/keepalive", &kLease, &kKeepAliveLine},
     {"maintenance/status", &kEmpty, &kStatusResponse},
     {"maintenance/hashkv", &kRevision, &kHashResponse},

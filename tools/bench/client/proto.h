@@ -137,11 +137,13 @@ struct RangeRequest {
   std::string_view key, end;
   uint64_t limit = 0;
   bool serializable = false, keys_only = false, count_only = false;
+  uint64_t revision = 0;
 
   void append_to(std::string& out) const {
     append_bytes(out, 1, key);
     if (!end.empty()) append_bytes(out, 2, end);
     if (limit != 0) append_number(out, 3, limit);
+    if (revision != 0) append_number(out, 4, revision);
     if (serializable) append_number(out, 7, 1);
     if (keys_only) append_number(out, 8, 1);
     if (count_only) append_number(out, 9, 1);

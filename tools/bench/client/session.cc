@@ -24,7 +24,7 @@ struct BlockingCall final : Call {
 
 // epoll_pwait2 needs Linux 5.11. Without it, an open loop is paced in milliseconds.
 int wait_for_events(int epoll, std::span<epoll_event> events, uint64_t ns) {
-  static bool precise = true;
+  thread_local bool precise = true;
   if (precise) {
     const timespec timeout{static_cast<time_t>(ns / kSecond), static_cast<long>(ns % kSecond)};
     // glibc 2.34 has no wrapper.

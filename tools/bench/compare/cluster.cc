@@ -274,6 +274,28 @@ void Cluster::stop(uint64_t timeout_ns) {
       throw Failure(format("the server still runs %g s after SIGTERM", to_seconds(timeout_ns)));
 }
 
+void Cluster::kill() {
+  check_alive();
+  for (Member& member : members_) member.process.reset();
+}
+
+void Cluster::reset_peak_memory() const {
+  for (const Member& member : members_) write_file(format("/proc/%d/clear_refs", member.process->pid()), "5");
+}
+
+void Cluster::drop_page_cache() const {
+  for (const Member& member : members_) {
+    std::error_code error;  // the server deletes files meanwhile
+    for (fs::recursive_directory_iterator entry(member.data, error), end; entry != end;
+         entry.increment(error)) {
+      const int fd = open(entry->path().c_str(), O_RDONLY | O_CLOEXEC);
+      if (fd < 0) continue;
+      posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+      close(fd);
+    }
+  }
+}
+
 void Cluster::settle(uint64_t timeout_ns) {
   constexpr uint64_t kStep = 200 * kMillisecond;
   for (const uint64_t deadline = now_ns() + timeout_ns; now_ns() < deadline;) {

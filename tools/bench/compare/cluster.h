@@ -67,6 +67,7 @@ class Cluster {
   // The same for a new cluster that is restored from `snapshot`. The seconds include the restore.
   double start_from(const std::string& snapshot, uint64_t timeout_ns);
   void stop(uint64_t timeout_ns);
+  void kill();  // only start() may follow
   // Adds a learner and starts it, without waiting for it. Returns its id.
   uint64_t add_learner();
   // A path for a file that is removed with the cluster.
@@ -85,6 +86,8 @@ class Cluster {
   // Of each member's main thread, which is Quorate's event loop.
   std::vector<uint64_t> loop_cpu_ns() const;
   uint64_t highest_memory_bytes(const char* field) const;  // of /proc/PID/status
+  void reset_peak_memory() const;                          // VmHWM
+  void drop_page_cache() const;                            // of the members' files, as far as it is clean
   bool maps_data() const;                                  // then read_bytes() misses the engine's reads
 
   // Sums over all members.

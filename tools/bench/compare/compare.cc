@@ -25,6 +25,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kDefaultWorkloads = "put,get,overwrite-4k,ycsb-a,ycsb-e,kubernetes";
+constexpr const char* kLargeCluster = "kubernetes-large";
 constexpr uint64_t kStartTimeout = 600 * kSecond;
 constexpr double kMebibyte = 1 << 20;
 
@@ -84,12 +85,18 @@ const std::vector<NamedWorkload>& named_workloads() {
        "--val-size=256"},
       {"lease-expiry", "100,000 leases that expire together, beside 1,000 puts a second",
        "lease-expiry --leases=100000 --conns=10 --clients=1000"},
-      {"kubernetes", "A Kubernetes-like mix on 30,000 pods: 60,000 operations",
-       "kubernetes --pods=30000 --nodes=1000 --total=60000 --compact-every=25000 --compact-index-delta=20000 "
+      {"kubernetes", "A Kubernetes-like mix on 30,000 pods: 300,000 operations, and 11 compactions",
+       "kubernetes --pods=30000 --nodes=1000 --total=300000 --compact-every=25000 "
+       "--compact-index-delta=20000 "
        "--conns=4 --clients=100"},
-      {"kubernetes-16k", "The same with pods of 16 kB, over TLS",
+      {"kubernetes-16k", "The same with pods of 16 kB, over TLS: 60,000 operations",
        "kubernetes --pods=30000 --nodes=1000 --total=60000 --compact-every=25000 --compact-index-delta=20000 "
        "--conns=4 --clients=100 --pod-size=16000 --tls"},
+      {kLargeCluster,
+       "The same on a million pods and 130,000 nodes, at 13,000 operations a second for 15 minutes. Not in "
+       "`all`",
+       "kubernetes --pods=1000000 --nodes=130000 --watchers=3 --list-interval=5m --rate=13000 --duration=15m "
+       "--compact-interval=5m --compact-index-delta=3000000 --conns=4 --clients=1000"},
       ycsb('a', "50 % reads, 50 % updates"),
       ycsb('b', "95 % reads, 5 % updates"),
       ycsb('c', "reads"),
@@ -123,7 +130,7 @@ const std::vector<NamedWorkload>& named_workloads() {
 
 // The name that selects a workload together with others. The slow ones are not in `all`.
 std::string_view group_of(const NamedWorkload& workload) {
-  if (workload.name == kLargeStore) return kLargeStore;
+  if (workload.name == kLargeStore || workload.name == kLargeCluster) return workload.name;
   if (workload.name.starts_with(kSnapshotGroup)) return kSnapshotGroup;
   return workload.name.starts_with("replay-") ? "watch-replay" : "all";
 }

@@ -1,9 +1,11 @@
 // A mix like that of a Kubernetes API server. Pods, node leases and events have the structure and size of
 // serialised ones: mostly field names and text that replicas share, with random ids in between.
 #include <array>
+#include <optional>
 
 #include "tools/common/hex.h"
 #include "workloads/data.h"
+#include "workloads/paged_list.h"
 #include "workloads/watchers.h"
 #include "workloads/workloads.h"
 
@@ -198,6 +200,8 @@ class Kubernetes final : public Workload {
       : prefix_(arguments.text("prefix")),
         pods_(arguments.number("pods")),
         pod_size_(arguments.number("pod-size")),
+        watchers_of_kind_(arguments.number("watchers")),
+        list_interval_(arguments.duration("list-interval")),
         random_(arguments.number("seed")) {
     const uint64_t nodes = arguments.number("nodes");
     if (pods_ + nodes > 10'000'000) throw UsageError("--pods and --nodes must add up to at most 10000000");
@@ -249,12 +253,15 @@ class Kubernetes final : public Workload {
     event_lease_ = number_of(session.call(Method::kLeaseGrant, grant), 2);
     for (const char* resource : {"pods/", "leases/"}) {
       const std::string key = prefix_ + resource;
-      watchers_.open(session, session.connect(), recorder, {Watchers::request(key, prefix_end(key), true)});
+      for (uint64_t i = 0; i < watchers_of_kind_; ++i)
+        watchers_.open(session, session.connect(), recorder, {Watchers::request(key, prefix_end(key), true)});
     }
     watchers_.wait_until_created(session);
+    if (list_interval_ != 0) all_pods_.emplace(session, recorder, prefix_ + "pods/", list_interval_);
   }
 
   void next(Operation& operation) override {
+    if (all_pods_) all_pods_->start_if_due(operation.due);
     constexpr std::array<uint64_t, 5> kPerMille = {400, 650, 700, 800, 998};  // cumulative, by kind
     operation.kind =
         std::upper_bound(kPerMille.begin(), kPerMille.end(), random_.below(1000)) - kPerMille.begin();
@@ -293,7 +300,7 @@ class Kubernetes final : public Workload {
       return;
     }
     check_txn(response, 1);
-    ++expected_events_;
+    expected_events_ += watchers_of_kind_;
     object.busy = operation.count == kTxnDelete;
     object.revision = object.busy ? 0 : revision_of(response);
     if (!object.busy) return;
@@ -305,7 +312,10 @@ class Kubernetes final : public Workload {
   uint64_t missing_events() const override {
     return expected_events_ - std::min(expected_events_, watchers_.events());
   }
-  void finish(Session&, Result& result) override { watchers_.check_total(expected_events_, result); }
+  void finish(Session&, Result& result) override {
+    watchers_.check_total(expected_events_, result);
+    if (all_pods_) all_pods_->add_figures(result);
+  }
 
   uint64_t live_bytes(uint64_t) const override {
     uint64_t bytes = event_bytes_;
@@ -380,12 +390,13 @@ class Kubernetes final : public Workload {
   }
 
   const std::string prefix_;
-  const uint64_t pods_, pod_size_;
+  const uint64_t pods_, pod_size_, watchers_of_kind_, list_interval_;
   Random random_;
   std::vector<Template> templates_;
   const Template event_ = event_template();
   std::vector<Object> objects_;  // pods, then node leases
   Watchers watchers_;
+  std::optional<PagedList> all_pods_;
   uint64_t event_lease_ = 0, event_bytes_ = 0, expected_events_ = 0;
   std::string inner_;
 };
@@ -398,11 +409,14 @@ Command kubernetes_command() {
           "Write pods and node leases, then update, read and watch them like an API server",
           0,
           0,
-          with_compaction(with_pace({{"pods", Flag::kPositive, "10000", "Pods, 100 per namespace"},
-                                     {"pod-size", Flag::kPositive, "4000",
-                                      "Pods get more containers until they have about this many bytes"},
-                                     {"nodes", Flag::kPositive, "1000", "Nodes, each with a lease object"},
-                                     prefix_flag("registry")})),
+          with_compaction(
+              with_pace({{"pods", Flag::kPositive, "10000", "Pods, 100 per namespace"},
+                         {"pod-size", Flag::kPositive, "4000",
+                          "Pods get more containers until they have about this many bytes"},
+                         {"nodes", Flag::kPositive, "1000", "Nodes, each with a lease object"},
+                         {"watchers", Flag::kCount, "1", "Watchers of pods, and of node leases"},
+                         {"list-interval", Flag::kDuration, "0", "List all pods this often, in pages of 500"},
+                         prefix_flag("registry")})),
           [](const Arguments& arguments) { return std::make_unique<Kubernetes>(arguments); }};
 }
 
