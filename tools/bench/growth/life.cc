@@ -1,6 +1,7 @@
 #include "growth/life.h"
 
 #include <atomic>
+#include <cstdio>
 #include <future>
 #include <optional>
 #include <utility>
@@ -15,6 +16,19 @@ namespace {
 constexpr uint64_t kTimeout = 7200 * kSecond;  // of one step
 constexpr uint64_t kPageKeys = 500, kWatchesPerConnection = 100'000;
 
+// A large delete can outlast the server's limit for a request, and so can those that wait behind it. Returns
+// whether there was a response.
+bool call_or_time_out(Session& session, Method method, const std::string& request) {
+  try {
+    session.call(method, request);
+    return true;
+  } catch (const Refused& refused) {
+    if (std::string_view(refused.what()).find("request timed out") == std::string_view::npos) throw;
+    fprintf(stderr, "  warning: %s\n", refused.what());
+    return false;
+  }
+}
+
 // Repeats a request on a thread and a connection of its own, with a pause after each.
 class Repeater {
  public:
@@ -24,7 +38,7 @@ class Repeater {
           uint64_t longest = 0;
           for (; !stop_; sleep_ns(10 * kMillisecond)) {
             const uint64_t began = now_ns();
-            session.call(method, request);
+            call_or_time_out(session, method, request);
             longest = std::max(longest, now_ns() - began);
           }
           return longest;
@@ -136,6 +150,7 @@ class Life final : Recorder {
   void add(const char* name, uint64_t items, uint64_t cpu_ns, uint64_t stall_ns) {
     costs_.push_back({name, items, cpu_ns, cluster_.highest_memory_bytes("VmHWM"),
                       cluster_.disk_bytes() / cluster_.size(), stall_ns});
+    fprintf(stderr, "  %s: %.2f us/item\n", name, costs_.back().cpu_us_per_item());  // a run takes long
   }
 
   // As in a real store, the keys are not written in their order.
@@ -259,7 +274,11 @@ class Life final : Recorder {
     append_bytes(range, 2, data_.end());
     append_txn_op(txn, kTxnDelete, range);
     watchers_->shares_revisions = true;
-    session_->call(Method::kTxn, txn);
+    if (!call_or_time_out(*session_, Method::kTxn, txn)) {
+      std::string read;
+      RangeRequest{.key = kAllKeys}.append_to(read);
+      while (!call_or_time_out(*session_, Method::kRange, read)) cluster_.check_alive();
+    }
     if (shape_.has_watches) session_->poll_until("the events", [&] { return watchers_->events() >= keys; });
     if (shape_.has_leases) {
       Requests::run(*session_, shape_.keys, [](Operation& operation) {
