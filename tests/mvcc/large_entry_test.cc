@@ -40,17 +40,16 @@ class SpanningEntry : public testing::TestWithParam<bool> {
     EXPECT_EQ(rig_.disk->live[mvcc::kMetaKeyspace].size(), GetParam() ? kKeys + 1 : 1);
     EXPECT_EQ(state_format(), GetParam() ? "QST3" : "QST2");
   }
-  // The events of one call after the other, with the size of each call's answer.
+  // The keys of the last revision's events, each call's preceded by their number.
   std::vector<std::string> read_history(uint64_t max_bytes) {
     std::vector<std::string> read;
-    for (Revision at{kKeys - 2, 0}; at.main <= rig_.store->revision();) {
+    for (Revision at{rig_.store->revision(), 0}; at.main == rig_.store->revision();) {
       const mvcc::Store::History history = rig_.history(at, max_bytes, false);
-      if (history.error != ReadError::kNone) return {history.text};
-      if (at.main == rig_.store->revision()) read.push_back(std::to_string(history.events.size()));
+      EXPECT_EQ(history.error, ReadError::kNone) << history.text;
+      if (history.error != ReadError::kNone) break;
+      read.push_back(std::to_string(history.events.size()));
       for (const mvcc::Event& event : history.events) read.emplace_back(event.key);
-      at = std::min(history.next,
-                    at.main < rig_.store->revision() ? Revision{rig_.store->revision(), 0} : history.next);
-      if (at.main == rig_.store->revision() && at.sub == 0) read.clear();
+      at = history.next;
     }
     return read;
   }

@@ -415,6 +415,13 @@ class Compare : public testing::Test {
   }
   json manifest() const { return json::parse(read_text(out_ + "/manifest.json")); }
 
+  // The first round's figure of that name in results.csv; NaN if there is none.
+  double figure(const std::string& id) const {
+    const std::string csv = read_text(out_ + "/results.csv"), row = ",1," + id + ",";
+    const size_t at = csv.find(row);
+    return at == csv.npos ? std::nan("") : std::stod(csv.substr(at + row.size()));
+  }
+
   // The processes that were given a data directory in the work directory.
   size_t servers() const {
     size_t count = 0;
@@ -624,9 +631,7 @@ TEST_F(Compare, ListsAllPodsBesideTheKubernetesMix) {
       "--custom=pods=kubernetes --pods=1200 --nodes=10 --watchers=3 --list-interval=1ms --total=2000");
   const Ended ended = run(compare, kLimit);
   ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
-  const std::string csv = read_text(out_ + "/results.csv"), row = ",1,full_lists,";
-  ASSERT_NE(csv.find(row), csv.npos) << csv;
-  EXPECT_GE(std::stod(csv.substr(csv.find(row) + row.size())), 2);
+  EXPECT_GE(figure("full_lists"), 2);
 }
 
 TEST_F(Compare, PacesLargePodsAtAShareOfTheFirstServersRate) {
@@ -636,9 +641,7 @@ TEST_F(Compare, PacesLargePodsAtAShareOfTheFirstServersRate) {
   const Ended ended = run(compare, kLimit);
   ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
   EXPECT_CONTAINS(ended.err, "finding the rate of leveldb in pods");
-  const std::string csv = read_text(out_ + "/results.csv"), row = ",1,live_mib,";
-  ASSERT_NE(csv.find(row), csv.npos) << csv;
-  EXPECT_NEAR(std::stod(csv.substr(csv.find(row) + row.size())) * (1 << 20) / 200, 16000, 1000);
+  EXPECT_NEAR(figure("live_mib") * (1 << 20) / 200, 16000, 1000);
   EXPECT_CONTAINS(run(command("--workloads=put-rate --relative-rate=0.5"), kLimit).err, "has its own");
 }
 
