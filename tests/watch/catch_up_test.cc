@@ -225,6 +225,57 @@ TEST_F(CatchUp, OneResponseIsReadAheadWhileTheLastIsSent) {
   EXPECT_EQ(client.events(), 2000u);
 }
 
+// Three API servers of a large cluster. The engine is slower than the writes, so they are never synced.
+TEST_F(CatchUp, APreviousValueThatIsNotInMemoryIsReadOnceForAllWatchers) {
+  write_history(1000, 1000);
+  for (int i = 0; i < 3; ++i) {
+    const std::string end = "i" + std::to_string(i);
+    others_.emplace_back(rig_).create({.key = "h", .range_end = end, .prev_kv = true});
+  }
+  const double misses = metric("quorate_cache_misses_total");
+  for (int i = 0; i < 300; ++i) {
+    rig_.put("h" + std::to_string(i), "v");
+    if (i % 2 == 1) read_once();
+  }
+  read_all();
+  for (Client& client : others_) {
+    EXPECT_EQ(client.events(), 300u);
+    EXPECT_GT(client.responses, 50u);
+  }
+  // One when the event is published, and one by the read.
+  EXPECT_LE(metric("quorate_cache_misses_total") - misses, 2 * 300);
+  EXPECT_EQ(metric("etcd_debugging_mvcc_slow_watcher_total"), 0);
+}
+
+TEST_F(CatchUp, AWatcherOfPreviousValuesThatPausesGoesOnFromMemory) {
+  write_history(1000, 10'000);
+  rig_.executor.resume(Lane::kRead);
+  Client client(rig_);
+  client.create({.key = "h", .range_end = "i", .prev_kv = true});
+  client.call().stop_reading();
+  for (int i = 0; i < 500; ++i) {  // 10 MB, well above what is kept for other watchers
+    rig_.put("h" + std::to_string(i), std::string(10'000, 'n'));
+    rig_.executor.advance(kMs);
+  }
+  rig_.executor.hold(Lane::kRead);
+  client.read_on();
+  rig_.executor.advance(kSecond);
+  EXPECT_EQ(client.events(), 500u);
+}
+
+TEST_F(CatchUp, ARevisionWaitsAsAWholeForOneOfItsPreviousValues) {
+  write_history(1000, 1000);
+  rig_.put("h", "in memory");
+  Client client(rig_);
+  client.create({.key = "h", .range_end = "h1", .prev_kv = true});
+  rig_.call("/etcdserverpb.KV/DeleteRange", api::DeleteRangeRequest{.key = "h", .range_end = "h1"});
+  rig_.executor.advance(kSecond);
+  EXPECT_EQ(client.events(), 0u);
+  read_all();
+  EXPECT_EQ(client.events(), 2u);
+  EXPECT_EQ(client.responses, 1u);
+}
+
 TEST_F(CatchUp, TheLagIsMeasuredOnlyWhileAWatcherDoesNotCatchUp) {
   write_history(1000, 1000);
   Client client(rig_);

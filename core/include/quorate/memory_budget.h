@@ -27,6 +27,8 @@ struct MemoryBudget {
   // For clients that read slowly, each of these: unread responses, records that were read for them, and their
   // large requests.
   uint64_t slow_clients() const { return 2 * kMiB * std::clamp<uint64_t>(memory / kGiB, 1, 16); }
+  // The latest events, while a watcher of previous values is behind on them.
+  uint64_t held_events() const { return std::clamp<uint64_t>(memory / 64, 4 * kMiB, 256 * kMiB); }
   // Large requests that are still arriving.
   uint64_t uploads() const { return 5 * kMiB * std::clamp<uint64_t>(memory / kGiB, 1, 16); }
   // The parts of long responses that are being built, and again the records that are being read.

@@ -356,7 +356,9 @@ class Store {
   virtual bool hot(const KeyVersion&, Record* record) = 0;
   // The records of these versions, in order. An absent one (compacted meanwhile) comes as an empty Record.
   using Fetched = mvcc::Fetched;
-  virtual void fetch(std::vector<KeyVersion> versions, UniqueFunction<void(const Fetched&)> done) = 0;
+  // If all of them were still live at the revision `live_at`, compaction may go on up to there meanwhile.
+  virtual void fetch(std::vector<KeyVersion> versions, UniqueFunction<void(const Fetched&)> done,
+                     int64_t live_at = 0) = 0;
 
   // ---- History, for watchers that are behind. Events of [from, current], oldest first, at most about
   // `max_bytes`: whole revisions, unless one alone is more. `next`: where to go on; {current + 1, 0}: caught

@@ -87,7 +87,8 @@ class StoreImpl final : public Store {
             Walk* walk = nullptr) const override;
   void for_each_leased(const std::function<void(std::string_view key, int64_t lease)>& visit) const override;
   bool hot(const KeyVersion& version, Record* record) override;
-  void fetch(std::vector<KeyVersion> versions, UniqueFunction<void(const Fetched&)> done) override;
+  void fetch(std::vector<KeyVersion> versions, UniqueFunction<void(const Fetched&)> done,
+             int64_t live_at = 0) override;
   void history(Revision from, uint64_t max_bytes, bool with_previous,
                UniqueFunction<void(History)> done) override;
   void changes(const ChangeQuery& query, UniqueFunction<void(const Changes&)> done) override;

@@ -113,6 +113,7 @@ void Server::assemble() {
       runtime.executor->clock().unix_ns();
   watch::Options watch_options{.progress_interval_ns = options.watch_progress_interval_ns,
                                .max_response_bytes = options.max_request_bytes + (512u << 10),
+                               .held_recent_bytes = options.budget.held_events(),
                                .piecewise_responses = context_.limits().piecewise_responses};
   replica_.hub = std::make_unique<watch::Hub>(runtime, *replica_.store, watch_options,
                                               [this](wire::Writer& out, int64_t revision) {

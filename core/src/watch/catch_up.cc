@@ -59,6 +59,12 @@ void CatchUp::resume(Stream& stream) {
   }
 }
 
+void CatchUp::on_previous_read() {
+  if (await_previous_.empty()) return;
+  arrivals_.splice(arrivals_.end(), await_previous_);
+  schedule();
+}
+
 void CatchUp::restart() {
   for (Lane& lane : lanes_) {
     for (const auto& read : lane.reads) arrivals_.splice(arrivals_.end(), read->watchers);
@@ -100,7 +106,8 @@ void CatchUp::serve(Lane& lane) {
     if (queue.watchers.empty()) continue;
     Lag& lag = queue.watchers.front();
     Stream& stream = *lag.watcher.stream;
-    const bool reads_ahead = hub_.blocked_ <= kMaxStreamsAhead && stream.may_read_ahead();
+    const bool reads_ahead =
+        hub_.blocked_ <= kMaxStreamsAhead && stream.may_read_ahead() && !hub_.follows_recent(lag.watcher);
     if (stream.blocked_ && !has_credit && !reads_ahead) continue;  // until resume()
     lane.streams.push_back(queue);
 
@@ -122,7 +129,7 @@ void CatchUp::serve(Lane& lane) {
   }
 }
 
-// Returns the bytes to read for the watcher. 0: it needed no read, and is now synced or cancelled.
+// Returns the bytes to read for the watcher. 0: it needed no read, and has left its queue.
 uint64_t CatchUp::settle_or_estimate(Watcher& watcher) {
   const mvcc::Store& store = *hub_.store_;
   if (watcher.next < store.compacted() && QUORATE_MUTANT(48)) watcher.next = store.compacted();
@@ -131,12 +138,68 @@ uint64_t CatchUp::settle_or_estimate(Watcher& watcher) {
     hub_.cancel_compacted(watcher);
     return 0;
   }
-  const bool is_synced = !watcher.stream->blocked_ && hub_.from_recent(watcher);
-  const uint64_t estimate = is_synced ? 0 : store.estimate_changes(WatchedChanges(watcher).query());
+  if (!watcher.stream->blocked_ && serve_from_recent(watcher)) return 0;
+  const uint64_t estimate = store.estimate_changes(WatchedChanges(watcher).query());
   if (estimate != 0) return estimate;
   hub_.sync(watcher);
   watcher.stream->release_grant_if_idle();
   return 0;
+}
+
+// Gives the watcher what it lacks from memory: all of it, or up to a previous value that is being read, or
+// one response. False: it must read history.
+//
+// Each watcher looks at every event, so thousands of them, as after another member's end, would keep the loop
+// busy for seconds. Beyond some looks the others read from the store, which finds events by their keys.
+bool CatchUp::serve_from_recent(Watcher& w) {
+  const Options& options = hub_.options_;
+  if (const uint64_t now = hub_.now_ns(); now >= next_looks_ns_) {
+    looks_ = options.recent_looks;
+    next_looks_ns_ = now + options.recent_looks_ns;
+  }
+  const int64_t kept_from = hub_.recent_.from() - (QUORATE_MUTANT(43) ? 1 : 0);
+  if (w.next < kept_from || buggify("watch: recent events are forgotten")) return false;
+  const auto recent = hub_.recent_.since(w.next);
+  if (recent.size() > looks_) return false;
+
+  const auto is_wanted = [&](const RecentEvents::Entry& entry) {
+    return w.wants(*entry.event) && w.group->keys.contains(entry.key);
+  };
+  uint64_t bytes = 0;
+  const auto stop = std::ranges::find_if(recent, [&](const RecentEvents::Entry& entry) {
+    --looks_;
+    if (!is_wanted(entry)) return false;
+    const uint64_t size = w.size_of(*entry.event);
+    return size == 0 || (bytes += size) > options.pending_bytes;
+  });
+  auto end = stop;
+  if (stop != recent.end()) {
+    if (w.replays()) return false;  // it expects one response
+    if (!QUORATE_MUTANT(168)) end = hub_.recent_.since(stop->event->revision).begin();
+    const bool is_too_much = w.size_of(*stop->event) != 0;
+    if (is_too_much ? std::none_of(recent.begin(), end, is_wanted) : !stop->event->awaits_previous)
+      return false;
+  }
+  StreamSink& sink = w.stream->sink_;
+  if (bytes > kSmallResponseBytes && sink.takes_only_pieces()) return false;
+  if (bytes != 0 && w.replays() && (bytes > sink.max_replay_bytes() || !sink.may_replay(bytes))) return false;
+
+  if (end == recent.end()) {
+    hub_.sync(w);
+  } else {
+    dequeue(*w.lag);
+    w.next = end->event->revision;
+    w.lag->since_ns = std::max(w.lag->since_ns, end->at_ns);
+  }
+  for (auto at = recent.begin(); at != end; ++at) {
+    if (is_wanted(*at)) hub_.owe(w, at->event);
+  }
+  hub_.packs_.clear();
+  w.stream->release_grant_if_idle();
+  if (w.synced() || !w.pending.empty()) return true;
+  await_previous_.push_back(*w.lag);
+  if (w.stream->dirty_.empty()) sink.release_grant();
+  return true;
 }
 
 CatchUp::Lane& CatchUp::lane_for(const Lag& lag, uint64_t estimate) {

@@ -67,6 +67,8 @@ class CatchUp {
   void add(Watcher& watcher);
   // The stream's client has read.
   void resume(Stream& stream);
+  // Some recent events no longer wait for their previous values.
+  void on_previous_read();
   // Abandons the reads under way, because the store was replaced.
   void restart();
   // Serves the queues in a later loop iteration.
@@ -89,6 +91,7 @@ class CatchUp {
   void run();
   void serve(Lane& lane);
   uint64_t settle_or_estimate(Watcher& watcher);
+  bool serve_from_recent(Watcher& watcher);
   Lane& lane_for(const Lag& lag, uint64_t estimate);
   void enqueue(Lag& lag, Lane& lane);
   void start_read(Lag& lag, Lane& lane, uint64_t estimate);
@@ -100,13 +103,16 @@ class CatchUp {
 
   Hub& hub_;
   LagQueue arrivals_;                                     // have no lane yet
+  LagQueue await_previous_;                               // wait for on_previous_read()
   LagQueue failed_;                                       // wait for retry_later()'s timer
   LinkedList<StreamQueue, &StreamQueue::in_lane> paced_;  // wait for pace()'s timer
   std::array<Lane, kCatchUpLanes> lanes_;
   boost::intrusive::multiset<Lag, boost::intrusive::member_hook<Lag, Lag::IndexLink, &Lag::in_index>,
                              boost::intrusive::key_of_value<PositionOf>,
                              boost::intrusive::constant_time_size<false>>
-      waiting_;  // in any lane
+      waiting_;         // in any lane
+  uint64_t looks_ = 0;  // at recent events, that are left until next_looks_ns_
+  uint64_t next_looks_ns_ = 0;
   bool is_scheduled_ = false;
 };
 

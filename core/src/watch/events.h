@@ -2,11 +2,24 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string_view>
 
 #include "mvcc/store.h"
 
 namespace quorate::watch {
+
+// An event as it goes into responses: the whole `events` field of a WatchResponse, encoded once. Or many of
+// one revision, one field behind the other.
+struct EncodedEvent {
+  int64_t revision = 0;
+  bool is_delete = false;
+  bool awaits_previous = false;  // RecentEvents is reading its previous value
+  uint32_t count = 1;            // of events
+  plugin::Buffer plain;
+  plugin::Buffer with_previous;  // empty until a watcher asked for it, and where it equals `plain`
+};
+using EventRef = std::shared_ptr<EncodedEvent>;
 
 inline std::string_view text_of(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
 

@@ -22,12 +22,6 @@ EventRef encode(const mvcc::Event& event) {
   return encoded;
 }
 
-// An event above Options::pending_bytes is only ever sent in pieces, from history. Another member may have
-// accepted a value that exceeds the memory budget of this member's connections.
-uint64_t size_for(const Watcher& w, const EncodedEvent& event) {
-  return (w.previous ? event.with_previous : event.plain).size();
-}
-
 // Of the bytes of a range those that most have not.
 uint64_t long_part(uint64_t bytes) {
   constexpr uint64_t kUsual = 1024;
@@ -80,7 +74,8 @@ Hub::Hub(const Runtime& runtime, mvcc::Store& store, const Options& options, Hea
       options_(options),
       header_(std::move(header)),
       large_reads_(std::make_shared<Turns>(runtime.executor, kLargeReads)),
-      recent_from_(store.revision() + 1) {
+      recent_({options.recent_bytes, options.held_recent_bytes, options.recent_ns}, store.revision() + 1,
+              [this] { catch_up_.on_previous_read(); }) {
   store_->collect_events(false);
 }
 
@@ -117,7 +112,7 @@ void Hub::add(Watcher& watcher, const api::Interval& interval) {
   group.watchers.push_back(watcher);
   if (++watcher_count_ > 1) return;
   store_->collect_events(true);
-  recent_from_ = next_whole();
+  recent_.reset(next_whole());
 }
 
 void Hub::remove(Watcher& watcher) {
@@ -125,10 +120,9 @@ void Hub::remove(Watcher& watcher) {
   group.watchers.erase(group.watchers.iterator_to(watcher));
   if (--watcher_count_ == 0) {
     store_->collect_events(false);
-    recent_.clear();
-    recent_bytes_ = 0;
+    recent_.reset(next_whole());
   }
-  forget_old(runtime_.executor->clock().monotonic_ns());
+  forget_old(now_ns());
   if (!watcher.synced()) sync(watcher);
   if (!group.watchers.empty()) return;
   long_keys_bytes_ -= long_part(group.keys.bytes());
@@ -179,6 +173,7 @@ void Hub::unsync(Watcher& watcher) {
     ++unsynced_count_;
     ++watcher.stream->unsynced_;
   }
+  if (follows_recent(watcher)) recent_.hold_from(std::min(recent_.held_from(), watcher.next));
   if (watcher.pending.empty()) catch_up_.add(watcher);
 }
 
@@ -227,29 +222,38 @@ void Hub::replace_store(mvcc::Store& store) {
 
 void Hub::publish(std::span<const mvcc::Event> events) {
   const bool in_parts = store_->in_parts();
+  const uint64_t now = events.empty() ? 0 : now_ns();
   for (const mvcc::Event& event : events) {
     EventRef encoded;
-    // The version before was replaced a moment ago, so its record is nearly always at hand; where it is not,
-    // the watcher gets this revision from history.
+    bool is_cold = false, needs_previous = false;
     auto add_previous = [&](EncodedEvent& e) {
       if (!event.previous) {
         e.with_previous = e.plain;
         return true;
       }
       mvcc::Record record;
-      if (!store_->hot(*event.previous, &record)) return false;
+      is_cold = is_cold || !store_->hot(*event.previous, &record);
+      if (is_cold) return false;
       e.with_previous = encode_event(event.is_delete, text_of(event.record.view()), text_of(record));
       return true;
     };
     match(event.key, [&](Watcher& w) {
       const bool wanted = event.revision.main >= w.next || QUORATE_MUTANT(44);
-      if (w.stream == nullptr || !w.synced() || !wanted) return;
+      if (w.stream == nullptr || !wanted || (in_parts && !w.synced())) return;
       if (!encoded) encoded = encode(event);
-      offer(w, encoded, add_previous);
+      if (w.synced()) offer(w, encoded, add_previous);
+      needs_previous = needs_previous || (!w.synced() && follows_recent(w) && w.wants(*encoded));
     });
-    if (!in_parts) remember(encoded ? std::move(encoded) : encode(event), event.key);
+    if (in_parts) continue;
+    if (!encoded) encoded = encode(event);
+    if (needs_previous && encoded->with_previous.empty() && !add_previous(*encoded))
+      recent_.add_cold(std::move(encoded), event, now);
+    else
+      recent_.add(std::move(encoded), event.key, now);
+    forget_old(now);
   }
   packs_.clear();
+  recent_.read_previous(*store_);
   if (in_parts && !events.empty()) forget_recent();  // it would be too much
   if (!held_back_ || held_back()) return;
   schedule_round();
@@ -257,18 +261,19 @@ void Hub::publish(std::span<const mvcc::Event> events) {
 }
 
 void Hub::forget_recent() {
-  recent_.clear();
-  recent_bytes_ = 0;
-  recent_from_ = next_whole();
+  recent_.reset(next_whole());
+  catch_up_.on_previous_read();
 }
 
 // Gives a synced watcher one event, or lets it fall behind.
 void Hub::offer(Watcher& w, const EventRef& event, const std::function<bool(EncodedEvent&)>& add_previous) {
-  if (event->is_delete ? !w.wants_deletes : !w.wants_puts) return;
+  if (!w.wants(*event)) return;
+  // An event above Options::pending_bytes is only ever sent in pieces, from history. Another member may have
+  // accepted a value that exceeds the memory budget of this member's connections.
   const bool fits = !w.stream->blocked_ && w.pending.bytes() <= w.stream->pending_limit() &&
                     !buggify("watch: a watcher falls behind") &&
                     (!w.previous || !event->with_previous.empty() || add_previous(*event)) &&
-                    size_for(w, *event) <= options_.pending_bytes;
+                    w.size_of(*event) <= options_.pending_bytes;
   if (fits) return owe(w, event);
   if (QUORATE_MUTANT(49)) return;
   // A revision goes whole or not at all: what is pending of this one waits for history, too.
@@ -279,7 +284,7 @@ void Hub::offer(Watcher& w, const EventRef& event, const std::function<bool(Enco
 
 void Hub::owe(Watcher& w, const EventRef& event) {
   const bool first = w.pending.empty();
-  w.pending.push_back(event, size_for(w, *event));
+  w.pending.push_back(event, w.size_of(*event));
   if (const std::span<const EventRef> many = w.pending.to_pack(); !many.empty()) {
     auto same = std::find_if(packs_.begin(), packs_.end(), [&](const Pack& pack) {
       return pack.previous == w.previous &&
@@ -341,24 +346,17 @@ void Hub::mark_dirty(Stream& stream) {
   schedule_round();
 }
 
-void Hub::remember(EventRef event, std::string_view key) {
-  const uint64_t now = runtime_.executor->clock().monotonic_ns();
-  recent_.push_back({std::move(event), std::string(key), now});
-  recent_bytes_ += recent_.back().size();
-  forget_old(now);
-}
-
 void Hub::forget_old(uint64_t now) {
-  while (!recent_.empty() &&
-         (recent_bytes_ > options_.recent_bytes || now - recent_.front().at_ns > options_.recent_ns)) {
-    // Whole revisions leave.
-    const int64_t revision = recent_.front().event->revision;
-    while (!recent_.empty() && recent_.front().event->revision == revision) {
-      recent_bytes_ -= recent_.front().size();
-      recent_.pop_front();
+  constexpr uint64_t kHoldCheckNs = 100'000'000;  // a check visits every watcher that is behind
+  if (recent_.exceeds_limit() && now >= next_hold_check_ns_) {
+    next_hold_check_ns_ = now + kHoldCheckNs;
+    int64_t needed = INT64_MAX;
+    for (const Lag& lag : unsynced_) {
+      if (follows_recent(lag.watcher)) needed = std::min(needed, lag.watcher.next);
     }
-    recent_from_ = revision + 1;
+    recent_.hold_from(needed);
   }
+  recent_.forget_old(now);
 }
 
 // The first event after a pause is sent at the end of this turn; those that follow quickly share a round.
@@ -394,44 +392,6 @@ void Hub::round() {
 
 // ---- Catching up
 // -----------------------------------------------------------------------------------------------------
-
-// Catches up from memory, if everything it needs is there: nothing can come between, so it is synced
-// afterwards. Each watcher looks at every event, so thousands of them, as after another member's end, would
-// keep the loop busy for seconds. Beyond some looks the others read from the store, which finds events by
-// their keys.
-bool Hub::from_recent(Watcher& w) {
-  if (const uint64_t now = now_ns(); now >= next_looks_ns_) {
-    looks_ = options_.recent_looks;
-    next_looks_ns_ = now + options_.recent_looks_ns;
-  }
-  const int64_t kept_from = recent_from_ - (QUORATE_MUTANT(43) ? 1 : 0);
-  if (w.next < kept_from || buggify("watch: recent events are forgotten")) return false;
-  auto begin = std::partition_point(recent_.begin(), recent_.end(),
-                                    [&](const Recent& r) { return r.event->revision < w.next; });
-  const auto behind = static_cast<uint64_t>(recent_.end() - begin);
-  if (behind > looks_) return false;
-  looks_ -= behind;
-  auto wanted = [&](const Recent& r) {
-    return w.group->keys.contains(r.key) && (r.event->is_delete ? w.wants_deletes : w.wants_puts);
-  };
-  uint64_t bytes = 0;
-  for (auto at = begin; at != recent_.end(); ++at) {
-    if (!wanted(*at)) continue;
-    if (w.previous && at->event->with_previous.empty()) return false;  // only history knows
-    if (size_for(w, *at->event) > options_.pending_bytes) return false;
-    bytes += size_for(w, *at->event);
-  }
-  if (bytes > kSmallResponseBytes && w.stream->sink_.takes_only_pieces()) return false;
-  if (bytes != 0 && w.replays() &&
-      (bytes > w.stream->sink_.max_replay_bytes() || !w.stream->sink_.may_replay(bytes)))
-    return false;
-  sync(w);
-  for (auto at = begin; at != recent_.end(); ++at) {
-    if (wanted(*at)) owe(w, at->event);
-  }
-  packs_.clear();
-  return true;
-}
 
 void Hub::cancel_compacted(Watcher& w) {
   Stream& stream = *w.stream;

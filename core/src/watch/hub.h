@@ -23,7 +23,6 @@
 #include <boost/intrusive/list.hpp>
 #include <boost/intrusive/set.hpp>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <list>
 #include <memory>
@@ -41,6 +40,7 @@
 #include "watch/catch_up.h"
 #include "watch/interval_tree.h"
 #include "watch/kept_parts.h"
+#include "watch/recent_events.h"
 #include "wire/writer.h"
 
 namespace quorate::watch {
@@ -61,6 +61,7 @@ struct Options {
   // Events kept in memory for watchers that are a little behind, so many bytes and so long. Each of them
   // keeps a page of the allocator's, wherever it was made: also among 100,000 watchers that are gone.
   uint64_t recent_bytes = 4u << 20;
+  uint64_t held_recent_bytes = 16u << 20;  // instead, while a watcher of previous values needs them
   uint64_t recent_ns = 5'000'000'000;
   // So many looks at those events, by all watchers together, in so long: some ms of CPU.
   uint64_t recent_looks = 100'000;
@@ -71,16 +72,6 @@ struct Options {
   std::shared_ptr<uint64_t> piecewise_responses = std::make_shared<uint64_t>();
 };
 
-// An event as it goes into responses: the whole `events` field of a WatchResponse, encoded once. Or many of
-// one revision, one field behind the other.
-struct EncodedEvent {
-  int64_t revision = 0;
-  bool is_delete = false;
-  uint32_t count = 1;  // of events
-  plugin::Buffer plain;
-  plugin::Buffer with_previous;  // empty until a watcher asked for it, and where it equals `plain`
-};
-using EventRef = std::shared_ptr<EncodedEvent>;
 // Joins events of one revision, in the form with or without previous values.
 EventRef pack(std::span<const EventRef> events, bool previous);
 
@@ -194,6 +185,10 @@ struct Watcher : GroupHook, IdHook {
   bool has_begun(int64_t revision) const { return start <= revision && next <= revision + 1; }
   int options() const { return (previous ? 4 : 0) + (wants_puts ? 2 : 0) + (wants_deletes ? 1 : 0); }
   bool synced() const { return lag == nullptr; }
+  bool wants(const EncodedEvent& event) const { return event.is_delete ? wants_deletes : wants_puts; }
+  uint64_t size_of(const EncodedEvent& event) const {
+    return (previous ? event.with_previous : event.plain).size();
+  }
   // It reads history that it has asked for, and has not merely fallen behind.
   bool replays() const { return lag != nullptr && next <= lag->replays_until; }
 };
@@ -338,7 +333,8 @@ class Hub {
   void owe(Watcher& watcher, const EventRef& event);
   void mark_dirty(Watcher& watcher);
   void mark_dirty(Stream& stream);
-  void remember(EventRef event, std::string_view key);
+  // Whether previous values are read for it as their events are published.
+  bool follows_recent(const Watcher& w) const { return w.previous && w.next >= recent_.from(); }
   void forget_old(uint64_t now_ns);
   void forget_recent();
   // The first revision of which every event is still to come.
@@ -348,7 +344,6 @@ class Hub {
   void schedule_round();
   void round();
 
-  bool from_recent(Watcher& watcher);
   void cancel_compacted(Watcher& watcher);
 
   const Runtime runtime_;
@@ -389,18 +384,8 @@ class Hub {
   uint64_t sent_events_ = 0;
   std::vector<plugin::Buffer> message_;  // being put together; kept for its memory
 
-  struct Recent {
-    EventRef event;
-    std::string key;
-    uint64_t at_ns;
-    // What was before counts: deletes are small, and what they remove is not. Nobody adds it later.
-    uint64_t size() const { return event->plain.size() + event->with_previous.size() + key.size(); }
-  };
-  std::deque<Recent> recent_;
-  uint64_t recent_bytes_ = 0;
-  int64_t recent_from_ = 0;  // every event of a revision from here on is in recent_
-  uint64_t looks_ = 0;       // that are left until then:
-  uint64_t next_looks_ns_ = 0;
+  RecentEvents recent_;
+  uint64_t next_hold_check_ns_ = 0;
 
   // What was packed for one watcher serves others who watch the same; while events are handed out.
   struct Pack {

@@ -90,7 +90,7 @@ bool StoreImpl::hot(const KeyVersion& version, Record* record) {
 class FetchOp final : public ReadOp {
  public:
   FetchOp(StoreImpl* store, const std::vector<KeyVersion>& versions,
-          UniqueFunction<void(const Store::Fetched&)> done)
+          UniqueFunction<void(const Store::Fetched&)> done, int64_t live_at)
       : ReadOp(store), done_(std::move(done)) {
     absent_is_ok_ = true;
     int64_t oldest = INT64_MAX;
@@ -99,7 +99,7 @@ class FetchOp final : public ReadOp {
       items_.push_back({nullptr, v});
       oldest = std::min(oldest, v.mod.main);
     }
-    pin_ = store->pin_reads(oldest);
+    pin_ = store->pin_reads(std::max(oldest, live_at));
   }
   void start() { resolve(); }
 
@@ -115,8 +115,9 @@ class FetchOp final : public ReadOp {
   UniqueFunction<void(const Store::Fetched&)> done_;
 };
 
-void StoreImpl::fetch(std::vector<KeyVersion> versions, UniqueFunction<void(const Fetched&)> done) {
-  std::make_shared<FetchOp>(this, versions, std::move(done))->start();
+void StoreImpl::fetch(std::vector<KeyVersion> versions, UniqueFunction<void(const Fetched&)> done,
+                      int64_t live_at) {
+  std::make_shared<FetchOp>(this, versions, std::move(done), live_at)->start();
 }
 
 }  // namespace quorate::mvcc
