@@ -73,7 +73,12 @@ rocksdb::DBOptions database_options(const Settings& settings, rocksdb::Env* env,
   o.use_direct_io_for_flush_and_compaction = settings.direct_writes;
   o.writable_file_max_buffer_size = 256 << 10;  // each table gets a new one, page fault by page fault
   o.paranoid_checks = true;
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR < 1002
   o.fail_if_options_file_error = false;  // nothing reads that file; the default of RocksDB 7, but not of 9
+#endif
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 807
+  o.compaction_readahead_size = 256 << 10;  // for each input; the default has grown to 2 MiB
+#endif
   o.max_bgerror_resume_count = 0;
   o.avoid_flush_during_shutdown = true;  // close() decides
   o.max_open_files = static_cast<int>(settings.open_files);
@@ -249,13 +254,17 @@ Status RocksStore::open(const plugin::OpenInfo& info, const Settings& settings, 
   for (uint32_t i = 0; i < info.keyspaces; ++i)
     families.emplace_back(family_name(i), family_options(settings, i, cache));
   Database& database = *store->database_;
+#if ROCKSDB_MAJOR >= 10
+  std::unique_ptr<rocksdb::DB> db;
+#else
   rocksdb::DB* db = nullptr;
+#endif
   rocksdb::Status s =
       info.read_only != 0
           ? rocksdb::DB::OpenForReadOnly(options, info.directory, families, &database.families, &db)
           : rocksdb::DB::Open(options, info.directory, families, &database.families, &db);
   if (!s.ok()) return opened(s);
-  database.db.reset(db);
+  database.db = std::unique_ptr<rocksdb::DB>(std::move(db));  // NOLINT(performance-move-const-arg)
   if (Status found = find_tombstones(&database, &store->compactor_); !found.ok()) return found;
   if (Status whole = check_blob_files(database, store->env_->GetFileSystem().get()); !whole.ok())
     return whole;
