@@ -109,6 +109,10 @@ struct NodeOptions {
   uint64_t min_cache_bytes = UINT64_MAX;
   // Compaction skips the pauses of compaction_sleep_ns where it would otherwise fall behind the writes.
   bool compaction_follows_writes = true;
+
+  // The bcrypt hash of root's password, with which a cluster that is founded empty enables authentication
+  // before it serves. Empty: none.
+  std::string root_password_hash;
 };
 
 }  // namespace quorate

@@ -7,6 +7,7 @@
 #include "server/disk/force_marker.h"
 #include "server/disk/member_check.h"
 #include "server/disk/rollback_guard.h"
+#include "server/root_setup.h"
 #include "server/state/members_record.h"
 #include "telemetry/log.h"
 
@@ -60,6 +61,7 @@ Status Bootstrap::open() {
   if (status.code() != Code::kNotFound) return status;
   // A new member has no data to continue with. Forced, it would serve an empty store under its cluster's id.
   if (Status s = options.force_new_cluster ? marker.write(Index(), {}) : Status(); !s.ok()) return s;
+  if (Status s = save_root_setup(replica_, !options.join_existing); !s.ok()) return s;
   if (options.join_existing) {
     if (replica_.environment.dialer == nullptr)
       return Status(Code::kUnsupported, "a running cluster cannot be joined without a peer transport");

@@ -98,6 +98,7 @@ Server::~Server() {
 Status Server::open() {
   if (Status s = bootstrap_.open(); !s.ok()) return s;
   if (replica_.joining) return {};
+  if (Status s = load_root_setup(replica_); !s.ok()) return s;
   // A member that has applied nothing may be about to get a standby's state from the leader.
   if (Status s = replica_.store->applied() ? standby_.check_options() : Status(); !s.ok()) return s;
   assemble();

@@ -4,6 +4,7 @@
 
 #include "server/node_monitor.h"
 #include "server/repair.h"
+#include "server/root_setup.h"
 #include "server/rpc/service_context.h"
 #include "server/standby/standby.h"
 #include "telemetry/node_metrics.h"
@@ -326,6 +327,8 @@ void NodeMonitor::write_metrics(MetricsWriter* out) {
   out->gauge("quorate_authorizer_inactive",
              "1 if an authorizer plugin is loaded and authentication is disabled.",
              context_.authorizer().has_inactive_plugin());
+  out->gauge("quorate_root_password_unused", "1 if ETCD_ROOT_PASSWORD is set and authentication is disabled.",
+             is_root_password_unused(replica_));
   context_.standby().write_metrics(out);
   if (!replica_.halted()) replica_.store->refresh_engine_statistics();
 }

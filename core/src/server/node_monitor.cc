@@ -32,6 +32,7 @@ void NodeMonitor::probe(Probe probe, ProbeDone done) {
   if (replica_.halted()) return done(api::rpc_error(api::Error::kStopped).text);
   if (probe == Probe::kAlive) return done({});
   if (replica_.joining) return done("etcdserver: this member is joining its cluster");
+  if (!replica_.pending_root_hash.empty()) return done(member_awaits_root().text);
   if (!replica_.state_is_good()) return done(member_is_repairing().text);
   if (const auto error = context_.admin().standby_error()) return done(error->text);
   if (probe == Probe::kSerializableRead)

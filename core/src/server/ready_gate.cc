@@ -40,11 +40,17 @@ void ReadyGate::on_caught_up() {
   caught_up_ = true;
   replica_.auth_replay_pending = false;
   context_.requests().allow_local_reads(true);
-  admit_clients();
+  if (!root_setup_.is_pending()) admit_clients();
   replica_.runtime.executor->cancel(std::exchange(early_timer_, 0));
   context_.requests().release_early_reads(std::nullopt);
   if (publishing_ == 0) publish_self();
   if (publishing_ == 0 && !replica_.cluster->alone()) mark_start();
+  root_setup_.start();
+  maybe_ready();
+}
+
+void ReadyGate::on_root_set_up() {
+  admit_clients();
   maybe_ready();
 }
 
@@ -93,7 +99,7 @@ void ReadyGate::admit_clients() {
 }
 
 void ReadyGate::maybe_ready() {
-  if (ready_ || !caught_up_ || publishing_ != 0) return;
+  if (ready_ || !caught_up_ || publishing_ != 0 || root_setup_.is_pending()) return;
   ready_ = true;
   repair_.on_ready();
   hooks_.on_ready();
@@ -180,6 +186,7 @@ void ReadyGate::on_synced(Index index) {
 
 void ReadyGate::close() {
   for (const TimerId timer : {publish_timer_, early_timer_}) replica_.runtime.executor->cancel(timer);
+  root_setup_.close();
   context_.requests().drop_early_reads();
 }
 

@@ -10,6 +10,7 @@
 
 #include "server/bootstrap.h"
 #include "server/repair.h"
+#include "server/root_setup.h"
 #include "server/rpc/service_context.h"
 
 namespace quorate::server {
@@ -39,6 +40,7 @@ class ReadyGate {
   void arm_early_timer();
   bool may_lack_writes() const;
   void admit_clients();
+  void on_root_set_up();
   void maybe_ready();
   void publish_self();
   void publish_version();
@@ -49,6 +51,10 @@ class ReadyGate {
   ServiceContext& context_;
   StateRepair& repair_;
   const Hooks hooks_;
+  RootSetup root_setup_{
+      replica_,
+      context_.admin(),
+      {.is_caught_up = [this] { return caught_up_; }, .on_done = [this] { on_root_set_up(); }}};
   uint64_t attempts_ = 0;    // to catch up; only the latest counts
   uint32_t publishing_ = 0;  // proposals that readiness waits for
   TimerId early_timer_ = 0;

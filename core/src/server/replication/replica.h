@@ -85,6 +85,7 @@ struct Replica {
   std::string known_damage;  // what the engine has lost, while no other member can repair it
   // The log holds changes of users and roles from before the start, and the member has not caught up.
   bool auth_replay_pending = false;
+  std::string pending_root_hash;                    // not empty: clients are refused, see RootSetup
   uint32_t newest_protocol = peer::kNewestVersion;  // tests lower it to act as an older release
   bool joining = false;
   bool stopping = false;

@@ -62,6 +62,11 @@ api::RpcError member_is_repairing() {
   return {api::GrpcCode::kUnavailable, "etcdserver: this member is repairing its data; use another member"};
 }
 
+api::RpcError member_awaits_root() {
+  return {api::GrpcCode::kUnavailable,
+          "etcdserver: this new cluster has not enabled authentication yet; start a majority of its members"};
+}
+
 bool served_with_invalid_state(api::MethodId id) {
   return id == api::MethodId::kMaintenanceStatus || id == api::MethodId::kMaintenanceAlarm ||
          id == api::MethodId::kClusterMemberList || id == api::MethodId::kHealthCheck ||
@@ -133,6 +138,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     if (replica_.cluster->lacks_leader() || (api::is_watch(method->id) && lacks_source(context_)))
       return api::rpc_error(api::Error::kNoLeader);
   }
+  if (!from_peer && !replica_.pending_root_hash.empty() && !QUORATE_MUTANT(171)) return member_awaits_root();
   if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))
     return member_is_repairing();
   if (replica_.standby.role == StandbyRole::kBroken && !served_by_broken_standby(method->id))

@@ -26,6 +26,7 @@ api::RpcError member_is_behind();
 // The error for calls to a member whose state is invalid. The condition passes and other members may serve,
 // so it is Unavailable, on which clients retry elsewhere.
 api::RpcError member_is_repairing();
+api::RpcError member_awaits_root();
 // Whether a member serves the method while its state is invalid.
 bool served_with_invalid_state(api::MethodId id);
 // The same for a broken standby, from which an operator must be able to learn the cause and save the data.

@@ -1,0 +1,146 @@
+#include "server/root_setup.h"
+
+#include <utility>
+
+#include "base/mutant.h"
+#include "server/rpc/admin.h"
+#include "telemetry/log.h"
+#include "wire/base64.h"
+#include "wire/codec.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr char kRootSetupFile[] = "root-setup";
+
+template <typename Request>
+std::string encode_change(auth::Change change, const Request& request) {
+  return static_cast<char>(change) + wire::encode_to_string(request);
+}
+
+}  // namespace
+
+plugin::Status save_root_setup(const Replica& replica, bool is_founder) {
+  FileSystem& files = *replica.runtime.files;
+  const std::string path = replica.data_dir.path(kRootSetupFile);
+  const std::string& hash = replica.options.root_password_hash;
+  if (is_founder && !hash.empty() && replica.options.standby.urls.empty()) {
+    return replace_file(files, path, [&](const std::string&, File& file) {
+      return file.write_at(0, {hash.data(), hash.size()});
+    });
+  }
+  if (plugin::FileStat stat; files.stat(path.c_str(), &stat).code() == plugin::Code::kNotFound) return {};
+  if (plugin::Status s = files.remove(path.c_str()); !s.ok()) return s;
+  return files.sync_dir(replica.data_dir.member_directory().c_str());
+}
+
+plugin::Status load_root_setup(Replica& replica) {
+  const std::string path = replica.data_dir.path(kRootSetupFile);
+  std::string hash;
+  const plugin::Status status = read_file(*replica.runtime.files, path, auth::kMaxNameBytes, &hash);
+  if (!status.ok()) return status.code() == plugin::Code::kNotFound ? plugin::Status() : status;
+  if (!replica.options.root_password_hash.empty()) hash = replica.options.root_password_hash;
+  if (hash.empty())
+    return {plugin::Code::kCorruption, path + " is empty; set ETCD_ROOT_PASSWORD again for this start"};
+  replica.pending_root_hash = std::move(hash);
+  return {};
+}
+
+bool is_root_password_unused(const Replica& replica) {
+  return !replica.options.root_password_hash.empty() && replica.pending_root_hash.empty() &&
+         !replica.auth.enabled() && !replica.auth_replay_pending;
+}
+
+void RootSetup::start() {
+  if (std::exchange(has_started_, true)) return;
+  if (is_pending()) return step();
+  if (!replica_.options.root_password_hash.empty() && replica_.auth.enabled())
+    log_info(replica_.runtime.log,
+             "authentication is enabled; ETCD_ROOT_PASSWORD does not change the password of an existing "
+             "cluster");
+  warn_if_open();
+}
+
+// All founders propose the same steps. Each step succeeds once, and the state says which is next.
+void RootSetup::step() {
+  if (replica_.halted()) return;
+  if (!hooks_.is_caught_up() || !replica_.state_is_good()) return step_later();
+  const std::optional<std::string> change = next_change();
+  if (!change) return finish();
+  auto error = admin_.require_protocol(peer::kAuthVersion, "users and roles");
+  if (!error) {
+    // Without an identity, so that it is refused if it arrives after authentication was enabled.
+    error = replica_.proposals->propose(encode_entry(EntryKind::kAuthChange, *change),
+                                        [this](Outcome&) { step_later(); });
+  }
+  if (!error) return;
+  if (std::exchange(last_error_, error->text) != error->text)
+    log_warn(replica_.runtime.log, "cannot enable authentication yet", {{"error", error->text}});
+  step_later();
+}
+
+void RootSetup::step_later() {
+  constexpr uint64_t kPauseNs = 10'000'000;
+  if (replica_.halted()) return;
+  timer_ = replica_.runtime.executor->at(replica_.now_ns() + kPauseNs, [this] {
+    timer_ = 0;
+    step();
+  });
+}
+
+// None: the set-up is complete, or the cluster is not a new one.
+std::optional<std::string> RootSetup::next_change() const {
+  const auth::AuthStore& state = replica_.auth;
+  const bool is_empty = replica_.store->revision() == 1 && replica_.lessor.size() == 0 &&
+                        !replica_.v2.was_written() && replica_.standby.role == StandbyRole::kNone;
+  if (state.enabled() || (!is_empty && !QUORATE_MUTANT(169))) return std::nullopt;
+  const auth::User* root = state.find_user(auth::kRoot);
+  const bool has_role = state.roles().contains(auth::kRoot);
+  const bool is_granted = root != nullptr && !root->roles.empty();
+  // Every change raises the revision, so any other change shows here, such as `auth disable`.
+  const uint64_t steps = (root != nullptr ? 1 : 0) + (has_role ? 1 : 0) + (is_granted ? 1 : 0);
+  if (state.revision() != 1 + steps && !QUORATE_MUTANT(170)) return std::nullopt;
+
+  if (root == nullptr) {
+    std::string hash;
+    wire::append_base64(replica_.pending_root_hash, &hash);
+    return encode_change(auth::Change::kUserAdd,
+                         api::AuthUserAddRequest{.name = auth::kRoot, .hashedPassword = hash});
+  }
+  if (!has_role) return encode_change(auth::Change::kRoleAdd, api::AuthRoleAddRequest{.name = auth::kRoot});
+  if (!is_granted) {
+    return encode_change(auth::Change::kUserGrantRole,
+                         api::AuthUserGrantRoleRequest{.user = auth::kRoot, .role = auth::kRoot});
+  }
+  return encode_change(auth::Change::kEnable, api::AuthEnableRequest());
+}
+
+void RootSetup::finish() {
+  replica_.pending_root_hash.clear();
+  // If the file survives, the next start finds nothing left to do.
+  replica_.runtime.executor->offload(
+      Lane::kBulk,
+      [files = replica_.runtime.files, path = replica_.data_dir.path(kRootSetupFile)] {
+        (void)files->remove(path.c_str());
+      },
+      [] {});
+  if (replica_.auth.enabled())
+    log_info(replica_.runtime.log, "the new cluster has the user root, and authentication is enabled");
+  warn_if_open();
+  hooks_.on_done();
+}
+
+void RootSetup::warn_if_open() const {
+  if (!is_root_password_unused(replica_)) return;
+  log_warn(replica_.runtime.log,
+           "authentication is off although ETCD_ROOT_PASSWORD is set, because that applies only to a new, "
+           "empty cluster",
+           {{"action", replica_.standby.is_standby()
+                           ? "enable authentication on the source, or unset the variable"
+                           : "run `quoratectl user add root` and `quoratectl auth enable`, or unset the "
+                             "variable"}});
+}
+
+void RootSetup::close() { replica_.runtime.executor->cancel(std::exchange(timer_, 0)); }
+
+}  // namespace quorate::server

@@ -1,0 +1,55 @@
+// Creates the user root and enables authentication in a cluster that is founded with a root password
+// (docs/adr/0038-root-password.md). Until that is done, the member serves no client.
+//
+// [loop], except the functions for the data directory, which block.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "server/replication/replica.h"
+
+namespace quorate::server {
+
+class Admin;
+
+// Records the pending set-up of a member that is about to be founded, or drops a leftover one. Durable when
+// it returns.
+plugin::Status save_root_setup(const Replica& replica, bool is_founder);
+// Sets Replica::pending_root_hash.
+plugin::Status load_root_setup(Replica& replica);
+
+// The member was given a root password, and its cluster is open all the same.
+bool is_root_password_unused(const Replica& replica);
+
+class RootSetup {
+ public:
+  struct Hooks {
+    std::function<bool()> is_caught_up;
+    std::function<void()> on_done;  // a pending set-up has ended, with or without success
+  };
+  RootSetup(Replica& replica, const Admin& admin, Hooks hooks)
+      : replica_(replica), admin_(admin), hooks_(std::move(hooks)) {}
+
+  bool is_pending() const { return !replica_.pending_root_hash.empty(); }
+  // The member has caught up. Only the first call has an effect.
+  void start();
+  void close();
+
+ private:
+  void step();
+  void step_later();
+  std::optional<std::string> next_change() const;
+  void finish();
+  void warn_if_open() const;
+
+  Replica& replica_;
+  const Admin& admin_;
+  const Hooks hooks_;
+  TimerId timer_ = 0;
+  bool has_started_ = false;
+  std::string last_error_;  // that was logged
+};
+
+}  // namespace quorate::server
