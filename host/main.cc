@@ -12,6 +12,7 @@
 #include <system_error>
 #include <vector>
 
+#include "console/embed/files.h"
 #include "host/commands/main_check.h"
 #include "host/commands/main_migrate.h"
 #include "host/commands/main_output.h"
@@ -111,7 +112,9 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
   static auto* const config = new Config;  // for the life of the process, as plugins are
   static auto* const plugins = new PluginsConfig;
   Action action = Action::kRun;
-  FlagError error = read_config(arguments, process_environment(), config, &action);
+  const Environment environment = process_environment();
+  config->container.emplace(environment);
+  FlagError error = read_config(arguments, environment, config, &action);
   block_signals();
   if (error.exit_code == 2) return fail(error, *config, nullptr);
   if (action == Action::kHelp) return write_out(help_text()) ? 0 : 1;
@@ -141,8 +144,22 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
   if (access("/proc/self/exe", F_OK) != 0)
     return fail({1, "/proc is not mounted, and plugins are loaded through it; mount it", {}}, *config,
                 log.get());
+  if (config->values.boolean("enable-console") && console::files().empty())
+    return fail({1, std::string("--enable-console: ") + console::kNotBuilt, {}}, *config, log.get());
   Status status = find_plugins(config->plugins_file, config->node.data_directory, plugins);
-  if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
+  if (!status.ok())
+    return fail({1,
+                 "cannot read the plugin configuration",
+                 {{"error", with_cure(config->values.with_place(status.text()))}}},
+                *config, log.get());
+  if (!plugins->shared.empty())
+    log->write(LogLevel::kInfo, kCaller,
+               "another user can change the plugin configuration, so it may load only installed plugins",
+               json_fields({{"reason", plugins->shared}}));
+  if (!plugins->ignored.empty())
+    log->write(LogLevel::kWarn, kCaller,
+               "a plugin configuration is ignored; to use it, name it with --plugins or QUORATE_PLUGINS",
+               json_fields({{"file", plugins->ignored}, {"used", plugins->source}}));
   status = read_standby_flags(config);
   if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
   for (const std::string& problem : unworkable_settings(*plugins, config->memory_bytes)) {

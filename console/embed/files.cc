@@ -16,6 +16,10 @@ const char* content_type(std::string_view name) {
 
 }  // namespace
 
+#ifdef QUORATE_WITHOUT_CONSOLE
+std::span<const File> files() { return {}; }
+#endif
+
 Response respond(std::string_view method, std::string_view path, std::string_view user) {
   if (method != "GET" && method != "HEAD") return {405, kPlainText, "Method Not Allowed\n"};
   const std::string_view name = path == kPath ? "index.html" : path.substr(kPath.size());

@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <mutex>
 
+#include "host/auth/bcrypt.h"
 #include "host/base/sha256.h"
 #include "host/commands/data_folders.h"
 #include "host/commands/http_routes.h"
@@ -238,6 +239,11 @@ class Run {
     options.engine_name = plugin_config_.storage.request.name;
     options.plugins_file = config_.plugins_file;
     options.engine_options = plugin_config_.storage.request.options;
+    if (!config_.root_password.empty()) {
+      if (Status s = bcrypt_hash(config_.root_password, auth.bcrypt_cost, &options.root_password_hash);
+          !s.ok())
+        return s;
+    }
     NodeEvents events;
     events.on_serving = [this] {
       // A start sorts all keys and goes through the log: it frees more than a node that runs allocates again.

@@ -242,6 +242,10 @@ Status read_directories(Config* config) {
   std::string data = values.text("data-dir");
   if (data.empty()) {
     data = config->node.name + ".etcd";
+    if (std::string usual; config->container && absolute(data, &usual).ok()) {
+      if (std::string chosen = config->container->default_data_directory(usual); chosen != usual)
+        data = chosen;
+    }
     config->notices.push_back(
         {Notice::Level::kWarn, "'data-dir' was empty; using default", {{"data-dir", data}}});
   }
@@ -271,7 +275,8 @@ Status read_times(Config* config) {
   if (node.election_ms > 50000)
     return invalid(election + " is too long, and should be set less than 50000ms");
   if (node.heartbeat_ms > node.election_ms / 5)
-    return invalid(election + " should be at least as 5 times as " + heartbeat);
+    return invalid(election + " should be at least as 5 times as " + heartbeat +
+                   "; raise the timeout to five heartbeats or more, or shorten the interval");
   int64_t progress = values.signed_number("watch-progress-notify-interval");
   // As etcd: 0 says nothing, and too little becomes what is allowed.
   constexpr int64_t kUsualProgress = 600'000'000'000, kLeastProgress = 100'000'000;
@@ -599,6 +604,8 @@ Status parse_retention(CompactionMode mode, const std::string& text, int64_t* ou
     return {};
   }
   std::optional<int64_t> duration = parse_duration(text);
+  if (!duration && text.ends_with('d') && parse_decimal(text.substr(0, text.size() - 1)))
+    return invalid(in_quotes(text) + " is in days, which etcd's flags do not have; write hours, such as 24h");
   if (!duration || *duration < 0)
     return invalid(in_quotes(text) + " is neither a duration nor a number of hours");
   *out = *duration;
@@ -677,6 +684,7 @@ Status build_config(Config* config) {
                                   read_times, read_limits, read_words, read_auth})
     if (Status s = step(config); !s.ok()) return s;
   warn_of_plaintext_listeners(config);
+  warn_in_container(config);
   return {};
 }
 
@@ -750,6 +758,7 @@ FlagError read_config(const std::vector<std::string>& arguments, const Environme
     config->check_only = config->values.boolean("check-config");
   }
   if (status.ok()) status = build_config(config);
+  if (status.ok()) status = read_root_password(environment, config);
   return status.ok() ? FlagError() : FlagError{1, status.text(), {}};
 }
 

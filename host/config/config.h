@@ -1,10 +1,12 @@
 // What a node is started with: flags, environment and file, put together and checked.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "host/config/config_urls.h"
+#include "host/config/container.h"
 #include "host/config/flags_parse.h"
 #include "host/log/log.h"
 #include "host/net/address.h"
@@ -32,16 +34,18 @@ struct Config {
   SocketAddress
       peer_source;  // that other members are dialled from; empty without the gate SetMemberLocalAddr
   LogOptions log;
-  std::string config_file;   // where `values` come from, if not from flags
-  std::string plugins_file;  // --plugins
-  bool check_only = false;   // --check-config
+  std::string config_file;    // where `values` come from, if not from flags
+  std::string plugins_file;   // --plugins
+  bool check_only = false;    // --check-config
+  std::string root_password;  // from ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE; never shown
   std::vector<Notice> notices;
   // Of the machine. read_config() asks the system for those that are not set.
-  uint64_t memory_bytes = 0;      // physical memory, or the cgroup's limit
-  bool has_memory_limit = false;  // memory_bytes is the cgroup's, or was given
-  bool is_in_pod = false;         // of Kubernetes
-  uint32_t cpus = 0;              // that the process may use
-  std::string default_host;       // the IPv4 address of the default route's interface
+  uint64_t memory_bytes = 0;           // physical memory, or the cgroup's limit
+  bool has_memory_limit = false;       // memory_bytes is the cgroup's, or was given
+  bool is_in_pod = false;              // of Kubernetes
+  std::optional<Container> container;  // unset for tools
+  uint32_t cpus = 0;                   // that the process may use
+  std::string default_host;            // the IPv4 address of the default route's interface
 };
 
 // What the command line asks for.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "host/config/config_file.h"
+
 namespace quorate::host {
 namespace {
 
@@ -68,6 +70,31 @@ Status read_auth(Config* config) {
   const uint64_t seconds = given == 0 ? 300 : std::min(given, kMaxTtlSeconds);
   if (given != 0) note_adjusted(config, "auth-token-ttl", seconds);
   config->node.auth_token_ttl_ns = seconds * 1'000'000'000;
+  return {};
+}
+
+Status read_root_password(const Environment& environment, Config* config) {
+  constexpr char kPlain[] = "ETCD_ROOT_PASSWORD", kFile[] = "ETCD_ROOT_PASSWORD_FILE";
+  std::string password, path;
+  for (const auto& [name, value] : environment) {
+    if (name == kPlain) password = value;
+    if (name == kFile) path = value;
+  }
+  const std::string where = path.empty() ? kPlain : kFile;
+  if (!path.empty()) {
+    if (Status s = read_text_file(path, &password); !s.ok()) return {s.code(), where + ": " + s.text()};
+    if (password.starts_with("\xef\xbb\xbf")) password.erase(0, 3);
+  }
+  password.erase(password.find_last_not_of("\r\n") + 1);
+  if (password.empty() && path.empty()) return {};
+  if (password.empty())
+    return {Code::kInvalid, where + ": " + path + " is empty; write the password into it"};
+  constexpr size_t kMaxBytes = 72;  // of bcrypt
+  if (password.size() > kMaxBytes || password.find('\0') != std::string::npos)
+    return {Code::kInvalid, where + ": the password must be UTF-8 text of at most 72 bytes"};
+  config->root_password = std::move(password);
+  config->notices.push_back(
+      {Notice::Level::kInfo, "recognized and used environment variable", {{"variable-name", where}}});
   return {};
 }
 

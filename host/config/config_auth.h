@@ -9,6 +9,9 @@ namespace quorate::host {
 // Checks the flags, and sets config->node.auth_token_ttl_ns.
 plugin::Status read_auth(Config* config);
 
+// Sets config->root_password. The variables count beside --config-file too, and the file wins.
+plugin::Status read_root_password(const Environment& environment, Config* config);
+
 // --bcrypt-cost; like etcd, the default for a value out of range.
 uint32_t bcrypt_cost(const Config& config);
 

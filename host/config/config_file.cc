@@ -61,14 +61,16 @@ Status read_text_file(const std::string& path, std::string* out) {
   return read_all(path, fd, out);
 }
 
-Status read_trusted_file(const std::string& path, std::string* out, std::string* shared) {
+Status read_trusted_file(const std::string& path, bool is_named, std::string* out, std::string* shared) {
   struct stat entry;  // of a link itself: one that leads nowhere is a file that is missed
   if (lstat(path.c_str(), &entry) != 0 && (errno == ENOENT || errno == ENOTDIR))
     return Status(Code::kNotFound, path + ": " + std::strerror(errno));
   OpenFile file;
-  if (Status s = open_configuration(path, &file, shared); !s.ok()) {
+  if (Status s = open_configuration(path, is_named, &file, shared); !s.ok()) {
     constexpr std::string_view kWord = "plugin ";  // a refusal begins with it, and this is none
-    const std::string text = s.text();
+    std::string text = s.text();
+    if (text.find(" belongs to user ") != std::string::npos)
+      text += ". In a container, mount it read-only and name it with --plugins or QUORATE_PLUGINS";
     // It is there, so nobody may go on as if it were not.
     const Code code = s.code() == Code::kNotFound ? Code::kIo : s.code();
     return Status(code, text.rfind(kWord, 0) == 0 ? text.substr(kWord.size()) : text);

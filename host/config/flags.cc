@@ -164,7 +164,8 @@ Quorate takes the flags, environment variables and YAML file of etcd 3.7.1. This
 - **Command line:** `--flag=value` or `--flag value`; a boolean takes its value only after `=`. Sizes are bytes
   without a unit. Durations look like `300ms` or `1h30m`. Lists are separated by commas.
 - **Environment:** `--data-dir` is `ETCD_DATA_DIR`, and so on. The flags in the section Quorate use the prefix
-  `QUORATE_`. Setting both a flag and its variable is an error.
+  `QUORATE_`. Setting both a flag and its variable is an error. `ETCD_ROOT_PASSWORD` and
+  `ETCD_ROOT_PASSWORD_FILE` have no flag; see [the root password](../start/containers.md#the-root-password).
 - **YAML** (`--config-file`): the key is the flag's name, in any case. Merge keys (`<<`) work. A duration is a text
   such as `5s`, or a number of nanoseconds. If a key is repeated, the last one wins, with a warning. An unknown key
   is a warning; it stops the start only if it looks like a security setting and has a value.

@@ -180,7 +180,8 @@ FlagError apply_environment(const Environment& environment, FlagValues* values,
   for (const auto& [name, value] : environment) {
     bool ours = name.compare(0, 8, "QUORATE_") == 0;
     if (!ours && name.compare(0, 5, "ETCD_") != 0) continue;
-    if (name == "ETCD_UNSUPPORTED_ARCH") continue;
+    if (name == "ETCD_UNSUPPORTED_ARCH" || name == "ETCD_ROOT_PASSWORD" || name == "ETCD_ROOT_PASSWORD_FILE")
+      continue;
     if (name == "ETCD_VERSION") {
       if (!value.empty())
         notices->push_back({Notice::Level::kWarn,
@@ -204,10 +205,12 @@ FlagError apply_environment(const Environment& environment, FlagValues* values,
       continue;
     }
     if (values->at(index).source == FlagSource::kFlag)
-      return {1,
-              "conflicting environment variable is shadowed by corresponding command-line flag (either unset "
-              "environment variable or disable flag))",
-              {{"environment-variable", name}}};
+      return {
+          1,
+          "conflicting environment variable is shadowed by corresponding command-line flag (either unset "
+          "environment variable or disable flag))",
+          {{"environment-variable", name},
+           {"action", "unset " + name + ", or remove --" + kFlags[index].name + " from the command line"}}};
     if (value.empty()) continue;
     if (Status s = values->set(index, value, FlagSource::kEnvironment, name); !s.ok())
       return {1, s.text(), {}};

@@ -312,17 +312,26 @@ Status find_plugins(const std::string& chosen, const std::string& data_directory
     places = {chosen};
   else
     places = {data_directory + "/plugins.toml", installed_file()};
+  *out = builtin_plugins();
   for (const std::string& place : places) {
     std::string text, shared;
-    Status status = place.empty() ? Status(Code::kNotFound) : read_trusted_file(place, &text, &shared);
-    if (status.ok()) {
-      status = parse_plugins(text, place, out);
-      return status.ok() && !shared.empty() ? check_only_installed(*out, shared) : status;
-    }
-    if (!chosen.empty()) return Status(status.code(), "--plugins: " + std::string(status.text()));
-    if (status.code() != Code::kNotFound) return status;
+    Status status =
+        place.empty() ? Status(Code::kNotFound) : read_trusted_file(place, !chosen.empty(), &text, &shared);
+    if (status.code() == Code::kNotFound && chosen.empty()) continue;
+    if (!status.ok() && !chosen.empty())
+      return Status(status.code(), "--plugins: " + std::string(status.text()));
+    if (status.ok()) status = parse_plugins(text, place, out);
+    if (status.ok() && !shared.empty()) status = check_only_installed(*out, shared);
+    if (!status.ok()) return status;
+    out->shared = std::move(shared);
+    break;
   }
-  *out = builtin_plugins();
+  // Where people put the file, although only a binary in /usr looks there.
+  const std::string expected = "/etc/quorate/plugins.toml";
+  if (std::error_code error; chosen.empty() && expected != places.back() &&
+                             std::filesystem::exists(expected, error) &&
+                             !std::filesystem::equivalent(expected, out->source, error))
+    out->ignored = expected;
   return {};
 }
 

@@ -20,8 +20,10 @@ struct PluginChoice {
 };
 
 struct PluginsConfig {
-  std::string source;  // the file, or "built in"
-  std::string text;    // its contents
+  std::string source;   // the file, or "built in"
+  std::string text;     // its contents
+  std::string shared;   // why somebody else can change the file; empty: nobody can
+  std::string ignored;  // a file that seems meant for this member, and is not used; or empty
   PluginChoice storage;
   std::vector<PluginChoice> transports;  // asked in this order whether a connection is theirs
   std::string peer_transport;            // "transport-grpc"

@@ -27,12 +27,16 @@ bool is_mounted_read_only(int fd) {
   return fstatvfs(fd, &mount) == 0 && (mount.f_flag & ST_RDONLY) != 0;
 }
 
-// `shared`: as in open_configuration(); null for a plugin's code, which gets neither of its exceptions.
+// `is_named`, `shared`: as in open_configuration(). A plugin's code has false and null, and so no exception.
 Status check_trust(int fd, const struct stat& st, const std::string& plugin, const std::string& what,
-                   std::string* shared) {
-  if (st.st_uid != 0 && st.st_uid != geteuid())
-    return refuse(Refusal::kForeignOwner, plugin,
-                  {what, std::to_string(st.st_uid), std::to_string(geteuid())});
+                   bool is_named, std::string* shared) {
+  if (st.st_uid != 0 && st.st_uid != geteuid()) {
+    if (!is_named || !is_mounted_read_only(fd))
+      return refuse(Refusal::kForeignOwner, plugin,
+                    {what, std::to_string(st.st_uid), std::to_string(geteuid())});
+    *shared = what + " belongs to user " + std::to_string(st.st_uid);
+    return {};
+  }
   // Root's sticky folders let others add names of their own, never change or replace ours.
   if (S_ISDIR(st.st_mode) && (st.st_mode & S_ISVTX) != 0 && st.st_uid == 0) return {};
   if (shared != nullptr && is_mounted_read_only(fd)) return {};
@@ -48,7 +52,8 @@ Status check_trust(int fd, const struct stat& st, const std::string& plugin, con
 // Resolves a path as the kernel does, but looks at each step.
 class Walk {
  public:
-  Walk(const std::string& path, std::string* shared) : plugin_(path), shared_(shared) {}
+  Walk(const std::string& path, bool is_named, std::string* shared)
+      : plugin_(path), is_named_(is_named), shared_(shared) {}
 
   Status run(OpenFile* out) {
     std::string path = plugin_;
@@ -91,7 +96,7 @@ class Walk {
   Status check(const std::string& what) {
     struct stat st {};
     if (fstat(at_.get(), &st) != 0) return failed(errno);
-    return check_trust(at_.get(), st, plugin_, what, shared_);
+    return check_trust(at_.get(), st, plugin_, what, is_named_, shared_);
   }
 
   Status step() {
@@ -124,6 +129,7 @@ class Walk {
   }
 
   const std::string plugin_;
+  const bool is_named_;
   std::string* const shared_;
   std::deque<std::string> rest_;
   OpenFile at_;
@@ -202,11 +208,11 @@ OpenFile::~OpenFile() {
   if (fd_ >= 0) close(fd_);
 }
 
-Status open_safely(const std::string& path, OpenFile* out) { return Walk(path, nullptr).run(out); }
+Status open_safely(const std::string& path, OpenFile* out) { return Walk(path, false, nullptr).run(out); }
 
-Status open_configuration(const std::string& path, OpenFile* out, std::string* shared) {
+Status open_configuration(const std::string& path, bool is_named, OpenFile* out, std::string* shared) {
   shared->clear();
-  return Walk(path, shared).run(out);
+  return Walk(path, is_named, shared).run(out);
 }
 
 Status open_for_reading(const std::string& path, OpenFile* out) {

@@ -36,7 +36,8 @@ plugin::Status open_safely(const std::string& path, OpenFile* out);
 // As open_safely(), for a configuration file, which containers mount in two more ways. Write permissions do
 // not count on a read-only mount (a ConfigMap). A supplementary group of this process may write (fsGroup):
 // then *shared is set to a text such as "/data may be written by group 2000", else it is cleared.
-plugin::Status open_configuration(const std::string& path, OpenFile* out, std::string* shared);
+// If the operator has named the file, any user may own what is mounted read-only; *shared then says who.
+plugin::Status open_configuration(const std::string& path, bool is_named, OpenFile* out, std::string* shared);
 
 // Opens without asking who owns it: for looking at a file without running it.
 plugin::Status open_for_reading(const std::string& path, OpenFile* out);

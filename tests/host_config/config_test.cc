@@ -224,14 +224,16 @@ TEST(Rules, AreEnforced) {
       {{"--listen-peer-urls=unix:"}, "--listen-peer-urls: URL does not name a socket: unix:"},
       {{"--advertise-client-urls=http://:1"}, "--advertise-client-urls: unexpected empty host (http://:1)"},
       {{"--election-timeout=400"},
-       "--election-timeout[400ms] should be at least as 5 times as --heartbeat-interval[100ms]"},
+       "--election-timeout[400ms] should be at least as 5 times as --heartbeat-interval[100ms]; raise the "
+       "timeout to five heartbeats or more, or shorten the interval"},
       {{"--election-timeout=50001"},
        "--election-timeout[50001ms] is too long, and should be set less than 50000ms"},
       {{"--election-timeout=0"}, "--election-timeout must be >0 (set to 0ms)"},
       {{"--heartbeat-interval=0"}, "--heartbeat-interval must be >0 (set to 0ms)"},
       {{"--heartbeat-interval=18446744073709551615"},
        "--election-timeout[1000ms] should be at least as 5 times as "
-       "--heartbeat-interval[18446744073709551615ms]"},
+       "--heartbeat-interval[18446744073709551615ms]; raise the timeout to five heartbeats or more, or "
+       "shorten the interval"},
       {{"--max-request-bytes=0"},
        "--max-request-bytes: \"0\" would refuse every write; the default is 1572864"},
       {{"--snapshot-bytes-per-second=128"},
@@ -257,6 +259,9 @@ TEST(Rules, AreEnforced) {
       {{"--auto-compaction-mode=x"}, "--auto-compaction-mode: \"x\" is not one of periodic, revision"},
       {{"--auto-compaction-retention=x"},
        "--auto-compaction-retention: \"x\" is neither a duration nor a number of hours"},
+      {{"--auto-compaction-retention=1d"},
+       "--auto-compaction-retention: \"1d\" is in days, which etcd's flags do not have; write hours, such as "
+       "24h"},
       {{"--logger=capnslog"}, "--logger=capnslog is removed in v3.5"},
       {{"--log-level=loud"}, "--log-level: \"loud\" is not one of debug, info, warn, error, panic, fatal"},
       {{"--log-format=xml"}, "--log-format: \"xml\" is not one of json, console"},

@@ -110,6 +110,40 @@ TEST_F(Container, AConfigMapIsAcceptedOnlyWhenMountedReadOnly) {
   EXPECT_TRUE(has(writable.err, map + " may be written by everyone; remove that permission"));
 }
 
+TEST_F(Container, AFileOfAnotherUserMustBeNamedAndReadOnlyAndLoadOnlyInstalledPlugins) {
+  if (!can_mount()) GTEST_SKIP() << "needs the right to mount";
+  const std::string file = folder.write("data/plugins.toml", kMemory);
+  ASSERT_EQ(chown(file.c_str(), 1000, 1000), 0);
+  const auto check = [&](bool is_named, bool is_read_only, int code) {
+    NodeRun process(node({"--check-config"}), {{"QUORATE_PLUGINS", is_named ? file : ""}}, [&] {
+      if (own_mounts() && is_read_only) bind_read_only(file, file);
+    });
+    EXPECT_EQ(process.wait(), code) << process.err();
+    return process.err();
+  };
+  EXPECT_TRUE(has(check(true, true, 0), file + " belongs to user 1000"));
+  EXPECT_TRUE(has(check(true, false, 1), "mount it read-only and name it"));
+  EXPECT_TRUE(has(check(true, false, 1), "cannot read the plugin configuration"));
+  EXPECT_TRUE(has(check(false, true, 1), "mount it read-only and name it"));
+  fs::copy_file(QUORATE_BINARY_DIR "/lib/quorate/plugins/libstorage-memory.so", folder / "other.so");
+  folder.write("data/plugins.toml", kMemory + std::string("path = '../other.so'\n"));
+  EXPECT_TRUE(has(check(true, true, 1), "is outside the installed plugin directory"));
+}
+
+TEST_F(Container, AnIgnoredFileInEtcIsNamed) {
+  if (!can_mount()) GTEST_SKIP() << "needs the right to mount";
+  const std::string file = folder.write("etc/quorate/plugins.toml", kMemory);
+  const auto log_of = [&](const std::vector<std::string>& flags) {
+    NodeRun process(node(flags), {}, [&] {
+      if (own_mounts()) bind_read_only(folder / "etc", "/etc");
+    });
+    process.wait();
+    return process.err();
+  };
+  EXPECT_TRUE(has(log_of({"--check-config"}), "is ignored; to use it, name it with --plugins"));
+  EXPECT_FALSE(has(log_of({"--check-config", "--plugins=" + file}), "is ignored"));
+}
+
 TEST_F(Container, AFileOnAnFsGroupVolumeMayNameOnlyInstalledPlugins) {
   if (geteuid() != 0) GTEST_SKIP() << "needs root to change the user";
   install({"storage-memory", "transport-grpc", "transport-http"});

@@ -242,7 +242,8 @@ TEST(EnvironmentVariables, ClashWithTheirFlag) {
     EXPECT_EQ(error.message,
               "conflicting environment variable is shadowed by corresponding command-line flag (either unset "
               "environment variable or disable flag))");
-    ASSERT_EQ(error.fields.size(), 1u);
+    ASSERT_EQ(error.fields.size(), 2u);
+    EXPECT_EQ(error.fields[1].second, "unset ETCD_NAME, or remove --name from the command line");
     EXPECT_EQ(error.fields[0].first, "environment-variable");
     EXPECT_EQ(error.fields[0].second, "ETCD_NAME");
   }

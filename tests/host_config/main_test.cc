@@ -182,7 +182,7 @@ TEST(Program, ErrorsAndTheirExitCodes) {
       contains(
           r.err,
           "\"msg\":\"conflicting environment variable is shadowed by corresponding command-line flag "
-          "(either unset environment variable or disable flag))\",\"environment-variable\":\"ETCD_NAME\"}"))
+          "(either unset environment variable or disable flag))\",\"environment-variable\":\"ETCD_NAME\","))
       << r.err;
 }
 

@@ -1,0 +1,82 @@
+#include "host/config/container.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include "host/config/config.h"
+
+namespace quorate::host {
+namespace {
+
+// The kernel writes a space in a mount point as \040, and a few other characters likewise.
+std::string unescape_mount_point(const std::string& text) {
+  std::string path;
+  for (size_t i = 0; i < text.size(); ++i) {
+    if (text[i] == '\\' && i + 3 < text.size()) {
+      path += static_cast<char>((text[i + 1] - '0') * 64 + (text[i + 2] - '0') * 8 + (text[i + 3] - '0'));
+      i += 3;
+    } else {
+      path += text[i];
+    }
+  }
+  return path;
+}
+
+}  // namespace
+
+Container::Container(const Environment& environment, std::string root) : root_(std::move(root)) {
+  std::ifstream table(root_ + "/proc/self/mountinfo");
+  for (std::string line; std::getline(table, line);) {
+    std::string field;
+    std::istringstream(line) >> field >> field >> field >> field >> field;
+    mount_points_.push_back(unescape_mount_point(field));
+  }
+  std::error_code error;
+  is_present_ = std::filesystem::exists(root_ + "/.dockerenv", error) ||
+                std::filesystem::exists(root_ + "/run/.containerenv", error) ||
+                std::ranges::any_of(environment, [](const auto& variable) {
+                  return variable.first == "KUBERNETES_SERVICE_HOST";
+                });
+}
+
+bool Container::is_on_root_mount(const std::string& path) const {
+  std::error_code error;
+  const std::string resolved = std::filesystem::weakly_canonical(root_ + path, error).string() + "/";
+  return std::ranges::none_of(mount_points_, [&](const std::string& point) {
+    return point != "/" && resolved.starts_with(root_ + point + "/");
+  });
+}
+
+std::string Container::default_data_directory(const std::string& usual) const {
+  const std::string bitnami = "/bitnami/etcd/data";
+  std::error_code error;
+  // A directory that cannot be read may have data.
+  const bool has_data =
+      !std::filesystem::is_empty(root_ + usual, error) && error != std::errc::no_such_file_or_directory;
+  const bool has_volume =
+      !is_on_root_mount(bitnami) && std::filesystem::is_directory(root_ + "/bitnami/etcd", error);
+  return has_volume && !has_data ? bitnami : usual;
+}
+
+void warn_in_container(Config* config) {
+  if (!config->container || !config->container->is_present()) return;
+  for (const std::string& directory : {config->node.data_directory, config->node.wal_directory}) {
+    if (directory.empty() || !config->container->is_in_own_layer(directory + "/member")) continue;
+    config->notices.push_back(
+        {Notice::Level::kWarn,
+         "the data is not on a volume, and is lost when the container is removed; mount "
+         "a volume there, or set ETCD_DATA_DIR to one",
+         {{"directory", directory}}});
+  }
+  if (config->values.get("listen-client-urls").given()) return;
+  config->notices.push_back(
+      {Notice::Level::kWarn,
+       "listening for clients on localhost only, which a published port does not reach; set "
+       "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379, and ETCD_ADVERTISE_CLIENT_URLS to the URL that clients "
+       "use",
+       {}});
+}
+
+}  // namespace quorate::host
