@@ -279,6 +279,8 @@ TEST(Text, IsFormattedAsInGo) {
   EXPECT_EQ(ctl::format_duration(Millis(3'600'050)), "1h0m0.05s");
   EXPECT_EQ(ctl::format_bytes(20480) + ctl::format_bytes(1ull << 31) + ctl::format_bytes(0),
             "20 kB2.1 GB0 B");
+  EXPECT_EQ(ctl::format_quota(2u << 30) + ctl::format_quota(64u << 20) + ctl::format_quota(500'000'000),
+            "2 GiB64 MiB500 MB");
   EXPECT_EQ(ctl::format_table({"HASH", "ID"}, {{"1234567", "µ"}}),
             "┌─────────┬────┐\n│  HASH   │ ID │\n├─────────┼────┤\n│ 1234567 │  µ │\n└─────────┴────┘\n");
   for (const char* malformed : {R"("a)", R"("\x1")", R"("\q")", R"("\777")", "'a", "\"\\"})

@@ -9,6 +9,7 @@
 
 #include "cluster_e2e/cluster.h"
 #include "tls/pki.h"
+#include "tools/ctl/context.h"
 #include "tools/ctl/member_names.h"
 #include "tools/ctl/status/metrics.h"
 #include "tools/ctl/status/output.h"
@@ -71,6 +72,15 @@ TEST(SharedFindings, AreThoseOfTheConsole) {
     EXPECT_EQ(std::multiset(found.begin(), found.end()), one["findings"].get<std::multiset<std::string>>())
         << one["name"];
   }
+}
+
+TEST(StatusError, AFailedLookUpNamesItsCauseAndNotTheResolver) {
+  const client::Status status{client::Code::kUnavailable,
+                              "DNS resolution failed for db:2379: C-ares status is not ARES_SUCCESS qtype=A "
+                              "name=db is_balancer=0: Domain name not found"};
+  EXPECT_EQ(ctl::describe(status),
+            "context deadline exceeded: DNS resolution failed for db:2379: Domain name not found; check the "
+            "host name in --endpoints");
 }
 
 TEST(StatusRead, DoesNotTakeADenialForASuccess) {
@@ -254,6 +264,17 @@ TEST(Status, ShowsAClusterFromOneEndpointWhileItsMembersFail) {
   EXPECT_TRUE(output["leader"].is_null());
   cluster[0].kill9();
   EXPECT_PRED2(has, outcome(endpoint, "status --command-timeout=300ms"), "1 Error: ");
+}
+
+// As behind one published port: the other members advertise addresses that lead nowhere from here.
+TEST(Status, TakesALinearizableReadAsProofOfAQuorum) {
+  status::Cluster cluster;
+  for (const uint64_t id : {1, 2, 3})
+    cluster.members.push_back({.id = id, .name = "n", .client_urls = {"http://n:1"}});
+  status::Report report = report_of(1, json::parse(R"({"metrics": {}, "status": {"leader": "2"}})"));
+  report.has_read = true;
+  status::add_reports({report}, &cluster);
+  EXPECT_EQ(findings_of(cluster, 0), (std::vector<std::string>{"not-checked@2", "not-checked@3"}));
 }
 
 TEST(Status, ReportsAReadThatHangs) {

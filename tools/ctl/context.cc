@@ -69,6 +69,11 @@ std::string describe(const client::Status& status) {
     if (status.code == Code::kUnimplemented)
       text += " (" + status.endpoint + " is a peer URL or an older server)";
   }
+  // gRPC puts the internals of its resolver before the cause.
+  if (const size_t begin = text.find("C-ares status is not"); begin != text.npos) {
+    if (const size_t end = text.find(": ", begin); end != text.npos) text.erase(begin, end + 2 - begin);
+    text += "; check the host name in --endpoints";
+  }
   if (text.find(":2380:") != text.npos || text.find(":2380 ") != text.npos)
     text += "; did you mean port 2379?";
   if (client::reason_of(status) == client::Reason::kTooLargeToSend) text += "; raise --max-request-bytes";

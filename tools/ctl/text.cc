@@ -211,6 +211,12 @@ std::string format_bytes(uint64_t bytes) {
   return format_fixed(size, size < 10 ? 1 : 0) + kUnits[unit];
 }
 
+std::string format_quota(uint64_t bytes) {
+  constexpr uint64_t kMiB = 1u << 20, kGiB = 1u << 30;
+  if (bytes == 0 || bytes % kMiB != 0) return format_bytes(bytes);
+  return bytes % kGiB == 0 ? std::to_string(bytes / kGiB) + " GiB" : std::to_string(bytes / kMiB) + " MiB";
+}
+
 std::string format_fixed(double number, int decimals) {
   char text[64];
   snprintf(text, sizeof text, "%.*f", decimals, number);

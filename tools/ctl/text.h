@@ -34,6 +34,7 @@ std::optional<uint64_t> to_uint(std::string_view text, int base = 10);
 
 std::string format_duration(std::chrono::nanoseconds duration);  // 1.5ms, 2m3s
 std::string format_bytes(uint64_t bytes);                        // 25 kB, 2.1 GB
+std::string format_quota(uint64_t bytes);  // in the unit that it was set in: 2 GiB, 500 MB
 std::string format_fixed(double number, int decimals);
 
 size_t columns_of(std::string_view text);  // that it takes in a terminal

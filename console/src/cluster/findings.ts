@@ -245,6 +245,11 @@ function* checkAccess(label: string, metrics: Sample[]): Generator<Finding> {
     const problem = `A call to ${labels.plugin ?? ""} on ${label} has been running for ${age} s, so logins may fail.`;
     yield warning("plugin-hangs", problem, "Check the service behind the plugin, or restart the member.");
   }
+  if (total(metrics, "quorate_root_password_unused") > 0) {
+    const problem = `Authentication is off, although ${label} has ETCD_ROOT_PASSWORD.`;
+    const advice = "It applies only to a new cluster. Run “quoratectl user add root” and “quoratectl auth enable”.";
+    yield warning("root-password-unused", problem, advice);
+  }
   if (total(metrics, "quorate_authorizer_inactive") > 0) {
     const problem = `The authorizer plugin of ${label} enforces nothing, because authentication is off.`;
     yield warning("authorizer-inactive", problem, "Run “quoratectl auth enable”.");

@@ -28,6 +28,7 @@ export const METRICS = [
   "quorate_leader_priority",
   "quorate_limited_callers",
   "quorate_limits_file_invalid",
+  "quorate_root_password_unused",
   "quorate_longest_wait_seconds",
   "quorate_membership_conflict",
   "quorate_prefix_quota_used_ratio",

@@ -5,6 +5,7 @@
 #include <future>
 
 #include "client/internal/reason.h"
+#include "console/embed/files.h"
 #include "tools/ctl/console/server.h"
 #include "tools/ctl/terminal.h"
 
@@ -41,6 +42,7 @@ void check_credentials(const Context& context) {
 }
 
 int run(const Arguments& arguments) {
+  if (quorate::console::files().empty()) throw Failure(kError, quorate::console::kNotBuilt);
   const int64_t port = arguments.integer("port");
   if (port < 0 || port > 65535) throw Failure(kBadArguments, "--port must be from 0 to 65535");
   const Context context(arguments);

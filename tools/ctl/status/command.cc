@@ -134,6 +134,7 @@ class Probe {
     // A missing login is no fault of the member, and the missing status already reports it.
     const bool lacks_login =
         client::reason_of(status) == Reason::kTokenRefused && !report.status_error.empty();
+    report.has_read = status.ok();
     if (!status.ok() && !lacks_login) report.read_error = describe(status);
     return report;
   }

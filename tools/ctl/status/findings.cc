@@ -121,6 +121,10 @@ class Inspection {
                 (answering < quorum
                      ? "Start the others. If a majority is lost for good, see docs/operate/recovery.md."
                      : "If this lasts, check the network between them."));
+    } else if (answering < quorum && std::ranges::any_of(cluster_.members, [](const Member& member) {
+                 return member.report && member.report->has_read;
+               })) {
+      is_partly_hidden_ = true;
     } else if (answering < quorum) {
       error("no-quorum", 0, count + "Unless the others are unreachable only from here, writes fail.");
     } else if (answering == quorum && answering < voters) {
@@ -163,6 +167,11 @@ class Inspection {
   }
 
   void check_absent(const Member& member) {
+    if (member.has_started() && is_partly_hidden_)
+      return warn("not-checked", member.id,
+                  label_of(member) +
+                      " cannot be reached from here, so it was not checked: " + printable(member.error) +
+                      ". A linearizable read has succeeded, so the cluster has a quorum.");
     if (member.has_started())
       return error("unreachable", member.id,
                    label_of(member) + " is unreachable: " + printable(member.error) + ".");
@@ -231,7 +240,7 @@ class Inspection {
     if (report.quota != 0 && percent_of_quota(report) >= kQuotaPercent)
       warn("quota", member.id,
            label_of(member) + " uses " + to_string(percent_of_quota(report)) + "% of its quota of " +
-               format_bytes(report.quota) + ". " + (report.is_etcd ? "Compact and defragment" : "Compact") +
+               format_quota(report.quota) + ". " + (report.is_etcd ? "Compact and defragment" : "Compact") +
                ", delete unneeded keys, or raise --quota-backend-bytes.");
   }
 
@@ -303,6 +312,12 @@ class Inspection {
                    " s, so logins may fail. Check the service behind the plugin, or restart the member."},
                   ""));
     }
+    if (report.has_unused_root_password)
+      warn("root-password-unused", member.id,
+           "Authentication is off, although " + label +
+               " has ETCD_ROOT_PASSWORD, which applies only to a new cluster. Run \"quoratectl user add "
+               "root\" and "
+               "\"quoratectl auth enable\", or unset the variable.");
     if (report.has_inactive_authorizer)
       warn("authorizer-inactive", member.id,
            "The authorizer plugin of " + label +
@@ -419,7 +434,8 @@ class Inspection {
   const Cluster& cluster_;
   const int64_t now_;
   const uint64_t leader_;
-  bool is_leaderless_ = false;  // reported once, for the whole cluster
+  bool is_leaderless_ = false;     // reported once, for the whole cluster
+  bool is_partly_hidden_ = false;  // more members work than can be reached from here
   std::vector<Finding> findings_;
 };
 

@@ -177,6 +177,7 @@ Report parse_metrics(std::string_view text) {
   report.limited_callers = values["quorate_limited_callers"];
   report.unenforced_callers = values["quorate_limited_callers_unenforced"];
   report.has_invalid_limits = values["quorate_limits_file_invalid"] != 0;
+  report.has_unused_root_password = values["quorate_root_password_unused"] != 0;
   report.has_inactive_authorizer = values["quorate_authorizer_inactive"] != 0;
   report.connections = values["quorate_client_connections"];
   report.connection_limit = values["quorate_client_connections_limit"];

@@ -49,7 +49,7 @@ Row row_of(const Cluster& cluster, const Member& member) {
     lag = to_string(lag_of(cluster, *report));
     size = format_bytes(report->used);
     if (report->quota != 0)
-      size += " / " + format_bytes(report->quota) + " (" + to_string(percent_of_quota(*report)) + "%)";
+      size += " / " + format_quota(report->quota) + " (" + to_string(percent_of_quota(*report)) + "%)";
     if (report->expiry) expiry = format_date(report->expiry->unix_s);
   }
   Row row = {member.has_started() ? label_of(member) : "",
