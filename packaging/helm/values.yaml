@@ -107,6 +107,7 @@ serviceMonitor:
   enabled: false
   interval: 30s
   labels: {}
+  jobPrefix: quorate  # the label `job` is PREFIX/NAMESPACE/RELEASE; etcd's dashboard needs "etcd" in it
   runbookURL: ""  # where you serve docs/operate/runbooks.md; default: the installed file
 
 resources:

@@ -176,6 +176,13 @@ class Values(unittest.TestCase):
                 self.assertEqual(alert["annotations"]["runbook_url"], f"{page}#{alert['alert'].lower()}")
         self.assertIn("runbookURL", helm_template({"serviceMonitor": {"runbookURL": published + "#top"}}).stderr)
 
+    def test_the_job_keeps_its_name_unless_a_prefix_is_given(self):
+        for values, prefix in (({}, "quorate/"), ({"jobPrefix": "quorate-etcd"}, "quorate-etcd/")):
+            rendered = Rendered({"serviceMonitor": {"enabled": True, **values}})
+            job = rendered.first("ServiceMonitor")["spec"]["endpoints"][0]["relabelings"][0]["replacement"]
+            self.assertTrue(job.startswith(prefix), job)
+            self.assertIn(job, str(rendered.first("PrometheusRule")["spec"]))
+
     def test_leader_priorities_go_by_ordinal(self):
         self.assertIn("--leader-priorities=9,5,0", Rendered({"leaderPriorities": [9, 5, 0]}).server["command"])
         self.assertNotIn("--leader-priorities", " ".join(Rendered({}).server["command"]))

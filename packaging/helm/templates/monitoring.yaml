@@ -1,6 +1,6 @@
 {{- if .Values.serviceMonitor.enabled }}
 {{- $name := include "quorate.name" . }}
-{{- $job := printf "quorate/%s/%s" .Release.Namespace .Release.Name }}
+{{- $job := printf "%s/%s/%s" (.Values.serviceMonitor.jobPrefix | default "quorate") .Release.Namespace .Release.Name }}
 {{- $runbooks := "file:///usr/share/doc/quorate/docs/operate/runbooks.md" }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
