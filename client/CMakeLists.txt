@@ -1,12 +1,20 @@
 # The client library (docs/develop/client.md), installed as the component "client".
 #   quorate_client_proto  the messages of etcd's API: "quorate/client/proto/rpc.pb.h", or "rpc.pb.h" in this tree
 #   quorate_client        the library, with the messages
-find_package(Protobuf REQUIRED GLOBAL)
-find_package(OpenSSL 3 REQUIRED)
+quorate_part(client LIBRARY)
+quorate_need_package(OpenSSL 3)
+find_program(QUORATE_PROTOC protoc)
+quorate_need("the program protoc" QUORATE_PROTOC)
 # Not by pkg-config: CMake would ask it twenty times, and it takes seconds to walk all that Debian's grpc++ needs.
-find_package(gRPC CONFIG REQUIRED GLOBAL)
+# It finds Protobuf in the way that it was built for. A search of ours before it would define the targets twice.
+quorate_need_package(gRPC CONFIG GLOBAL)
+if(NOT TARGET protobuf::libprotobuf)
+  quorate_need_package(Protobuf GLOBAL)
+endif()
 # It asks for -pthread by way of re2, with which the tests' precompiled header would not fit. Debian's libc needs none.
-set_property(TARGET re2::re2 PROPERTY INTERFACE_COMPILE_OPTIONS "")
+if(PROJECT_IS_TOP_LEVEL AND TARGET re2::re2)
+  set_property(TARGET re2::re2 PROPERTY INTERFACE_COMPILE_OPTIONS "")
+endif()
 
 # Protobuf aborts a program that has two files of one name, so ours are registered under this folder.
 set(folder quorate/client/proto)
@@ -32,7 +40,11 @@ target_include_directories(quorate_client PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRE
 target_compile_features(quorate_client PUBLIC cxx_std_20)
 target_link_libraries(quorate_client PUBLIC quorate_client_proto
   PRIVATE OpenSSL::SSL OpenSSL::Crypto gRPC::grpc++ Threads::Threads)
-add_dependencies(quorate_tools quorate_client)
+add_library(Quorate::client ALIAS quorate_client)
+add_library(Quorate::client_proto ALIAS quorate_client_proto)
+if(PROJECT_IS_TOP_LEVEL)
+  add_dependencies(quorate_tools quorate_client)
+endif()
 
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/QuorateClient)
 set_target_properties(quorate_client PROPERTIES EXPORT_NAME client)

@@ -3,8 +3,9 @@
 # Builds lib<kind>-<name>.so with exactly one exported symbol, the descriptor, embeds its checksum, and installs it
 # into <libdir>/quorate/plugins. The plugin sees the SDK and its backend, nothing else.
 #
-# Quorate's own tree and find_package(QuorateSDK) both use this file. Outside the tree, the library is written to the
-# current binary directory, and is optimised unless a build type or -O says otherwise.
+# Quorate's own tree, find_package(QuorateSDK) and FetchContent all use this file. Outside the tree, the library is
+# written to the current binary directory, and is optimised unless a build type or -O says otherwise. Without the
+# server, as by default with FetchContent, it gets no checksum.
 function(quorate_add_plugin name)
   cmake_parse_arguments(ARG "NO_INSTALL" "OUTPUT_DIRECTORY" "SOURCES;LIBRARIES" ${ARGN})
   if(ARG_UNPARSED_ARGUMENTS OR NOT ARG_SOURCES)
@@ -18,16 +19,18 @@ function(quorate_add_plugin name)
     target_link_options(${name} PRIVATE -Wl,-z,defs)
   endif()
 
-  get_target_property(outside QuorateSDK::sdk IMPORTED)
-  if(outside)
+  if(NOT PROJECT_SOURCE_DIR STREQUAL "${quorate_SOURCE_DIR}")
     set(directory ${CMAKE_CURRENT_BINARY_DIR})
-    set(libdir ${QuorateSDK_LIBDIR})
+    set(libdir lib)
+    if(QuorateSDK_LIBDIR)
+      set(libdir ${QuorateSDK_LIBDIR})
+    endif()
     if(NOT CMAKE_CXX_FLAGS MATCHES "(^| )-O")  # without a build type, CMake does not optimise
       target_compile_options(${name} PRIVATE $<$<CONFIG:>:-O2>)
     endif()
     # The loader refuses a library that others can write, which some umasks allow.
     add_custom_command(TARGET ${name} POST_BUILD COMMAND chmod go-w $<TARGET_FILE:${name}> VERBATIM)
-    if(NOT QUORATE_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
+    if(TARGET QuorateSDK::quorate AND NOT QUORATE_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
       add_custom_command(TARGET ${name} POST_BUILD
         COMMAND QuorateSDK::quorate plugin seal $<TARGET_FILE:${name}> VERBATIM)
     endif()

@@ -1,8 +1,22 @@
 # The web console (docs/operate/console.md). esbuild bundles src/ with the system's libraries, and the result is
 # compiled in. npm is needed only to check and test it (tests/console).
-find_program(QUORATE_ESBUILD esbuild REQUIRED)
-find_path(QUORATE_NODE_MODULES react-dom/package.json PATHS /usr/share/nodejs NO_CMAKE_FIND_ROOT_PATH REQUIRED)
-find_file(QUORATE_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED)
+
+# Without the page, the programs still link this library, which then has no files.
+add_library(quorate_console STATIC EXCLUDE_FROM_ALL embed/files.cc embed/route.cc)
+target_include_directories(quorate_console PUBLIC ${PROJECT_SOURCE_DIR})
+target_link_libraries(quorate_console PUBLIC quorate_core)
+set_property(SOURCE embed/files.cc PROPERTY COMPILE_DEFINITIONS QUORATE_WITHOUT_CONSOLE)
+
+quorate_part(console)
+find_program(QUORATE_ESBUILD esbuild)
+quorate_need("the program esbuild" QUORATE_ESBUILD)
+find_path(QUORATE_NODE_MODULES react-dom/package.json PATHS /usr/share/nodejs NO_CMAKE_FIND_ROOT_PATH)
+foreach(module react react-dom d3-hierarchy diff)
+  quorate_need("the module ${module} in QUORATE_NODE_MODULES" EXISTS "${QUORATE_NODE_MODULES}/${module}")
+endforeach()
+find_file(QUORATE_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js)
+quorate_need("Chart.js 3 (QUORATE_CHART_JS)" QUORATE_CHART_JS)
+set_property(SOURCE embed/files.cc PROPERTY COMPILE_DEFINITIONS)
 
 file(GLOB_RECURSE page_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*)
 set(bundle ${CMAKE_CURRENT_BINARY_DIR}/main.js ${CMAKE_CURRENT_BINARY_DIR}/main.css)
@@ -20,10 +34,7 @@ add_custom_command(OUTPUT ${embedded}
   COMMAND ${CMAKE_COMMAND} -D OUTPUT=${embedded} -D FILES=${joined} -P ${CMAKE_CURRENT_SOURCE_DIR}/embed/embed.cmake
   DEPENDS ${files} embed/embed.cmake VERBATIM)
 set_property(SOURCE ${embedded} PROPERTY COMPILE_OPTIONS -Wno-overlength-strings)
-
-add_library(quorate_console STATIC embed/files.cc embed/route.cc ${embedded})
-target_include_directories(quorate_console PUBLIC ${PROJECT_SOURCE_DIR})
-target_link_libraries(quorate_console PUBLIC quorate_core)
+target_sources(quorate_console PRIVATE ${embedded})
 
 # The licences of the code that is compiled in. tools/bench/ installs that of Chart.js.
 foreach(package node-react node-d3-hierarchy node-diff)

@@ -1,6 +1,7 @@
 add_library(quorate_sdk INTERFACE)
 add_library(QuorateSDK::sdk ALIAS quorate_sdk)
 target_include_directories(quorate_sdk INTERFACE ${CMAKE_CURRENT_SOURCE_DIR}/include)
+target_compile_features(quorate_sdk INTERFACE cxx_std_20)
 
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc)
 add_library(quorate_core STATIC ${sources})

@@ -1,5 +1,6 @@
 # Raft as a library (docs/develop/raft-library.md), installed as the component "raft". It has the few files of core
 # that it needs, and so depends on nothing but the standard library.
+quorate_part(raft LIBRARY)
 set(core ${PROJECT_SOURCE_DIR}/core/src)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc ${core}/raft/*.cc)
 list(REMOVE_ITEM sources ${core}/raft/invariants.cc)
@@ -11,7 +12,10 @@ target_compile_features(quorate_raft PUBLIC cxx_std_20)
 if(QUORATE_SANITIZE)
   target_link_options(quorate_raft INTERFACE -fsanitize=${QUORATE_SANITIZE})
 endif()
-add_dependencies(quorate_tools quorate_raft)
+add_library(Quorate::raft ALIAS quorate_raft)
+if(PROJECT_IS_TOP_LEVEL)
+  add_dependencies(quorate_tools quorate_raft)
+endif()
 
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/QuorateRaft)
 set_target_properties(quorate_raft PROPERTIES EXPORT_NAME raft)

@@ -1,4 +1,7 @@
-find_package(GTest REQUIRED)
+get_property(left_out GLOBAL PROPERTY QUORATE_LEFT_OUT)
+quorate_part(tests OPTION QUORATE_TESTS)
+quorate_need("every other part" NOT left_out)
+quorate_need_package(GTest)
 find_package(benchmark QUIET)
 add_custom_target(quorate_benchmarks)
 

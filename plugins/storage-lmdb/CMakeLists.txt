@@ -1,4 +1,5 @@
-find_path(LMDB_INCLUDE lmdb.h REQUIRED)
-find_library(LMDB_LIBRARY lmdb REQUIRED)
+quorate_part(storage-lmdb)
+quorate_need_header(LMDB_INCLUDE lmdb.h)
+quorate_need_library(LMDB_LIBRARY lmdb)
 quorate_add_plugin(storage-lmdb SOURCES plugin.cc database.cc verify.cc LIBRARIES ${LMDB_LIBRARY})
 target_include_directories(storage-lmdb SYSTEM PRIVATE ${LMDB_INCLUDE})

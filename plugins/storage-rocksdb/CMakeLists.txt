@@ -1,6 +1,7 @@
+quorate_part(storage-rocksdb DEFAULT)
 # Not find_package(RocksDB): its config asks for the development files of every compressor.
-find_path(ROCKSDB_INCLUDE rocksdb/db.h REQUIRED)
-find_library(ROCKSDB_LIBRARY rocksdb REQUIRED)
+quorate_need_header(ROCKSDB_INCLUDE rocksdb/db.h)
+quorate_need_library(ROCKSDB_LIBRARY rocksdb)
 quorate_add_plugin(storage-rocksdb SOURCES plugin.cc store.cc view.cc compactor.cc host_files.cc memtable.cc fast_crc.cc
                    background_writer.cc level0_tables.cc table_loader.cc LIBRARIES ${ROCKSDB_LIBRARY})
 target_include_directories(storage-rocksdb SYSTEM PRIVATE ${ROCKSDB_INCLUDE})

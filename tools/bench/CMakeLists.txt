@@ -1,7 +1,11 @@
-find_package(OpenSSL 3 REQUIRED)
-find_package(nlohmann_json 3 REQUIRED)
-find_library(QUORATE_BENCH_NGHTTP2 nghttp2 REQUIRED)
-find_file(QUORATE_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js REQUIRED)
+quorate_part(bench)
+quorate_need_part(server)
+quorate_need("libcurl and libmicrohttpd" TARGET quorate_tools_common)
+quorate_need_package(OpenSSL 3)
+quorate_need_package(nlohmann_json 3)
+quorate_need_library(QUORATE_BENCH_NGHTTP2 nghttp2)
+find_file(QUORATE_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js)
+quorate_need("Chart.js 3 (QUORATE_CHART_JS)" QUORATE_CHART_JS)
 
 # The library holds everything but main(), for the tests.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)

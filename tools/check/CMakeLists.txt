@@ -1,4 +1,7 @@
 # quorate-plugin-check. The library holds the suites, parts of which the tests of single engines use as well.
+quorate_part(plugin-check)
+quorate_need_part(server)
+
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 list(FILTER sources EXCLUDE REGEX "/(main|runner|fault_files)\\.cc$")
 add_library(quorate_check STATIC ${sources})
@@ -10,6 +13,7 @@ target_include_directories(quorate_fault_files PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(quorate_fault_files PUBLIC quorate_core)
 
 add_executable(quorate-plugin-check main.cc runner.cc)
+add_executable(QuorateSDK::plugin-check ALIAS quorate-plugin-check)
 target_compile_definitions(quorate-plugin-check PRIVATE QUORATE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(quorate-plugin-check PRIVATE quorate_check)
 # A plugin gets the allocator and the libraries that it gets in the server.

@@ -1,4 +1,8 @@
-find_library(QUORATE_ZSTD zstd REQUIRED)
+quorate_part(ctl)
+quorate_need_part(client)
+quorate_need_part(server)
+quorate_need("libcurl and libmicrohttpd" TARGET quorate_tools_common)
+quorate_need_library(QUORATE_ZSTD zstd)
 
 # The library holds everything but main(), so that tests link what the program runs.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
