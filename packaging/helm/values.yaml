@@ -1,4 +1,4 @@
-# docs/operate/kubernetes.md has the procedures.
+# docs/operate/kubernetes.md and kubernetes-recovery.md have the procedures.
 
 # imageRegistry, imagePullSecrets, storageClass and defaultStorageClass apply, as a parent chart sets them.
 global: {}
@@ -79,7 +79,7 @@ rootPassword:
   secretName: ""
   key: password
 
-# Continuous backup (docs/operate/backup.md), to either a bucket or a volume.
+# Continuous backup (docs/operate/continuous-backup.md), to either a bucket or a volume.
 backup:
   enabled: false
   to: ""  # s3://BUCKET/PREFIX

@@ -92,7 +92,7 @@ class Restore(Procedure):
     STEPS = ["stop:*", "move_data_away:*", "copy_snapshot:*", "start_with_flag:*", "remove_flag:*"]
     CURES = {"to replace it, move it away": "restore_again", "backup.db.*No such file": "restore_again"}
     HARMLESS = ["omit-remove_flag", "omit-remove_flag:n1", "twice-start_with_flag"]
-    PAGE = "docs/operate/backup.md"
+    PAGE = "docs/operate/restore.md"
     UNSAFE = {"omit-start_with_flag": "form an empty cluster without users"}
 
     def set_up(self):
