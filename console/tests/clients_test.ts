@@ -24,11 +24,11 @@ export function clientsTests() {
     open(async (page) => {
       await cluster.first.put("/\xff &#/key", "v");
       await hasTexts(rows(page, "Callers"), [
-        "batch limited most on /registry/pods/ 12.3K 12K 2.5 578 MB 9.87M 10K 400 0.1 250 ms 7",
-        "10.0.0.7 address 3 0 0 0 0 0 0 0 0 0",
-        "<img src=x>\\xe2\\x80\\xae\\x1b most on /\\xff &# 2 0 0 0 0 0 0 0 0 0",
-        "(other) 1 0 0 0 0 0 0 0 0 0",
-        "Total 13K 12.5K 401 579 MB 0 10K 0 0 0 7",
+        "batch limited most on /registry/pods/ 12.3K 12K 2.5 578 MB 9.87M 10K 400 0.1 250 ms 7 3",
+        "10.0.0.7 address 3 0 0 0 0 0 0 0 0 0 0",
+        "<img src=x>\\xe2\\x80\\xae\\x1b most on /\\xff &# 2 0 0 0 0 0 0 0 0 0 0",
+        "(other) 1 0 0 0 0 0 0 0 0 0 0",
+        "Total 13K 12.5K 401 579 MB 0 10K 0 0 0 7 3",
       ]);
       await hasTexts(rows(page, "Prefixes").locator("th"), [
         "/registry/pods/ most by batch",
@@ -51,12 +51,22 @@ export function clientsTests() {
       await click(page, "Scanned");
       await asksFor({ order: "SCANNED_KEYS", totals: false });
       await page.getByLabel("Totals since the start").click();
-      await hasTexts(rows(page, "Callers").nth(1), ["10.0.0.7 address 30 0 0 0 0 0 0 0 0 0"]);
+      await hasTexts(rows(page, "Callers").nth(1), ["10.0.0.7 address 30 0 0 0 0 0 0 0 0 0 0"]);
       await page.reload();
       await hasTexts(page.locator("[aria-sort]"), ["Scanned", "Scanned"]);
       await asksFor({ order: "SCANNED_KEYS", totals: true });
       await click(page, "Prefix, by cost");
       await asksFor({ order: "LOAD", totals: true });
+    }));
+
+  it("sorts by the watches that are behind, and does not show them as a rate", () =>
+    open(async (page, requests) => {
+      await click(page, "Behind");
+      await eventually(() => assert.deepEqual(requests.at(-1), { order: "BEHIND", totals: false }));
+      await hasTexts(page.locator("[aria-sort]"), ["Behind", "Behind"]);
+      await hasTexts(rows(page, "Callers").locator("td:last-child"), ["3", "0", "0", "0", "3"]);
+      const hidden = page.locator(".load").evaluateAll((all) => all.map((one) => one.scrollWidth - one.clientWidth));
+      assert.deepEqual(await hidden, [0, 0], "the last column is visible without scrolling");
     }));
 
   it("refreshes, and says when it cannot or when the release is too old", () =>

@@ -121,7 +121,7 @@ export function floodTests() {
     await withCluster({ flags: ["--enable-console", `--limits-file=${folder}/limits`] }, async ({ first }) => {
       for (let i = 0; i < 7; i++) await first.put(`/app/limited/${i}`, "v");
       await withPage(`${first.url}/console/#/clients?totals=1`, async (page) => {
-        await page.getByRole("row", { name: /^127\.0\.0\.1 address limited .* 7$/ }).waitFor();
+        await page.getByRole("row", { name: /^127\.0\.0\.1 address limited .* 7 0$/ }).waitFor();
         await page.getByRole("row", { name: /^\/app\/limited\/ most by 127\.0\.0\.1 address 7 0 7 / }).waitFor();
       });
     });

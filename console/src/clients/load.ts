@@ -14,6 +14,7 @@ export const ORDERS = {
   lease_grants: "LEASE_GRANTS",
   time_ns: "TIME",
   limited: "LIMITED",
+  behind: "BEHIND",
 } as const;
 
 export type Count = keyof typeof ORDERS;

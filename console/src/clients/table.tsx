@@ -31,7 +31,11 @@ const COLUMNS: { count: Count; label: string; meaning: string; format?: (value: 
   { count: "lease_grants", label: "Leases", meaning: "Leases granted" },
   { count: "time_ns", label: "Time", meaning: "From request to response, summed", format: formatTime },
   { count: "limited", label: "Limited", meaning: "Calls that a limit has delayed or refused, or would if enforced" },
+  { count: "behind", label: "Behind", meaning: "Open watches that have not caught up for a second or more" },
 ];
+
+/** These counts describe the present, so they are not divided by the window. */
+const GAUGES: Count[] = ["watches", "behind"];
 
 function Caller({ entry: { caller, isAddress } }: { entry: Entry }) {
   if (caller === "") return <span className="muted">(unknown)</span>;
@@ -58,7 +62,7 @@ function Prefix({ entry: { prefix } }: { entry: Entry }) {
 
 function Cells({ entry, seconds }: { entry: Entry; seconds: number }) {
   return COLUMNS.map(({ count, format = formatNumber }) => {
-    const value = Number(entry.counts[count] ?? 0) / (count === "watches" ? 1 : seconds || 1);
+    const value = Number(entry.counts[count] ?? 0) / (GAUGES.includes(count) ? 1 : seconds || 1);
     return (
       <td key={count} className={value === 0 ? "number muted" : "number"}>
         {value === 0 ? "0" : format(value)}
@@ -88,7 +92,7 @@ export function LoadTable({ kind, load, order, link }: TableProps) {
   return (
     <Card
       title={isCallers ? "Callers" : "Prefixes"}
-      aside={<small className="muted">{unit}. Watches are those open now.</small>}
+      aside={<small className="muted">{unit}. Watches and Behind are current counts.</small>}
     >
       <div className="load">
         <table className="fixed">

@@ -3,7 +3,15 @@ import type { Page } from "playwright-core";
 /** A response of Inspect.Load with each kind of row. */
 export const LOAD = {
   window_seconds: "10",
-  total: { calls: "130000", reads: "125000", writes: "4005", bytes: "5790000000", watches: "10002", limited: "70" },
+  total: {
+    calls: "130000",
+    reads: "125000",
+    writes: "4005",
+    bytes: "5790000000",
+    watches: "10002",
+    limited: "70",
+    behind: "3",
+  },
   callers: [
     {
       caller: btoa("batch"),
@@ -18,6 +26,7 @@ export const LOAD = {
       lease_grants: "1",
       time_ns: "2500000000",
       limited: "70",
+      behind: "3",
     },
     { caller: btoa("10.0.0.7"), is_address: true, calls: "30" },
     { caller: btoa("<img src=x>\xe2\x80\xae\x1b"), prefix: btoa("/\xff &#"), calls: "20" },
