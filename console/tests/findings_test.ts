@@ -46,6 +46,7 @@ export function findingsTests() {
     withCluster({}, ({ first }) =>
       withPage(`${first.url}/console/`, async (page) => {
         await shows(page, "Nothing needs attention");
+        await shows(page, "/ 2 GiB");
         await page.route("**/kv/range", () => undefined);
         await shows(page, "A linearizable read failed. Cause: the member does not respond.");
         await page.unrouteAll();

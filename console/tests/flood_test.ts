@@ -105,11 +105,11 @@ export function floodTests() {
   it("shows a prefix that has used up its quota", async (test) => {
     const folder = temporaryFolder();
     test.after(() => rmSync(folder, { recursive: true }));
-    writeFileSync(`${folder}/limits`, '[[quota]]\nprefix = "/app/"\nkeys = 3\n');
+    writeFileSync(`${folder}/limits`, '[[quota]]\nprefix = "/app/"\nkeys = 3\nsize = "64 MiB"\n');
     await withCluster({ flags: ["--enable-console", `--limits-file=${folder}/limits`] }, async ({ first }) => {
       for (let i = 0; i < 3; i++) await first.put(`/app/${i}`, "v");
       await withPage(`${first.url}/console/#/space`, async (page) => {
-        await page.getByRole("row", { name: /^\/app\/ .* 3 of 3 100/ }).waitFor();
+        await page.getByRole("row", { name: /^\/app\/ .* of 64 MiB 3 of 3 100/ }).waitFor();
       });
     });
   });

@@ -4,12 +4,18 @@ import { it } from "node:test";
 
 import { growth, parseMetrics, quantile } from "../src/cluster/metrics";
 import { crc32, encodeUtf8, escapeBytes, unescapeBytes } from "../src/lib/bytes";
+import { formatQuota } from "../src/lib/format";
 import { clip, covers, prefixRange, union } from "../src/lib/ranges";
 import { decodeValue } from "../src/values/decode";
 import { field, kubernetesValue } from "./support/kubernetes";
 import { SEEDED, seededRandom } from "./support/random";
 
 export function valuesTests() {
+  it("shows a quota in the unit that it was set in", () => {
+    const quotas = [2 ** 31, 2 ** 26, 1.5 * 2 ** 30, 500e6, 2.14e9, 0];
+    assert.deepEqual(quotas.map(formatQuota), ["2 GiB", "64 MiB", "1536 MiB", "500 MB", "2.1 GB", "0 B"]);
+  });
+
   it(`escapes any key reversibly ${SEEDED}`, () => {
     assert.equal(escapeBytes(encodeUtf8("grüß\u202e\n") + "\xff\\"), "grüß\\xe2\\x80\\xae\\x0a\\xff\\\\");
     assert.equal(escapeBytes(encodeUtf8(" a b\u00a0\ufe0f ")), "\\x20a b\\xc2\\xa0\\xef\\xb8\\x8f\\x20");

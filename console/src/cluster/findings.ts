@@ -1,6 +1,6 @@
 // What needs attention. tools/ctl/status/findings.cc has the same rules, and the reasons for their limits.
 // tests/tools/testdata/findings.json tests both.
-import { formatBytes, formatCount, formatId, formatPercent, plural } from "../lib/format";
+import { formatCount, formatId, formatPercent, formatQuota, plural } from "../lib/format";
 import { named, type Sample, total } from "./metrics";
 import { claimantsOf, type Cluster, labelOf, lagOf, type Member, pluginsOf, type Report, reportsOf } from "./model";
 
@@ -261,7 +261,7 @@ function* checkMember(cluster: Cluster, member: Member, report: Report, now: num
   yield* checkRaft(cluster, member, report);
   for (const text of report.errors) yield error("member-error", `${label} reports: ${text}.`);
   if (report.quota > 0 && report.used >= QUOTA_WARNING * report.quota) {
-    const share = `${formatPercent(report.used, report.quota)} of its quota of ${formatBytes(report.quota)}`;
+    const share = `${formatPercent(report.used, report.quota)} of its quota of ${formatQuota(report.quota)}`;
     const compact = report.isEtcd ? "Compact and defragment" : "Compact";
     const advice = `${compact}, delete unneeded keys, or raise --quota-backend-bytes.`;
     yield { ...warning("quota", `${label} uses ${share}.`, advice), page: "space" };

@@ -1,6 +1,14 @@
 import "./cluster.css";
 
-import { formatBytes, formatCount, formatId, formatLatency, formatPercent, formatRate } from "../lib/format";
+import {
+  formatBytes,
+  formatCount,
+  formatId,
+  formatLatency,
+  formatPercent,
+  formatQuota,
+  formatRate,
+} from "../lib/format";
 import { href } from "../lib/route";
 import { useStore } from "../lib/store";
 import { Card, Meter, PageHeader, Stat } from "../ui/layout";
@@ -91,7 +99,7 @@ function MemberRow({ cluster, member }: { cluster: Cluster; member: Member }) {
         {report ? formatBytes(report.used) : "–"}
         {report && report.quota > 0 && (
           <>
-            <span className="muted"> / {formatBytes(report.quota)}</span>
+            <span className="muted"> / {formatQuota(report.quota)}</span>
             <Meter fraction={share} tone={share >= QUOTA_WARNING ? "warning" : ""} />
           </>
         )}

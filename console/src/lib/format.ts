@@ -4,11 +4,27 @@ export const plural = (count: number, noun: string): string => `${formatCount(co
 
 const significant = (value: number) => formatCount(value >= 100 ? Math.round(value) : Number(value.toPrecision(3)));
 
-/** In decimal units, as quoratectl prints sizes. */
-export function formatBytes(bytes: number): string {
+function inDecimalUnit(bytes: number): [size: number, unit: string] {
   const units = ["B", "kB", "MB", "GB", "TB"];
   const power = Math.min(Math.floor(Math.log10(Math.max(bytes, 1)) / 3), units.length - 1);
-  return `${significant(bytes / 1000 ** power)} ${units[power] ?? ""}`;
+  return [bytes / 1000 ** power, units[power] ?? ""];
+}
+
+/** In decimal units, as quoratectl prints sizes. */
+export function formatBytes(bytes: number): string {
+  const [size, unit] = inDecimalUnit(bytes);
+  return `${significant(size)} ${unit}`;
+}
+
+/** As `quoratectl status` prints a quota: in GiB or MiB if it is a whole number of them, and else in decimal units. */
+export function formatQuota(bytes: number): string {
+  const [MIB, GIB] = [2 ** 20, 2 ** 30];
+  if (bytes < 10) return `${bytes} B`;
+  if (bytes % GIB === 0) return `${bytes / GIB} GiB`;
+  if (bytes % MIB === 0) return `${bytes / MIB} MiB`;
+  const [size, unit] = inDecimalUnit(bytes);
+  const rounded = Math.round(size * 10) / 10;
+  return `${rounded.toFixed(rounded < 10 ? 1 : 0)} ${unit}`;
 }
 
 export const formatRate = (perSecond: number): string =>

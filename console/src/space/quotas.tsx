@@ -1,6 +1,6 @@
 // The quotas of prefixes, the fullest first.
 import { QUOTA_WARNING } from "../cluster/findings";
-import { formatBytes, formatCount, formatPercent } from "../lib/format";
+import { formatBytes, formatCount, formatPercent, formatQuota } from "../lib/format";
 import { href } from "../lib/route";
 import { Card, KeyText, Meter } from "../ui/layout";
 import { bytesOf, type Quota } from "./usage";
@@ -8,8 +8,8 @@ import { bytesOf, type Quota } from "./usage";
 const fraction = (used: number, limit: number) => (limit === 0 ? 1 : Math.max(used / limit, 0));
 const shareOf = ({ use, maxBytes, maxKeys }: Quota) =>
   Math.max(fraction(bytesOf(use), maxBytes), fraction(use.keys, maxKeys));
-const ofLimit = (used: number, limit: number, format: (value: number) => string) =>
-  limit < 0 ? format(used) : `${format(used)} of ${format(limit)}`;
+const ofLimit = (used: number, limit: number, format: (value: number) => string, formatLimit = format) =>
+  limit < 0 ? format(used) : `${format(used)} of ${formatLimit(limit)}`;
 
 function QuotaRow({ quota }: { quota: Quota }) {
   const { use, maxBytes, maxKeys, isEnforced } = quota;
@@ -21,7 +21,7 @@ function QuotaRow({ quota }: { quota: Quota }) {
           <KeyText name={use.path} />
         </a>
       </td>
-      <td className="number">{ofLimit(bytesOf(use), maxBytes, formatBytes)}</td>
+      <td className="number">{ofLimit(bytesOf(use), maxBytes, formatBytes, formatQuota)}</td>
       <td className="number">{ofLimit(use.keys, maxKeys, formatCount)}</td>
       <td className="number">
         {isEnforced ? "" : "not enforced, "}
