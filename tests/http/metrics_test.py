@@ -24,7 +24,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 FAMILIES = f"{HERE}/testdata/families.jsonl"
 RULES = f"{HERE}/../../packaging/helm/prometheus-alerts.yml"
 DASHBOARD = f"{HERE}/../../packaging/grafana-dashboard.json"
-# What docs/operate/monitoring.md lists as absent.
+# What docs/reference/metrics.md lists as absent.
 ABSENT = ["go_*", "promhttp_*", "process_network_*", "etcd_server_go_version", "etcd_server_feature_enabled",
           "etcd_grpc_proxy_*", "etcd_snap_*", "etcd_debugging_snap_*",
           "etcd_debugging_disk_backend_commit_*", "etcd_mvcc_db_open_read_transactions",
@@ -185,12 +185,14 @@ class Datascale(unittest.TestCase):
 
 
 class Prometheus(contextlib.AbstractContextManager):
-    def __init__(self, cluster):
+    def __init__(self, cluster, backup_target):
         self.url = f"http://127.0.0.1:{free_ports(1)[0]}"
         targets = [member.urls["metrics"].removeprefix("http://") for member in cluster.members]
+        jobs = [{"job_name": "quorate", "static_configs": [{"targets": targets}]},
+                {"job_name": "backup", "static_configs": [{"targets": [backup_target]}]}]
         with open(f"{cluster.folder}/prometheus.yml", "w") as config:
             json.dump({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": [RULES],
-                       "scrape_configs": [{"job_name": "quorate", "static_configs": [{"targets": targets}]}]}, config)
+                       "scrape_configs": jobs}, config)
         self.process = subprocess.Popen(
             ["prometheus", f"--config.file={config.name}", f"--storage.tsdb.path={cluster.folder}/tsdb",
              f"--web.listen-address={self.url.removeprefix('http://')}", "--log.level=error"])
@@ -208,6 +210,21 @@ class Prometheus(contextlib.AbstractContextManager):
     def __exit__(self, *_):
         self.process.kill()
         self.process.wait()
+
+
+@contextlib.contextmanager
+def backup_agent(cluster):
+    """Yields the address of the agent's metrics."""
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    process = subprocess.Popen(
+        [f"{os.path.dirname(BINARY)}/quoratectl", "backup", "run", f"--endpoints={cluster.members[0].urls['client']}",
+         f"--cacert={cluster.ca[0]}", f"--cert={cluster.cert}", f"--key={cluster.key}", f"--metrics-addr={address}",
+         f"--to={cluster.folder}/backup", f"--spool-dir={cluster.folder}"])
+    try:
+        yield address
+    finally:
+        process.kill()
+        process.wait()
 
 
 @contextlib.contextmanager
@@ -232,7 +249,11 @@ class Kubeadm(unittest.TestCase):
     def test_prometheus_and_probes(self):
         flags = ["--feature-gates=InitialCorruptCheck=true", "--snapshot-count=10000",
                  "--watch-progress-notify-interval=5s"]
-        with Cluster(BINARY, 3, flags, tls=True) as cluster, Prometheus(cluster) as prometheus:
+        cluster = Cluster(BINARY, 3, flags, tls=True)
+        with open(f"{cluster.folder}/limits.toml", "w") as limits:  # for the dashboard's panel of prefix quotas
+            limits.write('[[quota]]\nprefix = "m"\nkeys = 100\n')
+        cluster.flags.append(f"--limits-file={limits.name}")
+        with cluster, backup_agent(cluster) as agent, Prometheus(cluster, agent) as prometheus:
             for member in cluster.members:
                 for path in ("/health", "/livez", "/readyz"):
                     wait_until(lambda: member.status_of(path) == 200, path)
@@ -264,15 +285,15 @@ class Kubeadm(unittest.TestCase):
         self.assertGreater(len(queries), 20)
         wait_until(lambda: prometheus.query("count(quorate_build_info)") == [3], "three members to be scraped")
         for query in queries:
-            query = query.replace("$job", "quorate").replace("$__rate_interval", "1m")
+            query = query.replace("$job", "quorate").replace("$backup_job", "backup").replace("$__rate_interval", "1m")
             wait_until(lambda: prometheus.query(query), query)
 
     def check_promtool(self, scrape):
         self.assertIn("SUCCESS", run(["promtool", "check", "rules", RULES]))
         with open(RULES) as rules:
             for name in re.findall(r"\b(?:etcd|quorate|grpc_server)_\w+", rules.read()):
-                # There is no alarm, quota or split, the backup agent has its own port, and this is no standby.
-                elsewhere = ("etcd_debugging_server_alarms", "quorate_backup_", "quorate_standby_", "quorate_prefix_",
+                # There is no alarm or split, the backup agent has its own port, and this is no standby.
+                elsewhere = ("etcd_debugging_server_alarms", "quorate_backup_", "quorate_standby_",
                              "quorate_membership_conflict")
                 if not name.startswith(elsewhere):
                     self.assertTrue(scrape.select(name), name)
