@@ -4,20 +4,16 @@
 #include <array>
 #include <charconv>
 
-#include <boost/uuid/detail/sha1.hpp>
+#include "base/sha1.h"
 
 namespace quorate::api {
 namespace {
 
-// The first 8 bytes of the digest as a big-endian number. Boost 1.81 gives the digest as five words in the
-// machine's order, the first being the first four bytes.
+// The first 8 bytes of the digest as a big-endian number.
 uint64_t sha1_prefix(const std::string& bytes) {
-  boost::uuids::detail::sha1 sha1;
-  sha1.process_bytes(bytes.data(), bytes.size());
-  boost::uuids::detail::sha1::digest_type digest;
-  sha1.get_digest(digest);
-  static_assert(sizeof digest[0] == 4);
-  return uint64_t{digest[0]} << 32 | digest[1];
+  uint64_t prefix = 0;
+  for (const char byte : sha1_of(bytes).substr(0, 8)) prefix = prefix << 8 | static_cast<uint8_t>(byte);
+  return prefix;
 }
 
 }  // namespace
