@@ -52,6 +52,7 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
     out->gauge("etcd_cluster_version", "The cluster's version.", 1,
                {{"cluster_version", version.substr(0, version.rfind('.'))}});
   if (membership.self != 0) out->gauge("etcd_server_id", "This member's id.", 1, {{"server_id", self}});
+  out->gauge("quorate_member_info", "This member's name.", 1, {{"name", replica.options.name}});
   out->gauge("etcd_server_has_leader", "1 if a leader is known.", !replica.joining && replica.raft->leader());
   out->gauge("etcd_server_is_leader", "1 if this member leads.",
              !replica.joining && replica.raft->is_leader());
@@ -108,6 +109,8 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
   out->histogram("etcd_disk_wal_write_duration_seconds", "Time to write a WAL batch.", m.wal.write_duration);
   out->gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", wal.bytes_written);
   out->gauge("quorate_wal_size_bytes", "Disk space of the WAL's segments and spares.", wal.bytes_on_disk);
+  out->gauge("quorate_wal_retained_bytes", "Old WAL segments that are kept for members that are behind.",
+             wal.retained_bytes);
   out->gauge("quorate_disk_full", "1 while the disk of the WAL or of the engine is full.",
              replica.appender->is_full() || replica.member_health->facts().engine_is_full);
   out->gauge("quorate_data_directory_lost",
