@@ -330,9 +330,7 @@ const std::vector<FlagRow> kFlags = {
      "process may run on, or the cgroup's quota."},
     {kQuorate, "index-records", kText, "auto", kHonoured,
      "Keep a copy of each record without its value, so that a start need not read the values: on, off or "
-     "auto, "
-     "which is on if the quota is above 8 GiB or disabled. Release 0.2.0 refuses such data until one start "
-     "with off."},
+     "auto, which is on if the quota is above 8 GiB or disabled."},
     {kQuorate, "io-threads", kText, "auto", kHonoured,
      "Threads for the sockets, TLS and protocols of clients, up to 32. auto: none below 4 CPUs, otherwise "
      "one for every 3 CPUs and 128 MiB, and 4 at most."},

@@ -1,4 +1,4 @@
-// The text of --limits-file. Its schema is in docs/operate/load.md. [thread-safe]
+// The text of --limits-file. Its schema is in docs/reference/load.md. [thread-safe]
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// The procedures of docs/operate/backup.md, with real processes: ours, etcd 3.4 and its etcdctl. With
+// The procedures of docs/operate/restore.md, with real processes: ours, etcd 3.4 and its etcdctl. With
 // QUORATE_ETCD_NEW set to an etcd 3.7.1 that has etcdutl beside it, they run against that instead.
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>

@@ -1,5 +1,5 @@
 // All syncs or all round trips stay slow, and the leader is lost or transfers its leadership. Writes must
-// resume within the bound that docs/operate/clusters.md states.
+// resume within the bound that docs/reference/failures.md states.
 #include <gtest/gtest.h>
 
 #include "api/messages.h"

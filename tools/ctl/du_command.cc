@@ -107,7 +107,7 @@ std::string quotas_text(const UsageResponse& response) {
             ""));
     };
     const uint64_t bytes = quota.current_bytes() + quota.history_bytes();
-    add(bytes, quota.max_bytes(), format_bytes(bytes), format_bytes(std::max<int64_t>(quota.max_bytes(), 0)));
+    add(bytes, quota.max_bytes(), format_bytes(bytes), format_quota(std::max<int64_t>(quota.max_bytes(), 0)));
     add(quota.keys(), quota.max_keys(), to_string(quota.keys()), to_string(quota.max_keys()) + " keys");
     if (!quota.is_enforced()) parts.emplace_back("not enforced");
     if (quota.is_counting()) parts.emplace_back("still counting");

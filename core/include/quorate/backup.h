@@ -1,5 +1,5 @@
 // Reads etcd snapshots and data directories: a snapshot's status, a restore into a new data directory, and
-// the import of a stopped etcd's directory. docs/operate/backup.md has the procedures.
+// the import of a stopped etcd's directory. docs/operate/restore.md has the procedures.
 //
 // Every function blocks, and its caller's thread acts as the executor's loop. Input files are untrusted and
 // never written. Paths are absolute. Error texts are for the operator and name the file.

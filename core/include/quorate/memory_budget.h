@@ -1,5 +1,5 @@
 // How much memory a member's queues and buffers may take, for the memory that the member has.
-// docs/operate/sizing.md has the same as a table. One request is always admitted, however large it is.
+// docs/reference/resources.md has it as a table. One request is always admitted, however large it is.
 #pragma once
 
 #include <algorithm>

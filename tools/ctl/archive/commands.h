@@ -1,5 +1,5 @@
-// `quoratectl backup`: continuous backup, and restore to any moment. docs/operate/backup.md has the
-// procedures.
+// `quoratectl backup`: continuous backup, and restore to any moment. docs/operate/continuous-backup.md has
+// the procedures.
 #pragma once
 
 #include <vector>

@@ -1,5 +1,5 @@
 // Writes the records of the audit log: who asked for what, from where, and whether it was allowed. They hold
-// no values, passwords or tokens. docs/operate/security.md lists the fields.
+// no values, passwords or tokens. docs/reference/auth.md lists the fields.
 //
 // [loop] REQUIRES: backend.audits().
 #pragma once
