@@ -16,7 +16,7 @@ dependencies:
   - libboost-devel
   - libxcrypt
   - openssl
-  - spdlog
+  - spdlog >=1.15  # older packages do not say which fmt they need
   - tomlplusplus
   - yaml-cpp
   - zlib
@@ -29,4 +29,5 @@ dependencies:
   - libgrpc
   - libmicrohttpd
   - libprotobuf
+  - nlohmann_json
   - zstd

@@ -40,6 +40,13 @@ target_include_directories(quorate_client PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRE
 target_compile_features(quorate_client PUBLIC cxx_std_20)
 target_link_libraries(quorate_client PUBLIC quorate_client_proto
   PRIVATE OpenSSL::SSL OpenSSL::Crypto gRPC::grpc++ Threads::Threads)
+if(gRPC_VERSION VERSION_GREATER_EQUAL 1.65)  # see src/channel.cc
+  target_link_libraries(quorate_client PRIVATE absl::log_globals absl::log_initialize absl::log_sink_registry)
+  # Otherwise Abseil's headers call functions that its release builds lack. The client has no assert().
+  target_compile_definitions(quorate_client PRIVATE NDEBUG)
+  # The replacements of these TLS options are missing in older versions.
+  target_compile_options(quorate_client PRIVATE -Wno-deprecated-declarations)
+endif()
 add_library(Quorate::client ALIAS quorate_client)
 add_library(Quorate::client_proto ALIAS quorate_client_proto)
 if(PROJECT_IS_TOP_LEVEL)

@@ -109,6 +109,11 @@ set_target_properties(quorate PROPERTIES
 install(TARGETS quorate RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT node)
 
 # Only for the tarball: see scripts/lower-glibc. It must need no library but the C library.
+include(CheckCXXSymbolExists)
+check_cxx_symbol_exists(_dl_find_object dlfcn.h QUORATE_HAS_GLIBC_2_35)
+if(NOT QUORATE_HAS_GLIBC_2_35)
+  return()
+endif()
 add_library(quorate-glibc MODULE ../packaging/glibc_compat.cc)
 target_compile_options(quorate-glibc PRIVATE -fno-sanitize=all -fno-exceptions -fvisibility=default)
 target_link_options(quorate-glibc PRIVATE -fno-sanitize=all -Wl,--as-needed)

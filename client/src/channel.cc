@@ -4,6 +4,15 @@
 #include <grpcpp/create_channel.h>
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/security/credentials.h>
+#include <grpcpp/version_info.h>
+
+// From this version on, gRPC logs through Abseil.
+#if GRPC_CPP_VERSION_MAJOR * 1000 + GRPC_CPP_VERSION_MINOR >= 1065
+#define QUORATE_GRPC_LOGS_WITH_ABSEIL
+#include <absl/log/globals.h>
+#include <absl/log/initialize.h>
+#include <absl/log/log_sink_registry.h>
+#endif
 
 #include <algorithm>
 #include <atomic>
@@ -35,10 +44,8 @@ TlsLog& tls_log() {
   return *log;
 }
 
-void on_grpc_log(gpr_log_func_args* entry) {
-  if (entry->severity != GPR_LOG_SEVERITY_ERROR) return;
-  if (std::string_view(entry->file).find("ssl_transport_security") == std::string_view::npos) return;
-  std::string_view text = entry->message;
+void on_grpc_error(std::string_view file, std::string_view text) {
+  if (file.find("ssl_transport_security") == std::string_view::npos) return;
   if (const size_t at = text.rfind(':'); at != std::string_view::npos) text.remove_prefix(at + 1);
   if (text.ends_with('.')) text.remove_suffix(1);
   const std::lock_guard lock(tls_log().mutex);
@@ -437,7 +444,28 @@ class GrpcTransport final : public Transport {
 
 }  // namespace
 
-void capture_grpc_log() { gpr_set_log_function(on_grpc_log); }
+#ifdef QUORATE_GRPC_LOGS_WITH_ABSEIL
+void capture_grpc_log() {
+  class Sink final : public absl::LogSink {
+    void Send(const absl::LogEntry& entry) override {
+      if (entry.text_message().find("Handshake failed") != std::string_view::npos)
+        on_grpc_error(entry.source_filename(), entry.text_message());
+    }
+  };
+  static std::once_flag once;
+  std::call_once(once, [] {
+    absl::InitializeLog();
+    absl::SetStderrThreshold(absl::LogSeverityAtLeast::kInfinity);
+    absl::AddLogSink(new Sink);  // gRPC's threads may log during exit
+  });
+}
+#else
+void capture_grpc_log() {
+  gpr_set_log_function([](gpr_log_func_args* entry) {
+    if (entry->severity == GPR_LOG_SEVERITY_ERROR) on_grpc_error(entry->file, entry->message);
+  });
+}
+#endif
 
 std::unique_ptr<Transport> Transport::create(const Options& options, const TlsFiles& files) {
   // gRPC is never shut down: doing so with the last client blocks, and races with the process's exit.

@@ -74,12 +74,12 @@ Status serialize(const Message& message, size_t limit, std::string& bytes) {
     return {Code::kResourceExhausted, "trying to send message larger than max (" + std::to_string(size) +
                                           " vs. " + std::to_string(limit) + ")"};
   }
-  message.SerializeToString(&bytes);
+  if (!message.SerializeToString(&bytes)) return {Code::kInternal, "the request cannot be serialized"};
   return {};
 }
 
 Status malformed(const Message& response) {
-  return {Code::kInternal, "the response is not a valid " + response.GetTypeName()};
+  return {Code::kInternal, "the response is not a valid " + std::string(response.GetTypeName())};
 }
 
 struct Endpoint {

@@ -140,6 +140,8 @@ class BeastParser final : public Parser, private beast::http::basic_parser<true>
   size_t on_chunk_body_impl(uint64_t, beast::string_view body, error_code&) override {
     return sink_->take_body(std_view(body));
   }
+  // Not `override`: older versions of Beast lack it, and pass trailers to on_field_impl().
+  virtual void on_trailer_field_impl(field, beast::string_view, beast::string_view, error_code&) {}  // NOLINT
   void on_response_impl(int, beast::string_view, int, error_code&) override {}
   void on_header_impl(error_code&) override {}
   void on_body_init_impl(const boost::optional<uint64_t>&, error_code&) override {}

@@ -191,7 +191,9 @@ Verdict judge_client(std::string_view path, const Include& inc) {
   if (starts_with(inc.name, "quorate/client/") && (is_source || !ends_with(inc.name, ".pb.h"))) return {};
   if (!inc.angled && inc.name.find('/') == std::string_view::npos) return {};
   if (is_source && starts_with(inc.name, "client/internal/")) return {};
-  if (path == "client/src/channel.cc" && starts_with(inc.name, "grpc")) return {};
+  if (path == "client/src/channel.cc" &&
+      (starts_with(inc.name, "grpc") || starts_with(inc.name, "absl/log/")))
+    return {};
   if (path == "client/src/tls.cc" && starts_with(inc.name, "openssl/")) return {};
   return "the client includes its own headers and the standard library; gRPC stays in channel.cc";
 }

@@ -2,6 +2,7 @@ quorate_part(ctl)
 quorate_need_part(client)
 quorate_need_part(server)
 quorate_need("libcurl and libmicrohttpd" TARGET quorate_tools_common)
+quorate_need_package(nlohmann_json 3)
 quorate_need_library(QUORATE_ZSTD zstd)
 
 # The library holds everything but main(), so that tests link what the program runs.
@@ -12,7 +13,7 @@ target_include_directories(quorate_ctl PUBLIC ${PROJECT_SOURCE_DIR})
 set_property(SOURCE commands.cc main.cc
   PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_tools_common quorate_host_offline quorate_console
-  ${QUORATE_ZSTD})
+  nlohmann_json::nlohmann_json ${QUORATE_ZSTD})
 if(QUORATE_MUTANTS)
   target_compile_definitions(quorate_ctl PRIVATE QUORATE_MUTANTS)
 endif()

@@ -108,7 +108,7 @@ int restore_command(const Arguments& arguments) {
   const Printer printer(arguments);
   const Target target = target_of(arguments);
   const Archive archive = open_archive(arguments, "from");
-  const std::string& path = required(arguments, "output");
+  const std::string path = required(arguments, "output");
   PartFile part(path);
   plugin::Ref<File> file;
   require_ok(host::machine().files.open(part.part_path().c_str(), plugin::kOpenRead | plugin::kOpenWrite,

@@ -23,6 +23,7 @@ using Message = google::protobuf::MessageLite;
 
 // gRPC logs failed TLS handshakes to standard error. This replaces its logger for the whole process: nothing
 // is printed, and the cause of a failed handshake becomes part of the connection error. Call it once, early.
+// With gRPC 1.65 or later it calls absl::InitializeLog(), which the program must then not call itself.
 void capture_grpc_log();
 
 // A streaming RPC on one endpoint. It does not fail over. One thread may read while another writes.
