@@ -30,8 +30,14 @@ foreach(header cereal/cereal.hpp fmt/format.h spdlog/logger.h toml++/toml.h yaml
   list(APPEND include_directories ${${variable}})
 endforeach()
 # The allocator, for the plugins as well: see memory.h. A sanitizer brings its own.
+add_library(quorate_allocator INTERFACE)
 if(NOT QUORATE_SANITIZE)
   quorate_need_library(QUORATE_JEMALLOC jemalloc)
+  target_link_libraries(quorate_allocator INTERFACE ${QUORATE_JEMALLOC})
+  execute_process(COMMAND ${CMAKE_NM} -D ${QUORATE_JEMALLOC} OUTPUT_VARIABLE symbols ERROR_QUIET)
+  if(symbols MATCHES " T free\n" AND NOT symbols MATCHES " T aligned_alloc\n")
+    target_sources(quorate_allocator INTERFACE ${PROJECT_SOURCE_DIR}/packaging/aligned_alloc.cc)
+  endif()
 endif()
 target_include_directories(quorate_core SYSTEM PUBLIC ${Boost_INCLUDE_DIRS} ${QUORATE_INCLUDE_cereal_cereal_hpp})
 
@@ -98,10 +104,7 @@ endif()
 add_executable(quorate main.cc)
 target_compile_definitions(quorate PRIVATE QUORATE_VERSION="${PROJECT_VERSION}" QUORATE_GIT_SHA="${git_sha}")
 add_executable(QuorateSDK::quorate ALIAS quorate)
-if(NOT QUORATE_SANITIZE)
-  target_link_libraries(quorate PRIVATE ${QUORATE_JEMALLOC})
-endif()
-target_link_libraries(quorate PRIVATE quorate_host)
+target_link_libraries(quorate PRIVATE quorate_allocator quorate_host)
 # Where the tarball keeps its shared libraries. Unlike RUNPATH, RPATH also serves the plugins and what they link.
 target_link_options(quorate PRIVATE -Wl,--disable-new-dtags)
 set_target_properties(quorate PROPERTIES

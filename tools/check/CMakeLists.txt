@@ -17,9 +17,7 @@ add_executable(QuorateSDK::plugin-check ALIAS quorate-plugin-check)
 target_compile_definitions(quorate-plugin-check PRIVATE QUORATE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(quorate-plugin-check PRIVATE quorate_check)
 # A plugin gets the allocator and the libraries that it gets in the server.
-if(NOT QUORATE_SANITIZE)
-  target_link_libraries(quorate-plugin-check PRIVATE ${QUORATE_JEMALLOC})
-endif()
+target_link_libraries(quorate-plugin-check PRIVATE quorate_allocator)
 target_link_options(quorate-plugin-check PRIVATE -Wl,--disable-new-dtags)
 set_target_properties(quorate-plugin-check PROPERTIES
   BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/quorate/deps")
