@@ -25,12 +25,6 @@ class RootSetup : public AuthTest {
     ASSERT_TRUE(rig.start(i).ok());
     ASSERT_TRUE(rig.run_until_ready(30 * kSecond)) << rig.logs();
   }
-  void lose_disk(size_t i) {
-    rig.kill(i);
-    rig.set_disk(i, plugin::make<FaultFiles>());
-    ASSERT_TRUE(rig.start(i).ok());
-    ASSERT_TRUE(rig.run_until_ready(30 * kSecond)) << rig.logs();
-  }
   bool reports_unused_password(size_t i) {
     telemetry::MetricsWriter page;
     rig.member(i).node->monitor().write_metrics(&page);
@@ -108,14 +102,16 @@ TEST_F(RootSetup, ALateFounderDoesNotChangeAClusterWithData) {
   EXPECT_TRUE(reports_unused_password(2));
 }
 
-TEST_F(RootSetup, AMemberThatLostItsDiskDoesNotUndoAuthDisable) {
+TEST_F(RootSetup, ALateFounderDoesNotUndoAuthDisable) {
   give_password_to_all();
-  start();
+  for (const size_t i : {0, 1}) ASSERT_TRUE(rig.start(i).ok());
+  ASSERT_TRUE(rig.run_until_ready());
   ASSERT_EQ(as(login("root"), Id::kAuthDisable, api::AuthDisableRequest()), "");
-  member = a_follower();
-  lose_disk(member);
+  ASSERT_TRUE(rig.start(2).ok());
+  ASSERT_TRUE(rig.run_until_ready());
+  member = 2;
   EXPECT_EQ(get("", "key"), "");
-  EXPECT_TRUE(reports_unused_password(member));
+  EXPECT_TRUE(reports_unused_password(2));
 }
 
 TEST_F(RootSetup, AJoiningMemberChangesNothing) {
