@@ -448,7 +448,8 @@ class GrpcTransport final : public Transport {
 void capture_grpc_log() {
   class Sink final : public absl::LogSink {
     void Send(const absl::LogEntry& entry) override {
-      if (entry.text_message().find("Handshake failed") != std::string_view::npos)
+      if (entry.log_severity() == absl::LogSeverity::kError ||
+          entry.text_message().find("Handshake failed") != std::string_view::npos)
         on_grpc_error(entry.source_filename(), entry.text_message());
     }
   };

@@ -47,6 +47,19 @@ void note_adjusted(Config* config, const char* name, uint64_t used) {
        {{"flag", name}, {"value", config->values.text(name)}, {"used", std::to_string(used)}}});
 }
 
+// Settings by which somebody expects a closed cluster.
+void warn_of_missing_root_password(const Environment& environment, Config* config) {
+  for (const auto& [name, value] : environment) {
+    const bool expects_login = name == "ALLOW_NONE_AUTHENTICATION"
+                                   ? value == "no" || value == "false"
+                                   : name.starts_with("QUORATE_ROOT_PASSWORD") && !value.empty();
+    if (!expects_login) continue;
+    config->notices.push_back({Notice::Level::kWarn,
+                               "this variable does not enable authentication; set ETCD_ROOT_PASSWORD",
+                               {{"environment-variable", name}}});
+  }
+}
+
 }  // namespace
 
 uint32_t bcrypt_cost(const Config& config) {
@@ -86,7 +99,10 @@ Status read_root_password(const Environment& environment, Config* config) {
     if (password.starts_with("\xef\xbb\xbf")) password.erase(0, 3);
   }
   password.erase(password.find_last_not_of("\r\n") + 1);
-  if (password.empty() && path.empty()) return {};
+  if (password.empty() && path.empty()) {
+    warn_of_missing_root_password(environment, config);
+    return {};
+  }
   if (password.empty())
     return {Code::kInvalid, where + ": " + path + " is empty; write the password into it"};
   constexpr size_t kMaxBytes = 72;  // of bcrypt

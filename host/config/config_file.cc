@@ -63,8 +63,10 @@ Status read_text_file(const std::string& path, std::string* out) {
 
 Status read_trusted_file(const std::string& path, bool is_named, std::string* out, std::string* shared) {
   struct stat entry;  // of a link itself: one that leads nowhere is a file that is missed
-  if (lstat(path.c_str(), &entry) != 0 && (errno == ENOENT || errno == ENOTDIR))
-    return Status(Code::kNotFound, path + ": " + std::strerror(errno));
+  const int error = lstat(path.c_str(), &entry) == 0 ? 0 : errno;
+  if (error == ENOENT || error == ENOTDIR) return Status(Code::kNotFound, path + ": " + std::strerror(error));
+  if (error == EACCES)  // so it is unknown whether there is such a file
+    return Status(Code::kIo, path.substr(0, path.rfind('/')) + ": " + std::strerror(error));
   OpenFile file;
   if (Status s = open_configuration(path, is_named, &file, shared); !s.ok()) {
     constexpr std::string_view kWord = "plugin ";  // a refusal begins with it, and this is none

@@ -43,7 +43,8 @@ Container::Container(const Environment& environment, std::string root) : root_(s
 
 bool Container::is_on_root_mount(const std::string& path) const {
   std::error_code error;
-  const std::string resolved = std::filesystem::weakly_canonical(root_ + path, error).string() + "/";
+  const std::string canonical = std::filesystem::weakly_canonical(root_ + path, error);
+  const std::string resolved = (error ? root_ + path : canonical) + "/";
   return std::ranges::none_of(mount_points_, [&](const std::string& point) {
     return point != "/" && resolved.starts_with(root_ + point + "/");
   });
@@ -55,9 +56,7 @@ std::string Container::default_data_directory(const std::string& usual) const {
   // A directory that cannot be read may have data.
   const bool has_data =
       !std::filesystem::is_empty(root_ + usual, error) && error != std::errc::no_such_file_or_directory;
-  const bool has_volume =
-      !is_on_root_mount(bitnami) && std::filesystem::is_directory(root_ + "/bitnami/etcd", error);
-  return has_volume && !has_data ? bitnami : usual;
+  return has_data || is_on_root_mount(bitnami) ? usual : bitnami;
 }
 
 void warn_in_container(Config* config) {

@@ -53,6 +53,21 @@ TEST_F(ComposeFile, AVolumeOfBitnamiGetsTheData) {
   EXPECT_EQ(config_.node.data_directory, "/bitnami/etcd/data");
 }
 
+TEST_F(ComposeFile, AnEmptyMountAboveBitnamisDirectoryGetsTheData) {
+  std::filesystem::remove(root_ / "bitnami/etcd");
+  mount("/bitnami");
+  read({});
+  EXPECT_EQ(config_.node.data_directory, "/bitnami/etcd/data");
+}
+
+TEST_F(ComposeFile, AVariableThatOnlyLooksLikeAProtectionIsNamed) {
+  constexpr char kWarning[] = "does not enable authentication";
+  EXPECT_PRED2(has, read({{"ALLOW_NONE_AUTHENTICATION", "no"}}), kWarning);
+  EXPECT_PRED2(has, read({{"QUORATE_ROOT_PASSWORD", "secret"}}), kWarning);
+  EXPECT_FALSE(has(read({{"ALLOW_NONE_AUTHENTICATION", "yes"}}), kWarning));
+  EXPECT_FALSE(has(read({{"ALLOW_NONE_AUTHENTICATION", "no"}, {"ETCD_ROOT_PASSWORD", "secret"}}), kWarning));
+}
+
 TEST_F(ComposeFile, AVolumeOfBitnamiDoesNotHideOtherData) {
   mount("/bitnami/etcd");
   EXPECT_PRED2(has, read({{"ETCD_DATA_DIR", "/data"}}), kLost);

@@ -130,6 +130,17 @@ TEST_F(Container, AFileOfAnotherUserMustBeNamedAndReadOnlyAndLoadOnlyInstalledPl
   EXPECT_TRUE(has(check(true, true, 1), "is outside the installed plugin directory"));
 }
 
+TEST_F(Container, ADataDirectoryOfAnotherUserIsNamedAsTheCause) {
+  if (geteuid() != 0) GTEST_SKIP() << "needs root to change the user";
+  install({});
+  fs::create_directory(data);
+  ASSERT_EQ(chown(data.c_str(), 1001, 1001), 0);
+  chmod(data.c_str(), 0700);
+  NodeRun process = installed({}, true);
+  EXPECT_EQ(process.wait(), 1);
+  EXPECT_TRUE(has(process.err(), data + ": Permission denied; give user 12345 access"));
+}
+
 TEST_F(Container, AnIgnoredFileInEtcIsNamed) {
   if (!can_mount()) GTEST_SKIP() << "needs the right to mount";
   const std::string file = folder.write("etc/quorate/plugins.toml", kMemory);

@@ -55,10 +55,15 @@ void warn_of_unknown_variables() {
 
 }  // namespace
 
+std::string without_resolver_details(std::string text) {
+  const size_t begin = text.find("C-ares status is not"), end = text.find(": ", begin);
+  return end == text.npos ? text : text.erase(begin, end + 2 - begin);
+}
+
 std::string describe(const client::Status& status) {
   if (client::has_server_text(status)) return status.message;
   if (status.code == Code::kCanceled && status.endpoint.empty()) return "context canceled";
-  std::string text = status.message;
+  std::string text = without_resolver_details(status.message);
   if (status.code == Code::kUnavailable && status.endpoint.empty()) {
     text = "context deadline exceeded: " + text;
   } else if (status.code == Code::kDeadlineExceeded || status.code == Code::kUnavailable) {
@@ -69,11 +74,8 @@ std::string describe(const client::Status& status) {
     if (status.code == Code::kUnimplemented)
       text += " (" + status.endpoint + " is a peer URL or an older server)";
   }
-  // gRPC puts the internals of its resolver before the cause.
-  if (const size_t begin = text.find("C-ares status is not"); begin != text.npos) {
-    if (const size_t end = text.find(": ", begin); end != text.npos) text.erase(begin, end + 2 - begin);
+  if (text.find("DNS resolution failed") != text.npos || text.find("errors resolving") != text.npos)
     text += "; check the host name in --endpoints";
-  }
   if (text.find(":2380:") != text.npos || text.find(":2380 ") != text.npos)
     text += "; did you mean port 2379?";
   if (client::reason_of(status) == client::Reason::kTooLargeToSend) text += "; raise --max-request-bytes";

@@ -14,6 +14,8 @@ namespace quorate::ctl {
 
 // In the words of etcd's Go client, followed by the endpoint if the error is not the server's.
 std::string describe(const client::Status& status);
+// gRPC puts the internals of its resolver before the cause of a failed look-up.
+std::string without_resolver_details(std::string text);
 // Throws unless the status is ok. A refused login always has kBadConnection.
 void check(const client::Status& status, int exit_code = kError, const std::string& prefix = "");
 void check_login(const client::Status& status);

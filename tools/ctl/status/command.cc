@@ -110,7 +110,8 @@ class Probe {
       report = metrics.get();
       if (status.ok()) add_status(response, &report);
     }
-    if (!status.ok()) report.status_error = connection_ ? describe(status) : status.message;
+    if (!status.ok())
+      report.status_error = connection_ ? describe(status) : without_resolver_details(status.message);
     report.endpoint = endpoint;
     return report;
   }
