@@ -159,14 +159,15 @@ bool CatchUp::serve_from_recent(Watcher& w) {
   }
   const int64_t kept_from = hub_.recent_.from() - (QUORATE_MUTANT(43) ? 1 : 0);
   if (w.next < kept_from || buggify("watch: recent events are forgotten")) return false;
-  const auto recent = hub_.recent_.since(w.next);
-  if (recent.size() > looks_) return false;
+  const RecentEvents& recent = hub_.recent_;
+  const auto begin = recent.find(w.next);
+  if (static_cast<uint64_t>(recent.end() - begin) > looks_) return false;
 
   const auto is_wanted = [&](const RecentEvents::Entry& entry) {
     return w.wants(*entry.event) && w.group->keys.contains(entry.key);
   };
   uint64_t bytes = 0;
-  const auto stop = std::ranges::find_if(recent, [&](const RecentEvents::Entry& entry) {
+  const auto stop = std::find_if(begin, recent.end(), [&](const RecentEvents::Entry& entry) {
     --looks_;
     if (!is_wanted(entry)) return false;
     const uint64_t size = w.size_of(*entry.event);
@@ -175,10 +176,9 @@ bool CatchUp::serve_from_recent(Watcher& w) {
   auto end = stop;
   if (stop != recent.end()) {
     if (w.replays()) return false;  // it expects one response
-    if (!QUORATE_MUTANT(168)) end = hub_.recent_.since(stop->event->revision).begin();
+    if (!QUORATE_MUTANT(168)) end = recent.find(stop->event->revision);
     const bool is_too_much = w.size_of(*stop->event) != 0;
-    if (is_too_much ? std::none_of(recent.begin(), end, is_wanted) : !stop->event->awaits_previous)
-      return false;
+    if (is_too_much ? std::none_of(begin, end, is_wanted) : !stop->event->awaits_previous) return false;
   }
   StreamSink& sink = w.stream->sink_;
   if (bytes > kSmallResponseBytes && sink.takes_only_pieces()) return false;
@@ -191,7 +191,7 @@ bool CatchUp::serve_from_recent(Watcher& w) {
     w.next = end->event->revision;
     w.lag->since_ns = std::max(w.lag->since_ns, end->at_ns);
   }
-  for (auto at = recent.begin(); at != end; ++at) {
+  for (auto at = begin; at != end; ++at) {
     if (is_wanted(*at)) hub_.owe(w, at->event);
   }
   hub_.packs_.clear();

@@ -8,6 +8,11 @@ namespace quorate::watch {
 RecentEvents::RecentEvents(Limits limits, int64_t from, Task on_read)
     : limits_(limits), on_read_(std::move(on_read)), from_(from) {}
 
+RecentEvents::Iterator RecentEvents::find(int64_t revision) const {
+  return std::partition_point(entries_.begin(), entries_.end(),
+                              [revision](const Entry& entry) { return entry.event->revision < revision; });
+}
+
 void RecentEvents::add(EventRef event, std::string_view key, uint64_t now_ns) {
   // The previous value counts: deletes are small, and what they remove is not.
   const uint64_t bytes = event->plain.size() + event->with_previous.size() + key.size();

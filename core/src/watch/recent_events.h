@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <ranges>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,11 +37,10 @@ class RecentEvents {
 
   // Every event from this revision on is here.
   int64_t from() const { return from_; }
-  auto since(int64_t revision) const {
-    return std::ranges::subrange(
-        std::ranges::lower_bound(entries_, revision, {}, [](const Entry& e) { return e.event->revision; }),
-        entries_.end());
-  }
+  using Iterator = std::deque<Entry>::const_iterator;
+  // The first entry of that revision or a later one.
+  Iterator find(int64_t revision) const;
+  Iterator end() const { return entries_.end(); }
 
   void add(EventRef event, std::string_view key, uint64_t now_ns);
   // The same for an event whose previous value is to be read, if there is memory for that.
