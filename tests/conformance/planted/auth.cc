@@ -1,0 +1,218 @@
+// An auth plugin with one user, signed tokens and a frozen prefix. It is sound unless `fault=NAME` plants
+// one bug:
+//
+//   error-quotes-token        auth.h: an error's text holds no password, token or key.
+//   expiry-in-milliseconds    auth.h: expires_unix_s is in seconds since 1970.
+//   group-views-dangle        auth.h: a PrincipalInfo, with all that it refers to, is valid for the call.
+//   only-128-keys-checked     auth.h: what denies a key denies a request with it among any number of others.
+//   password-id-after-accept  auth.h: a verifier calls set_password_id() before accept().
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <quorate/plugin/auth_policy.h>
+#include <quorate/plugin/options.h>
+
+#include <algorithm>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace {
+
+using namespace quorate::plugin;
+
+enum Fault : uint64_t {
+  kNone,
+  kErrorQuotesToken,
+  kExpiryInMilliseconds,
+  kGroupViewsDangle,
+  kOnly128KeysChecked,
+  kPasswordIdAfterAccept
+};
+
+constexpr std::string_view kUser = "ann", kPassword = "ann's long password", kGroup = "team";
+constexpr std::string_view kKey = "a fixed key that is only for tests", kPrefix = "planted.";
+constexpr uint64_t kTokenSeconds = 300;
+constexpr uint64_t kMaxTxnOps = 128;
+
+std::string_view text(ByteView v) { return {v.chars(), v.size}; }
+ByteView bytes(std::string_view v) { return {v.data(), v.size()}; }
+
+std::string to_base64(ByteView in) {
+  std::string out((in.size + 2) / 3 * 4 + 1, 0);
+  out.resize(EVP_EncodeBlock(reinterpret_cast<uint8_t*>(out.data()), in.data, static_cast<int>(in.size)));
+  return out;
+}
+
+// Padding comes out as NUL bytes.
+std::string from_base64(ByteView in) {
+  std::string out(in.size, 0);
+  out.resize(std::max(
+      0, EVP_DecodeBlock(reinterpret_cast<uint8_t*>(out.data()), in.data, static_cast<int>(in.size))));
+  return out;
+}
+
+std::string signature_of(std::string_view message) {
+  uint8_t mac[32];
+  if (HMAC(EVP_sha256(), kKey.data(), kKey.size(), bytes(message).data, message.size(), mac, nullptr) ==
+      nullptr)
+    throw std::runtime_error("OpenSSL cannot compute an HMAC");
+  return to_base64({mac, sizeof mac});
+}
+
+bool same_secret(std::string_view a, std::string_view b) {
+  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+}
+
+// A token is kPrefix, the payload in base64, a dot, and the signature of what precedes the dot. The payload
+// is Claims, and then the name and each group as a field.
+struct Claims {
+  uint64_t external, auth_revision, expires_unix_s, password_id, groups;
+};
+
+void put_field(ByteView field, std::string* out) {
+  const auto size = static_cast<uint16_t>(field.size);  // a larger one makes the token too long
+  out->append(reinterpret_cast<const char*>(&size), sizeof size).append(text(field));
+}
+
+std::string_view take(std::string_view* in, size_t size) {
+  if (size > in->size()) throw std::runtime_error("a signed token is malformed");
+  return std::exchange(*in, in->substr(size)).substr(0, size);
+}
+
+std::string_view take_field(std::string_view* in) {
+  uint16_t size = 0;
+  std::memcpy(&size, take(in, sizeof size).data(), sizeof size);
+  return take(in, size);
+}
+
+PasswordBinding* binding_of(Object* completion) {
+  return static_cast<PasswordBinding*>(completion->query(PasswordBinding::kId));
+}
+
+class Planted final : public Counted<Object>,
+                      public PasswordVerifier,
+                      public TokenIssuer,
+                      public TokenVerifier,
+                      public Authorizer {
+ public:
+  Planted(uint64_t fault, Clock* clock) : fault_(fault), clock_(clock) {}
+
+  void* query(const char* id) noexcept override {
+    const std::string_view wanted = id;
+    if (wanted == PasswordVerifier::kId) return static_cast<PasswordVerifier*>(this);
+    if (wanted == TokenIssuer::kId) return static_cast<TokenIssuer*>(this);
+    if (wanted == TokenVerifier::kId) return static_cast<TokenVerifier*>(this);
+    if (wanted == Authorizer::kId) return static_cast<Authorizer*>(this);
+    return nullptr;
+  }
+
+  void verify_password(ByteView name, ByteView password, Completion* completion) noexcept override {
+    if (text(name) != kUser) return completion->reject(Status(Code::kNotFound, "no such user"));
+    if (!same_secret(text(password), kPassword))
+      return completion->reject(Status(Code::kInvalid, "the credentials are wrong"));
+    const ByteView group = bytes(kGroup);
+    completion->accept({.name = bytes(kUser), .groups = {&group, 1}});
+  }
+
+  void issue_token(const PrincipalInfo& principal, TokenCompletion* completion) noexcept override {
+    const Status status = guarded([&] {
+      PasswordBinding* binding = binding_of(completion);
+      const Claims claims{principal.external, principal.auth_revision,
+                          principal.expires_unix_s != 0 ? principal.expires_unix_s : now_s() + kTokenSeconds,
+                          binding != nullptr ? binding->password_id() : 0, principal.groups.size};
+      std::string payload(reinterpret_cast<const char*>(&claims), sizeof claims);
+      put_field(principal.name, &payload);
+      for (const ByteView group : principal.groups) put_field(group, &payload);
+      const std::string body = std::string(kPrefix) + to_base64(bytes(payload));
+      const std::string token = body + "." + signature_of(body);
+      if (token.size() > kMaxTokenBytes) return Status(Code::kUnsupported, "the groups do not fit a token");
+      completion->issue(bytes(token));
+      return Status();
+    });
+    if (!status.ok()) completion->reject(status);
+  }
+
+  void verify_token(ByteView token, Completion* completion) noexcept override {
+    const Status status = guarded([&] { return accept_token(text(token), completion); });
+    if (!status.ok()) completion->reject(status);
+  }
+
+  Status authorize(const PrincipalInfo&, ByteView, View<KeyUse> keys) noexcept override {
+    if (fault_ == kOnly128KeysChecked) keys.size = std::min(keys.size, kMaxTxnOps);
+    for (const KeyUse& use : keys)
+      if (use.write != 0 && frozen_.overlaps(use)) return Status(Code::kInvalid, "the prefix is frozen");
+    return {};
+  }
+
+ private:
+  uint64_t now_s() const { return clock_->unix_ns() / 1'000'000'000; }
+
+  Status refusal(std::string why, std::string_view token) const {
+    if (fault_ == kErrorQuotesToken) why.append(": ").append(token);
+    return Status(Code::kInvalid, why);
+  }
+
+  Status accept_token(std::string_view token, Completion* completion) const {
+    if (!token.starts_with(kPrefix)) return Status(Code::kNotFound, "a token of another issuer");
+    const std::string_view body = token.substr(0, token.rfind('.'));
+    if (!same_secret(token.substr(body.size() + 1), signature_of(body)))
+      return refusal("the token's signature is wrong", token);
+    const std::string payload = from_base64(bytes(body.substr(kPrefix.size())));
+    std::string_view rest = payload;
+    Claims claims{};
+    std::memcpy(&claims, take(&rest, sizeof claims).data(), sizeof claims);
+    if (claims.expires_unix_s <= now_s()) return refusal("the token has expired", token);
+
+    const std::string_view name = take_field(&rest);
+    std::vector<std::string> groups;
+    std::vector<ByteView> views;
+    if (fault_ != kGroupViewsDangle) groups.reserve(claims.groups);  // growth moves short strings
+    for (uint64_t i = 0; i < claims.groups; ++i)
+      views.push_back(bytes(groups.emplace_back(take_field(&rest))));
+
+    PasswordBinding* binding = binding_of(completion);
+    if (binding != nullptr && fault_ != kPasswordIdAfterAccept) binding->set_password_id(claims.password_id);
+    completion->accept(
+        {.name = bytes(name),
+         .external = claims.external,
+         .groups = {views.data(), views.size()},
+         .auth_revision = claims.auth_revision,
+         .expires_unix_s = claims.expires_unix_s * (fault_ == kExpiryInMilliseconds ? 1000 : 1)});
+    if (binding != nullptr && fault_ == kPasswordIdAfterAccept) binding->set_password_id(claims.password_id);
+    return {};
+  }
+
+  const uint64_t fault_;
+  Clock* const clock_;
+  const KeyRange frozen_ = KeyRange::of_prefix("/team/frozen");
+};
+
+Status parse_options(View<Option> options, uint64_t* fault) {
+  return OptionTable()
+      .choice("fault", fault,
+              {"none", "error-quotes-token", "expiry-in-milliseconds", "group-views-dangle",
+               "only-128-keys-checked", "password-id-after-accept"})
+      .apply(options);
+}
+
+Status check_options(View<Option> options) noexcept {
+  uint64_t fault = kNone;
+  return guarded([&] { return parse_options(options, &fault); });
+}
+
+Status create(HostServices* host, View<Option> options, Object** out) noexcept {
+  return guarded([&] {
+    uint64_t fault = kNone;
+    if (Status s = parse_options(options, &fault); !s.ok()) return s;
+    auto* clock = service<Clock>(host);
+    if (clock == nullptr) return Status(Code::kUnsupported, "the host offers no clock");
+    *out = new Planted(fault, clock);
+    return Status();
+  });
+}
+
+}  // namespace
+
+QUORATE_PLUGIN(kAuth, "planted", "0.1.0", 0, create, check_options);
