@@ -39,16 +39,19 @@ Each KEY=VALUE is an option of the plugin, as in plugins.toml. For a list, repea
 
   --only NAME[,NAME...]  run only these checks
   --timeout SECONDS      how long one step of a check may take (default 30)
+  --seed NUMBER          selects the random sequences of calls and faults (default 1)
   --long                 run many more rounds, for minutes
   --verbose              print the plugin's log
   --help, --version
 
 Files are written below $TMPDIR, or else /var/tmp.
+A storage plugin needs 256 MiB there, and 2 GiB with --long.
 Power cuts and a full disk under an engine with its own I/O need root.
 Exit code: 0 no contract is broken, 1 one is broken, 2 the plugin could not be checked.
 )";
 
-constexpr FlagSyntax kCommonFlags[] = {{"only", true}, {"timeout", true}, {"long"}, {"verbose"}};
+constexpr FlagSyntax kCommonFlags[] = {
+    {"only", true}, {"timeout", true}, {"seed", true}, {"long"}, {"verbose"}};
 
 struct Invocation {
   host::PluginRequest request;
@@ -93,6 +96,15 @@ bool is_on(const Token& flag) {
   return *on;
 }
 
+int positive_number(const Token& flag) {
+  int number = 0;
+  const char* end = flag.value.data() + flag.value.size();
+  const auto parsed = std::from_chars(flag.value.data(), end, number);
+  if (parsed.ec != std::errc() || parsed.ptr != end || number <= 0)
+    usage_error("--" + flag.name + " takes a positive number, not " + quote(flag.value));
+  return number;
+}
+
 [[noreturn]] void unknown_flag(const Token& flag) {
   usage_error("unknown flag " + quote(flag.spelling()) + " (a plugin's option is KEY=VALUE)");
 }
@@ -110,11 +122,10 @@ void set_flag(const Token& flag, Invocation* in) {
     in->verbose = is_on(flag);
   } else if (flag.name == "only") {
     select_checks(value, in);
+  } else if (flag.name == "seed") {
+    in->target.seed = positive_number(flag);
   } else {
-    const char* end = value.data() + value.size();
-    const auto parsed = std::from_chars(value.data(), end, in->timeout_seconds);
-    if (parsed.ec != std::errc() || parsed.ptr != end || in->timeout_seconds <= 0)
-      usage_error("--timeout takes a positive number of seconds, not " + quote(value));
+    in->timeout_seconds = positive_number(flag);
   }
 }
 
@@ -187,6 +198,16 @@ class ScratchDirectory {
   }
   const std::string& path() const { return path_; }
 
+  // On a full disk, a sound engine would seem to break its contracts.
+  void require_space(uint64_t mib) const {
+    std::error_code unknown;
+    const uint64_t free_mib = std::filesystem::space(path_, unknown).available >> 20;
+    if (free_mib < mib)
+      throw std::runtime_error("the checks need " + std::to_string(mib) + " MiB in " +
+                               std::filesystem::path(path_).parent_path().string() + ", which has " +
+                               std::to_string(free_mib) + " MiB free; set TMPDIR to a larger disk");
+  }
+
  private:
   std::string path_;
 };
@@ -195,6 +216,7 @@ class ScratchDirectory {
 Outcome run_check(const Invocation& in, const std::function<void(const Target&)>& check,
                   void (*on_load_error)(const std::string&) = fail) {
   const ScratchDirectory directory;
+  if (in.request.kind == plugin::Kind::kStorage) directory.require_space(in.target.thorough ? 2048 : 256);
   const auto load = [&] {
     static Host* const services = plugin::make<Host>().detach();
     const host::LoadedPlugin* loaded = nullptr;
@@ -209,8 +231,6 @@ Outcome run_check(const Invocation& in, const std::function<void(const Target&)>
       return loaded;
     };
     target.directory = directory.path();
-    // Only the storage checks fork.
-    if (in.request.kind != plugin::Kind::kStorage) target.descriptor();
     check(target);
   };
   Outcome outcome = run_in_child(in_child, in.timeout_seconds);
@@ -265,8 +285,10 @@ int run_suite(const Invocation& in) {
       std::printf("BROKEN      %s: %s\n", name, check.contract.c_str());
       if (!outcome.step.empty()) std::printf("  during:   %s\n", outcome.step.c_str());
       std::printf("  found:    %s\n", outcome.why.c_str());
-      std::printf("\n%s breaks the contract \"%s\". Repeat this check with --only %s.\n", plugin_name.c_str(),
-                  name, name);
+      if (!outcome.calls.empty()) std::puts("  the last calls:");
+      for (const std::string& call : outcome.calls) std::printf("    %s\n", call.c_str());
+      std::printf("\n%s breaks the contract \"%s\". Repeat this check with --only %s --seed %s.\n",
+                  plugin_name.c_str(), name, name, std::to_string(in.target.seed).c_str());
       return kBroken;
     }
   }

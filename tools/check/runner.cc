@@ -22,26 +22,36 @@
 namespace quorate::check {
 namespace {
 
+constexpr uint64_t kTracedCalls = 16;
+
+// What one process has done last.
+struct Lane {
+  char step[512] = {};
+  uint64_t traced = 0;
+  char calls[kTracedCalls][160] = {};
+};
+
 // Memory that the child shares with its parent, so that what it wrote survives a crash.
 struct Report {
   std::atomic<uint64_t> steps{0};
+  std::atomic<size_t> last_lane{0};  // to name a step
   std::atomic<bool> claimed{false};  // by the first thread or process that has a verdict
   std::atomic<bool> has_verdict{false};
   Outcome::Verdict verdict = Outcome::kBroken;
-  char step[512] = {};
-  char step_of_verdict[512] = {};
+  Lane lanes[kLanes], lane_of_verdict;
   char why[4096] = {};
 };
 
 Report* report = nullptr;
+size_t own_lane = 0;
 std::mutex report_mutex;
 thread_local std::string step_of_thread;
 
 [[noreturn]] void finish(Outcome::Verdict verdict, const std::string& why) {
   if (!report->claimed.exchange(true)) {
     const std::lock_guard lock(report_mutex);
-    std::snprintf(report->step_of_verdict, sizeof report->step_of_verdict, "%s",
-                  step_of_thread.empty() ? report->step : step_of_thread.c_str());
+    Lane& lane = report->lane_of_verdict = report->lanes[own_lane];
+    if (!step_of_thread.empty()) std::snprintf(lane.step, sizeof lane.step, "%s", step_of_thread.c_str());
     std::snprintf(report->why, sizeof report->why, "%s", why.c_str());
     report->verdict = verdict;
     report->has_verdict = true;
@@ -121,8 +131,21 @@ void refuse(const std::string& why) { finish(Outcome::kRefused, why); }
 void step(const std::string& what) {
   step_of_thread = what;
   const std::lock_guard lock(report_mutex);
-  std::snprintf(report->step, sizeof report->step, "%s", what.c_str());
+  std::snprintf(report->lanes[own_lane].step, sizeof(Lane::step), "%s", what.c_str());
+  report->last_lane = own_lane;
   report->steps.fetch_add(1);
+}
+
+void trace(const std::string& call) {
+  const std::lock_guard lock(report_mutex);
+  Lane& lane = report->lanes[own_lane];
+  char* const line = lane.calls[lane.traced++ % kTracedCalls];
+  line[call.copy(line, sizeof lane.calls[0] - 1)] = 0;
+}
+
+void use_lane(size_t lane) {
+  own_lane = lane;
+  step_of_thread.clear();
 }
 
 Outcome run_in_child(const std::function<void()>& check, int timeout_seconds) {
@@ -149,7 +172,10 @@ Outcome run_in_child(const std::function<void()>& check, int timeout_seconds) {
   // A killed worker may still be creating a file in the directory that the caller removes next.
   while (waitpid(-child, nullptr, 0) > 0) continue;
   if (ended) interpret(status, &outcome);
-  outcome.step = report->has_verdict ? report->step_of_verdict : report->step;
+  const Lane& lane = report->has_verdict ? report->lane_of_verdict : report->lanes[report->last_lane];
+  outcome.step = lane.step;
+  for (uint64_t i = lane.traced - std::min(lane.traced, kTracedCalls); i < lane.traced; ++i)
+    outcome.calls.emplace_back(lane.calls[i % kTracedCalls]);
   munmap(shared, sizeof(Report));
   sigprocmask(SIG_SETMASK, &before, nullptr);
   return outcome;

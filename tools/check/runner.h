@@ -1,15 +1,18 @@
-// Runs a check in a child process and says how it ended. Implements the verdicts and step() of suite.h.
+// Runs a check in a child process and says how it ended. Implements the verdicts, step() and trace() of
+// suite.h.
 #pragma once
 
 #include <functional>
 #include <string>
+#include <vector>
 
 namespace quorate::check {
 
 struct Outcome {
   enum Verdict { kProved, kNotProved, kBroken, kRefused, kInterrupted } verdict = kBroken;
   std::string why;
-  std::string step;  // the last one that the check named
+  std::string step;                // the last one that the check named
+  std::vector<std::string> calls;  // the last ones that it traced, oldest first
 };
 
 // The caller has one thread. The child and its own children are killed when one step takes longer than

@@ -2,8 +2,11 @@
 
 #include <chrono>
 #include <cstdio>
+#include <mutex>
+#include <set>
 #include <thread>
 
+#include "gateway/json_syntax.h"
 #include "host/base/machine.h"
 #include "tools/common/hex.h"
 
@@ -15,12 +18,20 @@ class StderrLog final : public plugin::Counted<plugin::Log> {
   // Always, so that the plugin's logging code runs.
   bool enabled(plugin::LogLevel) noexcept override { return true; }
   void write(plugin::LogLevel, plugin::ByteView message, plugin::ByteView fields) noexcept override {
-    if (!printing) return;
+    const std::string_view json(fields.chars(), fields.size);
     std::string line = "log: ";
-    line.append(message.chars(), message.size).append(" ").append(fields.chars(), fields.size).append("\n");
-    std::fputs(line.c_str(), stderr);
+    line.append(message.chars(), message.size).append(" ").append(json).append("\n");
+    if (printing) std::fputs(line.c_str(), stderr);
+    if (!json.empty() && (json.front() != '{' || !gateway::syntax_error(json).empty()))
+      fail("the fields of a log line are no JSON object: " + quote(json) + "; use json_string.h for texts");
+    const std::lock_guard lock(mutex);
+    for (const std::string& secret : secrets)
+      require(line.find(secret) == std::string::npos,
+              "a line of the plugin's log contains a password or token");
   }
   bool printing = false;
+  std::mutex mutex;
+  std::set<std::string> secrets;
 };
 
 StderrLog& plugin_log() {
@@ -31,9 +42,8 @@ StderrLog& plugin_log() {
 }  // namespace
 
 plugin::Ref<plugin::Object> Target::create(plugin::HostServices* host) const {
-  const std::vector<plugin::Option> list = view_of(options);
   plugin::Ref<plugin::Object> root;
-  const plugin::Status created = descriptor()->create(host, {list.data(), list.size()}, root.out());
+  const plugin::Status created = descriptor()->create(host, Lender()(options), root.out());
   if (created.code() == plugin::Code::kInvalid) refuse(created.text());
   require_ok(created, "create()");
   require(root.get() != nullptr, "create() returned ok without an object");
@@ -53,21 +63,27 @@ void* Host::query(const char* id) noexcept {
   return found == services_.end() ? nullptr : found->second;
 }
 
+Lender::~Lender() {
+  for (std::string& copy : copies_) {
+    std::fill(copy.begin(), copy.end(), '#');
+    asm volatile("" : : "r"(copy.data()) : "memory");  // or the compiler drops the stores
+  }
+}
+
+plugin::ByteView Lender::operator()(std::string_view bytes) {
+  std::string& copy = copies_.emplace_back(bytes.size() + 2, '#');
+  return {copy.data(), bytes.copy(copy.data(), bytes.size())};
+}
+
+plugin::View<plugin::Option> Lender::operator()(const Options& options) {
+  for (const auto& [key, value] : options) options_.push_back({(*this)(key), (*this)(value)});
+  return {options_.data(), options_.size()};
+}
+
 void require_code(const plugin::Status& status, plugin::Code expected, std::string_view call) {
   if (status.code() == expected) return;
   fail(std::string(call) + " returned " + describe(status) + "; it must return " +
        plugin::code_name(expected));
-}
-
-void check_unknown_option(const Target& target) {
-  if (target.descriptor()->check_options == nullptr) skip("the descriptor has no check_options()");
-  Options options = target.options;
-  options.emplace_back("no_such_option", "1");
-  const std::vector<plugin::Option> list = view_of(options);
-  const plugin::Status status = target.descriptor()->check_options({list.data(), list.size()});
-  require_code(status, plugin::Code::kInvalid, "check_options() with the option no_such_option");
-  require(std::string_view(status.text()).find("no_such_option") != std::string_view::npos,
-          "check_options() returned " + describe(status) + "; the text must name the option no_such_option");
 }
 
 bool eventually(const std::function<bool()>& condition, int seconds) {
@@ -109,5 +125,10 @@ std::vector<plugin::Option> view_of(const Options& options) {
 }
 
 void print_plugin_log() { plugin_log().printing = true; }
+
+void forbid_in_log(const std::string& secret) {
+  const std::lock_guard lock(plugin_log().mutex);
+  plugin_log().secrets.insert(secret);
+}
 
 }  // namespace quorate::check

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <string>
@@ -27,9 +28,12 @@ struct Target {
   Options options;                              // KEY=VALUE of the command line
   std::map<std::string, std::string> settings;  // those of Suite::settings that were given
   std::string directory;                        // an empty directory on a real disk; removed afterwards
+  uint64_t seed = 1;                            // --seed
   bool thorough = false;                        // --long: many more rounds
 
   bool declares(uint64_t capability) const { return (capabilities & capability) != 0; }
+  // A seed for the `index`-th random run of a check.
+  uint64_t seed_of(uint64_t index) const { return (seed - 1) * 1'000'003 + index; }
   // A new root object with `options`; fails the check if create() does. `host` must outlive it.
   plugin::Ref<plugin::Object> create(plugin::HostServices* host) const;
 };
@@ -44,10 +48,30 @@ class Host final : public plugin::Counted<plugin::HostServices> {
   void offer(Service* service) {
     services_[Service::kId] = service;
   }
+  void offer_nothing() { services_.clear(); }
   void* query(const char* id) noexcept override;
 
  private:
   std::map<std::string, void*, std::less<>> services_;
+};
+
+// Makes the arguments of a call that only borrows them. They are not followed by a NUL, and the destructor
+// overwrites them, which exposes a plugin that keeps a view or takes it for a C string.
+class Lender {
+ public:
+  Lender() = default;
+  Lender(const Lender&) = delete;
+  ~Lender();
+
+  plugin::ByteView operator()(std::string_view bytes);
+  plugin::View<plugin::Option> operator()(const Options& options);  // once
+  const char* c_string(const std::string& text) {
+    return (*this)(std::string_view(text.c_str(), text.size() + 1)).chars();
+  }
+
+ private:
+  std::deque<std::string> copies_;
+  std::vector<plugin::Option> options_;
 };
 
 struct Check {
@@ -84,6 +108,11 @@ inline constexpr std::string_view kNeedsRoot = "it needs root, a loop device and
 [[noreturn]] void refuse(const std::string& why);
 // Names what the check does next, for the report of a failure, crash or hang. Restarts the time limit.
 void step(const std::string& what);
+// Notes a call of a random sequence. The report of a failure, crash or hang lists the last ones.
+void trace(const std::string& call);
+// For a forked process: its steps and calls are kept apart from those of others. `lane` is below kLanes.
+inline constexpr size_t kLanes = 13;
+void use_lane(size_t lane);
 
 inline void require(bool condition, std::string_view why) {
   if (!condition) fail(std::string(why));
@@ -97,8 +126,9 @@ inline void require_ok(const plugin::Status& status, std::string_view call) {
 // Polls until the condition holds (true) or the time is over.
 bool eventually(const std::function<bool()>& condition, int seconds = 10);
 
-// Checks that the plugin refuses an unknown one by name. Part of every suite.
-void check_unknown_option(const Target& target);
+// The duties of abi.h, which are part of every suite.
+void check_options(const Target& target);
+void check_creation(const Target& target);
 
 // For messages: `io ("the text")`, and bytes as a short quoted string with escapes.
 std::string describe(const plugin::Status& status);
@@ -108,5 +138,7 @@ std::string quote(std::string_view bytes);
 std::vector<plugin::Option> view_of(const Options& options);
 // Makes every Host print the plugin's log to stderr. Call it before the first check.
 void print_plugin_log();
+// From now on, a line of the plugin's log that contains `secret` fails the check.
+void forbid_in_log(const std::string& secret);
 
 }  // namespace quorate::check

@@ -1,163 +1,21 @@
 // The auth suite's checks of PasswordVerifier, TokenVerifier and TokenIssuer.
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
-#include <fstream>
-#include <mutex>
-#include <optional>
+#include <random>
 #include <thread>
 
-#include "host/auth/answer.h"
-#include "tools/check/auth/instance.h"
+#include "tools/check/auth/near_misses.h"
+#include "tools/check/auth/requests.h"
+#include "tools/check/usage.h"
 
 namespace quorate::check::auth {
 namespace {
 
-using host::AuthAnswer;
-using plugin::ByteView;
 using plugin::Code;
 using plugin::PasswordVerifier;
 using plugin::Status;
 using plugin::TokenIssuer;
 using plugin::TokenVerifier;
-using Clock = std::chrono::steady_clock;
-
-constexpr std::chrono::seconds kAnswerTimeout(5);  // the host's
-constexpr char kUnknownUser[] = "quorate-check-nobody";
-constexpr char kWrongPassword[] = "Wrong-7f3a91c4e2";
-constexpr char kUnknownToken[] = "Zq4m8Xc1Vb7Nf0Lk2Jh5Gd9Sa3Pw6Ty8";
-
-// ---- One request and its answer
-
-// Shared by the check and the completion, which the plugin may keep for as long as it likes.
-class Outcome {
- public:
-  void answer(AuthAnswer answer, std::string fault) {
-    const std::lock_guard lock(mutex_);
-    if (answer_) return;  // the first one counts
-    answer_ = std::move(answer);
-    fault_ = std::move(fault);
-    if (fault_.empty() && Clock::now() > deadline_) fault_ = "answered after more than 5 s";
-    answered_.notify_all();
-  }
-
-  // Fails the check if the plugin has broken a rule of Completion.
-  AuthAnswer wait() {
-    std::unique_lock lock(mutex_);
-    if (!answered_.wait_until(lock, deadline_, [this] { return answer_.has_value(); }))
-      fail("the plugin never completed the request: no answer within 5 s");
-    if (!fault_.empty()) fail("the plugin " + fault_);
-    return *answer_;
-  }
-
- private:
-  const Clock::time_point deadline_ = Clock::now() + kAnswerTimeout;
-  std::mutex mutex_;
-  std::condition_variable answered_;
-  std::optional<AuthAnswer> answer_;
-  std::string fault_;
-};
-
-template <typename Interface>
-class Recorder : public plugin::Counted<Interface> {
- public:
-  explicit Recorder(std::shared_ptr<Outcome> outcome) : outcome_(std::move(outcome)) {}
-  ~Recorder() override {
-    outcome_->answer({}, "never completed the request: it released it without an answer");
-  }
-  void reject(const Status& why) noexcept final {
-    outcome_->answer(AuthAnswer::of(why), why.ok() ? "rejected with the status ok" : "");
-  }
-
- protected:
-  // `answer` has an error if the host would refuse it.
-  void record(const AuthAnswer& answer) { outcome_->answer(answer, answer.status.text()); }
-
- private:
-  const std::shared_ptr<Outcome> outcome_;
-};
-
-struct PrincipalRecorder final : Recorder<plugin::Completion> {
-  using Recorder::Recorder;
-  void accept(const plugin::PrincipalInfo& info) noexcept override { record(AuthAnswer::of_principal(info)); }
-};
-
-struct TokenRecorder final : Recorder<plugin::TokenCompletion> {
-  using Recorder::Recorder;
-  void issue(ByteView token) noexcept override { record(AuthAnswer::of_token(token)); }
-};
-
-// An argument that is overwritten after the call, which exposes a plugin that keeps the view.
-class Borrowed {
- public:
-  explicit Borrowed(std::string text) : text_(std::move(text)) {}
-  ByteView view() const { return bytes_of(text_); }
-  void end() { std::fill(text_.begin(), text_.end(), '#'); }
-
- private:
-  std::string text_;
-};
-
-void require_secret_kept(const AuthAnswer& answer, const std::string& secret) {
-  constexpr size_t kMinSize = 12;  // a shorter one, such as "password", may be a word of the text
-  require(
-      secret.size() < kMinSize || std::string_view(answer.status.text()).find(secret) == std::string::npos,
-      "the error's text contains the password or token; it reaches the log");
-}
-
-AuthAnswer log_in(PasswordVerifier* verifier, const std::string& name, const std::string& password) {
-  const auto outcome = std::make_shared<Outcome>();
-  Borrowed lent_name(name), lent_password(password);
-  verifier->verify_password(lent_name.view(), lent_password.view(),
-                            plugin::make<PrincipalRecorder>(outcome).get());
-  lent_name.end();
-  lent_password.end();
-  AuthAnswer answer = outcome->wait();
-  require_secret_kept(answer, password);
-  require(!answer.status.ok() || answer.principal.external,
-          "the plugin answered a login with a user of the cluster; the principal must be external");
-  return answer;
-}
-
-AuthAnswer verify(TokenVerifier* verifier, const std::string& token) {
-  const auto outcome = std::make_shared<Outcome>();
-  Borrowed lent(token);
-  verifier->verify_token(lent.view(), plugin::make<PrincipalRecorder>(outcome).get());
-  lent.end();
-  AuthAnswer answer = outcome->wait();
-  require_secret_kept(answer, token);
-  return answer;
-}
-
-AuthAnswer issue(TokenIssuer* issuer, const Principal& principal) {
-  std::vector<ByteView> groups;
-  groups.reserve(principal.groups.size());
-  for (const std::string& group : principal.groups) groups.push_back(bytes_of(group));
-  plugin::PrincipalInfo info;
-  info.name = bytes_of(principal.name);
-  info.external = principal.external ? 1 : 0;
-  info.groups = {groups.data(), groups.size()};
-  info.auth_revision = principal.auth_revision;
-  const auto outcome = std::make_shared<Outcome>();
-  issuer->issue_token(info, plugin::make<TokenRecorder>(outcome).get());
-  return outcome->wait();
-}
-
-std::string show(Principal principal) {
-  std::sort(principal.groups.begin(), principal.groups.end());
-  std::string text =
-      (principal.external ? "the external user " : "the cluster's user ") + quote(principal.name);
-  for (const std::string& group : principal.groups) text.append(", group ").append(quote(group));
-  return text;
-}
-
-bool is_same(const Principal& a, const Principal& b) {
-  return a.name == b.name && a.external == b.external && std::ranges::is_permutation(a.groups, b.groups);
-}
-
-void require_refused(const AuthAnswer& answer) {
-  if (answer.status.ok()) fail("the plugin accepted it as " + show(answer.principal) + "; it must refuse it");
-}
 
 // A plugin whose backend is down refuses everything, which proves nothing.
 void require_decided(const AuthAnswer& answer) {
@@ -166,37 +24,14 @@ void require_decided(const AuthAnswer& answer) {
     skip("the plugin could not decide: " + describe(answer.status));
 }
 
-void require_accepted(const AuthAnswer& answer) {
-  if (!answer.status.ok()) fail("the plugin refused it with " + describe(answer.status));
-  const auto now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
-  require(answer.expires_unix_s == 0 || answer.expires_unix_s >= static_cast<uint64_t>(now),
-          "expires_unix_s is in the past, so the host refuses the token; it counts seconds since 1970");
-}
-
-// --NAME, or the first line of --NAME-file, which keeps a secret out of the process list.
-std::string secret(const Target& target, const std::string& name) {
-  const std::string path = setting(target, name + "-file");
-  if (path.empty()) return setting(target, name);
-  std::string line;
-  std::ifstream file(path);
-  if (!std::getline(file, line)) fail("cannot read --" + name + "-file " + path);
-  if (line.starts_with("\xef\xbb\xbf")) line.erase(0, 3);
-  if (line.ends_with('\r')) line.pop_back();
-  return line;
-}
-
-std::string with_other_byte(std::string text, size_t at) {
-  text[at] = text[at] == '7' ? '2' : '7';
-  return text;
-}
-
 // ---- Passwords
 
 void check_logins_complete(const Target& target) {
   const Instance instance(target);
   auto* verifier = instance.need<PasswordVerifier>();
-  for (const std::string& name : {std::string(kUnknownUser), std::string(), std::string("a\0b", 3),
-                                  std::string("\xff\xfe\n"), std::string(100'000, 'n')}) {
+  for (const std::string& name :
+       {std::string(kUnknownUser), std::string(), std::string("a\0b", 3), std::string("\xff\xfe\n"),
+        std::string("a\"\\"), std::string(100'000, 'n')}) {
     step("a login as " + quote(name));
     log_in(verifier, name, kWrongPassword);
   }
@@ -237,45 +72,41 @@ void check_wrong_passwords(const Target& target) {
   auto* verifier = instance.need<PasswordVerifier>();
   const std::string user = setting(target, "user"), password = secret(target, "password");
   if (user.empty() || password.empty()) skip("give --user and --password");
-  const std::pair<const char*, std::string> kCases[] = {
-      {"another password", kWrongPassword},
-      {"the password without its last byte", password.substr(0, password.size() - 1)},
-      {"the password and one more byte", password + "x"},
-      {"the password, a NUL and one more byte", password + std::string("\0x", 2)},
-      {"a NUL for the password", std::string(1, '\0')}};
-  for (const auto& [what, wrong] : kCases) {
-    if (wrong.empty()) continue;  // the host never passes one
-    // This fills the plugin's cache, if it has one, and resets the count that would lock the account.
-    step("a login with --user and --password");
+  std::mt19937_64 random(target.seed);
+  step("a login with --user and --password");
+  const AuthAnswer right = log_in(verifier, user, password);
+  require_accepted(right);
+  // A valid login after each wrong one resets the count that would lock the account.
+  const auto attempt = [&](const std::string& what, const std::string& name, const std::string& wrong) {
+    step("a login " + what);
+    const AuthAnswer answer = log_in(verifier, name, wrong);
+    // Another name may be that of another account with the same password.
+    if (name == user || (answer.status.ok() && is_same(answer.principal, right.principal)))
+      require_refused(answer);
+    step("the valid login after one " + what);
     require_accepted(log_in(verifier, user, password));
-    step(std::string("a login as --user with ") + what);
-    require_refused(log_in(verifier, user, wrong));
-  }
+    return answer.status.code();
+  };
+  attempt("as --user with another password", user, kWrongPassword);
+  for (const NearMiss& miss : near_passwords(password, target.thorough ? 200 : 2, random))
+    attempt("as --user with the password " + miss.what, user, miss.text);
+  attempt("as --user with a NUL and one more byte in the name", user + std::string("\0x", 2), password);
+  if (password.size() > 1)
+    attempt("whose name has the password's first byte", user + password[0], password.substr(1));
+  const Code last = attempt("as --user with a typing error", user, with_typing_error(password));
+  require(last != Code::kNotFound,
+          "a wrong password of a known user must be invalid; after not_found, the host asks the next plugin");
 }
 
 // ---- Tokens
-
-const Principal& sample_principal(bool external) {
-  static const Principal kExternal{"check \"user\"", true, {"readers", "a b,c"}, 7},
-      kLocal{"ann", false, {}, 7};
-  return external ? kExternal : kLocal;
-}
-
-// --token, or else one from the plugin's issuer. Empty: there is none.
-std::string valid_token(const Target& target, const Instance& instance) {
-  std::string token = secret(target, "token");
-  auto* issuer = instance.find<TokenIssuer>();
-  step("issue_token()");
-  for (const bool external : {true, false})
-    if (token.empty() && issuer != nullptr) token = issue(issuer, sample_principal(external)).text;
-  return token;
-}
 
 void check_unknown_tokens(const Target& target) {
   const Instance instance(target);
   auto* verifier = instance.need<TokenVerifier>();
   step("verifying a token that nobody issued");
-  require_decided(verify(verifier, kUnknownToken));
+  const AuthAnswer unknown = verify(verifier, kUnknownToken);
+  require_decided(unknown);
+  require_code(unknown.status, Code::kNotFound, "verify_token() of another plugin's token");
   // The last is a JWT for root with "alg":"none".
   for (const std::string& token :
        {std::string("x"), std::string("root"), std::string(".."), std::string("\0\xff\n", 3),
@@ -294,18 +125,39 @@ void check_valid_token(const Target& target) {
   if (token.empty()) skip("give --token");
   step("verifying the valid token");
   require_accepted(verify(verifier, token));
-  const size_t size = token.size();
-  // Not the last byte: in base64, some of its bits may mean nothing.
-  const std::pair<const char*, std::string> kCases[] = {
-      {"another first byte", with_other_byte(token, 0)},
-      {"another byte in its middle", with_other_byte(token, size / 2)},
-      {"another byte near its end", with_other_byte(token, size - std::min<size_t>(size, 5))},
-      {"its second half missing", token.substr(0, size / 2)},
-      {"four more bytes", token + "AAAA"}};
-  for (const auto& [what, altered] : kCases) {
-    step(std::string("verifying the valid token with ") + what);
-    if (!altered.empty()) require_refused(verify(verifier, altered));
+  std::mt19937_64 random(target.seed);
+  std::vector<NearMiss> misses = near_tokens(token, target.thorough ? 2000 : 40, random);
+  if (auto* issuer = instance.find<TokenIssuer>()) {
+    const AuthAnswer other = issue(issuer, {"root", false, {}, 7});
+    if (other.status.ok()) add_splices(token, other.text, &misses);
   }
+  for (const NearMiss& miss : misses) {
+    step("verifying the valid token " + miss.what);
+    require_refused(verify(verifier, miss.text));
+  }
+  step("verifying the valid token after the altered ones");
+  require_accepted(verify(verifier, token));
+}
+
+// With the bytes that formats use as separators, and numbers that need more than 32 bits.
+Principal random_principal(std::mt19937_64& random) {
+  const auto text = [&](size_t max_size) {
+    const std::string_view pieces[] = {"a", "root", ".",  ",",  ":", "|",        "=",
+                                       " ", "\n",   "\"", "\\", "%", "\xc3\xa9", {"\0", 1}};
+    std::string out;
+    for (size_t size = 1 + random() % max_size; out.size() < size;)
+      out += pieces[random() % std::size(pieces)];
+    return out;
+  };
+  Principal principal{text(random() % 8 == 0 ? plugin::kMaxNameBytes - 4 : 12),
+                      random() % 3 != 0,
+                      {},
+                      1 + random() % (uint64_t{1} << 40)};
+  const uint64_t groups = !principal.external ? 0 : random() % 8 == 0 ? plugin::kMaxGroups : random() % 5;
+  for (uint64_t i = 0; i < groups; ++i)
+    principal.groups.push_back(std::to_string(i) + text(groups > 5 ? 1 : 24));
+  principal.password_id = principal.external ? 0 : 1 + random() % ((uint64_t{1} << 48) - 1);
+  return principal;
 }
 
 void check_issuer(const Target& target) {
@@ -315,8 +167,11 @@ void check_issuer(const Target& target) {
   auto* verifier = other_member.find<TokenVerifier>();
   bool has_issued = false;
   Status declined;
-  for (const bool external : {true, false}) {
-    const Principal& principal = sample_principal(external);
+  std::mt19937_64 random(target.seed);
+  std::vector<Principal> principals = {sample_principal(true), sample_principal(false)};
+  while (principals.size() < (target.thorough ? 2000 : 40)) principals.push_back(random_principal(random));
+  const char* lacking = nullptr;
+  for (const Principal& principal : principals) {
     step("issuing a token for " + show(principal));
     const AuthAnswer token = issue(issuer, principal);
     if (!token.status.ok()) {
@@ -331,32 +186,137 @@ void check_issuer(const Target& target) {
     require(is_same(answer.principal, principal), "the token turned into " + show(answer.principal));
     require(answer.principal.auth_revision == 0 || answer.principal.auth_revision == principal.auth_revision,
             "the token came back with another auth_revision");
+    require(answer.principal.password_id == 0 || answer.principal.password_id == principal.password_id,
+            "set_password_id() was given another number than password_id() had returned");
+    if (principal.password_id != 0 && answer.principal.password_id == 0)
+      lacking = "the number of PasswordBinding";
+    if (!principal.external && answer.principal.auth_revision == 0) lacking = "auth_revision";
   }
   if (!has_issued) skip("the plugin issued no token: " + describe(declined));
   if (verifier == nullptr) skip("its tokens are well-formed, but the plugin offers no verifier for them");
+  if (lacking != nullptr)
+    skip(std::string("its tokens lack ") + lacking +
+         ", so one may stay valid after a change of the password");
 }
 
-// ---- Threads
+// ---- Threads, and a backend that fails
+
+// The requests that the plugin and the settings allow. Each checks its answer.
+struct Requests {
+  Requests(const Target& target, const Instance& instance)
+      : passwords(instance.find<PasswordVerifier>()),
+        tokens(instance.find<TokenVerifier>()),
+        issuer(instance.find<TokenIssuer>()),
+        user(setting(target, "user")),
+        password(secret(target, "password")),
+        token(tokens != nullptr ? valid_token(target, instance) : "") {
+    if (passwords == nullptr && tokens == nullptr) skip("the plugin offers no verifier");
+    step("the valid credentials");
+    if (has_login()) require_accepted(of_login = log_in(passwords, user, password));
+    if (!token.empty()) require_accepted(of_token = verify(tokens, token));
+  }
+  bool has_login() const { return passwords != nullptr && !user.empty() && !password.empty(); }
+
+  void right_login() const {
+    if (has_login()) require_answer(log_in(passwords, user, password), of_login.principal);
+  }
+  void wrong_login() const {
+    if (has_login()) require_refused(log_in(passwords, user, with_typing_error(password)));
+  }
+  void unknown_login() const {
+    if (passwords != nullptr) require_refused(log_in(passwords, kUnknownUser, kWrongPassword));
+  }
+  void right_token() const {
+    if (!token.empty()) require_answer(verify(tokens, token), of_token.principal);
+  }
+  void wrong_token() const {
+    if (tokens != nullptr)
+      require_refused(verify(tokens, token.empty() ? kUnknownToken : with_typing_error(token)));
+  }
+  void new_token(uint64_t number) const {
+    if (issuer == nullptr || tokens == nullptr) return;
+    const Principal principal{"user" + std::to_string(number), false, {}, 7};
+    if (const AuthAnswer issued = issue(issuer, principal); issued.status.ok())
+      require_answer(verify(tokens, issued.text), principal);
+  }
+  static void require_answer(const AuthAnswer& answer, const Principal& expected) {
+    require_accepted(answer);
+    require(is_same(answer.principal, expected),
+            "it gave " + show(answer.principal) + ", not " + show(expected));
+  }
+
+  PasswordVerifier* const passwords;
+  TokenVerifier* const tokens;
+  TokenIssuer* const issuer;
+  const std::string user, password, token;
+  AuthAnswer of_login, of_token;
+};
+
+// Runs each job on a thread of its own, again and again. A race needs many rounds, and a password hash makes
+// them slow, so their number depends on the time.
+void side_by_side(const Target& target, const std::string& what,
+                  const std::vector<std::function<void(uint64_t)>>& jobs) {
+  const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(target.thorough ? 5000 : 30);
+  std::vector<std::jthread> threads;
+  threads.reserve(jobs.size());
+  for (const auto& job : jobs) {
+    threads.emplace_back([&] {
+      for (uint64_t round = 0; round < 4 || std::chrono::steady_clock::now() < end; ++round) {
+        if (round % 64 == 0) step(what + ", on four threads");
+        job(round);
+      }
+    });
+  }
+}
+
+void mix_requests(const Target& target, const Requests& requests) {
+  // Only one thread has wrong passwords, and it logs in after each, so that the account is not locked.
+  if (requests.passwords != nullptr)
+    side_by_side(target, "right and wrong logins",
+                 {[&](uint64_t) { requests.wrong_login(), requests.right_login(); },
+                  [&](uint64_t) { requests.right_login(); }, [&](uint64_t) { requests.unknown_login(); },
+                  [&](uint64_t) { requests.right_login(), requests.right_token(); }});
+  if (requests.tokens != nullptr)
+    side_by_side(target, "right and wrong tokens",
+                 {[&](uint64_t) { requests.wrong_token(); }, [&](uint64_t) { requests.right_token(); },
+                  [&](uint64_t round) { requests.new_token(2 * round), requests.right_token(); },
+                  [&](uint64_t round) { requests.new_token(2 * round + 1), requests.wrong_token(); }});
+}
 
 void check_concurrency(const Target& target) {
   const Instance instance(target);
-  auto* passwords = instance.find<PasswordVerifier>();
-  auto* tokens = instance.find<TokenVerifier>();
-  if (passwords == nullptr && tokens == nullptr) skip("the plugin offers no verifier");
-  const std::string user = setting(target, "user"), password = secret(target, "password");
-  const std::string token = valid_token(target, instance);
-  const auto work = [&] {
-    for (int round = 0; round < (target.thorough ? 500 : 8); ++round) {
-      step("valid and invalid requests on four threads");
-      if (passwords != nullptr && !user.empty() && !password.empty())
-        require_accepted(log_in(passwords, user, password));
-      if (passwords != nullptr) require_refused(log_in(passwords, kUnknownUser, kWrongPassword));
-      if (tokens != nullptr && !token.empty()) require_accepted(verify(tokens, token));
-      if (tokens != nullptr) require_refused(verify(tokens, kUnknownToken));
+  const Requests requests(target, instance);
+  mix_requests(target, requests);
+  start_hesitating();
+  mix_requests(target, requests);
+}
+
+void check_unreadable_files(const Target& target) {
+  const Instance instance(target);
+  const Requests requests(target, instance);
+  for (const Code code : {Code::kIo, Code::kNotFound}) {
+    step(std::string("requests while the host's Files return ") + plugin::code_name(code));
+    instance.fail_files(code);
+    requests.wrong_login();
+    requests.unknown_login();
+    requests.wrong_token();
+    for (const AuthAnswer& answer :
+         {requests.has_login() ? log_in(requests.passwords, requests.user, requests.password) : AuthAnswer(),
+          requests.token.empty() ? AuthAnswer() : verify(requests.tokens, requests.token)}) {
+      require(code != Code::kIo ||
+                  (answer.status.code() != Code::kInvalid && answer.status.code() != Code::kNotFound),
+              "valid credentials got " + describe(answer.status) + "; that code says that they are at fault");
     }
-  };
-  const std::jthread threads[] = {std::jthread(work), std::jthread(work), std::jthread(work),
-                                  std::jthread(work)};
+    step("valid credentials when the Files work again");
+    instance.fail_files(Code::kOk);
+    requests.right_login();
+    requests.right_token();
+  }
+  const int64_t descriptors = count_descriptors();
+  for (int i = 0; i < 6; ++i) requests.unknown_login(), requests.wrong_token(), requests.right_token();
+  require(count_descriptors() < descriptors + 6, "file descriptors leak: each request leaves one open");
+  require(eventually([] { return count_held_completions() == 0; }, 5),
+          "the plugin keeps its reference to a Completion that it has answered");
 }
 
 }  // namespace
@@ -371,7 +331,9 @@ void add_credential_checks(Suite* suite) {
        {"unknown-tokens", "a token that nobody issued is refused within 5 s", check_unknown_tokens},
        {"issuer", "another member turns an issued token into the same principal", check_issuer},
        {"valid-token", "a valid token is accepted, and an altered one is refused", check_valid_token},
-       {"concurrency", "requests on four threads each get their own answer", check_concurrency}});
+       {"concurrency", "requests on four threads each get their own answer", check_concurrency},
+       {"backend-errors", "an unreadable file lets nobody in, and requests leak nothing",
+        check_unreadable_files}});
   suite->settings.insert(suite->settings.end(),
                          {{"user", "a test account; the checks also try wrong passwords for it"},
                           {"password", "its password"},

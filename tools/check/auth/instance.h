@@ -8,11 +8,21 @@ namespace quorate::check::auth {
 
 inline plugin::ByteView bytes_of(std::string_view text) { return {text.data(), text.size()}; }
 
+// Called wherever a plugin calls the host. After start_hesitating() it sometimes lets other threads run, so
+// that their requests overlap. [thread-safe]
+void hesitate();
+void start_hesitating();
+
+class WatchedFiles;
+
 // A root object that has been created and has loaded its files, as at the start of a member.
 class Instance {
  public:
-  // `offload` is borrowed, and may be null.
-  explicit Instance(const Target& target, plugin::Offload* offload = nullptr);
+  // `offload` is borrowed, and may be null. `check_only`: as for --check-config.
+  explicit Instance(const Target& target, plugin::Offload* offload = nullptr, bool check_only = false);
+
+  // Makes the host's Files return that code; kOk makes them work again.
+  void fail_files(plugin::Code code) const;
 
   template <typename Interface>
   Interface* find() const {
@@ -28,6 +38,7 @@ class Instance {
   plugin::Object* root() const { return root_.get(); }
 
  private:
+  WatchedFiles* const files_;
   plugin::Ref<plugin::Object> root_;
 };
 
@@ -36,6 +47,7 @@ std::string setting(const Target& target, const std::string& name, const std::st
 
 // Each adds its checks and settings to the suite.
 void add_credential_checks(Suite* suite);
+void add_policy_checks(Suite* suite);
 void add_channel_checks(Suite* suite);
 
 }  // namespace quorate::check::auth

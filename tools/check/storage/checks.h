@@ -7,6 +7,7 @@ namespace quorate::check {
 
 // model.cc
 void check_scan_order(const Target& target);
+void check_long_reads(const Target& target);
 void check_random_operations(const Target& target);
 
 // threads.cc
@@ -36,9 +37,21 @@ void check_real_disk_full(const Target& target);
 void check_io_errors(const Target& target);
 void check_bit_flips(const Target& target);
 
+// sequences.cc
+void check_sequences(const Target& target);
+void check_fault_sequences(const Target& target);
+void check_real_fault_sequences(const Target& target);
+
+// resources.cc
+void check_leaks(const Target& target);
+void check_space(const Target& target);
+void check_reclaim(const Target& target);
+void check_stalled_disk(const Target& target);
+void check_pinned_reads(const Target& target);
+
 // bulk_load.cc
 void check_bulk_load(const Target& target);
-void check_bulk_load_power_cuts(const Target& target);
+void check_bulk_load_faults(const Target& target);
 
 // ---- Parts of faults.cc, for tests that know an engine's files ----
 

@@ -33,7 +33,7 @@ void run_machine(const Target& target, uint64_t seed, int cuts) {
   uint64_t acknowledged = 0;
   uint64_t written = 0;
   for (int cut = 1; cut <= cuts; ++cut) {
-    const std::string name = "power cut " + std::to_string(cut) + " of seed " + std::to_string(seed);
+    const std::string name = "power cut " + std::to_string(cut) + " of sequence " + std::to_string(seed);
     disk.files->fail_power_at(1 + random() % (random() % 2 == 0 ? 60 : 600));
     if (Subject subject(target, disk); subject.open().ok()) {
       for (const uint64_t last = written + 300; written < last && !disk.files->power_failed();) {
@@ -134,7 +134,7 @@ void check_durable_open(const Target& target) {
 void check_power_cuts(const Target& target) {
   needs_simulated_disk(target);
   in_parallel(target.thorough ? 125 : 12, [&](uint64_t machine) {
-    run_machine(target, 1000 + machine, 8);
+    run_machine(target, target.seed_of(1000 + machine), 8);
     return true;
   });
 }

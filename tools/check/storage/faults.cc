@@ -192,23 +192,12 @@ void check_bit_flips(const Target& target) {
   const Disk& disk = writer.disk();
   disk.files->power_cut(PowerCut::keep_all());
 
-  std::vector<std::string> paths = {disk.directory};
   std::vector<std::pair<std::string, uint64_t>> sizes;
-  while (!paths.empty()) {
-    const std::string path = paths.back();
-    paths.pop_back();
-    plugin::FileStat stat;
-    if (!disk.files->stat(path.c_str(), &stat).ok()) continue;
-    if (stat.is_directory != 0) {
-      for (const std::string& name : disk.files->names(path))
-        paths.push_back(std::string(path).append("/").append(name));
-    } else if (stat.size != 0) {
-      sizes.emplace_back(path, stat.size);
-    }
-  }
+  for (const auto& [name, file] : list_files(disk, false))
+    if (file.size != 0) sizes.emplace_back(disk.directory + "/" + name, file.size);
   if (sizes.empty()) skip("the store has no file with contents");
 
-  std::mt19937_64 random(9);
+  std::mt19937_64 random(target.seed_of(9));
   const uint64_t flips = target.thorough ? 400 : std::max<uint64_t>(16, 64 / sizes.size());
   for (const auto& [path, size] : sizes) {
     for (uint64_t n = std::min(size, flips); n > 0; --n) {

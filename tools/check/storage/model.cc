@@ -4,61 +4,14 @@
 #include <random>
 
 #include "tools/check/storage/checks.h"
+#include "tools/check/storage/reads.h"
 
 namespace quorate::check {
 namespace {
 
-using plugin::ByteView;
 using plugin::Code;
 using plugin::Ref;
-using plugin::Status;
 using plugin::WriteKind;
-
-// A few hundred keys, the awkward ones among them: empty, zero bytes, 0xff, prefixes of each other.
-std::string random_key(std::mt19937_64& random) {
-  constexpr char kLetters[] = {'\0', 'a', '\x7f', '\xff'};
-  std::string key(random() % 5, 0);
-  for (char& c : key) c = kLetters[random() % 4];
-  return key;
-}
-
-void require_value(std::string_view call, const std::string& found, const std::string& expected) {
-  if (found != expected)
-    fail(std::string(call) + " returned " + quote(found) + "; the value was " + quote(expected) +
-         " when the view was taken");
-}
-
-// A scan whose sink stops it at the entry number `limit`.
-void require_scan(plugin::ReadView* view, const plugin::ScanOptions& options, uint64_t limit,
-                  const Model& model) {
-  const std::string begin(options.begin.chars(), options.begin.size),
-      end(options.end.chars(), options.end.size);
-  const auto call = [&] {
-    return std::string(options.reverse != 0 ? "a reverse" : "a") + " scan() from " + quote(begin) + " to " +
-           (end.empty() ? "the last key" : quote(end));
-  };
-  Answers answers;
-  answers.limit = limit;
-  require_ok(view->scan(options, &answers), "scan()");
-  const Model::Map& map = model.keyspace(options.keyspace);
-  std::vector<std::pair<std::string, std::string>> wanted;
-  if (end.empty() || begin < end)
-    wanted.assign(map.lower_bound(begin), end.empty() ? map.end() : map.lower_bound(end));
-  if (options.reverse != 0) std::reverse(wanted.begin(), wanted.end());
-  if (wanted.size() > limit) wanted.resize(limit);
-  for (size_t i = 0; i < std::min(wanted.size(), answers.entries.size()); ++i) {
-    const Answers::Entry& entry = answers.entries[i];
-    if (entry.key != wanted[i].first)
-      fail(call() + " returned " + quote(entry.key) + " where " + quote(wanted[i].first) +
-           " is next; keys are ordered as unsigned bytes, like memcmp()");
-    require(entry.position == i, "scan() must number its entries from 0");
-    require_value("scan()", entry.value, wanted[i].second);
-  }
-  require(answers.entries.size() <= limit, "scan() went on after the sink returned 0");
-  if (answers.entries.size() != wanted.size())
-    fail(call() + " returned " + std::to_string(answers.entries.size()) + " entries, not " +
-         std::to_string(wanted.size()) + "; the range includes `begin` and excludes `end`");
-}
 
 class RandomRun {
  public:
@@ -79,7 +32,7 @@ class RandomRun {
   };
 
   void next() {
-    step("seed " + std::to_string(seed_) + ", operation " + std::to_string(operations_));
+    step("sequence " + std::to_string(seed_) + ", operation " + std::to_string(operations_));
     uint64_t dice = random_() % 1000;
     if (dice < 400) return write();
     if (dice < 980) return read();
@@ -94,14 +47,14 @@ class RandomRun {
     Batch batch;
     for (uint64_t n = random_() % 20; n > 0; --n) {
       uint64_t dice = random_() % 100;
-      Change c{WriteKind::kPut, static_cast<uint32_t>(random_() % kKeyspaces), random_key(random_), ""};
+      Change c{WriteKind::kPut, static_cast<uint32_t>(random_() % kKeyspaces), awkward_key(random_), ""};
       if (dice < 70) {
         c.value = std::string(random_() % 200, static_cast<char>(random_()));
       } else if (dice < 98 || !subject_.delete_range()) {
         c.kind = WriteKind::kDelete;
       } else {
         c.kind = WriteKind::kDeleteRange;
-        c.value = random_key(random_);
+        c.value = awkward_key(random_);
       }
       batch.push_back(c);
     }
@@ -117,8 +70,8 @@ class RandomRun {
   }
 
   void compact() {
-    std::string begin = random_key(random_);
-    std::string end = random_key(random_);
+    std::string begin = awkward_key(random_);
+    std::string end = awkward_key(random_);
     const auto keyspace = static_cast<uint32_t>(random_() % kKeyspaces);
     require_ok(subject_.store()->compact(keyspace, bytes(begin), bytes(end)), "compact()");
   }
@@ -151,48 +104,22 @@ class RandomRun {
   }
 
   void get(const Old& old, uint32_t keyspace) {
-    std::string key = random_key(random_);
-    Answers answers;
-    Status s = old.view->get(keyspace, bytes(key), &answers);
-    const Model::Map& map = old.model.keyspace(keyspace);
-    auto it = map.find(key);
+    const Lookup expected = lookup_in(old.model.keyspace(keyspace));
+    require_ok(checked_get(old.view.get(), keyspace, awkward_key(random_), expected), "get()");
     ++operations_;
-    const std::string call = "get() of " + quote(key);
-    const bool exists = it != map.end();
-    require_code(s, exists ? Code::kOk : Code::kNotFound, call);
-    require(answers.entries.size() == (exists ? 1 : 0),
-            call + " must call the sink once if the key exists, and otherwise not at all");
-    if (exists) require_value(call, answers.entries[0].value, it->second);
   }
 
   void multi_get(const Old& old, uint32_t keyspace) {
     std::vector<std::string> keys(random_() % 200);
-    std::vector<ByteView> views;
-    views.reserve(keys.size());
-    for (std::string& key : keys) {
-      key = random_key(random_);
-      views.push_back(bytes(key));
-    }
-    Answers answers;
-    require_ok(old.view->multi_get(keyspace, {views.data(), views.size()}, &answers), "multi_get()");
-    const Model::Map& map = old.model.keyspace(keyspace);
-    require(answers.entries.size() == keys.size(),
-            "multi_get() must call the sink once for each key, absent keys included");
-    for (size_t i = 0; i < keys.size(); ++i) {
-      const auto& entry = answers.entries[i];
-      auto it = map.find(keys[i]);
-      require(entry.position == i && entry.key == keys[i],
-              "multi_get() must report each key with its position, in the order of the list");
-      if (entry.found != (it != map.end()))
-        fail("multi_get() reports " + quote(keys[i]) + " wrongly as " + (entry.found ? "found" : "absent"));
-      if (entry.found) require_value("multi_get()", entry.value, it->second);
-    }
+    for (std::string& key : keys) key = awkward_key(random_);
+    const Lookup expected = lookup_in(old.model.keyspace(keyspace));
+    require_ok(checked_multi_get(old.view.get(), keyspace, keys, expected), "multi_get()");
     operations_ += keys.size();
   }
 
   void scan(const Old& old, uint32_t keyspace) {
-    std::string begin = random_() % 4 == 0 ? "" : random_key(random_);
-    std::string end = random_() % 4 == 0 ? "" : random_key(random_);
+    std::string begin = random_() % 4 == 0 ? "" : awkward_key(random_);
+    std::string end = random_() % 4 == 0 ? "" : awkward_key(random_);
     plugin::ScanOptions options;
     options.keyspace = keyspace;
     options.reverse = random_() % 2;
@@ -200,7 +127,8 @@ class RandomRun {
     options.end = bytes(end);
     options.read_ahead = random_() % 2 == 0 ? 0 : 1 << 20;
     options.fill_cache = random_() % 2;
-    require_scan(old.view.get(), options, 1 + random_() % 100, old.model);
+    require_ok(checked_scan(old.view.get(), options, 1 + random_() % 100, old.model.keyspace(keyspace)),
+               "scan()");
     ++operations_;
   }
 
@@ -236,9 +164,37 @@ void check_scan_order(const Target& target) {
       for (const std::string& end : bounds) {
         options.begin = bytes(begin);
         options.end = bytes(end);
-        require_scan(view.get(), options, UINT64_MAX, model);
-        require_scan(view.get(), options, 1, model);
+        for (const uint64_t limit : {UINT64_MAX, uint64_t{1}})
+          require_ok(checked_scan(view.get(), options, limit, model.keyspace(kRecords)), "scan()");
       }
+    }
+  }
+}
+
+// Engines work in chunks, and err at their borders.
+void check_long_reads(const Target& target) {
+  Subject subject(target);
+  subject.must_open();
+  std::mt19937_64 random(target.seed);
+  Batch batch;
+  std::vector<std::string> keys;
+  for (int i = 0; i < 5000; ++i) {
+    keys.push_back(std::to_string(i / 3).append(i % 3, '\0'));
+    batch.push_back({WriteKind::kPut, kRecords, keys.back(), random_bytes(random, random() % 600)});
+  }
+  for (int i = 0; i < 1500; ++i) batch.push_back({WriteKind::kDelete, kRecords, keys[3000 + i], ""});
+  Model model;
+  model.apply(batch);
+  const Model::Map& map = model.keyspace(kRecords);
+  subject.must_write(batch, 1);
+  subject.must_sync(1);
+  const Ref<plugin::ReadView> view = subject.view();
+  require_ok(checked_multi_get(view.get(), kRecords, keys, lookup_in(map)), "multi_get()");
+  for (const uint32_t reverse : {0, 1}) {
+    for (const uint64_t read_ahead : {0, 1000, 1 << 20}) {
+      for (const uint64_t limit : {256, 1024, 5000})
+        require_ok(checked_scan(view.get(), {.reverse = reverse, .read_ahead = read_ahead}, limit, map),
+                   "scan()");
     }
   }
 }
@@ -246,7 +202,7 @@ void check_scan_order(const Target& target) {
 void check_random_operations(const Target& target) {
   // Fewer on a real disk, where each write may wait for an fsync.
   const uint64_t runs = (target.declares(plugin::kCapOwnIo) ? 1 : 10) * (target.thorough ? 10 : 1);
-  for (uint64_t seed = 1; seed <= runs; ++seed) RandomRun(target, seed).go(100'000);
+  for (uint64_t run = 1; run <= runs; ++run) RandomRun(target, target.seed_of(run)).go(100'000);
 }
 
 }  // namespace quorate::check

@@ -84,7 +84,7 @@ class CrashingStore {
 
 // With `scratch`, each kill is followed by a power cut.
 void crash_at_random(const Target& target, ScratchDisk* scratch) {
-  std::mt19937_64 random(3);
+  std::mt19937_64 random(target.seed_of(3));
   // Few crashes for each directory, because the model of many batches is slow to make.
   for (int directory = 0; directory < (target.thorough ? 20 : 4); ++directory) {
     CrashingStore store(target, scratch != nullptr ? scratch->new_directory() : new_real_disk(target));

@@ -107,8 +107,8 @@ void ScratchDisk::fill(uint64_t free_bytes) {
 }
 
 void ScratchDisk::free_space() {
-  need(unlink((mount_point_ + "/ballast").c_str()) == 0 &&
-           syncfs(open_file(mount_point_, O_RDONLY).get()) == 0,
+  const bool was_filled = unlink((mount_point_ + "/ballast").c_str()) == 0;
+  need(was_filled ? syncfs(open_file(mount_point_, O_RDONLY).get()) == 0 : errno == ENOENT,
        "freeing the disk");
 }
 

@@ -5,9 +5,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+
+#include "host/base/machine.h"
+#include "quorate/plugin/crc32c.h"
 
 namespace quorate::check {
 
@@ -26,12 +30,6 @@ std::string record_key(uint64_t revision) {
   for (int i = 0; i < 8; ++i) key[i] = static_cast<char>(revision >> (56 - 8 * i));
   key[8] = '_';
   return key;
-}
-
-std::string random_bytes(std::mt19937_64& random, uint64_t size) {
-  std::string s(size, 0);
-  for (char& c : s) c = static_cast<char>(random());
-  return s;
 }
 
 // The first difference in words; empty if there is none.
@@ -59,6 +57,28 @@ std::vector<plugin::WriteOp> view_of(const Batch& batch) {
   std::vector<plugin::WriteOp> ops;
   for (const Change& c : batch) ops.push_back({c.kind, c.keyspace, bytes(c.key), bytes(c.value)});
   return ops;
+}
+
+std::vector<plugin::WriteOp> view_of(const Batch& batch, Lender& lend) {
+  std::vector<plugin::WriteOp> ops;
+  for (const Change& c : batch) ops.push_back({c.kind, c.keyspace, lend(c.key), lend(c.value)});
+  return ops;
+}
+
+std::string random_bytes(std::mt19937_64& random, uint64_t size) {
+  std::string s(size, 0);
+  for (uint64_t at = 0; at < size; at += 8) {
+    const uint64_t word = random();
+    std::memcpy(&s[at], &word, std::min<uint64_t>(8, size - at));
+  }
+  return s;
+}
+
+std::string awkward_key(std::mt19937_64& random) {
+  constexpr char kLetters[] = {'\0', 'a', '\x7f', '\xff'};
+  std::string key(random() % 5, 0);
+  for (char& c : key) c = kLetters[random() % 4];
+  return key;
 }
 
 Batch make_batch(uint64_t seed, uint64_t i, bool delete_range, uint64_t size_factor) {
@@ -164,6 +184,45 @@ Disk new_disk(const Target& target) {
   return disk;
 }
 
+Listing list_files(const Disk& disk, bool with_checksums) {
+  struct Names final : plugin::NameSink {
+    void name(ByteView name) noexcept override { paths.push_back(parent + "/" + text(name)); }
+    std::string parent;
+    std::vector<std::string> paths;
+  } pending;
+  plugin::Files* files = disk.files ? static_cast<plugin::Files*>(disk.files.get()) : &host::machine().files;
+  Listing listing;
+  for (pending.paths = {disk.directory}; !pending.paths.empty();) {
+    const std::string path = pending.parent = std::move(pending.paths.back());
+    pending.paths.pop_back();
+    plugin::FileStat stat;
+    if (!files->stat(path.c_str(), &stat).ok()) continue;  // the engine has removed it meanwhile
+    if (stat.is_directory != 0) {
+      (void)files->list(path.c_str(), &pending);
+      continue;
+    }
+    std::string contents(with_checksums ? std::min(stat.size, stat.allocated + 4096) : 0, 0);
+    uint64_t got = 0;
+    if (Ref<plugin::File> file;
+        with_checksums && files->open(path.c_str(), plugin::kOpenRead, file.out()).ok())
+      (void)file->read_at(0, contents.data(), contents.size(), &got);
+    listing[path.substr(disk.directory.size() + 1)] = {stat.size, stat.allocated,
+                                                       plugin::crc32c(contents.data(), got)};
+  }
+  return listing;
+}
+
+void require_unchanged(const Listing& before, const Listing& after, const std::string& who) {
+  for (const auto& [from, to] : {std::pair(&before, &after), std::pair(&after, &before)}) {
+    for (const auto& [path, file] : *from) {
+      if (path.find("lock") != std::string::npos || path.find("LOCK") != std::string::npos) continue;
+      const auto other = to->find(path);
+      if (other == to->end() || other->second.size != file.size || other->second.checksum != file.checksum)
+        fail(who + (other != to->end() ? " changed " : from == &before ? " removed " : " created ") + path);
+    }
+  }
+}
+
 void needs_durability(const Target& target) {
   if (target.declares(plugin::kCapVolatile)) skip("the plugin declares kCapVolatile, so it keeps no data");
 }
@@ -175,7 +234,7 @@ void needs_simulated_disk(const Target& target) {
 }
 
 Subject::Subject(const Target& target, Disk disk)
-    : capabilities_(target.capabilities), disk_(std::move(disk)), options_(view_of(target.options)) {
+    : capabilities_(target.capabilities), disk_(std::move(disk)), options_(target.options) {
   if (disk_.files) host_->offer<plugin::Files>(disk_.files.get());
   root_ = target.create(host_.get());
   engine_ = static_cast<plugin::Engine*>(root_->query(plugin::Engine::kId));
@@ -187,10 +246,11 @@ Subject::~Subject() { (void)close(); }
 Status Subject::open(uint32_t keyspaces, bool read_only) {
   events_ = std::make_unique<Events>(when_durable);
   plugin::OpenInfo info;
-  info.directory = disk_.directory.c_str();
+  Lender lend;
+  info.directory = lend.c_string(disk_.directory);
   info.keyspaces = keyspaces;
   info.read_only = read_only;
-  info.options = options();  // again, as the server does
+  info.options = lend(options_);  // again, as the server does
   Status s = engine_->open(info, events_.get(), store_.out());
   require(!s.ok() || store_, "open() returned ok without a store");
   return s;
@@ -204,7 +264,8 @@ Status Subject::close() {
 }
 
 Status Subject::write(const Batch& batch, Mark mark) {
-  std::vector<plugin::WriteOp> ops = view_of(batch);
+  Lender lend;
+  std::vector<plugin::WriteOp> ops = view_of(batch, lend);
   return store_->write({ops.data(), ops.size()}, mark);
 }
 
@@ -234,6 +295,12 @@ void require_contents(plugin::ReadView* view, const Model& expected, const std::
 }
 
 uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t most, uint64_t size_factor) {
+  return check_prefix(subject, least, most,
+                      [&](uint64_t n) { return model_after(seed, n, subject->delete_range(), size_factor); });
+}
+
+uint64_t check_prefix(Subject* subject, uint64_t least, uint64_t most,
+                      const std::function<Model(uint64_t)>& model_of) {
   Model found;
   require_ok(read_all(subject->view().get(), &found), "scan()");
   const uint64_t n = found.applied();
@@ -242,7 +309,7 @@ uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t 
                           std::to_string(least) + " was confirmed");
   require(n <= most,
           "the store holds batch " + last + ", but only " + std::to_string(most) + " were written");
-  const Model expected = model_after(seed, n, subject->delete_range(), size_factor);
+  const Model expected = model_of(n);
   if (found != expected)
     fail("a batch is torn: the store must hold exactly the first " + last + " batches, but " +
          difference(found, expected));
@@ -250,24 +317,30 @@ uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t 
 }
 
 uint64_t in_parallel(uint64_t count, const std::function<bool(uint64_t)>& job) {
-  constexpr uint64_t kMaxProcesses = 12;
   constexpr int kFalse = 100, kTrue = 101;
   uint64_t successes = 0;
+  std::vector<pid_t> children(kLanes - 1);  // by lane; 0: free
+  const auto lane_of = [&](pid_t child) { return std::ranges::find(children, child) - children.begin(); };
   for (uint64_t started = 0, ended = 0; ended < count; ++ended) {
-    for (; started < std::min(count, ended + kMaxProcesses); ++started) {
-      const pid_t child = fork();
-      require(child >= 0, "the checker cannot start a process");
-      if (child != 0) continue;
+    for (; started < std::min(count, ended + children.size()); ++started) {
+      const size_t lane = lane_of(0);
+      children[lane] = fork();
+      require(children[lane] >= 0, "the checker cannot start a process");
+      if (children[lane] != 0) continue;
       prctl(PR_SET_PDEATHSIG, SIGKILL);
+      use_lane(1 + lane);
       std::exit(job(started) ? kTrue : kFalse);
     }
     int status = 0;
-    wait(&status);
+    const size_t lane = lane_of(wait(&status));
+    children.at(lane) = 0;
+    use_lane(1 + lane);
     if (WIFSIGNALED(status)) fail(std::string("the plugin crashed: ") + strsignal(WTERMSIG(status)));
     // If the child has failed the check, its reason counts.
     require(WEXITSTATUS(status) == kFalse || WEXITSTATUS(status) == kTrue, "the plugin ended the process");
     if (WEXITSTATUS(status) == kTrue) ++successes;
   }
+  use_lane(0);
   return successes;
 }
 

@@ -32,6 +32,11 @@ struct Change {
 };
 using Batch = std::vector<Change>;
 std::vector<plugin::WriteOp> view_of(const Batch& batch);
+std::vector<plugin::WriteOp> view_of(const Batch& batch, Lender& lend);
+
+std::string random_bytes(std::mt19937_64& random, uint64_t size);
+// One of a few hundred keys: empty, with zero bytes and 0xff, and prefixes of each other.
+std::string awkward_key(std::mt19937_64& random);
 
 // The i-th batch (from 1) of a seed, always the same. `size_factor` scales values.
 Batch make_batch(uint64_t seed, uint64_t i, bool delete_range, uint64_t size_factor = 1);
@@ -47,6 +52,7 @@ class Model {
   void put(uint32_t keyspace, const std::string& key, const std::string& value) {
     maps_[keyspace][key] = value;
   }
+  void set(uint32_t keyspace, Map map) { maps_[keyspace] = std::move(map); }
 
  private:
   std::vector<Map> maps_{kKeyspaces};
@@ -74,7 +80,7 @@ class Events final : public plugin::StorageEvents {
       : when_durable_(std::move(when_durable)) {}
   void on_durable(plugin::Mark mark) noexcept override;
   void on_background_error(const plugin::Status& status) noexcept override;
-  void on_pressure(uint32_t) noexcept override {}
+  void on_pressure(uint32_t level) noexcept override { require(level <= 2, "on_pressure() takes 0, 1 or 2"); }
   plugin::Mark durable() const { return durable_.load(); }
   uint64_t errors() const { return errors_.load(); }
   // Waits for the first: the thread that failed tells, perhaps a moment after a call has answered the error.
@@ -96,6 +102,16 @@ struct Disk {
 // An empty one: simulated, unless the plugin declares kCapOwnIo. [thread-safe]
 Disk new_disk(const Target& target);
 Disk new_real_disk(const Target& target);
+
+struct ListedFile {
+  uint64_t size = 0, allocated = 0;
+  uint32_t checksum = 0;
+};
+using Listing = std::map<std::string, ListedFile>;  // by path within the store's directory
+Listing list_files(const Disk& disk, bool with_checksums);
+// Fails the check if a file other than a lock file differs. `who` begins the message.
+void require_unchanged(const Listing& before, const Listing& after, const std::string& who);
+
 // End the check as not proved if the plugin's capabilities rule it out.
 void needs_durability(const Target& target);
 void needs_simulated_disk(const Target& target);
@@ -112,12 +128,13 @@ class Subject {
   bool delete_range() const { return (capabilities_ & plugin::kCapDeleteRange) != 0; }
   const Disk& disk() const { return disk_; }
   plugin::Engine* engine() { return engine_; }
-  plugin::View<plugin::Option> options() const { return {options_.data(), options_.size()}; }
+  const Options& options() const { return options_; }
   Events& events() { return *events_; }  // of the last open()
   plugin::Store* store() { return store_.get(); }
 
   plugin::Status open(uint32_t keyspaces = kKeyspaces, bool read_only = false);
   plugin::Status close();
+  void release_engine() { engine_ = nullptr, root_.reset(); }  // the store stays
   plugin::Status write(const Batch& batch, plugin::Mark mark);
 
   // These fail the check on an error.
@@ -133,7 +150,7 @@ class Subject {
  private:
   const uint64_t capabilities_;
   const Disk disk_;
-  const std::vector<plugin::Option> options_;
+  const Options& options_;
   plugin::Ref<Host> host_ = plugin::make<Host>();
   plugin::Ref<plugin::Object> root_;
   plugin::Engine* engine_ = nullptr;
@@ -148,6 +165,8 @@ void require_contents(plugin::ReadView* view, const Model& expected, const std::
 // Fails the check unless the store holds exactly the first n batches for some n >= `least`; returns n.
 uint64_t check_prefix(Subject* subject, uint64_t seed, uint64_t least, uint64_t most,
                       uint64_t size_factor = 1);
+uint64_t check_prefix(Subject* subject, uint64_t least, uint64_t most,
+                      const std::function<Model(uint64_t)>& model_of);
 
 // Runs job(0) to job(count - 1) in child processes, several at a time, and counts those that return true. Not
 // threads: an engine may pause for a second after each error, on a thread that all its stores share. The

@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "tools/check/storage/checks.h"
+#include "tools/check/storage/victim.h"
 
 namespace quorate::check {
 namespace {
@@ -11,8 +12,6 @@ using plugin::Code;
 using plugin::Ref;
 using plugin::Status;
 using plugin::WriteKind;
-
-int64_t count_threads() { return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {}); }
 
 void require_get(plugin::ReadView* view, uint32_t keyspace, const std::string& key,
                  const std::string& value) {
@@ -25,18 +24,10 @@ void require_get(plugin::ReadView* view, uint32_t keyspace, const std::string& k
 }
 
 void check_create(const Target& target) {
-  const int64_t threads = count_threads();
-  target.descriptor();
-  // A language runtime starts its threads when it is loaded, and more at any time.
-  const bool has_runtime = count_threads() != threads;
+  check_creation(target);
   Subject subject(target);
-  require(has_runtime || count_threads() == threads, "create() started a thread; start threads in open()");
-  require(!subject.disk().files || subject.disk().files->counters().total == 0,
-          "create() used the host's Files; touch the disk in open()");
   require(subject.engine()->query(plugin::Engine::kId) == subject.engine(),
           "the Engine's query(Engine::kId) must return the Engine");
-  require(subject.engine()->query("quorate.nothing/1") == nullptr,
-          "query() must return null for an unknown id");
 }
 
 void check_host_files(const Target& target) {
@@ -117,6 +108,29 @@ void check_large_entries(const Target& target) {
           "scan() returned long keys with a common prefix out of order");
 }
 
+// An engine may refuse these, but must not take them and then return something else.
+void check_huge_entries(const Target& target) {
+  std::string refusal;
+  for (const Change& change : {Change{WriteKind::kPut, 1, "k", std::string((16 << 20) + 1, 'v')},
+                               Change{WriteKind::kPut, 1, std::string(70'000, 'k'), "v"}}) {
+    step("a key of " + std::to_string(change.key.size()) + " bytes with a value of " +
+         std::to_string(change.value.size()));
+    Subject subject(target);
+    subject.must_open();
+    if (const Status s = subject.write({change}, 1); !s.ok()) {
+      refusal = describe(s);
+      continue;
+    }
+    subject.must_sync(1);
+    if (!subject.is_volatile()) {
+      subject.must_close();
+      subject.must_open();
+    }
+    require_get(subject.view().get(), 1, change.key, change.value);
+  }
+  if (!refusal.empty()) skip("write() refuses one of them with " + refusal);
+}
+
 void check_delete_range(const Target& target) {
   if (!target.declares(plugin::kCapDeleteRange)) skip("the plugin does not declare kCapDeleteRange");
   Subject subject(target);
@@ -138,12 +152,25 @@ void check_delete_range(const Target& target) {
 void check_misuse(const Target& target) {
   Subject subject(target);
   require_code(subject.open(0), Code::kInvalid, "open() with 0 keyspaces");
+  if (target.descriptor()->check_options != nullptr) {
+    Lender lend;
+    Events events;
+    Ref<plugin::Store> store;
+    const plugin::OpenInfo info{.directory = subject.disk().directory.c_str(),
+                                .keyspaces = kKeyspaces,
+                                .options = lend(Options{{"no_such_option", "1"}})};
+    require_code(subject.engine()->open(info, &events, store.out()), Code::kInvalid,
+                 "open() with an unknown option");
+  }
   subject.must_open();
+  require(subject.store()->query("quorate.nothing/1") == nullptr &&
+              subject.view()->query("quorate.nothing/1") == nullptr,
+          "query() of a store or a view must return null for an unknown id");
   subject.must_write({{WriteKind::kPut, 0, "k", "v"}}, 5);
   const Change good = {WriteKind::kPut, 1, "l", "w"};
   require_code(subject.write({{WriteKind::kPut, 0, "k", "w"}}, 4), Code::kInvalid,
                "write() with a mark below an earlier one");
-  require_code(subject.write({good, {WriteKind::kPut, 9, "k", "w"}}, 6), Code::kInvalid,
+  require_code(subject.write({good, {WriteKind::kPut, kKeyspaces, "k", "w"}}, 6), Code::kInvalid,
                "write() to a keyspace that was not opened");
   require_code(subject.write({good, {static_cast<WriteKind>(77), 0, "k", "w"}}, 6), Code::kUnsupported,
                "write() with an unknown WriteKind");
@@ -156,11 +183,18 @@ void check_misuse(const Target& target) {
   require_contents(view.get(), model, "a batch is torn: write() refused it, but applied a part");
   Answers answers;
   plugin::ScanOptions scan;
-  scan.keyspace = 9;
-  require_code(view->get(9, bytes("k"), &answers), Code::kInvalid, "get() in an unknown keyspace");
-  require_code(view->multi_get(9, {}, &answers), Code::kInvalid, "multi_get() in an unknown keyspace");
+  scan.keyspace = kKeyspaces;
+  require_code(view->get(kKeyspaces, bytes("k"), &answers), Code::kInvalid, "get() in an unknown keyspace");
+  require_code(view->multi_get(kKeyspaces, {}, &answers), Code::kInvalid,
+               "multi_get() in an unknown keyspace");
   require_code(view->scan(scan, &answers), Code::kInvalid, "scan() in an unknown keyspace");
   require_ok(subject.write({{WriteKind::kPut, 0, "k", "w"}}, 6), "write() after a refused batch");
+  require_ok(subject.write({{WriteKind::kPut, 0, "k", "v"}}, 6), "write() with the mark of the last one");
+  subject.must_sync(6);
+  if (subject.is_volatile()) return;
+  subject.must_close();
+  subject.must_open();
+  require_contents(subject.view().get(), model, "a refused batch has reached the disk");
 }
 
 void check_marks(const Target& target) {
@@ -171,6 +205,8 @@ void check_marks(const Target& target) {
   require_ok(subject.store()->sync(1000), "sync() with a mark above the last batch");
   subject.must_sync(7);
   if (subject.is_volatile()) return;
+  require(subject.store()->durable_mark() <= 7 && subject.events().durable() <= 7,
+          "a mark that no write() has had yet is reported as durable");
   require(subject.store()->durable_mark() >= 7, "durable_mark() is below the mark that sync() confirmed");
   require(subject.events().becomes_durable(7),
           "on_durable() was not called for the mark that sync() confirmed");
@@ -197,6 +233,19 @@ void check_close(const Target& target) {
   Ref<plugin::ReadView> late;
   require_code(store->new_read_view(late.out()), Code::kInvalid, "new_read_view()");
   require_ok(store->close(), "a second close()");
+  subject.must_open();
+  require_code(view->get(0, key, &answers), Code::kViewExpired, "get() after the directory was opened again");
+  struct Ignored final : plugin::StatisticsSink {
+    void statistic(plugin::ByteView, plugin::ByteView) noexcept override {}
+  } ignored;
+  store->statistics(&ignored);
+  (void)store->approximate_size();
+  (void)store->durable_mark();
+  step("using a store whose Engine was released");
+  subject.release_engine();
+  subject.must_write({{WriteKind::kPut, 0, "k", "w"}}, 1);
+  subject.must_sync(1);
+  require_get(subject.view().get(), 0, "k", "w");
 }
 
 void check_statistics(const Target& target) {
@@ -237,10 +286,30 @@ void check_reopen(const Target& target) {
 
 void check_lock(const Target& target) {
   needs_durability(target);
+  step("open() of a directory that another process has open");
+  const Disk disk = new_real_disk(target);
+  Progress& holder = new_progress();
+  in_parallel(2, [&](uint64_t process) {
+    Subject subject(target, disk);
+    if (process == 0) {
+      subject.must_open();
+      holder.started = 1;
+      return eventually([&] { return holder.acknowledged != 0; }, 600);
+    }
+    eventually([&] { return holder.started != 0; }, 600);
+    require_code(subject.open(), Code::kBusy, "open()");
+    holder.acknowledged = 1;
+    return true;
+  });
+  step("open() of a directory that another store of this process has open");
   Subject first(target);
   Subject second(target, first.disk());
   first.must_open();
   require_code(second.open(), Code::kBusy, "open() of a directory that another store has open");
+  require_code(second.open(), Code::kBusy, "open() after another one was refused");
+  first.must_write({{WriteKind::kPut, 0, "k", "v"}}, 1);
+  first.must_sync(1);
+  const Ref<plugin::ReadView> view = first.view();  // must not keep the lock
   first.must_close();
   require_ok(second.open(), "open() after the other store was closed");
 }
@@ -251,6 +320,7 @@ void check_read_only(const Target& target) {
   subject.must_write({{WriteKind::kPut, 0, "k", "v"}}, 1);
   subject.must_sync(1);
   subject.must_close();
+  const Listing before = list_files(subject.disk(), true);
   const Status opened = subject.open(kKeyspaces, true);
   if (opened.code() == Code::kUnsupported) skip("open() with read_only returned " + describe(opened));
   require_ok(opened, "open() with read_only");
@@ -259,6 +329,8 @@ void check_read_only(const Target& target) {
   Model model;
   if (!subject.is_volatile()) model.put(0, "k", "v");
   require_contents(subject.view().get(), model, "in a read-only store");
+  subject.must_close();
+  require_unchanged(before, list_files(subject.disk(), true), "a store that was opened with read_only");
 }
 
 std::function<void(const Target&)> by_io(void (*simulated)(const Target&), void (*own)(const Target&)) {
@@ -274,11 +346,14 @@ Suite storage_suite() {
   Suite suite;
   suite.checks = {
       {"create", "create() returns an Engine, touches no disk and starts no thread", check_create},
-      {"options", "an unknown option is refused by name", check_unknown_option},
+      {"options", "an unknown option is refused by name", check_options},
       {"host-files", "all I/O goes through the host's Files", check_host_files},
       {"reads", "a view holds the batches before it, and never changes", check_reads},
       {"scan-order", "scans return their range in byte order, in both directions", check_scan_order},
       {"large-entries", "keys of 5000 bytes and values of 2 MiB are stored", check_large_entries},
+      {"huge-entries", "a key of 70 kB and a value of 16 MiB are stored", check_huge_entries},
+      {"long-reads", "reads of thousands of entries miss and repeat none", check_long_reads},
+      {"pinned-reads", "what a read hands out lives as long as its view", check_pinned_reads},
       {"delete-range", "a range deletion removes exactly its keys", check_delete_range},
       {"misuse", "an invalid call is refused and changes nothing", check_misuse},
       {"marks", "what sync() confirms is reported as durable", check_marks},
@@ -286,7 +361,7 @@ Suite storage_suite() {
       {"statistics", "statistics bear the plugin's name", check_statistics},
       {"reopen", "synced batches survive close() and open()", check_reopen},
       {"lock", "a directory is open in one store at a time", check_lock},
-      {"read-only", "a read-only store reads and refuses writes", check_read_only},
+      {"read-only", "a read-only store reads, refuses writes and changes no file", check_read_only},
       {"synced-writes", "a synced batch survives a power cut",
        by_io(check_synced_writes, check_real_synced_writes)},
       {"atomic-batches", "a power cut keeps all of a batch or none of it",
@@ -298,15 +373,23 @@ Suite storage_suite() {
       {"several-stores", "stores in different directories work at the same time", check_several_stores},
       {"concurrent-views", "views see whole batches while others write and sync", check_concurrent_views},
       {"close-under-views", "close() is safe while views are being read", check_close_under_views},
+      {"sequences", "concurrent calls of all kinds agree with a model", check_sequences},
+      {"leaks", "views and stores give back their memory, descriptors and threads", check_leaks},
+      {"space", "approximate_size() counts bytes, and compact() frees those of deleted entries", check_space},
+      {"reclaim", "reclaim() comes to an end, and changes no contents", check_reclaim},
+      {"stalled-disk", "durable_mark() does not wait for the disk", check_stalled_disk},
       {"kills", "after SIGKILL on a real disk, synced batches are there and none is torn", check_kills},
       {"power-cuts", "after random power cuts, synced batches are there and none is torn",
        by_io(check_power_cuts, check_real_power_cuts)},
       {"disk-full", "a full disk refuses writes, keeps reads working and loses nothing",
        by_io(check_disk_full, check_real_disk_full)},
       {"io-errors", "a failed write or fsync loses no confirmed batch", check_io_errors},
+      {"fault-sequences", "a fault during any call gives the right error and loses nothing",
+       by_io(check_fault_sequences, check_real_fault_sequences)},
       {"bit-flips", "a damaged file yields an error or an earlier state, never wrong data", check_bit_flips},
       {"bulk-load", "a bulk load gives an ordinary store with the same entries", check_bulk_load},
-      {"bulk-load-cuts", "a finished bulk load survives a power cut", check_bulk_load_power_cuts},
+      {"bulk-load-cuts", "a bulk load that meets a fault fails, or survives a power cut",
+       check_bulk_load_faults},
   };
   return suite;
 }

@@ -44,7 +44,8 @@ void use_directory(Subject* subject, const std::string& directory, uint64_t seed
   plugin::OpenInfo info;
   info.directory = directory.c_str();
   info.keyspaces = kKeyspaces;
-  info.options = subject->options();
+  Lender lend;
+  info.options = lend(subject->options());
   Events events;
   Ref<plugin::Store> store;
   require_ok(subject->engine()->open(info, &events, store.out()), "open() of another directory");
@@ -127,6 +128,18 @@ void check_close_under_views(const Target& target) {
         }
       });
     }
+    // The methods that are [thread-safe].
+    const std::jthread other([round, store = Ref<plugin::Store>::share(subject.store())] {
+      for (plugin::Status status; status.code() != plugin::Code::kInvalid;) {
+        require_ok(status, "a call beside close()");
+        Ref<plugin::ReadView> view;
+        status = round % 3 == 0   ? store->sync(1)
+                 : round % 3 == 1 ? store->compact(0, {}, {})
+                                  : store->new_read_view(view.out());
+        (void)store->approximate_size();
+        std::this_thread::sleep_for(std::chrono::microseconds(100));
+      }
+    });
     while (running < kReaders) std::this_thread::yield();
     subject.must_close();
   }

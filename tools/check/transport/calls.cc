@@ -1,6 +1,4 @@
 // Calls from the plugin's client to its server.
-#include <algorithm>
-
 #include "tools/check/transport/rig.h"
 
 namespace quorate::check {
@@ -9,33 +7,10 @@ namespace {
 using plugin::EndCause;
 using Messages = std::vector<std::string>;
 
-// gRPC's status codes.
-constexpr uint32_t kCancelled = 1, kNotFound = 5, kResourceExhausted = 8, kUnimplemented = 12,
-                   kUnavailable = 14;
-
-void require_end(const Call& call, uint32_t code, const std::string& what) {
-  require(call.ended, what + " got no on_end()");
-  require(call.code == code, what + " ended with code " + std::to_string(call.code) + " " + quote(call.text) +
-                                 "; it must end with code " + std::to_string(code));
-}
-
-void require_echo(Loopback* net, const std::string& message) {
-  const Call& call = net->unary(message);
-  require_end(call, 0, "the client's call");
-  require(call.messages == Messages{message}, "a message did not come back as it was sent");
-}
-
 void require_no_open_calls(Loopback* net) {
   for (Socket* socket : {net->client.socket.get(), net->server.socket.get()}) {
     require(socket->is_open(), "a session closed its connection " + socket->error());
     require(socket->session()->open_calls() == 0, "open_calls() is not 0 after every call has ended");
-  }
-}
-
-void require_metadata(const Metadata& found, const Metadata& sent, const std::string& what) {
-  for (const auto& pair : sent) {
-    if (std::ranges::find(found, pair) == found.end())
-      fail(what + " lack " + quote(pair.first) + " with the value " + quote(pair.second));
   }
 }
 
@@ -60,15 +35,12 @@ void check_unary_calls(const Target& target) {
 void check_metadata(const Target& target) {
   Loopback net(target);
   net.server.echoes = false;
-  const Metadata metadata = {{"token", "abc"}, {"blob-bin", std::string("\0\xff\x01raw", 6)}};
-  const uint64_t deadline = net.client.socket->now_ns() + 1'500'000'000;
-  const Call& call = net.client.open(metadata, deadline);
+  const Metadata metadata = {
+      {"token", "abc"}, {"token", "again"}, {"empty", ""}, {"blob-bin", std::string("\0\xff\x01raw", 6)}};
+  const Call& call = net.client.open(metadata);
   net.run();
   Call& served = net.server.only_call();
   require_metadata(served.headers, metadata, "the server's CallInfo::metadata");
-  constexpr uint64_t kRounding = 1'000'000;
-  require(served.deadline_ns + kRounding >= deadline && served.deadline_ns <= deadline + kRounding,
-          "the server's CallInfo::deadline_ns is not the client's deadline");
   const std::string text = "no \xe2\x82\xac 100% \n";
   served.send_headers(metadata);
   served.finish(kNotFound, text, metadata);
@@ -80,8 +52,9 @@ void check_metadata(const Target& target) {
 }
 
 void check_streams(const Target& target) {
-  for (uint64_t seed = 1; seed <= (target.thorough ? 200 : 10); ++seed) {
-    step("20 streams whose bytes travel in random pieces, seed " + std::to_string(seed));
+  for (uint64_t run = 1; run <= (target.thorough ? 200 : 5); ++run) {
+    const uint64_t seed = target.seed_of(run);
+    step("20 streams whose bytes travel in random pieces, sequence " + std::to_string(seed));
     std::mt19937_64 random(seed);
     Loopback net(target);
     std::vector<Messages> sent(20);
@@ -130,18 +103,54 @@ void check_credit(const Target& target) {
   require(call.writables != 0, "the client got no on_writable() when its queue had emptied");
 }
 
-void check_message_limit(const Target& target) {
-  plugin::TransportLimits limits;
-  limits.max_receive_message = 1000;
-  Loopback net(target, limits);
-  step("a message of exactly max_receive_message");
-  require_echo(&net, std::string(1000, 'x'));
-  step("a message of one byte more than max_receive_message");
-  require_end(net.unary(std::string(1001, 'x')), kResourceExhausted, "the client's call");
-  for (size_t i = 1; i < net.server.calls.size(); ++i)
-    require(net.server.calls[i]->messages.empty(), "the server delivered the message");
-  step("a call after the refused one");
-  require_echo(&net, "next");
+void check_deadlines(const Target& target) {
+  constexpr int64_t kMillisecond = 1'000'000, kDay = 86'400'000 * kMillisecond;
+  for (const bool is_client_ahead : {true, false}) {
+    Ends ends;
+    if (!is_client_ahead) ends.server_clock_ns = 3 * ends.client_clock_ns;
+    Loopback net(target, ends);
+    net.server.echoes = false;
+    net.client.open();
+    net.run();
+    require(net.server.only_call().deadline_ns == 0, "a call without a deadline arrived with one");
+    for (const int64_t timeout :
+         {1500 * kMillisecond, kMillisecond / 10, int64_t{0}, -5 * kMillisecond, 400 * kDay}) {
+      step("a deadline in " + std::to_string(timeout) + " ns, between machines whose clocks differ");
+      const size_t before = net.server.calls.size();
+      const Call& call = net.client.open({}, net.client.socket->clock() + timeout);
+      net.run();
+      if (timeout <= 0 && call.ended) continue;
+      require(net.server.calls.size() == before + 1, "the call did not arrive");
+      const uint64_t deadline = net.server.calls.back()->deadline_ns;
+      require(deadline != 0, "the call arrived without a deadline");
+      const auto left = static_cast<int64_t>(deadline - net.server.socket->clock());
+      if (std::abs(std::max<int64_t>(left, 0) - std::max<int64_t>(timeout, 0)) >
+          kMillisecond + timeout / 1000 + 5000)
+        fail("at the server the deadline is in " + std::to_string(left) +
+             " ns; send what is left of the time, and add the server's now_ns() to it");
+    }
+  }
+}
+
+void check_long_messages(const Target& target) {
+  const plugin::Buffer half = plugin::Buffer::copy_of(as_bytes("12345"));
+  for (const bool overruns : {false, true}) {
+    Loopback net(target);
+    net.server.echoes = false;
+    const Call& call = net.unary("x");
+    Call& served = net.server.only_call();
+    auto* parts = static_cast<plugin::LongMessage*>(served.server->query(plugin::LongMessage::kId));
+    if (parts == nullptr) skip("the ServerWriter does not offer LongMessage");
+    step(overruns ? "pieces beyond the size of their message" : "finish() within a message, after a write()");
+    parts->begin(overruns ? 9 : 10);
+    parts->piece({&half, 1});
+    net.run();
+    overruns ? parts->piece({&half, 1}) : served.write("67890");
+    served.finish();
+    net.run();
+    require(call.ended && call.code != 0, "the client's call must end with an error");
+    require(overruns || call.messages.empty(), "the client got a message that was cut short");
+  }
 }
 
 void check_cancel(const Target& target) {
@@ -194,12 +203,34 @@ void check_drain(const Target& target) {
   net.run();
   require(net.client.drainings == 1, "the client must get on_draining() once after the server's drain()");
   require(net.server.socket->is_open(), "drain() closed the connection while a call was open");
+  step("a new call after on_draining()");
+  if (const Call* late = net.client.try_open()) {
+    net.run();
+    require(late->ended && net.server.calls.size() == 1, "the call must be refused");
+  }
   call.write("last");
   call.half_close();
   net.run();
   require_end(call, 0, "a call that was open during drain()");
   require(call.messages == Messages{"last"}, "a call that was open during drain() lost its response");
   require(!net.server.socket->is_open(), "the server must close the connection when its last call has ended");
+
+  step("drain() of a connection without calls");
+  Loopback idle(target);
+  idle.server.socket->session()->drain();
+  idle.pass(30);
+  require(!idle.server.socket->is_open(), "the server must close the connection");
+
+  step("drain() at the client");
+  Loopback dialled(target);
+  Call& last = dialled.client.open();
+  dialled.run();
+  dialled.client.socket->session()->drain();
+  last.half_close();
+  dialled.pass(30);
+  require_end(last, 0, "a call that was open during drain()");
+  require(!dialled.client.socket->is_open(),
+          "the client must close the connection when its last call has ended");
 }
 
 }  // namespace quorate::check

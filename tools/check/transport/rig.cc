@@ -1,5 +1,6 @@
 #include "tools/check/transport/rig.h"
 
+#include <algorithm>
 #include <atomic>
 
 #include "quorate/plugin/transport_threads.h"
@@ -23,9 +24,10 @@ Metadata copy_of(plugin::View<plugin::Header> list) {
 
 struct Headers {
   explicit Headers(const Metadata& metadata) {
-    for (const auto& [name, value] : metadata) list.push_back({as_bytes(name), as_bytes(value)});
+    for (const auto& [name, value] : metadata) list.push_back({lend(name), lend(value)});
   }
   plugin::View<plugin::Header> view() const { return {list.data(), list.size()}; }
+  Lender lend;
   std::vector<plugin::Header> list;
 };
 
@@ -36,16 +38,30 @@ struct InWriter {
   static inline thread_local const char* name = nullptr;
 };
 
-plugin::DialInfo dial_info(plugin::DialEvents* events) {
+// Overwrites its bytes when the last reference goes, which exposes a plugin that kept only a pointer.
+struct TrackedBytes final : plugin::BufferControl {
+  TrackedBytes(std::string_view text, std::shared_ptr<std::atomic<int>> counter)
+      : bytes(lend(text)), alive(std::move(counter)) {
+    ++*alive;
+    free = [](BufferControl* control) noexcept { delete static_cast<TrackedBytes*>(control); };
+  }
+  ~TrackedBytes() { --*alive; }
+
+  Lender lend;
+  const plugin::ByteView bytes;
+  const std::shared_ptr<std::atomic<int>> alive;
+};
+
+plugin::DialInfo dial_info(plugin::DialEvents* events, Lender&& lend) {
   plugin::DialInfo info;
-  info.authority = as_bytes("check.test:2380");
+  info.authority = lend("check.test:2380");
   info.events = events;
   return info;
 }
 
 }  // namespace
 
-Socket::Socket(const plugin::TransportLimits& limits) : limits_(limits) {
+Socket::Socket(const plugin::TransportLimits& limits, uint64_t now_ns) : limits_(limits), now_(now_ns) {
   static std::atomic<uint64_t> last_id = 0;
   info_.id = ++last_id;
   info_.limits = &limits_;
@@ -53,20 +69,30 @@ Socket::Socket(const plugin::TransportLimits& limits) : limits_(limits) {
   info_.remote_address = as_bytes("127.0.0.1:50000");
 }
 
+void Socket::touch() const {
+  require(!is_gone_ || is_held(),
+          "the plugin used its Connection after on_closed(), without a reference of its own; the host has "
+          "freed it");
+}
+
 void Socket::send(plugin::View<plugin::Buffer> bytes) noexcept {
-  for (const plugin::Buffer& buffer : bytes) output_.append(buffer.chars(), buffer.size());
-  if (output_.size() > limits_.send_mark / 2) above_mark_ = true;
+  touch();
+  if (closing_ || is_gone_) return;
+  for (const plugin::Buffer& buffer : bytes) queued_ += output_.emplace_back(buffer).size();
+  if (queued_ > limits_.send_mark / 2) above_mark_ = true;
 }
 
 bool Socket::charge(int64_t bytes) noexcept {
+  touch();
   charged_ += bytes;
   require(charged_ >= 0, "charge() gave back more memory than was charged");
-  return true;
+  return bytes <= 0 || charged_ <= budget;
 }
 
 void Socket::close(plugin::CloseMode mode) noexcept {
+  touch();
   closing_ = true;
-  if (mode == plugin::CloseMode::kAbort) output_.clear();
+  if (mode == plugin::CloseMode::kAbort) output_.clear(), queued_ = 0;
 }
 
 void Socket::handle(const Status& status) {
@@ -79,12 +105,11 @@ bool Socket::iterate(size_t max_read) {
   bool was_due = false;
   if (is_open() && !paused_ && !input_.empty()) {
     was_due = true;
-    std::string bytes = input_.substr(0, max_read);
-    input_.erase(0, bytes.size());
-    handle(session_->on_data(as_bytes(bytes)));
-    // The bytes were only lent: a session that kept a pointer now reads something else.
-    volatile char* const lent = bytes.data();
-    for (size_t i = 0; i < bytes.size(); ++i) lent[i] = '?';
+    Lender lend;
+    const plugin::ByteView bytes = lend(std::string_view(input_).substr(0, max_read));
+    input_.erase(0, bytes.size);
+    received_ += bytes.size;
+    handle(session_->on_data(bytes));
   }
   if (is_open() && timer_ != 0 && timer_ <= now_) {
     was_due = true;
@@ -95,7 +120,7 @@ bool Socket::iterate(size_t max_read) {
     was_due = true;
     handle(session_->on_flush());
   }
-  if (closing_ && output_.empty()) reset();
+  if (closing_ && queued_ == 0) reset();
   return was_due;
 }
 
@@ -105,16 +130,23 @@ void Socket::run(size_t max_read) {
 }
 
 std::string Socket::take(size_t max) {
-  std::string bytes = output_.substr(0, max);
-  output_.erase(0, bytes.size());
-  if (output_.size() <= limits_.send_mark / 2 && std::exchange(above_mark_, false) && is_open())
+  std::string bytes;
+  while (!output_.empty() && bytes.size() < max) {
+    plugin::Buffer& front = output_.front();
+    const uint64_t size = std::min<uint64_t>(front.size(), max - bytes.size());
+    bytes.append(front.chars(), size);
+    front = front.slice(size, front.size() - size);
+    if (front.empty()) output_.pop_front();
+  }
+  queued_ -= bytes.size();
+  if (queued_ <= limits_.send_mark / 2 && std::exchange(above_mark_, false) && is_open())
     handle(session_->on_writable());
   return bytes;
 }
 
 void Socket::advance(uint64_t ns) {
   const uint64_t end = now_ + ns;
-  for (run(); is_open() && timer_ != 0 && timer_ <= end; run()) now_ = timer_;
+  for (run(); is_open() && timer_ != 0 && timer_ <= end; run()) now_ = std::max(now_, timer_);
   now_ = end;
 }
 
@@ -125,9 +157,13 @@ void Socket::end_input() {
 
 void Socket::reset() {
   if (!session_) return;
-  const Ref<plugin::Session> session = std::move(session_);
+  Ref<plugin::Session> session = std::move(session_);
   session->on_closed(Status(plugin::Code::kIo, "connection reset by peer"));
   require(charged_ == 0, std::to_string(charged_) + " bytes are still charged after on_closed()");
+  session.reset();
+  output_.clear();
+  queued_ = 0;
+  is_gone_ = true;
 }
 
 void Call::note(const char* event) const {
@@ -140,6 +176,7 @@ void Call::note(const char* event) const {
 void Call::on_headers(plugin::View<plugin::Header> list) noexcept {
   note("on_headers()");
   headers = copy_of(list);
+  if (after_event) after_event();
 }
 
 void Call::on_message(plugin::Buffer message) noexcept {
@@ -148,20 +185,30 @@ void Call::on_message(plugin::Buffer message) noexcept {
   require(credit_-- > 0,
           "on_message() was called without credit; it starts at one, and request() adds to it");
   messages.push_back(as_text(message.view()));
+  received_.push_back(std::move(message));
+  if (after_event) after_event();
   if (!echoes) return;
   write(messages.back());
   request(1);
+}
+
+uint64_t Call::find_message_end(plugin::ByteView bytes) noexcept {
+  const size_t newline = reads_lines ? as_text(bytes).find('\n') : std::string::npos;
+  return newline == std::string::npos ? 0 : newline + 1;
 }
 
 void Call::on_half_close() noexcept {
   note("on_half_close()");
   require(!std::exchange(half_closed, true), "on_half_close() was called twice");
   if (echoes) finish();
+  if (after_event) after_event();
 }
 
 void Call::on_writable() noexcept {
   note("on_writable()");
   ++writables;
+  awaits_writable = false;
+  if (after_event) after_event();
 }
 
 void Call::on_end(const plugin::End& end) noexcept {
@@ -181,12 +228,41 @@ plugin::Writer* Call::writer() const {
 
 void Call::write(std::string_view message) {
   if (http && !responded_) send_headers({});
-  // In two pieces, which are one message.
-  const plugin::Buffer whole = plugin::Buffer::copy_of(as_bytes(message));
-  const uint64_t half = whole.size() / 2;
-  const plugin::Buffer pieces[] = {whole.slice(0, half), whole.slice(half, whole.size() - half)};
+  const size_t half = message.size() / 2;
+  const plugin::Buffer pieces[] = {
+      tracked_copy(message.substr(0, half)), {}, tracked_copy(message.substr(half))};
   const InWriter guard("write()");
-  writer()->write({pieces, 2});
+  writer()->write({pieces, std::size(pieces)});
+  awaits_writable |= writer()->queued_bytes() > send_mark;
+}
+
+void Call::write_in_parts(std::string_view message) {
+  auto* parts = static_cast<plugin::LongMessage*>(server->query(plugin::LongMessage::kId));
+  if (parts == nullptr || message.empty()) return write(message);
+  const InWriter guard("begin() or piece()");
+  parts->begin(message.size());
+  for (size_t at = 0, size = 1; at < message.size(); at += size, size *= 7) {
+    const plugin::Buffer piece = tracked_copy(message.substr(at, size));
+    parts->piece({&piece, 1});
+  }
+}
+
+plugin::Buffer Call::tracked_copy(std::string_view bytes) {
+  auto* const tracked = new TrackedBytes(bytes, lent_buffers_);
+  return {tracked, tracked->bytes.data, tracked->bytes.size};
+}
+
+void Call::let_go() {
+  server.reset();
+  client.reset();
+  http.reset();
+  require(!is_held(),
+          "the plugin keeps its reference to a reader after on_end() and the release of the writer");
+  require(*lent_buffers_ == 0, "the plugin keeps the Buffers of a call that has ended");
+  for (size_t i = 0; i < received_.size(); ++i)
+    require(std::string_view(received_[i].chars(), received_[i].size()) == messages[i],
+            "the bytes of a message changed after on_message(); a Buffer is immutable");
+  received_.clear();
 }
 
 void Call::request(uint64_t count) {
@@ -220,7 +296,7 @@ void Call::finish(uint32_t status, std::string_view why, const Metadata& metadat
   if (http)
     http->finish();
   else
-    server->finish(status, as_bytes(why), Headers(metadata).view());
+    server->finish(status, Lender()(why), Headers(metadata).view());
 }
 
 void Endpoint::reset() {
@@ -229,12 +305,19 @@ void Endpoint::reset() {
     require(call->ended, "a call got no on_end(); on_closed() must end every call that is open");
 }
 
-Endpoint::~Endpoint() {
-  for (const Ref<Call>& call : calls) {  // a writer may hold its reader
-    call->server.reset();
-    call->client.reset();
-    call->http.reset();
+void Endpoint::forget_calls() {
+  for (const Ref<Call>& call : calls) {
+    require(call->ended, "a call got no on_end()");
+    call->let_go();
+    call->disown();
   }
+  calls.clear();
+}
+
+Endpoint::~Endpoint() {
+  forget_calls();
+  require(!socket->is_held(), "the plugin keeps its reference to a Connection that is closed");
+  socket->disown();
 }
 
 Plugin::Plugin(const Target& target) : root_(target.create(host_.get())) {
@@ -266,18 +349,21 @@ bool Plugin::can_dial() const {
     void on_ready() noexcept override {}
     void on_draining() noexcept override {}
   } events;
-  const auto socket = plugin::make<Socket>(plugin::TransportLimits());
+  const auto socket = plugin::make<Socket>(plugin::TransportLimits(), kSecond);
   Ref<plugin::ClientSession> session;
-  const Status dialled = transport_->dial(socket.get(), dial_info(&events), session.out());
+  const Status dialled = transport_->dial(socket.get(), dial_info(&events, {}), session.out());
   socket->attach(std::move(session));
   socket->reset();
+  socket->disown();
   return dialled.code() != plugin::Code::kUnsupported;
 }
 
-Server::Server(const Plugin& transport, const plugin::TransportLimits& limits) : Endpoint(limits) {
+Server::Server(const Plugin& transport, const Ends& ends)
+    : Endpoint(ends.server_limits, ends.server_clock_ns) {
   Ref<plugin::Session> session;
-  if (plugin::HttpTransport* http = transport.http())
-    require_ok(http->serve_http(socket.get(), this, this, session.out()), "serve_http()");
+  CallHandler* const handler = ends.listener == Ends::kOnlyHttp ? nullptr : this;
+  if (plugin::HttpTransport* http = transport.http(); http != nullptr && ends.listener != Ends::kOnlyCalls)
+    require_ok(http->serve_http(socket.get(), handler, this, session.out()), "serve_http()");
   else
     require_ok(transport->serve(socket.get(), this, session.out()), "serve()");
   require(session.get() != nullptr, "serve() returned ok without a session");
@@ -291,6 +377,12 @@ Call& Server::only_call() {
   return *calls[0];
 }
 
+void Server::feed(std::string_view bytes, size_t piece) {
+  socket->run();
+  socket->receive(bytes);
+  socket->run(piece);
+}
+
 void Server::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
                      plugin::StreamReader** out) noexcept {
   require(info.connection == socket.get(), "CallInfo::connection is not the session's connection");
@@ -301,6 +393,7 @@ void Server::on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
   call->method = as_text(info.method);
   call->headers = copy_of(info.metadata);
   call->deadline_ns = info.deadline_ns;
+  if (after_call) after_call(*call);
   *out = call.detach();
 }
 
@@ -312,11 +405,15 @@ void Server::on_request(const plugin::HttpRequest& request, plugin::HttpWriter* 
   call->echoes = echoes;
   call->method = as_text(request.method) + " " + as_text(request.target);
   call->headers = copy_of(request.headers);
+  call->authority = as_text(request.authority);
+  call->is_websocket = request.is_websocket != 0;
+  if (after_call) after_call(*call);
   *out = call.detach();
 }
 
-Client::Client(const Plugin& transport, const plugin::TransportLimits& limits) : Endpoint(limits) {
-  const Status dialled = transport->dial(socket.get(), dial_info(this), &session_);
+Client::Client(const Plugin& transport, const Ends& ends)
+    : Endpoint(ends.client_limits, ends.client_clock_ns) {
+  const Status dialled = transport->dial(socket.get(), dial_info(this, {}), &session_);
   if (dialled.code() == plugin::Code::kUnsupported)
     skip("the plugin has no client side: dial() returns unsupported");
   require_ok(dialled, "dial()");
@@ -326,9 +423,9 @@ Client::Client(const Plugin& transport, const plugin::TransportLimits& limits) :
 
 Call& Client::open(const Metadata& metadata, uint64_t deadline_ns) {
   require(socket->is_open(), "the client closed its connection " + socket->error());
-  const Headers headers(metadata);
+  Headers headers(metadata);
   plugin::CallInfo info;
-  info.method = as_bytes(kMethod);
+  info.method = headers.lend(kMethod);
   info.metadata = headers.view();
   info.deadline_ns = deadline_ns;
   Call& call = *calls.emplace_back(plugin::make<Call>());
@@ -337,25 +434,64 @@ Call& Client::open(const Metadata& metadata, uint64_t deadline_ns) {
   return call;
 }
 
-Loopback::Loopback(const Target& target, const plugin::TransportLimits& server_limits)
-    : transport(target), client(transport), server(transport, server_limits) {
+Call* Client::try_open() {
+  Ref<Call> call = plugin::make<Call>();
+  if (session_->open_call({.method = as_bytes(kMethod)}, call.get(), call->client.out()).ok())
+    return calls.emplace_back(std::move(call)).get();
+  call->let_go();
+  call->disown();
+  return nullptr;
+}
+
+Loopback::Loopback(const Plugin& plugin, const Ends& ends)
+    : transport(plugin), client(transport, ends), server(transport, ends) {
   run();
   require(client.readies == 1, "on_ready() must be called once, when the client has reached the server");
 }
 
+bool Loopback::carry(bool to_server, size_t max) {
+  Socket& from = to_server ? *client.socket : *server.socket;
+  std::string& record = to_server ? client_bytes : server_bytes;
+  const bool was_due = from.iterate();
+  const std::string bytes = from.take(max);
+  if (record.size() < 65536) record += bytes;
+  (to_server ? server.socket : client.socket)->receive(bytes);
+  return was_due || !bytes.empty();
+}
+
 void Loopback::run(std::mt19937_64* random) {
-  const auto carry = [&](Socket& from, Socket& to, std::string* record) {
-    const bool was_due = from.iterate();
-    const std::string bytes =
-        from.take(random == nullptr ? 65536 : 1 + (*random)() % (1 << (*random)() % 13));
-    if (record->size() < 65536) *record += bytes;
-    to.receive(bytes);
-    return was_due || !bytes.empty();
-  };
+  const auto size = [&] { return random == nullptr ? 65536 : 1 + (*random)() % (1 << (*random)() % 13); };
   for (int i = 0;; ++i) {
-    const bool client_worked = carry(*client.socket, *server.socket, &client_bytes);
-    if (!carry(*server.socket, *client.socket, &server_bytes) && !client_worked) return;
+    const bool client_worked = carry(true, size());
+    if (!carry(false, size()) && !client_worked) return;
     require(i < kMaxIterations, "the client and the server never become idle");
+  }
+}
+
+void Loopback::pass(uint64_t seconds) {
+  for (uint64_t i = 0; i < 2 * seconds; ++i) {
+    client.socket->advance(kSecond / 2);
+    server.socket->advance(kSecond / 2);
+    run();
+  }
+}
+
+void require_end(const Call& call, uint32_t code, const std::string& what) {
+  require(call.ended, what + " got no on_end()");
+  require(call.code == code, what + " ended with code " + std::to_string(call.code) + " " + quote(call.text) +
+                                 "; it must end with code " + std::to_string(code));
+}
+
+void require_echo(Loopback* net, const std::string& message) {
+  const Call& call = net->unary(message);
+  require_end(call, 0, "the client's call");
+  require(call.messages == std::vector{message}, "a message did not come back as it was sent");
+}
+
+void require_metadata(const Metadata& found, const Metadata& sent, const std::string& what) {
+  for (const auto& pair : sent) {
+    if (std::ranges::find(found, pair) == found.end())
+      fail(what + " lack " + quote(pair.first) + " with the value " + quote(pair.second));
   }
 }
 

@@ -14,12 +14,6 @@ namespace {
 using plugin::Match;
 
 constexpr size_t kMaxFirstBytes = 4096;  // the host refuses a connection that no transport has taken by then
-constexpr std::string_view kHttpRequest =
-    "POST /v3/check?x=1 HTTP/1.1\r\nHost: check.test\r\nX-Token: abc\r\nContent-Length: 5\r\n\r\nhello";
-
-bool speaks_http1(const Plugin& transport) {
-  return transport.http() != nullptr && transport->match(as_bytes(kHttpRequest), {}) == Match::kYes;
-}
 
 // What a client sends from connecting to the end of one request.
 std::string sample_of(const Target& target) {
@@ -43,19 +37,12 @@ std::string sample_of(const Target& target) {
 // The shortest start of the sample that match() takes. The host gives a session no less at first.
 std::string_view magic_of(const Plugin& transport, std::string_view sample) {
   for (size_t size = 1; size <= std::min(sample.size(), kMaxFirstBytes); ++size) {
-    const Match match = transport->match({sample.data(), size}, {});
+    const Match match = transport->match(Lender()(sample.substr(0, size)), {});
     if (match == Match::kYes) return sample.substr(0, size);
     if (match == Match::kNo)
       fail("match() returned kNo for " + quote(sample.substr(0, size)) + ", the start of its own protocol");
   }
   fail("match() must return kYes within 4096 bytes of its own protocol");
-}
-
-// Gives the server the bytes, in pieces of at most `piece`.
-void feed(Server* server, std::string_view bytes, size_t piece = 65536) {
-  server->socket->run();
-  server->socket->receive(bytes);
-  server->socket->run(piece);
 }
 
 // A recording is of no use if the handshake differs each time.
@@ -92,8 +79,8 @@ std::string damaged(std::mt19937_64& random, std::string bytes) {
 }
 
 void check_create(const Target& target) {
+  check_creation(target);
   const Plugin transport(target);
-  require(transport->query("quorate.nothing/1") == nullptr, "query() must return null for an unknown id");
   const Server server(transport);
 }
 
@@ -106,37 +93,25 @@ void check_match(const Target& target) {
   std::mt19937_64 random(1);
   require(transport->match(as_bytes(random_bytes(random, kMaxFirstBytes)), {}) == Match::kNo,
           "match() must return kNo for random bytes: transports share a port");
-}
-
-void check_http(const Target& target) {
-  const Plugin transport(target);
-  if (transport.http() == nullptr) skip("the plugin does not offer HttpTransport");
-  if (!speaks_http1(transport))
-    skip("the checker has no client for the plugin's HTTP, which is not HTTP/1.1");
-  Server server(transport);
-  for (size_t i = 0; i < 2; ++i) {
-    step("request " + std::to_string(i + 1) + " of one connection");
-    feed(&server, kHttpRequest);
-    require(server.calls.size() == i + 1, "on_request() must be called once for each request");
-    const Call& call = *server.calls[i];
-    require(call.method == "POST /v3/check?x=1", "method and target arrived as " + quote(call.method));
-    require(std::ranges::count(call.headers, Metadata::value_type("x-token", "abc")) == 1,
-            "the headers lack X-Token, whose name must be in lower case");
-    require(call.messages == std::vector<std::string>{"hello"} && call.half_closed,
-            "the body must arrive as one message, followed by on_half_close()");
-    const std::string response = server.socket->take();
-    require(response.starts_with("HTTP/1.1 200") && response.ends_with("\r\nhello\r\n0\r\n\r\n"),
-            "the response " + quote(response) + " lacks the status 200, or the body as one chunk");
-    server.socket->run();
-    require(call.ended, "the reader got no on_end() after finish()");
+  require(transport->match(as_bytes("\x16\x03\x01" + std::string(kMaxFirstBytes, '\x01')), {}) == Match::kNo,
+          "match() must return kNo for a TLS handshake");
+  const plugin::ByteView list = transport->alpn();
+  std::istringstream protocols(std::string(list.chars(), list.size));
+  bool takes_one = list.empty();
+  for (std::string protocol; std::getline(protocols, protocol, ',');) {
+    require(!protocol.empty() && protocol.size() < 256 &&
+                protocol.find_first_of(std::string(" \0", 2)) == std::string::npos,
+            "alpn() has the protocol " + quote(protocol) + "; separate the names by commas alone");
+    takes_one |= transport->match(Lender()(sample), Lender()(protocol)) == Match::kYes;
   }
+  require(takes_one, "match() refuses its own protocol under each name of alpn()");
 }
 
 void check_splits(const Target& target) {
   const std::string sample = sample_of(target);
   const Plugin transport(target);
   Server whole(transport);
-  feed(&whole, sample);
+  whole.feed(sample);
   needs_replay(whole);
   const Call& expected = *whole.calls[0];
   const auto require_same = [&](const Server& server) {
@@ -150,14 +125,14 @@ void check_splits(const Target& target) {
   for (size_t at = magic.size(); at < std::min(sample.size(), kMaxFirstBytes); ++at) {
     step("a request that is split after " + std::to_string(at) + " bytes");
     Server server(transport);
-    feed(&server, std::string_view(sample).substr(0, at));
-    feed(&server, std::string_view(sample).substr(at));
+    server.feed(std::string_view(sample).substr(0, at));
+    server.feed(std::string_view(sample).substr(at));
     require_same(server);
   }
   step("a request that arrives byte by byte");
   Server server(transport);
-  feed(&server, magic);
-  feed(&server, std::string_view(sample).substr(magic.size()), 1);
+  server.feed(magic);
+  server.feed(std::string_view(sample).substr(magic.size()), 1);
   require_same(server);
 }
 
@@ -171,8 +146,13 @@ void check_resets(const Target& target) {
       step(std::string(shuts_down ? "on_eof()" : "a reset") + " after " + std::to_string(size) + " bytes");
       Server server(transport);
       server.echoes = false;
-      feed(&server, std::string_view(sample).substr(0, size));
-      if (shuts_down) server.socket->end_input();
+      server.feed(std::string_view(sample).substr(0, size));
+      if (!shuts_down) continue;
+      server.socket->end_input();
+      // It may still answer a complete request.
+      if (!server.calls.empty() && server.calls[0]->half_closed) server.calls[0]->finish();
+      server.socket->advance(60 * kSecond);
+      require(!server.socket->is_open(), "the session never closes the connection");
     }
   }
 }
@@ -182,14 +162,14 @@ void check_garbage(const Target& target) {
   const std::string sample = sample_of(target);
   const Plugin transport(target);
   const std::string_view magic = magic_of(transport, sample);
-  std::mt19937_64 random(2);
+  std::mt19937_64 random(target.seed_of(2));
   for (int i = 0; i < (target.thorough ? 100'000 : 2000); ++i) {
     const std::string rest =
         i % 40 == 0 ? random_bytes(random, 100'000) : damaged(random, sample.substr(magic.size()));
     step("round " + std::to_string(i) + ": " + quote(magic) + " and then " + quote(rest));
     Server server(transport);
-    feed(&server, magic);
-    feed(&server, rest, 1 + random() % rest.size());
+    server.feed(magic);
+    server.feed(rest, 1 + random() % rest.size());
     require(server.socket->charged() < 64 << 20,
             "the session charged 64 MiB for a length that was only claimed");
     server.socket->advance(60'000'000'000);
@@ -200,7 +180,7 @@ void check_damaged_responses(const Target& target) {
   Loopback recorded(target);
   const size_t handshake = recorded.server_bytes.size();
   recorded.unary("hello");
-  std::mt19937_64 random(4);
+  std::mt19937_64 random(target.seed_of(4));
   for (int i = 0; i < (target.thorough ? 100'000 : 2000); ++i) {
     const std::string bytes = damaged(random, recorded.server_bytes);
     step("a damaged response, round " + std::to_string(i) + ": " + quote(bytes));
@@ -218,10 +198,16 @@ void check_damaged_responses(const Target& target) {
 void check_handshake_timeout(const Target& target) {
   const std::string sample = sample_of(target);
   const Plugin transport(target);
+  const uint64_t timeout = plugin::TransportLimits().handshake_timeout_ns;
+  if (transport.can_dial()) {
+    Client client(transport);
+    client.socket->advance(2 * timeout);
+    require(client.readies != 0 || !client.socket->is_open(),
+            "a client waits for ever for a server that says nothing");
+  }
   Server server(transport);
   const std::string_view magic = magic_of(transport, sample);
-  feed(&server, magic);
-  const uint64_t timeout = plugin::TransportLimits().handshake_timeout_ns;
+  server.feed(magic);
   server.socket->advance(timeout / 2);
   require(server.socket->is_open(), "the connection was closed before handshake_timeout_ns");
   server.socket->advance(timeout);
@@ -240,6 +226,10 @@ void require_back_pressure(Server* server, const std::function<void()>& read) {
           "the session keeps calling send() while the socket's queue is above send_mark");
   require(call.writer()->queued_bytes() > kMessages * kSize / 2,
           "the writer's queued_bytes() does not count what waits for the client");
+  call.after_event = [&] {
+    require(call.writer()->queued_bytes() <= plugin::TransportLimits().send_mark,
+            "on_writable() was called while the call's queue was above the send mark");
+  };
   read();
   require(call.writer()->queued_bytes() == 0, "the writer's queue does not empty although the client reads");
   require(call.writables != 0, "the reader got no on_writable() when the call's queue had emptied");
@@ -261,7 +251,7 @@ void check_back_pressure(const Target& target) {
   if (!speaks_http1(transport)) skip("the plugin has no client side and no HTTP/1.1");
   Server server(transport);
   server.echoes = false;
-  feed(&server, kHttpRequest);
+  server.feed(kHttpRequest);
   server.only_call();
   require_back_pressure(&server, [&] {
     while (!server.socket->take().empty()) server.socket->run();
@@ -277,16 +267,16 @@ void check_io_threads(const Target& target) {
   const size_t middle = (magic_of(root, sample).size() + sample.size()) / 2;
   Server alone(root);
   alone.echoes = false;
-  feed(&alone, sample);
+  alone.feed(sample);
   needs_replay(alone);
   const auto respond = [](Server& server) {
     server.socket->take();
     server.calls[0]->write("a late response");
     server.calls[0]->finish();
     server.socket->run();
-    return !server.socket->take().empty();
+    return server.socket->take();
   };
-  const bool responds = respond(alone);
+  const std::string response = respond(alone);
   std::vector<Plugin> instances{root};
   while (instances.size() < kInstances) instances.push_back(root.instance());
 
@@ -302,16 +292,27 @@ void check_io_threads(const Target& target) {
         });
       }
     };
-    on_threads("the start of a request", [&](Server& server) { feed(&server, sample.substr(0, middle)); });
+    on_threads("the start of a request", [&](Server& server) { server.feed(sample.substr(0, middle)); });
     on_threads("the rest of a request", [&](Server& server) {
-      feed(&server, sample.substr(middle));
+      server.feed(sample.substr(middle));
       require(
           !server.calls.empty() && server.calls[0]->messages == alone.calls[0]->messages,
           "the request is lost or changed; an instance must not depend on its thread, or on other instances");
     });
-    on_threads("a response",
-               [&](Server& server) { require(respond(server) == responds, "the response was not sent"); });
+    on_threads("a response", [&](Server& server) {
+      require(respond(server).empty() == response.empty(), "the response was not sent");
+    });
     on_threads("a reset", [](Server& server) { server.reset(); });
+  }
+  if (!root.can_dial()) return;
+  step("calls with different messages, on each instance at once");
+  std::vector<std::jthread> threads;
+  for (size_t i = 0; i < kInstances; ++i) {
+    threads.emplace_back([&, i] {
+      Loopback net(instances[i]);
+      for (size_t n = 0; n < 1000; ++n)
+        require_echo(&net, std::string(n % 50 + i, static_cast<char>('a' + i)));
+    });
   }
 }
 
@@ -322,19 +323,25 @@ Suite transport_suite() {
   suite.settings = {{"sample", "a file with a client's bytes for one request, if the plugin cannot dial"}};
   suite.checks = {
       {"create", "create() returns a Transport that serves a connection", check_create},
-      {"options", "an unknown option is refused by name", check_unknown_option},
+      {"options", "an unknown option is refused by name", check_options},
       {"unary-calls", "a request and its response travel between client and server", check_unary_calls},
       {"http-requests", "HTTP/1.1 requests and their responses travel", check_http},
       {"match", "match() takes its own protocol and refuses random bytes", check_match},
-      {"metadata", "metadata, deadlines and status texts arrive unchanged", check_metadata},
+      {"metadata", "metadata and status texts arrive unchanged", check_metadata},
+      {"deadlines", "a deadline means the same moment at both ends", check_deadlines},
       {"splits", "a request is the same wherever its bytes are split", check_splits},
       {"streams", "concurrent streams keep their messages in order", check_streams},
       {"credit", "messages wait for request(), and an unread call blocks no other", check_credit},
       {"back-pressure", "a client that does not read makes the server's writer pause", check_back_pressure},
       {"message-limit", "a message above the limit ends only its call", check_message_limit},
+      {"limits", "the limits of messages, calls and metadata hold, and 0 means none", check_limits},
+      {"long-messages", "a message in pieces that has the wrong size fails its call", check_long_messages},
+      {"budget", "a session charges its memory, heeds a refusal and leaks none", check_budget},
+      {"keepalive", "a silent peer is disconnected, and an idle one is not", check_keepalive},
       {"cancel", "a cancelled call ends on both sides", check_cancel},
       {"connection-loss", "a lost connection ends its calls on both sides", check_connection_loss},
       {"drain", "drain() lets open calls finish, then closes", check_drain},
+      {"sequences", "random calls agree with a model, also when the connection fails", check_call_sequences},
       {"resets", "a connection that ends at any byte leaves no call and no charged memory", check_resets},
       {"handshake-timeout", "a client that stalls in its handshake is disconnected", check_handshake_timeout},
       {"io-threads", "instances, if it offers any, work side by side and change threads", check_io_threads},

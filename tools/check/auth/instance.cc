@@ -1,0 +1,105 @@
+#include "tools/check/auth/instance.h"
+
+#include <thread>
+
+#include "host/base/machine.h"
+#include "host/net/host_names.h"
+#include "quorate/plugin/auth_channel.h"
+
+namespace quorate::check::auth {
+namespace {
+
+using plugin::Code;
+using plugin::Status;
+
+std::atomic<bool> is_hesitating{false};
+
+struct HesitantClock final : plugin::Counted<plugin::Clock> {
+  uint64_t monotonic_ns() noexcept override { return hesitate(), host::machine().clock.monotonic_ns(); }
+  uint64_t unix_ns() noexcept override { return hesitate(), host::machine().clock.unix_ns(); }
+};
+
+}  // namespace
+
+// The machine's files, which may be made to fail.
+class WatchedFiles final : public plugin::Counted<plugin::Files> {
+ public:
+  Status open(const char* path, uint32_t flags, plugin::File** out) noexcept override {
+    return pass(flags != plugin::kOpenRead, [&] { return files_.open(path, flags, out); });
+  }
+  Status rename(const char* from, const char* to) noexcept override {
+    return pass(true, [&] { return files_.rename(from, to); });
+  }
+  Status remove(const char* path) noexcept override {
+    return pass(true, [&] { return files_.remove(path); });
+  }
+  Status link(const char* from, const char* to) noexcept override {
+    return pass(true, [&] { return files_.link(from, to); });
+  }
+  Status list(const char* directory, plugin::NameSink* sink) noexcept override {
+    return pass(false, [&] { return files_.list(directory, sink); });
+  }
+  Status stat(const char* path, plugin::FileStat* out) noexcept override {
+    return pass(false, [&] { return files_.stat(path, out); });
+  }
+  Status make_dir(const char* path) noexcept override {
+    return pass(true, [&] { return files_.make_dir(path); });
+  }
+  Status sync_dir(const char* path) noexcept override { return files_.sync_dir(path); }
+  Status lock(const char* path, plugin::File** out) noexcept override {
+    return pass(true, [&] { return files_.lock(path, out); });
+  }
+  Status free_space(const char* path, uint64_t* bytes) noexcept override {
+    return files_.free_space(path, bytes);
+  }
+
+  std::atomic<Code> failure{Code::kOk};
+  bool forbids_writes = false;
+
+ private:
+  Status pass(bool writes, const std::function<Status()>& call) const {
+    require(!writes || !forbids_writes, "load() wrote a file although check_only was set");
+    hesitate();
+    return failure == Code::kOk ? call() : Status(failure, "a fault that the checker has injected");
+  }
+
+  plugin::Files& files_ = host::machine().files;
+};
+
+void start_hesitating() { is_hesitating = true; }
+
+void hesitate() {
+  thread_local uint64_t calls = 0;
+  if (is_hesitating && ++calls % 3 == 0) std::this_thread::sleep_for(std::chrono::microseconds(10));
+}
+
+void Instance::fail_files(Code code) const { files_->failure = code; }
+
+Instance::Instance(const Target& target, plugin::Offload* offload, bool check_only)
+    : files_(new WatchedFiles) {
+  // Never destroyed, since a plugin's threads may use the services until the process ends.
+  static auto* const hosts = new std::vector<plugin::Ref<Host>>;
+  static auto* const names = new host::SystemHostNames;
+  Host* services = hosts->emplace_back(plugin::make<Host>()).get();
+  services->offer<plugin::HostNames>(names);
+  services->offer<plugin::HostNameCheck>(names);
+  static auto* const clock = new HesitantClock;
+  services->offer<plugin::Clock>(clock);
+  services->offer<plugin::Files>(files_);
+  files_->forbids_writes = check_only;
+  if (offload != nullptr) services->offer(offload);
+  step("create()");
+  root_ = target.create(services);
+  step("load()");
+  if (auto* setup = find<plugin::AuthSetup>()) {
+    if (const plugin::Status s = setup->load(); !s.ok()) refuse(s.text());
+  }
+  if (auto* files = find<plugin::ChannelFiles>()) require_ok(files->load(check_only), "ChannelFiles::load()");
+}
+
+std::string setting(const Target& target, const std::string& name, const std::string& fallback) {
+  const auto found = target.settings.find(name);
+  return found == target.settings.end() ? fallback : found->second;
+}
+
+}  // namespace quorate::check::auth

@@ -1,0 +1,193 @@
+// The auth suite's checks of the two interfaces that run on the loop, Identity and Authorizer.
+#include <charconv>
+#include <chrono>
+#include <optional>
+#include <random>
+
+#include "quorate/plugin/auth_policy.h"
+#include "tools/check/auth/requests.h"
+
+namespace quorate::check::auth {
+namespace {
+
+using plugin::Status;
+
+// Takes the best of three calls, so that a busy machine does not fail a plugin.
+Status call_on_loop(const std::string& what, const std::function<Status()>& call) {
+  using Clock = std::chrono::steady_clock;
+  for (int attempt = 0; attempt < 3; ++attempt) {
+    step(what);
+    const Clock::time_point begin = Clock::now();
+    Status status = call();
+    if (Clock::now() - begin < std::chrono::milliseconds(200)) return status;
+  }
+  fail("three calls took over 200 ms each; the method runs on the member's loop and must not block");
+}
+
+// ---- Identity
+
+AuthAnswer identify(plugin::Identity* identity, const std::string& certificate_name, int64_t uid) {
+  struct Sink final : plugin::PrincipalSink {
+    void principal(const plugin::PrincipalInfo& info) noexcept override {
+      if (!answer) answer = host::AuthAnswer::of_principal(info);
+    }
+    std::optional<host::AuthAnswer> answer;
+  };
+  const plugin::TransportLimits limits;
+  static uint64_t last_id = 0;
+  Lender lend;
+  plugin::ConnectionInfo connection;
+  connection.id = ++last_id;
+  connection.secure = certificate_name.empty() ? 0 : 1;
+  connection.local_address = bytes_of(uid < 0 ? "127.0.0.1:2379" : "unix:/run/quorate.sock");
+  connection.remote_address = bytes_of(uid < 0 ? "127.0.0.1:40000" : "unix:");
+  connection.principal = lend(certificate_name);
+  connection.unix_uid = connection.unix_gid = uid;
+  connection.unix_pid = uid < 0 ? -1 : 1;
+  connection.limits = &limits;
+  const std::string what =
+      "identify() for the certificate name " + quote(certificate_name) + " and uid " + std::to_string(uid);
+  AuthAnswer answer;
+  const Status outcome = call_on_loop(what, [&] {
+    Sink sink;
+    Status status = identity->identify(connection, &sink);
+    if (!status.ok()) return status;
+    require(sink.answer.has_value(), "identify() returned ok without giving the sink a principal");
+    require(sink.answer->status.ok(), std::string("the plugin ") + sink.answer->status.text());
+    answer = *sink.answer;
+    return status;
+  });
+  answer.status = outcome;
+  return answer;
+}
+
+void check_identity(const Target& target) {
+  const Instance instance(target);
+  auto* identity = instance.need<plugin::Identity>();
+  // A plugin may name any of these clients, a guest for example, or none.
+  for (const std::string& name : {std::string(), std::string("stranger"), std::string("a\0\xff\n", 4)})
+    for (const int64_t uid : {int64_t{-1}, int64_t{0}, int64_t{4'000'000'000}})
+      (void)identify(identity, name, uid);
+}
+
+void check_valid_identity(const Target& target) {
+  const Instance instance(target);
+  auto* identity = instance.need<plugin::Identity>();
+  const std::string name = setting(target, "certificate-name"), text = setting(target, "uid", "-1");
+  int64_t uid = -1;
+  if (std::from_chars(text.data(), text.data() + text.size(), uid).ptr != text.data() + text.size())
+    skip("--uid is not a number");
+  if (name.empty() && uid < 0) skip("give --certificate-name or --uid of a client that the plugin knows");
+  const AuthAnswer anonymous = identify(identity, "", -1), known = identify(identity, name, uid);
+  require_ok(known.status, "identify()");
+  if (anonymous.status.ok() && is_same(anonymous.principal, known.principal))
+    skip("a client without a certificate or a uid is identified as the same user");
+  std::vector<std::pair<std::string, int64_t>> others = {{"", -1}};
+  if (!name.empty()) others.emplace_back(name + std::string("\0x", 2), -1);
+  // A plugin may give many names one user, but not the name of another client.
+  if (!name.empty() && known.principal.name == name)
+    others.insert(others.end(), {{name + "x", -1}, {"x" + name, -1}, {name.substr(0, name.size() - 1), -1}});
+  if (uid >= 0) others.emplace_back("", uid + 65536);
+  for (const auto& [other_name, other_uid] : others) {
+    const AuthAnswer answer = identify(identity, other_name, other_uid);
+    require(!answer.status.ok() || !is_same(answer.principal, known.principal),
+            "the client was taken for " + show(known.principal));
+    require_ok(identify(identity, name, uid).status, "identify() of the known client");
+  }
+}
+
+// ---- Authorizer
+
+// Skips the check if the plugin has no authorizer.
+Status authorize(const Instance& instance, const std::string& user, const std::string& group,
+                 const char* method, const std::vector<plugin::KeyUse>& keys) {
+  Lender lend;
+  const plugin::ByteView groups = lend(group);
+  plugin::PrincipalInfo principal;
+  principal.name = lend(user);
+  principal.external = group.empty() ? 0 : 1;
+  principal.groups = {&groups, principal.external};
+  const plugin::CallerInfo caller{
+      .principal = &principal, .roles = principal.groups, .address = bytes_of("127.0.0.1:40000")};
+  auto* with_caller = instance.find<plugin::CallerAuthorizer>();
+  auto* plain = with_caller == nullptr ? instance.need<plugin::Authorizer>() : nullptr;
+  const plugin::View<plugin::KeyUse> uses(keys.data(), keys.size());
+  return call_on_loop("authorize() of " + std::string(method) + " with " + std::to_string(keys.size()) +
+                          " keys for " + quote(user),
+                      [&] {
+                        return with_caller != nullptr ? with_caller->authorize(caller, lend(method), uses)
+                                                      : plain->authorize(principal, lend(method), uses);
+                      });
+}
+
+void check_authorizer(const Target& target) {
+  const Instance instance(target);
+  const std::string binary("\0\xff\n", 3), nul(1, '\0'), large(64u << 10, 'k');
+  const std::vector<plugin::KeyUse> requests[] = {{},
+                                                  {{}},
+                                                  {{bytes_of(binary), {}, 1}},
+                                                  {{bytes_of(nul), bytes_of(nul), 0}},
+                                                  {{bytes_of(large), bytes_of("a"), 1}},
+                                                  std::vector<plugin::KeyUse>(128, {bytes_of("k"), {}, 1})};
+  for (const std::vector<plugin::KeyUse>& keys : requests) {
+    (void)authorize(instance, "root", "", "/etcdserverpb.KV/Txn", keys);
+    (void)authorize(instance, binary, binary, "/unknown.Service/Method", keys);
+  }
+}
+
+void check_decisions(const Target& target) {
+  const Instance instance(target);
+  if (instance.find<plugin::CallerAuthorizer>() == nullptr) (void)instance.need<plugin::Authorizer>();
+  const std::string allowed = setting(target, "allowed-key"), denied = setting(target, "denied-key");
+  const std::string user = setting(target, "user"), group = setting(target, "group");
+  if (allowed.empty() || denied.empty() || user.empty()) skip("give --user, --allowed-key and --denied-key");
+  Lender lend;
+  const plugin::KeyUse good{lend(allowed), {}, 1}, bad{lend(denied), {}, 1};
+  require_ok(authorize(instance, user, group, "/etcdserverpb.KV/Put", {good}), "a put of --allowed-key");
+  require(!authorize(instance, user, group, "/etcdserverpb.KV/Put", {bad}).ok(),
+          "the plugin allowed a put of --denied-key");
+  require(!authorize(instance, user, group, "/etcdserverpb.KV/Txn", {good, bad, good}).ok(),
+          "the plugin allowed a transaction that writes --denied-key among other keys");
+  const std::string nul(1, '\0'), shorter = denied.substr(0, denied.size() / 2);
+  const std::pair<std::string, std::string> ranges[] = {
+      {denied, denied + nul}, {denied, nul}, {nul, nul}, {shorter, denied + "x"}, {nul, denied + "\xff"}};
+  std::vector<plugin::KeyUse> denials = {bad};
+  for (const auto& [key, end] : ranges) {
+    denials.push_back({lend(key.empty() ? nul : key), lend(end), 1});
+    require(!authorize(instance, user, group, "/etcdserverpb.KV/DeleteRange", {denials.back()}).ok(),
+            "the plugin allowed a deletion from " + quote(key) + " to " + quote(end) +
+                ", which has --denied-key");
+  }
+  // The keys of a lease come on top of a transaction's, so there is no limit.
+  std::mt19937_64 random(target.seed);
+  for (int round = 0; round < (target.thorough ? 2000 : 60); ++round) {
+    std::vector<plugin::KeyUse> keys(1 + random() % (uint64_t{1} << round % 13), good);
+    require_ok(authorize(instance, user, group, "/etcdserverpb.KV/Put", {good}), "a put of --allowed-key");
+    // A plugin must not stop at a key that is only read, nor take it for the one that is written.
+    if (random() % 2 == 0) keys[0] = {random() % 2 == 0 ? good.key : bad.key, {}, 0};
+    const size_t at = round % 2 == 0 ? keys.size() - 1 : random() % keys.size();
+    keys[at] = denials[random() % denials.size()];
+    require(
+        !authorize(instance, user, group, "/etcdserverpb.KV/Txn", keys).ok(),
+        "the plugin allowed a transaction whose key number " + std::to_string(at + 1) + " has --denied-key");
+  }
+}
+
+}  // namespace
+
+void add_policy_checks(Suite* suite) {
+  suite->checks.insert(
+      suite->checks.end(),
+      {{"identity", "identify() does not block, and its principals are well-formed", check_identity},
+       {"valid-identity", "a known client is identified, and no other is taken for it", check_valid_identity},
+       {"authorizer", "authorize() decides on any request without blocking", check_authorizer},
+       {"decisions", "a denied key denies the request, and an allowed one does not", check_decisions}});
+  suite->settings.insert(suite->settings.end(),
+                         {{"certificate-name", "the certificate name of a client that Identity knows"},
+                          {"uid", "the uid of a unix socket's client that Identity knows"},
+                          {"allowed-key", "a key that the Authorizer lets --user write"},
+                          {"denied-key", "a key that it does not"},
+                          {"group", "for the Authorizer, makes --user an external user with this role"}});
+}
+
+}  // namespace quorate::check::auth

@@ -1,0 +1,210 @@
+#include "tools/check/auth/requests.h"
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <fstream>
+#include <mutex>
+#include <optional>
+
+namespace quorate::check::auth {
+namespace {
+
+using plugin::ByteView;
+using plugin::PasswordVerifier;
+using plugin::Status;
+using plugin::TokenIssuer;
+using plugin::TokenVerifier;
+using Clock = std::chrono::steady_clock;
+
+constexpr std::chrono::seconds kAnswerTimeout(5);  // the host's
+std::atomic<int> held_completions{0};
+
+// Shared by the check and the completion, which the plugin may keep for as long as it likes.
+class Outcome {
+ public:
+  void answer(AuthAnswer answer, std::string fault) {
+    const std::lock_guard lock(mutex_);
+    if (answer_) return;  // the first one counts
+    answer_ = std::move(answer);
+    fault_ = std::move(fault);
+    if (fault_.empty() && Clock::now() > deadline_) fault_ = "answered after more than 5 s";
+    answered_.notify_all();
+  }
+
+  // Fails the check if the plugin has broken a rule of Completion.
+  AuthAnswer wait() {
+    std::unique_lock lock(mutex_);
+    if (!answered_.wait_until(lock, deadline_, [this] { return answer_.has_value(); }))
+      fail("the plugin never completed the request: no answer within 5 s");
+    if (!fault_.empty()) fail("the plugin " + fault_);
+    return *answer_;
+  }
+
+ private:
+  const Clock::time_point deadline_ = Clock::now() + kAnswerTimeout;
+  std::mutex mutex_;
+  std::condition_variable answered_;
+  std::optional<AuthAnswer> answer_;
+  std::string fault_;
+};
+
+template <typename Interface>
+class Recorder : public plugin::Counted<Interface>, public plugin::PasswordBinding {
+ public:
+  Recorder(std::shared_ptr<Outcome> outcome, uint64_t password_id)
+      : outcome_(std::move(outcome)), password_id_(password_id) {
+    ++held_completions;
+  }
+  ~Recorder() override {
+    --held_completions;
+    outcome_->answer({}, "never completed the request: it released it without an answer");
+  }
+  void* query(const char* id) noexcept final {
+    return std::string_view(id) == PasswordBinding::kId ? static_cast<PasswordBinding*>(this) : nullptr;
+  }
+  uint64_t password_id() noexcept final { return password_id_; }
+  void set_password_id(uint64_t id) noexcept final {
+    require(!has_answer_, "set_password_id() was called after the answer, when the host has used the number");
+    password_id_ = id;
+  }
+  void reject(const Status& why) noexcept final {
+    outcome_->answer(AuthAnswer::of(why), why.ok() ? "rejected with the status ok" : "");
+  }
+
+ protected:
+  // `answer` has an error if the host would refuse it.
+  void record(AuthAnswer answer) {
+    has_answer_ = true;
+    answer.principal.password_id = password_id_;
+    outcome_->answer(answer, answer.status.text());
+  }
+
+ private:
+  const std::shared_ptr<Outcome> outcome_;
+  std::atomic<uint64_t> password_id_;
+  std::atomic<bool> has_answer_{false};
+};
+
+struct PrincipalRecorder final : Recorder<plugin::Completion> {
+  using Recorder::Recorder;
+  void accept(const plugin::PrincipalInfo& info) noexcept override {
+    hesitate();
+    record(AuthAnswer::of_principal(info));
+  }
+};
+
+struct TokenRecorder final : Recorder<plugin::TokenCompletion> {
+  using Recorder::Recorder;
+  void issue(ByteView token) noexcept override {
+    hesitate();
+    record(AuthAnswer::of_token(token));
+  }
+};
+
+// A short one, or "password", may be a word of a text.
+bool is_recognizable(const std::string& secret) {
+  return secret.size() >= 12 || (secret.size() >= 9 && secret.find("password") == std::string::npos);
+}
+
+void require_secret_kept(const AuthAnswer& answer, const std::string& secret) {
+  require(
+      !is_recognizable(secret) || std::string_view(answer.status.text()).find(secret) == std::string::npos,
+      "the error's text contains the password or token; it reaches the log");
+}
+
+}  // namespace
+
+AuthAnswer log_in(PasswordVerifier* verifier, const std::string& name, const std::string& password) {
+  const auto outcome = std::make_shared<Outcome>();
+  if (is_recognizable(password) && password != name) forbid_in_log(password);
+  verifier->verify_password(Lender()(name), Lender()(password),
+                            plugin::make<PrincipalRecorder>(outcome, 0).get());
+  AuthAnswer answer = outcome->wait();
+  require_secret_kept(answer, password);
+  require(!answer.status.ok() || answer.principal.external,
+          "the plugin answered a login with a user of the cluster; the principal must be external");
+  return answer;
+}
+
+AuthAnswer verify(TokenVerifier* verifier, const std::string& token) {
+  const auto outcome = std::make_shared<Outcome>();
+  if (is_recognizable(token)) forbid_in_log(token);
+  verifier->verify_token(Lender()(token), plugin::make<PrincipalRecorder>(outcome, 0).get());
+  AuthAnswer answer = outcome->wait();
+  require_secret_kept(answer, token);
+  return answer;
+}
+
+AuthAnswer issue(TokenIssuer* issuer, const Principal& principal) {
+  const auto outcome = std::make_shared<Outcome>();
+  {
+    Lender lend;
+    std::vector<ByteView> groups;
+    groups.reserve(principal.groups.size());
+    for (const std::string& group : principal.groups) groups.push_back(lend(group));
+    const plugin::PrincipalInfo info{.name = lend(principal.name),
+                                     .external = principal.external ? 1u : 0u,
+                                     .groups = {groups.data(), groups.size()},
+                                     .auth_revision = principal.auth_revision};
+    issuer->issue_token(info, plugin::make<TokenRecorder>(outcome, principal.password_id).get());
+  }
+  return outcome->wait();
+}
+
+int count_held_completions() { return held_completions; }
+
+std::string show(Principal principal) {
+  std::sort(principal.groups.begin(), principal.groups.end());
+  std::string text =
+      (principal.external ? "the external user " : "the cluster's user ") + quote(principal.name);
+  for (const std::string& group : principal.groups) text.append(", group ").append(quote(group));
+  return text;
+}
+
+bool is_same(const Principal& a, const Principal& b) {
+  return a.name == b.name && a.external == b.external && std::ranges::is_permutation(a.groups, b.groups);
+}
+
+void require_refused(const AuthAnswer& answer) {
+  if (answer.status.ok()) fail("the plugin accepted it as " + show(answer.principal) + "; it must refuse it");
+}
+
+void require_accepted(const AuthAnswer& answer) {
+  if (!answer.status.ok()) fail("the plugin refused it with " + describe(answer.status));
+  const auto now = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+  require(answer.expires_unix_s == 0 || answer.expires_unix_s >= static_cast<uint64_t>(now),
+          "expires_unix_s is in the past, so the host refuses the token; it counts seconds since 1970");
+  // Such a number counts milliseconds or less, unless it is meant as "never".
+  require(
+      answer.expires_unix_s < 1'000'000'000'000 || answer.expires_unix_s >= INT64_MAX,
+      "expires_unix_s is 30,000 years away, so the host would never ask again; it counts seconds since 1970");
+}
+
+std::string secret(const Target& target, const std::string& name) {
+  const std::string path = setting(target, name + "-file");
+  if (path.empty()) return setting(target, name);
+  std::string line;
+  std::ifstream file(path);
+  if (!std::getline(file, line)) fail("cannot read --" + name + "-file " + path);
+  if (line.starts_with("\xef\xbb\xbf")) line.erase(0, 3);
+  if (line.ends_with('\r')) line.pop_back();
+  return line;
+}
+
+const Principal& sample_principal(bool external) {
+  static const Principal kExternal{"check \"user\"", true, {"readers", "a b,c"}, 7},
+      kLocal{"ann", false, {}, 7};
+  return external ? kExternal : kLocal;
+}
+
+std::string valid_token(const Target& target, const Instance& instance) {
+  std::string token = secret(target, "token");
+  auto* issuer = instance.find<TokenIssuer>();
+  step("issue_token()");
+  for (const bool external : {true, false})
+    if (token.empty() && issuer != nullptr) token = issue(issuer, sample_principal(external)).text;
+  return token;
+}
+
+}  // namespace quorate::check::auth

@@ -1,0 +1,63 @@
+#include "tools/check/usage.h"
+
+#include <dlfcn.h>
+#include <malloc.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include "tools/check/suite.h"
+
+namespace quorate::check {
+namespace {
+
+int64_t count_entries(const char* directory) {
+  return std::distance(std::filesystem::directory_iterator(directory), {});
+}
+
+template <typename Function>
+Function* find_function(const char* name) {
+  return reinterpret_cast<Function*>(dlsym(RTLD_DEFAULT, name));
+}
+
+}  // namespace
+
+int64_t count_threads() { return count_entries("/proc/self/task"); }
+int64_t count_descriptors() { return count_entries("/proc/self/fd"); }
+
+int64_t count_mappings_below(const char* directory) {
+  std::ifstream maps("/proc/self/maps");
+  int64_t count = 0;
+  for (std::string line; std::getline(maps, line);)
+    count += line.find(directory) != std::string::npos ? 1 : 0;
+  return count;
+}
+
+int64_t heap_bytes() {
+  if (auto* sanitizer = find_function<size_t()>("__sanitizer_get_current_allocated_bytes"))
+    return static_cast<int64_t>(sanitizer());
+  if (auto* jemalloc = find_function<int(const char*, void*, size_t*, void*, size_t)>("mallctl")) {
+    uint64_t epoch = 1;
+    size_t bytes = 0, size = sizeof bytes;
+    jemalloc("thread.tcache.flush", nullptr, nullptr, nullptr, 0);
+    jemalloc("epoch", nullptr, nullptr, &epoch, sizeof epoch);  // refreshes the statistics
+    jemalloc("stats.allocated", &bytes, &size, nullptr, 0);
+    return static_cast<int64_t>(bytes);
+  }
+  const struct mallinfo2 info = mallinfo2();
+  return static_cast<int64_t>(info.uordblks + info.hblkhd);
+}
+
+void require_steady_heap(const char* what, int64_t tolerated_bytes, const std::function<void()>& round) {
+  int64_t growth = 0;
+  for (int i = 0; i < 4; ++i) {
+    step(what);
+    const int64_t before = heap_bytes();
+    round();
+    growth = heap_bytes() - before;
+    if (growth <= tolerated_bytes) return;
+  }
+  fail("memory leaks: the heap grows with each round, last by " + std::to_string(growth) + " bytes");
+}
+
+}  // namespace quorate::check
