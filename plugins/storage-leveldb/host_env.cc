@@ -192,9 +192,13 @@ class HostEnv final : public leveldb::EnvWrapper {
     return LevelStatus::NotSupported("appending to an existing file");
   }
 
+  // Also after an error: LevelDB replaces a database whose CURRENT file seems to be missing by an empty one.
   bool FileExists(const std::string& path) override {
     plugin::FileStat stat;
-    return files_->stat(path.c_str(), &stat).ok();
+    const plugin::Status s = files_->stat(path.c_str(), &stat);
+    if (s.code() == plugin::Code::kNotFound) return false;
+    if (!s.ok()) events_->write_failed(s);
+    return true;
   }
   LevelStatus GetChildren(const std::string& path, std::vector<std::string>* result) override {
     result->clear();

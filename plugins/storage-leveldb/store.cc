@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "quorate/plugin/options.h"
+#include "quorate/plugin/storage_options.h"
 
 namespace quorate::level {
 
@@ -160,16 +160,17 @@ Status check_directory(leveldb::Env* env, const std::string& directory) {
 
 }  // namespace
 
-Status Settings::apply(plugin::View<plugin::Option> options) {
+plugin::OptionTable Settings::table() {
   return plugin::OptionTable()
       .size("memtable", &memtable, 1 << 20, 1 << 30)
       .size("block_cache", &block_cache, 0, uint64_t{1} << 40)
       .size("block_size", &block_size, 1 << 10, 1 << 20)
       .size("file_size", &file_size, 1 << 20, 1 << 30)
       .integer("open_files", &open_files, 74, 50000)
-      .choice("compression", &compression, {"none", "snappy"})
-      .apply(options);
+      .choice("compression", &compression, {"none", "snappy"});
 }
+
+Status Settings::apply(plugin::View<plugin::Option> options) { return table().apply(options); }
 
 // ---- Open and close
 // --------------------------------------------------------------------------------------------
@@ -202,9 +203,11 @@ Status LevelStore::open(const plugin::OpenInfo& info, const Settings& settings, 
   options.max_open_files = static_cast<int>(settings.open_files);
   options.compression = settings.compression == 0 ? leveldb::kNoCompression : leveldb::kSnappyCompression;
   leveldb::DB* db = nullptr;
-  if (leveldb::Status s = leveldb::DB::Open(options, info.directory, &db); !s.ok())
-    return to_plugin(s, "open");
+  const leveldb::Status opened = leveldb::DB::Open(options, info.directory, &db);
   store->database_->db.reset(db);
+  // The cause of what LevelDB says, or an error that it has ignored.
+  if (Status s = store->poison_.get(); !s.ok()) return s;
+  if (!opened.ok()) return to_plugin(opened, "open");
   *out = store.detach();
   return Status();
 }
@@ -363,6 +366,7 @@ void LevelStore::statistics(plugin::StatisticsSink* sink) noexcept {
     const std::string label = "leveldb.library_version",
                       version = std::to_string(leveldb::kMajorVersion * 10000 + leveldb::kMinorVersion * 100);
     sink->statistic({label.data(), label.size()}, {version.data(), version.size()});
+    plugin::report_options("leveldb", Settings(settings_).table(), sink);
     std::vector<std::string> names = {"approximate-memory-usage"};
     for (int level = 0; level < 7; ++level) names.push_back("num-files-at-level" + std::to_string(level));
     for (const std::string& name : names) {

@@ -15,6 +15,7 @@
 
 #include "compactor.h"
 #include "host_env.h"
+#include "quorate/plugin/options.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/storage_support.h"
 
@@ -27,6 +28,7 @@ struct Settings {
   uint64_t file_size = 8 << 20;
   uint64_t open_files = 512;
   uint64_t compression = 0;  // 0: none, 1: snappy
+  plugin::OptionTable table();
   plugin::Status apply(plugin::View<plugin::Option> options);
 };
 
@@ -62,7 +64,7 @@ class LevelStore final : public plugin::Counted<plugin::Store>,
 
  private:
   LevelStore(plugin::StorageEvents* events, const Settings& settings)
-      : events_(events), compactor_(database_.get(), settings), poison_(events) {}
+      : events_(events), settings_(settings), compactor_(database_.get(), settings), poison_(events) {}
   ~LevelStore() override { (void)close(); }
 
   void write_failed(const plugin::Status& s) override { (void)poison_.set(s); }
@@ -75,6 +77,7 @@ class LevelStore final : public plugin::Counted<plugin::Store>,
   plugin::Status background_status();
 
   plugin::StorageEvents* const events_;
+  const Settings settings_;
   const std::shared_ptr<Database> database_ = std::make_shared<Database>();
   Compactor compactor_;
   bool read_only_ = false;

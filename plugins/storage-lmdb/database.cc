@@ -153,14 +153,15 @@ Status allocate_reader_table(plugin::Files* files, const std::string& path, uint
 
 }  // namespace
 
-Status Settings::apply(plugin::View<plugin::Option> options) {
+plugin::OptionTable Settings::table() {
   return plugin::OptionTable()
       .size("map_headroom", &map_headroom, 1 << 20, uint64_t{1} << 44)
       .integer("max_readers", &max_readers, 64, 1 << 20)
       .boolean("read_ahead", &read_ahead)
-      .boolean("verify", &verify)
-      .apply(options);
+      .boolean("verify", &verify);
 }
+
+Status Settings::apply(plugin::View<plugin::Option> options) { return table().apply(options); }
 
 Database::~Database() {
   if (env_ != nullptr) mdb_env_close(env_);

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "quorate/plugin/options.h"
 #include "quorate/plugin/storage.h"
 
 namespace quorate::lmdb {
@@ -21,6 +22,7 @@ struct Settings {
   bool read_ahead = true;
   bool verify = true;
 
+  plugin::OptionTable table();
   plugin::Status apply(plugin::View<plugin::Option> options);
 };
 

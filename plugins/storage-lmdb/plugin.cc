@@ -3,6 +3,7 @@
 #include <shared_mutex>
 
 #include "database.h"
+#include "quorate/plugin/storage_options.h"
 #include "quorate/plugin/storage_support.h"
 #include "verified_file.h"
 
@@ -210,6 +211,7 @@ class LmdbStore final : public plugin::Counted<plugin::Store> {
       int major = 0, minor = 0, patch = 0;
       mdb_version(&major, &minor, &patch);
       report("lmdb.library_version", major * 10000 + minor * 100 + patch);
+      plugin::report_options("lmdb", Settings(settings_).table(), sink);
       report("lmdb.file_bytes", usage.file_bytes);
       report("lmdb.tree_bytes", usage.tree_bytes);
       report("lmdb.entries", usage.entries);

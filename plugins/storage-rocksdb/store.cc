@@ -12,7 +12,7 @@
 #include "block_policy.h"
 #include "host_files.h"
 #include "memtable.h"
-#include "quorate/plugin/options.h"
+#include "quorate/plugin/storage_options.h"
 
 namespace quorate::rocks {
 
@@ -151,6 +151,10 @@ Status check_compression(const Settings& settings) {
 
 // Of a directory that has a CURRENT file: it names the manifest, which names the tables.
 Status opened(const rocksdb::Status& s) {
+  // RocksDB concludes that when a file opens at the second attempt. The host's Files never refuse direct I/O.
+  if (s.IsInvalidArgument() && s.ToString().find("Direct I/O is not supported") != std::string::npos)
+    return Status(Code::kRetryable,
+                  "rocksdb: open: the file CURRENT could not be opened at the first attempt");
   if (!s.IsPathNotFound()) return to_plugin(s, "open");
   return Status(Code::kCorruption,
                 "rocksdb: open: a file is missing, or the one that names it is damaged: " + s.ToString());
@@ -223,19 +227,21 @@ bool has_unflushed_memtables(const Database& database) {
 
 }  // namespace
 
+plugin::OptionTable Settings::table() {
+  return plugin::OptionTable()
+      .size("memtable", &memtable, 1 << 20, 1 << 30)
+      .size("block_cache", &block_cache, 0, uint64_t{1} << 40)
+      .size("block_size", &block_size, 1 << 10, 1 << 20)
+      .size("file_size", &file_size, 1 << 20, 1 << 30)
+      .size("min_blob_size", &min_blob_size, 0, 1 << 30)
+      .boolean("direct_writes", &direct_writes)
+      .integer("open_files", &open_files, 16, 1 << 20)
+      .choice("compression", &compression,
+              {kCompressionWords[0], kCompressionWords[1], kCompressionWords[2], kCompressionWords[3]});
+}
+
 Status Settings::apply(plugin::View<plugin::Option> options) {
-  Status s =
-      plugin::OptionTable()
-          .size("memtable", &memtable, 1 << 20, 1 << 30)
-          .size("block_cache", &block_cache, 0, uint64_t{1} << 40)
-          .size("block_size", &block_size, 1 << 10, 1 << 20)
-          .size("file_size", &file_size, 1 << 20, 1 << 30)
-          .size("min_blob_size", &min_blob_size, 0, 1 << 30)
-          .boolean("direct_writes", &direct_writes)
-          .integer("open_files", &open_files, 16, 1 << 20)
-          .choice("compression", &compression,
-                  {kCompressionWords[0], kCompressionWords[1], kCompressionWords[2], kCompressionWords[3]})
-          .apply(options);
+  Status s = table().apply(options);
   return s.ok() ? check_compression(*this) : s;
 }
 
@@ -521,6 +527,7 @@ void RocksStore::statistics(plugin::StatisticsSink* sink) noexcept {
     const std::string label = "rocksdb.library_version",
                       version = std::to_string(ROCKSDB_MAJOR * 10000 + ROCKSDB_MINOR * 100 + ROCKSDB_PATCH);
     sink->statistic({label.data(), label.size()}, {version.data(), version.size()});
+    plugin::report_options("rocksdb", Settings(settings_).table(), sink);
     const std::string listings_label = "rocksdb.table_listings",
                       listings = std::to_string(database_->level0.listings());
     sink->statistic({listings_label.data(), listings_label.size()}, {listings.data(), listings.size()});

@@ -15,6 +15,7 @@
 
 #include "compactor.h"
 #include "level0_tables.h"
+#include "quorate/plugin/options.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/storage_load.h"
 #include "quorate/plugin/storage_support.h"
@@ -31,6 +32,7 @@ struct Settings {
   uint64_t file_size = 16 << 20;
   uint64_t min_blob_size = 0;  // 0: all values stay in the tables
   bool direct_writes = true;
+  plugin::OptionTable table();
   plugin::Status apply(plugin::View<plugin::Option> options);
   // The size of the first level and of one compaction's input, which bounds the space that it needs.
   uint64_t compaction_bytes() const { return 4 * memtable; }

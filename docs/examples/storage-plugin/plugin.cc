@@ -109,9 +109,10 @@ class Directory {
     const std::string temporary = path("new");
     const std::string target = path(std::to_string(last_ + 1) + (is_full ? ".full" : ".diff"));
     Ref<plugin::File> file;
-    (void)files_->remove(temporary.c_str());
-    Status s = files_->open(temporary.c_str(),
-                            plugin::kOpenWrite | plugin::kOpenCreate | plugin::kOpenExclusive, file.out());
+    Status s = files_->remove(temporary.c_str());
+    if (s.ok() || s.code() == Code::kNotFound)
+      s = files_->open(temporary.c_str(), plugin::kOpenWrite | plugin::kOpenCreate | plugin::kOpenExclusive,
+                       file.out());
     if (s.ok()) s = file->append(bytes(changes));
     if (s.ok()) s = file->sync();
     if (s.ok()) s = files_->rename(temporary.c_str(), target.c_str());

@@ -109,6 +109,22 @@ class OptionTable {
     return Status();
   }
 
+  // "NAME=VALUE" for each number, boolean and choice. Texts are left out, because they may be secrets.
+  std::vector<std::string> values() const {
+    std::vector<std::string> list;
+    for (const Entry& e : entries_) {
+      if (e.type >= kText) continue;
+      std::string& text = list.emplace_back(std::string(e.name) + "=");
+      if (e.type == kBoolean) {
+        text += *static_cast<const bool*>(e.into) ? "true" : "false";
+      } else {
+        const uint64_t number = *static_cast<const uint64_t*>(e.into);
+        text += e.type == kChoice ? e.words.at(number) : std::to_string(number);
+      }
+    }
+    return list;
+  }
+
   // Edits between two words (Levenshtein).
   static size_t distance(std::string_view a, std::string_view b) {
     if (a.size() > 128) return a.size();
