@@ -17,6 +17,7 @@
 #include <chrono>
 #include <csetjmp>
 #include <csignal>
+#include <cstdlib>
 #include <span>
 
 #include "host/log/log.h"
@@ -188,12 +189,9 @@ class Line {
   size_t size_ = 0;
 };
 
-void describe(const Signal& signal, const siginfo_t& info, std::span<const uintptr_t> frames, Line* line) {
-  const bool is_from_outside = info.si_code <= 0 && info.si_pid != getpid();
-  const std::string_view plugin = is_from_outside ? "" : plugin_of(frames);
-  const char* message = is_from_outside  ? "another process sent a fatal signal"
-                        : plugin.empty() ? "the member crashed"
-                                         : "a plugin crashed";
+// `plugin` and `signal` may be empty.
+void describe(std::string_view message, std::string_view plugin, std::string_view signal,
+              std::span<const uintptr_t> frames, Line* line) {
   if (log_options->format == LogFormat::kConsole) {
     line->timestamp().add("\tfatal\thost/crash\t").add(message).add("\t{");
   } else {
@@ -203,7 +201,8 @@ void describe(const Signal& signal, const siginfo_t& info, std::span<const uintp
   if (!plugin.empty()) line->add(R"("plugin":")").name(plugin).add("\",");
   char thread[16] = {};
   prctl(PR_GET_NAME, thread);
-  line->add(R"("signal":")").add(signal.name).add(R"(","thread":")").name(thread).add(R"(","stack":")");
+  if (!signal.empty()) line->add(R"("signal":")").add(signal).add("\",");
+  line->add(R"("thread":")").name(thread).add(R"(","stack":")");
   for (const uintptr_t& frame : frames) {
     if (&frame != frames.data()) line->add(" ");
     const Module* module = module_at(frame);
@@ -211,6 +210,37 @@ void describe(const Signal& signal, const siginfo_t& info, std::span<const uintp
     line->add("0x").number(frame - (module != nullptr ? module->base : 0), 1, 16);
   }
   line->add("\"}\n");
+}
+
+void write_to_log(const Line& line) {
+  line.write_to(STDERR_FILENO);
+  for (const std::string& output : log_options->outputs) {
+    if (output == "stdout")
+      line.write_to(STDOUT_FILENO);
+    else if (output != "default" && output != "stderr")
+      line.write_to(open(output.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC));
+  }
+}
+
+// Runs within exit(). A plugin's exit(0) would look like a regular stop, so nothing would restart the member.
+void report_exit_by_plugin() {
+  std::array<void*, kMaxFrames> unwound{};
+  std::array<uintptr_t, kMaxFrames> addresses{};
+  const int count = backtrace(unwound.data(), kMaxFrames);
+  std::ranges::transform(unwound, addresses.begin(), [](void* p) { return reinterpret_cast<uintptr_t>(p); });
+  const auto is_own = [](uintptr_t frame) {
+    const Module* module = module_at(frame);
+    return module != nullptr && module->kind == Module::kExecutable;
+  };
+  const auto end = addresses.begin() + count;
+  const std::span<const uintptr_t> frames(
+      std::find_if_not(std::find_if(addresses.begin(), end, is_own), end, is_own), end);
+  const std::string_view plugin = plugin_of(frames);
+  if (plugin.empty()) return;
+  Line line;
+  describe("a plugin called exit()", plugin, "", frames, &line);
+  write_to_log(line);
+  _exit(1);
 }
 
 void on_signal(int number, siginfo_t* info, void* context) {
@@ -230,15 +260,14 @@ void on_signal(int number, siginfo_t* info, void* context) {
   for (const Signal& signal : signals) sigaddset(&blocked, signal.number);
   pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
 
+  const bool is_from_outside = info->si_code <= 0 && info->si_pid != getpid();
+  const std::string_view plugin = is_from_outside ? "" : plugin_of(frames);
+  const char* message = is_from_outside  ? "another process sent a fatal signal"
+                        : plugin.empty() ? "the member crashed"
+                                         : "a plugin crashed";
   static Line line;
-  describe(*std::ranges::find(signals, number, &Signal::number), *info, frames, &line);
-  line.write_to(STDERR_FILENO);
-  for (const std::string& output : log_options->outputs) {
-    if (output == "stdout")
-      line.write_to(STDOUT_FILENO);
-    else if (output != "default" && output != "stderr")
-      line.write_to(open(output.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC));
-  }
+  describe(message, plugin, std::ranges::find(signals, number, &Signal::number)->name, frames, &line);
+  write_to_log(line);
   alarm(0);
   for (const Signal& signal : signals) sigaction(signal.number, &signal.previous, nullptr);
   if (is_init && info->si_code <= 0) {
@@ -283,7 +312,10 @@ void report_crashes(const LogOptions& log) {
 }
 
 void add_plugin_to_crash_reports(const std::string& name, const void* address) {
-  if (modules.load() != nullptr) add_new_modules(name, address);
+  if (modules.load() == nullptr) return;
+  add_new_modules(name, address);
+  std::atexit(
+      report_exit_by_plugin);  // each time, so that it runs before the destructors of the plugin's statics
 }
 
 void use_signal_stack() {

@@ -119,6 +119,22 @@ TEST(PluginCrash, IsLoggedWithThePluginTheSignalAndAStack) {
   }
 }
 
+TEST(PluginCrash, ACallOfExitIsLoggedAndIsNoRegularStop) {
+  Member member;
+  member.add_directory_plugin();
+  member.start_with_users();
+  member.server.process().signal(SIGTERM);
+  EXPECT_EQ(member.server.process().wait(Millis(30'000)), 0);
+  EXPECT_FALSE(has(member.server.log(), "exit()"));
+
+  Member other;
+  other.add_directory_plugin();
+  other.start_with_users();
+  other.login("exit", "directory-secret");
+  EXPECT_EQ(other.server.process().wait(Millis(30'000)), 1);
+  EXPECT_PRED2(has, other.server.log(), R"x("a plugin called exit()","plugin":"auth-directory")x");
+}
+
 TEST(PluginCrash, ASignalFromOutsideNamesNoPlugin) {
   Member member({"--log-format=console"});
   member.start();
