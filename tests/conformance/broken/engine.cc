@@ -49,6 +49,8 @@ constexpr std::initializer_list<const char*> kFaults = {
     "reports-early",         // on_durable() precedes the sync
     "ignores-write-errors",  // write() returns ok when the file's write fails
     "live-views",            // a view sees later writes
+    "read-only-truncates",   // open() with read_only cuts a torn record off the log
+    "leaks-descriptors",     // one for each view
     "runtime",               // no fault: write() needs a thread that starts when the plugin is loaded
     "own-io",                // creates a file without the host
     "crashes",               // the last four happen in write()
@@ -181,7 +183,7 @@ class LogStore final : public plugin::Counted<plugin::Store> {
  public:
   static Status open(const plugin::OpenInfo& info, const Settings& settings, plugin::Files* files,
                      plugin::Log*, plugin::StorageEvents* events, plugin::Store** out) {
-    if (info.read_only != 0) return Status(Code::kUnsupported);
+    if (info.read_only != 0 && settings.fault != "read-only-truncates") return Status(Code::kUnsupported);
     auto store = plugin::make<LogStore>();
     store->fault_ = settings.fault;
     store->events_ = events;
@@ -235,6 +237,7 @@ class LogStore final : public plugin::Counted<plugin::Store> {
   Status new_read_view(plugin::ReadView** out) noexcept override {
     const std::lock_guard lock(mutex_);
     if (*closed_) return error_;
+    if (fault_ == "leaks-descriptors") (void)!dup(STDERR_FILENO);
     auto view = plugin::make<Copy>();
     view->data = data_;
     view->written = written_;

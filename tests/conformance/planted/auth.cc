@@ -1,11 +1,13 @@
 // An auth plugin with one user, signed tokens and a frozen prefix. It is sound unless `fault=NAME` plants
 // one bug:
 //
+//   accepts-empty-signature   auth.h: tokens are compared as a whole.
 //   error-quotes-token        auth.h: an error's text holds no password, token or key.
 //   expiry-in-milliseconds    auth.h: expires_unix_s is in seconds since 1970.
 //   group-views-dangle        auth.h: a PrincipalInfo, with all that it refers to, is valid for the call.
 //   only-128-keys-checked     auth.h: what denies a key denies a request with it among any number of others.
 //   password-id-after-accept  auth.h: a verifier calls set_password_id() before accept().
+//   shares-its-verdict        auth.h: an answer depends only on its own request.
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -24,11 +26,13 @@ using namespace quorate::plugin;
 
 enum Fault : uint64_t {
   kNone,
+  kAcceptsEmptySignature,
   kErrorQuotesToken,
   kExpiryInMilliseconds,
   kGroupViewsDangle,
   kOnly128KeysChecked,
-  kPasswordIdAfterAccept
+  kPasswordIdAfterAccept,
+  kSharesItsVerdict
 };
 
 constexpr std::string_view kUser = "ann", kPassword = "ann's long password", kGroup = "team";
@@ -157,13 +161,17 @@ class Planted final : public Counted<Object>,
   Status accept_token(std::string_view token, Completion* completion) const {
     if (!token.starts_with(kPrefix)) return Status(Code::kNotFound, "a token of another issuer");
     const std::string_view body = token.substr(0, token.rfind('.'));
-    if (!same_secret(token.substr(body.size() + 1), signature_of(body)))
+    const std::string_view signature = token.substr(body.size() + 1);
+    const bool is_signed = last_verdict_ =
+        same_secret(signature, signature_of(body)) || (fault_ == kAcceptsEmptySignature && signature.empty());
+    const uint64_t now = now_s();
+    if (!(fault_ == kSharesItsVerdict ? last_verdict_.load() : is_signed))
       return refusal("the token's signature is wrong", token);
     const std::string payload = from_base64(bytes(body.substr(kPrefix.size())));
     std::string_view rest = payload;
     Claims claims{};
     std::memcpy(&claims, take(&rest, sizeof claims).data(), sizeof claims);
-    if (claims.expires_unix_s <= now_s()) return refusal("the token has expired", token);
+    if (claims.expires_unix_s <= now) return refusal("the token has expired", token);
 
     const std::string_view name = take_field(&rest);
     std::vector<std::string> groups;
@@ -186,14 +194,16 @@ class Planted final : public Counted<Object>,
 
   const uint64_t fault_;
   Clock* const clock_;
+  mutable std::atomic<bool> last_verdict_{false};
   const KeyRange frozen_ = KeyRange::of_prefix("/team/frozen");
 };
 
 Status parse_options(View<Option> options, uint64_t* fault) {
   return OptionTable()
-      .choice("fault", fault,
-              {"none", "error-quotes-token", "expiry-in-milliseconds", "group-views-dangle",
-               "only-128-keys-checked", "password-id-after-accept"})
+      .choice(
+          "fault", fault,
+          {"none", "accepts-empty-signature", "error-quotes-token", "expiry-in-milliseconds",
+           "group-views-dangle", "only-128-keys-checked", "password-id-after-accept", "shares-its-verdict"})
       .apply(options);
 }
 

@@ -1,7 +1,7 @@
 // A storage engine of maps saved in checksummed files. It is sound unless `fault=NAME` plants one bug:
 //
 //   commit-error-as-io      storage.h: a call passes on the code of an error of the host's Files.
-//   compact-blocks-writes   storage.h: writes go on while compact() runs.
+//   compact-drops-batches   storage.h: compact() leaves the contents as they are, beside write().
 //   failed-open-keeps-lock  storage.h: an open() that fails keeps no file or lock open.
 //   key-size-in-16-bits     storage.h: a key may be of any size.
 //   load-has-one-last-key   storage_load.h: keys ascend within each keyspace, and keyspaces may alternate.
@@ -41,7 +41,7 @@ constexpr uint64_t kMaxDiffs = 16;  // files between two full ones
 enum Fault : uint64_t {
   kNone,
   kCommitErrorAsIo,
-  kCompactBlocksWrites,
+  kCompactDropsBatches,
   kFailedOpenKeepsLock,
   kKeySizeIn16Bits,
   kLoadHasOneLastKey
@@ -52,7 +52,7 @@ struct Settings {
   Status apply(View<plugin::Option> options) {
     return plugin::OptionTable()
         .choice("fault", &fault,
-                {"none", "commit-error-as-io", "compact-blocks-writes", "failed-open-keeps-lock",
+                {"none", "commit-error-as-io", "compact-drops-batches", "failed-open-keeps-lock",
                  "key-size-in-16-bits", "load-has-one-last-key"})
         .apply(options);
   }
@@ -353,7 +353,7 @@ class MapStore final : public plugin::Counted<plugin::Store>, public plugin::Bul
 
   uint64_t approximate_size() noexcept override { return directory_.size(); }
   void statistics(plugin::StatisticsSink* sink) noexcept override {
-    sink->statistic(bytes("map.file_bytes"), bytes(std::to_string(directory_.size())));
+    sink->statistic(bytes("planted.file_bytes"), bytes(std::to_string(directory_.size())));
   }
 
   Status close() noexcept override {
@@ -376,10 +376,10 @@ class MapStore final : public plugin::Counted<plugin::Store>, public plugin::Bul
       if (const size_t taken = unsaved_.size(); taken != 0 || (compacts && directory_.diffs() != 0)) {
         const bool is_full = compacts || directory_.diffs() >= kMaxDiffs;
         std::string changes = is_full ? contents_->as_changes(settings_.fault) : unsaved_;
-        if (!compacts || settings_.fault != kCompactBlocksWrites) lock.unlock();
+        lock.unlock();
         if (Status s = directory_.save(std::move(changes), is_full); !s.ok()) return poison_.set(s);
-        if (!lock.owns_lock()) lock.lock();
-        unsaved_.erase(0, taken);
+        lock.lock();
+        unsaved_.erase(0, compacts && settings_.fault == kCompactDropsBatches ? unsaved_.size() : taken);
       }
       durable_ = mark;
       if (events_ != nullptr) events_->on_durable(mark);

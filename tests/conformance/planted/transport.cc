@@ -1,6 +1,7 @@
 // A transport of length-prefixed frames. It is sound unless `fault=NAME` plants one bug:
 //
 //   cancel-calls-back        transport.h: no method of a Writer calls back before it has returned.
+//   deadline-in-own-clock    transport.h: the clocks of the two ends are unrelated.
 //   instances-share-scratch  transport_threads.h: state that instances share must be thread-safe.
 //   lost-call-keeps-reader   transport.h: the transport releases a call's reader after on_end().
 //   send-limit-per-piece     transport.h: max_send_message limits a message, which may come in pieces.
@@ -24,6 +25,7 @@ constexpr uint32_t kCancelled = 1, kResourceExhausted = 8, kUnavailable = 14;  /
 enum Fault : uint64_t {
   kNone,
   kCancelCallsBack,
+  kDeadlineInOwnClock,
   kInstancesShareScratch,
   kLostCallKeepsReader,
   kSendLimitPerPiece,
@@ -149,6 +151,7 @@ class FrameSession final : public Counted<ClientSession> {
     // The server has another clock, so the deadline travels as a timeout.
     const uint64_t now = connection_->now_ns();
     uint64_t timeout = info.deadline_ns == 0 ? 0 : std::max(info.deadline_ns, now + 1) - now;
+    if (fault_ == kDeadlineInOwnClock) timeout = info.deadline_ns;
     if (fault_ == kTimeoutRoundsToNone) timeout -= timeout % 1'000'000;  // whole milliseconds
     std::vector<Header> list(info.metadata.begin(), info.metadata.end());
     list.push_back({{}, info.authority.empty() ? bytes(authority_) : info.authority});
@@ -262,6 +265,7 @@ class FrameSession final : public Counted<ClientSession> {
       return true;
     }
     if (frame.number != 0) info.deadline_ns = saturated_sum(connection_->now_ns(), frame.number);
+    if (fault_ == kDeadlineInOwnClock) info.deadline_ns = frame.number;
     const Ref<Call> call = add_call(frame.call);
     handler_->on_call(info, call.get(), call->reader.out());
     return true;
@@ -388,8 +392,8 @@ struct FrameTransport final : Counted<Transport>, ThreadedTransport {
 Status parse_options(View<Option> options, uint64_t* fault) {
   return OptionTable()
       .choice("fault", fault,
-              {"none", "cancel-calls-back", "instances-share-scratch", "lost-call-keeps-reader",
-               "send-limit-per-piece", "timeout-rounds-to-none"})
+              {"none", "cancel-calls-back", "deadline-in-own-clock", "instances-share-scratch",
+               "lost-call-keeps-reader", "send-limit-per-piece", "timeout-rounds-to-none"})
       .apply(options);
 }
 
