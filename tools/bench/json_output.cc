@@ -58,6 +58,9 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
   json["finished_rounds"] = comparison.rounds_text();
   json["members"] = comparison.members;
   json["warnings"] = comparison.warnings;
+  json["data_profile"] = Json::array();
+  for (const Figure& figure : comparison.user_data.profile)
+    json["data_profile"].push_back({{"id", figure.id}, {"label", figure.label}, {"value", figure.value}});
   for (const Server& server : comparison.servers) {
     Json& entry = json["servers"].emplace_back();
     entry["name"] = server.name;
@@ -65,6 +68,7 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
     entry["version"] = server.version;
     entry["flags"] = server.flags;
     entry["plugins_toml"] = server.plugins;
+    entry["engine_options"] = comparison.options_of(json["servers"].size() - 1);
   }
   for (size_t i = 0; i < comparison.workloads.size(); ++i) {
     Json figures = Json::array(), runs = Json::array();
@@ -74,6 +78,7 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
       figure["label"] = row.label;
       figure["values"] = spreads_json(row.values);
       figure["ratios"] = spreads_json(row.ratios);
+      figure["comparable"] = row.is_comparable;
     }
     for (const Sample& sample : comparison.samples) {
       if (sample.workload != i) continue;

@@ -25,6 +25,7 @@ enum class Method {
   kStatus,
   kHashKv,
   kSnapshot,
+  kDefragment,
   kMemberList,
   kMemberAdd,
   kMemberPromote,

@@ -30,6 +30,7 @@ constexpr std::array<std::string_view, kMethodCount> kPaths = {
     "/etcdserverpb.Maintenance/Status",
     "/etcdserverpb.Maintenance/HashKV",
     "/etcdserverpb.Maintenance/Snapshot",
+    "/etcdserverpb.Maintenance/Defragment",
     "/etcdserverpb.Cluster/MemberList",
     "/etcdserverpb.Cluster/MemberAdd",
     "/etcdserverpb.Cluster/MemberPromote",

@@ -84,6 +84,7 @@ const std::array<Route, kMethodCount> kRoutes = {{
     {"maintenance/status", &kEmpty, &kStatusResponse},
     {"maintenance/hashkv", &kRevision, &kHashResponse},
     {"", &kEmpty, &kEmpty},
+    {"", &kEmpty, &kEmpty},
     {"cluster/member/list", &kEmpty, &kMembersResponse},
     {"", &kEmpty, &kEmpty},
     {"", &kEmpty, &kEmpty},

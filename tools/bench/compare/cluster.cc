@@ -2,10 +2,13 @@
 
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -296,6 +299,27 @@ void Cluster::drop_page_cache() const {
   }
 }
 
+void Cluster::page_out() const {
+  (void)device_written_bytes();  // syncs, because dirty pages stay
+  for (const Member& member : members_) {
+    const pid_t pid = member.process->pid();
+    const auto process = static_cast<int>(syscall(SYS_pidfd_open, pid, 0));
+    for (const std::string& line : split(read_file(format("/proc/%d/maps", pid)), '\n')) {
+      if (line.find(fs::path(directory_.path()).filename()) == std::string::npos) continue;
+      char* rest = nullptr;
+      uint64_t begin = std::strtoull(line.c_str(), &rest, 16);
+      const uint64_t end = std::strtoull(rest + 1, nullptr, 16);
+      for (constexpr uint64_t kStep = 1 << 30; begin < end; begin += kStep) {  // a call takes under 2 GiB
+        // NOLINTNEXTLINE(performance-no-int-to-ptr): an address of the other process
+        const iovec range{reinterpret_cast<void*>(begin), std::min(end - begin, kStep)};
+        if (syscall(SYS_process_madvise, process, &range, 1, MADV_PAGEOUT, 0) < 0) break;
+      }
+    }
+    close(process);
+  }
+  drop_page_cache();
+}
+
 void Cluster::settle(uint64_t timeout_ns) {
   constexpr uint64_t kStep = 200 * kMillisecond;
   for (const uint64_t deadline = now_ns() + timeout_ns; now_ns() < deadline;) {
@@ -356,6 +380,12 @@ std::vector<uint64_t> Cluster::loop_cpu_ns() const {
 uint64_t Cluster::read_bytes() const {
   uint64_t sum = 0;
   for (const Member& member : members_) sum += proc_number(member.process->pid(), "io", "rchar");
+  return sum;
+}
+
+uint64_t Cluster::device_read_bytes() const {
+  uint64_t sum = 0;
+  for (const Member& member : members_) sum += proc_number(member.process->pid(), "io", "read_bytes");
   return sum;
 }
 

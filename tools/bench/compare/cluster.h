@@ -55,7 +55,8 @@ std::string restore_tool_of(const std::string& etcd, const std::string& scratch)
 struct Server {
   std::string name, binary, version;
   std::vector<std::string> flags;
-  std::string plugins;  // the text of plugins.toml; empty for etcd
+  std::string plugins;   // the text of plugins.toml; empty for etcd
+  std::string snapshot;  // of --from-snapshot: the copy that this server restores
 };
 
 class Cluster {
@@ -88,12 +89,14 @@ class Cluster {
   uint64_t highest_memory_bytes(const char* field) const;  // of /proc/PID/status
   void reset_peak_memory() const;                          // VmHWM
   void drop_page_cache() const;                            // of the members' files, as far as it is clean
-  bool maps_data() const;                                  // then read_bytes() misses the engine's reads
+  void page_out() const;   // the same, also for what they have mapped, as far as the kernel permits
+  bool maps_data() const;  // then read_bytes() misses the engine's reads
 
   // Sums over all members.
   uint64_t cpu_ns() const;
   uint64_t memory_bytes(const char* field) const;  // of /proc/PID/status
   uint64_t read_bytes() const;  // by system calls since their start, from the page cache too
+  uint64_t device_read_bytes() const;
   uint64_t written_bytes() const;
   uint64_t disk_bytes(bool with_wal = true) const;
   // What the block device under the data has written for anybody, after a sync. Empty if there is none.

@@ -1,18 +1,14 @@
 #include "compare/compare.h"
 
-#include <linux/magic.h>
-#include <sched.h>
-#include <sys/stat.h>
-#include <sys/sysmacros.h>
-#include <sys/utsname.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <filesystem>
 
 #include "client/proto.h"
+#include "compare/backup.h"
 #include "compare/engine_figures.h"
 #include "compare/large_store.h"
+#include "compare/machine.h"
 #include "compare/servers.h"
 #include "json_output.h"
 #include "load.h"
@@ -65,6 +61,8 @@ const std::vector<NamedWorkload>& named_workloads() {
        "--warmup=1s --duration=12s"},
       {"get", "Point reads of 100,000 keys from 100 clients", get("100000")},
       {"get-tls", "Point reads of 100,000 keys from 100 clients over TLS", get("100000") + " --tls"},
+      {"get-cold", "10,000 point reads of 1 million keys, with empty caches",
+       "get --keys=1000000 --val-size=1000 --prefix= --conns=4 --clients=8 --total=10000 --no-cache --cold"},
       {"get-1m", "Point reads of 1 million keys from 100 clients", get("1000000")},
       {"get-10m", "Point reads of 10 million keys from 100 clients", get("10000000")},
       {"list-4k", "Pages of 500 values of 4 KiB, from 600 MB",
@@ -114,11 +112,15 @@ const std::vector<NamedWorkload>& named_workloads() {
       {"snapshot-replay", "The snapshot's history in a loop, with a watch and compactions",
        "snapshot-replay --conns=4 --clients=32 --compact-interval=2s --compact-index-delta=2000 --warmup=1s "
        "--duration=6s"},
+      {"snapshot-space", "The same history five times over on each server, to compare disk space",
+       "snapshot-replay --conns=4 --clients=32 --passes=5"},
       {"snapshot-get", "Reads of random keys of the snapshot", "snapshot-get --conns=4 --clients=32"},
       {"snapshot-list", "Pages of up to 500 keys, from a random one to the end of its directory",
        "snapshot-list --conns=4 --clients=4"},
       {"snapshot-get-uncached", "Reads without Quorate's record cache",
        "snapshot-get --conns=4 --clients=32 --no-cache"},
+      {"snapshot-get-cold", "1,000 reads with empty caches, the page cache included",
+       "snapshot-get --conns=4 --clients=8 --total=1000 --no-cache --cold"},
       {"snapshot-list-uncached", "Pages without Quorate's record cache",
        "snapshot-list --conns=4 --clients=4 --no-cache"},
       {kLargeStore,
@@ -164,12 +166,19 @@ struct Plan {
         is_large_store(workload.name == kLargeStore && arguments.command->name == "put") {
     if (arguments.command->name.starts_with(kSnapshotGroup)) {
       if (!compare.given("from-snapshot")) throw UsageError(workload.name + " needs --from-snapshot");
-      snapshot = data.snapshot;
+      restores = true;
     }
     for (const char* flag : {"keys", "key-space-size", "pods", "nodes", "leases", "total", "put-total",
                              "compact-every", "compact-index-delta", "hot-puts"})
       arguments.scale(flag, compare.real("scale"));
     shape = shape_of(arguments);
+    if (arguments.has("passes") && arguments.given("passes")) {
+      // As Kubernetes does, each compaction goes up to the revision at which the last one was made.
+      shape.total = arguments.number("passes") * data.transactions;
+      shape.compact_every = data.transactions;
+      shape.compact_keep = std::max<uint64_t>(data.transactions, 2000);
+      return;
+    }
     if (!arguments.has("duration") || arguments.given("total") || arguments.given("put-total")) return;
     shape.total = 0;
     if (compare.given("duration") || !arguments.given("duration"))
@@ -191,7 +200,9 @@ struct Plan {
   }
 
   Arguments parse(const NamedWorkload& workload, size_t round) const {
-    Flags flags = {{"tls", Flag::kSwitch, "false", ""}, {"no-cache", Flag::kSwitch, "false", ""}};
+    Flags flags = {{"tls", Flag::kSwitch, "false", ""},
+                   {"no-cache", Flag::kSwitch, "false", ""},
+                   {"cold", Flag::kSwitch, "false", ""}};
     for (const Flag& flag : connection_flags())
       for (const char* name : {"conns", "clients", "protocol", "dial-timeout", "timeout", "seed"})
         if (flag.name == name) flags.push_back(flag);
@@ -206,7 +217,7 @@ struct Plan {
   Arguments arguments;
   bool is_large_store;
   LoadShape shape;
-  std::string snapshot;  // that the cluster starts from; empty: none
+  bool restores = false;  // the cluster starts from the snapshot
 };
 
 // Measures one workload on a new cluster.
@@ -214,6 +225,7 @@ class Trial {
  public:
   Trial(const Plan& plan, const Arguments& compare, const Server& server, const std::string& scratch)
       : plan_(plan),
+        snapshot_(server.snapshot),
         members_(compare.number("members")),
         settle_(compare.duration("settle")),
         restarts_(compare.on("restart") && plan.arguments.command->name != "lease-expiry"),
@@ -222,10 +234,10 @@ class Trial {
         cluster_(plan.configured(server), members_, plan.arguments.on("tls"), scratch) {}
 
   void run(Sample& sample) {
-    if (plan_.snapshot.empty())
-      cluster_.start(kStartTimeout);
-    else
+    if (plan_.restores)
       restore();
+    else
+      cluster_.start(kStartTimeout);
     try {
       if (plan_.is_large_store)
         figures_ = measure_large_store(cluster_, plan_.arguments, plan_.shape, settle_);
@@ -251,7 +263,7 @@ class Trial {
   }
 
   void restore() {
-    add("restore_s", "Restore, s", cluster_.start_from(plan_.snapshot, 6 * kStartTimeout));
+    add("restore_s", "Restore, s", cluster_.start_from(snapshot_, 6 * kStartTimeout));
     cluster_.settle(settle_);
     add("restored_disk_mib", "Restored, disk without the WAL, MiB",
         cluster_.disk_bytes(false) / kMebibyte / members_);
@@ -289,14 +301,15 @@ class Trial {
     const std::optional<uint64_t> device_before = cluster_.device_written_bytes();
     const uint64_t written_before = cluster_.written_bytes(), put_before = workload_->put_bytes;
     const EngineFigures engine(cluster_);
-    const Result result = load();
+    Result result = plan_.arguments.on("cold") ? load_from_device() : load();
     add_load_figures(result);
     engine.add_reads(figures_);
     add("memory_mib", "Memory, MiB", cluster_.memory_bytes("RssAnon") / kMebibyte / members_);
     add("peak_rss_mib", "Peak RSS, MiB", cluster_.memory_bytes("VmHWM") / kMebibyte / members_);
     cluster_.settle(settle_);
     const double written = cluster_.written_bytes() - written_before, disk = cluster_.disk_bytes();
-    if (const uint64_t put = workload_->put_bytes - put_before; put > 0 && written > 0) {
+    const uint64_t put = sample.put_bytes = workload_->put_bytes - put_before;
+    if (put > 0 && written > 0) {
       // The device's count includes other programs. The process's count rounds up to whole cached folios.
       const double device =
           device_before ? cluster_.device_written_bytes().value_or(0) - *device_before : written;
@@ -304,15 +317,17 @@ class Trial {
       add("process_write_amplification", "Write amplification, by process", written / members_ / put);
     }
     add("disk_mib", "Disk, MiB", disk / kMebibyte / members_);
-    engine.add_state(figures_, sample);
+    engine.add_state(sample);
     const uint64_t live = workload_->live_bytes(count_keys());
-    add("live_mib", "Live data, MiB", live / kMebibyte);
+    if (live > 0) add("live_mib", "Live data, MiB", live / kMebibyte);
     if (live > 0) add("space_amplification", "Space amplification", disk / members_ / live);
     if (restarts_) add("restart_s", "Restart, s", restarts_first ? restart_seconds : restart());
-    if (restarts_)
+    // After the restart, because an engine may have held the last seconds of writes in memory.
+    add("engine_disk_mib", "Disk without the WAL, MiB", cluster_.disk_bytes(false) / kMebibyte / members_);
+    if (restarts_ && !cluster_.maps_data())
       add("restart_read_mib", "Read by the restart, MiB", restart_read_bytes_ / kMebibyte / members_);
     sample.timeline = result.timeline;
-    sample.warnings = result.warnings;
+    sample.warnings = std::move(result.warnings);
     try {
       Session session = helper_session();
       measure_compaction(session, figures_);
@@ -324,7 +339,9 @@ class Trial {
 
   Result load() {
     LoadShape shape = plan_.shape;
-    shape.server_cpu = [this] {  // at the start and at the end of the measured time
+    CpuTimes before, after;
+    shape.server_cpu = [&] {  // at the start and at the end of the measured time
+      before = std::exchange(after, CpuTimes::now());
       loop_cpu_before_ = std::exchange(loop_cpu_after_, cluster_.loop_cpu_ns());
       return cluster_.cpu_ns();
     };
@@ -335,6 +352,25 @@ class Trial {
       throw Failure(format("%lu times: %s", count, error.c_str()));
     }
     if (result.latency.count() == 0) throw Failure("no operation was measured; raise --duration");
+    if (const std::string busy = busy_warning(before, after, result.server_cpu + result.client_cpu);
+        !busy.empty()) {
+      fprintf(stderr, "warning: %s\n", busy.c_str());
+      result.warnings.push_back(busy);
+    }
+    return result;
+  }
+
+  Result load_from_device() {
+    cluster_.page_out();
+    const uint64_t before = cluster_.device_read_bytes();
+    Result result = load();
+    const double kib = (cluster_.device_read_bytes() - before) / 1024.0 / result.latency.count();
+    add("device_read_kib", "Read from the device, KiB/op", kib);
+    if (kib < 1)
+      result.warnings.emplace_back(
+          "most reads did not reach the device: the data is too small, or the server maps its files, and "
+          "only root "
+          "can evict those");
     return result;
   }
 
@@ -355,6 +391,7 @@ class Trial {
   }
 
   const Plan& plan_;
+  const std::string snapshot_;
   const size_t members_;
   const uint64_t settle_;
   const bool restarts_, has_event_loop_;
@@ -397,55 +434,6 @@ void add_scaling(const Comparison& comparison, Sample& sample) {
   }
 }
 
-std::string time_text(const char* pattern) {
-  const time_t now = time(nullptr);
-  tm parts{};
-  char text[64];
-  return {text, strftime(text, sizeof text, pattern, gmtime_r(&now, &parts))};
-}
-
-// The type and device of the file system that holds `path`.
-std::string file_system_of(const std::string& path) {
-  struct stat status {};
-  stat(path.c_str(), &status);
-  const std::string device = format("%u:%u", major(status.st_dev), minor(status.st_dev));
-  for (const std::string& line : split(read_file("/proc/self/mountinfo"), '\n')) {
-    const std::vector<std::string> fields = split(line, ' ');
-    const auto dash = std::find(fields.begin(), fields.end(), "-");
-    if (fields.end() - dash > 2 && fields[2] == device)
-      return format("%s on %s", dash[1].c_str(), dash[2].c_str());
-  }
-  return "unknown";
-}
-
-void describe_environment(Comparison& comparison, const std::vector<std::string>& command_line,
-                          const std::string& scratch) {
-  std::string command = "quorate-bench";
-  for (const std::string& word : command_line)
-    command += format(word.find(' ') == std::string::npos ? " %s" : " '%s'", word.c_str());
-  utsname system{};
-  uname(&system);
-  cpu_set_t cpus;
-  CPU_ZERO(&cpus);
-  sched_getaffinity(0, sizeof cpus, &cpus);
-  std::string release = field_of(read_file("/etc/os-release"), "PRETTY_NAME=");
-  std::erase(release, '"');
-  comparison.environment = {{"command", command},
-                            {"quorate_bench", QUORATE_VERSION},
-                            {"started", time_text("%Y-%m-%dT%H:%M:%SZ")},
-                            {"cpu", field_of(read_file("/proc/cpuinfo"), "model name")},
-                            {"cpus", std::to_string(CPU_COUNT(&cpus))},
-                            {"memory", field_of(read_file("/proc/meminfo"), "MemTotal")},
-                            {"system", release},
-                            {"kernel", format("%s %s %s", system.sysname, system.release, system.machine)},
-                            {"file_system", file_system_of(scratch)},
-                            {"load_average", read_file("/proc/loadavg").substr(0, 4)}};
-  struct statfs volume {};
-  if (statfs(scratch.c_str(), &volume) == 0 && (volume.f_type == TMPFS_MAGIC || volume.f_type == RAMFS_MAGIC))
-    comparison.warnings.emplace_back(
-        "the work directory is on a tmpfs, where fsync is free; set --work-dir to a disk");
-}
-
 // Refuses a directory with contents, so that no file is overwritten.
 std::string results_directory(const Arguments& arguments) {
   std::string path =
@@ -472,6 +460,20 @@ void start_each_once(const std::vector<Server>& servers, const std::string& scra
       throw Failure(format("%s does not start: %s", server.name.c_str(), failure.what()));
     }
   }
+}
+
+// etcd restores a snapshot by using it as its database, so it would run on pages that another program has
+// laid out.
+void let_etcd_rewrite_snapshot(Server& etcd, const std::string& copy, const std::string& scratch) try {
+  fprintf(stderr, "letting %s rewrite the snapshot\n", etcd.name.c_str());
+  Cluster cluster(etcd, 1, false, scratch);
+  cluster.start_from(etcd.snapshot, 6 * kStartTimeout);
+  Session session(cluster.target({.timeout = 6 * kStartTimeout}));
+  session.call(Method::kDefragment, "");
+  Backup(copy).run(session);
+  etcd.snapshot = copy;
+} catch (const Failure& failure) {
+  throw Failure(format("%s cannot rewrite the snapshot: %s", etcd.name.c_str(), failure.what()));
 }
 
 // The best rate of the first server in a closed loop.
@@ -543,7 +545,8 @@ Command compare_command() {
         "Names from the list below; watch-replay for replay-*; or all, which omits those"},
        {"from-snapshot", Flag::kText, "",
         "A snapshot of etcd or Quorate; the workloads are then snapshot-* by default"},
-       {"custom", Flag::kRepeated, "", "NAME=COMMAND: a load command with its flags; --tls turns TLS on"},
+       {"custom", Flag::kRepeated, "",
+        "NAME=COMMAND: a load command with its flags; --tls turns TLS on, and --cold empties the page cache"},
        {"rounds", Flag::kPositive, "3", "How often each workload runs on each server"},
        {"duration", Flag::kDuration, "2s", "Measured time of each workload that has no fixed total"},
        {"warmup", Flag::kDuration, "500ms", "Time under load before that"},
@@ -599,6 +602,12 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
   }
   for (const std::string& warning : comparison.warnings) fprintf(stderr, "warning: %s\n", warning.c_str());
   start_each_once(comparison.servers, scratch.path());
+  for (size_t i = 0; i < comparison.servers.size() && arguments.given("from-snapshot"); ++i) {
+    Server& server = comparison.servers[i];
+    server.snapshot = comparison.user_data.snapshot;
+    if (server.plugins.empty())
+      let_etcd_rewrite_snapshot(server, format("%s.%zu", server.snapshot.c_str(), i), scratch.path());
+  }
   create_results_directory(out);
 
   int status = 0;
@@ -615,6 +624,7 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
     if (!sample.error.empty() && status == 0) status = 1;
   }
   comparison.check_data_sizes();
+  comparison.check_equal_work();
   printf("\n%s", comparison.text().c_str());
   write_file(out + "/results.csv", comparison.csv());
   write_file(out + "/manifest.json", manifest_json(comparison));

@@ -70,6 +70,33 @@ void Comparison::check_data_sizes() {
   }
 }
 
+void Comparison::check_equal_work() {
+  for (size_t workload = 0; workload < workloads.size() && servers.size() > 1; ++workload) {
+    uint64_t least = UINT64_MAX, most = 0;
+    for (const Sample& sample : samples) {
+      if (sample.workload != workload || !sample.error.empty()) continue;
+      least = std::min(least, sample.put_bytes);
+      most = std::max(most, sample.put_bytes);
+    }
+    if (most - most / 20 <= least) continue;
+    workloads[workload].has_equal_work = false;
+    workloads[workload].warnings.push_back(format(
+        "the runs put from %s to %s MiB, so disk space has no ratios; for those, use %s",
+        rounded(least / 1048576.0).c_str(), rounded(most / 1048576.0).c_str(),
+        user_data.snapshot.empty() ? "--relative-rate, or a workload with a fixed total" : "snapshot-space"));
+  }
+}
+
+std::string Comparison::options_of(size_t server) const {
+  std::string text;
+  for (const Sample& sample : samples) {
+    if (sample.server != server || !text.empty()) continue;
+    for (const std::string& option : sample.options)
+      text.append(text.empty() ? "" : " ").append(printable(option));
+  }
+  return text;
+}
+
 std::vector<size_t> Comparison::finished_rounds(size_t workload) const {
   std::vector<size_t> counts(servers.size());
   for (const Sample& sample : samples)
@@ -102,6 +129,9 @@ std::vector<Row> Comparison::rows(size_t workload) const {
     }
   }
   for (Row& row : rows) {
+    row.is_comparable =
+        workloads[workload].has_equal_work ||
+        (row.id != "disk_mib" && row.id != "engine_disk_mib" && row.id != "space_amplification");
     const std::map<size_t, double>& baseline = values[row.id][0];
     for (const std::map<size_t, double>& by_round : values[row.id]) {
       std::vector<double> own, ratios;
@@ -112,7 +142,7 @@ std::vector<Row> Comparison::rows(size_t workload) const {
           ratios.push_back(value / base->second);
       }
       row.values.push_back(spread_of(own));
-      row.ratios.push_back(spread_of(ratios));
+      row.ratios.push_back(row.is_comparable ? spread_of(ratios) : std::nullopt);
     }
   }
   return rows;
@@ -124,8 +154,16 @@ std::string Comparison::text() const {
   std::map<size_t, std::string> engines;
   for (const Sample& sample : samples)
     if (!sample.engine.empty()) engines[sample.server] = printable(sample.engine);
-  for (const auto& [server, engine] : engines)
+  for (const auto& [server, engine] : engines) {
     out += format("%s: %s\n", servers[server].name.c_str(), engine.c_str());
+    if (const std::string options = options_of(server); !options.empty())
+      out += format("  %s\n", options.c_str());
+  }
+  if (!user_data.profile.empty()) {
+    std::vector<std::vector<std::string>> table;
+    for (const Figure& figure : user_data.profile) table.push_back({figure.label, rounded(figure.value)});
+    out += "\nThe snapshot\n" + aligned(table);
+  }
   for (size_t workload = 0; workload < workloads.size(); ++workload) {
     std::vector<std::vector<std::string>> table = {{""}};
     for (size_t server = 0; server < servers.size(); ++server) {

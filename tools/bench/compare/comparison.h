@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +17,7 @@ struct NamedWorkload {
   std::string name, description;
   std::string command;  // a load command with its flags, separated by spaces
   std::vector<std::string> warnings;
+  bool has_equal_work = true;  // false: the servers were given different amounts of data
 };
 
 // One workload on one server in one round.
@@ -27,6 +29,8 @@ struct Sample {
   std::string error;                         // if not empty, there are no figures
   std::string engine;                        // its name and versions; empty for etcd
   std::map<std::string, double> statistics;  // the engine's own, on the first member
+  std::set<std::string> options;             // that the engine reports, as NAME=VALUE
+  uint64_t put_bytes = 0;                    // of keys and values, after the preload
 };
 
 struct Spread {
@@ -38,6 +42,7 @@ struct Row {
   std::string id, label;
   std::vector<std::optional<Spread>> values;
   std::vector<std::optional<Spread>> ratios;  // to the first server, taken within each round
+  bool is_comparable = true;                  // false: it has no ratios
 };
 
 struct Comparison {
@@ -47,11 +52,16 @@ struct Comparison {
   std::vector<NamedWorkload> workloads;
   size_t rounds = 0, members = 0;
   std::vector<Sample> samples;
-  UserData user_data;  // of --from-snapshot; never in the results
+  UserData user_data;  // of --from-snapshot; only its profile is in the results
 
   // After the last run: warns of workloads with too little data to judge disk use, and removes the space
   // amplification from all runs of a workload if one of them has next to no data.
   void check_data_sizes();
+  // Likewise: takes the ratios from the figures of disk space where a faster server has written more.
+  void check_equal_work();
+
+  // The options that a server's engine has reported, separated by spaces.
+  std::string options_of(size_t server) const;
 
   std::vector<size_t> finished_rounds(size_t workload) const;  // by server
   std::string rounds_text() const;                             // "3", or "1 to 2 of 3" if runs are missing

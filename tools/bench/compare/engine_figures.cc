@@ -89,16 +89,20 @@ void EngineFigures::add_reads(std::vector<Figure>& figures) const {
     figures.push_back({"read_amplification", "Bytes read per byte returned", read / returned});
 }
 
-void EngineFigures::add_state(std::vector<Figure>& figures, Sample& sample) const {
-  figures.push_back({"engine_disk_mib", "Disk without the WAL, MiB",
-                     cluster_.disk_bytes(false) / 1048576.0 / cluster_.size()});
+void EngineFigures::add_state(Sample& sample) const {
   scrape(cluster_);  // a page has the statistics that the one before it asked for
   sleep_ns(50 * kMillisecond);
   const std::string metrics = scrape(cluster_);
   for (const std::string& line : lines_of(metrics, "quorate_plugin_info{plugin=\"storage-"))
     sample.engine = label_of(line, "plugin") + " " + label_of(line, "version");
-  for (const std::string& line : lines_of(metrics, "quorate_engine_statistic{"))
-    sample.statistics.emplace(label_of(line, "name"), value_of(line));
+  for (const std::string& line : lines_of(metrics, "quorate_engine_statistic{")) {
+    constexpr std::string_view kOption = ".option.";
+    const std::string name = label_of(line, "name");
+    if (const size_t at = name.find(kOption); at != std::string::npos)
+      sample.options.insert(name.substr(at + kOption.size()));
+    else
+      sample.statistics.emplace(name, value_of(line));
+  }
   for (const auto& [name, value] : sample.statistics) {
     if (!name.ends_with("library_version")) continue;
     const auto number = std::lround(value);

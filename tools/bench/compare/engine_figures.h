@@ -12,8 +12,8 @@ class EngineFigures {
 
   // Right after the load.
   void add_reads(std::vector<Figure>& figures) const;
-  // When background work has ended: the disk space, and into `sample` the version and the statistics.
-  void add_state(std::vector<Figure>& figures, Sample& sample) const;
+  // When background work has ended: the version, the options and the statistics.
+  void add_state(Sample& sample) const;
 
  private:
   const Cluster& cluster_;

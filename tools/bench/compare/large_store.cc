@@ -1,11 +1,7 @@
 #include "compare/large_store.h"
 
-#include <openssl/evp.h>
-
-#include <array>
-#include <fstream>
-
 #include "client/proto.h"
+#include "compare/backup.h"
 #include "workloads/data.h"
 
 namespace quorate::bench {
@@ -65,54 +61,6 @@ class Overwrites final : public Workload {
   Dataset& data_;
   Promotion* const promotion_;
   Session* session_ = nullptr;
-};
-
-// Receives a backup into a file, and checks its digest.
-class Backup final : public Call {
- public:
-  explicit Backup(const std::string& path) : file_(path, std::ios::binary) {
-    method = Method::kSnapshot;
-    if (!hash_ || EVP_DigestInit_ex(hash_.get(), EVP_sha256(), nullptr) != 1) throw Failure("no SHA-256");
-  }
-
-  void run(Session& session) {
-    const std::string request;
-    session.control().start(*this, {&request, 1});
-    session.flush(session.control());
-    session.poll_until("the backup", [&] { return has_ended_; });
-    if (!error_.empty()) throw Failure("the backup failed: " + error_);
-    if (!file_.flush()) throw Failure("cannot write the backup; check the space in --work-dir");
-    std::array<unsigned char, kDigestBytes> digest{};
-    EVP_DigestFinal_ex(hash_.get(), digest.data(), nullptr);
-    if (stored_digest_ != std::string(digest.begin(), digest.end()))
-      throw Failure("the backup does not match its SHA-256");
-  }
-
-  uint64_t first_byte_ns = 0, bytes = 0;
-
- private:
-  static constexpr size_t kDigestBytes = 32;
-
-  // A database is a whole number of pages, and its digest comes in a message of its own.
-  void on_message(std::string_view message, uint64_t now) override {
-    const std::string_view blob = bytes_of(message, 3);
-    if (bytes == 0) first_byte_ns = now;
-    bytes += blob.size();
-    file_ << blob;
-    if (blob.size() == kDigestBytes)
-      stored_digest_ = blob;
-    else
-      EVP_DigestUpdate(hash_.get(), blob.data(), blob.size());
-  }
-  void on_end(const std::string& error, uint64_t) override {
-    error_ = error;
-    has_ended_ = true;
-  }
-
-  const std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> hash_{EVP_MD_CTX_new(), EVP_MD_CTX_free};
-  std::ofstream file_;
-  std::string stored_digest_, error_;
-  bool has_ended_ = false;
 };
 
 class LargeStore {
@@ -182,7 +130,9 @@ class LargeStore {
     cluster_.stop(kTimeout);
     add("stop_s", "Stop, s", seconds_since(began));
     add("restart_s", "Restart, s", cluster_.start(kTimeout));
-    add("restart_read_mib", "Read by the restart, MiB", cluster_.read_bytes() / kMebibyte / cluster_.size());
+    if (!cluster_.maps_data())
+      add("restart_read_mib", "Read by the restart, MiB",
+          cluster_.read_bytes() / kMebibyte / cluster_.size());
     add("memory_mib", "Memory, MiB", cluster_.memory_bytes("RssAnon") / kMebibyte / cluster_.size());
     require_all_keys("restart");
     cluster_.settle(settle_ns_);

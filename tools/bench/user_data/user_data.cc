@@ -100,17 +100,28 @@ class HistoryWriter {
     if (std::exchange(revision_, revision) != revision) {
       end_transaction();
       ++data_.revisions;
-    } else if (operations_ == kMaxOperations || txn_.size() + request.size() > kMaxBytes) {
+    } else if (operations_ == kMaxOperations ||
+               txn_.size() + request.size() + key_bytes_ + kv.key.size() > kMaxBytes) {
       end_transaction();
       data_.split_revisions += std::exchange(last_split_, revision) != revision;
     }
     append_txn_op(txn_, is_tombstone ? kTxnDelete : kTxnPut, request);
     ++operations_;
+    key_bytes_ += kv.key.size();
+    ++changes_;
+    deletions_ += is_tombstone ? 1 : 0;
   }
 
   void finish() {
     end_transaction();
     require_written(out_.flush());
+    data_.profile.push_back({"revisions", "Revisions since the last compaction", 1.0 * data_.revisions});
+    if (changes_ == 0) return;
+    data_.profile.insert(
+        data_.profile.end(),
+        {{"history_mib", "Their size, MiB", data_.history_bytes / 1048576.0},
+         {"changes_per_revision", "Changes per revision", 1.0 * changes_ / data_.revisions},
+         {"deletions_percent", "Deletions among the changes, %", 100.0 * deletions_ / changes_}});
   }
 
  private:
@@ -119,13 +130,17 @@ class HistoryWriter {
     const uint64_t size = txn_.size();
     require_written(out_.write(reinterpret_cast<const char*>(&size), sizeof size) << txn_);
     data_.history_bytes += size;
+    ++data_.transactions;
     txn_.clear();
+    key_bytes_ = 0;
   }
 
   UserData& data_;
   std::ofstream out_;
   std::string txn_;
   size_t operations_ = 0;
+  size_t key_bytes_ = 0;  // of txn_; the replay repeats each key in a comparison
+  uint64_t changes_ = 0, deletions_ = 0;
   int64_t revision_ = 0, last_split_ = 0;
 };
 
@@ -147,13 +162,26 @@ class KeySample {
 
   void finish(UserData* data) {
     uint64_t total = 0, page = 0;
+    Histogram key_sizes, value_sizes;
     data->keys.reserve(entries_.size());
     for (auto& [hash, entry] : entries_) {
+      key_sizes.add(entry.key.size());
+      value_sizes.add(entry.size - entry.key.size());
       data->keys.push_back(std::move(entry.key));
       total += entry.size;
     }
     if (entries_.empty()) throw Failure("it has no keys");
     data->mean_entry_bytes = total / entries_.size();
+    const double share =
+        std::ldexp(static_cast<double>(hash_limit_), -64);  // of the keys that are in the sample
+    data->profile = {{"keys", "Keys", std::round(entries_.size() / share)},
+                     {"live_mib", "Their size with the values, MiB", total / share / 1048576},
+                     {"key_p50_bytes", "Key size p50, bytes", std::floor(key_sizes.quantile(0.5))},
+                     {"key_max_bytes", "Key size max, bytes", key_sizes.max()},
+                     {"value_p10_bytes", "Value size p10, bytes", std::floor(value_sizes.quantile(0.1))},
+                     {"value_p50_bytes", "Value size p50, bytes", std::floor(value_sizes.quantile(0.5))},
+                     {"value_p99_bytes", "Value size p99, bytes", std::floor(value_sizes.quantile(0.99))},
+                     {"value_max_bytes", "Value size max, bytes", value_sizes.max()}};
     data->largest_entry_bytes = *largest_.begin();
     for (const uint64_t size : largest_) {
       page += size;
@@ -196,8 +224,8 @@ void read_records(const backup::Database& database, SnapshotCopy* copy, UserData
     if (revision.main > database.summary().compacted) history.add(revision.main, kv, is_tombstone);
     return plugin::Status();
   }));
-  history.finish();
   sample.finish(data);
+  history.finish();
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <fstream>
 #include <set>
+#include <unordered_map>
 
 #include "workloads/watchers.h"
 #include "workloads/workloads.h"
@@ -22,6 +23,7 @@ class UserWorkload : public Workload {
 template <typename Visit>
 void for_each_change(std::string_view txn, Visit visit) {
   for (FieldReader operations(txn); operations.next();) {
+    if (operations.field != 2) continue;  // not of the success branch
     FieldReader operation(operations.bytes);
     operation.next();
     visit(bytes_of(operation.bytes, 1), operation.bytes, operation.field == kTxnPut);
@@ -29,17 +31,23 @@ void for_each_change(std::string_view txn, Visit visit) {
 }
 
 // Sends the revisions in order and in a loop. One waits while an earlier write of one of its keys is in
-// flight.
+// flight. As with Kubernetes, each write depends on its key's revision, and the watch asks for previous
+// values.
 class HistoryReplay final : public UserWorkload {
  public:
-  using UserWorkload::UserWorkload;
+  HistoryReplay(const UserData* data, bool has_whole_passes)
+      : UserWorkload(data), has_whole_passes_(has_whole_passes) {}
+  // Within a pass, other keys exist than those whose sizes are known.
+  uint64_t live_bytes(uint64_t keys) const override {
+    return has_whole_passes_ ? UserWorkload::live_bytes(keys) : 0;
+  }
   std::vector<std::string> kinds() const override { return {"revision"}; }
 
   void start(Session& session, Recorder& recorder) override {
     history_.open(data_.history, std::ios::binary);
     read_next();
     watchers_.shares_revisions = true;
-    watchers_.open(session, session.connect(), recorder, {Watchers::request(kAllKeys, kAllKeys, false)});
+    watchers_.open(session, session.connect(), recorder, {Watchers::request(kAllKeys, kAllKeys, true)});
     watchers_.wait_until_created(session);
   }
 
@@ -54,12 +62,15 @@ class HistoryReplay final : public UserWorkload {
     operation.set(Method::kTxn, Operation::kNotOlder);  // a delete may find nothing
     operation.request.swap(next_);
     operation.count = 0;
+    sent_bytes_ += operation.request.size();
+    std::string conditions;
     for_each_change(operation.request, [&](std::string_view key, std::string_view request, bool is_put) {
       in_flight_.emplace(key);
-      ++operation.count;
+      append_condition(conditions, key);
+      if (operation.count++ == 0) append_fallback(conditions, key);
       if (is_put) count_put(key.size() + bytes_of(request, 2).size());
     });
-    sent_bytes_ += operation.request.size();
+    operation.request += conditions;
     read_next();
   }
 
@@ -67,6 +78,7 @@ class HistoryReplay final : public UserWorkload {
     const uint64_t events_before = expected_events_;
     for_each_change(operation.request, [&](std::string_view key, auto, bool is_put) {
       in_flight_.erase(std::string(key));
+      mod_revisions_[hash_of(key)] = is_put ? revision_of(response) : 0;
       expected_events_ += is_put;
     });
     check_txn(response, operation.count);
@@ -91,6 +103,28 @@ class HistoryReplay final : public UserWorkload {
   }
 
  private:
+  static uint64_t hash_of(std::string_view key) { return std::hash<std::string_view>()(key); }
+
+  void append_condition(std::string& txn, std::string_view key) const {
+    if (const auto known = mod_revisions_.find(hash_of(key)); known != mod_revisions_.end())
+      return append_txn_compare(txn, key, known->second);
+    // The first write of a key gets a condition that always holds, and costs the server the same.
+    std::string compare;
+    append_number(compare, 1, 2);  // result: LESS
+    append_number(compare, 2, 2);  // target: MOD
+    append_bytes(compare, 3, key);
+    append_number(compare, 6, INT64_MAX);
+    append_bytes(txn, 1, compare);
+  }
+
+  // The failure branch reads the key.
+  static void append_fallback(std::string& txn, std::string_view key) {
+    std::string range, operation;
+    RangeRequest{.key = key}.append_to(range);
+    append_bytes(operation, kTxnRange, range);
+    append_bytes(txn, 3, operation);
+  }
+
   void read_next() {
     if (history_.peek() == EOF) history_.seekg(0);
     uint64_t size = 0;
@@ -100,7 +134,9 @@ class HistoryReplay final : public UserWorkload {
       throw Failure("cannot read the copy of the history in --work-dir");
   }
 
+  const bool has_whole_passes_;
   std::ifstream history_;
+  std::unordered_map<uint64_t, uint64_t> mod_revisions_;  // of the keys written so far, by their hashes
   std::string next_;
   std::set<std::string, std::less<>> in_flight_;
   Watchers watchers_;
@@ -140,10 +176,11 @@ std::vector<Command> snapshot_commands(const UserData* data) {
   const auto reads = [data](bool lists) {
     return [=](const Arguments& a) { return std::make_unique<UserReads>(data, lists, a.number("seed")); };
   };
-  return {{"snapshot-replay", "", "", 0, 0, with_compaction(with_pace({})),
-           [data](const Arguments&) { return std::make_unique<HistoryReplay>(data); }},
-          {"snapshot-get", "", "", 0, 0, with_pace({}), reads(false)},
-          {"snapshot-list", "", "", 0, 0, with_pace({}), reads(true)}};
+  return {
+      {"snapshot-replay", "", "", 0, 0, with_compaction(with_pace({{"passes", Flag::kPositive, "1", ""}})),
+       [data](const Arguments& a) { return std::make_unique<HistoryReplay>(data, a.given("passes")); }},
+      {"snapshot-get", "", "", 0, 0, with_pace({}), reads(false)},
+      {"snapshot-list", "", "", 0, 0, with_pace({}), reads(true)}};
 }
 
 void adapt_to(const UserData& data, Comparison& comparison) {
