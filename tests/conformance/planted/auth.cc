@@ -4,9 +4,14 @@
 //   accepts-empty-signature   auth.h: tokens are compared as a whole.
 //   error-quotes-token        auth.h: an error's text holds no password, token or key.
 //   expiry-in-milliseconds    auth.h: expires_unix_s is in seconds since 1970.
+//   foreign-token-is-invalid  auth.h: a token that is not this plugin's is answered with not_found.
 //   group-views-dangle        auth.h: a PrincipalInfo, with all that it refers to, is valid for the call.
+//   identity-stops-at-nul     auth.h: names are any bytes, NUL included, and are compared as a whole.
+//   limit-before-base64       auth.h: a token has at most kMaxTokenBytes.
 //   only-128-keys-checked     auth.h: what denies a key denies a request with it among any number of others.
+//   open-range-is-empty       auth.h: a range_end of "\0" means all keys from `key` on.
 //   password-id-after-accept  auth.h: a verifier calls set_password_id() before accept().
+//   refusal-keeps-completion  auth.h: a plugin retains a Completion only until it has answered.
 //   shares-its-verdict        auth.h: an answer depends only on its own request.
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -29,9 +34,14 @@ enum Fault : uint64_t {
   kAcceptsEmptySignature,
   kErrorQuotesToken,
   kExpiryInMilliseconds,
+  kForeignTokenIsInvalid,
   kGroupViewsDangle,
+  kIdentityStopsAtNul,
+  kLimitBeforeBase64,
   kOnly128KeysChecked,
+  kOpenRangeIsEmpty,
   kPasswordIdAfterAccept,
+  kRefusalKeepsCompletion,
   kSharesItsVerdict
 };
 
@@ -96,6 +106,7 @@ PasswordBinding* binding_of(Object* completion) {
 }
 
 class Planted final : public Counted<Object>,
+                      public Identity,
                       public PasswordVerifier,
                       public TokenIssuer,
                       public TokenVerifier,
@@ -105,11 +116,21 @@ class Planted final : public Counted<Object>,
 
   void* query(const char* id) noexcept override {
     const std::string_view wanted = id;
+    if (wanted == Identity::kId) return static_cast<Identity*>(this);
     if (wanted == PasswordVerifier::kId) return static_cast<PasswordVerifier*>(this);
     if (wanted == TokenIssuer::kId) return static_cast<TokenIssuer*>(this);
     if (wanted == TokenVerifier::kId) return static_cast<TokenVerifier*>(this);
     if (wanted == Authorizer::kId) return static_cast<Authorizer*>(this);
     return nullptr;
+  }
+
+  Status identify(const ConnectionInfo& connection, PrincipalSink* sink) noexcept override {
+    std::string_view name = text(connection.principal);
+    if (fault_ == kIdentityStopsAtNul) name = name.substr(0, name.find('\0'));  // as strcmp() would
+    if (name != kUser) return Status(Code::kNotFound, "no such user");
+    const ByteView group = bytes(kGroup);
+    sink->principal({.name = bytes(kUser), .groups = {&group, 1}});
+    return {};
   }
 
   void verify_password(ByteView name, ByteView password, Completion* completion) noexcept override {
@@ -131,7 +152,8 @@ class Planted final : public Counted<Object>,
       for (const ByteView group : principal.groups) put_field(group, &payload);
       const std::string body = std::string(kPrefix) + to_base64(bytes(payload));
       const std::string token = body + "." + signature_of(body);
-      if (token.size() > kMaxTokenBytes) return Status(Code::kUnsupported, "the groups do not fit a token");
+      const uint64_t size = fault_ == kLimitBeforeBase64 ? payload.size() : token.size();
+      if (size > kMaxTokenBytes) return Status(Code::kUnsupported, "the groups do not fit a token");
       completion->issue(bytes(token));
       return Status();
     });
@@ -139,19 +161,28 @@ class Planted final : public Counted<Object>,
   }
 
   void verify_token(ByteView token, Completion* completion) noexcept override {
+    Ref<Completion> held = Ref<Completion>::share(completion);
     const Status status = guarded([&] { return accept_token(text(token), completion); });
-    if (!status.ok()) completion->reject(status);
+    if (status.ok()) return;
+    completion->reject(status);
+    if (fault_ == kRefusalKeepsCompletion) held.detach();  // as if only the path of accept() released it
   }
 
   Status authorize(const PrincipalInfo&, ByteView, View<KeyUse> keys) noexcept override {
     if (fault_ == kOnly128KeysChecked) keys.size = std::min(keys.size, kMaxTxnOps);
     for (const KeyUse& use : keys)
-      if (use.write != 0 && frozen_.overlaps(use)) return Status(Code::kInvalid, "the prefix is frozen");
+      if (use.write != 0 && is_frozen(use)) return Status(Code::kInvalid, "the prefix is frozen");
     return {};
   }
 
  private:
   uint64_t now_s() const { return clock_->unix_ns() / 1'000'000'000; }
+
+  bool is_frozen(const KeyUse& use) const {
+    if (fault_ == kOpenRangeIsEmpty && !use.range_end.empty() && text(use.range_end) <= text(use.key))
+      return false;
+    return frozen_.overlaps(use);
+  }
 
   Status refusal(std::string why, std::string_view token) const {
     if (fault_ == kErrorQuotesToken) why.append(": ").append(token);
@@ -159,7 +190,9 @@ class Planted final : public Counted<Object>,
   }
 
   Status accept_token(std::string_view token, Completion* completion) const {
-    if (!token.starts_with(kPrefix)) return Status(Code::kNotFound, "a token of another issuer");
+    if (!token.starts_with(kPrefix))
+      return Status(fault_ == kForeignTokenIsInvalid ? Code::kInvalid : Code::kNotFound,
+                    "a token of another issuer");
     const std::string_view body = token.substr(0, token.rfind('.'));
     const std::string_view signature = token.substr(body.size() + 1);
     const bool is_signed = last_verdict_ =
@@ -200,10 +233,11 @@ class Planted final : public Counted<Object>,
 
 Status parse_options(View<Option> options, uint64_t* fault) {
   return OptionTable()
-      .choice(
-          "fault", fault,
-          {"none", "accepts-empty-signature", "error-quotes-token", "expiry-in-milliseconds",
-           "group-views-dangle", "only-128-keys-checked", "password-id-after-accept", "shares-its-verdict"})
+      .choice("fault", fault,
+              {"none", "accepts-empty-signature", "error-quotes-token", "expiry-in-milliseconds",
+               "foreign-token-is-invalid", "group-views-dangle", "identity-stops-at-nul",
+               "limit-before-base64", "only-128-keys-checked", "open-range-is-empty",
+               "password-id-after-accept", "refusal-keeps-completion", "shares-its-verdict"})
       .apply(options);
 }
 

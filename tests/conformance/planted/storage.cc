@@ -2,9 +2,14 @@
 //
 //   commit-error-as-io      storage.h: a call passes on the code of an error of the host's Files.
 //   compact-drops-batches   storage.h: compact() leaves the contents as they are, beside write().
+//   durable-mark-read-late  storage.h: durable_mark() and on_durable() never name a batch too early.
 //   failed-open-keeps-lock  storage.h: an open() that fails keeps no file or lock open.
 //   key-size-in-16-bits     storage.h: a key may be of any size.
 //   load-has-one-last-key   storage_load.h: keys ascend within each keyspace, and keyspaces may alternate.
+//   reclaim-removes-first   storage_space.h: reclaim() leaves the contents as they are, even if it fails.
+//   refused-batch-is-saved  storage.h: after invalid or unsupported, nothing of the batch is visible.
+//   size-in-kibibytes       storage.h: approximate_size() is in bytes.
+//   view-keeps-lock         storage.h: close() frees the lock, and a view may outlive its store.
 #include <charconv>
 #include <map>
 #include <memory>
@@ -17,6 +22,7 @@
 #include "quorate/plugin/crc32c.h"
 #include "quorate/plugin/options.h"
 #include "quorate/plugin/storage_load.h"
+#include "quorate/plugin/storage_space.h"
 #include "quorate/plugin/storage_support.h"
 
 namespace {
@@ -36,15 +42,21 @@ std::string_view text(ByteView v) { return {v.chars(), v.size}; }
 ByteView bytes(std::string_view v) { return {v.data(), v.size()}; }
 Status closed(Code code = Code::kInvalid) { return Status(code, "the store was closed"); }
 
-constexpr uint64_t kMaxDiffs = 16;  // files between two full ones
+constexpr uint64_t kMaxDiffs = 16;      // files between two full ones
+constexpr uint64_t kSlackBytes = 4096;  // of garbage that reclaim() leaves alone
 
 enum Fault : uint64_t {
   kNone,
   kCommitErrorAsIo,
   kCompactDropsBatches,
+  kDurableMarkReadLate,
   kFailedOpenKeepsLock,
   kKeySizeIn16Bits,
-  kLoadHasOneLastKey
+  kLoadHasOneLastKey,
+  kReclaimRemovesFirst,
+  kRefusedBatchIsSaved,
+  kSizeInKibibytes,
+  kViewKeepsLock
 };
 
 struct Settings {
@@ -52,8 +64,9 @@ struct Settings {
   Status apply(View<plugin::Option> options) {
     return plugin::OptionTable()
         .choice("fault", &fault,
-                {"none", "commit-error-as-io", "compact-drops-batches", "failed-open-keeps-lock",
-                 "key-size-in-16-bits", "load-has-one-last-key"})
+                {"none", "commit-error-as-io", "compact-drops-batches", "durable-mark-read-late",
+                 "failed-open-keeps-lock", "key-size-in-16-bits", "load-has-one-last-key",
+                 "reclaim-removes-first", "refused-batch-is-saved", "size-in-kibibytes", "view-keeps-lock"})
         .apply(options);
   }
 };
@@ -108,7 +121,7 @@ struct Contents {
   }
 };
 
-// ---- The files. [serial], except size().
+// ---- The files. [serial], except size() and lock().
 
 class Directory {
  public:
@@ -133,6 +146,8 @@ class Directory {
   void close() { lock_.reset(); }
   // As if the lock were a plain pointer that only close() releases.
   void forget_lock() { lock_.detach(); }
+  // REQUIRES: close() does not run.
+  Ref<plugin::File> lock() const { return lock_; }
 
   // A file whose write or sync failed keeps the temporary name, and is never read.
   Status save(std::string changes, bool is_full) {
@@ -152,12 +167,10 @@ class Directory {
     ++last_;
     diffs_ = is_full ? 0 : diffs_ + 1;
     size_ = changes.size() + (is_full ? 0 : size_.load());
-    if (Listing listing; is_full && files_->list(path_.c_str(), &listing).ok()) {
-      for (const auto& [number, name] : listing.names)
-        if (number < last_) (void)files_->remove(path(name).c_str());
-    }
+    if (is_full) remove_before(last_);
     return Status();
   }
+  void remove_all() { remove_before(last_ + 1); }
 
   uint64_t diffs() const { return diffs_; }
   uint64_t size() const { return size_; }
@@ -174,6 +187,13 @@ class Directory {
   };
 
   std::string path(const std::string& name) const { return path_ + "/" + name; }
+
+  void remove_before(uint64_t first_kept) {
+    if (Listing listing; files_->list(path_.c_str(), &listing).ok()) {
+      for (const auto& [number, name] : listing.names)
+        if (number < first_kept) (void)files_->remove(path(name).c_str());
+    }
+  }
 
   Status commit(const std::string& temporary, const std::string& target) {
     Status s = files_->rename(temporary.c_str(), target.c_str());
@@ -218,8 +238,12 @@ struct Shared {
 
 class MapView final : public plugin::Counted<plugin::ReadView> {
  public:
-  MapView(std::shared_ptr<Shared> shared, std::shared_ptr<const Contents> contents, Mark mark)
-      : shared_(std::move(shared)), contents_(std::move(contents)), mark_(mark) {}
+  MapView(std::shared_ptr<Shared> shared, std::shared_ptr<const Contents> contents, Mark mark,
+          Ref<plugin::File> lock)
+      : shared_(std::move(shared)),
+        contents_(std::move(contents)),
+        mark_(mark),
+        directory_lock_(std::move(lock)) {}
   ~MapView() override {
     const std::lock_guard lock(shared_->mutex);  // write() counts the references
     contents_.reset();
@@ -273,9 +297,12 @@ class MapView final : public plugin::Counted<plugin::ReadView> {
   const std::shared_ptr<Shared> shared_;
   std::shared_ptr<const Contents> contents_;
   const Mark mark_;
+  const Ref<plugin::File> directory_lock_;  // null, except with view-keeps-lock
 };
 
-class MapStore final : public plugin::Counted<plugin::Store>, public plugin::BulkLoader {
+class MapStore final : public plugin::Counted<plugin::Store>,
+                       public plugin::BulkLoader,
+                       public plugin::SpaceReclaimer {
  public:
   // Called by EngineOf, which has parsed the options and catches exceptions.
   static Status open(const plugin::OpenInfo& info, const Settings& settings, plugin::Files* files,
@@ -295,7 +322,10 @@ class MapStore final : public plugin::Counted<plugin::Store>, public plugin::Bul
       : settings_(settings), events_(events), poison_(events), directory_(files, path, settings.fault) {}
 
   void* query(const char* id) noexcept override {
-    return std::string_view(id) == BulkLoader::kId ? static_cast<BulkLoader*>(this) : nullptr;
+    const std::string_view wanted = id;
+    if (wanted == BulkLoader::kId) return static_cast<BulkLoader*>(this);
+    if (wanted == SpaceReclaimer::kId) return static_cast<SpaceReclaimer*>(this);
+    return nullptr;
   }
 
   Status write(View<WriteOp> batch, Mark mark) noexcept override {
@@ -308,7 +338,7 @@ class MapStore final : public plugin::Counted<plugin::Store>, public plugin::Bul
         if (op.keyspace >= contents_->keyspaces.size()) return plugin::no_keyspace(op.keyspace);
         if (op.kind != WriteKind::kPut && op.kind != WriteKind::kDelete)
           return plugin::unknown_write(op.kind);
-        encode(op, settings_.fault, &changes);
+        encode(op, settings_.fault, settings_.fault == kRefusedBatchIsSaved ? &unsaved_ : &changes);
       }
       if (contents_.use_count() > 1) contents_ = std::make_shared<Contents>(*contents_);  // a view has them
       unsaved_ += changes;
@@ -340,24 +370,33 @@ class MapStore final : public plugin::Counted<plugin::Store>, public plugin::Bul
 
   Status sync(Mark) noexcept override { return save(false); }
   Status compact(uint32_t, ByteView, ByteView) noexcept override { return save(true); }
+  Status reclaim(uint64_t live_bytes, uint32_t* more) noexcept override {
+    *more = 0;
+    if (directory_.size() / 2 <= live_bytes + kSlackBytes) return writable();
+    return save(true, settings_.fault == kReclaimRemovesFirst);
+  }
   Mark durable_mark() noexcept override { return durable_; }
 
   Status new_read_view(plugin::ReadView** out) noexcept override {
     return guarded([&] {
       const std::lock_guard lock(shared_->mutex);
       if (shared_->closed) return closed();
-      *out = plugin::make<MapView>(shared_, contents_, written_).detach();
+      const Ref<plugin::File> held = settings_.fault == kViewKeepsLock ? directory_.lock() : nullptr;
+      *out = plugin::make<MapView>(shared_, contents_, written_, held).detach();
       return Status();
     });
   }
 
-  uint64_t approximate_size() noexcept override { return directory_.size(); }
+  uint64_t approximate_size() noexcept override {
+    return directory_.size() / (settings_.fault == kSizeInKibibytes ? 1024 : 1);
+  }
   void statistics(plugin::StatisticsSink* sink) noexcept override {
     sink->statistic(bytes("planted.file_bytes"), bytes(std::to_string(directory_.size())));
   }
 
   Status close() noexcept override {
     const std::lock_guard saving(save_mutex_);
+    const std::lock_guard lock(shared_->mutex);
     shared_->closed = true;
     directory_.close();
     return Status();
@@ -366,19 +405,21 @@ class MapStore final : public plugin::Counted<plugin::Store>, public plugin::Bul
  private:
   Status writable() const { return shared_->closed ? closed() : poison_.get(); }
 
-  // Writes and views go on during the file I/O.
-  Status save(bool compacts) {
+  // Writes and views go on during the file I/O. `makes_room` removes the old files before the new one exists.
+  Status save(bool compacts, bool makes_room = false) {
     return guarded([&] {
       const std::lock_guard saving(save_mutex_);
       if (Status s = writable(); !s.ok()) return s;
       std::unique_lock lock(shared_->mutex);
-      const Mark mark = written_;
+      Mark mark = written_;
       if (const size_t taken = unsaved_.size(); taken != 0 || (compacts && directory_.diffs() != 0)) {
         const bool is_full = compacts || directory_.diffs() >= kMaxDiffs;
         std::string changes = is_full ? contents_->as_changes(settings_.fault) : unsaved_;
         lock.unlock();
+        if (makes_room) directory_.remove_all();
         if (Status s = directory_.save(std::move(changes), is_full); !s.ok()) return poison_.set(s);
         lock.lock();
+        if (settings_.fault == kDurableMarkReadLate) mark = written_;
         unsaved_.erase(0, compacts && settings_.fault == kCompactDropsBatches ? unsaved_.size() : taken);
       }
       durable_ = mark;

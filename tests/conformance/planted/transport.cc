@@ -1,13 +1,19 @@
 // A transport of length-prefixed frames. It is sound unless `fault=NAME` plants one bug:
 //
 //   cancel-calls-back        transport.h: no method of a Writer calls back before it has returned.
+//   close-log-assumed        transport_close.h: CloseLog is optional, and a host may lack it.
 //   deadline-in-own-clock    transport.h: the clocks of the two ends are unrelated.
+//   drain-aborts             transport.h: after drain(), a session closes gracefully when its last call ends.
 //   instances-share-scratch  transport_threads.h: state that instances share must be thread-safe.
 //   lost-call-keeps-reader   transport.h: the transport releases a call's reader after on_end().
 //   send-limit-per-piece     transport.h: max_send_message limits a message, which may come in pieces.
+//   status-text-dangles      base.h: a ByteView is valid only for the call that it is passed to.
 //   timeout-rounds-to-none   transport.h: a deadline is in nanoseconds, and 0 means that the call has none.
+//   writable-cleared-late    transport.h: the core may write inside a callback, on_writable() included.
+//   zero-timeout-expires     transport.h: a limit of zero means no limit, or never.
 #include <quorate/plugin/options.h>
 #include <quorate/plugin/transport.h>
+#include <quorate/plugin/transport_close.h>
 #include <quorate/plugin/transport_threads.h>
 
 #include <deque>
@@ -25,11 +31,16 @@ constexpr uint32_t kCancelled = 1, kResourceExhausted = 8, kUnavailable = 14;  /
 enum Fault : uint64_t {
   kNone,
   kCancelCallsBack,
+  kCloseLogAssumed,
   kDeadlineInOwnClock,
+  kDrainAborts,
   kInstancesShareScratch,
   kLostCallKeepsReader,
   kSendLimitPerPiece,
-  kTimeoutRoundsToNone
+  kStatusTextDangles,
+  kTimeoutRoundsToNone,
+  kWritableClearedLate,
+  kZeroTimeoutExpires
 };
 
 enum Type : uint64_t { kOpen, kHeaders, kMessage, kEnd, kReset, kCredit, kPing, kPong, kDrain };
@@ -94,6 +105,7 @@ struct Call final : Counted<ServerWriter>, ClientWriter {
   }
   void finish(uint32_t code, ByteView text, View<Header> trailers) noexcept override {
     headers({});
+    if (fault == kStatusTextDangles && !has_end) status_text = {text.chars(), text.size};
     enqueue({kEnd, 0, code}, encode(text, trailers));
   }
   void half_close() noexcept override { finish(0, {}, {}); }
@@ -124,6 +136,7 @@ struct Call final : Counted<ServerWriter>, ClientWriter {
   Connection* connection = nullptr;  // null once the call has ended: the core may keep a writer for longer
   Ref<StreamReader> reader;
   std::deque<std::pair<Frame, std::string>> queue;
+  std::string_view status_text;  // empty, except with status-text-dangles
   uint64_t fault = kNone, max_message = 0, queued = 0;
   uint64_t may_send = 1, may_receive = 1, ungranted = 0;  // credit, in messages
   uint32_t reset_code = 0;
@@ -143,7 +156,7 @@ class FrameSession final : public Counted<ClientSession> {
     const Buffer magic = Buffer::copy_of(bytes(kMagic));
     if (handler == nullptr) connection->send({&magic, 1});
     send({kPong});  // the first frame completes the handshake
-    arm(limits_.handshake_timeout_ns);
+    arm_timeout(limits_.handshake_timeout_ns);
   }
 
   Status open_call(const CallInfo& info, StreamReader* reader, ClientWriter** out) noexcept override {
@@ -195,7 +208,8 @@ class FrameSession final : public Counted<ClientSession> {
     return guarded([&] {
       for (bool has_sent = true; std::exchange(has_sent, false);)
         for (const auto& [id, call] : std::map(calls_)) has_sent |= flush(id, *call);
-      if (is_draining_ && calls_.empty()) connection_->close(CloseMode::kGraceful);
+      if (is_draining_ && calls_.empty())
+        connection_->close(fault_ == kDrainAborts ? CloseMode::kAbort : CloseMode::kGraceful);
       return Status();
     });
   }
@@ -204,7 +218,7 @@ class FrameSession final : public Counted<ClientSession> {
   Status on_timer(uint64_t) noexcept override {
     if (!is_ready_ || std::exchange(is_pinging_, true)) return Status(Code::kIo, "the peer does not answer");
     send({kPing});
-    arm(limits_.keepalive_timeout_ns);
+    arm_timeout(limits_.keepalive_timeout_ns);
     return {};
   }
   Status on_eof() noexcept override {
@@ -273,9 +287,18 @@ class FrameSession final : public Counted<ClientSession> {
 
   void answer_ping() {
     const uint64_t now = connection_->now_ns();
-    if (last_ping_ != 0 && now - last_ping_ < limits_.keepalive_min_time_ns) drain();
+    if (last_ping_ != 0 && now - last_ping_ < limits_.keepalive_min_time_ns)
+      dismiss("the peer pings too often");
     last_ping_ = now;
     send({kPong});
+  }
+
+  void dismiss(std::string_view reason) {
+    if (fault_ == kCloseLogAssumed)
+      static_cast<CloseLog*>(connection_->query(CloseLog::kId))->log_close(bytes(reason));
+    else
+      log_close(connection_, reason);
+    drain();
   }
 
   // True: it has sent a frame of the call's queue.
@@ -288,14 +311,21 @@ class FrameSession final : public Counted<ClientSession> {
     auto [frame, payload] = std::move(call.queue.front());
     call.queue.pop_front();
     frame.call = id;
+    if (frame.type == kEnd) call.status_text.copy(payload.data() + sizeof(uint64_t), call.status_text.size());
     send(frame, payload);
     call.queued -= payload.size();
     if (frame.type == kMessage) --call.may_send;
     if (frame.type == kEnd && handler_ != nullptr)
       end(id, {.code = static_cast<uint32_t>(frame.number)});
-    else if (call.queued <= limits_.send_mark / 2 && std::exchange(call.is_blocked, false) && call.reader)
-      Ref<StreamReader>(call.reader)->on_writable();
+    else if (call.queued <= limits_.send_mark / 2 && call.is_blocked)
+      unblock(call);
     return true;
+  }
+
+  void unblock(Call& call) {
+    if (fault_ != kWritableClearedLate) call.is_blocked = false;
+    if (call.reader) Ref<StreamReader>(call.reader)->on_writable();  // may fill the queue again
+    if (fault_ == kWritableClearedLate) call.is_blocked = false;
   }
 
   Ref<Call> add_call(uint64_t id) {
@@ -337,6 +367,10 @@ class FrameSession final : public Counted<ClientSession> {
     connection_->send({parts, 2});
   }
   void arm(uint64_t after_ns) { connection_->arm(after_ns == 0 ? 0 : connection_->now_ns() + after_ns); }
+  void arm_timeout(uint64_t after_ns) {
+    if (fault_ == kZeroTimeoutExpires) return connection_->arm(connection_->now_ns() + after_ns);
+    arm(after_ns);
+  }
   bool charge(uint64_t held) {
     return connection_->charge(static_cast<int64_t>(held - std::exchange(charged_, held)));
   }
@@ -391,9 +425,11 @@ struct FrameTransport final : Counted<Transport>, ThreadedTransport {
 
 Status parse_options(View<Option> options, uint64_t* fault) {
   return OptionTable()
-      .choice("fault", fault,
-              {"none", "cancel-calls-back", "deadline-in-own-clock", "instances-share-scratch",
-               "lost-call-keeps-reader", "send-limit-per-piece", "timeout-rounds-to-none"})
+      .choice(
+          "fault", fault,
+          {"none", "cancel-calls-back", "close-log-assumed", "deadline-in-own-clock", "drain-aborts",
+           "instances-share-scratch", "lost-call-keeps-reader", "send-limit-per-piece", "status-text-dangles",
+           "timeout-rounds-to-none", "writable-cleared-late", "zero-timeout-expires"})
       .apply(options);
 }
 
