@@ -162,7 +162,11 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
         ok = ok && json_array_append_new(groups.get(), json_stringn(group.chars(), group.size)) == 0;
       ok = ok && json_object_set(claims.get(), "groups", groups.get()) == 0;
     }
-    return ok ? signer_.sign(claims.get(), token) : invalid("a JWT cannot hold a name that is not UTF-8");
+    if (!ok) return invalid("a JWT cannot hold a name that is not UTF-8");
+    Status status = signer_.sign(claims.get(), token);
+    if (!status.ok() || token->size() <= plugin::kMaxTokenBytes) return status;
+    return Status(Code::kInternal, "the token would have over " + std::to_string(plugin::kMaxTokenBytes) +
+                                       " bytes; give the user fewer groups");
   }
 
   Status check_times(const json_t* claims, uint64_t* expires_unix_s) const {

@@ -170,6 +170,11 @@ void check_issuer(const Target& target) {
   std::mt19937_64 random(target.seed);
   std::vector<Principal> principals = {sample_principal(true), sample_principal(false)};
   while (principals.size() < (target.thorough ? 2000 : 40)) principals.push_back(random_principal(random));
+  // Tokens of all sizes around kMaxTokenBytes. The plugin must decline those above it.
+  for (Principal large = sample_principal(true); large.groups.size() < 20;) {
+    large.groups.push_back(std::to_string(large.groups.size()).append(plugin::kMaxNameBytes - 2, 'g'));
+    principals.push_back(large);
+  }
   const char* lacking = nullptr;
   for (const Principal& principal : principals) {
     step("issuing a token for " + show(principal));

@@ -66,6 +66,13 @@ void check_zeros(const Target& target) {
   net.server.socket->advance(100'000 * kSecond);
   require(net.client.socket->is_open() && net.server.socket->is_open(), "an idle connection was closed");
   require_echo(&net, std::string(plugin::TransportLimits().max_receive_message + 1, 'z'));
+
+  step("a keepalive_timeout_ns of 0, which means never");
+  ends.server_limits.keepalive_interval_ns = kSecond;
+  ends.server_limits.keepalive_timeout_ns = 0;
+  Loopback patient(target, ends);
+  patient.server.socket->advance(100 * kSecond);
+  require(patient.server.socket->is_open(), "the connection was closed");
 }
 
 }  // namespace

@@ -220,7 +220,10 @@ void check_handshake_timeout(const Target& target) {
 void require_back_pressure(Server* server, const std::function<void()>& read) {
   constexpr uint64_t kMessages = 128, kSize = 32 << 10, kSlack = 1 << 20;
   Call& call = *server->calls.at(0);
-  for (uint64_t i = 0; i < kMessages; ++i) call.write(std::string(kSize, 'w'));
+  const auto fill = [&](uint64_t messages) {
+    for (uint64_t i = 0; i < messages; ++i) call.write(std::string(kSize, 'w'));
+  };
+  fill(kMessages);
   server->socket->run();
   require(server->socket->queued_bytes() < plugin::TransportLimits().send_mark + kSlack,
           "the session keeps calling send() while the socket's queue is above send_mark");
@@ -229,10 +232,14 @@ void require_back_pressure(Server* server, const std::function<void()>& read) {
   call.after_event = [&] {
     require(call.writer()->queued_bytes() <= plugin::TransportLimits().send_mark,
             "on_writable() was called while the call's queue was above the send mark");
+    if (call.writables == 1) fill(kMessages / 2);  // as the core does
   };
   read();
   require(call.writer()->queued_bytes() == 0, "the writer's queue does not empty although the client reads");
   require(call.writables != 0, "the reader got no on_writable() when the call's queue had emptied");
+  require(call.writables > 1,
+          "a writer that refills its queue inside on_writable() gets no further on_writable()");
+  call.after_event = nullptr;
 }
 
 void check_back_pressure(const Target& target) {
@@ -245,7 +252,7 @@ void check_back_pressure(const Target& target) {
     net.run();
     net.server.only_call();
     require_back_pressure(&net.server, [&] { net.run(); });
-    require(call.messages.size() == 128, "the client did not get every message");
+    require(call.messages.size() == 192, "the client did not get every message");
     return;
   }
   if (!speaks_http1(transport)) skip("the plugin has no client side and no HTTP/1.1");
@@ -305,13 +312,15 @@ void check_io_threads(const Target& target) {
     on_threads("a reset", [](Server& server) { server.reset(); });
   }
   if (!root.can_dial()) return;
-  step("calls with different messages, on each instance at once");
   std::vector<std::jthread> threads;
   for (size_t i = 0; i < kInstances; ++i) {
     threads.emplace_back([&, i] {
-      Loopback net(instances[i]);
-      for (size_t n = 0; n < 1000; ++n)
-        require_echo(&net, std::string(n % 50 + i, static_cast<char>('a' + i)));
+      for (int round = 0; round < (target.thorough ? 200 : 1); ++round) {
+        step("calls with different messages, on each instance at once");
+        Loopback net(instances[i]);
+        for (size_t n = 0; n < 1000; ++n)
+          require_echo(&net, std::string(n % 50 + i, static_cast<char>('a' + i)));
+      }
     });
   }
 }
