@@ -10,6 +10,13 @@ foreach(fault sound loses tears unordered direct)
   list(APPEND broken storage-${fault})
 endforeach()
 quorate_add_plugin(transport-lines NO_INSTALL OUTPUT_DIRECTORY ${folder} SOURCES broken/lines.cc)
+# Their option `fault` selects a bug. Most of these were written from the SDK's headers, without the checker.
+find_package(OpenSSL 3 REQUIRED)
+foreach(kind storage transport auth)
+  quorate_add_plugin(${kind}-planted NO_INSTALL OUTPUT_DIRECTORY ${folder} SOURCES planted/${kind}.cc)
+  list(APPEND broken ${kind}-planted)
+endforeach()
+target_link_libraries(auth-planted PRIVATE OpenSSL::Crypto)
 
 quorate_add_tests(conformance WAITS SHARDS 2 TIMEOUT 600 LIBRARIES quorate_check ${CMAKE_DL_LIBS}
-  DEPENDS quorate_node quorate-plugin-check transport-lines ${broken})
+  DEPENDS quorate_node quorate-plugin-check transport-lines auth-sound ${broken})

@@ -1,9 +1,7 @@
 // quorate-plugin-check as a user runs it: on the shipped plugins, on broken ones, and on the wrong files.
-#include <filesystem>
-#include <set>
 #include <stdexcept>
 
-#include "conformance/engine.h"
+#include "conformance/checker.h"
 
 namespace quorate::check {
 
@@ -12,59 +10,10 @@ void fail(const std::string& why) { throw std::runtime_error(why); }
 void skip(const std::string& why) { throw std::runtime_error(why); }
 void refuse(const std::string& why) { fail(why); }
 void step(const std::string&) {}
+void trace(const std::string&) {}
+void use_lane(size_t) {}
 
 namespace {
-
-using Names = std::set<std::string>;
-using test::Ended;
-
-std::string shipped(const std::string& name) { return test::plugin_path(QUORATE_BINARY_DIR, name); }
-std::string broken(const std::string& name) {
-  return QUORATE_BINARY_DIR "/tests/conformance/plugins/lib" + name + ".so";
-}
-
-Ended run_checker(std::vector<std::string> arguments) {
-  const test::TempDir scratch;
-  arguments.insert(arguments.begin(), QUORATE_BINARY_DIR "/bin/quorate-plugin-check");
-  Ended ended = test::run({arguments, {"TMPDIR=" + scratch.path()}}, std::chrono::hours(1));
-  EXPECT_TRUE(std::filesystem::is_empty(scratch.path())) << "it left files behind";
-  return ended;
-}
-
-Names with_verdict(const Ended& ended, const std::string& verdict) {
-  constexpr size_t kNameColumn = 12;
-  Names names;
-  for (const std::string& line : test::split_lines(ended.out)) {
-    if (line.starts_with(verdict)) names.insert(line.substr(kNameColumn, line.find(':') - kNameColumn));
-  }
-  return names;
-}
-
-// Passes, and leaves exactly these checks unproved.
-void expect_pass(std::vector<std::string> arguments, const Names& not_proved) {
-  arguments.emplace_back("--timeout=120");  // the machine may be busy, or the build instrumented
-  if (!test::env_or("QUORATE_SOAK", "").empty()) arguments.emplace_back("--long");
-  const Ended ended = run_checker(arguments);
-  EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
-  EXPECT_EQ(with_verdict(ended, "not proved"), not_proved) << ended.out;
-  EXPECT_FALSE(with_verdict(ended, "proved").empty());
-}
-
-void expect_broken(const std::vector<std::string>& arguments, const std::string& contract,
-                   const std::string& text) {
-  const Ended ended = run_checker(arguments);
-  ASSERT_EQ(ended.code, 1) << ended.out << ended.err;
-  EXPECT_EQ(with_verdict(ended, "BROKEN"), Names{contract}) << ended.out;
-  EXPECT_NE(ended.out.find(text), std::string::npos) << ended.out;
-  EXPECT_EQ(ended.out.find("passes"), std::string::npos) << ended.out;
-}
-
-void expect_refused(const std::vector<std::string>& arguments, const std::string& text) {
-  const Ended ended = run_checker(arguments);
-  EXPECT_EQ(ended.code, 2) << text;
-  EXPECT_NE(ended.err.find(text), std::string::npos) << ended.err;
-  EXPECT_EQ(ended.out, "");
-}
 
 // Asks the system's tools, not the checker.
 bool can_mount() {
@@ -91,13 +40,15 @@ TEST_P(ShippedStorage, PassesTheChecker) {
   const Engine engine(GetParam());
   const Target& target = engine.target;
   Names not_proved;
+  if (!target.declares(plugin::kCapPinnedReads)) not_proved.insert("pinned-reads");
   if (!target.declares(plugin::kCapDeleteRange)) not_proved.insert("delete-range");
   if (target.declares(plugin::kCapVolatile | plugin::kCapOwnIo)) {
-    not_proved.insert({"io-errors", "bit-flips"});
+    not_proved.insert({"io-errors", "bit-flips", "stalled-disk", "reclaim"});
     if (target.declares(plugin::kCapVolatile) || !can_mount())
-      not_proved.insert({"synced-writes", "atomic-batches", "durable-open", "power-cuts", "disk-full"});
+      not_proved.insert(
+          {"synced-writes", "atomic-batches", "durable-open", "power-cuts", "disk-full", "fault-sequences"});
   }
-  if (target.declares(plugin::kCapVolatile)) not_proved.insert({"reopen", "lock", "kills"});
+  if (target.declares(plugin::kCapVolatile)) not_proved.insert({"reopen", "lock", "kills", "space"});
   if (target.declares(plugin::kCapOwnIo)) not_proved.insert("host-files");
   if (GetParam() != "storage-rocksdb") not_proved.insert({"bulk-load", "bulk-load-cuts"});
   expect_pass({"storage", shipped(GetParam())}, not_proved);
@@ -107,10 +58,13 @@ class ShippedTransport : public testing::TestWithParam<std::string> {};
 INSTANTIATE_TEST_SUITE_P(, ShippedTransport, testing::ValuesIn(shipped_of_kind("transport")), suite_name);
 
 TEST_P(ShippedTransport, PassesTheChecker) {
-  const Names need_a_client = {"unary-calls",   "metadata", "streams",         "credit", "damaged-responses",
-                               "message-limit", "cancel",   "connection-loss", "drain"};
-  expect_pass({"transport", shipped(GetParam())},
-              GetParam() == "transport-http" ? need_a_client : Names{"http-requests"});
+  Names not_proved = {"http-requests"};
+  if (GetParam() == "transport-tcp") not_proved.insert("long-messages");
+  if (GetParam() == "transport-http")  // it has no client
+    not_proved = {"unary-calls",   "metadata",        "deadlines",     "streams",   "credit",
+                  "message-limit", "limits",          "long-messages", "budget",    "keepalive",
+                  "cancel",        "connection-loss", "drain",         "sequences", "damaged-responses"};
+  expect_pass({"transport", shipped(GetParam())}, not_proved);
 }
 
 TEST(Checker, AServerOnlyTransportIsCheckedWithASample) {
@@ -246,6 +200,17 @@ TEST(Checker, RefusesWhatItCannotCheckByName) {
   expect_refused({"storage", folder / "open.so"}, "chmod go-w");
 }
 
+TEST(Checker, NamesATmpdirThatIsTooSmall) {
+  if (!can_mount()) GTEST_SKIP() << kNeedsRoot;
+  const test::TempDir folder;
+  const char* script = R"(mount -t tmpfs -o size=16m none "$0" && TMPDIR="$0" exec "$1" storage "$2")";
+  const Ended ended =
+      test::run({{"/usr/bin/unshare", "-m", "/bin/sh", "-c", script, folder.path(),
+                  std::string(QUORATE_BINARY_DIR) + "/bin/quorate-plugin-check", shipped("storage-lmdb")}});
+  EXPECT_EQ(ended.code, 2) << ended.out;
+  EXPECT_NE(ended.err.find("MiB free; set TMPDIR to a larger disk"), std::string::npos) << ended.err;
+}
+
 TEST(Checker, TakesFlagsBeforeTheKind) {
   const Ended ended =
       run_checker({"--verbose", "--only", "reads", "--timeout=120", "storage", shipped("storage-memory")});
@@ -260,6 +225,7 @@ TEST(Checker, ExplainsAWrongCommandLine) {
   expect_refused({"storage", file, "--memtable=1"}, "unknown flag \"--memtable\"");
   expect_refused({"storage", file, "--only=reads,nothing"}, "there is no check \"nothing\"");
   expect_refused({"storage", file, "--timeout=0"}, "positive number");
+  expect_refused({"storage", file, "--seed=x"}, "--seed takes a positive number");
   expect_refused({"storage", file, "--timeout"}, "needs a value");
   EXPECT_NE(run_checker({"--help"}).out.find("power-cuts"), std::string::npos);
 }

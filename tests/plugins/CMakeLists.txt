@@ -8,10 +8,11 @@ foreach(fault sound never-completes accepts-any-token)
 endforeach()
 quorate_add_plugin(auth-file SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/auth-plugin/plugin.cc
   LIBRARIES crypt OpenSSL::Crypto ${here})
-# The tests build these two from an installed prefix. Here they are only known to the linter.
+# The tests build these from an installed prefix. Here they are only known to the linter.
 set(examples ${PROJECT_SOURCE_DIR}/docs/examples)
 add_library(quorate_examples OBJECT EXCLUDE_FROM_ALL
-  ${examples}/authorizer-plugin/plugin.cc ${examples}/bbolt-plugin/plugin.cc ${examples}/raft-counter/counter.cc)
+  ${examples}/authorizer-plugin/plugin.cc ${examples}/bbolt-plugin/plugin.cc ${examples}/raft-counter/counter.cc
+  ${examples}/transport-plugin/plugin.cc)
 target_link_libraries(quorate_examples PRIVATE quorate_sdk quorate_raft)
 quorate_add_plugin(storage-faulty SOURCES sample/faulty_storage.cc LIBRARIES ${CMAKE_DL_LIBS} ${here})
 target_compile_definitions(storage-faulty PRIVATE INNER_PLUGIN="$<TARGET_FILE:storage-lmdb>")

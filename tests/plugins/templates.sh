@@ -2,15 +2,16 @@
 # Does with an installed Quorate what the plugin guide tells an author to do: copies each template out of it, builds
 # it, runs its tests (quorate-plugin-check among them), and serves etcdctl with it. Uses nothing of the source tree.
 #
-# usage: templates.sh PREFIX [storage] [auth] [authorizer] [raft]
+# usage: templates.sh PREFIX [storage] [auth] [authorizer] [transport] [raft]
 set -euo pipefail
 prefix=$(realpath -- "$1")
 shift
-(($# != 0)) || set -- storage auth authorizer raft
+(($# != 0)) || set -- storage auth authorizer transport raft
 work=$(mktemp -d -p "${TMPDIR:-/var/tmp}")
-server=
+server='' members=()
 finish() {
   [[ -z $server ]] || kill "$server" || true
+  ((${#members[@]} == 0)) || kill "${members[@]}" || true
   wait || true
   rm -rf -- "$work"
 }
@@ -107,6 +108,31 @@ serve_authorizer() {
   refused 'permission denied' "${root[@]}" lease revoke "$lease"
   ctl "${root[@]}" lease keep-alive --once "$lease"
   stop
+}
+
+member() { # NUMBER
+  "$prefix/bin/quorate" --plugins plugins.toml --name "m$1" --listen-client-urls "unix://client:$1" \
+    --advertise-client-urls "unix://client:$1" --listen-peer-urls "unix://peer:$1" \
+    --initial-advertise-peer-urls "unix://peer:$1" \
+    --initial-cluster m0=unix://peer:0,m1=unix://peer:1,m2=unix://peer:2 2>>log &
+  members+=($!)
+}
+
+# Two members take the writes, and the third has to catch up.
+serve_transport() {
+  member 0
+  member 1
+  ctl put greeting hello
+  head -c 1000000 /dev/zero | tr '\0' v | ctl put large
+  member 2
+  local late=(etcdctl --endpoints unix://client:2 --dial-timeout 60s --command-timeout 60s)
+  [[ $("${late[@]}" get large --print-value-only | wc -c) == 1000001 ]] || die "the third member lacks the value"
+  "${late[@]}" put greeting again
+  [[ $(ctl get greeting --print-value-only) == again ]] || die "a write at the third member is missing"
+  grep -q 'loaded plugin.*"transport-frames"' log || die "the members did not load transport-frames"
+  kill "${members[@]}"
+  wait "${members[@]}"
+  members=()
 }
 
 run_raft_counter() {

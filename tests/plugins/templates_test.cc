@@ -10,7 +10,7 @@ namespace quorate::test {
 namespace {
 
 class Template : public testing::TestWithParam<std::string> {};
-INSTANTIATE_TEST_SUITE_P(, Template, testing::Values("storage", "auth", "authorizer", "raft"),
+INSTANTIATE_TEST_SUITE_P(, Template, testing::Values("storage", "auth", "authorizer", "transport", "raft"),
                          [](const auto& info) { return info.param; });
 
 TEST_P(Template, BuildsPassesAndServesFromAMovedPrefix) {

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "compare/comparison.h"
+#include "compare/machine.h"
 #include "growth/growth.h"
 #include "json_output.h"
 #include "result.h"
@@ -85,6 +86,31 @@ TEST(Comparison, SpaceAmplificationIsShownForAllRunsOrNone) {
     for (const std::string& output : {comparison.text(), report_html(comparison)})
       EXPECT_EQ(output.find("too little to judge disk use") != std::string::npos, least < 256) << least;
   }
+}
+
+TEST(Comparison, DiskSpaceHasRatiosOnlyAfterEqualWork) {
+  for (const uint64_t mib : {102, 200}) {
+    Comparison comparison = two_servers("other");
+    for (Sample& sample : comparison.samples) {
+      sample.figures.push_back({"engine_disk_mib", "Disk", 50});
+      sample.put_bytes = (sample.server == 0 ? 100 : mib) << 20;
+    }
+    comparison.check_equal_work();
+    const std::vector<Row> rows = comparison.rows(0);
+    EXPECT_TRUE(rows.at(0).ratios[1] && rows.at(1).values[1]);
+    EXPECT_EQ(rows.at(1).ratios[1].has_value(), mib == 102);
+    EXPECT_EQ(comparison.text().find("put from 100 to 200 MiB") != std::string::npos, mib == 200);
+  }
+}
+
+TEST(Comparison, WarnsOnlyIfOtherProgramsTakeTheCpus) {
+  const CpuTimes before{100 * kSecond, 900 * kSecond}, after{109 * kSecond, 910 * kSecond};
+  EXPECT_EQ(busy_warning(before, after, 8 * kSecond), "");
+  EXPECT_EQ(busy_warning(before, after, 10 * kSecond), "");
+  EXPECT_NE(busy_warning(before, after, kSecond).find("other programs took 80 %"), std::string::npos);
+  EXPECT_EQ(busy_warning(before, {before.busy + kSecond / 10, before.total + kSecond / 10}, 0), "");
+  const CpuTimes now = CpuTimes::now();
+  EXPECT_TRUE(now.busy > 0 && now.busy <= now.total);
 }
 
 TEST(Comparison, NamesStayTextInTheCsvAndTheReport) {

@@ -472,7 +472,11 @@ TEST_F(Compare, RunsEveryDurableEngineAndEtcdInAlternatingOrder) {
         R"("etcd",1,engine_disk_mib,)", R"("etcd",1,compaction_s,)", R"("lmdb",1,compaction_s,)"})
     EXPECT_CONTAINS(csv, row);
   EXPECT_EQ(csv.find(R"("lmdb",1,read_amplification)"), csv.npos);
+  EXPECT_CONTAINS(csv, R"("rocksdb",1,restart_read_mib,)");
+  EXPECT_EQ(csv.find(R"("etcd",1,restart_read_mib)"), csv.npos);
   EXPECT_CONTAINS(ended.out, "lmdb: storage-lmdb 1.0.0, library 0.9.");
+  for (const char* option : {"compression=lz4", "compression=none", "max_readers=4096"})
+    EXPECT_CONTAINS(ended.out, option);
   EXPECT_CONTAINS(all["workloads"][0]["runs"][3]["engine_statistics"].dump(), "tree_bytes");
   EXPECT_FALSE(fs::exists(dir_ / "wal"));
   EXPECT_TRUE(fs::remove(work_ + "/mine"));
@@ -514,17 +518,22 @@ class CompareSnapshot : public Compare {
 TEST_F(CompareSnapshot, ReplaysAndReadsTheDataAndRevealsNoneOfIt) {
   save(etcd_binary(), false);
   const Ended ended = compare(
-      "--workloads=snapshot-replay,snapshot-list-uncached --restart=false --engines=" QUORATE_BINARY_DIR
-      "/lib/quorate/plugins/libstorage-lmdb.so --etcd=" +
+      "--workloads=snapshot-replay,snapshot-space,snapshot-get-cold,snapshot-list-uncached --restart=false "
+      "--engines=" QUORATE_BINARY_DIR "/lib/quorate/plugins/libstorage-lmdb.so --etcd=" +
       etcd_binary());
   ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
   for (const char* text : {"305 revisions", "1 revision(s) of over 128 changes", "repeats often"})
     EXPECT_CONTAINS(ended.out, text);
-  for (const char* text : {"reading the snapshot: ", "are made up"}) EXPECT_CONTAINS(ended.err, text);
+  for (const char* text : {"reading the snapshot: ", "are made up", "letting etcd rewrite"})
+    EXPECT_CONTAINS(ended.err, text);
   for (const char* row :
        {R"("snapshot-replay","etcd",1,history_passes,)", R"("snapshot-replay","lmdb",1,restore_s,)",
-        R"(uncached","lmdb",1,engine_lookups_percent,100,)"})
+        R"(uncached","lmdb",1,engine_lookups_percent,100,)", R"(space","etcd",1,history_passes,5,)",
+        R"(space","lmdb",1,history_passes,5,)", R"(space","lmdb",1,live_mib,)",
+        R"(cold","etcd",1,device_read_kib,)"})
     EXPECT_CONTAINS(read_text(out_ + "/results.csv"), row);
+  EXPECT_EQ(read_text(out_ + "/results.csv").find(R"(replay","lmdb",1,live_mib,)"), std::string::npos);
+  EXPECT_EQ(manifest()["data_profile"][0], json({{"id", "keys"}, {"label", "Keys"}, {"value", 3}}));
   for (const fs::directory_entry& file : fs::directory_iterator(out_))
     EXPECT_EQ(read_text(file.path()).find("canary"), std::string::npos) << file;
   EXPECT_TRUE(fs::is_empty(work_));

@@ -51,6 +51,7 @@ constexpr std::initializer_list<const char*> kFaults = {
     "live-views",            // a view sees later writes
     "read-only-truncates",   // open() with read_only cuts a torn record off the log
     "leaks-descriptors",     // one for each view
+    "leaks-memory",          // likewise, until close()
     "runtime",               // no fault: write() needs a thread that starts when the plugin is loaded
     "own-io",                // creates a file without the host
     "crashes",               // the last four happen in write()
@@ -184,6 +185,9 @@ class LogStore final : public plugin::Counted<plugin::Store> {
   static Status open(const plugin::OpenInfo& info, const Settings& settings, plugin::Files* files,
                      plugin::Log*, plugin::StorageEvents* events, plugin::Store** out) {
     if (info.read_only != 0 && settings.fault != "read-only-truncates") return Status(Code::kUnsupported);
+    plugin::FileStat stat;
+    if (info.read_only != 0 && !files->stat((std::string(info.directory) + "/log").c_str(), &stat).ok())
+      return Status(Code::kNotFound);
     auto store = plugin::make<LogStore>();
     store->fault_ = settings.fault;
     store->events_ = events;
@@ -238,6 +242,7 @@ class LogStore final : public plugin::Counted<plugin::Store> {
     const std::lock_guard lock(mutex_);
     if (*closed_) return error_;
     if (fault_ == "leaks-descriptors") (void)!dup(STDERR_FILENO);
+    if (fault_ == "leaks-memory") leaked_.emplace_back(100, 'x');
     auto view = plugin::make<Copy>();
     view->data = data_;
     view->written = written_;
@@ -329,6 +334,7 @@ class LogStore final : public plugin::Counted<plugin::Store> {
   Keyspaces data_;
   Ref<Copy> live_view_;
   std::string buffer_;
+  std::vector<std::string> leaked_;
   Mark written_ = 0;
   Status error_;
 };

@@ -59,7 +59,7 @@ class LineSession final : public plugin::Counted<plugin::Session> {
   Status on_timer(uint64_t) noexcept override { return Status(Code::kIo, "timed out"); }
   Status on_writable() noexcept override { return {}; }
   Status on_flush() noexcept override { return {}; }
-  Status on_eof() noexcept override { return {}; }
+  Status on_eof() noexcept override { return Status(Code::kIo, "the client has gone"); }
   void drain() noexcept override {}
   uint64_t open_calls() noexcept override { return reader_ ? 1 : 0; }
 

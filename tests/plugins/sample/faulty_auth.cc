@@ -148,7 +148,7 @@ class Mutant final : public Counted<Channel>,
     if (fault == "hangs-in-authorizer") std::this_thread::sleep_for(std::chrono::hours(1));
     if (fault == "blocks-the-loop") std::this_thread::sleep_for(std::chrono::milliseconds(250));
     for (const KeyUse& use : keys) {
-      if (text_of(use.key) == "/team/frozen") return Status(Code::kInvalid, "the key is frozen");
+      if (KeyRange("/team/frozen").overlaps(use)) return Status(Code::kInvalid, "the key is frozen");
       if (fault == "reads-one-key") break;
     }
     return {};
