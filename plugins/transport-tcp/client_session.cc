@@ -117,6 +117,7 @@ Status ClientSessionImpl::open(const plugin::CallInfo& info, plugin::StreamReade
 bool ClientSessionImpl::take_turn(Call* base) {
   auto* call = static_cast<ClientCall*>(base);
   if (!call->block_wanted) return true;
+  if (call->has_local_end) return false;  // cancelled without a reset, so the server must never hear of it
   if (table_.size() >= peer_.max_calls) {
     waiting_.push_back(call);
     return false;

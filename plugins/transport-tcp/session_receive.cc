@@ -123,6 +123,7 @@ Status SessionCore::receive_data(const Frame& frame) {
       break;
     case Inbox::Outcome::kMessage:
       before_data(call);
+      if (call->discarding) break;  // cancelled within on_headers(), which has dropped the message
       if (wanted) {
         deliver(call, call->in.take());
       } else {
