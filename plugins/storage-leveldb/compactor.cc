@@ -86,17 +86,14 @@ Status Compactor::step(std::string* position, const std::string& end) {
   leveldb::DB& db = *database_.db;
   const std::string first =
       std::exchange(*position, plugin::end_of_step(tables_of(db), *position, end, step_bytes_));
-  const Slice from(first);
-  const Slice to(*position);
-  db.CompactRange(&from, &to);
+  database_.compact_range(first, *position);
   for (const TableExtent& table : tables_of(db)) {
     if (table.last_key <= first || table.first_key > *position) continue;
     bool is_wasteful = false;
     if (Status s = has_garbage(table, &is_wasteful); !s.ok()) return s;
     if (!is_wasteful) continue;
     if (Status s = write_again(table.first_key); !s.ok()) return s;
-    const Slice key(table.first_key);
-    db.CompactRange(&key, &key);
+    database_.compact_range(table.first_key, table.first_key);
   }
   return Status::OK();
 }

@@ -1,6 +1,7 @@
 #include "host_env.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdarg>
 #include <cstdio>
 #include <string_view>
@@ -206,6 +207,8 @@ class HostEnv final : public leveldb::EnvWrapper {
     return to_level(files_->list(path.c_str(), &names));
   }
   LevelStatus RemoveFile(const std::string& path) override {
+    // LevelDB would remove the new manifest, which CURRENT may name already.
+    if (is_rename_in_doubt_) return LevelStatus::OK();
     // LevelDB removes a log once the manifest that makes it superfluous is synced.
     if (uint64_t number = log_number(path); number != 0) events_->log_removed(number);
     return to_level(files_->remove(path.c_str()));
@@ -221,6 +224,7 @@ class HostEnv final : public leveldb::EnvWrapper {
   LevelStatus RenameFile(const std::string& from, const std::string& to) override {
     plugin::Status s = files_->rename(from.c_str(), to.c_str());
     if (s.ok()) s = files_->sync_dir(to.substr(0, to.rfind('/')).c_str());
+    if (!s.ok()) is_rename_in_doubt_ = true;
     if (!s.ok()) events_->write_failed(s);
     return to_level(s);
   }
@@ -243,6 +247,7 @@ class HostEnv final : public leveldb::EnvWrapper {
  private:
   const Ref<plugin::Files> files_;
   EnvEvents* const events_;
+  std::atomic<bool> is_rename_in_doubt_{false};
 };
 
 class ReadOnlyEnv final : public leveldb::EnvWrapper {

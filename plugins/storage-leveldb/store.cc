@@ -294,7 +294,7 @@ Status LevelStore::flush() {
   const std::string behind(1, static_cast<char>(kMaxKeyspaces));
   const Slice range(behind);
   while (marks_.durable() < mark) {
-    database_->db->CompactRange(&range, &range);
+    database_->compact_range(range, range);
     if (Status s = background_status(); !s.ok()) return s;
   }
   return Status();

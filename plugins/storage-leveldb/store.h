@@ -37,6 +37,13 @@ inline constexpr uint32_t kMaxKeyspaces = 255;  // the byte 255 lies behind all 
 struct Database : plugin::SharedDatabase<leveldb::DB, leveldb::Snapshot> {
   uint32_t keyspaces = 0;
   std::mutex write_mutex;  // held around writes, so that the Compactor can read a key and write it back
+  std::mutex range_mutex;
+  // One at a time. Each begins with a flush, and LevelDB 1.23 crashes if a flush fails within another's
+  // compaction.
+  void compact_range(const leveldb::Slice& first, const leveldb::Slice& last) {
+    const std::lock_guard lock(range_mutex);
+    db->CompactRange(&first, &last);
+  }
   plugin::Status check(uint32_t keyspace) const {
     return keyspace < keyspaces ? plugin::Status() : plugin::no_keyspace(keyspace);
   }

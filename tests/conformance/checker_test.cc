@@ -91,6 +91,15 @@ TEST(Checker, LsmEnginesPassWithSmallTables) {
   }
 }
 
+// These seeds fail the directory's sync after LevelDB's rename of CURRENT, cancel a call within on_headers(),
+// and cancel one that is not sent yet.
+TEST(Checker, ShippedPluginsPassWithFurtherSeeds) {
+  for (const char* seed : {"--seed=4", "--seed=5", "--seed=7", "--seed=30"}) {
+    expect_pass({"storage", shipped("storage-leveldb"), "--only=fault-sequences", seed}, {});
+    expect_pass({"transport", shipped("transport-tcp"), "--only=sequences", seed}, {});
+  }
+}
+
 TEST(Checker, RocksDbLoadsSeveralTablesWithAndWithoutDirectWrites) {
   for (const char* direct : {"direct_writes=true", "direct_writes=false"})
     expect_pass({"storage", shipped("storage-rocksdb"), "file_size=1MiB", direct, "--only=bulk-load"}, {});

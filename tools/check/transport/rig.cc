@@ -214,6 +214,7 @@ void Call::on_writable() noexcept {
 void Call::on_end(const plugin::End& end) noexcept {
   note("on_end()");
   ended = true;
+  ended_without_credit = credit_ == 0;
   cause = end.cause;
   code = end.code;
   text = as_text(end.text);

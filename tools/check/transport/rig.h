@@ -127,6 +127,7 @@ class Call final : public Shared<plugin::HttpReader> {
   Metadata headers, trailers;
   std::vector<std::string> messages;
   bool half_closed = false, ended = false;
+  bool ended_without_credit = false;
   int writables = 0;
   bool awaits_writable = false;  // a write has left more than the send mark queued
   uint64_t send_mark = UINT64_MAX;

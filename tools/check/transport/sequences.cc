@@ -237,6 +237,9 @@ class CallSequence {
     require(call.server != nullptr, call.name + " has not arrived");
     const Call& server = *call.server;
     const bool has_responses = client.messages.size() == call.responses.size();
+    // A drained connection closes when all is sent, and takes along what the client has not asked for by
+    // then.
+    if (client.ended_without_credit && !has_responses && call.is_finished && !is_connected()) return;
     if (client.ended || (call.is_finished && has_responses)) {
       require(call.is_finished, call.name + " ended with code " + std::to_string(client.code) + " " +
                                     quote(client.text) + ", but nobody ended it");
