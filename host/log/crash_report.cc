@@ -304,6 +304,7 @@ void report_crashes(const LogOptions& log) {
   void* frame = nullptr;
   backtrace(&frame, 1);  // the first call loads the unwinder
   add_new_modules("", nullptr);
+  std::at_quick_exit(report_exit_by_plugin);
   use_signal_stack();
   struct sigaction action {};
   action.sa_sigaction = on_signal;

@@ -127,12 +127,14 @@ TEST(PluginCrash, ACallOfExitIsLoggedAndIsNoRegularStop) {
   EXPECT_EQ(member.server.process().wait(Millis(30'000)), 0);
   EXPECT_FALSE(has(member.server.log(), "exit()"));
 
-  Member other;
-  other.add_directory_plugin();
-  other.start_with_users();
-  other.login("exit", "directory-secret");
-  EXPECT_EQ(other.server.process().wait(Millis(30'000)), 1);
-  EXPECT_PRED2(has, other.server.log(), R"x("a plugin called exit()","plugin":"auth-directory")x");
+  for (const char* user : {"exit", "quick-exit"}) {
+    Member other;
+    other.add_directory_plugin();
+    other.start_with_users();
+    other.login(user, "directory-secret");
+    EXPECT_EQ(other.server.process().wait(Millis(30'000)), 1);
+    EXPECT_PRED2(has, other.server.log(), R"x("a plugin called exit()","plugin":"auth-directory")x");
+  }
 }
 
 TEST(PluginCrash, ASignalFromOutsideNamesNoPlugin) {

@@ -32,6 +32,7 @@ ByteView view_of(std::string_view text) { return {text.data(), text.size()}; }
   if (name == "stack-overflow") recurse(&depth);
   if (name == "abort") std::abort();
   if (name == "exit") std::exit(0);
+  if (name == "quick-exit") std::quick_exit(0);
   if (name == "thread-throws") std::thread([] { throw 7; }).join();
 }
 // NOLINTEND(clang-analyzer-core.*)
