@@ -181,6 +181,11 @@ TEST(Checker, WithoutRootTheLastLineSaysWhatIsUnproven) {
   EXPECT_NE(last.find("run this as root"), std::string::npos) << last;
 }
 
+TEST(Checker, JudgesDiskSpaceUnlessTheFilesArePreallocated) {
+  expect_broken({"storage", broken("storage-sound"), "--only=space"}, "space", "must give the space back");
+  expect_pass({"storage", broken("storage-sound"), "fault=preallocates", "--only=reads,space"}, {"space"});
+}
+
 TEST(Checker, PassesAPluginWhoseRuntimeHasThreads) {
   expect_pass({"storage", broken("storage-sound"), "fault=runtime", "--only=create,durable-open,kills"}, {});
 }

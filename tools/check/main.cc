@@ -101,7 +101,7 @@ int positive_number(const Token& flag) {
   const char* end = flag.value.data() + flag.value.size();
   const auto parsed = std::from_chars(flag.value.data(), end, number);
   if (parsed.ec != std::errc() || parsed.ptr != end || number <= 0)
-    usage_error("--" + flag.name + " takes a positive number, not " + quote(flag.value));
+    usage_error("--" + flag.name + " takes a positive number below 2^31, not " + quote(flag.value));
   return number;
 }
 

@@ -53,6 +53,7 @@ constexpr std::initializer_list<const char*> kFaults = {
     "leaks-descriptors",     // one for each view
     "leaks-memory",          // likewise, until close()
     "runtime",               // no fault: write() needs a thread that starts when the plugin is loaded
+    "preallocates",          // no fault either
     "own-io",                // creates a file without the host
     "crashes",               // the last four happen in write()
     "throws",
@@ -282,6 +283,7 @@ class LogStore final : public plugin::Counted<plugin::Store> {
     if (s.ok()) s = log_->read_at(0, log.data(), size, &size);
     size_ = replay(log, &data_);
     if (s.ok()) s = log_->truncate(size_);
+    if (s.ok() && fault_ == "preallocates") s = log_->allocate(16 << 20);
     if (s.ok() && fault_ != "trusts-cache") s = log_->sync();
     files_ = files;
     directory_ = directory;

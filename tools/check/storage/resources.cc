@@ -66,7 +66,6 @@ uint64_t make_garbage(Subject* subject) {
         {WriteKind::kPut, kRecords, std::to_string(10'000 + i), random_bytes(random, kValueBytes)});
     deletions.push_back({WriteKind::kDelete, kRecords, puts.back().key, ""});
   }
-  subject->must_open();
   subject->must_write(puts, 1);
   subject->must_sync(1);
   const uint64_t full = bytes_on_disk(*subject), reported = subject->store()->approximate_size();
@@ -136,14 +135,17 @@ void check_space(const Target& target) {
   needs_durability(target);
   for (const bool with_bounds : {false, true}) {
     Subject subject(target);
-    const uint64_t full = make_garbage(&subject);
+    subject.must_open();
+    const uint64_t empty = bytes_on_disk(subject), full = make_garbage(&subject);
+    if (full < empty + kGarbageBytes * 3 / 4)
+      skip("4 MiB of entries did not make the files grow; they may be preallocated");
     step(with_bounds ? "compact() of the range of 4 MiB of deleted entries" : "compact() of everything");
     const std::string begin = with_bounds ? "1" : "", end = with_bounds ? "2" : "";
     require_ok(subject.store()->compact(kRecords, bytes(begin), bytes(end)), "compact()");
     require_only_kept(&subject, "after compact()");
     if (!eventually([&] { return bytes_on_disk(subject) + kGarbageBytes / 2 <= full; }, 5))
-      fail("the files still have " + std::to_string(bytes_on_disk(subject)) + " of " + std::to_string(full) +
-           " bytes; compact() must give the space back");
+      fail("the files had " + std::to_string(full) + " bytes with the entries, and have " +
+           std::to_string(bytes_on_disk(subject)) + " without them; compact() must give the space back");
     require(eventually([&] { return subject.store()->approximate_size() + kGarbageBytes / 2 <= full; }, 5),
             "approximate_size() still counts the space that compact() gave back");
   }
@@ -152,6 +154,7 @@ void check_space(const Target& target) {
 void check_reclaim(const Target& target) {
   needs_durability(target);
   Subject subject(target);
+  subject.must_open();
   make_garbage(&subject);
   auto* reclaimer = static_cast<plugin::SpaceReclaimer*>(subject.store()->query(plugin::SpaceReclaimer::kId));
   if (reclaimer == nullptr) skip("the store does not offer SpaceReclaimer");
