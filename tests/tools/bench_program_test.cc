@@ -560,6 +560,24 @@ TEST_F(CompareSnapshot, RefusesDamageAndNeedsNoHistory) {
   EXPECT_EQ(run_bench("snapshot-replay").code, 2);
 }
 
+TEST_F(CompareSnapshot, ItsServersListenOnlyInAPrivateDirectory) {
+  save(kQuorate, false);
+  Process tool(
+      command("--engines=lmdb --members=3 --workloads=snapshot-get --duration=10m --from-snapshot=" + file_),
+      dir_ / "tool");
+  std::vector<fs::path> sockets;
+  ASSERT_TRUE(wait_until(kLimit, [&] {
+    sockets.clear();
+    std::error_code error;  // the servers remove files meanwhile
+    for (fs::recursive_directory_iterator entry(work_, error), end; entry != end; entry.increment(error))
+      if (entry->is_socket(error)) sockets.push_back(entry->path());
+    return sockets.size() == 6;
+  })) << tool.err();
+  EXPECT_EQ(fs::status(sockets[0].parent_path()).permissions(), fs::perms::owner_all);
+  tool.signal(SIGINT);
+  EXPECT_EQ(tool.wait(kLimit), 128 + SIGINT);
+}
+
 TEST_F(CompareSnapshot, WarnsOfAHistoryThatChangesNothing) {
   const Member member(kQuorate);
   for (const char* words : {"put a v", "put b v", "compaction 3", "del a"})

@@ -72,7 +72,7 @@ ScratchDirectory::~ScratchDirectory() {
   if (error) fprintf(stderr, "warning: cannot remove %s: %s\n", path_.c_str(), error.message().c_str());
 }
 
-Process::Process(const std::vector<std::string>& argv, const std::string& log) {
+Process::Process(const std::vector<std::string>& argv, const std::string& log, const std::string& directory) {
   std::vector<char*> arguments, environment;
   arguments.reserve(argv.size() + 1);
   for (const std::string& word : argv) arguments.push_back(const_cast<char*>(word.c_str()));
@@ -99,7 +99,8 @@ Process::Process(const std::vector<std::string>& argv, const std::string& log) {
   dup2(open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO);
   dup2(output, STDOUT_FILENO);
   dup2(output, STDERR_FILENO);
-  execvpe(arguments[0], arguments.data(), environment.data());
+  if (directory.empty() || chdir(directory.c_str()) == 0)
+    execvpe(arguments[0], arguments.data(), environment.data());
   dprintf(STDERR_FILENO, "cannot run it: %s\n", strerror(errno));
   _exit(127);
 }
@@ -153,7 +154,10 @@ std::string restore_tool_of(const std::string& etcd, const std::string& scratch)
 }
 
 Cluster::Cluster(const Server& server, size_t members, bool tls, const std::string& parent)
-    : binary_(server.binary), is_etcd_(server.plugins.empty()), directory_(parent) {
+    : binary_(server.binary),
+      is_etcd_(server.plugins.empty()),
+      is_private_(!server.snapshot.empty()),
+      directory_(parent) {
   const std::string& root = directory_.path();
   const std::vector<int> ports = free_ports(2 * members);
   flags_ = {"--initial-cluster-token=" + fs::path(root).filename().string()};
@@ -164,7 +168,7 @@ Cluster::Cluster(const Server& server, size_t members, bool tls, const std::stri
                   {"--cert-file=" + certificate_, "--key-file=" + root + "/key.pem", "--peer-auto-tls"});
   }
   for (size_t i = 0; i < members; ++i)
-    peers_ += format("%sm%zu=%s", i == 0 ? "" : ",", i, peer_url(ports[members + i]).c_str());
+    peers_ += format("%sm%zu=%s", i == 0 ? "" : ",", i, url_of(ports[members + i]).c_str());
   if (!server.plugins.empty()) {
     write_file(root + "/plugins.toml", server.plugins);
     chmod((root + "/plugins.toml").c_str(), 0600);  // whatever the umask: the loader checks it
@@ -174,24 +178,26 @@ Cluster::Cluster(const Server& server, size_t members, bool tls, const std::stri
   for (size_t i = 0; i < members; ++i) add_member(ports[i], ports[members + i], "new");
 }
 
-std::string Cluster::peer_url(int port) const {
+std::string Cluster::url_of(int port) const {
+  // The only form that every etcd takes: a file of that name in the working directory.
+  if (is_private_) return format("%s://localhost:%d", certificate_.empty() ? "unix" : "unixs", port);
   return format("%s://127.0.0.1:%d", certificate_.empty() ? "http" : "https", port);
 }
 
 void Cluster::add_member(int client_port, int peer_port, const char* cluster_state) {
   const size_t number = members_.size();
   Member& member = members_.emplace_back();
-  member.url = format("%s://127.0.0.1:%d", certificate_.empty() ? "http" : "https", client_port);
+  member.url = url_of(client_port);
   member.data = format("%s/m%zu", directory_.path().c_str(), number);
-  member.peer_url = peer_url(peer_port);
+  member.peer_url = url_of(peer_port);
   member.log = member.data + ".log";
   member.argv = {binary_,
                  format("--name=m%zu", number),
                  "--data-dir=" + member.data,
                  "--listen-client-urls=" + member.url,
                  "--advertise-client-urls=" + member.url,
-                 "--listen-peer-urls=" + peer_url(peer_port),
-                 "--initial-advertise-peer-urls=" + peer_url(peer_port),
+                 "--listen-peer-urls=" + url_of(peer_port),
+                 "--initial-advertise-peer-urls=" + url_of(peer_port),
                  "--initial-cluster=" + peers_,
                  format("--initial-cluster-state=%s", cluster_state)};
   member.argv.insert(member.argv.end(), flags_.begin(), flags_.end());
@@ -200,7 +206,7 @@ void Cluster::add_member(int client_port, int peer_port, const char* cluster_sta
 uint64_t Cluster::add_learner() {
   const std::vector<int> ports = free_ports(2);
   std::string request, response;
-  append_bytes(request, 1, peer_url(ports[1]));
+  append_bytes(request, 1, url_of(ports[1]));
   append_number(request, 2, 1);  // isLearner
   // A cluster refuses this until its members have been connected for some seconds.
   for (const uint64_t deadline = now_ns() + 30 * kSecond; response.empty();) {
@@ -211,7 +217,7 @@ uint64_t Cluster::add_learner() {
       sleep_ns(kSecond / 4);
     }
   }
-  peers_ += format(",m%zu=%s", members_.size(), peer_url(ports[1]).c_str());
+  peers_ += format(",m%zu=%s", members_.size(), url_of(ports[1]).c_str());
   add_member(ports[0], ports[1], "existing");
   Member& member = members_.back();
   member.process = std::make_unique<Process>(member.argv, member.log);
@@ -222,7 +228,7 @@ double Cluster::restore(const std::string& snapshot, uint64_t timeout_ns) {
   for (const Member& member : members_) fs::remove_all(member.data);
   members_.clear();
   const std::vector<int> ports = free_ports(2);
-  peers_ = "m0=" + peer_url(ports[1]);
+  peers_ = "m0=" + url_of(ports[1]);
   add_member(ports[0], ports[1], "new");
   return start_from(snapshot, timeout_ns);
 }
@@ -246,7 +252,8 @@ double Cluster::start_from(const std::string& snapshot, uint64_t timeout_ns) {
 
 double Cluster::start(uint64_t timeout_ns) {
   const uint64_t began = now_ns();
-  for (Member& member : members_) member.process = std::make_unique<Process>(member.argv, member.log);
+  for (Member& member : members_)
+    member.process = std::make_unique<Process>(member.argv, member.log, is_private_ ? directory_.path() : "");
   std::string read;
   RangeRequest{.key = kAllKeys}.append_to(read);
   for (size_t ready = 0; ready < members_.size();) {
@@ -337,7 +344,13 @@ void Cluster::check_alive() {
 }
 
 Target Cluster::target(Target options) const {
-  for (const Member& member : members_) options.endpoints.emplace_back(member.url, false);
+  for (const Member& member : members_) {
+    std::string url = member.url;
+    // By way of /proc, because the directory's own path may be too long for a socket.
+    if (is_private_) url.insert(url.find("://") + 3, format("/proc/%d/cwd/", member.process->pid()));
+    options.endpoints.emplace_back(url, false);
+  }
+  options.tls.skip_verify |= is_private_;  // the certificate is for 127.0.0.1
   options.tls.cacert = certificate_;
   options.leader_only = members_.size() > 1;
   return options;

@@ -1,4 +1,4 @@
-// Server processes on loopback ports, started and measured by `compare`.
+// Server processes on loopback ports or Unix sockets, started and measured by `compare`.
 #pragma once
 
 #include <sys/types.h>
@@ -27,7 +27,8 @@ class ScratchDirectory {
 // A child process with its output in a file. It is killed by the destructor, or when this process dies.
 class Process {
  public:
-  Process(const std::vector<std::string>& argv, const std::string& log);
+  // Without `directory`, it keeps the working directory.
+  Process(const std::vector<std::string>& argv, const std::string& log, const std::string& directory = {});
   ~Process();
   Process(const Process&) = delete;
   Process& operator=(const Process&) = delete;
@@ -56,7 +57,8 @@ struct Server {
   std::string name, binary, version;
   std::vector<std::string> flags;
   std::string plugins;   // the text of plugins.toml; empty for etcd
-  std::string snapshot;  // of --from-snapshot: the copy that this server restores
+  std::string snapshot;  // of --from-snapshot: the copy that this server restores. Its data is private, so
+  // the server listens on Unix sockets in the cluster's directory
 };
 
 class Cluster {
@@ -110,10 +112,10 @@ class Cluster {
   };
 
   void add_member(int client_port, int peer_port, const char* cluster_state);
-  std::string peer_url(int port) const;
+  std::string url_of(int port) const;
 
   const std::string binary_;
-  const bool is_etcd_;
+  const bool is_etcd_, is_private_;
   ScratchDirectory directory_;  // before members_: they must end before it is removed
   std::string certificate_;
   std::string peers_;               // as in --initial-cluster

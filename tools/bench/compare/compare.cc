@@ -195,6 +195,7 @@ struct Plan {
   }
 
   Server configured(Server server) const {
+    if (!restores) server.snapshot.clear();
     if (arguments.on("no-cache") && !server.plugins.empty()) server.flags.emplace_back("--cache-bytes=0");
     return server;
   }

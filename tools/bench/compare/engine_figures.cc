@@ -12,7 +12,10 @@ std::string scrape(const Cluster& cluster) {
   std::string pages;
   for (const Endpoint& endpoint : target.endpoints) {
     tools::Curl curl;
-    curl.set(CURLOPT_URL, endpoint.name + "/metrics");
+    curl.set(CURLOPT_URL, endpoint.unix_path.empty()
+                              ? endpoint.name + "/metrics"
+                              : format("%s://127.0.0.1/metrics", endpoint.tls ? "https" : "http"));
+    if (!endpoint.unix_path.empty()) curl.set(CURLOPT_UNIX_SOCKET_PATH, endpoint.unix_path);
     curl.set(CURLOPT_PROXY, "");
     curl.set(CURLOPT_TIMEOUT, 30L);
     curl.set_tls_files(target.tls.cacert);

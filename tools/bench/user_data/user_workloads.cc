@@ -205,10 +205,11 @@ void adapt_to(const UserData& data, Comparison& comparison) {
       workload.warnings.push_back(
           format("%lu revision(s) of over 128 changes or 1 MiB are sent in parts", data.split_revisions));
   }
-  if (data.largest_entry_bytes <= kMiB) return;
+  // A request may have a key three times.
+  if (data.largest_entry_bytes <= kMiB / 4) return;
   for (Server& server : comparison.servers)
     server.flags.insert(server.flags.begin(),
-                        format("--max-request-bytes=%lu", data.largest_entry_bytes + kMiB / 2));
+                        format("--max-request-bytes=%lu", 3 * data.largest_entry_bytes + kMiB));
 }
 
 }  // namespace quorate::bench
