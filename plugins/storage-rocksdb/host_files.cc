@@ -21,6 +21,9 @@ using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Slice;
 
+// Begins an I/O error that stands for busy.
+constexpr char kBusyText[] = "try again later";
+
 IOStatus to_rocks(const plugin::Status& s) {
   switch (s.code()) {
     case Code::kOk:
@@ -204,6 +207,8 @@ class HostFileSystem final : public rocksdb::FileSystem {
                              std::unique_ptr<rocksdb::FSSequentialFile>* result, IODebugContext*) override {
     Ref<plugin::File> file;
     plugin::Status s = files_->open(path.c_str(), plugin::kOpenRead, file.out());
+    // RocksDB asserts that an error at this file is an I/O error, and Debian builds it with assertions.
+    if (s.code() == Code::kBusy && path.ends_with("/IDENTITY")) return IOStatus::IOError(kBusyText, s.text());
     uint64_t size = UINT64_MAX;
     if (s.ok() && path.find("/MANIFEST-") != std::string::npos)
       s = plugin::LogTail::sound_size(file.get(), &size);
@@ -377,7 +382,7 @@ plugin::Status to_plugin(const rocksdb::Status& s, const char* doing) {
     code = Code::kNoSpace;
   else if (s.IsCorruption())
     code = Code::kCorruption;
-  else if (s.IsBusy())
+  else if (s.IsBusy() || (s.IsIOError() && s.ToString().find(kBusyText) != std::string::npos))
     code = Code::kBusy;
   else if (s.IsIOError())
     code = Code::kIo;
