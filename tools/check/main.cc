@@ -96,12 +96,12 @@ bool is_on(const Token& flag) {
   return *on;
 }
 
-int positive_number(const Token& flag) {
+int positive_number(const Token& flag, const char* which) {
   int number = 0;
   const char* end = flag.value.data() + flag.value.size();
   const auto parsed = std::from_chars(flag.value.data(), end, number);
   if (parsed.ec != std::errc() || parsed.ptr != end || number <= 0)
-    usage_error("--" + flag.name + " takes a positive number below 2^31, not " + quote(flag.value));
+    usage_error("--" + flag.name + " takes a positive number " + which + ", not " + quote(flag.value));
   return number;
 }
 
@@ -123,9 +123,9 @@ void set_flag(const Token& flag, Invocation* in) {
   } else if (flag.name == "only") {
     select_checks(value, in);
   } else if (flag.name == "seed") {
-    in->target.seed = positive_number(flag);
+    in->target.seed = positive_number(flag, "below 2^31");
   } else {
-    in->timeout_seconds = positive_number(flag);
+    in->timeout_seconds = positive_number(flag, "of seconds");
   }
 }
 
