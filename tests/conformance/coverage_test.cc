@@ -2,6 +2,8 @@
 // check.
 //
 // The checks run in this process, on wrappers around real plugins that note each call.
+#include <algorithm>
+#include <deque>
 #include <mutex>
 #include <sstream>
 
@@ -16,7 +18,7 @@
 namespace quorate::check::spies {
 namespace {
 
-using namespace plugin;
+using namespace plugin;  // NOLINT(google-build-using-namespace): it needs nearly every name
 
 std::mutex seen_mutex;
 Names seen;  // "Interface::method"

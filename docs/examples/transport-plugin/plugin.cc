@@ -9,7 +9,7 @@
 
 namespace {
 
-using namespace quorate::plugin;
+using namespace quorate::plugin;  // NOLINT(google-build-using-namespace)
 
 constexpr std::string_view kMagic = "QFRAMES1";
 constexpr uint32_t kCancelled = 1, kResourceExhausted = 8, kUnavailable = 14;  // gRPC's status codes
@@ -274,7 +274,7 @@ class FrameSession final : public Counted<ClientSession> {
     if (const Ref<StreamReader> reader = std::move(call.reader)) reader->on_end(how);
   }
 
-  void send(Frame frame, std::string_view payload = std::string_view("\0\0\0\0\0\0\0", 8)) {  // encode({})
+  void send(Frame frame, std::string_view payload = encode({})) {
     frame.size = payload.size();
     const Buffer parts[] = {Buffer::copy_of({reinterpret_cast<const char*>(&frame), sizeof frame}),
                             Buffer::copy_of(bytes(payload))};

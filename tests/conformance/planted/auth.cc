@@ -27,7 +27,7 @@
 
 namespace {
 
-using namespace quorate::plugin;
+using namespace quorate::plugin;  // NOLINT(google-build-using-namespace)
 
 enum Fault : uint64_t {
   kNone,

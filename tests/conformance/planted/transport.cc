@@ -23,7 +23,7 @@
 
 namespace {
 
-using namespace quorate::plugin;
+using namespace quorate::plugin;  // NOLINT(google-build-using-namespace)
 
 constexpr std::string_view kMagic = "QFRAMES1";
 constexpr uint32_t kCancelled = 1, kResourceExhausted = 8, kUnavailable = 14;  // gRPC's status codes
@@ -352,7 +352,7 @@ class FrameSession final : public Counted<ClientSession> {
     if (fault_ == kLostCallKeepsReader && how.cause == EndCause::kConnectionLost) reader.detach();
   }
 
-  void send(Frame frame, std::string_view payload = std::string_view("\0\0\0\0\0\0\0", 8)) {  // encode({})
+  void send(Frame frame, std::string_view payload = encode({})) {
     frame.size = payload.size();
     if (sizeof frame + payload.size() <= sizeof scratch_) {  // a small frame goes out in one buffer
       static char shared_scratch[sizeof scratch_];
