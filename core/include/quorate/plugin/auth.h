@@ -21,7 +21,8 @@ class FilterSink {
 };
 
 // One connection's security, sans-I/O. [loop]. A Status that is not ok aborts the connection: an error is
-// never an answer "plaintext".
+// never an answer "plaintext". It delivers only what the other end of this connection has sent, once and in
+// order, and nothing before secured(). The plaintext cannot be read on the wire.
 class Filter : public Object {
  public:
   virtual Status from_wire(ByteView bytes, FilterSink* sink) noexcept = 0;
@@ -53,7 +54,12 @@ class Channel : public Object {
 //   not_found  not this plugin's user or token: the next plugin is asked
 //   invalid    the credentials are wrong: the client is refused
 //   others     it cannot be decided now: the client is refused, and may try again
-// An error's text may be logged and sent to the client, so it must hold no password, token or key.
+// An error's text may be logged and sent to the client, so it must hold no password, token or key. Neither
+// must the plugin's own log lines.
+//
+// Names, passwords, tokens and keys are any bytes, NUL included, and are compared as a whole. An answer
+// depends only on its own request, whatever was asked before or is asked beside it. A plugin that cannot
+// reach its backend accepts nothing that it would otherwise refuse.
 
 inline constexpr uint64_t kMaxNameBytes = 1024;  // of a principal or a group
 inline constexpr uint64_t kMaxGroups = 256;
@@ -71,7 +77,8 @@ struct PrincipalInfo {
   // Of a token: the cluster's auth revision when it was issued. The token is refused after any later change
   // of users or roles. 0: not checked.
   uint64_t auth_revision = 0;
-  // Of a token: until this time the host accepts it without asking again. 0: ask for every call.
+  // Of a token: until this time, in seconds since 1970, the host accepts it without asking again. It refuses
+  // a token whose time has passed. 0: ask for every call.
   uint64_t expires_unix_s = 0;
 };
 
@@ -155,7 +162,7 @@ class TokenIssuer {
  public:
   static constexpr const char* kId = "quorate.auth.token_issuer/1";
   // [thread-safe] Runs on one of four worker threads, and may block. A TokenVerifier on every member must
-  // turn the token into the same principal.
+  // turn the token into the same principal, whatever bytes its name and groups have.
   virtual void issue_token(const PrincipalInfo& principal, TokenCompletion* completion) noexcept = 0;
 
  protected:
@@ -191,7 +198,8 @@ class Authorizer {
   static constexpr const char* kId = "quorate.auth.authorizer/1";
   // [loop, no-block] Asked on the member that receives the request, on the leader, or on both. Every
   // authorizer is asked, and any error denies, not_found included. `method` is "/package.Service/Method".
-  // `keys` includes those of the leases that the request names.
+  // `keys` includes those of the leases that the request names. What denies a key must also deny a range that
+  // contains it, and a request that has it among any number of others.
   virtual Status authorize(const PrincipalInfo& principal, ByteView method, View<KeyUse> keys) noexcept = 0;
 
  protected:

@@ -142,7 +142,7 @@ class Offload : public Object {
   ~Offload() = default;
 };
 
-// What create() is given. Outlives every object of the plugin.
+// What create() is given. Outlives every object of the plugin. The services are borrowed, too.
 class HostServices : public Object {
  public:
   static constexpr const char* kId = "quorate.host/draft";

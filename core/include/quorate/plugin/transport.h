@@ -7,7 +7,8 @@
 //   bytes out ◀─ Connection::send ◀─ ServerWriter::write / finish ◀────────────────── core
 //
 // Everything in this file is [loop]: one connection, its session and all its calls live on one loop. No
-// method of Connection or of a Writer calls back into its caller before the outermost call has returned.
+// method of Connection or of a Writer calls back into its caller before the outermost call has returned. The
+// core may use any Writer inside a callback. The clocks of the two ends are unrelated.
 #pragma once
 
 #include "quorate/plugin/abi.h"
@@ -19,7 +20,8 @@ namespace quorate::plugin {
 
 enum class ListenerRole : uint32_t { kClient = 1, kPeer = 2, kMetrics = 3 };
 
-// Zero means: no limit, or never, unless said otherwise.
+// Zero means: no limit, or never, unless said otherwise. Both ends keep them, but a client without calls need
+// not ping.
 struct TransportLimits {
   uint64_t struct_size = sizeof(TransportLimits);
   uint64_t max_receive_message = 2u << 20;  // bytes; a larger message ends its call with ResourceExhausted
@@ -69,7 +71,8 @@ class Connection : public Object {
   virtual void resume_read() noexcept = 0;
   // One Session::on_timer at or after that time; replaces the last; 0: none.
   virtual void arm(uint64_t at_ns) noexcept = 0;
-  // Counts memory held on behalf of the peer; false: over its budget, and the session should shed or close.
+  // Counts memory held on behalf of the peer, such as an incomplete message; false: over its budget, and the
+  // session should shed or close. The bytes count either way. All are given back when on_closed() returns.
   virtual bool charge(int64_t bytes) noexcept = 0;
   virtual void close(CloseMode mode) noexcept = 0;  // on_closed follows, once
 
@@ -116,7 +119,8 @@ class StreamReader : public Object {
  public:
   virtual void on_headers(View<Header> headers) noexcept = 0;  // client side: the server's initial metadata
   virtual void on_message(Buffer message) noexcept = 0;  // one whole message; only against request() credit
-  virtual void on_half_close() noexcept = 0;             // the other side sends no more
+  // The other side sends no more. It follows the last message, and like on_end() it needs no credit.
+  virtual void on_half_close() noexcept = 0;
   virtual void on_writable() noexcept = 0;  // once, when the call's queue has fallen to half of the send mark
   virtual void on_end(const End& end) noexcept = 0;  // once, and last
 
@@ -144,7 +148,7 @@ class ServerWriter : public Writer {
  public:
   // Initial metadata; implied by the first write or by finish.
   virtual void headers(View<Header> metadata) noexcept = 0;
-  // Ends the call with a gRPC status. Legal inside on_call.
+  // Ends the call with a gRPC status, which follows the messages that were written. Legal inside on_call.
   virtual void finish(uint32_t code, ByteView text, View<Header> trailers) noexcept = 0;
 
  protected:
@@ -197,7 +201,8 @@ class Session : public Object {
   virtual Status on_writable() noexcept = 0;  // the socket's queue has fallen to half of the send mark
   virtual Status on_flush() noexcept = 0;     // once per turn after request_flush
   virtual Status on_timer(uint64_t now_ns) noexcept = 0;
-  virtual Status on_eof() noexcept = 0;                    // the peer sends no more bytes
+  // The peer sends no more bytes. The host keeps the connection until the session closes it.
+  virtual Status on_eof() noexcept = 0;
   virtual void on_closed(const Status& why) noexcept = 0;  // last; every open call gets its on_end within
   // No new calls (GOAWAY); those that run go on. Closes gracefully when the last has ended.
   virtual void drain() noexcept = 0;
@@ -209,7 +214,8 @@ class Session : public Object {
 
 class ClientSession : public Session {
  public:
-  // Starts a call; the answer comes through `reader` (the transport takes its own reference).
+  // Starts a call; the answer comes through `reader` (the transport takes its own reference, and releases it
+  // after on_end). A call that fails for lack of a connection ends with Unavailable.
   virtual Status open_call(const CallInfo& info, StreamReader* reader, ClientWriter** out) noexcept = 0;
 
  protected:
