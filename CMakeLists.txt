@@ -37,8 +37,6 @@ add_subdirectory(x509 EXCLUDE_FROM_ALL)
 foreach(folder plugins console host client raftlib tools)
   add_subdirectory(${folder} ${on_demand})
 endforeach()
-quorate_optimise_at_link(quorate quorate_core quorate_host quorate_host_runtime
-  transport-grpc transport-http transport-tcp)
 if(TARGET quorate)
   add_dependencies(quorate_node quorate)
   # Each plugin gets its checksum, by which the host notices that its file was damaged.

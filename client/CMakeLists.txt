@@ -32,6 +32,7 @@ target_include_directories(quorate_client_proto SYSTEM PUBLIC
   $<BUILD_INTERFACE:${generated}> $<BUILD_INTERFACE:${generated}/${folder}>)
 target_link_libraries(quorate_client_proto PUBLIC protobuf::libprotobuf)
 target_compile_options(quorate_client_proto PRIVATE -w)
+quorate_optimise_less(quorate_client_proto)
 
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*.cc)
 add_library(quorate_client STATIC ${sources} $<TARGET_OBJECTS:quorate_x509>)

@@ -42,24 +42,9 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL Debug)
   add_link_options(-Wl,-z,relro,-z,now)
 endif()
 
-# quorate_optimise_at_link(<target>...): inlining across files, for what a request passes through. Libraries get
-# ordinary code as well, with which each test links in a second.
-option(QUORATE_LTO "Link-time optimisation of the program and its transports (gcc only)" OFF)
-if(NOT CMAKE_CXX_COMPILER_ID STREQUAL GNU)
-  set(QUORATE_LTO OFF)
-endif()
-if(QUORATE_LTO)
-  add_link_options(-fno-lto)
-endif()
-function(quorate_optimise_at_link)
-  if(QUORATE_LTO)
-    foreach(target ${ARGN})
-      if(TARGET ${target})
-        target_compile_options(${target} PRIVATE -flto -ffat-lto-objects)
-        target_link_options(${target} PRIVATE -flto=auto)
-      endif()
-    endforeach()
-  endif()
+# quorate_optimise_less(<target>): for code that is never hot. Most of a compile goes into the optimiser.
+function(quorate_optimise_less target)
+  target_compile_options(${target} PRIVATE $<$<CONFIG:Release,RelWithDebInfo>:-O1>)
 endfunction()
 
 # A sanitizer's finding ends the process: a test that goes on after undefined behaviour proves nothing. What the

@@ -18,9 +18,9 @@ endfunction()
 # quorate_compile_as_test(<target> [OPTIMISED] [GRPC_PCH])
 #
 # Test code is compiled with -Og, which takes a third less time; OPTIMISED is for code in which a test spends its
-# run time. GRPC_PCH: most of the files include grpc++.
+# run time. GRPC_PCH: most of the files include grpc++. Such tests only drive other processes, and get -O0.
 function(quorate_compile_as_test target)
-  if(QUORATE_SANITIZE AND GRPC_PCH IN_LIST ARGN)  # slow to instrument, and it only drives other processes
+  if(GRPC_PCH IN_LIST ARGN)
     target_compile_options(${target} PRIVATE -O0)
   elseif(NOT OPTIMISED IN_LIST ARGN)
     target_compile_options(${target} PRIVATE -Og)

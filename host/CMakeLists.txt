@@ -73,6 +73,7 @@ host_library(quorate_host_offline "config/.*" auth/exception_barrier
   "commands/(data_folders|dry_run|main_plugins|notify|offline|restore|service_user|startup_errors)")
 target_link_libraries(quorate_host_offline PUBLIC quorate_host_runtime quorate_command_line
   PRIVATE Boost::program_options ${QUORATE_YAML_CPP} resolv)
+quorate_optimise_less(quorate_host_offline)
 
 # The simulator runs this too.
 host_library(quorate_bridge "bridge/.*")

@@ -49,9 +49,7 @@ target_link_libraries(quorate_test_server PUBLIC quorate_test_support quorate_te
 if(QUORATE_PCH)
   add_executable(quorate_test_grpc_pch EXCLUDE_FROM_ALL pch/empty.cc)
   target_link_libraries(quorate_test_grpc_pch PRIVATE quorate_test_support quorate_test_grpc)
-  if(QUORATE_SANITIZE)
-    target_compile_options(quorate_test_grpc_pch PRIVATE -O0)
-  endif()
+  target_compile_options(quorate_test_grpc_pch PRIVATE -O0)
   target_precompile_headers(quorate_test_grpc_pch PRIVATE
     ${QUORATE_PCH_HEADERS} ${test_headers} <grpcpp/grpcpp.h> <rpc.grpc.pb.h>)
 endif()

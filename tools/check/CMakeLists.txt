@@ -6,6 +6,7 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
 list(FILTER sources EXCLUDE REGEX "/(main|runner|fault_files)\\.cc$")
 add_library(quorate_check STATIC ${sources})
 target_link_libraries(quorate_check PUBLIC quorate_fault_files quorate_host_runtime quorate_command_line)
+quorate_optimise_less(quorate_check)
 
 # The simulated disk, on which most tests run too.
 add_library(quorate_fault_files STATIC storage/fault_files.cc)

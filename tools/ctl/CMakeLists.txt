@@ -14,6 +14,10 @@ set_property(SOURCE commands.cc main.cc
   PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
 target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_tools_common quorate_host_offline quorate_console
   nlohmann_json::nlohmann_json ${QUORATE_ZSTD})
+quorate_optimise_less(quorate_ctl)
+if(QUORATE_PCH)
+  target_precompile_headers(quorate_ctl PRIVATE ${QUORATE_PCH_HEADERS} <chrono> <filesystem> <thread> <rpc.pb.h>)
+endif()
 if(QUORATE_MUTANTS)
   target_compile_definitions(quorate_ctl PRIVATE QUORATE_MUTANTS)
 endif()
