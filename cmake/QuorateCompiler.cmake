@@ -71,7 +71,7 @@ if(QUORATE_SANITIZE)
     endif()
   endif()
 endif()
-# Coverage for libFuzzer in all of our code; the fuzzers themselves are in tests/fuzz.
+# Coverage for libFuzzer in all of our code; the fuzzers themselves are in tests/system/fuzz.
 option(QUORATE_FUZZ "Build what the libFuzzer programs need (clang only; preset fuzz)" OFF)
 if(QUORATE_FUZZ)
   if(NOT CMAKE_CXX_COMPILER_ID MATCHES "Clang")

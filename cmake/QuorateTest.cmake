@@ -37,14 +37,12 @@ endfunction()
 
 # quorate_add_test_library(<name> SOURCES a.cc ... [LIBRARIES lib ...] [OPTIMISED] [GRPC_PCH])
 #
-# Files of the calling folder that other folders use too. A later quorate_add_tests() there links the library.
+# Files of tests/support that only some folders link.
 function(quorate_add_test_library name)
   cmake_parse_arguments(ARG "OPTIMISED;GRPC_PCH" "" "SOURCES;LIBRARIES" ${ARGN})
   add_library(${name} STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
   target_link_libraries(${name} PUBLIC quorate_test_support ${ARG_LIBRARIES})
   quorate_compile_as_test(${name} ${ARGN})
-  set(folder_libraries ${folder_libraries} ${name} PARENT_SCOPE)
-  set(folder_library_sources ${folder_library_sources} ${ARG_SOURCES} PARENT_SCOPE)
 endfunction()
 
 # quorate_add_tests(<folder> [TIMEOUT seconds] [LIBRARIES lib ...] [DEPENDS target ...] [OPTIMISED] [GRPC_PCH]
@@ -66,9 +64,8 @@ function(quorate_add_tests folder)
     set(ARG_SHARDS 1)
   endif()
   file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cc)
-  list(REMOVE_ITEM sources ${folder_library_sources})
   add_executable(test_${folder} ${sources})
-  target_link_libraries(test_${folder} PRIVATE quorate_test_support ${folder_libraries} ${ARG_LIBRARIES})
+  target_link_libraries(test_${folder} PRIVATE quorate_test_support ${ARG_LIBRARIES})
   quorate_compile_as_test(test_${folder} ${ARGN})
   if(QUORATE_GOLD AND NOT CMAKE_CROSSCOMPILING)
     target_link_options(test_${folder} PRIVATE -fuse-ld=gold)

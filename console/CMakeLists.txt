@@ -1,5 +1,5 @@
 # The web console (docs/operate/console.md). esbuild bundles src/ with the system's libraries, and the result is
-# compiled in. npm is needed only to check and test it (tests/console).
+# compiled in. npm is needed only to check and test it (tests/tools/console).
 
 # Without the page, the programs still link this library, which then has no files.
 add_library(quorate_console STATIC EXCLUDE_FROM_ALL embed/files.cc embed/route.cc)

@@ -60,7 +60,7 @@ function(host_library name)
     QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
 endfunction()
 
-# The tools link only the first three. tests/tidy lists the headers that each tool may include.
+# The tools link only the first three. tests/system/tidy lists the headers that each tool may include.
 host_library(quorate_command_line config/command_line)
 
 # Loads a plugin, and provides its services.

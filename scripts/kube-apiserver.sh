@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# run_with_kube_apiserver NAME [ARGUMENT...]: runs tests/kubernetes/NAME.py with the programs of build/release.
+# run_with_kube_apiserver NAME [ARGUMENT...]: runs tests/system/kubernetes/NAME.py with the programs of build/release.
 # kube-apiserver comes from the PATH, or from conda-forge if micromamba is there.
 run_with_kube_apiserver() {
   if ! command -v kube-apiserver >/dev/null; then
@@ -13,7 +13,7 @@ run_with_kube_apiserver() {
   fi
   work=$(mktemp -d -p /var/tmp)
   trap 'rm -rf -- "$work"' EXIT
-  if ! no_proxy=127.0.0.1 python3 -Bu "tests/kubernetes/$1.py" "$PWD/build/release/bin" "$work" "${@:2}"; then
+  if ! no_proxy=127.0.0.1 python3 -Bu "tests/system/kubernetes/$1.py" "$PWD/build/release/bin" "$work" "${@:2}"; then
     tail -n 20 "$work"/*.log >&2
     return 1
   fi

@@ -18,12 +18,11 @@ endif()
 
 add_subdirectory(support)
 # Every other folder with a CMakeLists.txt is one test binary, or (bench) one of benchmarks.
-file(GLOB folders CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.txt)
-foreach(file ${folders})
-  get_filename_component(folder ${file} DIRECTORY)
-  if(NOT folder MATCHES "/support$")
-    add_subdirectory(${folder})
-  endif()
+file(GLOB folders CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */CMakeLists.txt */*/CMakeLists.txt)
+list(FILTER folders EXCLUDE REGEX "^support/")
+list(TRANSFORM folders REPLACE "/CMakeLists.txt$" "")
+foreach(folder ${folders})
+  add_subdirectory(${folder})
 endforeach()
 
 add_library(quorate_tsan_grpc_client OBJECT EXCLUDE_FROM_ALL support/tsan/grpc_client.cc)

@@ -3,8 +3,8 @@
 
 #include <filesystem>
 
-#include "net_fixture.h"
 #include "rpc.grpc.pb.h"
+#include "support/host/net_fixture.h"
 #include "support/process_server/server.h"
 
 namespace quorate::host::test {

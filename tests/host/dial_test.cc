@@ -6,7 +6,7 @@
 #include "base/limits.h"
 #include "host/commands/peer_dialer.h"
 #include "host/net/resolver.h"
-#include "net_fixture.h"
+#include "support/host/net_fixture.h"
 #include "support/plugin_host.h"
 
 namespace quorate::host::test {

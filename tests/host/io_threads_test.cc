@@ -3,9 +3,9 @@
 
 #include <random>
 
-#include "net_fixture.h"
 #include "quorate/plugin/transport_room.h"
-#include "stream_transport.h"
+#include "support/host/net_fixture.h"
+#include "support/host/stream_transport.h"
 
 namespace quorate::host::test {
 namespace {

@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "host/net/send_helper.h"
-#include "net_fixture.h"
+#include "support/host/net_fixture.h"
 
 namespace quorate::host::test {
 namespace {

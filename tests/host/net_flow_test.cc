@@ -5,8 +5,8 @@
 #include <map>
 
 #include "host/net/read_pace.h"
-#include "net_fixture.h"
 #include "quorate/plugin/transport_room.h"
+#include "support/host/net_fixture.h"
 
 namespace quorate::host::test {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <filesystem>
 
-#include "net_fixture.h"
+#include "support/host/net_fixture.h"
 
 namespace quorate::host::test {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <deque>
 
-#include "net_fixture.h"
+#include "support/host/net_fixture.h"
 
 namespace quorate::host::test::budgets {
 namespace {

@@ -1,7 +1,7 @@
 // `quorate-plugin-check auth` on the shipped plugins and on planted bugs, and a member whose plugin throws.
 #include <gtest/gtest.h>
 
-#include "plugins/member.h"
+#include "support/plugins/member.h"
 
 namespace quorate::test {
 namespace {
@@ -139,7 +139,7 @@ TEST(AuthCheck, NamesTheContractThatEachFaultBreaks) {
         << contract;
 }
 
-// ---- A member whose plugin throws. tests/auth has verifiers that hang or answer nonsense.
+// ---- A member whose plugin throws. tests/core/auth has verifiers that hang or answer nonsense.
 
 constexpr char kThrew[] = "plugin auth-sound: let an exception escape";
 constexpr char kPassword[] = "ann's long password";

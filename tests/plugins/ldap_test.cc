@@ -10,12 +10,12 @@
 #include <map>
 #include <set>
 
-#include "plugins/member.h"
-#include "plugins/slapd.h"
 #include "quorate/plugin/auth.h"
 #include "runtime/posix_files.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"
+#include "support/plugins/member.h"
+#include "support/plugins/slapd.h"
 #include "support/sanitizer.h"
 
 // libldap leaks a copy of the client certificate and key whenever it loads them.

@@ -1,5 +1,5 @@
-// The server on storage-lmdb. The kill loop is in tests/e2e, and a cluster of three engines in
-// tests/cluster_e2e.
+// The server on storage-lmdb. The kill loop is in tests/system/e2e, and a cluster of three engines in
+// tests/system/cluster_e2e.
 #include <gtest/gtest.h>
 
 #include "support/process_server/etcdctl.h"

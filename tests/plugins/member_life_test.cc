@@ -1,12 +1,12 @@
 // A member's start on LMDB, its change of engine, and its end by a fatal signal.
 #include <gtest/gtest.h>
 
-#include "plugins/member.h"
 #include "quorate/plugin/storage.h"
 #include "runtime/posix_files.h"
 #include "runtime/system.h"
 #include "support/member_process.h"
 #include "support/plugin_host.h"
+#include "support/plugins/member.h"
 
 namespace quorate::test {
 namespace {

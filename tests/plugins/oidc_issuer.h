@@ -17,7 +17,7 @@
 
 #include "quorate/plugin/base64.h"
 #include "support/process.h"
-#include "tls/pki.h"
+#include "support/tls/pki.h"
 
 namespace quorate::test {
 

@@ -5,13 +5,13 @@
 #include <future>
 #include <random>
 
-#include "plugins/member.h"
 #include "plugins/oidc_issuer.h"
 #include "quorate/plugin/auth.h"
 #include "quorate/plugin/system_cas.h"
 #include "runtime/posix_files.h"
 #include "support/manual_executor.h"
 #include "support/plugin_host.h"
+#include "support/plugins/member.h"
 
 namespace quorate::test {
 namespace {

@@ -1,10 +1,10 @@
 // The smallest configurations with which the real programs call a provider, a directory and an S3 server.
 #pragma once
 
-#include "plugins/member.h"
 #include "plugins/oidc_issuer.h"
-#include "plugins/slapd.h"
 #include "support/member_process.h"
+#include "support/plugins/member.h"
+#include "support/plugins/slapd.h"
 
 namespace quorate::test {
 

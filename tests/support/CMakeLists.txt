@@ -54,3 +54,22 @@ if(QUORATE_PCH)
     ${QUORATE_PCH_HEADERS} ${test_headers} <grpcpp/grpcpp.h> <rpc.grpc.pb.h>)
 endif()
 quorate_compile_as_test(quorate_test_server GRPC_PCH)
+
+# What several folders use of one part of the product.
+find_package(OpenSSL 3 REQUIRED)
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
+quorate_add_test_library(quorate_test_history OPTIMISED SOURCES cluster/history.cc)
+quorate_add_test_library(quorate_test_cluster GRPC_PCH
+  SOURCES cluster/cluster.cc cluster/cluster_script.cc cluster/load.cc
+  LIBRARIES quorate_test_history quorate_test_server)
+quorate_add_test_library(quorate_test_clients GRPC_PCH SOURCES e2e/ctl_script.cc e2e/raw_client.cc
+  LIBRARIES quorate_test_server)
+quorate_add_test_library(quorate_test_link SOURCES faults/bad_link.cc)
+quorate_add_test_library(quorate_test_mvcc SOURCES mvcc/fault_engine.cc mvcc/model.cc)
+quorate_add_test_library(quorate_test_raft OPTIMISED SOURCES raft/node.cc)
+quorate_add_test_library(quorate_test_sites OPTIMISED SOURCES sim/sites.cc)
+quorate_add_test_library(quorate_test_pki SOURCES tls/arrangements.cc tls/pki.cc
+  LIBRARIES OpenSSL::SSL OpenSSL::Crypto)
+quorate_add_test_library(quorate_test_transport
+  SOURCES transport/conversation.cc transport/peers.cc transport/raw_http2.cc LIBRARIES PkgConfig::NGHTTP2)

@@ -50,8 +50,8 @@ int bind_loopback(int port, int reuse) {
   return -1;
 }
 
-// A process owns a range by keeping its first port bound. tests/http/member.py and the console's tests do the
-// same.
+// A process owns a range by keeping its first port bound. tests/support/python/member.py and the console's
+// tests do the same.
 int claim_port_range() {
   for (int i = 0; i < kPortRanges; ++i) {
     const int first = kFirstPort + (getpid() + i) % kPortRanges * kPortsInRange;

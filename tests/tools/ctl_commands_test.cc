@@ -6,13 +6,13 @@
 
 #include "support/process_server/etcdctl.h"
 #include "support/process_server/server.h"
-#include "tls/pki.h"
+#include "support/tls/pki.h"
+#include "support/tools/ctl_run.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/endpoints.h"
 #include "tools/ctl/help.h"
 #include "tools/ctl/text.h"
 #include "tools/ctl/v2/commands.h"
-#include "tools/ctl_run.h"
 
 namespace quorate::test {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <filesystem>
 
+#include "support/tools/ctl_run.h"
 #include "tools/ctl/local_cluster/plan.h"
-#include "tools/ctl_run.h"
 
 namespace quorate::test {
 namespace {

@@ -7,8 +7,8 @@
 #include <filesystem>
 #include <future>
 
-#include "cluster_e2e/cluster_script.h"
-#include "e2e/ctl_script.h"
+#include "support/cluster/cluster_script.h"
+#include "support/e2e/ctl_script.h"
 #include "support/process_server/etcdctl.h"
 
 namespace quorate::test {
@@ -80,9 +80,9 @@ Transcript play(const fs::path& path, const ServerKind& kind) {
 Recording play_all(const ServerKind& kind) {
   Recording recording;
   // The scripts run side by side, except one that must revoke a lease within its TTL of two seconds.
-  recording["lease.ctl"] = play(QUORATE_SOURCE_DIR "/tests/e2e/testdata/lease.ctl", kind);
+  recording["lease.ctl"] = play(QUORATE_SOURCE_DIR "/tests/system/e2e/testdata/lease.ctl", kind);
   std::map<std::string, std::future<Transcript>> running;
-  for (const char* folder : {"e2e", "cluster_e2e", "auth", "tools"}) {
+  for (const char* folder : {"system/e2e", "system/cluster_e2e", "core/auth", "tools"}) {
     for (const auto& entry :
          fs::directory_iterator(fs::path(QUORATE_SOURCE_DIR "/tests") / folder / "testdata")) {
       const fs::path& path = entry.path();

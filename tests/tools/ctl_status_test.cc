@@ -7,15 +7,15 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "cluster_e2e/cluster.h"
-#include "tls/pki.h"
+#include "support/cluster/cluster.h"
+#include "support/tls/pki.h"
+#include "support/tools/ctl_run.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/member_names.h"
 #include "tools/ctl/status/metrics.h"
 #include "tools/ctl/status/output.h"
 #include "tools/ctl/status/read.h"
 #include "tools/ctl/status/response.h"
-#include "tools/ctl_run.h"
 #include "tools/socket.h"
 
 namespace quorate::test {

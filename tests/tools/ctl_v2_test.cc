@@ -3,11 +3,11 @@
 #include <csignal>
 #include <map>
 
-#include "cluster_e2e/cluster.h"
+#include "support/cluster/cluster.h"
 #include "support/process_server/etcdctl.h"
 #include "support/process_server/server.h"
 #include "support/process_server/transcript.h"
-#include "tls/pki.h"
+#include "support/tls/pki.h"
 #include "tools/ctl/v2/client.h"
 #include "tools/socket.h"
 
@@ -139,7 +139,9 @@ void expect_output_of_etcdctl(const std::string& path) {
   }
 }
 
-TEST(CtlV2Script, CommandsPrintWhatEtcdctlPrints) { expect_output_of_etcdctl("/tests/v2/testdata/v2.ctl"); }
+TEST(CtlV2Script, CommandsPrintWhatEtcdctlPrints) {
+  expect_output_of_etcdctl("/tests/core/v2/testdata/v2.ctl");
+}
 
 TEST(CtlV2Script, FlagsAndFormatsPrintWhatEtcdctlPrints) {
   expect_output_of_etcdctl("/tests/tools/testdata/v2/flags.ctl");

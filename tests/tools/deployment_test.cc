@@ -6,7 +6,7 @@
 
 #include "host/commands/startup_errors.h"
 #include "support/process_server/server.h"
-#include "tools/ctl_run.h"
+#include "support/tools/ctl_run.h"
 
 namespace quorate::test {
 namespace {

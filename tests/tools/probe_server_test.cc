@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "e2e/raw_client.h"
+#include "support/e2e/raw_client.h"
 #include "support/process.h"
 #include "tools/common/curl.h"
 

@@ -13,8 +13,8 @@
 
 namespace quorate {
 
-// Who decides for all sites of the process. Null, always but in a simulation: tests/tidy lets only tests set
-// it.
+// Who decides for all sites of the process. Null, always but in a simulation: tests/system/tidy lets only
+// tests set it.
 using BuggifyDecides = bool (*)(const char* site, uint32_t per_million);
 inline constinit BuggifyDecides buggify_decides = nullptr;
 

@@ -1,4 +1,4 @@
-# Flags and output formats of the v2 commands, for a new single member. The format: tests/e2e/ctl_script.h
+# Flags and output formats of the v2 commands, for a new single member. The format: tests/support/e2e/ctl_script.h
 # Missing operands
 mk
 mkdir

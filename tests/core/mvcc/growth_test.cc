@@ -1,0 +1,158 @@
+// Costs that must not grow faster than the job. They are counted in work, and not in time.
+#include <gtest/gtest.h>
+
+#include <numeric>
+
+#include "support/mvcc/store_rig.h"
+
+namespace quorate::test {
+namespace {
+
+// Writes without the model, which is too slow for many keys.
+class Growth : public testing::Test {
+ protected:
+  static std::string key(int number) { return "key" + std::to_string(10'000'000 + number); }
+
+  void apply(const std::function<void(mvcc::Apply&)>& body) {
+    rig_.store->apply(rig_.store->applied() + 1, Term(1), body);
+  }
+  void put(int first, int end, int step = 1, const std::string& value = "", const std::string& suffix = "") {
+    apply([&](mvcc::Apply& apply) {
+      for (int i = first; i < end; i += step) apply.put(key(i) + suffix, value, 0);
+    });
+  }
+  void compact() {
+    apply([&](mvcc::Apply& apply) { rig_.store->compact(apply, apply.revision()); });
+  }
+  // The count, and how many turns of the loop it took.
+  std::pair<int64_t, int> count(const std::string& begin, const std::string& end, int64_t revision) {
+    std::optional<int64_t> keys;
+    rig_.store->range({.interval = api::Interval::of(begin, end), .revision = revision, .limit = 10},
+                      [&](const mvcc::RangeResult& result) { keys = result.count; });
+    int turns = 0;
+    while (!keys && rig_.executor.step()) ++turns;
+    return {keys.value_or(-1), turns};
+  }
+  // Overwrites `per_ms` keys each millisecond, and returns whether a compaction of 2,000 records ends in 1 s.
+  bool compaction_ends_beside(int per_ms) {
+    EXPECT_TRUE(rig_.open().ok());
+    put(0, 2000);
+    put(0, 2000);
+    compact();
+    bool has_ended = false;
+    rig_.store->when_scrubbed([&] { has_ended = true; });
+    for (int ms = 0; ms < 1000; ++ms) {
+      put(0, per_ms);
+      rig_.executor.advance(1'000'000);
+    }
+    return has_ended;
+  }
+
+  StoreRig rig_;  // a compaction removes 7 records every 10 ms
+};
+
+TEST_F(Growth, APageDoesNotCountTheRestOfItsListAgain) {
+  constexpr int kKeys = 300'000;
+  rig_.options.cache_bytes = 64 << 20;
+  ASSERT_TRUE(rig_.open().ok());
+  put(0, kKeys);
+  const int64_t revision = rig_.store->revision();
+  put(0, kKeys, 20, "", "+");
+  rig_.settle();
+  for (const std::string& end : {std::string("l"), std::string(1, '\0')}) {
+    const auto [first_keys, first_turns] = count(key(0), end, revision);
+    EXPECT_EQ(first_keys, kKeys);
+    EXPECT_GT(first_turns, 1);
+    // Two lists take turns.
+    for (const int first : {10, 10, 5000, 0, 5010, 20}) {
+      const auto [keys, turns] = count(key(first), end, revision);
+      EXPECT_EQ(keys, kKeys - first);
+      EXPECT_EQ(turns, first == 0 ? first_turns : 0) << first;
+    }
+  }
+  EXPECT_EQ(count(key(200'000), "l", revision).first, 100'000);
+  EXPECT_EQ(count(key(200'000), "l", revision + 1).first, 105'000);
+  EXPECT_EQ(count(key(200'000), key(200'100), revision).first, 100);
+}
+
+TEST_F(Growth, ADeletedKeyTakesOneOlderVersion) {
+  ASSERT_TRUE(rig_.open().ok());
+  put(0, 1000);
+  const uint64_t before = rig_.store->index_bytes();
+  apply([](mvcc::Apply& apply) { apply.remove(api::Interval::all(), nullptr); });
+  EXPECT_EQ(rig_.store->index_bytes() - before, 64 * 1000U);
+  put(0, 1000);
+  EXPECT_EQ(rig_.store->verify_index(), "");
+}
+
+TEST_F(Growth, CompactionKeepsUpWithTheWrites) { EXPECT_TRUE(compaction_ends_beside(5)); }
+
+TEST_F(Growth, CompactionKeepsItsPaceWithoutWrites) { EXPECT_FALSE(compaction_ends_beside(0)); }
+
+TEST_F(Growth, CompactionKeepsAPaceThatWasSet) {
+  rig_.options.compaction_follows_writes = false;
+  EXPECT_FALSE(compaction_ends_beside(5));
+}
+
+TEST_F(Growth, ADefragmentationOfAnOldStoreTakesEqualSteps) {
+  rig_.options.engine_range = 20'000;
+  ASSERT_TRUE(rig_.open().ok());
+  apply([&](mvcc::Apply& apply) {
+    apply.skip_revisions(1'000'000);
+    rig_.store->compact(apply, apply.revision());
+  });
+  for (int i = 0; i < 4000; ++i) put(i, i + 1);
+  rig_.settle();
+  rig_.store->compact_engine([] { return true; }, [](const plugin::Status& s) { EXPECT_TRUE(s.ok()); });
+  rig_.settle();
+  const std::vector<size_t>& steps = rig_.disk->records_at_compaction;
+  ASSERT_GE(steps.size(), 8U);
+  EXPECT_EQ(std::accumulate(steps.begin(), steps.end(), size_t{0}), 4000U);
+  EXPECT_LT(*std::ranges::max_element(steps), 2 * 4000 / steps.size());
+}
+
+TEST_F(Growth, TheScrubRestsLongerAfterACostlyPass) {
+  struct SlowEngine final : plugin::Counted<plugin::Clock> {
+    uint64_t monotonic_ns() noexcept override { return disk == nullptr ? 0 : disk->scanned * ns_per_entry; }
+    uint64_t unix_ns() noexcept override { return 0; }
+    const FaultDisk* disk = nullptr;
+    uint64_t ns_per_entry = 0;
+  };
+  constexpr uint64_t kSecond = 1'000'000'000;
+  const auto clock = plugin::make<SlowEngine>();
+  rig_.options.stopwatch = clock.get();
+  rig_.options.scrub_interval_ns = kSecond;
+  ASSERT_TRUE(rig_.open().ok());
+  clock->disk = rig_.disk.get();
+  put(0, 1);
+  const auto passes_in_ten_minutes = [&] {
+    const uint64_t before = rig_.disk->scanned;
+    rig_.executor.advance(600 * kSecond);
+    return rig_.disk->scanned - before;
+  };
+  EXPECT_GE(passes_in_ten_minutes(), 100U);
+  clock->ns_per_entry = kSecond;
+  const uint64_t costly_passes = passes_in_ten_minutes();
+  EXPECT_GE(costly_passes, 5U);
+  EXPECT_LE(costly_passes, 7U);
+  rig_.drop();
+}
+
+TEST_F(Growth, TheCacheGrowsForLiveRecordsOnly) {
+  constexpr uint64_t kMiB = 1 << 20;
+  const std::string value(1000, 'v');
+  rig_.options.min_cache_bytes = kMiB;
+  rig_.options.cache_bytes = 16 * kMiB;
+  ASSERT_TRUE(rig_.open().ok());
+  for (int i = 0; i < 100; ++i) put(0, 100, 1, value);
+  EXPECT_LE(rig_.store->cache_bytes(), kMiB);
+  for (int i = 0; i < 200; ++i) put(100 * i, 100 * i + 100, 1, value);
+  EXPECT_GT(rig_.store->cache_bytes(), 15 * kMiB);
+  EXPECT_LE(rig_.store->cache_bytes(), 16 * kMiB);
+  apply([](mvcc::Apply& apply) { apply.remove(api::Interval::all(), nullptr); });
+  put(0, 1);
+  EXPECT_LE(rig_.store->cache_bytes(), kMiB);
+}
+
+}  // namespace
+}  // namespace quorate::test

@@ -1,0 +1,2 @@
+quorate_add_tests(raft OPTIMISED)
+target_link_libraries(test_raft PRIVATE quorate_test_raft)

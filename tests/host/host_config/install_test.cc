@@ -1,0 +1,41 @@
+// What `cmake --install` makes.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <filesystem>
+
+#include "host/host_config/process.h"
+
+namespace quorate::test {
+namespace {
+
+TEST(Install, APrefixMayBeMoved) {
+  TempFolder folder;
+  const std::string first = folder / "first", moved = folder / "moved", out = folder / "out";
+  const std::string install = "cmake --install '" QUORATE_BINARY_DIR "' --prefix '" + first + "' >/dev/null";
+  ASSERT_EQ(std::system(install.c_str()), 0);
+  std::filesystem::rename(first, moved);
+  const std::string check =
+      "'" + moved + "/bin/quorate' --check-config --data-dir='" + (folder / "data") + "' >'" + out + "' 2>&1";
+  ASSERT_EQ(std::system(check.c_str()), 0) << read_file(out);
+  const std::string text = read_file(out);
+  for (const char* part : {"/lib/quorate/plugins/libstorage-rocksdb.so", "/etc/quorate/plugins.toml"})
+    EXPECT_NE(text.find(moved + part), std::string::npos) << part << "\n" << text;
+  for (const char* document : {"NOTICE", "docs/operate/operations.md", "plugins/storage-rocksdb/README.md"})
+    EXPECT_TRUE(std::filesystem::exists(moved + "/share/doc/quorate/" + document)) << document;
+  for (const char* file : {"prometheus-alerts.yml", "grafana-dashboard.json"})
+    EXPECT_TRUE(std::filesystem::exists(moved + "/share/quorate/monitoring/" + file)) << file;
+}
+
+// getifaddrs() opens a netlink socket.
+TEST(Install, TheUnitAllowsEveryAddressFamilyInUse) {
+  const std::string unit = read_file(QUORATE_SOURCE_DIR "/packaging/quorate.service");
+  const size_t at = unit.find("\nRestrictAddressFamilies=");
+  ASSERT_NE(at, std::string::npos);
+  const std::string line = unit.substr(at, unit.find('\n', at + 1) - at) + " ";
+  for (const char* family : {"AF_INET ", "AF_INET6 ", "AF_UNIX ", "AF_NETLINK "})
+    EXPECT_NE(line.find(family), std::string::npos) << family;
+}
+
+}  // namespace
+}  // namespace quorate::test

@@ -1,0 +1,35 @@
+// What a short scan of RocksDB costs beside its records.
+#include "plugins/conformance/engine.h"
+
+namespace quorate::check {
+namespace {
+
+TEST(RocksDbScans, TheTablesAreListedOncePerFlush) {
+  struct Sink final : plugin::ReadSink, plugin::StatisticsSink {
+    uint32_t entry(uint64_t, uint32_t, plugin::ByteView, plugin::ByteView) noexcept override {
+      return ++entries;
+    }
+    void statistic(plugin::ByteView name, plugin::ByteView value) noexcept override {
+      if (std::string_view(name.chars(), name.size) == "rocksdb.table_listings")
+        listings.assign(value.chars(), value.size);
+    }
+    uint32_t entries = 0;
+    std::string listings;
+  };
+  Engine engine("storage-rocksdb");
+  Subject subject(engine.target);
+  subject.must_open();
+  for (uint32_t flushes = 1; flushes <= 3; ++flushes) {
+    subject.must_write({{plugin::WriteKind::kPut, kRecords, std::to_string(flushes), "value"}}, flushes);
+    subject.must_sync(flushes);
+    Sink sink;
+    for (int i = 0; i < 100; ++i) ASSERT_TRUE(subject.view()->scan({}, &sink).ok());
+    EXPECT_EQ(sink.entries, 100 * flushes);
+    subject.store()->statistics(&sink);
+    // RocksDB may report a flush after the sync has returned.
+    EXPECT_LE(std::stoul(sink.listings), flushes + 1);
+  }
+}
+
+}  // namespace
+}  // namespace quorate::check

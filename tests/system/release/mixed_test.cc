@@ -1,0 +1,231 @@
+// Locks, elections, leases and watches keep their guarantees while a cluster runs two versions, on the way up
+// and back. scripts/soak.d/30-upgrade names the release in QUORATE_OLD_BUILD.
+#include <google/protobuf/text_format.h>
+#include <gtest/gtest.h>
+
+#include <array>
+#include <csignal>
+#include <future>
+#include <set>
+
+#include "support/cluster/cluster.h"
+#include "system/release/client.h"
+
+namespace quorate::test {
+namespace {
+namespace api = etcdserverpb;
+
+class MixedUpgrade : public testing::Test {
+ protected:
+  static constexpr size_t kMembers = 3;
+  static constexpr Millis kGiveUp{300};
+
+  void SetUp() override {
+    ASSERT_NE(env_or("QUORATE_OLD_BUILD", ""), "") << "run scripts/soak.d/30-upgrade";
+    old_version_ = split_lines(run({{old_binary_, "--version"}}).out).at(0);
+    if (old_version_ < "quorate 0.4.0") GTEST_SKIP() << "only from 0.4.0 on";
+    ASSERT_TRUE(cluster_.start()) << cluster_.log();
+  }
+
+  void restart(size_t i, bool as_new) {
+    ASSERT_EQ(cluster_[i].stop(), 0) << cluster_[i].log();
+    kind_.binary = as_new ? quorate().binary : old_binary_;
+    is_new_.at(i) = as_new;
+    ASSERT_TRUE(cluster_.restart(i)) << cluster_.log();
+    ASSERT_TRUE(cluster_.caught_up()) << cluster_.log();
+  }
+  bool runs_0_4(size_t i) const { return !is_new_.at(i) && old_version_ == "quorate 0.4.0"; }
+
+  std::string grant(size_t i, int ttl = 3600) {
+    std::string id = std::to_string(++last_lease_);
+    call_text(cluster_[i], "LeaseGrant", "ID: " + id + " TTL: " + std::to_string(ttl));
+    return id;
+  }
+  // A new lease with the key `prefix` + "/key".
+  std::string grant_with_key(size_t i, const std::string& prefix, int ttl) {
+    std::string id = grant(i, ttl);
+    call_text(cluster_[i], "Put", "key: '" + prefix + "/key' lease: " + id);
+    return id;
+  }
+  api::RangeResponse list(size_t i, const std::string& prefix) {
+    api::RangeRequest request;
+    request.set_key(prefix + "/");
+    request.set_range_end(prefix + "0");
+    return call<api::RangeResponse>(cluster_[i], "Range", request);
+  }
+  bool reaches_count(size_t i, const std::string& prefix, int64_t count) {
+    return wait_until(kCallLimit, [&] { return list(i, prefix).count() == count; });
+  }
+
+  struct Contest {
+    std::string method, name;
+    size_t first, retry;  // the members that get the call that fails, and its retry
+  };
+  bool wins(const Contest& contest, size_t i, const std::string& lease, Millis limit) {
+    UnaryCaller caller(cluster_[i].connect());
+    const auto request = caller.request_of(contest.method);
+    const std::string text = "name: '" + contest.name + "' lease: " + lease;
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, request.get()));
+    return caller.call(contest.method, *request, {}, limit).status.ok();
+  }
+
+  // The first member is paused, and so cleans up only after the retry has won.
+  void retry_and_expect_one_holder(const Contest& contest, const std::string& lease) {
+    EXPECT_TRUE(wins(contest, contest.retry, lease, kCallLimit));
+    cluster_[contest.first].process().signal(SIGCONT);
+    grant(contest.first);  // the next write there follows the clean-up
+    const std::string rival = grant(contest.first);
+    EXPECT_FALSE(wins(contest, contest.retry, rival, kGiveUp)) << "two holders";
+    ASSERT_TRUE(reaches_count(contest.retry, contest.name, 1)) << "the rival's key stays";
+    EXPECT_EQ(std::to_string(list(contest.retry, contest.name).kvs(0).lease()), lease);
+    call_text(cluster_[contest.first], "LeaseRevoke", "ID: " + lease);
+    EXPECT_TRUE(wins(contest, contest.first, rival, kCallLimit));
+    call_text(cluster_[contest.first], "LeaseRevoke", "ID: " + rival);
+  }
+
+  void retry_for_a_free_name(const Contest& contest, size_t leader) {
+    const std::string lease = grant(contest.first);
+    cluster_[leader].process().signal(SIGSTOP);
+    EXPECT_FALSE(wins(contest, contest.first, lease, kGiveUp));
+    call_text(cluster_[contest.first], "Range", "key: 'k' serializable: true");  // it has seen the call end
+    cluster_[contest.first].process().signal(SIGSTOP);
+    cluster_[leader].process().signal(SIGCONT);
+    EXPECT_TRUE(reaches_count(contest.retry, contest.name, 1));
+    retry_and_expect_one_holder(contest, lease);
+  }
+
+  void retry_behind_a_holder(const Contest& contest) {
+    const std::string holder = grant(contest.retry), lease = grant(contest.first);
+    ASSERT_TRUE(wins(contest, contest.retry, holder, kCallLimit));
+    auto waiter =
+        std::async(std::launch::async, [&] { return wins(contest, contest.first, lease, 3 * kGiveUp); });
+    ASSERT_TRUE(reaches_count(contest.first, contest.name, 2));
+    cluster_[contest.first].process().signal(SIGSTOP);
+    EXPECT_FALSE(waiter.get());
+    call_text(cluster_[contest.retry], "LeaseRevoke", "ID: " + holder);
+    retry_and_expect_one_holder(contest, lease);
+  }
+
+  void check_retries(size_t leader) {
+    for (size_t first = 0; first < kMembers; ++first) {
+      for (size_t retry = 0; retry < kMembers; ++retry) {
+        if (first == leader || is_new_.at(first) == is_new_.at(retry)) continue;
+        for (const std::string method : {"v3lockpb.Lock.Lock", "v3electionpb.Election.Campaign"}) {
+          SCOPED_TRACE(method + " at " + cluster_.name(first) + ", then at " + cluster_.name(retry));
+          const Contest contest{method, "contest" + std::to_string(last_lease_), first, retry};
+          retry_for_a_free_name(contest, leader);
+          // 0.4.0 removes a waiter's key whoever holds it by then, also in a cluster of its own.
+          if (!runs_0_4(first)) retry_behind_a_holder(contest);
+        }
+      }
+    }
+  }
+
+  int64_t renew(size_t i, const std::string& lease) {
+    grpc::ClientContext context;
+    context.set_deadline(std::chrono::system_clock::now() + kCallLimit);
+    const auto stub = api::Lease::NewStub(cluster_[i].connect());
+    const auto stream = stub->LeaseKeepAlive(&context);
+    api::LeaseKeepAliveRequest request;
+    request.set_id(std::stoll(lease));
+    api::LeaseKeepAliveResponse response;
+    EXPECT_TRUE(stream->Write(request) && stream->Read(&response));
+    context.TryCancel();
+    (void)stream->Finish();
+    return response.ttl();
+  }
+
+  // Each member renews a lease until a younger one has expired.
+  void check_leases() {
+    constexpr int kTtl = 5;
+    std::array<std::string, kMembers> renewed;
+    for (size_t i = 0; i < kMembers; ++i)
+      renewed.at(i) = grant_with_key((i + 1) % kMembers, "renewed/" + std::to_string(i), kTtl);
+    const auto granted = std::chrono::steady_clock::now();
+    grant_with_key(0, "abandoned", kTtl + 1);
+    EXPECT_TRUE(wait_until(kCallLimit, [&] {
+      for (size_t i = 0; i < kMembers; ++i) EXPECT_EQ(renew(i, renewed.at(i)), kTtl);
+      return list(0, "abandoned").count() == 0;
+    }));
+    EXPECT_GE(std::chrono::steady_clock::now() - granted, std::chrono::seconds(kTtl + 1));
+    EXPECT_EQ(list(0, "renewed").count(), static_cast<int64_t>(kMembers));
+    for (const std::string& lease : renewed) call_text(cluster_[0], "LeaseRevoke", "ID: " + lease);
+  }
+
+  void resume_watch(size_t i) {
+    api::WatchRequest request;
+    api::WatchCreateRequest& create = *request.mutable_create_request();
+    create.set_key(std::string(1, '\0'));
+    create.set_range_end(std::string(1, '\0'));
+    create.set_prev_kv(true);
+    create.set_start_revision(watched_revision_ + 1);
+    watches_.at(i) = std::make_unique<WatchStream>(cluster_[i].connect());
+    ASSERT_TRUE(watches_.at(i)->send(request));
+  }
+
+  // Every write of this test changes one key, so each revision has one event.
+  void check_watches() {
+    const int64_t current = list(0, "none").header().revision();
+    std::set<std::string> histories;
+    for (const auto& watch : watches_) {
+      std::string history;
+      for (int64_t revision = watched_revision_; revision < current;) {
+        api::WatchResponse response;
+        ASSERT_TRUE(watch->next(&response)) << "no event after revision " << revision;
+        for (const auto& event : response.events()) {
+          ASSERT_EQ(event.kv().mod_revision(), ++revision);
+          history += event.ShortDebugString();
+        }
+      }
+      histories.insert(history);
+    }
+    EXPECT_EQ(histories.size(), 1U);
+    watched_revision_ = current;
+  }
+
+  const std::string old_binary_ = env_or("QUORATE_OLD_BUILD", "") + "/bin/quorate";
+  std::string old_version_;
+  ServerKind kind_{"quorate", old_binary_, true};
+  // A pause must cause no election.
+  Cluster cluster_{kind_, std::vector(kMembers, ServerSetup{.flags = {"--election-timeout=3000"}})};
+  std::array<bool, kMembers> is_new_{};
+  std::array<std::unique_ptr<WatchStream>, kMembers> watches_;
+  int64_t last_lease_ = 0, watched_revision_ = 1;
+};
+
+TEST_F(MixedUpgrade, KeepsLocksElectionsLeasesAndWatches) {
+  for (size_t i = 0; i < kMembers; ++i) resume_watch(i);
+  const Contest lasting{"v3lockpb.Lock.Lock", "lasting", 0, 0};
+  ASSERT_TRUE(wins(lasting, 0, grant(0), kCallLimit));
+  for (const bool up : {true, false}) {
+    for (size_t i = 0; i < kMembers; ++i) {
+      SCOPED_TRACE((up ? "upgraded " : "rolled back ") + cluster_.name(i));
+      call_text(cluster_[i], "Put", "key: 'replayed by the other version'");
+      ASSERT_NO_FATAL_FAILURE(restart(i, up));
+      resume_watch(i);
+      EXPECT_FALSE(wins(lasting, i, grant(i), kGiveUp));
+      ASSERT_TRUE(reaches_count(i, lasting.name, 1));
+      const bool is_mixed = i + 1 < kMembers;
+      for (size_t leader = 0; is_mixed && leader < kMembers; leader += kMembers - 1) {  // one of each version
+        SCOPED_TRACE("led by " + cluster_.name(leader));
+        ASSERT_EQ(cluster_.move_leader(leader), "") << cluster_.log();
+        check_retries(leader);
+        check_leases();
+      }
+      check_watches();
+      ASSERT_FALSE(HasFailure()) << cluster_.log();
+    }
+  }
+}
+
+TEST_F(MixedUpgrade, EachVersionHandsOverToAPreferredMemberOfTheOther) {
+  if (runs_0_4(0)) GTEST_SKIP() << "only from 0.5.0 on";
+  for (const size_t i : {0, 1}) {
+    cluster_[i].setup().flags.push_back("--leader-priority=" + std::to_string(8 + i));
+    ASSERT_NO_FATAL_FAILURE(restart(i, i == 0));
+    EXPECT_TRUE(wait_until(Millis(120'000), [&] { return cluster_.leader() == i; })) << cluster_.log();
+  }
+}
+
+}  // namespace
+}  // namespace quorate::test
