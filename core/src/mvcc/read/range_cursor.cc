@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
+#include "base/mutant.h"
 #include "mvcc/read/part_builder.h"
 #include "wire/primitive.h"
 
@@ -180,6 +181,9 @@ bool Cursor::consider(KeyEntry& entry) {
 void Cursor::begin_count() {
   totals_.count = 0;
   rest_ = query_.interval;
+  // A backward range needs no permission, and the keys between it and a remembered count are not the
+  // caller's.
+  if (rest_.empty() && !QUORATE_MUTANT(172)) return looked();
   const RecentCounts::Count* known = store_.recent_counts_.find(totals_.read_revision, query_.interval);
   if (known == nullptr) return count(1);
   totals_.count = known->keys;

@@ -20,7 +20,7 @@ class RecentCounts {
   };
 
   // The count at that revision and with the same end that begins closest before `interval`, or with it. Null:
-  // none. Valid until remember().
+  // none. Valid until remember(). REQUIRES: `interval` is not empty.
   const Count* find(int64_t revision, const api::Interval& interval) const {
     const Count* closest = nullptr;
     for (const Count& count : counts_) {
