@@ -85,7 +85,12 @@ class EngineWriter::EventSink final : public plugin::StorageEvents {
   std::atomic<bool> listening_{false};
 };
 
-void EngineWriter::listen() { sink_->listen(); }
+void EngineWriter::listen() {
+  sink_->listen();
+  if (old_partial_batch_)
+    sink_->on_background_error(
+        {plugin::Code::kNoSpace, "cannot remove the records of a partly applied entry"});
+}
 
 EngineWriter::EngineWriter(Runtime runtime, plugin::Engine* engine, std::string directory,
                            std::vector<std::pair<std::string, std::string>> options,
@@ -189,6 +194,27 @@ plugin::Status EngineWriter::read_state(plugin::ReadView* view, State* state, bo
   return {};
 }
 
+// Afterwards the engine is opened again: a handle that has failed must not be written, and the removal has
+// used the marks of the next batches. If the removal fails, *store stays open for reads where it can be.
+plugin::Status EngineWriter::drop_partial_entry(plugin::Ref<plugin::Store>* store, State* state) {
+  if (!state->has_partial_entry) return {};
+  plugin::Status status = remove_partial_entry(runtime_, store->get(), *state, 0);
+  (void)std::exchange(*store, nullptr)->close();
+  plugin::Status opened = open_engine(store);
+  if (opened.code() == plugin::Code::kNoSpace) {
+    status = opened;
+    opened = open_engine(store, /*read_only=*/true);
+  }
+  bool fresh = false;
+  if (opened.ok()) opened = read_state(store->get(), state, &fresh);
+  if (!opened.ok()) {
+    if (*store) (void)std::exchange(*store, nullptr)->close();
+    return opened;
+  }
+  if (!status.ok() || !state->has_partial_entry) return status;
+  return {plugin::Code::kIo, "the engine still has a partly applied entry after its removal"};
+}
+
 // An engine that cannot be written, on a full disk for example, must still open for reads.
 plugin::Status EngineWriter::convert(State* state, bool fresh, bool rebuild) {
   const bool wanted =
@@ -250,9 +276,16 @@ plugin::Status EngineWriter::open_for_writing(State* state, bool* fresh, bool re
   if (status.ok()) status = open_engine(&store_);
   if (!status.ok()) return status;
   status = read_state(store_.get(), state, fresh);
-  if (status.ok()) status = remove_partial_entry(runtime_, store_.get(), state);
-  if (status.ok()) status = convert(state, *fresh, rebuild_index_records);
   if (!status.ok()) return status;
+  status = drop_partial_entry(&store_, state);
+  if (status.code() == plugin::Code::kNoSpace && store_ && !QUORATE_MUTANT(174)) {
+    old_partial_batch_ = state->batch;
+    poisoned_ = true;
+    if (rebuild_index_records) state->index_records = IndexRecords::kUnusable;
+  } else {
+    if (status.ok()) status = convert(state, *fresh, rebuild_index_records);
+    if (!status.ok()) return status;
+  }
   index_records_ = state->index_records;
   entry_state_ = *state;
   sealed_index_ = written_index_ = syncing_index_ = state->applied;
@@ -631,7 +664,7 @@ void EngineWriter::try_reopen() {
   job->space_needed = state_ == EngineState::kNoSpace ? space_needed() : 0;
   runtime_.executor->offload(
       Lane::kEngine,
-      [this, job] {
+      [this, job, drops_partial_entry = old_partial_batch_.has_value()] {
         // The path would lead to nothing, or to other data.
         if (job->status = verify_directories(runtime_.files); !job->status.ok()) return;
         // A full disk fails the reopening of most engines, and with it every cold read: look before closing.
@@ -645,12 +678,10 @@ void EngineWriter::try_reopen() {
         job->store.reset();
         job->status = open_engine(&job->store);
         if (job->status.ok()) job->status = read_state(job->store.get(), &job->state, &job->fresh);
-        if (job->status.ok()) {
-          job->written = 1;
-        } else if (job->store) {
-          (void)job->store->close();
-          job->store.reset();
-        }
+        if (!job->status.ok() && job->store) (void)std::exchange(job->store, nullptr)->close();
+        if (job->status.ok() && drops_partial_entry)
+          job->status = drop_partial_entry(&job->store, &job->state);
+        job->written = job->status.ok() ? 1 : 0;
       },
       guarded([this, job] { on_reopened(*job); }));
 }
@@ -668,6 +699,7 @@ void EngineWriter::on_reopened(Job& job) {
     uint64_t oldest = kept_.empty() ? filling_->number() : kept_.front().batch->number();
     uint64_t newest = filling_->number() - 1;
     poisoned_ = false;
+    old_partial_batch_.reset();
     if (job.state.batch + 1 < oldest || job.state.batch > newest) {
       set_state(EngineState::kFailed, "the engine in " + directory_ + " was reopened at entry " +
                                           std::to_string(job.state.applied.value) + " (batch " +
@@ -762,7 +794,7 @@ plugin::Status EngineWriter::close() {
   // So that an older release can open the engine after a clean stop.
   if (status.ok() && !poisoned_ && held_) {
     status = read_state(store_.get(), &state, &fresh);
-    if (status.ok()) status = remove_partial_entry(runtime_, store_.get(), &state);
+    if (status.ok()) status = remove_partial_entry(runtime_, store_.get(), state, last);
   }
   plugin::Status closed = store_->close();
   if (poisoned_) return plugin::Status(plugin::Code::kIo, "the engine had failed: " + why_);

@@ -49,6 +49,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     store_.writer_.flush();
     store_.writer_.when_written_or_full([self = shared_from_this(), this](bool written) {
       engine_lags_ = !written;
+      old_partial_batch_ = store_.writer_.old_partial_batch();
       if (!everything_) return walk(result_.revision);
       if (written) return read_engine();
       finish(plugin::Status(plugin::Code::kNoSpace,
@@ -286,7 +287,9 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       std::string begin = last_key_.empty() ? std::string() : last_key_ + '\0';
       if (begin.empty() && keyspace_ == kMetaKeyspace) begin = kStateKey;  // after the index records
       options.begin = bytes_of(begin);
-      RecordKey end({(everything_ ? in_view_.revision : result_.revision) + 1, 0}, false);
+      int64_t last_revision = everything_ ? in_view_.revision : result_.revision;
+      if (in_view_.batch == old_partial_batch_) last_revision = std::min(last_revision, in_view_.revision);
+      RecordKey end({last_revision + 1, 0}, false);
       if (!everything_ || (in_view_.has_partial_entry && keyspace_ == kRecordsKeyspace))
         options.end = end.view();
       options.read_ahead = step_limit_ / 8;  // the last of it is read in vain
@@ -347,6 +350,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   uint32_t keyspace_ = 0;
   uint32_t tries_ = 0;
   bool started_ = false;
+  std::optional<uint64_t> old_partial_batch_;
   bool engine_lags_ = false;  // for want of space
   State in_view_;
   Revision last_read_;

@@ -69,15 +69,15 @@ plugin::Ref<plugin::ReadView> hide_partial_entry(plugin::Ref<plugin::ReadView> v
   return plugin::make<ViewUpToRevision>(std::move(view), state->revision);
 }
 
-plugin::Status remove_partial_entry(const Runtime& runtime, plugin::Store* store, State* state) {
-  if (!state->has_partial_entry) return {};
+plugin::Status remove_partial_entry(const Runtime& runtime, plugin::Store* store, State state,
+                                    plugin::Mark mark) {
+  if (!state.has_partial_entry) return {};
   constexpr std::string_view kMessage =
       "removing the records of a large entry that was not applied to its end";
-  log_info(runtime.log, kMessage, {{"revision", state->revision + 1}});
+  log_info(runtime.log, kMessage, {{"revision", state.revision + 1}});
   telemetry::Progress progress(runtime, kMessage, "records");
-  plugin::Mark mark = state->batch;
-  std::string begin(chars_of(RecordKey({state->revision + 1, 0}, false).view()));
-  const RecordKey end({state->revision + 2, 0}, false);
+  std::string begin(chars_of(RecordKey({state.revision + 1, 0}, false).view()));
+  const RecordKey end({state.revision + 2, 0}, false);
   for (uint64_t removed = 0;;) {
     KeysToRemove found;
     if (plugin::Status s = found.read(store, begin, end); !s.ok()) return s;
@@ -87,18 +87,17 @@ plugin::Status remove_partial_entry(const Runtime& runtime, plugin::Store* store
     for (const std::string& key : found.keys)
       removals.push_back({plugin::WriteKind::kDelete, kRecordsKeyspace, bytes_of(key), {}});
     const plugin::View<plugin::WriteOp> batch{removals.data(), removals.size()};
-    plugin::Status status = state->index_records == IndexRecords::kNone
+    plugin::Status status = state.index_records == IndexRecords::kNone
                                 ? store->write(batch, ++mark)
                                 : write_with_index_records(store, batch, ++mark);
     if (!status.ok()) return status;
     progress.report(removed += removals.size(), 0);
     begin = found.keys.back() + '\0';
   }
-  state->has_partial_entry = false;
-  state->batch = ++mark;
-  const std::string bytes = state->encode();
+  state.has_partial_entry = false;
+  const std::string bytes = state.encode();
   const plugin::WriteOp put{plugin::WriteKind::kPut, kMetaKeyspace, bytes_of(kStateKey), bytes_of(bytes)};
-  const plugin::Status status = store->write({&put, 1}, mark);
+  const plugin::Status status = store->write({&put, 1}, ++mark);
   return status.ok() ? store->sync(mark) : status;
 }
 

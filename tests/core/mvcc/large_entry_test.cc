@@ -121,12 +121,37 @@ TEST_P(SpanningEntry, IsRemovedByTheStartAfterACrash) {
 TEST_P(SpanningEntry, IsRemovedByALaterStartIfTheFirstFails) {
   remove_all(40, [] { return false; });
   rig_.power_cut(SIZE_MAX);
-  rig_.disk->write_error = plugin::Code::kNoSpace;
+  rig_.disk->write_error = plugin::Code::kIo;
   rig_.disk->write_errors = 1;
   rig_.disk->failed_write_lands = true;
-  EXPECT_EQ(rig_.open().code(), plugin::Code::kNoSpace);
+  EXPECT_EQ(rig_.open().code(), plugin::Code::kIo);
   ASSERT_NO_FATAL_FAILURE(rig_.restart());
   expect_no_trace();
+}
+
+// The entry that follows has fewer records than the partial one, at the same revision.
+TEST_P(SpanningEntry, StaysHiddenOnAFullDiskAndIsRemovedBeforeTheNextWrite) {
+  remove_all(40, [] { return false; });
+  rig_.power_cut(SIZE_MAX);
+  rig_.disk->write_error = plugin::Code::kNoSpace;
+  rig_.disk->write_errors = UINT32_MAX;
+  ASSERT_NO_FATAL_FAILURE(rig_.restart());
+  rig_.executor.run_until_idle();
+  EXPECT_EQ(rig_.store->engine_state(), EngineState::kNoSpace);
+  EXPECT_EQ(rig_.recovered.keys, static_cast<uint64_t>(kKeys));
+  EXPECT_EQ(rig_.hash_kv(0).hash, rig_.model.hash_kv(rig_.model.revision));
+  rig_.put("next", "value");
+  EXPECT_EQ(read_history(1 << 20), (std::vector<std::string>{"1", "next"}));
+  EXPECT_EQ(rig_.hash_kv(0).hash, rig_.model.hash_kv(rig_.model.revision));
+
+  rig_.disk->repair();
+  rig_.settle();
+  EXPECT_EQ(rig_.store->engine_state(), EngineState::kHealthy);
+  EXPECT_EQ(records(), kKeys + 1);
+  rig_.power_cut(0);
+  ASSERT_NO_FATAL_FAILURE(rig_.restart());
+  EXPECT_EQ(rig_.recovered.keys, kKeys + 1U);
+  EXPECT_EQ(rig_.damage, std::vector<std::string>());
 }
 
 TEST_P(SpanningEntry, LeavesTheFormatOfOlderReleasesAfterACleanStop) {
