@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "base/mutant.h"
 #include "server/disk/force_marker.h"
@@ -120,6 +121,7 @@ std::vector<std::string> Bootstrap::own_peer_urls() const {
 }
 
 void Bootstrap::join(UniqueFunction<void(const Status&)> done) {
+  if (!must_be_silent_.empty()) return check_silence(std::move(done));
   std::vector<std::vector<std::string>> others;
   for (const auto& [name, urls] : replica_.options.initial_cluster) {
     if (name != replica_.options.name) others.push_back(urls);
@@ -157,6 +159,10 @@ Status Bootstrap::open_existing() {
            {{"last-term", log.last.term}, {"last-index", log.last.index}});
 
   if (status = decide_force(log); !status.ok()) return status;
+  if (!must_be_silent_.empty()) {
+    replica_.joining = true;
+    return {};
+  }
   mvcc::Recovered recovered;
   status = open_store(log, &recovered);
   if (!status.ok() &&
@@ -252,14 +258,16 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   return {};
 }
 
-// Silent members never renew the flag, because late ones look like lost ones.
 Status Bootstrap::decide_force(const wal::Recovered& log) {
   if (!replica_.options.force_new_cluster) return {};
-  bool is_used_up = false;
-  if (Status s = ForceMarker(files(), replica_.data_dir).is_used_up(log, membership_in(log), &is_used_up);
-      !s.ok())
+  ForceDecision decision;
+  if (Status s = ForceMarker(files(), replica_.data_dir).decide(log, membership_in(log), &decision); !s.ok())
     return s;
-  forces_ = !is_used_up;
+  if (!decision.if_silent.empty() && !were_silent_.has_value() && replica_.environment.dialer != nullptr) {
+    must_be_silent_ = std::move(decision.if_silent);
+    return {};
+  }
+  forces_ = decision.obeys && (decision.if_silent.empty() || were_silent_.value_or(false));
   if (forces_) return {};
   log_warn(replica_.runtime.log,
            "--force-new-cluster is ignored, because it was already set before the current members were added",
@@ -267,6 +275,26 @@ Status Bootstrap::decide_force(const wal::Recovered& log) {
              "remove the flag. If the majority is lost for good, start this member once without the flag, "
              "and then with it"}});
   return {};
+}
+
+void Bootstrap::check_silence(UniqueFunction<void(const Status&)> done) {
+  std::vector<std::string> urls;
+  for (const MemberInfo& member : must_be_silent_)
+    urls.insert(urls.end(), member.peer_urls.begin(), member.peer_urls.end());
+  log_warn(replica_.runtime.log,
+           "--force-new-cluster was already set before the current members were added; it is obeyed only if "
+           "they are silent for 5 s",
+           {{"peer-urls", urls}});
+  // No client is served yet, so the loop may wait for the disk.
+  auto checked = [this, done = std::move(done)](bool is_silent) mutable {
+    if (replica_.halted()) return;
+    were_silent_ = is_silent;
+    const Status status = open_existing();
+    if (status.ok()) (void)warn_if_peer_urls_differ();
+    done(status);
+  };
+  silence_check_ = std::make_unique<SilenceCheck>(*replica_.runtime.executor, *replica_.environment.dialer,
+                                                  std::exchange(must_be_silent_, {}), std::move(checked));
 }
 
 void Bootstrap::remember_force(const wal::Recovered& log) const {

@@ -6,12 +6,14 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "server/disk/log_repair.h"
 #include "server/replication/joiner.h"
 #include "server/replication/replica.h"
+#include "server/silence_check.h"
 
 namespace quorate::server {
 
@@ -33,12 +35,19 @@ class Bootstrap {
       : replica_(replica), store_events_(std::move(store_events)) {}
 
   // Fills the replica's state, log and Raft core. A new member of a running cluster is only marked as
-  // joining: join() does the rest. Errors are for the operator, and say what to do.
+  // joining: join() does the rest. So is a member that obeys --force-new-cluster only if others are silent.
+  // Errors are for the operator, and say what to do.
   plugin::Status open();
-  // Learns the member's id from the cluster, then creates and opens its data. `done` runs once, unless the
-  // node stops first.
+  // Learns the member's id from the cluster, then creates and opens its data. Or it checks for that silence,
+  // and then opens the data. `done` runs once, unless the node stops first.
   void join(UniqueFunction<void(const plugin::Status&)> done);
-  void cancel_join() { joiner_.reset(); }
+  void cancel_join() {
+    joiner_.reset();
+    silence_check_.reset();
+  }
+  void on_call_while_joining(const plugin::CallInfo& info) {
+    if (silence_check_) silence_check_->on_call(info);
+  }
   const OpenResult& result() const { return result_; }
 
   // Rewrites the identity file on a worker thread, after a change of members.
@@ -58,6 +67,7 @@ class Bootstrap {
   plugin::Status open_store(const wal::Recovered& log, mvcc::Recovered* recovered);
   plugin::Status restore(wal::Recovered log, const mvcc::Recovered& recovered);
   plugin::Status decide_force(const wal::Recovered& log);
+  void check_silence(UniqueFunction<void(const plugin::Status&)> done);
   void remember_force(const wal::Recovered& log) const;
   plugin::Status force_new_cluster(wal::Recovered* log);
   void warn_if_initial_cluster_differs() const;
@@ -84,6 +94,9 @@ class Bootstrap {
   Replica& replica_;
   const std::function<mvcc::Store::Events()> store_events_;
   std::unique_ptr<Joiner> joiner_;
+  std::vector<MemberInfo> must_be_silent_;  // for --force-new-cluster; not empty until that is checked
+  std::unique_ptr<SilenceCheck> silence_check_;
+  std::optional<bool> were_silent_;
   OpenResult result_;
   bool forces_ = false;  // --force-new-cluster is set, and not used up
 };

@@ -97,7 +97,10 @@ Server::~Server() {
 
 Status Server::open() {
   if (Status s = bootstrap_.open(); !s.ok()) return s;
-  if (replica_.joining) return {};
+  return replica_.joining ? Status() : finish_open();
+}
+
+Status Server::finish_open() {
   if (Status s = load_root_setup(replica_); !s.ok()) return s;
   // A member that has applied nothing may be about to get a standby's state from the leader.
   if (Status s = replica_.store->applied() ? standby_.check_options() : Status(); !s.ok()) return s;
@@ -133,7 +136,7 @@ void Server::begin() {
   if (replica_.joining) {
     return bootstrap_.join([this](const Status& status) {
       if (!status.ok()) return fatal(status.text());
-      assemble();
+      if (Status s = finish_open(); !s.ok()) return fatal(s.text());
       replica_.joining = false;
       begin();
     });

@@ -37,6 +37,7 @@ class Server final : public Node {
   // ---- Node
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer,
                plugin::StreamReader** out) noexcept override {
+    if (replica_.joining) bootstrap_.on_call_while_joining(info);
     context_.dispatcher().on_call(info, writer, out);
   }
   void begin() override;
@@ -57,6 +58,7 @@ class Server final : public Node {
 
  private:
   // ---- lifecycle.cc
+  plugin::Status finish_open();
   void assemble();
   void transfer_leadership();
   void finish_locks();

@@ -32,6 +32,43 @@ class MistakesTest : public RigTest {
     rig.time.run_for(8 * kSecond);
     return fresh;
   }
+  // The first member has been forced, and has one other voter again. Returns that.
+  size_t force_and_add_peer() {
+    force();
+    const size_t peer = join(false);
+    EXPECT_TRUE(put(peer, "key", "two voters")) << last_text;
+    return peer;
+  }
+  void expect_forced(const std::string& value) {
+    restart_first(true);
+    ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+    EXPECT_EQ(members_at(0), 1u);
+    EXPECT_EQ(get(0, "key"), value);
+    EXPECT_TRUE(put(0, "other", "value")) << last_text;
+  }
+  void expect_no_leader_despite_flag() {
+    restart_first(true);
+    rig.time.run_for(120 * kSecond);
+    EXPECT_FALSE(put(0, "key", "split"));
+    EXPECT_TRUE(logged(kFlagIgnored));
+  }
+  // The first member's log gets the change, and no member commits it.
+  template <typename Request>
+  void leave_uncommitted(size_t peer, const std::string& method, const Request& request) {
+    if (rig.leader() != 0) {
+      (void)ask<api::MoveLeaderResponse>(peer, "/etcdserverpb.Maintenance/MoveLeader",
+                                         api::MoveLeaderRequest{.targetID = server(0).membership.self});
+    }
+    rig.time.run_for(8 * kSecond);
+    ASSERT_EQ(rig.leader(), 0u);
+    const Index before = server(0).raft->log().last().index;
+    const auto call = rig.client().call(rig.member(0).client_url, method, request, 10 * kSecond);
+    ASSERT_TRUE(runs_until([&] { return server(0).raft->log().last().index > before; })) << call->text;
+    rig.kill(peer);
+    rig.time.run_for(kSecond / 10);
+    ASSERT_EQ(server(0).raft->log().at(before + 1).type, raft::EntryType::kConfChange);
+    ASSERT_EQ(server(0).raft->commit_index(), before);
+  }
   void start_single() {
     rig.member(0).options.initial_cluster.resize(1);
     restart_first(false);
@@ -58,12 +95,12 @@ TEST_F(MistakesTest, AForgottenFlagStaysUsedUpAfterTheLogIsTrimmed) {
   }
 }
 
-TEST_F(MistakesTest, SilenceNeverForcesButAStartWithoutTheFlagRenewsIt) {
+TEST_F(MistakesTest, SilenceNeverForcesOneOfThreeVotersButAStartWithoutTheFlagRenewsIt) {
   force();
-  add(false, 0);
-  restart_first(true);
-  rig.time.run_for(120 * kSecond);
-  EXPECT_FALSE(put(0, "key", "split"));
+  join(false);
+  join(false);
+  kill_all();
+  expect_no_leader_despite_flag();
   EXPECT_TRUE(logged("once without the flag"));
   restart_first(false);
   restart_first(true);
@@ -72,9 +109,116 @@ TEST_F(MistakesTest, SilenceNeverForcesButAStartWithoutTheFlagRenewsIt) {
   EXPECT_EQ(get(0, "key"), "value");
 }
 
+TEST_F(MistakesTest, TheSurvivorOfTwoVotersIsForcedAgainAndAgain) {
+  force();
+  // As in Pacemaker's agent, the peer may be promoted from a learner, and may die before that.
+  for (const std::string role : {"voter", "promoted", "learner"}) {
+    const size_t peer = join(role != "voter");
+    if (role == "promoted") {
+      (void)ask<api::MemberPromoteResponse>(0, "/etcdserverpb.Cluster/MemberPromote",
+                                            api::MemberPromoteRequest{.ID = added});
+      ASSERT_EQ(last_code, api::GrpcCode::kOk) << last_text;
+    }
+    ASSERT_TRUE(put(0, "key", role)) << last_text;
+    rig.kill(peer);
+    ASSERT_NO_FATAL_FAILURE(expect_forced(role)) << role;
+  }
+  EXPECT_FALSE(logged(kFlagIgnored));
+}
+
+TEST_F(MistakesTest, APeerWhoseMachineIsGoneIsSilent) {
+  const size_t peer = force_and_add_peer();
+  rig.net.block(rig.member(0).name, rig.member(peer).name);
+  rig.net.block(rig.member(peer).name, rig.member(0).name);
+  rig.kill(peer);
+  expect_forced("two voters");
+}
+
+TEST_F(MistakesTest, APeerThatRunsOrStartsWithinFiveSecondsIsKept) {
+  const size_t peer = force_and_add_peer();
+  for (const bool is_late : {false, true}) {
+    if (is_late) rig.kill(peer);
+    restart_first(true);
+    rig.time.run_for(is_late ? 4 * kSecond + kSecond / 2 : kSecond / 10);
+    EXPECT_EQ(rig.member(0).joined(), !is_late) << "only silence delays the start";
+    ASSERT_TRUE(!is_late || rig.start(peer).ok());
+    ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+    EXPECT_EQ(members_at(0), 2u);
+    EXPECT_TRUE(put(peer, "key", "still two")) << last_text;
+  }
+  rig.kill(peer);
+  expect_forced("still two");
+}
+
+TEST_F(MistakesTest, APeerThatCallsButCannotBeReachedIsKept) {
+  const size_t peer = force_and_add_peer();
+  api::MemberUpdateRequest update{.ID = added};
+  wire::Arena urls;
+  update.peerURLs.push_back(urls, rig.add_machine().peer_url);
+  (void)ask<api::MemberUpdateResponse>(0, "/etcdserverpb.Cluster/MemberUpdate", update);
+  ASSERT_EQ(last_code, api::GrpcCode::kOk) << last_text;
+  rig.time.run_for(kSecond);
+  restart_first(true);
+  rig.time.run_for(20 * kSecond);
+  EXPECT_EQ(members_at(0), 2u);
+  EXPECT_EQ(members_at(peer), 2u);
+  EXPECT_TRUE(logged(kFlagIgnored));
+}
+
+TEST_F(MistakesTest, ARunningLearnerIsKept) {
+  force();
+  join(true);
+  restart_first(true);
+  rig.time.run_for(20 * kSecond);
+  EXPECT_EQ(members_at(0), 2u);
+}
+
+TEST_F(MistakesTest, APeerThatBeganEmptyWithTheFlagIsNeverForced) {
+  force();
+  const size_t peer = add(false, 0);
+  rig.member(peer).options.force_new_cluster = true;
+  ASSERT_TRUE(rig.start(peer).ok());
+  ASSERT_TRUE(rig.run_until_ready());
+  kill_all();
+  ASSERT_TRUE(rig.start(peer).ok());
+  rig.time.run_for(120 * kSecond);
+  EXPECT_FALSE(put(peer, "key", "split"));
+  EXPECT_EQ(members_at(peer), 2u);
+}
+
+// The peer may have committed the entry, and then has a majority without the first member.
+TEST_F(MistakesTest, AnUnappliedThirdVoterPreventsASecondForce) {
+  const size_t peer = force_and_add_peer();
+  api::MemberAddRequest request;
+  wire::Arena urls;
+  request.peerURLs.push_back(urls, rig.add_machine().peer_url);
+  ASSERT_NO_FATAL_FAILURE(leave_uncommitted(peer, "/etcdserverpb.Cluster/MemberAdd", request));
+  expect_no_leader_despite_flag();
+}
+
+TEST_F(MistakesTest, ItsOwnUnappliedRemovalPreventsASecondForce) {
+  const size_t peer = force_and_add_peer();
+  ASSERT_NO_FATAL_FAILURE(leave_uncommitted(peer, "/etcdserverpb.Cluster/MemberRemove",
+                                            api::MemberRemoveRequest{.ID = server(0).membership.self}));
+  expect_no_leader_despite_flag();
+}
+
+TEST_F(MistakesTest, AStopWhileThePeerIsAwaitedChangesNothing) {
+  const size_t peer = force_and_add_peer();
+  kill_all();
+  restart_first(true);
+  rig.time.run_for(2 * kSecond);
+  ASSERT_TRUE(rig.stop(0));
+  ASSERT_TRUE(rig.start(peer).ok());
+  restart_first(true);
+  ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+  EXPECT_EQ(members_at(0), 2u);
+}
+
 TEST_F(MistakesTest, ASecondRecoveryAndACopyAreForced) {
   force();
   for (const bool is_copy : {false, true}) {
+    join(false);
     join(false);
     kill_all();
     is_copy ? rig.member(0).files->copy_in_place() : restart_first(false);

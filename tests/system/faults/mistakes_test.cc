@@ -242,7 +242,7 @@ TEST(QuietDirectory, Overlay) {
       true);
 }
 
-TEST_F(Mistakes, AForgottenForceFlagLeavesOneCluster) {
+TEST_F(Mistakes, AForgottenForceFlagLeavesOneClusterUntilThePeerIsSilent) {
   create({}, 1);
   start();
   member(0).stop();
@@ -254,6 +254,12 @@ TEST_F(Mistakes, AForgottenForceFlagLeavesOneCluster) {
   ASSERT_EQ(split_lines(ctl(member(0), "member list")).size(), 2u);
   EXPECT_EQ(ctl(member(0), "put key v"), "OK\n");
   EXPECT_EQ(ctl(member(1), "get key"), "key\nv\n");
+
+  member(1).process().signal(SIGSTOP);  // its kernel still accepts connections
+  member(0).kill9();
+  ASSERT_TRUE(cluster_->restart(0));
+  EXPECT_EQ(split_lines(ctl(member(0), "member list")).size(), 1u);
+  EXPECT_EQ(ctl(member(0), "get key"), "key\nv\n");
 }
 
 TEST_F(Mistakes, QuarantinedFilesAreSalvaged) {

@@ -1,12 +1,59 @@
 #include "server/disk/force_marker.h"
 
+#include <algorithm>
+#include <map>
 #include <set>
 #include <sstream>
 
 #include "base/crc32c.h"
 #include "base/mutant.h"
+#include "server/state/members_record.h"
 
 namespace quorate::server {
+namespace {
+
+using MembersById = std::map<uint64_t, MemberInfo>;
+
+// The change may or may not be committed, so it only adds members, votes and URLs. False: it is malformed, or
+// removes `self`.
+bool add_possible_members(const raft::Entry& entry, uint64_t self, MembersById* members) {
+  using Kind = raft::ChangeItem::Kind;
+  const std::optional<raft::ConfChange> change = raft::decode_conf_change(entry.data);
+  if (!change) return false;
+  MemberInfo given;
+  const bool has_urls = decode_member({change->context.chars(), change->context.size()}, &given);
+  for (const raft::ChangeItem& item : change->items) {
+    const uint64_t id = item.member.value;
+    if (item.kind == Kind::kRemove && id == self) return false;
+    if (item.kind == Kind::kRemove || id == 0) continue;
+    MemberInfo& member = members->try_emplace(id, MemberInfo{.id = id, .is_learner = true}).first->second;
+    if (item.kind == Kind::kAddVoter) member.is_learner = false;
+    if (has_urls && given.id == id)
+      member.peer_urls.insert(member.peer_urls.end(), given.peer_urls.begin(), given.peer_urls.end());
+  }
+  return true;
+}
+
+// Of two voters, each has every committed entry, and neither can go on alone. So forcing one of them loses no
+// acknowledged write, and does not split the cluster.
+ForceDecision decide_second_force(const wal::Recovered& log, const Membership& listed, Index forced_at) {
+  const uint64_t self = log.metadata.member.value;
+  const Index listed_at = std::max({forced_at, log.base.index, index_of_change(log.members)});
+  MembersById members = listed.members();
+  for (const raft::Entry& entry : log.entries) {
+    if (entry.index > listed_at && entry.type == raft::EntryType::kConfChange &&
+        !add_possible_members(entry, self, &members))
+      return {.obeys = false};
+  }
+  if (members.erase(self) == 0) return {.obeys = false};
+  std::vector<MemberInfo> voters, learners;
+  for (const auto& [id, member] : members) (member.is_learner ? learners : voters).push_back(member);
+  if (voters.size() > 1) return {.obeys = false};
+  // A forgotten flag must not remove the running learners of a single voter either.
+  return {.obeys = true, .if_silent = voters.empty() ? learners : voters};
+}
+
+}  // namespace
 
 plugin::Status ForceMarker::write(Index last, const std::vector<uint64_t>& members) const {
   return replace_file(files_, path_, [&](const std::string& temporary, File& file) {
@@ -27,10 +74,10 @@ plugin::Status ForceMarker::remove() const {
   return files_.sync_dir(directory_.c_str());
 }
 
-plugin::Status ForceMarker::is_used_up(const wal::Recovered& log, const Membership& members,
-                                       bool* out) const {
+plugin::Status ForceMarker::decide(const wal::Recovered& log, const Membership& members,
+                                   ForceDecision* out) const {
   constexpr uint64_t kMaxBytes = 1 << 20;
-  *out = false;
+  *out = {};
   plugin::FileStat stat;
   std::string text;
   plugin::Status status = files_.stat(path_.c_str(), &stat);
@@ -49,10 +96,14 @@ plugin::Status ForceMarker::is_used_up(const wal::Recovered& log, const Membersh
   if (born_ns != stat.born_unix_ns) return {};
   std::set<uint64_t> known;
   for (uint64_t id = 0; fields >> id;) known.insert(id);
-  for (const auto& [id, info] : members.members()) *out |= !known.contains(id) && !QUORATE_MUTANT(153);
+  bool has_changed = false;
+  for (const auto& [id, info] : members.members()) has_changed |= !known.contains(id) && !QUORATE_MUTANT(153);
   // The list lags behind the entries.
   for (const raft::Entry& entry : log.entries)
-    *out |= entry.index > last && entry.type == raft::EntryType::kConfChange;
+    has_changed |= entry.index > last && entry.type == raft::EntryType::kConfChange;
+  // Members that began empty may share a unit file, and would each take the other for lost.
+  if (has_changed)
+    *out = known.empty() ? ForceDecision{.obeys = false} : decide_second_force(log, members, last);
   return {};
 }
 

@@ -10,16 +10,24 @@
 
 namespace quorate::server {
 
+struct ForceDecision {
+  bool obeys = true;
+  // If there are any, the flag is obeyed only if all of them are silent.
+  std::vector<MemberInfo> if_silent{};
+};
+
 class ForceMarker {
  public:
   ForceMarker(FileSystem& files, const DataDir& directory)
       : files_(files), directory_(directory.member_directory()), path_(directory.path("forced")) {}
 
-  // The end of the log and the members, as the forced start found them. Durable when it returns.
+  // The end of the log and the members, as the forced start found them. No members: the directory began empty
+  // with the flag. Durable when it returns.
   plugin::Status write(Index last, const std::vector<uint64_t>& members) const;
   plugin::Status remove() const;
-  // Whether the members have changed since write(). False without a marker, and in a copied directory.
-  plugin::Status is_used_up(const wal::Recovered& log, const Membership& members, bool* out) const;
+  // The flag is obeyed without a marker, in a copied directory, and until the members change after write().
+  // From then on, it is obeyed only by a member that was forced before, and has at most one other voter.
+  plugin::Status decide(const wal::Recovered& log, const Membership& members, ForceDecision* out) const;
 
  private:
   FileSystem& files_;
