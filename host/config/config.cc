@@ -323,8 +323,9 @@ Status read_times(Config* config) {
 // sizes.
 void read_cache(Config* config) {
   if (config->memory_bytes == 0) {
-    config->memory_bytes = available_memory();
-    config->has_memory_limit = config->memory_bytes == cgroup_memory_limit();
+    const AvailableMemory available = available_memory();
+    config->memory_bytes = available.bytes;
+    config->has_memory_limit = available.is_limit;
   }
   if (const uint64_t given = config->values.number("memory-bytes"); given != 0) {
     config->memory_bytes = given;

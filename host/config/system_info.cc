@@ -41,6 +41,19 @@ uint64_t number_in(const std::string& path, size_t word = 0) {
   return word < words.size() ? parse_unsigned(words[word]).value_or(0) : 0;
 }
 
+// The number after `name` in a file of such lines, with or without a unit. 0: there is none.
+uint64_t number_after(const std::string& path, const std::string& name) {
+  for (const std::string& line : lines_of(path)) {
+    std::vector<std::string> words = split_list(line, ' ');
+    std::erase(words, "");
+    if (words.size() > 1 && words[0] == name) return parse_unsigned(words[1]).value_or(0);
+  }
+  return 0;
+}
+
+// Of two limits, where 0 is none.
+uint64_t lower_limit(uint64_t a, uint64_t b) { return a == 0 || (b != 0 && b < a) ? b : a; }
+
 // The lowest that `read` finds in the directory of the process's cgroup and in its parents; 0 is no limit.
 uint64_t lowest_limit(const std::string& root, const std::string& controller,
                       uint64_t (*read)(const std::string& directory, bool is_v2)) {
@@ -69,10 +82,12 @@ uint64_t lowest_limit(const std::string& root, const std::string& controller,
 
 uint64_t cgroup_memory_limit(const std::string& root) {
   return lowest_limit(root, "memory", [](const std::string& directory, bool is_v2) {
-    if (!is_v2) return number_in(directory + "/memory.limit_in_bytes");
     // Above memory.high the kernel throttles the process.
-    const uint64_t max = number_in(directory + "/memory.max"), high = number_in(directory + "/memory.high");
-    return max == 0 || (high != 0 && high < max) ? high : max;
+    if (is_v2)
+      return lower_limit(number_in(directory + "/memory.max"), number_in(directory + "/memory.high"));
+    // The second includes the ancestors that a container cannot see, such as the task in Amazon ECS.
+    return lower_limit(number_in(directory + "/memory.limit_in_bytes"),
+                       number_after(directory + "/memory.stat", "hierarchical_memory_limit"));
   });
 }
 
@@ -93,10 +108,14 @@ uint32_t available_cpus() {
   return static_cast<uint32_t>(std::min(static_cast<uint64_t>(std::max(cpus, 1L)), cgroup_cpu_limit()));
 }
 
-uint64_t available_memory() {
-  const uint64_t physical =
+AvailableMemory available_memory(const std::string& root) {
+  uint64_t machine =
       static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES)) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
-  return std::min(physical, cgroup_memory_limit());
+  // LXC shows a container's size only there; sysconf() reports the host's.
+  const uint64_t kib = number_after(root + "/proc/meminfo", "MemTotal:");
+  if (kib != 0 && kib <= machine / 1024) machine = kib * 1024;
+  const uint64_t limit = cgroup_memory_limit(root);
+  return {.bytes = std::min(machine, limit), .is_limit = limit <= machine};
 }
 
 std::string default_route_address() {

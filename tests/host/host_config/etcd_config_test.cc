@@ -329,6 +329,45 @@ TEST(Cgroup, Version1IsReadWhereTheContainerSeesOnlyItsOwnGroup) {
   EXPECT_EQ(cgroup_memory_limit(root.path()), 134217728u);
 }
 
+TEST(Cgroup, Version1KnowsTheLimitOfAHiddenAncestor) {
+  const TempFolder root;
+  root.write("proc/self/mountinfo", "32 24 0:28 /ecs/task/1 /memory ro - cgroup cgroup rw,memory\n");
+  root.write("proc/self/cgroup", "4:memory:/ecs/task/1\n");
+  root.write("memory/memory.limit_in_bytes", "9223372036854771712\n");
+  root.write("memory/memory.stat", "cache 4096\nhierarchical_memory_limit 9223372036854771712\n");
+  EXPECT_FALSE(available_memory(root.path()).is_limit);
+  root.write("memory/memory.stat",
+             "cache 4096\nhierarchical_memsw_limit 8192\nhierarchical_memory_limit 134217728\n");
+  EXPECT_EQ(available_memory(root.path()).bytes, 134217728u);
+  EXPECT_TRUE(available_memory(root.path()).is_limit);
+}
+
+TEST(MemTotal, ReplacesALargerPhysicalSizeAndIsNoLimit) {
+  const TempFolder root;
+  root.write("proc/meminfo", "MemTotal:         262144 kB\nMemFree:            1024 kB\n");
+  EXPECT_EQ(available_memory(root.path()).bytes, 256u << 20);
+  EXPECT_FALSE(available_memory(root.path()).is_limit);
+
+  root.write("proc/self/mountinfo", "30 24 0:26 / /v2 rw - cgroup2 cgroup2 rw\n");
+  root.write("proc/self/cgroup", "0::/\n");
+  for (const uint64_t mib : {128, 256, 512}) {
+    root.write("v2/memory.max", std::to_string(mib << 20));
+    EXPECT_EQ(available_memory(root.path()).bytes, std::min<uint64_t>(mib, 256) << 20);
+    EXPECT_EQ(available_memory(root.path()).is_limit, mib <= 256) << mib;
+  }
+}
+
+TEST(MemTotal, IsIgnoredIfItIsLargerOrMalformed) {
+  const TempFolder root;
+  const uint64_t physical = available_memory(root.path()).bytes;
+  ASSERT_GT(physical, 0u);
+  // In bytes, the second number wraps around to 1,024.
+  for (const char* size : {"1099511627776 kB", "18014398509481985 kB", "0 kB", "-1 kB", "many", ""}) {
+    root.write("proc/meminfo", std::string("MemTotal: ") + size + "\n");
+    EXPECT_EQ(available_memory(root.path()).bytes, physical) << size;
+  }
+}
+
 TEST(Cgroup, TheCpuQuotaIsRoundedUp) {
   const TempFolder root;
   root.write(
