@@ -123,6 +123,8 @@ void ServerCall::headers(plugin::View<plugin::Header> metadata) noexcept {
 void ServerCall::finish(uint32_t code, plugin::ByteView why, plugin::View<plugin::Header> trailers) noexcept {
   if (!open() || wants_shed) return;
   finishing = discarding = true;
+  // Behind a part of a message, Go's client takes any trailers for "unexpected EOF".
+  if (code == kGrpcDeadlineExceeded && long_left_ != 0) return session->reset_stream(this, NGHTTP2_CANCEL);
   code_ = code;
   if (!why.empty()) set_text(text(why));
   if (!started || out.bytes() == 0) {

@@ -170,7 +170,20 @@ void SessionCore::write(Call* call, plugin::View<plugin::Buffer> message, uint32
   call->out.push(message, size);
   if (limits_.send_mark != 0 && call->out.bytes() > limits_.send_mark / 2) call->above_mark = true;
   account(call);
+  charge_output();
   ready(call);
+}
+
+// Core decides on the next response by what is charged, and may do so before the flush. What is over the
+// budget stays for settle(), because no call may end inside a method of core.
+void SessionCore::charge_output() {
+  constexpr uint64_t kUnchargedOutput = 64u << 10;
+  if (held_ < charged_ + kUnchargedOutput) return;
+  const auto delta = static_cast<int64_t>(held_ - charged_);
+  if (connection_->charge(delta))
+    charged_ = held_;
+  else
+    connection_->charge(-delta);
 }
 
 void SessionCore::add_credit(Call* call, uint64_t messages) {

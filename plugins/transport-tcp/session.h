@@ -127,6 +127,7 @@ class SessionCore {
   void defer(Call* call);
   void run_deferred();
   void tell_finished();
+  void charge_output();
   void shed(Call* call);
 
   void pull();

@@ -83,6 +83,19 @@ TEST(GrpcLongMessage, ThatIsCutShortOrTooLongIsAnError) {
   }
 }
 
+TEST(GrpcLongMessage, IsResetIfItsDeadlinePasses) {
+  Loopback net(kGrpc);
+  auto call = net.unary("/p.S/M", "question");
+  ServerSide& side = *net.handler.calls.at(0);
+  long_message(side)->begin(9);
+  add_piece(long_message(side), "one ");
+  net.run();
+  finish(side.writer.get(), 4, "context deadline exceeded");
+  net.run();
+  EXPECT_EQ(call.reader->end_text, "stream terminated by RST_STREAM with error code: CANCEL");
+  EXPECT_EQ(net.server->charged(), 0);
+}
+
 TEST_P(Contract, FinishInsideOnCallWithoutReader) {
   Loopback net(GetParam());
   net.handler.refuse_reader = true;
