@@ -125,8 +125,9 @@ ClusterRig::~ClusterRig() {
   more_clients_.clear();
 }
 
-VirtualClient& ClusterRig::add_client(const std::string& name, const plugin::TransportLimits& limits) {
-  const VirtualNet::Caller caller{name, client_machine_.get(), client_transport_.get(), limits};
+VirtualClient& ClusterRig::add_client(const std::string& name, const plugin::TransportLimits& limits,
+                                      plugin::ListenerRole role) {
+  const VirtualNet::Caller caller{name, client_machine_.get(), client_transport_.get(), limits, role};
   return *(more_clients_[name] = std::make_unique<VirtualClient>(&net, caller));
 }
 

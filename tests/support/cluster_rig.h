@@ -129,7 +129,9 @@ class ClusterRig {
   // ---- A client on a machine of its own
   VirtualClient& client() { return *client_; }
   // Another one, whose links the network knows by that name.
-  VirtualClient& add_client(const std::string& name, const plugin::TransportLimits& limits);
+  // With kClient, it takes only 64 KiB of a stream that it does not read.
+  VirtualClient& add_client(const std::string& name, const plugin::TransportLimits& limits,
+                            plugin::ListenerRole role = plugin::ListenerRole::kPeer);
   Machine& client_machine() { return *client_machine_; }
   // A unary call to a member; runs until it has ended.
   template <typename Request>

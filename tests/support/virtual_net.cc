@@ -456,9 +456,9 @@ void VirtualNet::connect(const Caller& from, const std::string& url, plugin::Lan
   auto at = listeners_.find(url);
   if (at == listeners_.end()) return connected(Status(Code::kNotFound, "connection refused"), nullptr);
   const Listener& listener = at->second;
-  auto client = plugin::make<VirtualConnection>(this, next_id_++, from.machine, from.executor,
-                                                plugin::ListenerRole::kPeer, from.limits,
-                                                pool_of(from.machine, false, from.executor, kAmple));
+  auto client =
+      plugin::make<VirtualConnection>(this, next_id_++, from.machine, from.executor, from.role, from.limits,
+                                      pool_of(from.machine, false, from.executor, kAmple));
   const bool is_client = listener.role == plugin::ListenerRole::kClient;
   flow::BufferPool* const pool =
       pool_of(listener.machine, is_client, listener.executor, is_client ? listener.buffers : kAmple);

@@ -53,6 +53,7 @@ class VirtualNet {
     Executor* executor = nullptr;
     plugin::Transport* transport = nullptr;
     plugin::TransportLimits limits;
+    plugin::ListenerRole role = plugin::ListenerRole::kPeer;  // decides the sizes of its HTTP/2 windows
   };
   void dial(const Caller& from, const std::string& url, plugin::Lane lane, plugin::DialEvents* events,
             Dialer::Connected connected, Dialer::Closed closed);

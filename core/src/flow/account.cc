@@ -62,6 +62,11 @@ void Account::on_change() {
     reader_ = rules::observe(reader_, unread);
     pool_->adjust({.unread = unread - std::exchange(unread_, unread)});
   }
+  if (sent_at_raise_ && usage_.sent >= *sent_at_raise_ + rules::kLargeResponse && usage_.granted == 0 &&
+      !has_large_waiters() && !QUORATE_MUTANT(180)) {
+    sent_at_raise_.reset();
+    pool_->on_allowance_used();
+  }
   if (has_waiters()) pool_->recheck(*this);
   if (link_ != nullptr) report_to_thread();
 }
@@ -90,7 +95,7 @@ bool Account::adjust(Use use, int64_t bytes) {
 void Account::on_sent(uint64_t bytes) {
   const bool was_proven = rules::is_proven_reader(usage_);
   usage_.sent += bytes;
-  if (was_proven != rules::is_proven_reader(usage_)) on_change();
+  if (sent_at_raise_ || was_proven != rules::is_proven_reader(usage_)) on_change();
 }
 
 void Account::on_blocked(uint64_t bytes) {
@@ -207,6 +212,7 @@ std::optional<Marks> Account::serve_one() {
     if (verdict.is_allowed()) {
       if (kind >= kLarge) {
         reader_.throttled_reviews = 0;
+        reader_.lowest_unread = UINT64_MAX;
         turn_ = rival_of(kind);
       }
       Reservation reservation(this, kind == kPlan ? Use::kPlanned : Use::kGranted);
@@ -232,6 +238,7 @@ Account::Review Account::review() {
   const Limits& limits = pool_->limits();
   bool is_starved = false, is_throttled = false;
   uint64_t mark = 0;
+  sent_at_raise_.reset();
   for (const Kind kind : {kSmall, kLarge, kEvents}) {
     if (queues_[kind].empty() || !is_serving()) continue;
     const auto [refusal, marks] = judge_front(kind);
@@ -245,16 +252,21 @@ Account::Review Account::review() {
       is_serving() && rules::is_stalled(limits, usage_, unread_, has_progressed, is_starved);
   reader_.stalled_reviews = is_stalled ? reader_.stalled_reviews + 1 : 0;
   reader_.throttled_reviews = is_throttled ? reader_.throttled_reviews + 1 : 0;
+  // Small responses that come and go are progress of the client, but bring no large one closer.
+  const bool is_draining =
+      has_progressed && (rules::is_well_below(unread_, reader_.lowest_unread) || QUORATE_MUTANT(175));
+  reader_.lowest_unread = has_large_waiters() ? std::min(reader_.lowest_unread, unread_) : UINT64_MAX;
   // While both queues wait for a client that reads, one would take all that it frees.
-  if (has_progressed && !queues_[kLarge].empty() && !queues_[kEvents].empty()) is_stuck_ = false;
-  if (!has_progressed && usage_.blocked == 0 && has_large_waiters() && !std::exchange(is_stuck_, true))
+  if (is_draining && !queues_[kLarge].empty() && !queues_[kEvents].empty()) is_stuck_ = false;
+  if (!is_draining && usage_.blocked == 0 && has_large_waiters() && !std::exchange(is_stuck_, true))
     on_change();
   return {reader_, mark};
 }
 
 void Account::raise_allowance() {
-  usage_.allowance = std::max(usage_.allowance, unread_) + rules::kAllowanceStep;
+  usage_.allowance = std::max(usage_.allowance, unread_ + usage_.granted) + rules::kAllowanceStep;
   reader_.throttled_reviews = 0;
+  sent_at_raise_ = usage_.sent;
   on_change();
 }
 

@@ -78,6 +78,10 @@ class Account final : public Resource, public TransportAccount {
     uint64_t mark = 0;  // a response waits until the total is below this
   };
   Review review();
+  bool is_throttled() const {
+    return is_serving() && has_large_waiters() && reader_.throttled_reviews >= rules::kThrottledReviews;
+  }
+  rules::Rank rank() const { return rules::rank_for_allowance(usage_, reader_); }
   void raise_allowance();
   void close_as_stalled();
   PoolHook in_all, in_rotation;
@@ -125,6 +129,7 @@ class Account final : public Resource, public TransportAccount {
   bool is_stuck_ = false;
   Refusal last_refusal_ = Refusal::kConnection;
   bool is_closing_ = false;
+  std::optional<uint64_t> sent_at_raise_;  // until the client has used it, or the next review
 
   RemotePool* remote_pool_ = nullptr;
   Link* link_ = nullptr;

@@ -86,8 +86,7 @@ void BufferPool::review_soon() {
 void BufferPool::review() {
   is_review_due_ = false;
   std::vector<plugin::Ref<Account>> stalled;
-  Account* throttled = nullptr;
-  rules::Rank best;
+  throttled_.clear();
   bool has_large_waiters = false, needs_total = false;
   uint64_t target = rules::shortage_target(limits_, 0);
   for (Account& account : all_) {
@@ -98,18 +97,31 @@ void BufferPool::review() {
     if (reader.stalled_reviews >= rules::kStalledReviews)
       stalled.push_back(plugin::Ref<Account>::share(&account));
     has_large_waiters = has_large_waiters || account.has_large_waiters();
-    if (reader.throttled_reviews < rules::kThrottledReviews) continue;
-    const rules::Rank rank = rules::rank_for_allowance(account.usage(), reader);
-    if (throttled != nullptr && rank >= best) continue;
-    throttled = &account;
-    best = rank;
+    if (account.is_throttled()) throttled_.push_back(plugin::Ref<Account>::share(&account));
   }
-  // A client may have paused one stream and wait for another. One at a time, because it may not read either.
-  if (throttled != nullptr) throttled->raise_allowance();
+  std::ranges::stable_sort(throttled_, {}, [](const auto& account) { return account->rank(); });
+  std::ranges::reverse(throttled_);
+  unread_at_review_ = totals_.unread;
+  raise_next_allowance();
 
   is_short_ = needs_total || (is_short_ && totals_.charged > target);
   if (is_short_) close_stalled(std::move(stalled), target);
   if (is_short_ || has_large_waiters) review_soon();
+}
+
+// A client may have paused one stream and wait for another. One at a time, because it may not read either.
+void BufferPool::raise_next_allowance() {
+  while (!throttled_.empty()) {
+    const plugin::Ref<Account> account = std::move(throttled_.back());
+    throttled_.pop_back();
+    if (account->is_throttled()) return account->raise_allowance();
+  }
+}
+
+// Its paused streams may have taken some of the allowance too, so that must not add up.
+void BufferPool::on_allowance_used() {
+  if (totals_.unread <= unread_at_review_ + limits_.unread_budget / 2)
+    executor_.post(guarded(&BufferPool::raise_next_allowance));
 }
 
 void BufferPool::close_stalled(std::vector<plugin::Ref<Account>> stalled, uint64_t target) {

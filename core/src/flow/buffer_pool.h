@@ -45,6 +45,8 @@ class BufferPool {
   void recheck(Account& account);
   // A client was refused for the total budget.
   void on_shortage();
+  // The client whose allowance was raised last has taken what it waited for.
+  void on_allowance_used();
 
  private:
   using Rotation =
@@ -56,6 +58,7 @@ class BufferPool {
   void serve();
   void review_soon();
   void review();
+  void raise_next_allowance();
   void close_stalled(std::vector<plugin::Ref<Account>> stalled, uint64_t target);
 
   Executor& executor_;
@@ -64,6 +67,8 @@ class BufferPool {
   Accounts all_;
   // An account with waiters is in one of these.
   Rotation ready_, refused_;
+  std::vector<plugin::Ref<Account>> throttled_;  // at the last review; the last one is next
+  uint64_t unread_at_review_ = 0;
   Marks marks_;  // the highest of refused_
   bool is_posted_ = false, is_review_due_ = false;
   bool is_short_ = false;

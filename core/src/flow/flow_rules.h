@@ -65,8 +65,9 @@ struct Verdict {
 
 // What the periodic review knows of a client.
 struct Reader {
-  uint64_t peak_unread = 0;     // since its last progress
-  bool has_progressed = false;  // since the last review
+  uint64_t peak_unread = 0;             // since its last progress
+  bool has_progressed = false;          // since the last review
+  uint64_t lowest_unread = UINT64_MAX;  // at the reviews since it was last granted a large response
   // Counted in reviews, so that time in which the loop stands still does not count.
   uint32_t stalled_reviews = 0, throttled_reviews = 0;
 };
@@ -191,10 +192,14 @@ constexpr uint64_t output_window(const Limits& limits, const Usage& usage, const
   return usage.sent >= kMaxBytes ? kMaxBytes : 0;
 }
 
-// The client now has `bytes` unread. Small responses that pass a stalled stream are no progress.
-constexpr Reader observe(Reader reader, uint64_t bytes) {
+constexpr bool is_well_below(uint64_t bytes, uint64_t before) {
   constexpr uint64_t kProgressBytes = 64u << 10;
-  const bool has_fallen = bytes + std::min(reader.peak_unread / 8, kProgressBytes) <= reader.peak_unread;
+  return bytes + std::min(before / 8, kProgressBytes) <= before;
+}
+
+// The client now has `bytes` unread. A few small responses that pass a stalled stream are no progress.
+constexpr Reader observe(Reader reader, uint64_t bytes) {
+  const bool has_fallen = is_well_below(bytes, reader.peak_unread);
   reader.peak_unread = has_fallen ? bytes : std::max(reader.peak_unread, bytes);
   reader.has_progressed = reader.has_progressed || has_fallen;
   return reader;
@@ -207,7 +212,7 @@ constexpr bool is_stalled(const Limits& limits, const Usage& usage, uint64_t unr
   return unread_bytes != 0 ? !has_progressed : is_starved && usage.charged > limits.fair_share;
 }
 
-// Each review raises the allowance of the throttled client with the lowest rank. One that has had a raise or
+// Throttled clients get a higher allowance one at a time, the lowest rank first. One that has had a raise or
 // has waited for long is probably frozen, and a crowd of those must not delay a newcomer.
 using Rank = std::pair<uint64_t, uint32_t>;
 constexpr Rank rank_for_allowance(const Usage& usage, const Reader& reader) {

@@ -134,6 +134,7 @@ void Server::housekeeping() {
   const uint64_t now = replica_.now_ns();
   replica_.member_health->sample_disks();
   replica_.proposals->postponed().wake();  // a disk may no longer count as blocked
+  context_.requests().tick();
   directory_monitor_.tick();
   repair_.tick();
   end_stalled_calls();
@@ -176,8 +177,8 @@ void Server::end_stalled_calls() {
     if (id == api::MethodId::kLeaseKeepAlive || id == api::MethodId::kHealthWatch ||
         id == api::MethodId::kMaintenanceDefragment)
       return;
-    if (call.method().kind != api::MethodKind::kUnary) return call.finish(member_is_behind());
     if (call.stage() == Call::Stage::kProxied || call.stage() == Call::Stage::kApplied) return;
+    if (call.method().kind != api::MethodKind::kUnary) return call.finish(member_is_behind());
     // A younger one may be about to be proxied. The outcome of a write stays unknown.
     if (replica_.now_ns() > call.started_ns() + health.stalled_ns())
       call.finish(api::rpc_error(api::Error::kTimeout));

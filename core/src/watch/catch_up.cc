@@ -181,7 +181,7 @@ bool CatchUp::serve_from_recent(Watcher& w) {
     if (is_too_much ? std::none_of(begin, end, is_wanted) : !stop->event->awaits_previous) return false;
   }
   StreamSink& sink = w.stream->sink_;
-  if (bytes > kSmallResponseBytes && sink.takes_only_pieces()) return false;
+  if (bytes > kSmallResponseBytes && sink.takes_only_pieces(bytes)) return false;
   if (bytes != 0 && w.replays() && (bytes > sink.max_replay_bytes() || !sink.may_replay(bytes))) return false;
 
   if (end == recent.end()) {

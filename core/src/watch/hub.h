@@ -85,8 +85,8 @@ class StreamSink {
   virtual bool has_room(uint64_t bytes) = 0;
   // After such a wait the memory is reserved for the stream. It has no use for the rest now.
   virtual void release_grant() {}
-  // Whether there is memory for small responses and for pieces now, but not for a large response.
-  virtual bool takes_only_pieces() = 0;
+  // Whether there is memory for small responses and for pieces now, but not for a response of `bytes`.
+  virtual bool takes_only_pieces(uint64_t bytes) = 0;
   // Whether a message of that size may begin. False: Stream::on_writable follows when it may, or the stream
   // ends because it never can.
   virtual bool may_begin(uint64_t size) = 0;
@@ -222,7 +222,8 @@ class Stream {
   // In the middle of a response: it takes no requests before StreamSink::on_idle.
   bool is_busy() const { return large_ != nullptr; }
   // Each answers through the sink. False: the client is over its budget; nothing was answered.
-  bool create(const api::WatchCreateRequest&);
+  // A watch from now begins behind `present`, if the store has not reached that revision yet.
+  bool create(const api::WatchCreateRequest&, int64_t present = 0);
   void cancel(int64_t id);
   void request_progress();
   // Answers a request for a watch with a refusal.
@@ -250,7 +251,7 @@ class Stream {
   }
   int64_t choose_id();
 
-  void respond(const api::WatchResponse& response);
+  void respond(const api::WatchResponse& response, int64_t min_revision = 0);
   void block(bool blocked);
   void release_grant_if_idle();
   void send_dirty();

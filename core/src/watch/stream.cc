@@ -99,16 +99,19 @@ uint64_t Stream::pending_limit() const {
 bool Stream::may_read_ahead() const { return sent_bytes_ > kSocketBytes && dirty_.empty() && !is_busy(); }
 
 uint64_t Stream::response_limit() const {
-  return sink_.takes_only_pieces() ? kSmallResponseBytes : pending_limit();
+  uint64_t limit = pending_limit();
+  while (limit > kSmallResponseBytes && sink_.takes_only_pieces(limit))
+    limit = std::max(limit / 4, kSmallResponseBytes);
+  return limit;
 }
 
 void Stream::count_sent(uint64_t bytes) {
   sent_bytes_ = static_cast<uint32_t>(std::min<uint64_t>(sent_bytes_ + bytes, UINT32_MAX));
 }
 
-void Stream::respond(const api::WatchResponse& response) {
+void Stream::respond(const api::WatchResponse& response, int64_t min_revision) {
   wire::Writer out;
-  hub_.header_(out, hub_.store_->revision());
+  hub_.header_(out, std::max(hub_.store_->revision(), min_revision));
   wire::encode(response, out);
   plugin::Buffer message = out.take();
   sink_.send({&message, 1});
@@ -123,7 +126,7 @@ int64_t Stream::choose_id() {
   return next_id_++;
 }
 
-bool Stream::create(const api::WatchCreateRequest& r) {
+bool Stream::create(const api::WatchCreateRequest& r, int64_t present) {
   if (r.start_revision < 0) {
     refuse(api::info(api::Error::kCompacted).text);
     return true;
@@ -163,13 +166,14 @@ bool Stream::create(const api::WatchCreateRequest& r) {
   }
   const int64_t current = hub_.store_->revision();
   w.start = r.start_revision;
-  w.next = r.start_revision == 0 ? current + 1 : r.start_revision;
+  if (r.start_revision != 0 || QUORATE_MUTANT(178)) present = 0;
+  w.next = r.start_revision == 0 ? std::max(current, present) + 1 : r.start_revision;
   if (QUORATE_MUTANT(47)) w.next = std::min(w.next, current + 1);
   hub_.add(w, interval);
   const bool reads_history = w.next <= current && w.next >= hub_.store_->compacted();
   sink_.on_watch_opened(w.group->keys.begin(), is_only,
                         reads_history ? static_cast<uint64_t>(current + 1 - w.next) : 0);
-  respond({.watch_id = w.id, .created = true});
+  respond({.watch_id = w.id, .created = true}, present);  // a client resumes from this header
   if (w.next < hub_.next_whole()) hub_.unsync(w);
   if (!w.synced()) w.lag->replays_until = current;
   if (w.progress) arm_progress();
@@ -250,7 +254,7 @@ void Stream::send_dirty() {
     if (w == nullptr) continue;
     if (!w->synced() && std::exchange(w->lag->needs_pieces, false)) {
       start_large(*w);
-    } else if (w->pending.bytes() > kSmallResponseBytes && sink_.takes_only_pieces()) {
+    } else if (w->pending.bytes() > kSmallResponseBytes && sink_.takes_only_pieces(w->pending.bytes())) {
       rewind(*w);
     } else if (!w->pending.empty()) {
       has_room = sink_.has_room(w->pending.bytes());

@@ -37,13 +37,16 @@ DiskHealth::DiskHealth(plugin::Log* log, uint64_t election_ns, const std::string
 
 void DiskHealth::update(const Sample& sample) {
   // A paused process has not waited for its disk.
-  if (sample.now_ns - std::exchange(now_ns_, sample.now_ns) > kSlowDiskNs) resumed_ns_ = now_ns_;
+  const uint64_t previous_ns = std::exchange(now_ns_, sample.now_ns);
+  if (now_ns_ - previous_ns > kSlowDiskNs) resumed_ns_ = now_ns_;
   observe_log(sample);
+  observe(engine_writes_, waited_since(sample.engine_write_since_ns));
+  observe_large_entry(sample, previous_ns);
   observe_engine(sample);
   log_change(wal_);
   log_change(engine_);
-  is_sick_ =
-      slowest().wait_ns > election_ns_ || (is_blocked() && (is_persistently_slow_ || QUORATE_MUTANT(132)));
+  is_sick_ = slowest().wait_ns > election_ns_ || entry_wait_ns_ > kSlowDiskNs ||
+             (is_blocked() && (is_persistently_slow_ || QUORATE_MUTANT(132)));
   // Long enough for the next operation to show whether it is slow too.
   if (is_sick_ && is_waiting_long()) lagging_until_ns_ = now_ns_ + kSlowDiskNs * 3 / 2;
 }
@@ -75,16 +78,26 @@ void DiskHealth::observe_log(const Sample& sample) {
   is_persistently_slow_ = 2 * slow_ns > period_ns;
 }
 
+// Calls wait for the whole entry, so its pauses add up. Any disk makes a large enough entry pause, so they
+// count only beside a faster member. The entry advances, so they never count as a stall.
+void DiskHealth::observe_large_entry(const Sample& sample, uint64_t previous_ns) {
+  if (!sample.is_in_large_entry) entry_paused_ns_ = 0;
+  if (sample.large_entry_waits) entry_paused_ns_ += waited_since(previous_ns);
+  const bool counts = entry_paused_ns_ != 0 && std::ranges::any_of(peers_, [this](const auto& peer) {
+                        return has_faster_engine(peer.first);
+                      });
+  entry_wait_ns_ = counts ? std::min(std::max(entry_paused_ns_, engine_writes_.delay_ns), stalled_ns_) : 0;
+}
+
 void DiskHealth::observe_engine(const Sample& sample) {
   observe(reads_, std::max(excess(waited_since(sample.read_since_ns), kReadGraceNs),
                            excess(sample.stuck_read_ns, kBackgroundGraceNs)));
-  observe(engine_writes_, waited_since(sample.engine_write_since_ns));
   writes_wait_since_ns_ =
       sample.writes_wait_for_engine ? std::min(writes_wait_since_ns_, now_ns_) : UINT64_MAX;
   const uint64_t awaited_ns = std::min(engine_writes_.wait_ns, waited_since(writes_wait_since_ns_));
   const uint64_t overdue_ns =
       sample.is_defragmenting ? 0 : excess(engine_writes_.wait_ns, kBackgroundGraceNs);
-  observe(engine_, std::max({reads_.wait_ns, awaited_ns, overdue_ns}));
+  observe(engine_, std::max({reads_.wait_ns, awaited_ns, overdue_ns, entry_wait_ns_}));
 }
 
 void DiskHealth::log_change(Disk& disk) const {
@@ -133,8 +146,12 @@ bool DiskHealth::is_healthier(MemberId member) const {
   const uint64_t bound_ns = kHealthierFactor * delay_ns(member);
   if (bound_ns < std::max(wal_.delay_ns, reads_.delay_ns)) return true;
   // Every member writes the same batches, but their clients need not be waiting for them.
-  return bound_ns < engine_.delay_ns &&
-         kHealthierFactor * peers_.at(member).engine_write_ns < engine_writes_.delay_ns;
+  return bound_ns < engine_.delay_ns && has_faster_engine(member);
+}
+
+bool DiskHealth::has_faster_engine(MemberId member) const {
+  const auto at = peers_.find(member);
+  return at != peers_.end() && kHealthierFactor * at->second.engine_write_ns < engine_writes_.delay_ns;
 }
 
 bool DiskHealth::is_compared() const {

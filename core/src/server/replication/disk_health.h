@@ -31,8 +31,9 @@ class DiskHealth {
     uint64_t now_ns = 0;
     uint64_t log_since_ns = UINT64_MAX, read_since_ns = UINT64_MAX, engine_write_since_ns = UINT64_MAX;
     bool writes_wait_for_engine = false, is_defragmenting = false;
-    uint64_t slow_log_syncs = 0, last_slow_log_sync_ns = 0;  // no sample sees a sync that blocks the loop
-    uint64_t stuck_read_ns = 0;                              // a duration; includes background reads
+    uint64_t slow_log_syncs = 0, last_slow_log_sync_ns = 0;     // no sample sees a sync that blocks the loop
+    uint64_t stuck_read_ns = 0;                                 // a duration; includes background reads
+    bool is_in_large_entry = false, large_entry_waits = false;  // for the engine
   };
   // Travels with heartbeats and their responses. What an older release lacks is 0.
   struct Report {
@@ -69,6 +70,8 @@ class DiskHealth {
   bool is_lagging() const { return now_ns_ < lagging_until_ns_; }
   // An operation takes so long that clients should move to another member.
   bool is_stalled() const { return slowest().wait_ns > stalled_ns_; }
+  // The engine's writes and syncs have lately taken long, even if nobody has waited for them.
+  bool has_slow_engine() const { return engine_writes_.delay_ns > blocked_ns_; }
   uint64_t blocked_ns() const { return blocked_ns_; }
   uint64_t stalled_ns() const { return stalled_ns_; }
 
@@ -78,6 +81,7 @@ class DiskHealth {
   uint64_t delay_ns(MemberId member) const;
   // Whether that member is several times faster at the work that this one waits for.
   bool is_healthier(MemberId member) const;
+  bool has_faster_engine(MemberId member) const;  // several times
   // Some member's wait is growing, and it would take this one for healthier.
   bool is_compared() const;
   // 0: never.
@@ -93,6 +97,7 @@ class DiskHealth {
   uint64_t waited_since(uint64_t ns) const;
   void observe(Waits& waits, uint64_t wait_ns, uint64_t finished_ns = 0) const;
   void observe_log(const Sample& sample);
+  void observe_large_entry(const Sample& sample, uint64_t previous_ns);
   void observe_engine(const Sample& sample);
   void log_change(Disk& disk) const;
 
@@ -103,6 +108,8 @@ class DiskHealth {
   uint64_t now_ns_ = 0;
   uint64_t resumed_ns_ = 0;  // when the loop last ran again after a pause
   uint64_t writes_wait_since_ns_ = UINT64_MAX;
+  // How long the entry that is being applied has paused for the engine, and what counts of that.
+  uint64_t entry_paused_ns_ = 0, entry_wait_ns_ = 0;
   uint64_t log_syncs_ = 0;
   std::deque<SlowSync> slow_syncs_;
   bool is_persistently_slow_ = false, is_sick_ = false;

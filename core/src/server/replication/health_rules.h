@@ -90,7 +90,7 @@ constexpr bool must_end_calls(const Facts& f) {
   return f.disk_is_stalled && cannot_follow(f) && f.others_can_serve;
 }
 
-// Streams cannot be proxied. A member that is merely slow serves them slowly.
+// Watches and backups cannot be proxied. A member that is merely slow serves them slowly.
 constexpr bool must_refuse_streams(const Facts& f) {
   return must_end_calls(f) || (follows_leader(f) && (cannot_store(f) || f.awaits_snapshot));
 }

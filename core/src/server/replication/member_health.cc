@@ -38,9 +38,27 @@ void MemberHealth::sample_disks() {
                  .is_defragmenting = parts_.store->is_compacting_engine(),
                  .slow_log_syncs = log.slow_syncs,
                  .last_slow_log_sync_ns = log.last_slow_sync_ns,
-                 .stuck_read_ns = parts_.stuck_read_ns != nullptr ? parts_.stuck_read_ns->load() : 0});
+                 .stuck_read_ns = parts_.stuck_read_ns != nullptr ? parts_.stuck_read_ns->load() : 0,
+                 .is_in_large_entry = is_in_large_entry(),
+                 .large_entry_waits = is_in_large_entry() && parts_.store->must_pause_parts()});
   QUORATE_ASSERT(disks_.is_blocked() || !disks_.is_waiting_long(), "a slow disk counts as blocked");
   QUORATE_ASSERT(disks_.is_waiting_long() || !disks_.is_stalled(), "a stalled disk counts as slow");
+}
+
+bool MemberHealth::is_in_large_entry() const { return parts_.store->in_parts() && !QUORATE_MUTANT(173); }
+
+// A write that is forwarded during a large entry waits for its end, so a slow engine must not be sampled
+// first.
+bool MemberHealth::is_slower_than(MemberId member) const {
+  return (disks_.is_lagging() && disks_.is_healthier(member)) ||
+         (disks_.has_slow_engine() && is_in_large_entry() && disks_.has_faster_engine(member));
+}
+
+// A member that has space is about to lead, so writes wait for that and are not refused.
+[[gnu::noinline]] bool MemberHealth::yields_for_space() const {
+  const raft::Leader* leader = parts_.raft.as_leader();
+  return leader != nullptr && (leader->transfer_to || rules::transfer_reason(facts(), leader_facts()) !=
+                                                          rules::TransferReason::kNone);
 }
 
 void MemberHealth::sample_commits() {
@@ -215,7 +233,7 @@ rules::Facts MemberHealth::facts() const {
           .disk_is_slow = disks_.is_waiting_long(),
           .disk_is_stalled = disks_.is_stalled(),
           .disk_is_sick = disks_.is_sick(),
-          .is_slower_than_leader = disks_.is_lagging() && disks_.is_healthier(leader),
+          .is_slower_than_leader = is_slower_than(leader),
           .others_can_serve = others_can_serve_,
           .state_is_lost = raft.rebuilding(),
           .awaits_snapshot = lacks_snapshot_space() || (parts_.snapshots && parts_.snapshots->fetching())};
@@ -277,7 +295,10 @@ MemberId MemberHealth::successor(bool must_be_faster) const {
 // These run for every request or message. Inlining lets the compiler drop the facts that a rule does not
 // read.
 [[gnu::flatten]] bool MemberHealth::is_out_of_space() const { return rules::is_out_of_space(facts()); }
-[[gnu::flatten]] rules::Admission MemberHealth::admit_write() const { return rules::admit_write(facts()); }
+[[gnu::flatten]] rules::Admission MemberHealth::admit_write() const {
+  const rules::Admission admission = rules::admit_write(facts());
+  return admission == rules::Admission::kNoSpace && yields_for_space() ? rules::Admission::kBusy : admission;
+}
 [[gnu::flatten]] bool MemberHealth::must_pause_apply() const { return rules::must_pause_apply(facts()); }
 [[gnu::flatten]] bool MemberHealth::must_proxy() const { return rules::must_proxy(facts()); }
 [[gnu::flatten]] bool MemberHealth::may_campaign() const { return rules::may_campaign(facts()); }

@@ -92,6 +92,9 @@ class MemberHealth {
  private:
   uint64_t now_ns() const { return parts_.clock.monotonic_ns(); }
   health_rules::LeaderFacts leader_facts() const;
+  bool is_in_large_entry() const;
+  bool yields_for_space() const;
+  bool is_slower_than(MemberId member) const;
   bool can_replace(MemberId member, MemberId sick) const;
   uint64_t disk_delay_ns(MemberId member) const;
   bool must_endure_slowness() const;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/buggify.h"
 #include "server/disk/rollback_guard.h"
 
 namespace quorate::server {
@@ -57,6 +58,11 @@ mvcc::StoreOptions Replica::store_options() const {
                          .scrub_interval_ns = kScrubIntervalNs};
   out.min_cache_bytes = options.min_cache_bytes;
   out.unsynced_bytes = options.budget.unsynced_writes() / 2;  // the engine's buffers fill meanwhile, too
+  if (buggify("server: a large entry pauses after a few keys", 300'000)) {
+    out.part_bytes = 1 << 10;
+    out.sync_bytes = 2 << 10;
+    out.unsynced_bytes = 4 << 10;
+  }
   out.compaction_follows_writes = options.compaction_follows_writes;
   out.index_records = options.keeps_index_records();
   out.worker_threads = options.worker_threads;

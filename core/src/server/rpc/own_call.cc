@@ -43,6 +43,11 @@ void OwnCall::write(plugin::View<plugin::Buffer> message) noexcept {
   if (size == 0) deliver({});
 }
 
+api::RpcError OwnCall::too_large() {
+  return {api::GrpcCode::kUnavailable,
+          "etcdserver: the answer is too large to be passed on by another member; ask the leader"};
+}
+
 OnApplied OwnCall::take_on_applied(plugin::ServerWriter& writer) {
   auto* const call = static_cast<OwnCall*>(writer.query(kOwnCallId));
   if (call == nullptr || call->reader_ == nullptr) return nullptr;
@@ -62,10 +67,8 @@ void OwnCall::begin(uint64_t size) noexcept {
   if (reader_ != nullptr && reader_->size) reader_->size(size);
   if (passed_to_ || reader_ == nullptr) return;
   if (size > most_bytes_) {
-    constexpr std::string_view kTooLarge =
-        "etcdserver: the answer is too large to be passed on by another member; ask the leader";
-    return finish(static_cast<uint32_t>(api::GrpcCode::kUnavailable), {kTooLarge.data(), kTooLarge.size()},
-                  {});
+    const api::RpcError error = too_large();
+    return finish(static_cast<uint32_t>(error.grpc_code), {error.text.data(), error.text.size()}, {});
   }
   long_ = plugin::Buffer::allocate(size, &fill_);
   memory_ = flow::Reservation(flow::account_of(connection_.get()));

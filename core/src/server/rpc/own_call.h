@@ -46,6 +46,8 @@ class OwnCall final : public plugin::Counted<plugin::ServerWriter>, public plugi
   static plugin::Ref<OwnCall> start(ServiceContext& context, Caller caller, api::MethodId method,
                                     const plugin::Buffer& request, Reader reader, const Client& client);
 
+  static api::RpcError too_large();  // see Client::most_bytes
+
   // Takes Reader::applied from a call's writer. Empty if it has none, or is no OwnCall.
   static OnApplied take_on_applied(plugin::ServerWriter& writer);
 

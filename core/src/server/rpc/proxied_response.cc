@@ -111,8 +111,10 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
   }
 
   void on_part(const api::RpcError& error, const plugin::Buffer& part) {
+    if (call_.ended()) return;
     if (!error.ok() && error.grpc_code != api::GrpcCode::kUnavailable) return call_.finish(error);
     if (part.empty() || part.size() > handle_.bytes - received_) return call_.finish(response_lost());
+    if (received_ == 0) call_.context().requests().on_proxied_response(call_.method_id(), part);
     received_ += part.size();
     plugin::LongMessage* const message = call_.long_message();
     message != nullptr ? message->piece({&part, 1}) : whole_.append({part.chars(), part.size()});
@@ -134,7 +136,10 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
 
 void receive_response(const plugin::Ref<UnaryCall>& call, MemberId sender, const plugin::Buffer& message) {
   const std::optional<Part> handle = decode(message);
-  if (!handle) return call->reply(message);
+  if (!handle) {
+    if (!call->ended()) call->context().requests().on_proxied_response(call->method_id(), message);
+    return call->reply(message);
+  }
   const auto receiver = std::make_shared<Receiver>(*call, sender, *handle);
   if (call->ended()) return;
   call->answer_slowly([receiver] { receiver->on_writable(); });

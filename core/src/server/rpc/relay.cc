@@ -123,7 +123,8 @@ class CheckedCall final : public Call {
 bool can_be_proxied(const api::Method& method) {
   return method.kind == api::MethodKind::kUnary &&
          (method.work == api::Work::kRead || method.work == api::Work::kReplicated ||
-          method.id == api::MethodId::kLeaseTimeToLive || api::is_standby(method.id));
+          method.id == api::MethodId::kLeaseTimeToLive || method.id == api::MethodId::kLeaseLeases ||
+          api::is_standby(method.id));
 }
 
 void relay(plugin::Ref<UnaryCall> call, uint64_t timeout_ns) {

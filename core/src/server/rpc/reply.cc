@@ -87,6 +87,15 @@ void HeaderWriter::write(wire::Writer& out, int64_t revision, uint64_t term) con
   out.varint_field(4, term);
 }
 
+int64_t header_revision(std::string_view response) {
+  wire::FieldReader first(response);
+  if (!first.next() || first.number() != 1 || !first.is_bytes()) return 0;
+  for (wire::FieldReader fields(first.bytes()); fields.next();) {
+    if (fields.number() == 3 && fields.is_varint()) return static_cast<int64_t>(fields.varint());
+  }
+  return 0;
+}
+
 uint64_t encoded_size(std::span<const mvcc::Record> records) {
   uint64_t size = 0;
   for (const mvcc::Record& record : records) size += wire::bytes_field_size(2, record.size);

@@ -1,5 +1,6 @@
 #include "server/rpc/requests.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/mutant.h"
@@ -23,7 +24,7 @@ uint64_t proposed_size(size_t request, uint64_t member) {
 Requests::ReadWaiter waiter_for(plugin::Ref<UnaryCall> call, Requests::Read read) {
   return [call = std::move(call), read = std::move(read)](const std::optional<api::RpcError>& error) mutable {
     if (call->ended()) return;
-    if (error) return call->finish(*error);
+    if (error) return *error == member_is_behind() ? relay(std::move(call)) : call->finish(*error);
     ServiceContext& context = call->context();
     if (call->authorized_at(context.auth().generation()) || !context.authorizer().applies_to(*call))
       return read(*call);
@@ -90,13 +91,23 @@ void Requests::read_barrier(plugin::Ref<UnaryCall> call, Read read) {
   if (replica_.is_learner() && call->method().id != api::MethodId::kAuthenticate)
     return call->finish(api::rpc_error(api::Error::kNotSupportedForLearner));
   if (replica_.member_health->must_proxy()) return relay(std::move(call));
-  // Logins and administration must work while a standby's source is lost.
-  const api::MethodId method = call->method().id;
+  const api::MethodId method = call->method_id();
   admit_next_call(*call);
-  ReadWaiter waiter = waiter_for(std::move(call), std::move(read));
-  if (method == api::MethodId::kKVRange || method == api::MethodId::kKVTxn)
-    return read_keys(std::move(waiter));
-  read_index(std::move(waiter));
+  await_linearizable(method, waiter_for(std::move(call), std::move(read)));
+}
+
+void Requests::await_read(const Call& call, bool is_serializable, int64_t revision, ReadWaiter waiter) {
+  if (is_serializable) return await_serializable(call, revision, std::move(waiter));
+  if (must_proxy()) return waiter(member_is_behind());
+  await_linearizable(api::MethodId::kKVRange, std::move(waiter));
+}
+
+// Logins and administration must work while a standby's source is lost.
+void Requests::await_linearizable(api::MethodId method, ReadWaiter waiter) {
+  const bool reads_keys = method == api::MethodId::kKVRange || method == api::MethodId::kKVTxn;
+  if (Upstream* source = upstream(); source != nullptr && reads_keys)
+    return source->read_barrier(std::move(waiter));
+  replica_.reads->wait_proxyable(std::move(waiter));
 }
 
 void Requests::read_keys(ReadWaiter waiter) {
@@ -120,9 +131,49 @@ void Requests::admit_next_call(UnaryCall& call) {
   if (waiting * kCallBytes < replica_.options.budget.proposals()) call.writer().request(0);
 }
 
-void Requests::read_local(plugin::Ref<UnaryCall> call, Read read) {
-  if (local_reads_) return read(*call);
-  early_reads_.push_back(waiter_for(std::move(call), std::move(read)));
+void Requests::read_local(plugin::Ref<UnaryCall> call, Read read, int64_t revision) {
+  if (local_reads_ && proxied_.empty() && !call->caller().is_forwarded()) return read(*call);
+  const Call& waiting = *call;
+  await_serializable(waiting, revision, waiter_for(std::move(call), std::move(read)));
+}
+
+void Requests::await_serializable(const Call& call, int64_t revision, ReadWaiter waiter) {
+  if (replica_.is_learner() || QUORATE_MUTANT(177)) return when_caught_up(std::move(waiter));
+  ProxiedProgress needed;
+  if (api::is_v2(call.method_id()))
+    needed.v2_index = proxied_.v2_index;
+  else
+    needed.revision = revision > 0 ? std::min(revision, proxied_.revision) : proxied_.revision;
+  // A member that proxies a read may have passed on more than a new leader has applied.
+  if (has_applied(needed) && !call.caller().is_forwarded() && (local_reads_ || !must_proxy()))
+    return when_caught_up(std::move(waiter));
+  // A healthy member waits. If it proxied, each response would put it behind again.
+  must_proxy() ? waiter(member_is_behind()) : replica_.reads->wait_proxyable(std::move(waiter));
+}
+
+bool Requests::has_applied(const ProxiedProgress& progress) const {
+  return replica_.store->revision() >= progress.revision && replica_.v2.index() >= progress.v2_index;
+}
+
+void Requests::on_proxied_response(api::MethodId method, const plugin::Buffer& response) {
+  if (!replica_.is_learner()) proxied_.advance(method, {response.chars(), response.size()});
+}
+
+void Requests::tick() {
+  if (!must_proxy()) return check_proxied_progress();
+  replica_.reads->fail_proxyable(member_is_behind());
+  if (!replica_.is_learner()) release_early_reads(member_is_behind());
+}
+
+// After a read barrier the state has all that was committed. What it still lacks then belonged to a history
+// that has been replaced.
+void Requests::check_proxied_progress() {
+  if (has_applied(proxied_)) proxied_ = {};
+  if (proxied_.empty() || std::exchange(is_checking_proxied_, true)) return;
+  replica_.reads->wait([this, checked = proxied_](const std::optional<api::RpcError>& error) {
+    is_checking_proxied_ = false;
+    if (!error && !has_applied(checked)) proxied_ = {};
+  });
 }
 
 void Requests::when_caught_up(ReadWaiter waiter) {

@@ -1,5 +1,5 @@
 // How a handler gets a request served by the cluster: proposals, linearizable and serializable reads, and
-// requests to the leader. A member that cannot follow the log proxies unary calls to the leader.
+// requests to the leader. A member that cannot follow the log proxies its calls to the leader.
 //
 // [loop] Methods that take a call answer its errors themselves, and run their callback only on success.
 #pragma once
@@ -10,6 +10,7 @@
 
 #include "server/replication/leader_call.h"
 #include "server/rpc/call.h"
+#include "server/rpc/proxied_progress.h"
 #include "server/state/applier.h"
 
 namespace quorate::server {
@@ -52,10 +53,18 @@ class Requests {
   void read_index(ReadWaiter waiter);
   // The same for a read of keys, which on a standby waits for the source's writes too.
   void read_keys(ReadWaiter waiter);
-  // Serializable: the state may be stale, but never older than what this member has served before. So after a
-  // start or a snapshot the read waits until the member has caught up.
-  void read_local(plugin::Ref<UnaryCall> call, Read read);
+  // Serializable: the state may be stale, but never older than what this member has served before, also on
+  // the leader's behalf. Where it might be, the read waits or is proxied. `revision`: the one that it names.
+  void read_local(plugin::Ref<UnaryCall> call, Read read, int64_t revision = 0);
+  // Either of those two for a stream. The error member_is_behind() means that the read must be proxied.
+  void await_read(const Call& call, bool is_serializable, int64_t revision, ReadWaiter waiter);
   void when_caught_up(ReadWaiter waiter);
+  // A watch "from now" begins behind this, if this member has not applied it yet.
+  const ProxiedProgress& proxied_progress() const { return proxied_; }
+  // The leader's response, or its first part, is about to be passed on.
+  void on_proxied_response(api::MethodId method, const plugin::Buffer& response);
+  // To be called periodically, after the disks were sampled, and when a snapshot has been installed.
+  void tick();
   // This member cannot follow the log, so whatever needs that goes to the leader by relay().
   bool must_proxy() const;
   // Nor can it serve, however slowly, what cannot be proxied.
@@ -87,11 +96,17 @@ class Requests {
 
  private:
   void admit_next_call(UnaryCall& call);
+  void await_linearizable(api::MethodId method, ReadWaiter waiter);
+  void await_serializable(const Call& call, int64_t revision, ReadWaiter waiter);
+  bool has_applied(const ProxiedProgress& progress) const;
+  void check_proxied_progress();
 
   Replica& replica_;
   Upstream* upstream_ = nullptr;
   bool local_reads_ = false;
   std::vector<ReadWaiter> early_reads_;
+  ProxiedProgress proxied_;  // forgotten once it is applied
+  bool is_checking_proxied_ = false;
 };
 
 }  // namespace quorate::server

@@ -353,7 +353,7 @@ void range(ServiceContext& context, plugin::Ref<UnaryCall> call) {
     c.set_stage(Call::Stage::kReading);
     read_range(context, plugin::Ref<UnaryCall>::share(&c), query);
   };
-  if (request.serializable) return context.requests().read_local(std::move(call), read);
+  if (request.serializable) return context.requests().read_local(std::move(call), read, query.revision);
   context.requests().read_barrier(std::move(call), read);
 }
 

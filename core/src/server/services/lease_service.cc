@@ -149,7 +149,10 @@ void time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   ask_time_to_live(context, std::move(call), {});
 }
 
-void list(ServiceContext& context, plugin::Ref<UnaryCall> call) { answer_list(context, call, {}); }
+void list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
+  if (context.requests().must_proxy()) return relay(std::move(call));
+  answer_list(context, call, {});
+}
 
 namespace {
 

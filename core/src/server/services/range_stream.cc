@@ -3,9 +3,11 @@
 #include <limits>
 #include <memory>
 
+#include "base/mutant.h"
 #include "runtime/in_pieces.h"
 #include "runtime/turns.h"
 #include "server/rpc/pieces.h"
+#include "server/services/range_page.h"
 #include "server/services/services.h"
 #include "server/state/txn.h"
 #include "wire/reader.h"
@@ -47,6 +49,7 @@ class RangeStreamCall final : public ServerStreamCall {
 
   void on_auth_change() override {
     if (key_.empty()) return;  // its request has not been admitted yet
+    if (is_proxied()) return;  // each page is authorized, and not by this member's stale state
     if (const auto denial = context().authorizer().check_read(*this, key_, range_end_)) finish(*denial);
   }
 
@@ -78,18 +81,21 @@ class RangeStreamCall final : public ServerStreamCall {
     range_end_ = std::string(request.range_end);
     total_ = query_.limit <= 0 ? std::numeric_limits<int64_t>::max() : query_.limit;
     query_.limit = std::min(kFirstChunk, total_);
+    is_serializable_ = request.serializable;
     auto begin = [this, keep = plugin::Ref<Call>::share(this), message](const auto& failed) {
+      if (failed == member_is_behind() && !QUORATE_MUTANT(179)) {
+        set_stage(Stage::kProxied);
+        return next();
+      }
       if (failed) return finish(*failed);
       if (authorized_at(context().auth().generation()) || !context().auth().enabled()) return next();
       context().authorizer().authorize_again(
           keep, message, [this](const Authorizer::Denial& denial) { denial ? finish(*denial) : next(); });
     };
-    if (request.serializable) return context().requests().when_caught_up(std::move(begin));
-    // The barrier would never end, and streams are not proxied.
-    if (context().requests().must_refuse_streams()) return finish(member_is_behind());
-    context().requests().read_keys(std::move(begin));
+    context().requests().await_read(*this, is_serializable_, request.revision, std::move(begin));
   }
 
+  bool is_proxied() const { return stage() == Stage::kProxied; }
   bool lasts() const override { return false; }
   uint64_t request_size() const override { return key_.size() + range_end_.size(); }
   static std::optional<api::RpcError> check(const api::RangeRequest& r) {
@@ -125,20 +131,40 @@ class RangeStreamCall final : public ServerStreamCall {
     if (ended()) return;
     query_.interval = api::Interval::of(key_, range_end_);
     query_.max_bytes = query_.limit == 1 ? 0 : std::min(kMostBytes, in_pieces_.most_in_turn());
+    if (is_proxied()) return read_page(std::move(seat), std::move(grant));
     context().store().range(query_, [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat),
                                      grant = std::move(grant)](const mvcc::RangeResult& result) mutable {
       chunk(result, std::move(grant));
     });
   }
 
+  void read_page(Seat seat, flow::Grant grant) {
+    const api::RangeRequest request{.key = key_,
+                                    .range_end = range_end_,
+                                    .limit = query_.limit,
+                                    .revision = query_.revision,
+                                    .sort_order = static_cast<api::RangeRequest::SortOrder>(query_.order),
+                                    .sort_target = static_cast<api::RangeRequest::SortTarget>(query_.target),
+                                    .serializable = is_serializable_,
+                                    .keys_only = query_.keys_only,
+                                    .count_only = query_.count_only};
+    read_range_page(plugin::Ref<Call>::share(this), request, query_.max_bytes,
+                    [this, seat = std::move(seat), grant = std::move(grant)](const RangePage& page) mutable {
+                      if (!page.error.ok()) return finish(page.error);
+                      page.is_too_large ? read_fewer() : chunk(page.result, std::move(grant));
+                    });
+  }
+
+  void read_fewer() {
+    query_.limit = std::max<int64_t>(query_.limit / 2, 1);
+    next_soon();
+  }
+
   void chunk(const mvcc::RangeResult& result, flow::Grant grant) {
     if (ended()) return;
     if (result.error != mvcc::ReadError::kNone) return finish(context().to_error(result.error, result.text));
     if (large_ != nullptr) return give_large(result.records.front(), std::move(grant));
-    if (result.cursor != nullptr) {
-      query_.limit = std::max<int64_t>(query_.limit / 2, 1);
-      return next_soon();
-    }
+    if (result.cursor != nullptr) return read_fewer();
     const uint64_t size = encoded_size(result.records);
     const bool is_large = size > kPartBytes && result.records.size() == 1 && long_message() != nullptr;
     const auto size_of_chunk = static_cast<int64_t>(result.records.size());
@@ -272,7 +298,7 @@ class RangeStreamCall final : public ServerStreamCall {
   std::string key_, range_end_, prefix_;
   std::optional<CallUsage> usage_;
   int64_t total_ = 0, sent_ = 0, header_revision_ = 0;
-  bool waiting_ = false;
+  bool waiting_ = false, is_serializable_ = false;
   const InPieces in_pieces_{context().limits().piecewise_responses};
 };
 

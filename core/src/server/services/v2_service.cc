@@ -71,7 +71,8 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
     if (!context().load().may_watch(*this, request_.path)) return finish(over_limit());
     v2::Store& store = context().v2();
     ++store.counters().watch_requests;
-    const uint64_t since = request_.index != 0 ? request_.index : store.index() + 1;
+    const uint64_t present = std::max(store.index(), context().requests().proxied_progress().v2_index);
+    const uint64_t since = request_.index != 0 ? request_.index : present + 1;
     if (since < watchers().oldest()) {
       const std::string cause = "the requested history has been cleared [" +
                                 std::to_string(watchers().oldest()) + "/" + std::to_string(since) + "]";
@@ -82,7 +83,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
     watchers().add(this, request_.path, request_.recursive, since);
     is_watching_ = true;
     owner_ = context().load().open_watch(*this, request_.path, nullptr);
-    send(encode(context(), {.index = store.index()}));
+    send(encode(context(), {.index = request_.index != 0 ? store.index() : present}));
     send_pending();
   }
 

@@ -32,7 +32,8 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
       case Case::kCreateRequest:
         if (!context().load().may_watch(*this, request.create_request->key)) {
           stream_->refuse(api::to_string(over_limit()));
-        } else if (!stream_->create(*request.create_request)) {
+        } else if (!stream_->create(*request.create_request,
+                                    context().requests().proxied_progress().revision)) {
           return finish(
               {api::GrpcCode::kResourceExhausted, "etcdserver: too many watches on one connection"});
         }
@@ -94,8 +95,9 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   bool may_begin(uint64_t size) override {
     if (ended() || long_message() != nullptr) return true;
     if (late().waits_for_room) return false;
-    if (may_send({size}, grant())) return true;
-    wait_for_memory({size});
+    const flow::Demand demand{size, size <= kLittle ? size : std::min(size + kLeft, kMaxRoom)};
+    if (may_send(demand, grant())) return true;
+    wait_for_memory(demand);
     return false;
   }
   void begin(uint64_t size) override {
@@ -127,23 +129,19 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   uint64_t queued_bytes() override { return ended() ? 0 : writer().queued_bytes(); }
   // Large events leave some room to what else the client asks for, and to streams that have little to say.
   bool has_room(uint64_t bytes) override {
-    constexpr uint64_t kLittle = 4096;
     if (ended() || (late_ != nullptr && late_->waits_for_room)) return ended();
     if (late_ != nullptr && late_->left != 0) return true;  // begin() has reserved it
     const bool is_little = bytes <= kLittle && writer().queued_bytes() <= kLittle;
-    const uint64_t wanted = is_little                             ? bytes
-                            : bytes <= watch::kSmallResponseBytes ? kRoomForSmall
-                                                                  : kRoomForLarge;
+    const uint64_t wanted = is_little ? bytes : room_for(bytes);
     if (may_send({std::min(bytes, wanted), wanted}, grant())) return true;
-    const uint64_t headroom = std::min(wanted, kRoomForSmall), turn = is_little ? bytes : turn_bytes(bytes);
-    wait_for_memory({std::min(turn, long_message() != nullptr ? headroom : wanted), headroom});
+    wait_for_memory(is_little ? flow::Demand{bytes, bytes} : turn_for(bytes));
     return false;
   }
   void release_grant() override {
     if (late_ != nullptr) late_->grant = {};
   }
-  bool takes_only_pieces() override {
-    return !ended() && !would_allow(kRoomForLarge, grant()) && long_message() != nullptr &&
+  bool takes_only_pieces(uint64_t bytes) override {
+    return !ended() && !would_allow(room_for(bytes), grant()) && long_message() != nullptr &&
            would_allow(kRoomForSmall, grant());
   }
   bool charge(int64_t bytes) override {
@@ -172,6 +170,17 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     release_grant();
     if (late_ != nullptr) late_->whole_memory = {};
   }
+  // What must be free before events of `bytes` are sent, so that some is left if nobody reads them.
+  static uint64_t room_for(uint64_t bytes) {
+    if (bytes <= watch::kSmallResponseBytes) return kRoomForSmall;
+    return QUORATE_MUTANT(176) ? kRoomForLarge : std::clamp(bytes + kRoomForSmall, kRoomForLarge, kMaxRoom);
+  }
+  // Where events can go out in pieces, they wait only for the first ones. Those too must leave some memory.
+  flow::Demand turn_for(uint64_t bytes) {
+    const uint64_t most = long_message() != nullptr ? kRoomForSmall : room_for(bytes);
+    const uint64_t turn = std::min(turn_bytes(bytes), most);
+    return {turn, std::clamp(turn + kLeft, most, kMaxRoom)};
+  }
   void wait_for_memory(flow::Demand demand) {
     late().waits_for_room = true;
     const auto again = [this](flow::Grant granted) {
@@ -197,9 +206,12 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
       writer().request(1);
     }
   }
+  static constexpr uint64_t kLittle = 4096;
+  static constexpr uint64_t kLeft = 384u << 10;  // by events that have waited, for other responses
   static constexpr uint64_t kSendMark = 256u << 10;
   // The first is within what a connection may hold when the budget of all connections is used up.
   static constexpr uint64_t kRoomForSmall = 512u << 10, kRoomForLarge = 2u << 20;
+  static constexpr uint64_t kMaxRoom = 4u << 20;  // fits a connection that has all the watches it may have
   // The stream releases what its watchers take. A Reservation would put the call into the next size class.
   const plugin::Ref<flow::Account> account_;
   ClientLoad::WatchOwner owner_ = nullptr;

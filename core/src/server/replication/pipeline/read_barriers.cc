@@ -9,9 +9,10 @@
 
 namespace quorate::server {
 
-void ReadBarriers::wait_for_lease(lease::LeaseId lease, Done done) {
-  if (const MaybeError& error = parts_.scheduler.stop_error()) return done(error);
-  queued_.push_back({std::move(done), parts_.scheduler.now_ns() + parts_.timeout_ns, lease});
+void ReadBarriers::enqueue(Read read) {
+  if (const MaybeError& error = parts_.scheduler.stop_error()) return read.done(error);
+  read.expires_ns = parts_.scheduler.now_ns() + parts_.timeout_ns;
+  queued_.push_back(std::move(read));
   parts_.scheduler.schedule();
 }
 
@@ -98,6 +99,18 @@ void ReadBarriers::expire() {
   queued_.erase(queued_.begin(), end);
   parts_.metrics.failed_read_indexes += expired.size();
   for (Read& read : expired) read.done(api::rpc_error(api::Error::kTimeout));
+}
+
+void ReadBarriers::fail_proxyable(const api::RpcError& error) {
+  std::vector<Done> failed;
+  for (Round& round : rounds_) {
+    if (!round.index) continue;
+    std::erase_if(round.reads, [&](Read& read) {
+      if (read.is_proxyable) failed.push_back(std::move(read.done));
+      return read.is_proxyable;
+    });
+  }
+  for (Done& done : failed) done(error);
 }
 
 void ReadBarriers::fail_all(const api::RpcError& error) {

@@ -32,7 +32,9 @@ class ReadBarriers {
   void wait(Done done) { wait_for_lease(0, std::move(done)); }
   // The same for the renewal of a lease that this member knows. It waits only for the entries that can affect
   // the renewal, and so usually for no disk.
-  void wait_for_lease(lease::LeaseId lease, Done done);
+  void wait_for_lease(lease::LeaseId lease, Done done) { enqueue({std::move(done), 0, lease, false}); }
+  // The same as wait(), for a read that the leader could serve instead; see fail_proxyable().
+  void wait_proxyable(Done done) { enqueue({std::move(done), 0, 0, true}); }
   size_t size() const;
   bool is_idle() const { return queued_.empty() && rounds_.empty(); }
 
@@ -46,6 +48,8 @@ class ReadBarriers {
   void release(Index applied);
   // Fails the reads that have found no leader in time.
   void expire();
+  // Fails the reads of wait_proxyable() that wait only for this member to apply their index.
+  void fail_proxyable(const api::RpcError& error);
   void fail_all(const api::RpcError& error);
 
  private:
@@ -53,12 +57,14 @@ class ReadBarriers {
     Done done;
     uint64_t expires_ns;
     lease::LeaseId lease;  // 0: it waits for every entry
+    bool is_proxyable;
   };
   struct Round {
     uint64_t context;
     std::optional<Index> index;  // once the leader has confirmed it
     std::vector<Read> reads;
   };
+  void enqueue(Read read);
   void confirm(Round& round, Index index, Index applied);
 
   const Parts parts_;
