@@ -87,9 +87,8 @@ class EngineWriter::EventSink final : public plugin::StorageEvents {
 
 void EngineWriter::listen() {
   sink_->listen();
-  if (old_partial_batch_)
-    sink_->on_background_error(
-        {plugin::Code::kNoSpace, "cannot remove the records of a partly applied entry"});
+  if (batch_at_full_start_)
+    sink_->on_background_error({plugin::Code::kNoSpace, "the engine could be opened only for reads"});
 }
 
 EngineWriter::EngineWriter(Runtime runtime, plugin::Engine* engine, std::string directory,
@@ -141,102 +140,6 @@ plugin::Status EngineWriter::open_engine(plugin::Ref<plugin::Store>* store, bool
   return status;
 }
 
-namespace {
-class StateSink final : public plugin::ReadSink {
- public:
-  uint32_t entry(uint64_t, uint32_t found, plugin::ByteView, plugin::ByteView value) noexcept override {
-    if (found != 0) bytes.assign(value.chars(), value.size);
-    return 1;
-  }
-  std::string bytes;
-};
-class AnySink final : public plugin::ReadSink {
- public:
-  uint32_t entry(uint64_t, uint32_t, plugin::ByteView, plugin::ByteView) noexcept override {
-    any = true;
-    return 0;
-  }
-  bool any = false;
-};
-}  // namespace
-
-plugin::Status EngineWriter::open_view(plugin::Store* store, plugin::Ref<plugin::ReadView>* out) {
-  plugin::Status status = store->new_read_view(out->out());
-  if (!status.ok() || *out) return status;
-  return plugin::Status(plugin::Code::kInternal, "the engine returned no read view");
-}
-
-plugin::Status EngineWriter::read_state(plugin::Store* store, State* state, bool* fresh) {
-  plugin::Ref<plugin::ReadView> view;
-  plugin::Status status = open_view(store, &view);
-  return status.ok() ? read_state(view.get(), state, fresh) : status;
-}
-
-plugin::Status EngineWriter::read_state(plugin::ReadView* view, State* state, bool* fresh) {
-  StateSink sink;
-  plugin::Status status = view->get(kMetaKeyspace, bytes_of(kStateKey), &sink);
-  if (status.ok()) {
-    *fresh = false;
-    return State::decode(bytes_of(sink.bytes), state);
-  }
-  if (status.code() != plugin::Code::kNotFound) return status;
-  *state = State();
-  *fresh = true;
-  for (uint32_t keyspace = 0; keyspace < kKeyspaces; ++keyspace) {
-    AnySink any;
-    plugin::ScanOptions options;
-    options.keyspace = keyspace;
-    status = view->scan(options, &any);
-    if (!status.ok()) return status;
-    if (any.any)
-      return plugin::Status(plugin::Code::kCorruption, "the engine holds records, but no state record");
-  }
-  return {};
-}
-
-// Afterwards the engine is opened again: a handle that has failed must not be written, and the removal has
-// used the marks of the next batches. If the removal fails, *store stays open for reads where it can be.
-plugin::Status EngineWriter::drop_partial_entry(plugin::Ref<plugin::Store>* store, State* state) {
-  if (!state->has_partial_entry) return {};
-  plugin::Status status = remove_partial_entry(runtime_, store->get(), *state, 0);
-  (void)std::exchange(*store, nullptr)->close();
-  plugin::Status opened = open_engine(store);
-  if (opened.code() == plugin::Code::kNoSpace) {
-    status = opened;
-    opened = open_engine(store, /*read_only=*/true);
-  }
-  bool fresh = false;
-  if (opened.ok()) opened = read_state(store->get(), state, &fresh);
-  if (!opened.ok()) {
-    if (*store) (void)std::exchange(*store, nullptr)->close();
-    return opened;
-  }
-  if (!status.ok() || !state->has_partial_entry) return status;
-  return {plugin::Code::kIo, "the engine still has a partly applied entry after its removal"};
-}
-
-// An engine that cannot be written, on a full disk for example, must still open for reads.
-plugin::Status EngineWriter::convert(State* state, bool fresh, bool rebuild) {
-  const bool wanted =
-      !limits_.is_volatile && limits_.index_records.value_or(state->index_records != IndexRecords::kNone);
-  const IndexRecords goal = wanted ? IndexRecords::kComplete : IndexRecords::kNone;
-  if (fresh) state->index_records = goal;
-  if (!rebuild && (state->index_records == goal || !limits_.index_records)) return {};
-  log_info(runtime_.log, wanted ? "writing index records, so that later starts need not read the values"
-                                : "removing the index records, which this member is not configured to keep");
-  plugin::Status status = convert_index_records(runtime_, store_.get(), wanted, state);
-  if (status.ok()) log_info(runtime_.log, wanted ? "wrote the index records" : "removed the index records");
-  if (status.ok() || status.code() == plugin::Code::kCorruption) return status;
-  log_warn(runtime_.log,
-           "cannot convert the index records; this start reads all values, and the next one retries",
-           {{"error", status.text()}});
-  (void)std::exchange(store_, nullptr)->close();
-  status = open_engine(&store_);
-  if (status.ok()) status = read_state(store_.get(), state, &fresh);
-  if (rebuild) state->index_records = IndexRecords::kUnusable;
-  return status;
-}
-
 void EngineWriter::abandon_index_records(const std::string& why) {
   if (index_records_ != IndexRecords::kComplete) return;
   log_error(runtime_.log, "the index records do not match the records; the next start rebuilds them",
@@ -273,13 +176,9 @@ plugin::Status EngineWriter::make_writable(State* state, bool rebuild_index_reco
 
 plugin::Status EngineWriter::open_for_writing(State* state, bool* fresh, bool rebuild_index_records) {
   plugin::Status status = limits_.before_writing ? limits_.before_writing() : plugin::Status();
-  if (status.ok()) status = open_engine(&store_);
-  if (!status.ok()) return status;
-  status = read_state(store_.get(), state, fresh);
-  if (!status.ok()) return status;
-  status = drop_partial_entry(&store_, state);
+  if (status.ok()) status = open_without_partial_entry(&store_, state, fresh);
   if (status.code() == plugin::Code::kNoSpace && store_ && !QUORATE_MUTANT(174)) {
-    old_partial_batch_ = state->batch;
+    batch_at_full_start_ = state->batch;
     poisoned_ = true;
     if (rebuild_index_records) state->index_records = IndexRecords::kUnusable;
   } else {
@@ -293,7 +192,8 @@ plugin::Status EngineWriter::open_for_writing(State* state, bool* fresh, bool re
   filling_ = std::make_unique<WriteBatch>(state->batch + 1);
   disk_size_ = store_->approximate_size();
   statistics_ = read_statistics(store_.get());
-  if (!limits_.is_volatile) synced_index_ = state->applied;  // what an engine opens with survives a power cut
+  // What an engine opens with for writing survives a power cut.
+  if (!limits_.is_volatile && !batch_at_full_start_) synced_index_ = state->applied;
   return {};
 }
 
@@ -664,7 +564,7 @@ void EngineWriter::try_reopen() {
   job->space_needed = state_ == EngineState::kNoSpace ? space_needed() : 0;
   runtime_.executor->offload(
       Lane::kEngine,
-      [this, job, drops_partial_entry = old_partial_batch_.has_value()] {
+      [this, job, is_first_open = batch_at_full_start_.has_value()] {
         // The path would lead to nothing, or to other data.
         if (job->status = verify_directories(runtime_.files); !job->status.ok()) return;
         // A full disk fails the reopening of most engines, and with it every cold read: look before closing.
@@ -676,11 +576,13 @@ void EngineWriter::try_reopen() {
         }
         if (job->store) (void)job->store->close();
         job->store.reset();
-        job->status = open_engine(&job->store);
-        if (job->status.ok()) job->status = read_state(job->store.get(), &job->state, &job->fresh);
-        if (!job->status.ok() && job->store) (void)std::exchange(job->store, nullptr)->close();
-        if (job->status.ok() && drops_partial_entry)
-          job->status = drop_partial_entry(&job->store, &job->state);
+        if (is_first_open) {
+          job->status = open_without_partial_entry(&job->store, &job->state, &job->fresh);
+        } else {
+          job->status = open_engine(&job->store);
+          if (job->status.ok()) job->status = read_state(job->store.get(), &job->state, &job->fresh);
+          if (!job->status.ok() && job->store) (void)std::exchange(job->store, nullptr)->close();
+        }
         job->written = job->status.ok() ? 1 : 0;
       },
       guarded([this, job] { on_reopened(*job); }));
@@ -699,7 +601,7 @@ void EngineWriter::on_reopened(Job& job) {
     uint64_t oldest = kept_.empty() ? filling_->number() : kept_.front().batch->number();
     uint64_t newest = filling_->number() - 1;
     poisoned_ = false;
-    old_partial_batch_.reset();
+    batch_at_full_start_.reset();
     if (job.state.batch + 1 < oldest || job.state.batch > newest) {
       set_state(EngineState::kFailed, "the engine in " + directory_ + " was reopened at entry " +
                                           std::to_string(job.state.applied.value) + " (batch " +

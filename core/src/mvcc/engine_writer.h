@@ -93,9 +93,9 @@ class EngineWriter {
   bool keeps_batches_after(uint64_t number) const {
     return (kept_.empty() ? filling_ : kept_.front().batch)->number() <= number + 1;
   }
-  // The engine's last batch, if that ended within an entry which the start had no space to remove. The
-  // removal then comes before the first write.
-  std::optional<uint64_t> old_partial_batch() const { return old_partial_batch_; }
+  // The engine's last batch, if the start had no space and nothing has been written since. The engine may
+  // then still hold a partial entry, which is removed before the first write.
+  std::optional<uint64_t> batch_at_full_start() const { return batch_at_full_start_; }
   // Calls visit(const WriteBatch::Kept&) for each kept record from there on, ascending, until it answers
   // false.
   template <typename F>
@@ -195,7 +195,9 @@ class EngineWriter {
   plugin::Status open_engine(plugin::Ref<plugin::Store>* store,
                              bool read_only = false);  // any thread; serial
   plugin::Status open_for_writing(State* state, bool* fresh, bool rebuild_index_records);
-  plugin::Status drop_partial_entry(plugin::Ref<plugin::Store>* store, State* state);  // any thread; serial
+  // On any thread; serial.
+  plugin::Status open_with_state(plugin::Ref<plugin::Store>* store, State* state, bool* fresh);
+  plugin::Status open_without_partial_entry(plugin::Ref<plugin::Store>* store, State* state, bool* fresh);
   plugin::Status convert(State* state, bool fresh, bool rebuild);
   // Wraps a continuation so that it does nothing once the writer is gone.
   template <typename F>
@@ -286,7 +288,7 @@ class EngineWriter {
   Store::EngineStatistics statistics_;
   bool reading_statistics_ = false;
   bool is_read_only_ = false;
-  std::optional<uint64_t> old_partial_batch_;
+  std::optional<uint64_t> batch_at_full_start_;
   bool closed_ = false;
 };
 

@@ -49,7 +49,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     store_.writer_.flush();
     store_.writer_.when_written_or_full([self = shared_from_this(), this](bool written) {
       engine_lags_ = !written;
-      old_partial_batch_ = store_.writer_.old_partial_batch();
+      batch_at_full_start_ = store_.writer_.batch_at_full_start();
       if (!everything_) return walk(result_.revision);
       if (written) return read_engine();
       finish(plugin::Status(plugin::Code::kNoSpace,
@@ -288,7 +288,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       if (begin.empty() && keyspace_ == kMetaKeyspace) begin = kStateKey;  // after the index records
       options.begin = bytes_of(begin);
       int64_t last_revision = everything_ ? in_view_.revision : result_.revision;
-      if (in_view_.batch == old_partial_batch_) last_revision = std::min(last_revision, in_view_.revision);
+      if (in_view_.batch == batch_at_full_start_) last_revision = std::min(last_revision, in_view_.revision);
       RecordKey end({last_revision + 1, 0}, false);
       if (!everything_ || (in_view_.has_partial_entry && keyspace_ == kRecordsKeyspace))
         options.end = end.view();
@@ -350,7 +350,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   uint32_t keyspace_ = 0;
   uint32_t tries_ = 0;
   bool started_ = false;
-  std::optional<uint64_t> old_partial_batch_;
+  std::optional<uint64_t> batch_at_full_start_;
   bool engine_lags_ = false;  // for want of space
   State in_view_;
   Revision last_read_;

@@ -1,6 +1,5 @@
 // A disk that is really full, under the log alone and under the engine alone, and damage in the log's tail.
 // The disks are small file systems in memory, which only root can mount: skipped otherwise.
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,39 +8,13 @@
 #include <filesystem>
 #include <fstream>
 
+#include "support/faults/small_disk.h"
 #include "system/attack/siege.h"
 
 namespace quorate::test {
 namespace {
 namespace api = etcdserverpb;
 namespace fs = std::filesystem;
-
-// A file system of its own, unmounted at the end.
-class SmallDisk {
- public:
-  SmallDisk(const std::string& folder, uint64_t bytes) : folder_(folder) {
-    fs::create_directories(folder);
-    const std::string size = "mode=0700,size=" + std::to_string(bytes);
-    mounted_ = mount("tmpfs", folder.c_str(), "tmpfs", MS_NOSUID | MS_NODEV, size.c_str()) == 0;
-  }
-  ~SmallDisk() {
-    if (mounted_) umount2(folder_.c_str(), MNT_DETACH);
-  }
-  bool mounted() const { return mounted_; }
-  // Somebody else's file takes all but so many bytes.
-  void fill(uint64_t leave) {
-    const uint64_t space = fs::space(folder_).available;
-    std::ofstream out(filler(), std::ios::binary);
-    const std::string block(64 << 10, 'f');
-    for (uint64_t n = space > leave ? (space - leave) / block.size() : 0; n > 0; --n) out << block;
-  }
-  void empty() { fs::remove(filler()); }
-
- private:
-  std::string filler() const { return folder_ + "/somebody-elses"; }
-  const std::string folder_;
-  bool mounted_ = false;
-};
 
 struct Place {
   const char* name;
@@ -105,10 +78,13 @@ TEST_P(FullDisk, IsAnAnswerAndNotAnEnd) {
     }
     ++refused;
     EXPECT_EQ(status.error_code(), grpc::StatusCode::RESOURCE_EXHAUSTED) << status.error_message();
+    EXPECT_EQ(status.error_message(), "etcdserver: mvcc: database space exceeded");
   }
   ASSERT_GE(refused, 20u) << "the disk was never full";
   EXPECT_LE(late, 2u);
-  EXPECT_NE(server.log().find(place.full), std::string::npos) << server.log();
+  // The line is queued before the first refusal, but another thread writes it.
+  EXPECT_TRUE(wait_until(kCallLimit, [&] { return server.log().find(place.full) != std::string::npos; }))
+      << server.log();
   EXPECT_EQ(get(caller, "before"), "1") << "reads go on";
   for (const auto& [key, v] : acknowledged) ASSERT_EQ(get(caller, key), v) << "reads go on";
   ASSERT_TRUE(server.process().running());
@@ -134,9 +110,15 @@ TEST_P(FullDisk, IsAnAnswerAndNotAnEnd) {
   while (!place.log && n < most && !is_full()) ++n;
   ASSERT_LT(n, most) << "the disk was never full";
   EXPECT_EQ(server.stop(), 0) << server.log();
-  disk.empty();
+  if (place.log)
+    disk.empty();
+  else
+    disk.shrink(0);
   ASSERT_TRUE(server.start()) << server.log();
   UnaryCaller after(server.connect());
+  EXPECT_EQ(get(after, "before"), "1") << "a full engine serves reads";
+  disk.empty();
+  EXPECT_TRUE(wait_until(Millis(20000), [&] { return put(after, "after", "1", Millis(1000)).ok(); }));
   for (const auto& [key, v] : acknowledged) ASSERT_EQ(get(after, key), v) << "nothing acknowledged is lost";
   EXPECT_EQ(server.stop(), 0);
 }
