@@ -111,7 +111,10 @@ std::string RemoteSource::check_access() const {
   const std::string version = call<pb::StatusResponse>("Maintenance/Status", pb::StatusRequest()).version();
   std::vector<uint64_t> numbers;
   for (const std::string& part : split(version, '.')) numbers.push_back(to_uint(part).value_or(0));
-  if (numbers < std::vector<uint64_t>{3, 5})
+  const auto is_before = [&](std::initializer_list<uint64_t> release) {
+    return std::ranges::lexicographical_compare(numbers, release);
+  };
+  if (is_before({3, 5}))
     throw Failure(kError,
                   "the source is etcd " + go_quote(version) +
                       ", whose watches can lose events; upgrade it to 3.5 or later, or use `snapshot save`");
@@ -119,8 +122,7 @@ std::string RemoteSource::check_access() const {
   check(context_.try_call("Auth/RoleList", pb::AuthRoleListRequest(), roles, {.stop = stop_}), kError,
         "a backup needs a user with the role root");
   require_one_cluster();
-  return numbers < std::vector<uint64_t>{3, 5, 22} ? "etcd before 3.5.22 has known faults in its watches"
-                                                   : "";
+  return is_before({3, 5, 22}) ? "etcd before 3.5.22 has known faults in its watches" : "";
 }
 
 Source::Head RemoteSource::head(bool in_a_hurry) const {
