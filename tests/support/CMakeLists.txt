@@ -55,6 +55,11 @@ if(QUORATE_PCH)
 endif()
 quorate_compile_as_test(quorate_test_server GRPC_PCH)
 
+# Random sequences of requests: support/requests/
+add_library(quorate_test_requests STATIC EXCLUDE_FROM_ALL requests/generator.cc)
+target_link_libraries(quorate_test_requests PUBLIC quorate_test_support quorate_test_grpc)
+quorate_compile_as_test(quorate_test_requests GRPC_PCH)
+
 # What several folders use of one part of the product.
 find_package(OpenSSL 3 REQUIRED)
 find_package(PkgConfig REQUIRED)

@@ -4,4 +4,4 @@ quorate_add_plugin(auth-directory SOURCES sample/plugin.cc NO_INSTALL OUTPUT_DIR
 quorate_add_tests(auth WAITS GRPC_PCH TIMEOUT 400
   LIBRARIES OpenSSL::SSL OpenSSL::Crypto quorate_host quorate_test_server
   DEPENDS quorate_node auth-directory)
-target_link_libraries(test_auth PRIVATE quorate_test_clients quorate_test_pki)
+target_link_libraries(test_auth PRIVATE quorate_test_clients quorate_test_pki quorate_test_requests)

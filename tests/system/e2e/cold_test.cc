@@ -250,7 +250,6 @@ void ColdReads::run_scripts() {
   Frame frame;
   ASSERT_EQ(clear_script_keys(&frame), "");
   Player player(server_, kRecordedSeed, frame);
-  ASSERT_TRUE(player.started());
   EXPECT_EQ(play_recorded(player), "");
   ASSERT_EQ(clear_script_keys(&frame), "");
   data_.compacted_by_others(frame.base + 1);

@@ -1,38 +1,57 @@
-// Plays a random history, and knows the checksums of what etcd 3.7.1 answered to one.
+// Sends a generated sequence of requests to a server, and returns the responses in a form that can be
+// compared with another server's, or with the recording of etcd 3.7.1.
 #pragma once
 
+#include <memory>
 #include <string>
+#include <vector>
 
 #include "support/process_server/api_client.h"
-#include "system/e2e/history.h"
+#include "support/requests/generator.h"
 
 namespace quorate::test {
 
 class Player {
  public:
-  // Of a server that was just started, or of what the frame says of its store.
-  Player(const Server& server, uint64_t seed, const Frame& frame = {});
-  bool started() const { return started_; }
+  // The etcd with which the responses are compared. For 3.4 the player skips or masks what differs in 3.7.1.
+  enum class Reference { kEtcd371, kEtcd34 };
+
+  // The server's store is empty, or as `frame` describes it.
+  Player(const Server& server, uint64_t seed, const Frame& frame = {},
+         Reference reference = Reference::kEtcd371);
+  // Sends the next request, and returns its response as text; empty if the request is skipped. Some steps
+  // also close the open watches, and return what those have received.
+  std::string step();
+  // Of the last step.
   const std::string& request() const { return request_; }
   const Frame& frame() const { return frame_; }
-  // Does the next request; its answer as text. In a store that has keys of others no hash is asked for: the
-  // answer is empty.
-  std::string step();
 
  private:
-  void follow(const Step& s, const google::protobuf::Message& message);
+  struct OpenWatch {
+    std::unique_ptr<WatchStream> stream;
+    std::string request;
+    int64_t start_revision = 0;
+  };
 
-  Frame frame_;
-  History history_;
-  UnaryCaller caller_;
-  Normaliser normaliser_;
+  bool skips(const GeneratedRequest& request) const;
+  std::string call(const GeneratedRequest& request);
+  std::string open_watch(const GeneratedRequest& request);
+  std::string read_watch(const OpenWatch& watch) const;
+  std::string close_watches();
+
+  const Frame frame_;
+  const Reference reference_;
+  const bool has_range_stream_;
+  RequestGenerator generator_;
+  const std::shared_ptr<grpc::Channel> channel_;
+  const Normaliser normaliser_;
   std::string request_;
-  int64_t revision_ = 1, compacted_ = 0, asked_to_compact_ = 0;
-  bool started_ = true;
+  std::vector<OpenWatch> watches_;
+  int steps_ = 0;
 };
 
 constexpr uint64_t kRecordedSeed = 371;
-constexpr int kRecordedSteps = 4000;  // three in five are transactions
+constexpr int kRecordedSteps = 4000;
 std::string recorded_history();
 std::string checksum(const std::string& answer);
 // Plays the recorded history to its end; the first answer that is not as recorded, or empty.

@@ -15,10 +15,11 @@ namespace {
 
 // A fresh server, and the history of that seed on it.
 struct Game {
-  Game(const ServerKind& kind, uint64_t seed) : server(kind) {
-    if (server.start()) player = std::make_unique<Player>(server, seed);
+  Game(const ServerKind& kind, uint64_t seed, Player::Reference reference = Player::Reference::kEtcd371)
+      : server(kind) {
+    if (server.start()) player = std::make_unique<Player>(server, seed, Frame(), reference);
   }
-  bool started() const { return player != nullptr && player->started(); }
+  bool started() const { return player != nullptr; }
   Server server;
   std::unique_ptr<Player> player;
 };
@@ -29,16 +30,13 @@ TEST(RandomHistory, AnswersHaveTheRecordedChecksums) {
   EXPECT_EQ(play_recorded(*ours.player), "");
 }
 
-TEST(RandomHistory, OursAndEtcd371AnswerAlike) {
-  if (etcd_371().binary.empty())
-    GTEST_SKIP() << "no etcd 3.7.1: set QUORATE_ETCD_NEW to compare answers in full";
-  const int rounds = std::stoi(env_or("QUORATE_ROUNDS", "1"));
-  const auto first = static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch().count());
-  for (int round = 0; round < rounds; ++round) {
-    const uint64_t seed = env_or("QUORATE_SEED", "").empty() ? first + static_cast<uint64_t>(round)
-                                                             : std::stoull(env_or("QUORATE_SEED", ""));
+// Compares ours with a running etcd. The environment may override `first` and `seeds`.
+void expect_same_responses(const ServerKind& etcd, Player::Reference reference, uint64_t first, int seeds) {
+  first = std::stoull(env_or("QUORATE_SEED", std::to_string(first)));
+  const uint64_t end = first + std::stoull(env_or("QUORATE_ROUNDS", std::to_string(seeds)));
+  for (uint64_t seed = first; seed < end; ++seed) {
     std::printf("seed %lu\n", seed);
-    Game ours(quorate(), seed), theirs(etcd_371(), seed);
+    Game ours(quorate(), seed, reference), theirs(etcd, seed, reference);
     ASSERT_TRUE(ours.started() && theirs.started()) << ours.server.log() << theirs.server.log();
     for (int i = 0; i < kRecordedSteps; ++i) {
       const std::string answer = ours.player->step(), expected = theirs.player->step();
@@ -47,6 +45,19 @@ TEST(RandomHistory, OursAndEtcd371AnswerAlike) {
                                   << ours.player->request();
     }
   }
+}
+
+TEST(RandomHistory, OursAndEtcd371AnswerAlike) {
+  if (etcd_371().binary.empty())
+    GTEST_SKIP() << "no etcd 3.7.1: set QUORATE_ETCD_NEW to compare answers in full";
+  const auto first = static_cast<uint64_t>(std::chrono::system_clock::now().time_since_epoch().count());
+  expect_same_responses(etcd_371(), Player::Reference::kEtcd371, first, 1);
+}
+
+TEST(RandomHistory, OursAndEtcd34AnswerAlike) {
+  if (etcd_34().binary.empty()) GTEST_SKIP() << "no etcd 3.4 on PATH (QUORATE_ETCD)";
+  expect_same_responses(etcd_34(), Player::Reference::kEtcd34, 1,
+                        env_or("QUORATE_SOAK", "").empty() ? 1 : 100);
 }
 
 TEST(RandomHistory, IsRecordedWhenAsked) {
