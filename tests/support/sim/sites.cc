@@ -21,6 +21,7 @@ struct Site {
 };
 
 uint64_t seed_of_run = 0;
+uint32_t chance_of_site = 0;
 std::unordered_map<const char*, Site> sites;  // by the literal that names them
 std::map<std::string, uint32_t, std::less<>> pressed;
 
@@ -28,7 +29,7 @@ Site begin(const char* name) {
   uint64_t hash = seed_of_run;
   for (const char* c = name; *c != 0; ++c) hash = (hash ^ static_cast<uint8_t>(*c)) * 0x100000001b3;
   Site site{test::Dice(hash)};
-  site.on = site.dice.chance(250'000);
+  site.on = site.dice.chance(chance_of_site);
   return site;
 }
 
@@ -45,9 +46,10 @@ bool decide(const char* name, uint32_t per_million) {
 
 }  // namespace
 
-Sites::Sites(uint64_t seed) {
+Sites::Sites(uint64_t seed, uint32_t per_million) {
   QUORATE_ASSERT(buggify_decides == nullptr, "one run at a time");
   seed_of_run = seed;
+  chance_of_site = per_million;
   sites.clear();
   pressed.clear();
   buggify_decides = decide;

@@ -15,7 +15,8 @@ using Happened = std::map<std::string, uint64_t>;  // site → how often
 // One at a time in a process.
 class Sites {
  public:
-  explicit Sites(uint64_t seed);
+  // `per_million`: another chance than that. With 0, only pressed sites happen.
+  explicit Sites(uint64_t seed, uint32_t per_million = 250'000);
   ~Sites();
   Sites(const Sites&) = delete;
   Sites& operator=(const Sites&) = delete;

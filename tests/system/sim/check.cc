@@ -43,7 +43,7 @@ class Checker {
   std::string run() {
     find_known();
     for (auto step : {&Checker::index, &Checker::replay, &Checker::answers, &Checker::real_time,
-                      &Checker::leases, &Checker::watches}) {
+                      &Checker::monotonic, &Checker::leases, &Checker::watches}) {
       if (std::string found = (this->*step)(); !found.empty()) return found;
     }
     return "";
@@ -265,6 +265,39 @@ class Checker {
       if (made == revision) return record;
     }
     return 0;
+  }
+
+  // Once a member's process has responded at a revision, it reads nothing older as the current state.
+  std::string monotonic() {
+    // By member and process: when a response ended, and the highest revision by then.
+    std::map<std::pair<size_t, uint64_t>, std::map<uint64_t, int64_t>> responded;
+    for (const KvRecord& r : history_.kv) {
+      if (r.outcome == Outcome::kOk && r.process != 0)
+        responded[{r.member, r.process}][r.span.ended] = r.revision;
+    }
+    for (auto& [process, revisions] : responded) {
+      int64_t highest = 0;
+      for (auto& [order, revision] : revisions) revision = highest = std::max(highest, revision);
+    }
+    const auto went_back = [&](size_t member, uint64_t process, uint64_t began, int64_t revision) {
+      const auto& revisions = responded[{member, process}];
+      const auto next = revisions.lower_bound(began);
+      if (next == revisions.begin() || std::prev(next)->second <= revision) return std::string();
+      return " is at revision " + std::to_string(revision) + ", and that member had responded at " +
+             std::to_string(std::prev(next)->second);
+    };
+    for (size_t i = 0; i < history_.kv.size(); ++i) {
+      const KvRecord& r = history_.kv[i];
+      if (r.outcome != Outcome::kOk || r.request.revision != 0) continue;
+      if (const std::string found = went_back(r.member, r.process, r.span.began, r.revision); !found.empty())
+        return name(i) + found;
+    }
+    for (const WatchRecord& w : history_.watches) {
+      if (!w.created || w.start != 0) continue;
+      if (const std::string found = went_back(w.member, w.process, w.began, w.created_at); !found.empty())
+        return "a watch from now on n" + std::to_string(w.member) + found;
+    }
+    return "";
   }
 
   // What a lease's end leaves behind.

@@ -87,6 +87,7 @@ struct Span {
 struct KvRecord {
   Request request;
   size_t member = 0;
+  uint64_t process = 0;  // the number of the member's start at both ends of the call; 0: they differ
   Span span;
   Outcome outcome = Outcome::kPending;
   Answer answer;
@@ -116,6 +117,8 @@ struct WatchRecord {
   int64_t created_at = 0;  // the header's revision of the answer that created it
   bool created = false;
   size_t member = 0;
+  uint64_t began = 0;    // in the order
+  uint64_t process = 0;  // as in KvRecord, until it was created
   struct Batch {
     uint64_t order = 0;
     uint64_t at_ns = 0;

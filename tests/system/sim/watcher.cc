@@ -20,6 +20,8 @@ void Watcher::open() {
   r.previous = what_.previous;
   r.start = what_.start;
   r.member = pick_();
+  r.began = ++history_->order;
+  r.process = rig_->member(r.member).starts;
   call_ = rig_->client().open(rig_->member(r.member).client_url, "/etcdserverpb.Watch/Watch");
   call_->on_answer = [self = shared_from_this()](std::string_view message) { self->on_answer(message); };
   call_->on_over = [self = shared_from_this()] { self->on_over(); };
@@ -45,6 +47,7 @@ void Watcher::on_answer(std::string_view message) {
   WatchRecord& r = record();
   if (response.created) {
     r.created = true;
+    if (response.canceled || r.process != rig_->member(r.member).starts) r.process = 0;
     r.created_at = response.header->revision;
     if (!response.canceled) return;
   }

@@ -204,6 +204,7 @@ void Workload::request(Request request, int tries) {
 void Workload::send(size_t number, int tries) {
   KvRecord& record = history.kv[number];
   record.member = any_member();
+  record.process = rig_->member(record.member).starts;
   record.span.began = next_order();
   record.span.began_ns = now();
   const std::string& url = rig_->member(record.member).client_url;
@@ -221,6 +222,7 @@ void Workload::finish(size_t number, int tries, RemoteCall& call) {
   record.span.ended = next_order();
   record.span.ended_ns = now();
   record.error = call.text;
+  if (record.process != rig_->member(record.member).starts) record.process = 0;
   if (call.ok() && call.messages.size() == 1 &&
       receive(record.request, call.messages[0], &record.answer, &record.revision)) {
     record.outcome = Outcome::kOk;
