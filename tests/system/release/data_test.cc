@@ -1,12 +1,15 @@
 // Data directories and a snapshot that releases wrote open in this build, and give the answers that the
 // release gave. With QUORATE_MAKE_DATA (see make-data) each test first writes its directories and records the
 // answers.
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <signal.h>
+#include <sys/stat.h>
 
 #include <filesystem>
 #include <fstream>
 
+#include "base/crc32c.h"
 #include "system/release/archive.h"
 #include "system/release/client.h"
 #include "system/release/directory.h"
@@ -70,30 +73,34 @@ class ReleasedData : public testing::TestWithParam<Variant> {
 
   // The URLs in the member list are Unix sockets relative to the members' common working directory, so the
   // recorded directories claim no port.
+  static ServerSetup setup_of(int i, const TempDir& folder, const std::vector<std::string>& flags = {}) {
+    std::string cluster;
+    for (int n = 1; n <= GetParam().members; ++n)
+      cluster += (n == 1 ? "m" : ",m") + std::to_string(n) + "=unix://peer:" + std::to_string(n);
+    const std::string name = "m" + std::to_string(i), peer = "unix://peer:" + std::to_string(i);
+    ServerSetup setup{.flags = {"--name", name, "--data-dir", name, "--listen-peer-urls", peer,
+                                "--initial-advertise-peer-urls", peer, "--initial-cluster", cluster,
+                                "--advertise-client-urls", "unix://client:" + std::to_string(i),
+                                "--strict-reconfig-check=false"},
+                      .engine = "storage-" + GetParam().engine_of(i),
+                      .launcher = {find_program("env"), "-C", folder.path()}};
+    if (GetParam().has_users()) setup.flags.insert(setup.flags.end(), {"--enable-v2", "--bcrypt-cost=4"});
+    if (GetParam().has_checkpoints())
+      setup.flags.insert(setup.flags.end(), {"--feature-gates=LeaseCheckpoint=true", "--index-records=on"});
+    if (GetParam().has_quotas()) {
+      write_text(folder / (name + ".toml"), "[[quota]]\nprefix = 'txn/'\nsize = '1 MB'\nkeys = 1000\n");
+      setup.flags.insert(setup.flags.end(), {"--limits-file=" + name + ".toml",
+                                             "--leader-priority=" + std::to_string(12 - 3 * i)});
+    }
+    setup.flags.insert(setup.flags.end(), flags.begin(), flags.end());
+    return setup;
+  }
+
   void start(const TempDir& folder, const std::vector<std::string>& flags = {}) {
     servers_.clear();
     set_default_token("");
-    std::string cluster;
-    for (int i = 1; i <= GetParam().members; ++i)
-      cluster += (i == 1 ? "m" : ",m") + std::to_string(i) + "=unix://peer:" + std::to_string(i);
     for (int i = 1; i <= GetParam().members; ++i) {
-      const std::string name = "m" + std::to_string(i), peer = "unix://peer:" + std::to_string(i);
-      ServerSetup setup{.flags = {"--name", name, "--data-dir", name, "--listen-peer-urls", peer,
-                                  "--initial-advertise-peer-urls", peer, "--initial-cluster", cluster,
-                                  "--advertise-client-urls", "unix://client:" + std::to_string(i),
-                                  "--strict-reconfig-check=false"},
-                        .engine = "storage-" + GetParam().engine_of(i),
-                        .launcher = {find_program("env"), "-C", folder.path()}};
-      if (GetParam().has_users()) setup.flags.insert(setup.flags.end(), {"--enable-v2", "--bcrypt-cost=4"});
-      if (GetParam().has_checkpoints())
-        setup.flags.insert(setup.flags.end(), {"--feature-gates=LeaseCheckpoint=true", "--index-records=on"});
-      if (GetParam().has_quotas()) {
-        write_text(folder / (name + ".toml"), "[[quota]]\nprefix = 'txn/'\nsize = '1 MB'\nkeys = 1000\n");
-        setup.flags.insert(setup.flags.end(), {"--limits-file=" + name + ".toml",
-                                               "--leader-priority=" + std::to_string(12 - 3 * i)});
-      }
-      setup.flags.insert(setup.flags.end(), flags.begin(), flags.end());
-      servers_.push_back(std::make_unique<Server>(quorate(), setup));
+      servers_.push_back(std::make_unique<Server>(quorate(), setup_of(i, folder, flags)));
       servers_.back()->launch();
     }
     for (const auto& server : servers_) ASSERT_TRUE(server->wait_ready()) << server->log();
@@ -268,6 +275,146 @@ TEST_P(ReleasedCompactionSamples, AreContinued) {
   EXPECT_TRUE(read_text(folder_ / file).starts_with(released.substr(0, released.size() - kCrcBytes)));
 }
 
+class ReleasedFile : public ReleasedData {
+ protected:
+  // Unpacks NAME.tar.gz into folder_. For make-data, `write` first fills the folder that is packed.
+  void load(const std::string& name, const std::function<void(const TempDir&)>& write) {
+    const std::string archive = GetParam().folder() + name + ".tar.gz";
+    if (env_or("QUORATE_MAKE_DATA", "") == GetParam().release) {
+      const TempDir folder;
+      ASSERT_NO_FATAL_FAILURE(write(folder));
+      pack(folder, "m?", archive);
+    }
+    unpack(archive, folder_);
+  }
+};
+
+class ReleasedPartialEntry : public ReleasedFile {
+ protected:
+  // Long keys fill several batches, and compress well.
+  static constexpr int kTxns = 50, kKeysPerTxn = 100;
+
+  static bool has_partial_entry(const TempDir& folder) {
+    const TempDir copy;
+    std::filesystem::copy(folder / "m1", copy / "m1", std::filesystem::copy_options::recursive);
+    return inspect_directory(copy / "m1", GetParam().engine).has_partial_entry;
+  }
+
+  void kill_during_delete(const TempDir& folder, Millis delay) {
+    std::filesystem::remove_all(folder / "m1");
+    ASSERT_NO_FATAL_FAILURE(start(folder, {"--memory-bytes=67108864"}));
+    for (int i = 0; i < kTxns; ++i) {
+      api::TxnRequest txn;
+      for (int k = 0; k < kKeysPerTxn; ++k)
+        txn.add_success()->mutable_request_put()->set_key(std::string(4000, 'd') +
+                                                          std::to_string(i * kKeysPerTxn + k));
+      call(*servers_[0], "Txn", txn);
+    }
+    call_text(*servers_[0], "Put", "key: 'kept'");
+    call_text(*servers_[0], "Defragment", "");
+    const std::jthread deleter([&] { try_as("", *servers_[0], "DeleteRange", "key: 'd' range_end: 'e'"); });
+    std::this_thread::sleep_for(delay);
+    servers_[0]->kill9();
+  }
+
+  std::string count_at(int64_t revision) {
+    return call_text(*servers_[0], "Range",
+                     "key: 'a' range_end: 'z' count_only: true revision: " + std::to_string(revision));
+  }
+};
+
+// State record QST4.
+TEST_P(ReleasedPartialEntry, IsAppliedOnceFromTheLog) {
+  ASSERT_NO_FATAL_FAILURE(load("partial_entry_" + GetParam().engine, [&](const TempDir& folder) {
+    for (Millis delay(10); delay < Millis(1000) && !HasFailure(); delay += delay / 10) {
+      kill_during_delete(folder, delay);
+      if (has_partial_entry(folder)) return;
+    }
+  }));
+  ASSERT_TRUE(has_partial_entry(folder_));
+  constexpr int64_t kDelete = 1 + kTxns + 2;
+  for (int starts = 0; starts < 2; ++starts) {
+    ASSERT_NO_FATAL_FAILURE(start(folder_));
+    EXPECT_EQ(count_at(kDelete - 1), "count: " + std::to_string(kTxns * kKeysPerTxn + 1));
+    EXPECT_EQ(count_at(kDelete), "count: 1");
+    EXPECT_EQ(call<api::StatusResponse>(*servers_[0], "Status", api::StatusRequest()).header().revision(),
+              kDelete);
+    stop();
+  }
+  EXPECT_FALSE(has_partial_entry(folder_));
+}
+
+class ReleasedForceMarker : public ReleasedFile {
+ protected:
+  // The member was forced, and then got a learner, which never started.
+  void SetUp() override {
+    load("forced", [&](const TempDir& folder) {
+      ASSERT_NO_FATAL_FAILURE(start(folder));
+      stop();
+      ASSERT_NO_FATAL_FAILURE(start(folder, {"--force-new-cluster"}));
+      call_text(*servers_[0], "MemberAdd", "peerURLs: 'unix://peer:9' isLearner: true");
+      stop();
+    });
+  }
+
+  // Unpacking has made a copy. This puts the new birth time into the file, and keeps its other fields.
+  void undo_copy() const {
+    const std::string path = folder_ / "m1/member/forced";
+    struct statx stat {};
+    ASSERT_EQ(statx(AT_FDCWD, path.c_str(), 0, STATX_BTIME, &stat), 0);
+    const int64_t born_ns = (stat.stx_mask & STATX_BTIME) == 0
+                                ? 0
+                                : stat.stx_btime.tv_sec * 1'000'000'000 + stat.stx_btime.tv_nsec;
+    const std::string released = read_text(path);
+    const std::string text =
+        " " + std::to_string(born_ns) + released.substr(released.find(' ', released.find(' ') + 1));
+    std::ofstream(path) << crc32c(text.data(), text.size()) << text;
+  }
+
+  static constexpr char kAwaitsSilence[] = "it is obeyed only if they are silent";
+};
+
+TEST_P(ReleasedForceMarker, LetsACopyBeForced) {
+  ASSERT_TRUE(std::filesystem::exists(folder_ / "m1/member/forced"));
+  ASSERT_NO_FATAL_FAILURE(start(folder_, {"--force-new-cluster"}));
+  EXPECT_PRED_FORMAT2(testing::IsNotSubstring, "peer:9", call_text(*servers_[0], "MemberList", ""));
+  EXPECT_PRED_FORMAT2(testing::IsNotSubstring, kAwaitsSilence, servers_[0]->log());
+}
+
+TEST_P(ReleasedForceMarker, ShowsThatAMemberWasAddedSince) {
+  if (env_or("QUORATE_MAKE_DATA", "") == GetParam().release)
+    GTEST_SKIP() << "only this build waits for silence";
+  ASSERT_NO_FATAL_FAILURE(undo_copy());
+  Server server(quorate(), setup_of(1, folder_, {"--force-new-cluster"}));
+  server.launch();
+  EXPECT_TRUE(wait_until(kCallLimit, [&] { return server.log().find(kAwaitsSilence) != std::string::npos; }))
+      << server.log();
+  EXPECT_EQ(server.stop(), 0) << server.log();
+}
+
+class ReleasedRootSetup : public ReleasedFile {};
+
+// Each founder was started alone with ETCD_ROOT_PASSWORD, and killed. They now start without the variable.
+TEST_P(ReleasedRootSetup, IsCompleted) {
+  ASSERT_NO_FATAL_FAILURE(load("root_setup", [&](const TempDir& folder) {
+    for (int i = 1; i <= GetParam().members; ++i) {
+      ServerSetup setup = setup_of(i, folder);
+      setup.launcher.push_back("ETCD_ROOT_PASSWORD=" + password_of("root"));
+      Server server(quorate(), setup);
+      server.launch();
+      ASSERT_TRUE(
+          wait_until(kCallLimit, [&] { return server.log().find("serving peer") != std::string::npos; }));
+      server.kill9();
+    }
+  }));
+  ASSERT_TRUE(std::filesystem::exists(folder_ / "m1/member/root-setup"));
+  ASSERT_NO_FATAL_FAILURE(start(folder_));
+  for (const auto& server : servers_) {
+    EXPECT_EQ(try_as("", *server, "Put", "key: 'k'"), "etcdserver: user name is empty");
+    EXPECT_EQ(try_as(log_in(*server, "root", password_of("root")), *server, "Put", "key: 'k'"), "ok");
+  }
+}
+
 // WAL version 3. A member with the gate LeaseCheckpoint was killed 40 s after the grant of lease 7.
 TEST(LeaseCheckpointData, KeepsTheRemainingTime) {
   const TempDir folder;
@@ -362,6 +509,21 @@ INSTANTIATE_TEST_SUITE_P(Release_0_5_0, ReleasedSnapshot, testing::Values(Varian
                          [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Release_0_5_0, ReleasedCompactionSamples,
                          testing::Values(Variant{"0.5.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedData,
+                         testing::ValuesIn(variants("0.6.0", {"rocksdb"}, {"mixed"})),
+                         [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedSnapshot, testing::Values(Variant{"0.6.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedCompactionSamples,
+                         testing::Values(Variant{"0.6.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedPartialEntry, testing::Values(Variant{"0.6.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedForceMarker, testing::Values(Variant{"0.6.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedRootSetup,
+                         testing::Values(Variant{"0.6.0", "mixed", true, 3}),
                          [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Releases, ConvertedData,
                          testing::Values(Variant{"0.1.0", "rocksdb", true}, Variant{"0.1.0", "leveldb"},

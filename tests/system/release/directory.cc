@@ -25,7 +25,7 @@ struct ValueSink final : plugin::ReadSink {
   std::string bytes;
 };
 
-Index applied_index(plugin::Files* files, const std::string& directory, const std::string& engine) {
+mvcc::State stored_state(plugin::Files* files, const std::string& directory, const std::string& engine) {
   const auto host = plugin::make<PluginHost>(files);
   plugin::Ref<plugin::Object> root;
   require(
@@ -43,7 +43,7 @@ Index applied_index(plugin::Files* files, const std::string& directory, const st
   require(store->close());
   mvcc::State state;
   require(mvcc::State::decode(mvcc::bytes_of(record.bytes), &state));
-  return state.applied;
+  return state;
 }
 
 }  // namespace
@@ -62,8 +62,10 @@ DirectoryFacts inspect_directory(const std::string& data_dir, const std::string&
   const std::string store = data_dir + "/member/" + log.base.directory;
   for (const auto& file : std::filesystem::directory_iterator(store))
     if (file.path().extension() == ".blob") ++facts.blob_files;
-  facts.unapplied_entries = static_cast<int64_t>(log.last.index.value) -
-                            static_cast<int64_t>(applied_index(files.get(), store, engine).value);
+  const mvcc::State state = stored_state(files.get(), store, engine);
+  facts.unapplied_entries =
+      static_cast<int64_t>(log.last.index.value) - static_cast<int64_t>(state.applied.value);
+  facts.has_partial_entry = state.has_partial_entry;
   return facts;
 }
 

@@ -10,6 +10,7 @@ struct DirectoryFacts {
   uint32_t last_segment_version = 0;
   int64_t unapplied_entries = 0;  // in the WAL, and not in the engine's files
   int blob_files = 0;
+  bool has_partial_entry = false;
 };
 
 // Opens the engine ("rocksdb"), which changes its files: pass a copy. Errors throw std::runtime_error.
