@@ -55,7 +55,7 @@ int64_t Client::put(const std::string& key, const std::string& value, int64_t le
   return call(&Kv::Put, request).header().revision();
 }
 
-int64_t Client::fill(const std::string& prefix, int keys, size_t value_bytes) const {
+int64_t Client::fill(const std::string& prefix, int keys, size_t value_bytes, int64_t lease) const {
   const int batch = std::clamp<int>(1'000'000 / value_bytes, 1, 1000);
   int64_t revision = 0;
   for (int first = 0; first < keys; first += batch) {
@@ -64,6 +64,7 @@ int64_t Client::fill(const std::string& prefix, int keys, size_t value_bytes) co
       pb::PutRequest& request = *txn.add_success()->mutable_request_put();
       request.set_key(numbered(prefix, i));
       request.set_value(random_value(value_bytes, i));
+      request.set_lease(lease);
     }
     revision = call(&Kv::Txn, txn).header().revision();
   }

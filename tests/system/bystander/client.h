@@ -78,7 +78,7 @@ struct Client {
 
   // Both return the revision of their last write. fill() writes the keys numbered 0 to `keys` - 1.
   int64_t put(const std::string& key, const std::string& value = "v", int64_t lease = 0) const;
-  int64_t fill(const std::string& prefix, int keys, size_t value_bytes) const;
+  int64_t fill(const std::string& prefix, int keys, size_t value_bytes, int64_t lease = 0) const;
   int64_t count(const std::string& prefix) const;
   pb::ResponseHeader header() const;  // of a linearizable read
   int64_t grant(int64_t ttl_seconds) const;

@@ -15,6 +15,8 @@ struct Disturbance {
   bool pairable = true;      // false: it takes members or history away that another one may need
   // Called for each member before it starts, to add flags or a launcher such as that of a slow disk.
   std::function<void(Server&)> configure;
+  // The same, called once.
+  std::function<void(Testbed&)> set_up;
 };
 using Disturbances = std::vector<Disturbance>;
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <sstream>
 
+#include "support/process_server/api_client.h"
+
 namespace quorate::test::bystander {
 namespace {
 
@@ -77,6 +79,26 @@ void measure(Testbed& testbed, const Disturbances& disturbances, Report& report)
   require(finished || report.has_errors(), "a step exceeded the timeout");
 }
 
+// A member with a full disk may never report that it is ready, so only a read counts.
+std::string restart_and_read(Server& member) {
+  if (member.process().running()) member.stop();
+  member.launch();
+  UnaryCaller caller(member.connect());
+  const auto request = parse<pb::RangeRequest>(field("key", kFirstKey) + "serializable: true");
+  UnaryCaller::Answer answer;
+  wait_until(std::chrono::minutes(2), [&] {
+    answer = caller.call("Range", request, {}, Millis(5000));
+    return answer.status.ok() || !member.process().running();
+  });
+  if (!member.process().running()) {
+    const std::vector<std::string> lines = split_lines(member.log());
+    return "the member does not start again: " + (lines.empty() ? "" : lines.back());
+  }
+  if (!answer.status.ok()) return "the restarted member serves no read: " + answer.status.error_message();
+  return dynamic_cast<pb::RangeResponse&>(*answer.message).count() == 1 ? ""
+                                                                        : "the restarted member lacks a key";
+}
+
 void print_tasks(std::ostream& out, const char* side, const std::vector<TaskStats>& tasks) {
   for (const TaskStats& task : tasks) {
     out << side << '\t' << task.name << '\t' << task.steps << " steps\t" << task.longest_wait.count()
@@ -112,6 +134,8 @@ Report run_beside(const Disturbances& disturbances, const Settings& settings) {
       disturbance.configure(testbed.cluster()[i]);
   Report report;
   try {
+    for (const Disturbance& disturbance : disturbances)
+      if (disturbance.set_up) disturbance.set_up(testbed);
     testbed.start(std::ranges::any_of(disturbances, &Disturbance::at_follower) ? 1 : 0,
                   std::ranges::any_of(disturbances, &Disturbance::with_auth));
     measure(testbed, disturbances, report);
@@ -119,8 +143,9 @@ Report run_beside(const Disturbances& disturbances, const Settings& settings) {
     for (size_t i = 0; i < Testbed::kMembers; ++i)
       require(testbed.stops_and_starts(i) % 2 == 1 || testbed.cluster()[i].process().running(),
               "a member has exited");
+    if (settings.ends_with_restart) report.restart_error = restart_and_read(testbed.cluster()[0]);
   } catch (const std::exception& error) {
-    report.disturbances.push_back({.name = "run", .errors = {{error.what(), 1}}});
+    report.disturbances.push_back({.name = kRunTask, .errors = {{error.what(), 1}}});
   }
   report.server_logs = testbed.cluster().log();
   return report;

@@ -32,6 +32,11 @@ ServerSetup Testbed::member_setup() const {
   return {.flags = flags};
 }
 
+void Testbed::mount_small_disk() {
+  require(small_disk_.emplace(cluster_[0].data_dir(), uint64_t{4} << 30).mounted(),
+          "cannot mount a small disk");
+}
+
 void Testbed::start(size_t leader, bool with_auth) {
   require(cluster_.start(), "the cluster did not start");
   const std::string error = cluster_.move_leader(leader);
@@ -54,6 +59,11 @@ void Testbed::stop_member(size_t member) {
   ++stops_and_starts_[member];
   const int code = cluster_[member].stop();
   require(code == 0 || code == 128 + SIGTERM, "a member stopped with code " + std::to_string(code));
+}
+
+void Testbed::kill_member(size_t member) {
+  ++stops_and_starts_[member];
+  cluster_[member].kill9();
 }
 
 void Testbed::start_member(size_t member) {

@@ -3,8 +3,10 @@
 
 #include <array>
 #include <atomic>
+#include <optional>
 
 #include "support/cluster/cluster.h"
+#include "support/faults/small_disk.h"
 #include "system/bystander/client.h"
 
 namespace quorate::test::bystander {
@@ -12,8 +14,9 @@ namespace quorate::test::bystander {
 struct Settings {
   const ServerKind& server;
   bool full_size;
-  uint64_t memory_mib;  // Quorate's --memory-bytes
-  Millis timeout;       // a step that takes longer counts as hung
+  uint64_t memory_mib;             // Quorate's --memory-bytes
+  Millis timeout;                  // a step that takes longer counts as hung
+  bool ends_with_restart = false;  // of member 0; see Report::restart_error
 };
 
 constexpr char kFirstKey[] = "first";  // written once, at the start of the history
@@ -25,6 +28,10 @@ class Testbed {
   static constexpr size_t kMembers = 3;
 
   explicit Testbed(const Settings& settings);
+
+  // Before start(): puts the data directory of member 0 on a disk that can shrink. Needs root.
+  void mount_small_disk();
+  const SmallDisk& small_disk() const { return small_disk_.value(); }
 
   void start(size_t leader, bool with_auth);
   // Writes more than the cache holds, which evicts everything written before.
@@ -43,13 +50,15 @@ class Testbed {
   void cancel_calls() { stop_.request_stop(); }
 
   void stop_member(size_t member);  // with SIGTERM
+  void kill_member(size_t member);
   void start_member(size_t member);
-  // Counts both, so it is odd from the signal until the member serves again. [thread-safe]
+  // Counts stops and starts, so it is odd from the signal until the member serves again. [thread-safe]
   int stops_and_starts(size_t member) const { return stops_and_starts_[member]; }
 
  private:
   const Settings settings_;
   Cluster cluster_;
+  std::optional<SmallDisk> small_disk_;  // unmounted before the cluster's folders are removed
   const std::vector<std::string> endpoints_;
   std::array<std::atomic<int>, kMembers> stops_and_starts_{};
   std::string root_token_;
