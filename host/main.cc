@@ -4,6 +4,7 @@
 #include <gnu/libc-version.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <exception>
@@ -67,7 +68,8 @@ bool plugin_command(const std::vector<std::string>& arguments, Status* status, s
 }
 
 int run_plugin_command(const std::vector<std::string>& arguments) {
-  const std::string usage = "usage: quorate plugin inspect FILE, or quorate plugin seal FILE...";
+  const std::string usage =
+      "usage: quorate plugin inspect FILE, quorate plugin seal FILE..., or quorate plugin list [FLAG...]";
   if (asks_for_help(arguments)) return write_out(usage + "\n") ? 0 : 1;
   Status status;
   std::string out;
@@ -107,14 +109,28 @@ int fail(const FlagError& error, const Config& config, LogSink* log) {
   return 1;
 }
 
-// Starts a node, or, with an engine's name, moves the data of one there.
-int start(const std::vector<std::string>& arguments, const std::string& migrate_to = {}) {
+int print_plugins(const PluginsConfig& plugins) {
+  std::string text;
+  const auto add = [&](const PluginChoice& choice) {
+    text += full_plugin_name(choice.request.kind, choice.request.name) + "\n";
+  };
+  add(plugins.storage);
+  std::ranges::for_each(plugins.transports, add);
+  std::ranges::for_each(plugins.auth, add);
+  return write_out(text) ? 0 : 1;
+}
+
+// Starts a node, or, with an engine's name, moves the data of one there. `lists_plugins`: it only prints
+// the names of the plugins that the start would load.
+int start(const std::vector<std::string>& arguments, const std::string& migrate_to = {},
+          bool lists_plugins = false) {
   static auto* const config = new Config;  // for the life of the process, as plugins are
   static auto* const plugins = new PluginsConfig;
   Action action = Action::kRun;
   const Environment environment = process_environment();
   config->container.emplace(environment);
   FlagError error = read_config(arguments, environment, config, &action);
+  config->check_only = config->check_only || lists_plugins;
   block_signals();
   if (error.exit_code == 2) return fail(error, *config, nullptr);
   if (action == Action::kHelp) return write_out(help_text()) ? 0 : 1;
@@ -162,13 +178,14 @@ int start(const std::vector<std::string>& arguments, const std::string& migrate_
                json_fields({{"file", plugins->ignored}, {"used", plugins->source}}));
   status = read_standby_flags(config);
   if (!status.ok()) return fail({1, status.text(), {}}, *config, log.get());
+  add_tls_options(*config, plugins);
+  add_jwt_options(*config, plugins);
+  if (lists_plugins) return print_plugins(*plugins);
   for (const std::string& problem : unworkable_settings(*plugins, config->memory_bytes)) {
     if (config->check_only)
       return fail({1, "invalid configuration", {{"error", problem}}}, *config, log.get());
     log->write(plugin::LogLevel::kWarn, kCaller, problem, "{}");
   }
-  add_tls_options(*config, plugins);
-  add_jwt_options(*config, plugins);
   if (!config->check_only && migrate_to.empty()) {
     add_open_files_option(raise_open_file_limit(), config->memory_bytes, &plugins->storage.request);
     log->write(plugin::LogLevel::kInfo, kCaller, "starting quorate",
@@ -238,6 +255,8 @@ int main(int argc, char** argv) {
         "proxy\n");
     return 2;
   }
+  if (command == "plugin" && !arguments.empty() && arguments[0] == "list")
+    return quorate::host::start({arguments.begin() + 1, arguments.end()}, {}, /*lists_plugins=*/true);
   if (command == "plugin") return quorate::host::run_plugin_command(arguments);
   if (command == "migrate") return quorate::host::migrate(arguments);
   if (command == "gateway") return quorate::host::run_gateway(arguments);

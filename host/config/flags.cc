@@ -87,6 +87,8 @@ std::string usage_text() {
          "       quorate --check-config [...]     check and print the effective configuration\n"
          "       quorate migrate --to ENGINE      move a stopped node's data to another storage engine\n"
          "       quorate gateway start [...]      forward a local address to the members of a cluster\n"
+         "       quorate plugin list [FLAG...]    print the plugins that a start with these flags would "
+         "load\n"
          "       quorate plugin inspect FILE      print a plugin's name, version and ABI\n"
          "       quorate plugin seal FILE...      write a plugin's checksum into its file\n"
          "       quorate --version | --help\n";

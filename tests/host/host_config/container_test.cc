@@ -237,23 +237,86 @@ TEST_F(Container, SystemErrorsNameTheirCure) {
   EXPECT_TRUE(has(run(second).err, "stop the process that listens there"));
 }
 
-// A copy of the script in a tree whose build is this one, and whose build tools do nothing.
-TEST_F(Container, DevRunReadsTheRepositorysPluginsFile) {
-  fs::copy_file(QUORATE_SOURCE_DIR "/dev", folder / "dev");
-  for (const char* tool : {"scripts/install-deps", "tools/cmake"})
-    chmod(folder.write(tool, "#!/bin/sh\n").c_str(), 0755);
-  folder.write("build/release/build.ninja", "");
-  fs::create_symlink(QUORATE_BINARY_DIR "/bin", folder / "build/release/bin");
-  const std::string own = folder.write("plugins.toml", kMemory), other = folder.write("other.toml", kMemory);
-  const auto dev_run = [&](const std::string& flag, const std::string& variable) {
-    NodeRun process = start(folder / "dev", {"run", "--check-config", "--data-dir=" + data, flag}, false,
-                            {{"PATH", folder / "tools:/usr/bin:/bin"}, {"QUORATE_PLUGINS", variable}});
+// A copy of the script in a tree whose build is this one. Its cmake only records the targets, and takes as
+// long for quoratectl as the file `hold` exists.
+class DevRun : public Container {
+ protected:
+  DevRun() {
+    fs::copy_file(QUORATE_SOURCE_DIR "/dev", folder / "dev");
+    chmod(folder.write("scripts/install-deps", "#!/bin/sh\n").c_str(), 0755);
+    const std::string cmake = R"(#!/bin/sh
+shift 5
+echo $$ >builder
+echo "$*" >>targets
+while [ "$2" = quoratectl ] && [ -e hold ]; do sleep 0.02; done
+)";
+    chmod(folder.write("tools/cmake", cmake).c_str(), 0755);
+    folder.write("build/release/build.ninja", "");
+    fs::create_symlink(QUORATE_SOURCE_DIR "/plugins", folder / "plugins");
+    for (const std::string name : {"bin", "lib"})
+      fs::create_symlink(QUORATE_BINARY_DIR "/" + name, folder / ("build/release/" + name));
+  }
+  NodeRun dev_run(std::vector<std::string> flags, const std::string& variable = "") {
+    flags.insert(flags.begin(), "run");
+    return start(folder / "dev", flags, false,
+                 {{"PATH", folder / "tools:/usr/bin:/bin"}, {"QUORATE_PLUGINS", variable}});
+  }
+  std::string targets() const { return read_file(folder / "targets"); }
+  std::vector<std::string> serving_flags() const {
+    return {"--data-dir=" + data, "--listen-client-urls=unix://" + (folder / "client"),
+            "--advertise-client-urls=unix://" + (folder / "client"),
+            "--listen-peer-urls=unix://" + (folder / "peer")};
+  }
+
+  const std::string own_ = folder.write("plugins.toml", kMemory);
+};
+
+TEST_F(DevRun, ReadsTheRepositorysPluginsFile) {
+  const std::string other = folder.write("other.toml", kMemory);
+  const auto check = [&](const std::string& flag, const std::string& variable) {
+    NodeRun process = dev_run({"--check-config", "--data-dir=" + data, flag}, variable);
     EXPECT_EQ(process.wait(), 0) << process.err();
     return process.out();
   };
-  EXPECT_TRUE(has(dev_run("--name=a", ""), "plugin = \"storage-memory\"  # " + own));
-  EXPECT_TRUE(has(dev_run("--plugins=" + other, ""), "# plugins: " + other));
-  EXPECT_TRUE(has(dev_run("--name=a", other), "# plugins: " + other));
+  EXPECT_TRUE(has(check("--name=a", ""), "plugin = \"storage-memory\"  # " + own_));
+  EXPECT_TRUE(has(check("--plugins=" + other, ""), "# plugins: " + other));
+  EXPECT_TRUE(has(check("--name=a", other), "# plugins: " + other));
+}
+
+TEST_F(DevRun, ServesBeforeTheRestIsBuilt) {
+  folder.write("hold", "");
+  NodeRun process = dev_run(serving_flags());
+  ASSERT_TRUE(process.wait_for(kReady)) << process.err();
+  ASSERT_TRUE(wait_until(Millis(30'000), [&] { return has(targets(), "quoratectl"); }));
+  EXPECT_EQ(targets(),
+            "quorate\nstorage-memory transport-grpc transport-http auth-tls\nquorate_node quoratectl\n");
+  EXPECT_FALSE(has(process.err(), "plugins are ready"));
+  fs::remove(folder / "hold");
+  EXPECT_TRUE(process.wait_for("quoratectl and the other plugins are ready")) << process.err();
+}
+
+TEST_F(DevRun, EndsTheBuildWithTheServer) {
+  folder.write("hold", "");
+  NodeRun process = dev_run(serving_flags());
+  ASSERT_TRUE(process.wait_for(kReady)) << process.err();
+  ASSERT_TRUE(wait_until(Millis(30'000), [&] { return has(targets(), "quoratectl"); }));
+  const std::string builder = "/proc/" + std::to_string(std::stoi(read_file(folder / "builder"))) + "/cwd";
+  ASSERT_TRUE(fs::exists(builder));
+  process.signal(SIGINT);
+  process.wait();
+  std::error_code error;
+  EXPECT_TRUE(wait_until(Millis(30'000), [&] { return !fs::exists(builder, error); }));
+}
+
+TEST_F(DevRun, BuildsThePluginsThatFlagsNeed) {
+  dev_run({"--check-config", "--auth-token=jwt,sign-method=HS256,priv-key=absent"}).wait();
+  EXPECT_TRUE(has(targets(), "auth-jwt")) << targets();
+}
+
+TEST_F(DevRun, BuildsEverythingBeforeACommand) {
+  EXPECT_EQ(dev_run({"--version"}).wait(), 0);
+  EXPECT_EQ(dev_run({"plugin", "--help"}).wait(), 0);
+  EXPECT_EQ(targets(), "quorate_node quoratectl\nquorate_node quoratectl\n");
 }
 
 }  // namespace
