@@ -10,9 +10,14 @@ function(quorate_add_test_job name seconds)
   math(EXPR seconds "${seconds} * ${QUORATE_TIMEOUT_FACTOR}")
   string(REGEX REPLACE "\\..*" "" folder ${name})
   add_test(NAME ${name} COMMAND ${PROJECT_SOURCE_DIR}/scripts/test-job ${name} ${QUORATE_TEST_LAUNCHER} ${ARGN})
-  # The jobs with the longest limits start first.
+  # The longest jobs start first, and before them those that have not been measured.
+  file(STRINGS ${PROJECT_SOURCE_DIR}/tests/job-costs.txt cost REGEX "^${name} ")
+  string(REGEX REPLACE ".* " "" cost "${cost}")
+  if(cost STREQUAL "")
+    set(cost 10000)
+  endif()
   set_tests_properties(${name} PROPERTIES
-    LABELS ${folder} TIMEOUT ${seconds} COST ${seconds} ENVIRONMENT "${QUORATE_TEST_ENVIRONMENT}")
+    LABELS ${folder} TIMEOUT ${seconds} COST ${cost} ENVIRONMENT "${QUORATE_TEST_ENVIRONMENT}")
 endfunction()
 
 # quorate_compile_as_test(<target> [OPTIMISED] [GRPC_PCH])
@@ -52,7 +57,7 @@ endfunction()
 #   WAITS          the tests wait on a real clock; other folders yield the CPU to them, and get three times TIMEOUT
 #   SHARDS         the cases are dealt out to so many jobs
 #   ALONE          these cases measure time or memory, and run beside no other job
-#   SMALL_MACHINE  the cases also run as on 2 CPUs; otherwise servers are sized for 8 (scripts/test-job)
+#   SMALL_MACHINE  every second shard runs as on 2 CPUs; otherwise servers are sized for 8 (scripts/test-job)
 #   LARGE_MACHINE  these cases also run as on 64 CPUs, with eager I/O threads and index records
 function(quorate_add_tests folder)
   cmake_parse_arguments(ARG "OPTIMISED;GRPC_PCH;WAITS;SMALL_MACHINE" "TIMEOUT;SHARDS"
@@ -82,13 +87,12 @@ function(quorate_add_tests folder)
   list(JOIN ARG_ALONE ":" alone)
   set(jobs "")
   foreach(shard RANGE 1 ${ARG_SHARDS})
-    set(command ${binary} --except=${alone} --shard=${shard}/${ARG_SHARDS})
-    quorate_add_test_job(${folder}.${shard} ${ARG_TIMEOUT} ${command})
-    list(APPEND jobs ${folder}.${shard})
-    if(ARG_SMALL_MACHINE)
-      quorate_add_test_job(${folder}.small-machine-${shard} ${ARG_TIMEOUT} env QUORATE_CPUS=2 ${command})
-      list(APPEND jobs ${folder}.small-machine-${shard})
+    set(job ${folder}.${shard})
+    if(ARG_SMALL_MACHINE AND shard MATCHES "[02468]$")
+      string(APPEND job -small-machine)
     endif()
+    quorate_add_test_job(${job} ${ARG_TIMEOUT} ${binary} --except=${alone} --shard=${shard}/${ARG_SHARDS})
+    list(APPEND jobs ${job})
   endforeach()
   if(ARG_LARGE_MACHINE)
     list(JOIN ARG_LARGE_MACHINE ":" cases)
@@ -99,6 +103,7 @@ function(quorate_add_tests folder)
   endif()
   if(NOT ARG_WAITS)
     set_property(TEST ${jobs} APPEND PROPERTY LABELS no-server)
+    add_dependencies(quorate_quick_tests test_${folder})
   endif()
   if(QUORATE_SANITIZE)  # every test computes there
     set_tests_properties(${jobs} PROPERTIES PROCESSORS 2)

@@ -4,6 +4,9 @@ quorate_need("every other part" NOT left_out)
 quorate_need_package(GTest)
 find_package(benchmark QUIET)
 add_custom_target(quorate_benchmarks)
+add_custom_target(quorate_quick_tests)
+add_dependencies(quorate_quick_tests quorate_node)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS job-costs.txt)
 
 # gcc 12 sees a string's own buffer overrun in operator+ (its bug 105651), in test after test, under three names.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)

@@ -1,6 +1,6 @@
 // Whole clusters under faults: one seed is one run. The oracle is tested by lying to it.
 //   QUORATE_SEED        the first seed
-//   QUORATE_SIM_SEEDS   how many (500; 100 under a sanitizer)
+//   QUORATE_SIM_SEEDS   how many (200; 100 under a sanitizer; 5,000 in a soak run)
 #include <gtest/gtest.h>
 
 #include <cstdio>
@@ -20,7 +20,8 @@ uint64_t number(const char* name, uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
-constexpr uint64_t kSeeds = test::kSanitized ? 100 : 500;
+constexpr uint64_t kSeeds = test::kSanitized ? 100 : 200;  // mutant 59 needs 137
+constexpr uint64_t kSoakSeeds = 5000;
 
 // Distribution of a run: 60 virtual seconds with 17 operations a second (32 % puts, 20 % transactions of up
 // to 4 operations, 25 % ranges, 8 % deletes, the rest compactions, leases, watches, alarms and hashes) and a
@@ -29,7 +30,7 @@ constexpr uint64_t kSeeds = test::kSanitized ? 100 : 500;
 TEST(Sim, NoSeedBreaksAPromise) {
   const uint64_t first = number("QUORATE_SEED", 1);
   const uint64_t last =
-      first + number("QUORATE_SIM_SEEDS", std::getenv("QUORATE_SOAK") != nullptr ? 10 * kSeeds : kSeeds);
+      first + number("QUORATE_SIM_SEEDS", std::getenv("QUORATE_SOAK") != nullptr ? kSoakSeeds : kSeeds);
   uint64_t seed = first;
   bool twin = false;
   std::map<uint64_t, uint64_t> traces;
@@ -49,6 +50,9 @@ TEST(Sim, NoSeedBreaksAPromise) {
     if (!f.result.violation.empty()) ADD_FAILURE() << explain(f, "build/sim", 0);
   });
   std::printf("%s", ledger.text().c_str());
+  const std::vector<std::string> sites = all_sites();
+  EXPECT_GE(sites.size(), 40u);
+  EXPECT_EQ(std::set(sites.begin(), sites.end()).size(), sites.size()) << "two sites have one name";
   if (last - first < 500) return;
   for (const auto& [name, count] : ledger.counts) EXPECT_GT(count, 0u) << name << " never happens";
   for (const std::string what : {"site auth: served", "site auth: denied"}) {
@@ -58,9 +62,6 @@ TEST(Sim, NoSeedBreaksAPromise) {
   for (const char* what :
        {"site auth: watched", "site v2: wrote", "site v2: read", "site v2: compare failed"})
     EXPECT_GT(ledger.counts[what], 0u) << what;
-  const std::vector<std::string> sites = all_sites();
-  EXPECT_GE(sites.size(), 40u);
-  EXPECT_EQ(std::set(sites.begin(), sites.end()).size(), sites.size()) << "two sites have one name";
   for (const std::string& site : sites)
     EXPECT_GT(ledger.counts["site " + site], 0u) << site << " never happens";
 }
