@@ -604,7 +604,7 @@ std::shared_ptr<Cursor> StoreImpl::make_cursor(const RangeQuery& query, int64_t 
   int64_t revision = position.main != 0 ? position.main - 1 : query.revision;
   ReadError refused = check_revision(&revision);
   if (refused == ReadError::kCompacted && revision >= held) refused = ReadError::kNone;
-  if (position.main == 0) position = {revision + 1, 0};
+  if (position.main == 0) position = {std::min(revision, INT64_MAX - 1) + 1, 0};  // it may be refused
   return std::make_shared<Cursor>(this, query, position, refused);
 }
 
