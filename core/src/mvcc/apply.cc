@@ -45,17 +45,39 @@ void ApplyImpl::chain(uint32_t kind, std::string_view a, std::string_view b) {
 void ApplyImpl::run(const std::function<void(Apply&)>& body) {
   QUORATE_ASSERT(!running_, "one apply at a time");
   running_ = true;
-  if (!store_.in_parts_) {
-    hash_ = store_.state_.state_hash;
-    published_ = store_.state_.revision;
+  if (!in_parts_) {
+    hash_ = store_.state.state_hash;
+    published_ = store_.state.revision;
   }
   body(*this);
   running_ = false;
 }
 
-void ApplyImpl::run_part(const std::function<void(Apply&)>& body) {
+void ApplyImpl::forget_events() {
+  // What one large entry needed is not kept for ever.
+  constexpr size_t kUsual = 4096;
+  events_.clear();
+  if (events_.capacity() > kUsual) events_.shrink_to_fit();
+}
+
+std::span<const Event> ApplyImpl::apply(Index index, Term term, const std::function<void(Apply&)>& body) {
+  QUORATE_ASSERT(index > store_.state.applied, "entries are applied in order, each once");
+  forget_events();
+  store_.size_cache();
+  run(body);
+  end(index, term);
+  in_parts_ = false;
+  return events_;
+}
+
+std::span<const Event> ApplyImpl::apply_part(const std::function<void(Apply&)>& body) {
+  in_parts_ ? store_.writer.split() : store_.writer.hold();
+  forget_events();
+  store_.size_cache();
   is_part_ = true;
   run(body);
+  in_parts_ = true;
+  return events_;
 }
 
 void ApplyImpl::check_writable() const { QUORATE_ASSERT(running_, "only an apply changes anything"); }
@@ -64,35 +86,35 @@ void ApplyImpl::end(Index index, Term term) {
   if (std::exchange(is_part_, false)) {
     for (const auto& [key, value] : std::exchange(held_meta_, {})) write_meta(key, value);
   }
-  State& state = store_.state_;
+  State& state = store_.state;
   if (std::exchange(next_sub_, 0) != 0) ++state.revision;
   state.applied = index;
   state.applied_term = term;
   uint64_t position[2] = {index.value, term.value};
   chain(kEnd, {reinterpret_cast<const char*>(position), sizeof position});
   state.state_hash = hash_;
-  store_.writer_.end_entry(state);
+  store_.writer.end_entry(state);
 }
 
 std::optional<KeyVersion> ApplyImpl::get(std::string_view key) const {
-  return store_.get_at(revision(), key);
+  return store_.reads.get_at(revision(), key);
 }
 
 void ApplyImpl::scan(const api::Interval& interval,
                      const std::function<bool(std::string_view, const KeyVersion&)>& visit,
                      Walk* walk) const {
-  store_.scan_at(revision(), interval, visit, walk);
+  store_.reads.scan_at(revision(), interval, visit, walk);
 }
 
 int64_t ApplyImpl::count(const api::Interval& interval) const {
-  return store_.index_.count(interval, revision());
+  return store_.index.count(interval, revision());
 }
 
 plugin::ByteView ApplyImpl::write(const KeyValueView& kv, KeyVersion* v) {
   const size_t size = encoded_size(kv);
-  WriteBatch& batch = store_.writer_.batch();
+  WriteBatch& batch = store_.writer.batch();
   RecordCache::Room room;
-  if (!v->tombstone) room = store_.cache_.make_room(size + kChecksumSize);
+  if (!v->tombstone) room = store_.cache.make_room(size + kChecksumSize);
   if (room.bytes != nullptr)
     batch.add_record(v->mod, size, room.bytes, std::move(room.slab));
   else
@@ -101,7 +123,7 @@ plugin::ByteView ApplyImpl::write(const KeyValueView& kv, KeyVersion* v) {
   batch.seal_record();
   const plugin::ByteView record(room.bytes, size);
   v->record_size = static_cast<uint32_t>(size);
-  v->ref = room.ref != 0 || v->tombstone ? room.ref : store_.cache_.add(record);
+  v->ref = room.ref != 0 || v->tombstone ? room.ref : store_.cache.add(record);
   return record;
 }
 
@@ -110,7 +132,7 @@ std::optional<KeyVersion> ApplyImpl::put(std::string_view key, std::string_view 
   std::optional<KeyVersion> previous;
   KeyVersion v;
   plugin::ByteView record;
-  KeyEntry* entry = store_.index_.put_after(key, [&](const KeyEntry* found) {
+  KeyEntry* entry = store_.index.put_after(key, [&](const KeyEntry* found) {
     if (found != nullptr && (found->live() || QUORATE_MUTANT(36))) previous = found->newest();
     v.mod = next_revision();
     v.create_main = previous ? previous->create_main : v.mod.main;
@@ -120,23 +142,23 @@ std::optional<KeyVersion> ApplyImpl::put(std::string_view key, std::string_view 
     return v;
   });
   chain(kPut, chars_of(record));
-  ++store_.writer_.metrics().puts;
-  store_.writer_.metrics().put_bytes += key.size() + value.size();
-  if (previous) store_.superseded(entry, v.mod.main);
-  store_.logical_size_ += logical_record_size(v);
-  if (store_.prefix_counters_.prefixes())
-    store_.prefix_counters_.on_added(key, v, previous ? &*previous : nullptr);
-  if (!store_.collect_events_) return previous;
+  ++store_.writer.metrics().puts;
+  store_.writer.metrics().put_bytes += key.size() + value.size();
+  if (previous) store_.compaction.superseded(entry, v.mod.main);
+  store_.compaction.added(logical_record_size(v));
+  if (store_.prefix_counters.prefixes())
+    store_.prefix_counters.on_added(key, v, previous ? &*previous : nullptr);
+  if (!collect_events_) return previous;
 
   Event event;
   event.revision = v.mod;
-  if (record.size >= kSharedEventBytes && store_.cache_.find(v.ref) == record.data)
-    event.record = buffer_owned_by(store_.cache_.share_slab(v.ref), record);
+  if (record.size >= kSharedEventBytes && store_.cache.find(v.ref) == record.data)
+    event.record = buffer_owned_by(store_.cache.share_slab(v.ref), record);
   else
     event.record = plugin::Buffer::copy_of(record);
   event.key = key_of(event.record.view());
   event.previous = previous;
-  store_.events_.push_back(std::move(event));
+  events_.push_back(std::move(event));
   return previous;
 }
 
@@ -145,7 +167,7 @@ int64_t ApplyImpl::remove(const api::Interval& interval,
                           Walk* walk) {
   check_writable();
   std::vector<KeyEntry*> doomed;
-  store_.index_.scan(interval, [&](KeyEntry& entry) {
+  store_.index.scan(interval, [&](KeyEntry& entry) {
     if (walk != nullptr && !walk->step(entry.key())) return false;
     if (entry.live()) doomed.push_back(&entry);
     return true;
@@ -165,13 +187,13 @@ void ApplyImpl::bury(KeyEntry* entry) {
   v.tombstone = true;
   plugin::ByteView record = write({entry->key(), {}, 0, 0, 0, 0}, &v);
   chain(kDelete, chars_of(record));
-  ++store_.writer_.metrics().deletes;
-  store_.index_.bury(entry, v);
-  store_.superseded(entry, v.mod.main);
-  store_.buried(entry, v.mod.main + 1);
-  store_.logical_size_ += logical_record_size(v);
-  if (store_.prefix_counters_.prefixes()) store_.prefix_counters_.on_added(entry->key(), v, &previous);
-  if (!store_.collect_events_) return;
+  ++store_.writer.metrics().deletes;
+  store_.index.bury(entry, v);
+  store_.compaction.superseded(entry, v.mod.main);
+  store_.compaction.buried(entry, v.mod.main + 1);
+  store_.compaction.added(logical_record_size(v));
+  if (store_.prefix_counters.prefixes()) store_.prefix_counters.on_added(entry->key(), v, &previous);
+  if (!collect_events_) return;
 
   Event event;
   event.is_delete = true;
@@ -180,7 +202,7 @@ void ApplyImpl::bury(KeyEntry* entry) {
   event.key = key_of(event.record.view());
   // Of a key that this entry has changed already, watchers see what was there before the entry, as with etcd.
   if (previous.mod.main != v.mod.main || entry->at(published_, &previous)) event.previous = previous;
-  store_.events_.push_back(std::move(event));
+  events_.push_back(std::move(event));
 }
 
 void ApplyImpl::set_meta(std::string_view key, std::string_view value) {
@@ -195,38 +217,38 @@ void ApplyImpl::set_meta(std::string_view key, std::string_view value) {
 void ApplyImpl::write_meta(std::string_view key, std::string_view value) {
   meta_key_.assign(1, kNodeMetaPrefix).append(key);
   if (value.empty()) {
-    store_.writer_.batch().remove_meta(meta_key_);
+    store_.writer.batch().remove_meta(meta_key_);
     return;
   }
   meta_value_.assign(value).resize(value.size() + kChecksumSize);
   uint32_t checksum = record_checksum(bytes_of(meta_key_), bytes_of(value));
   store_checksum(checksum, reinterpret_cast<uint8_t*>(meta_value_.data()) + value.size());
-  store_.writer_.batch().put_meta(meta_key_, meta_value_);
+  store_.writer.batch().put_meta(meta_key_, meta_value_);
 }
 
 void ApplyImpl::skip_revisions(int64_t count) {
   check_writable();
   QUORATE_ASSERT(next_sub_ == 0 && count > 0, "only an entry without events skips revisions");
-  store_.state_.revision = published_ += count;
+  store_.state.revision = published_ += count;
 }
 
 Apply::Found ApplyImpl::range(const RangeQuery& query) const {
-  ++store_.writer_.metrics().ranges;
+  ++store_.writer.metrics().ranges;
   Found out;
   int64_t at = query.revision <= 0 ? revision() : query.revision;
   if (at > revision()) out.error = ReadError::kFuture;
   // What a view shows stays, whatever is compacted later.
-  if (at < std::min(store_.state_.compacted, revision())) out.error = ReadError::kCompacted;
+  if (at < std::min(store_.state.compacted, revision())) out.error = ReadError::kCompacted;
   if (out.error != ReadError::kNone) return out;
   if (query.count_only) {
-    out.count = store_.index_.count(query.interval, at);
+    out.count = store_.index.count(query.interval, at);
     return out;
   }
   RangePlan plan(query);
   std::vector<FoundKey> found;
   bool cut = false;
   size_t seen = 0;
-  store_.index_.scan(query.interval, [&](KeyEntry& entry) {
+  store_.index.scan(query.interval, [&](KeyEntry& entry) {
     KeyVersion version;
     out.postponed = query.max_bytes != 0 && ++seen > kMostLookedAt;
     if (out.postponed) return false;
@@ -236,7 +258,7 @@ Apply::Found ApplyImpl::range(const RangeQuery& query) const {
     return !cut;
   });
   if (out.postponed) return out;
-  out.count = cut ? store_.index_.count(query.interval, at) : static_cast<int64_t>(found.size());
+  out.count = cut ? store_.index.count(query.interval, at) : static_cast<int64_t>(found.size());
   apply_filters(query, &found);
   sort_by_index(query, &found);
   size_t size = found.size();
@@ -253,10 +275,11 @@ Apply::Found ApplyImpl::range(const RangeQuery& query) const {
 
 void ApplyImpl::compact(int64_t revision) {
   check_writable();
-  QUORATE_ASSERT(revision > store_.state_.compacted && revision <= this->revision(),
+  QUORATE_ASSERT(revision > store_.state.compacted && revision <= this->revision(),
                  "the caller checks the revision");
-  store_.state_.compacted = revision;
+  store_.state.compacted = revision;
   chain(kCompaction, {reinterpret_cast<const char*>(&revision), sizeof revision});
+  store_.compaction.begin();
 }
 
 }  // namespace quorate::mvcc

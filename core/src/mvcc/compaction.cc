@@ -1,11 +1,12 @@
 // Physical removal of what compaction has superseded: in slices, from queues that apply fills, so that it
 // costs what it drops and nothing else.
+#include "mvcc/compaction.h"
+
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/buggify.h"
 #include "base/mutant.h"
-#include "mvcc/apply.h"
-#include "mvcc/store_impl.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -17,8 +18,28 @@ constexpr uint64_t kMaxCollectedSlices = 64;
 
 }  // namespace
 
-void StoreImpl::compact(Apply& apply, int64_t revision) {
-  static_cast<ApplyImpl&>(apply).compact(revision);
+void HistoryCompaction::end_callbacks() {
+  if (compaction_timer_ != 0) runtime_.executor->cancel(std::exchange(compaction_timer_, 0));
+  scope_.close();
+}
+
+void HistoryCompaction::load(const std::function<void()>& add) {
+  const size_t superseded = superseded_.size(), buried = buried_.size();
+  add();
+  auto sort_from = [](auto& queue, size_t first) {
+    std::stable_sort(queue.begin() + static_cast<ptrdiff_t>(first), queue.end(),
+                     [](const auto& a, const auto& b) { return a.due < b.due; });
+  };
+  sort_from(superseded_, superseded);
+  sort_from(buried_, buried);
+}
+
+void HistoryCompaction::found_compacted(const KeyVersion& v) {
+  doomed_.insert(QUORATE_MUTANT(29) ? doomed_.begin() : doomed_.end(),
+                 {RecordKey(v.mod, v.tombstone), logical_record_size(v)});
+}
+
+void HistoryCompaction::begin() {
   if (!compaction_began_ns_) {
     compaction_began_ns_ = writer_.stopwatch().monotonic_ns();
     compaction_progress_.emplace(runtime_, "removing compacted records", "records");
@@ -30,7 +51,7 @@ void StoreImpl::compact(Apply& apply, int64_t revision) {
 
 // Once for each revision, which may delete a key, put it, and delete it again: the first that compaction
 // finds takes the entry away.
-void StoreImpl::buried(KeyEntry* entry, int64_t due) {
+void HistoryCompaction::buried(KeyEntry* entry, int64_t due) {
   if (const OldVersions* older = entry->older) {
     for (uint32_t i = older->end; i > older->begin && older->at(i - 1)->main == due - 1; --i)
       if (older->at(i - 1)->tombstone != 0) return;
@@ -38,17 +59,17 @@ void StoreImpl::buried(KeyEntry* entry, int64_t due) {
   buried_.push_back({due, entry});
 }
 
-void StoreImpl::schedule_compaction(uint64_t delay_ns) {
+void HistoryCompaction::schedule_compaction(uint64_t delay_ns) {
   if (compaction_timer_ != 0) return;
   uint64_t due = runtime_.executor->clock().monotonic_ns() + delay_ns;
   // Never in this turn: what an apply of this turn named must stay until its answers have been asked for.
-  compaction_timer_ = runtime_.executor->at(due, guarded([this] {
-                                              compaction_timer_ = 0;
-                                              compaction_slice();
-                                            }));
+  compaction_timer_ = runtime_.executor->at(due, scope_.guard([this] {
+    compaction_timer_ = 0;
+    compaction_slice();
+  }));
 }
 
-void StoreImpl::compaction_slice() {
+void HistoryCompaction::compaction_slice() {
   const uint64_t began_ns = writer_.stopwatch().monotonic_ns();
   const uint32_t most = buggify("mvcc: a compaction of one record") ? 1 : options_.compaction_batch;
   uint32_t dropped = remove_records(&doomed_, most);
@@ -88,18 +109,19 @@ void StoreImpl::compaction_slice() {
 
 // At a fixed pace, compaction would never end under enough writes. It does not hurry an engine that is
 // behind.
-uint64_t StoreImpl::pause_after_slice(bool was_full) {
+uint64_t HistoryCompaction::pause_after_slice(bool was_full) {
   if (!options_.compaction_follows_writes || !was_full || removals_owed_ < options_.compaction_batch ||
-      writer_.kept_bytes() > options_.unsynced_bytes)
+      writer_.kept().bytes() > options_.unsynced_bytes)
     return options_.compaction_pause_ns;
   removals_owed_ -= options_.compaction_batch;
   return 0;
 }
 
-uint32_t StoreImpl::remove_records(std::deque<Doomed>* records, uint32_t most) {
+uint32_t HistoryCompaction::remove_records(std::deque<Doomed>* records, uint32_t most) {
   uint32_t count = 0;
   for (; !records->empty() && count < most; records->pop_front(), ++count) {
     writer_.batch().remove_record(records->front().key);
+    QUORATE_ASSERT(records->front().size <= logical_size_, "a record is removed once");
     logical_size_ -= records->front().size;
     removed_size_ += records->front().size;
   }
@@ -109,7 +131,7 @@ uint32_t StoreImpl::remove_records(std::deque<Doomed>* records, uint32_t most) {
 
 // The oldest due item of the two queues. Of equal ones the superseded version first: the tombstone above it
 // may take the entry away.
-bool StoreImpl::compact_one(int64_t limit, uint32_t* dropped) {
+bool HistoryCompaction::compact_one(int64_t limit, uint32_t* dropped) {
   bool has_superseded = !superseded_.empty() && superseded_.front().due <= limit;
   bool has_buried = !buried_.empty() && buried_.front().due <= limit + (QUORATE_MUTANT(33) ? 1 : 0);
   if (!has_superseded && !has_buried) return false;
@@ -117,6 +139,7 @@ bool StoreImpl::compact_one(int64_t limit, uint32_t* dropped) {
   std::deque<Superseded>& queue = first ? superseded_ : buried_;
   Superseded item = queue.front();
   queue.pop_front();
+  QUORATE_ASSERT(queue.empty() || queue.front().due >= item.due, "versions are removed in order");
   // Only as far as this item goes: later ones of the same key are still in the queues and must find it.
   index_.trim(item.entry, item.due, [&](const KeyVersion& v) {
     collected_.push_back({RecordKey(v.mod, v.tombstone), logical_record_size(v)});
@@ -128,7 +151,7 @@ bool StoreImpl::compact_one(int64_t limit, uint32_t* dropped) {
   return true;
 }
 
-void StoreImpl::compaction_done() {
+void HistoryCompaction::compaction_done() {
   if (const std::optional<uint64_t> began_ns = std::exchange(compaction_began_ns_, std::nullopt)) {
     compaction_progress_.reset();
     writer_.metrics().compaction_duration.observe(writer_.stopwatch().monotonic_ns() - *began_ns);
@@ -136,7 +159,7 @@ void StoreImpl::compaction_done() {
     // A busy store fills the freed slabs again before that.
     constexpr uint64_t kKeepSparesNs = 3'000'000'000;
     runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + kKeepSparesNs,
-                          guarded([this, done = ++compactions_done_] {
+                          scope_.guard([this, done = ++compactions_done_] {
                             if (done == compactions_done_) cache_.release_spares();
                           }));
   }
@@ -153,82 +176,18 @@ void StoreImpl::compaction_done() {
   });
 }
 
-void StoreImpl::when_scrubbed(Task done) {
+void HistoryCompaction::when_scrubbed(Task done) {
   when_scrubbed_.emplace_back(state_.compacted, std::move(done));
   schedule_compaction(0);
 }
 
-void StoreImpl::compact_engine(UniqueFunction<bool()> wanted, UniqueFunction<void(plugin::Status)> done) {
-  engine_compactions_.push_back({std::move(wanted), std::move(done)});
-  if (engine_compactions_.size() == 1) begin_engine_compaction(state_.compacted);
-}
-
-// The engine can only free what it was told to remove. So the removals of a compaction up to `compacted` are
-// finished and synced first, except those that a running read holds back.
-void StoreImpl::begin_engine_compaction(int64_t compacted) {
+bool HistoryCompaction::is_removing(int64_t compacted) const {
   const int64_t limit = std::min(compacted, pins_.oldest());
   const auto is_due = [limit](const std::deque<Superseded>& queue) {
     return !queue.empty() && queue.front().due <= limit;
   };
-  if (compaction_timer_ == 0 ||
-      (doomed_.empty() && collected_.empty() && !is_due(superseded_) && !is_due(buried_)))
-    return writer_.sync_now([this] { compact_next_range(); });
-  constexpr uint64_t kPollNs = 10'000'000;
-  runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + kPollNs,
-                        guarded([this, compacted] { begin_engine_compaction(compacted); }));
-}
-
-// An engine cannot be told to stop halfway, and all of it may take minutes: so it is given one range of
-// revisions after the other, each with about as many records.
-void StoreImpl::compact_next_range() {
-  writer_.with_engine([this](EngineWriter::Handle handle) {
-    if (handle.get() == nullptr)
-      return end_engine_compaction(plugin::Status(plugin::Code::kIo, "the engine is not open"));
-    EngineCompaction& compaction = engine_compactions_.front();
-    if (compaction.range == 0) {
-      if (!compaction.wanted()) return end_engine_compaction({});
-      compaction.began_ns = writer_.stopwatch().monotonic_ns();
-      compaction.borders =
-          writer_.ledger().borders(1 + writer_.disk_size() / options_.engine_range, state_.revision);
-    }
-    scrub_.release_view();
-    struct Job {
-      EngineWriter::Handle handle;
-      RecordKey begin, end;  // empty: open
-      bool is_last;
-      plugin::Status status;
-    };
-    const std::vector<int64_t>& borders = compaction.borders;
-    const size_t range = compaction.range++;
-    const bool is_last = range == borders.size();
-    auto job = std::make_shared<Job>(Job{std::move(handle),
-                                         range == 0 ? RecordKey() : RecordKey({borders[range - 1], 0}, false),
-                                         is_last ? RecordKey() : RecordKey({borders[range], 0}, false),
-                                         is_last,
-                                         {}});
-    runtime_.executor->offload(
-        Lane::kBulk,
-        [job] {
-          plugin::Store& engine = *job->handle.get();
-          job->status = engine.compact(kRecordsKeyspace, job->begin.view(), job->end.view());
-          if (job->status.ok() && job->is_last) job->status = engine.compact(kMetaKeyspace, {}, {});
-        },
-        guarded([this, job] {
-          job->handle = EngineWriter::Handle();
-          if (job->status.ok() && !job->is_last) return compact_next_range();
-          writer_.refresh_disk_size([this, job] { end_engine_compaction(job->status); });
-        }));
-  });
-}
-
-void StoreImpl::end_engine_compaction(const plugin::Status& status) {
-  if (const EngineCompaction& ended = engine_compactions_.front(); ended.range != 0)
-    writer_.metrics().defrag_duration.observe(writer_.stopwatch().monotonic_ns() - ended.began_ns);
-  auto done = std::move(engine_compactions_.front().done);
-  engine_compactions_.pop_front();
-  const bool more = !engine_compactions_.empty();  // what `done` asks for begins by itself
-  done(status);
-  if (more) begin_engine_compaction(state_.compacted);
+  return compaction_timer_ != 0 &&
+         (!doomed_.empty() || !collected_.empty() || is_due(superseded_) || is_due(buried_));
 }
 
 }  // namespace quorate::mvcc

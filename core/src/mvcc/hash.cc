@@ -28,44 +28,48 @@ constexpr uint64_t kParallelBytes = 32u << 20;  // of a store
 // deletes and makes anew nothing would be kept. A tombstone at exactly the compacted revision never counts.
 class HashOp final : public plugin::ReadSink, public std::enable_shared_from_this<HashOp> {
  public:
-  HashOp(StoreImpl* store, bool everything, UniqueFunction<void(const Store::Hash&)> done,
-         UniqueFunction<bool()> wanted = {})
-      : store_(*store), everything_(everything), done_(std::move(done)), wanted_(std::move(wanted)) {
-    result_.current_revision = store_.state_.revision;
+  HashOp(ReadContext* store, EngineWriter* writer, bool everything,
+         UniqueFunction<void(const Store::Hash&)> done, UniqueFunction<bool()> wanted = {})
+      : store_(*store),
+        writer_(*writer),
+        everything_(everything),
+        done_(std::move(done)),
+        wanted_(std::move(wanted)) {
+    result_.current_revision = store_.state.revision;
   }
 
   void start(int64_t revision, int64_t bump = 0) {
     bump_ = bump;
     result_.revision = revision;
-    result_.compacted = store_.state_.compacted;
+    result_.compacted = store_.state.compacted;
     // Nothing may go that is there now: a pin at the compacted revision holds back later compactions.
-    pin_ = store_.pin_reads(std::max<int64_t>(result_.compacted, 0));
-    store_.hash_turns_->take(store_.guarded([self = shared_from_this(), this] { begin(); }));
+    pin_ = store_.pins.pin(std::max<int64_t>(result_.compacted, 0));
+    store_.hash_permit().take(store_.scope().guard([self = shared_from_this(), this] { begin(); }));
   }
 
   void begin() {
     has_turn_ = true;
     if (wanted_ && !wanted_()) return give_up();
-    store_.writer_.flush();
-    store_.writer_.when_written_or_full([self = shared_from_this(), this](bool written) {
+    writer_.flush();
+    writer_.when_written_or_full([self = shared_from_this(), this](bool written) {
       engine_lags_ = !written;
-      batch_at_full_start_ = store_.writer_.batch_at_full_start();
+      batch_at_full_start_ = store_.engine.batch_at_full_start();
       if (!everything_) return walk(result_.revision);
       if (written) return read_engine();
       finish(plugin::Status(plugin::Code::kNoSpace,
-                            "the engine has not stored all writes: " + store_.writer_.why()));
+                            "the engine has not stored all writes: " + store_.engine.why()));
     });
   }
 
   // A state that stays as it is while it is hashed, and for whoever wants more of it.
   void freeze(UniqueFunction<void(const plugin::Status&, Store::Frozen)> frozen) {
-    pin_ = store_.pin_reads(std::max<int64_t>(store_.state_.compacted, 0));
+    pin_ = store_.pins.pin(std::max<int64_t>(store_.state.compacted, 0));
     frozen_done_ = std::move(frozen);
     step_limit_ = kFrozenStepBytes;
-    removed_before_ = store_.removed_size_;
-    records_before_ = store_.writer_.ledger().contents().records.count;
-    store_.writer_.flush();
-    store_.writer_.when_written([self = shared_from_this(), this] { take_views(); });
+    removed_before_ = store_.compaction.removed_size();
+    records_before_ = store_.ledger.contents().records.count;
+    writer_.flush();
+    writer_.when_written([self = shared_from_this(), this] { take_views(); });
   }
 
   uint32_t entry(uint64_t, uint32_t, plugin::ByteView key, plugin::ByteView value) noexcept override {
@@ -130,19 +134,19 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     bool paused = false;
     std::string resume;
     std::vector<Revision> kept;
-    store_.index_.scan(resume_.empty() ? api::Interval::all() : api::Interval::from(resume_),
-                       [&](KeyEntry& entry) {
-                         if (seen++ == kWalkSlice) {
-                           paused = true;
-                           resume = entry.key();
-                           return false;
-                         }
-                         KeyVersion v;
-                         if (!entry.at(revision, &v)) return true;
-                         any_live_ = any_live_ || !is_made_anew(entry, v, revision);
-                         if (v.mod.main <= result_.compacted) kept.push_back(v.mod);
-                         return true;
-                       });
+    store_.index.scan(resume_.empty() ? api::Interval::all() : api::Interval::from(resume_),
+                      [&](KeyEntry& entry) {
+                        if (seen++ == kWalkSlice) {
+                          paused = true;
+                          resume = entry.key();
+                          return false;
+                        }
+                        KeyVersion v;
+                        if (!entry.at(revision, &v)) return true;
+                        any_live_ = any_live_ || !is_made_anew(entry, v, revision);
+                        if (v.mod.main <= result_.compacted) kept.push_back(v.mod);
+                        return true;
+                      });
     keep_.add(std::move(kept));
     resume_ = std::move(resume);
     if (paused) return store_.post_slice([self = shared_from_this(), this, revision] { walk(revision); });
@@ -151,13 +155,14 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       any_live_ = is_unfiltered_ = true;
       return walk(result_.compacted);
     }
-    const bool is_large = store_.logical_size_ >= kParallelBytes || buggify("mvcc: a parallel hash", 700'000);
+    const bool is_large =
+        store_.compaction.logical_size() >= kParallelBytes || buggify("mvcc: a parallel hash", 700'000);
     is_large && !view_ && !engine_lags_ && bump_ == 0 ? read_in_parallel() : read_engine();
   }
 
   void read_in_parallel() {
     auto on_progress = [this](uint64_t records) {
-      progress_.report(records, store_.writer_.ledger().contents().records.count);
+      progress_.report(records, store_.ledger.contents().records.count);
       return !wanted_ || wanted_();
     };
     auto done = [self = shared_from_this(), this](std::optional<uint32_t> hash) {
@@ -166,12 +171,12 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
       result_.hash = *hash;
       finish({});
     };
-    hash_in_parallel(store_.runtime_.executor, &store_.writer_, store_.alive_,
+    hash_in_parallel(store_.runtime.executor, store_.engine, store_.ledger, store_.scope().alive(),
                      {.seed = crc32c(kRecordsBucket.data(), kRecordsBucket.size()),
                       .revision = result_.revision,
                       .compacted = result_.compacted,
                       .kept = &keep_,
-                      .threads = std::clamp(store_.options_.worker_threads, 2u, 8u),
+                      .threads = std::clamp(store_.options.worker_threads, 2u, 8u),
                       .on_progress = on_progress,
                       .done = std::move(done)});
   }
@@ -179,27 +184,28 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   // On the lane of the writes none is under way: both views are of one moment. A view is used by one thread
   // at a time, and there are two users.
   void take_views() {
-    store_.writer_.with_engine([self = shared_from_this(), this](EngineWriter::Handle handle) {
+    store_.engine.with_engine([self = shared_from_this(), this](EngineSession::Handle handle) {
       handle_ = std::move(handle);
       if (handle_.get() == nullptr) {
-        const plugin::Status closed(plugin::Code::kIo, "the engine is not open: " + store_.writer_.why());
+        const plugin::Status closed(plugin::Code::kIo, "the engine is not open: " + store_.engine.why());
         return std::exchange(frozen_done_, nullptr)(closed, {});
       }
-      store_.runtime_.executor->offload(
+      store_.runtime.executor->offload(
           Lane::kEngine,
           [self, this] {
             bool fresh = false;
-            status_ = EngineWriter::read_state(handle_.get(), &frozen_.state, &fresh);
+            status_ = read_state(handle_.get(), &frozen_.state, &fresh);
             if (status_.ok() && fresh)
               status_ = plugin::Status(plugin::Code::kInvalid, "nothing has been applied yet");
-            if (status_.ok()) status_ = EngineWriter::open_view(handle_.get(), &view_);
-            if (status_.ok()) status_ = EngineWriter::open_view(handle_.get(), &frozen_.view);
+            if (status_.ok()) status_ = open_view(handle_.get(), &view_);
+            if (status_.ok()) status_ = open_view(handle_.get(), &frozen_.view);
             if (status_.ok()) frozen_.view = hide_partial_entry(std::move(frozen_.view), &frozen_.state);
           },
-          store_.guarded([self, this] {
-            handle_ = EngineWriter::Handle();
+          store_.scope().guard([self, this] {
+            handle_ = EngineSession::Handle();
             // The view may still hold what was removed since the call, but nothing that was removed before.
-            frozen_.max_logical_size = store_.logical_size_ + (store_.removed_size_ - removed_before_);
+            frozen_.max_logical_size =
+                store_.compaction.logical_size() + (store_.compaction.removed_size() - removed_before_);
             // A restored engine has no tally until its first write, and is unchanged until then.
             frozen_.max_records =
                 frozen_.state.contents ? frozen_.state.contents->records.count : records_before_;
@@ -214,29 +220,29 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
 
   void read_engine() {
     if (view_) return read_step();
-    store_.writer_.with_engine([self = shared_from_this(), this](EngineWriter::Handle handle) {
+    store_.engine.with_engine([self = shared_from_this(), this](EngineSession::Handle handle) {
       handle_ = std::move(handle);
       if (handle_.get() == nullptr)
-        return finish(plugin::Status(plugin::Code::kIo, "the engine is not open: " + store_.writer_.why()));
+        return finish(plugin::Status(plugin::Code::kIo, "the engine is not open: " + store_.engine.why()));
       read_step();
     });
   }
 
   void read_step() {
-    store_.runtime_.executor->offload(
+    store_.runtime.executor->offload(
         Lane::kBulk,
         [self = shared_from_this(), this] {
           step_bytes_ = 0;
           paused_ = false;
           status_ = scan_engine();
         },
-        store_.guarded([self = shared_from_this(), this] {
+        store_.scope().guard([self = shared_from_this(), this] {
           const bool wanted = !wanted_ || wanted_();
-          if (paused_) progress_.report(entries_read_, store_.writer_.ledger().contents().records.count);
+          if (paused_) progress_.report(entries_read_, store_.ledger.contents().records.count);
           if (paused_ && wanted) return read_step();
           const bool again = handle_.get() != nullptr && status_.code() == plugin::Code::kViewExpired;
           view_.reset();
-          handle_ = EngineWriter::Handle();
+          handle_ = EngineSession::Handle();
           if (!wanted) return give_up();
           if (again && ++tries_ < kMaxTries) return read_engine();
           if (!everything_ && status_.ok() && damage_.ok() && !add_kept()) return start_over();
@@ -248,10 +254,10 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   // since, which is kept no more.
   bool add_kept() {
     if (in_view_.revision >= result_.revision) return true;
-    if (!store_.writer_.keeps_batches_after(in_view_.batch)) return false;
+    if (store_.unsynced.first_number() > in_view_.batch + 1) return false;
     const Revision from =
         std::max<Revision>({in_view_.revision + 1, 0}, {last_read_.main, last_read_.sub + 1});
-    store_.writer_.scan(from, [this](const WriteBatch::Kept& kept) {
+    store_.unsynced.scan(from, [this](const WriteBatch::Kept& kept) {
       if (kept.revision.main > result_.revision) return false;
       if (!counts(kept.revision, kept.tombstone)) return true;
       add_record(kept.revision, RecordKey(kept.revision, kept.tombstone).view(), kept.record());
@@ -260,7 +266,8 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     return true;
   }
   void start_over() {
-    auto anew = std::make_shared<HashOp>(&store_, everything_, std::move(done_), std::move(wanted_));
+    auto anew =
+        std::make_shared<HashOp>(&store_, &writer_, everything_, std::move(done_), std::move(wanted_));
     anew->result_ = result_;
     anew->bump_ = bump_;
     anew->pin_ = std::move(pin_);
@@ -270,7 +277,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   // On a helper thread. After an expired view it goes on behind the last record.
   plugin::Status scan_engine() {
     const bool another = !view_;
-    plugin::Status status = another ? EngineWriter::open_view(handle_.get(), &view_) : plugin::Status();
+    plugin::Status status = another ? open_view(handle_.get(), &view_) : plugin::Status();
     if (!status.ok()) return status;
     if (!std::exchange(started_, true)) {
       result_.hash = everything_ ? 0 : crc32c(kRecordsBucket.data(), kRecordsBucket.size());
@@ -305,7 +312,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   // Who reads all records sees, too, whether one is missing.
   plugin::Status expect_all(plugin::ReadView* view) {
     bool fresh = false;
-    plugin::Status status = EngineWriter::read_state(view, &in_view_, &fresh);
+    plugin::Status status = read_state(view, &in_view_, &fresh);
     if (!everything_ && in_view_.revision <= result_.revision && in_view_.contents)
       expected_ = in_view_.contents->records;
     return status;
@@ -315,7 +322,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     if (!status.ok()) {
       result_.error = status.code() == plugin::Code::kCorruption ? ReadError::kCorrupt : ReadError::kEngine;
       result_.text = status.text();
-      if (result_.error == ReadError::kCorrupt) store_.writer_.report_damage(result_.text);
+      if (result_.error == ReadError::kCorrupt) store_.engine.report_damage(result_.text);
     }
     pin_.release();
     add_bump();
@@ -328,10 +335,11 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     give_back_turn();
   }
   void give_back_turn() {
-    if (std::exchange(has_turn_, false)) store_.hash_turns_->give_back();
+    if (std::exchange(has_turn_, false)) store_.hash_permit().give_back();
   }
 
-  StoreImpl& store_;
+  ReadContext& store_;
+  EngineWriter& writer_;
   bool everything_;
   UniqueFunction<void(const Store::Hash&)> done_;
   UniqueFunction<bool()> wanted_;  // empty: it is
@@ -339,7 +347,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   Store::Hash result_;
   ReadPins::Pin pin_;
   RevisionSet keep_;
-  telemetry::Progress progress_{store_.runtime_, "hashing the keys", "records"};
+  telemetry::Progress progress_{store_.runtime, "hashing the keys", "records"};
   uint64_t entries_read_ = 0;
   bool any_live_ = false, is_unfiltered_ = false, has_bump_ = false;
   int64_t bump_ = 0;
@@ -354,7 +362,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   bool engine_lags_ = false;  // for want of space
   State in_view_;
   Revision last_read_;
-  EngineWriter::Handle handle_;
+  EngineSession::Handle handle_;
   // Of a frozen state.
   UniqueFunction<void(const plugin::Status&, Store::Frozen)> frozen_done_;
   Store::Frozen frozen_;
@@ -367,39 +375,37 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   plugin::Status damage_;
 };
 
-void StoreImpl::hash_kv(int64_t revision, UniqueFunction<void(const Hash&)> done,
-                        UniqueFunction<bool()> wanted) {
-  hash_kv_bumped(revision, 0, std::move(done), std::move(wanted));
-}
-
 void StoreImpl::hash_kv_bumped(int64_t revision, int64_t bump, UniqueFunction<void(const Hash&)> done,
                                UniqueFunction<bool()> wanted) {
   Hash refused;
   if (revision < 0) {  // as etcd answers it: the hash of no record at all
     refused.hash = crc32c(kRecordsBucket.data(), kRecordsBucket.size());
     refused.revision = revision;
-    refused.compacted = state_.compacted;
-    refused.current_revision = state_.revision;
+    refused.compacted = parts_.state.compacted;
+    refused.current_revision = parts_.state.revision;
     return done(refused);
   }
-  refused.error = check_revision(&revision);
+  refused.error = parts_.reads.check_revision(&revision);
   if (refused.error == ReadError::kNone) {
-    std::make_shared<HashOp>(this, false, std::move(done), std::move(wanted))->start(revision, bump);
+    std::make_shared<HashOp>(&parts_.reads, &parts_.writer, false, std::move(done), std::move(wanted))
+        ->start(revision, bump);
     return;
   }
   refused.revision = revision;
-  refused.compacted = state_.compacted;
-  refused.current_revision = state_.revision;
+  refused.compacted = parts_.state.compacted;
+  refused.current_revision = parts_.state.revision;
   done(refused);
 }
 
 void StoreImpl::freeze(UniqueFunction<void(const plugin::Status&, Frozen)> frozen,
                        UniqueFunction<void(const Hash&)> hashed) {
-  std::make_shared<HashOp>(this, false, std::move(hashed))->freeze(std::move(frozen));
+  std::make_shared<HashOp>(&parts_.reads, &parts_.writer, false, std::move(hashed))
+      ->freeze(std::move(frozen));
 }
 
 void StoreImpl::hash_all(UniqueFunction<void(const Hash&)> done, UniqueFunction<bool()> wanted) {
-  std::make_shared<HashOp>(this, true, std::move(done), std::move(wanted))->start(state_.revision);
+  std::make_shared<HashOp>(&parts_.reads, &parts_.writer, true, std::move(done), std::move(wanted))
+      ->start(parts_.state.revision);
 }
 
 }  // namespace quorate::mvcc

@@ -9,7 +9,7 @@ constexpr uint64_t kMostBytes = 1 << 20;  // read at a time
 }  // namespace
 
 void Mend::start() {
-  pin_ = store_.pin_reads(0);  // nothing is removed meanwhile: entries stay where they are
+  pin_ = store_.pins.pin(0);  // nothing is removed meanwhile: entries stay where they are
   collect();
 }
 
@@ -18,23 +18,23 @@ void Mend::collect() {
   bytes_ = 0;
   size_t seen = 0;
   std::string resume;
-  store_.index_.scan(resume_.empty() ? api::Interval::all() : api::Interval::from(resume_),
-                     [&](KeyEntry& entry) {
-                       if (seen++ == kWalkSlice || bytes_ > kMostBytes) {
-                         resume = entry.key();
-                         return false;
-                       }
-                       take(entry);
-                       return true;
-                     });
+  store_.index.scan(resume_.empty() ? api::Interval::all() : api::Interval::from(resume_),
+                    [&](KeyEntry& entry) {
+                      if (seen++ == kWalkSlice || bytes_ > kMostBytes) {
+                        resume = entry.key();
+                        return false;
+                      }
+                      take(entry);
+                      return true;
+                    });
   resume_ = std::move(resume);
   if (items_.empty()) return next();
-  store_.writer_.flush();
-  store_.writer_.when_written([self = shared_from_this(), this] { read(); });
+  writer_.flush();
+  writer_.when_written([self = shared_from_this(), this] { read(); });
 }
 
 void Mend::take(KeyEntry& entry) {
-  const int64_t to = std::min(to_, store_.state_.revision + 1);  // not of an entry that is half applied
+  const int64_t to = std::min(to_, store_.state.revision + 1);  // not of an entry that is half applied
   const auto add = [&](const KeyVersion& version) {
     if (version.mod.main < from_ || version.mod.main >= to) return;
     items_.push_back({&entry, version});
@@ -50,8 +50,8 @@ void Mend::read() {
   wants.reserve(items_.size());
   for (const FoundKey& item : items_)
     wants.push_back({item.version.mod, item.version.tombstone, item.version.record_size});
-  store_.cold_.read(std::move(wants), [self = shared_from_this(),
-                                       this](std::vector<ColdReader::Answer> answers) { arrived(answers); });
+  store_.cold().read(std::move(wants), [self = shared_from_this(),
+                                        this](std::vector<ColdReader::Answer> answers) { arrived(answers); });
 }
 
 void Mend::arrived(const std::vector<ColdReader::Answer>& answers) {
@@ -66,7 +66,7 @@ void Mend::arrived(const std::vector<ColdReader::Answer>& answers) {
       lost_ = absent ? "the engine has no record of " + describe(items_[i].version.mod)
                      : std::string(status.text());
   }
-  if (written_ != before) store_.writer_.end_changes();
+  if (written_ != before) writer_.end_changes();
   next();
 }
 
@@ -83,7 +83,7 @@ bool Mend::write_again(const FoundKey& item) {
     if (data == nullptr) return false;
     record = {data, v.record_size};
   }
-  store_.writer_.batch().rewrite_record(v.mod, v.tombstone, record);
+  writer_.batch().rewrite_record(v.mod, v.tombstone, record);
   return true;
 }
 

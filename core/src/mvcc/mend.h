@@ -7,7 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "mvcc/store_impl.h"
+#include "mvcc/read/read_context.h"
+#include "mvcc/scrub.h"
 
 namespace quorate::mvcc {
 
@@ -15,8 +16,8 @@ namespace quorate::mvcc {
 class Mend : public std::enable_shared_from_this<Mend> {
  public:
   // Main revisions [from, to).
-  Mend(StoreImpl* store, int64_t from, int64_t to, Scrub::Mended done)
-      : store_(*store), from_(from), to_(to), done_(std::move(done)) {}
+  Mend(ReadContext* store, EngineWriter* writer, int64_t from, int64_t to, Scrub::Mended done)
+      : store_(*store), writer_(*writer), from_(from), to_(to), done_(std::move(done)) {}
   void start();
 
  private:
@@ -27,7 +28,8 @@ class Mend : public std::enable_shared_from_this<Mend> {
   bool write_again(const FoundKey& item);
   void next();
 
-  StoreImpl& store_;
+  ReadContext& store_;
+  EngineWriter& writer_;
   const int64_t from_, to_;
   Scrub::Mended done_;
   ReadPins::Pin pin_;

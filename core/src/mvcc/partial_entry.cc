@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/mutant.h"
-#include "mvcc/engine_writer.h"
+#include "mvcc/engine_views.h"
 #include "mvcc/index/index_records.h"
 #include "telemetry/log.h"
 #include "telemetry/progress.h"
@@ -45,7 +45,7 @@ class KeysToRemove final : public plugin::ReadSink {
   // The view is closed on return: during a write it would keep an engine such as LMDB from reusing space.
   plugin::Status read(plugin::Store* store, const std::string& begin, const RecordKey& end) {
     plugin::Ref<plugin::ReadView> view;
-    if (plugin::Status s = EngineWriter::open_view(store, &view); !s.ok()) return s;
+    if (plugin::Status s = open_view(store, &view); !s.ok()) return s;
     plugin::ScanOptions options;
     options.keyspace = kRecordsKeyspace;
     options.begin = bytes_of(begin);

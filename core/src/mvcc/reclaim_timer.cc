@@ -16,7 +16,7 @@ plugin::SpaceReclaimer* reclaimer_of(plugin::Store* store) {
 }  // namespace
 
 void ReclaimTimer::start() {
-  writer_.with_engine([this](EngineWriter::Handle handle) {
+  engine_.with_engine([this](EngineSession::Handle handle) {
     if (handle.get() != nullptr && reclaimer_of(handle.get()) != nullptr) schedule(kIntervalNs);
   });
 }
@@ -30,18 +30,18 @@ void ReclaimTimer::schedule(uint64_t delay_ns) {
   timer_ = runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + delay_ns, [this] {
     timer_ = 0;
     // A handle would keep a failed engine from being reopened.
-    if (writer_.state() != EngineState::kHealthy) return schedule(kIntervalNs);
-    writer_.with_engine([this, alive = std::weak_ptr<bool>(alive_)](EngineWriter::Handle handle) {
+    if (engine_.state() != EngineState::kHealthy) return schedule(kIntervalNs);
+    engine_.with_engine([this, alive = std::weak_ptr<bool>(alive_)](EngineSession::Handle handle) {
       if (!alive.expired()) step(std::move(handle));
     });
   });
 }
 
-void ReclaimTimer::step(EngineWriter::Handle handle) {
+void ReclaimTimer::step(EngineSession::Handle handle) {
   plugin::SpaceReclaimer* reclaimer = handle.get() != nullptr ? reclaimer_of(handle.get()) : nullptr;
   if (reclaimer == nullptr) return schedule(kIntervalNs);
   struct Job {
-    EngineWriter::Handle handle;
+    EngineSession::Handle handle;
     plugin::Status status;
     uint32_t more = 0;
   };
@@ -51,7 +51,7 @@ void ReclaimTimer::step(EngineWriter::Handle handle) {
       Lane::kRead,
       [job, reclaimer, live = live_bytes_] { job->status = reclaimer->reclaim(live, &job->more); },
       [this, job, alive = std::weak_ptr<bool>(alive_)] {
-        job->handle = EngineWriter::Handle();
+        job->handle = EngineSession::Handle();
         if (alive.expired()) return;
         if (!job->status.ok()) {
           log_warn(runtime_.log,
@@ -59,7 +59,7 @@ void ReclaimTimer::step(EngineWriter::Handle handle) {
           return schedule(kRetryNs);
         }
         // Also when idle: the engine's own compactions change its size without a write.
-        writer_.refresh_disk_size([this, job, alive] {
+        engine_.refresh_disk_size([this, job, alive] {
           if (!alive.expired()) schedule(job->more != 0 ? 0 : kIntervalNs);
         });
       });

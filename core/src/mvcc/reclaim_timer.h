@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "mvcc/engine_writer.h"
+#include "mvcc/engine_session.h"
 #include "quorate/runtime.h"
 
 namespace quorate::mvcc {
@@ -15,9 +15,9 @@ class ReclaimTimer {
   static constexpr uint64_t kIntervalNs = 1'000'000'000;
   static constexpr uint64_t kRetryNs = 30 * kIntervalNs;  // after an error: steps need disk space themselves
 
-  // `writer` and `live_bytes` are borrowed.
-  ReclaimTimer(const Runtime& runtime, EngineWriter* writer, const uint64_t* live_bytes)
-      : runtime_(runtime), writer_(*writer), live_bytes_(*live_bytes) {}
+  // `engine` and `live_bytes` are borrowed.
+  ReclaimTimer(const Runtime& runtime, EngineSession* engine, const uint64_t* live_bytes)
+      : runtime_(runtime), engine_(*engine), live_bytes_(*live_bytes) {}
   ~ReclaimTimer() { end_callbacks(); }
   ReclaimTimer(const ReclaimTimer&) = delete;
   ReclaimTimer& operator=(const ReclaimTimer&) = delete;
@@ -28,10 +28,10 @@ class ReclaimTimer {
 
  private:
   void schedule(uint64_t delay_ns);
-  void step(EngineWriter::Handle handle);
+  void step(EngineSession::Handle handle);
 
   const Runtime runtime_;
-  EngineWriter& writer_;
+  EngineSession& engine_;
   const uint64_t& live_bytes_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
   TimerId timer_ = 0;

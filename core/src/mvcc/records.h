@@ -106,4 +106,8 @@ struct State {
   static plugin::Status decode(plugin::ByteView bytes, State* out);
 };
 
+inline uint64_t logical_record_size(const KeyVersion& v) {
+  return (v.tombstone ? kTombstoneKeySize : kRevisionKeySize) + v.record_size;
+}
+
 }  // namespace quorate::mvcc

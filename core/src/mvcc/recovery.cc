@@ -7,7 +7,7 @@
 
 #include "base/mutant.h"
 #include "mvcc/index/index_records.h"
-#include "mvcc/store_impl.h"
+#include "mvcc/store_parts.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -106,7 +106,7 @@ class RecoveryRun final : public plugin::ReadSink {
 
 class Recovery {
  public:
-  explicit Recovery(StoreImpl* store) : store_(*store) {}
+  explicit Recovery(StoreParts* store) : store_(*store) {}
   plugin::Status run(bool rebuild_index_records, Recovered* out, bool* bad_index_records);
 
  private:
@@ -123,7 +123,7 @@ class Recovery {
   void load(KeyIndex::Ascent& ascent, std::string_view key, const KeyVersion& v);
   bool drop_compacted(KeyIndex::Ascent& ascent, KeyEntry* entry);
 
-  StoreImpl& store_;
+  StoreParts& store_;
   State read_as_;  // without index records if the values are to be read
   uint64_t digest_ = 0;
   RecoveryRun::Begin next_;  // of what is not read yet
@@ -137,18 +137,17 @@ class Recovery {
 };
 
 plugin::Status Recovery::run(bool rebuild_index_records, Recovered* out, bool* bad_index_records) {
-  bool fresh = false;
-  plugin::Status status = store_.writer_.open(&store_.state_, &fresh, rebuild_index_records);
+  plugin::Status status = store_.engine.open(&store_.state, rebuild_index_records);
   if (!status.ok()) return status;
-  read_as_ = store_.state_;
-  if (store_.options_.checks_values) read_as_.index_records = IndexRecords::kNone;
+  read_as_ = store_.state;
+  if (store_.options.checks_values) read_as_.index_records = IndexRecords::kNone;
   plugin::Ref<plugin::ReadView> view;
-  status = store_.writer_.open_view(&view);
+  status = open_view(store_.engine.store().get(), &view);
   if (status.ok()) status = load_records();
-  const State& state = store_.state_;
+  const State& state = store_.state;
   const bool is_damaged =
       status.ok() ? !status_.ok() || (state.contents &&
-                                      state.contents->records != store_.writer_.ledger().contents().records)
+                                      state.contents->records != store_.writer.ledger().contents().records)
                   : status.code() == plugin::Code::kCorruption;
   *bad_index_records = is_damaged && read_as_.index_records == IndexRecords::kComplete;
   if (status.ok()) status = scan_meta(view.get(), out);
@@ -158,39 +157,39 @@ plugin::Status Recovery::run(bool rebuild_index_records, Recovered* out, bool* b
   out->applied_term = state.applied_term;
   out->revision = state.revision;
   out->compacted = state.compacted;
-  out->keys = store_.index_.live();
+  out->keys = store_.index.live();
   out->digest = digest_;
   view.reset();
-  if (store_.options_.accept) status = store_.options_.accept(*out);
-  if (status.ok()) status = store_.writer_.make_writable(&store_.state_, rebuild_index_records);
+  if (store_.options.accept) status = store_.options.accept(*out);
+  if (status.ok()) status = store_.engine.make_writable(&store_.state, rebuild_index_records);
   if (!status.ok()) return status;
-  store_.writer_.listen();
+  store_.writer.start(state);
   // In a turn of the loop, which may be going on already.
   // Such a start has checked no value, so a scrub that always began at the oldest might never reach the rest.
   const uint64_t scrub_offset = state.index_records == IndexRecords::kComplete ? state.state_hash : 0;
-  store_.post([store = &store_, scrub_offset] {
-    store->schedule_compaction(store->options_.compaction_pause_ns);
-    store->scrub_.start(scrub_offset);
-    store->reclaim_timer_.start();
-  });
+  store_.runtime.executor->post(store_.reads.scope().guard([store = &store_, scrub_offset] {
+    store->compaction.schedule_compaction(store->options.compaction_pause_ns);
+    store->scrub.start(scrub_offset);
+    store->reclaim_timer.start();
+  }));
   return {};
 }
 
 plugin::Status Recovery::load_records() {
-  const State& state = store_.state_;
+  const State& state = store_.state;
   const uint64_t records =
       state.contents ? state.contents->records.count : static_cast<uint64_t>(state.revision);
-  const uint64_t limit = store_.options_.load_run;
+  const uint64_t limit = store_.options.load_run;
   most_ = std::clamp(records / kRuns, std::min(kSmallRun, limit), limit);
   width_ = state.revision;
   set_width(state.revision, records);
   last_ = std::max<int64_t>(state.compacted, 1);
   plugin::Status status;
   Runs read;
-  telemetry::Progress progress(store_.runtime_, "loading the index of keys", "records");
+  telemetry::Progress progress(store_.runtime, "loading the index of keys", "records");
   do {
-    progress.report(store_.writer_.ledger().contents().records.count, state.contents ? records : 0);
-    if (store_.options_.on_open_step) store_.options_.on_open_step();
+    progress.report(store_.writer.ledger().contents().records.count, state.contents ? records : 0);
+    if (store_.options.on_open_step) store_.options.on_open_step();
     Runs next = next_runs();
     std::vector<Task> tasks;
     if (!read.empty())
@@ -200,10 +199,10 @@ plugin::Status Recovery::load_records() {
     for (auto& run : next)
       tasks.emplace_back([this, &run = *run] {
         plugin::Ref<plugin::ReadView> view;  // nobody writes yet: all views are of the same moment
-        run.status = store_.writer_.open_view(&view);
+        run.status = open_view(store_.engine.store().get(), &view);
         if (run.status.ok()) run.read(view.get());
       });
-    store_.runtime_.executor->run_all(tasks);
+    store_.runtime.executor->run_all(tasks);
     status = accept(&next);
     read = std::move(next);
   } while (status.ok() && !read.empty());
@@ -214,8 +213,7 @@ plugin::Status Recovery::load_records() {
 void Recovery::set_width(int64_t revisions, uint64_t records) {
   const double per_record =
       static_cast<double>(revisions) / static_cast<double>(std::max<uint64_t>(records, 1));
-  const double most =
-      std::min(4.0 * static_cast<double>(width_), static_cast<double>(store_.state_.revision));
+  const double most = std::min(4.0 * static_cast<double>(width_), static_cast<double>(store_.state.revision));
   width_ =
       std::max<int64_t>(1, static_cast<int64_t>(std::min(per_record * static_cast<double>(most_) / 2, most)));
 }
@@ -223,10 +221,10 @@ void Recovery::set_width(int64_t revisions, uint64_t records) {
 // The newest records fill the cache if they can; those before get what these will leave.
 Recovery::Runs Recovery::next_runs() const {
   Runs runs;
-  const int64_t revision = store_.state_.revision;
-  const uint64_t budget = store_.cache_.budget();
+  const int64_t revision = store_.state.revision;
+  const uint64_t budget = store_.cache.budget();
   const double bytes_per_revision =
-      static_cast<double>(store_.writer_.disk_size()) / static_cast<double>(revision);
+      static_cast<double>(store_.engine.disk_size()) / static_cast<double>(revision);
   RecoveryRun::Begin begin = next_;
   while (!all_read_ && runs.size() < at_once_) {
     const int64_t to = revision - begin.main < width_ ? 0 : begin.main + width_;
@@ -262,12 +260,12 @@ plugin::Status Recovery::accept(Runs* runs) {
 
 // Everything that is there is right by now; this is about what is not.
 plugin::Status Recovery::check_contents() const {
-  if (!store_.state_.contents) return {};
-  const Contents& expected = *store_.state_.contents;
-  const Contents& found = store_.writer_.ledger().contents();
+  if (!store_.state.contents) return {};
+  const Contents& expected = *store_.state.contents;
+  const Contents& found = store_.writer.ledger().contents();
   std::string wrong = describe_difference(expected, found);
   if (wrong.empty()) return {};
-  const int64_t gap = gap_ == 0 && last_ < store_.state_.revision ? last_ + 1 : gap_;
+  const int64_t gap = gap_ == 0 && last_ < store_.state.revision ? last_ + 1 : gap_;
   if (gap != 0 && expected.records.count > found.records.count + 1)
     wrong += "; the first that is missing is of revision " + std::to_string(gap);
   return corrupt(wrong);
@@ -370,26 +368,21 @@ void RecoveryRun::sort() {
 
 void Recovery::load(RecoveryRun* run) {
   account(*run);
-  const RecordCache::Moved moved = store_.cache_.take_over(run->cache);
-  const size_t superseded = store_.superseded_.size(), buried = store_.buried_.size();
-  KeyIndex::Ascent ascent(&store_.index_);
-  for (const RecoveryRun::Item& item : run->items) {
-    KeyVersion v = run->versions[item.place];
-    v.ref = moved(v.ref);
-    load(ascent, item.view(), v);
-  }
-  auto sort_from = [](auto& queue, size_t first) {
-    std::stable_sort(queue.begin() + static_cast<ptrdiff_t>(first), queue.end(),
-                     [](const auto& a, const auto& b) { return a.due < b.due; });
-  };
-  sort_from(store_.superseded_, superseded);
-  sort_from(store_.buried_, buried);
+  const RecordCache::Moved moved = store_.cache.take_over(run->cache);
+  store_.compaction.load([&] {
+    KeyIndex::Ascent ascent(&store_.index);
+    for (const RecoveryRun::Item& item : run->items) {
+      KeyVersion v = run->versions[item.place];
+      v.ref = moved(v.ref);
+      load(ascent, item.view(), v);
+    }
+  });
 }
 
 // Behind the compacted revision each has a record at least.
 void Recovery::account(const RecoveryRun& run) {
-  Ledger& ledger = store_.writer_.ledger();
-  store_.logical_size_ += run.logical_size;
+  Ledger& ledger = store_.writer.ledger();
+  store_.compaction.added(run.logical_size);
   digest_ += run.digest;
   for (const KeyVersion& v : run.versions) {
     ledger.load(v.mod, v.tombstone);
@@ -401,27 +394,24 @@ void Recovery::account(const RecoveryRun& run) {
 // What is above the compacted revision joins the queues as if it had just been written.
 void Recovery::load(KeyIndex::Ascent& ascent, std::string_view key, const KeyVersion& v) {
   KeyEntry* entry = ascent.put(key, v);
-  if (v.mod.main <= store_.state_.compacted) {
+  if (v.mod.main <= store_.state.compacted) {
     if ((entry->has_older() || v.tombstone) && drop_compacted(ascent, entry)) return;
   } else if (entry->has_older()) {
     const bool deleted = entry->older->at(entry->older->end - 1)->tombstone != 0;
     // Only the first finds something to delete; compaction relies on it.
     if (deleted && v.tombstone)
       status_ = corrupt("the record of " + describe(v.mod) + " deletes a key that was already deleted");
-    if (!deleted) store_.superseded(entry, v.mod.main);
+    if (!deleted) store_.compaction.superseded(entry, v.mod.main);
   }
-  if (v.tombstone) store_.buried(entry, v.mod.main + 1);
+  if (v.tombstone) store_.compaction.buried(entry, v.mod.main + 1);
 }
 
 // What the compacted revision supersedes does not come back: it is removed from the engine. True: the entry
 // is gone.
 bool Recovery::drop_compacted(KeyIndex::Ascent& ascent, KeyEntry* entry) {
-  const int64_t compacted = store_.state_.compacted + (QUORATE_MUTANT(34) ? 1 : 0);
-  const bool gone = store_.index_.trim(entry, compacted, [this](const KeyVersion& v) {
-    auto& doomed = store_.doomed_;
-    doomed.insert(QUORATE_MUTANT(29) ? doomed.begin() : doomed.end(),
-                  {RecordKey(v.mod, v.tombstone), logical_record_size(v)});
-  });
+  const int64_t compacted = store_.state.compacted + (QUORATE_MUTANT(34) ? 1 : 0);
+  const bool gone = store_.index.trim(entry, compacted,
+                                      [this](const KeyVersion& v) { store_.compaction.found_compacted(v); });
   if (gone) ascent.start_over();
   return gone;
 }
@@ -453,13 +443,14 @@ plugin::Status Recovery::scan_meta(plugin::ReadView* view, Recovered* out) {
   options.keyspace = kMetaKeyspace;
   options.begin = {&kBegin, 1};
   options.end = {&kEnd, 1};
-  MetaSink sink(&store_.writer_.ledger(), out);
+  MetaSink sink(&store_.writer.ledger(), out);
   plugin::Status status = view->scan(options, &sink);
   return sink.status.ok() ? status : sink.status;
 }
 
-plugin::Status StoreImpl::recover(bool rebuild_index_records, Recovered* out, bool* bad_index_records) {
-  Recovery recovery(this);
+plugin::Status recover(StoreParts& store, bool rebuild_index_records, Recovered* out,
+                       bool* bad_index_records) {
+  Recovery recovery(&store);
   return recovery.run(rebuild_index_records, out, bad_index_records);
 }
 

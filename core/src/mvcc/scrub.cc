@@ -106,8 +106,8 @@ class Scrub::Part final : public plugin::ReadSink {
   plugin::Status open_view(plugin::Store* store) {
     State current;
     bool fresh = false;
-    plugin::Status s = EngineWriter::open_view(store, &view_);
-    if (s.ok()) s = EngineWriter::read_state(view_.get(), &current, &fresh);
+    plugin::Status s = mvcc::open_view(store, &view_);
+    if (s.ok()) s = read_state(view_.get(), &current, &fresh);
     if (!s.ok()) return s;
     if (steps == 0) state = current;
     partial_revision_ = current.has_partial_entry ? current.revision + 1 : 0;
@@ -232,10 +232,10 @@ void Scrub::release_view() {
 
 void Scrub::step() {
   if (part_ == nullptr) part_ = next_part();
-  writer_.with_engine([this, alive = std::weak_ptr<bool>(alive_)](EngineWriter::Handle lease) {
+  engine_.with_engine([this, alive = std::weak_ptr<bool>(alive_)](EngineSession::Handle lease) {
     if (alive.expired()) return;
     if (lease.get() == nullptr || part_ == nullptr) return rest(interval_ns_);
-    auto handle = std::make_shared<EngineWriter::Handle>(std::move(lease));
+    auto handle = std::make_shared<EngineSession::Handle>(std::move(lease));
     runtime_.executor->offload(
         Lane::kBulk,
         [handle, part = part_, &clock = writer_.stopwatch()] {
@@ -244,7 +244,7 @@ void Scrub::step() {
           part->step_ns = clock.monotonic_ns() - began_ns;
         },
         [this, handle, part = part_, alive] {
-          *handle = EngineWriter::Handle();
+          *handle = EngineSession::Handle();
           if (!alive.expired()) on_read(part);
         });
   });
@@ -272,10 +272,10 @@ void Scrub::on_read(const std::shared_ptr<Part>& part) {
   if (part->status.ok()) {
     const std::string wrong = part->damage.empty() ? compare(*part) : part->damage;
     if (!wrong.empty() && !part->is_meta()) return mend(part, wrong);
-    if (!wrong.empty()) writer_.report_damage(wrong);
+    if (!wrong.empty()) engine_.report_damage(wrong);
     if (!part->index_damage.empty()) writer_.abandon_index_records(part->index_damage);
   } else if (part->status.code() == plugin::Code::kCorruption) {
-    writer_.report_damage(std::string(part->status.text()));
+    engine_.report_damage(std::string(part->status.text()));
   } else {
     return rest(interval_ns_);  // it was reopened, or cannot be read now, which the writer notices, too
   }
@@ -314,9 +314,9 @@ void Scrub::mend(const std::shared_ptr<Part>& part, const std::string& wrong) {
           log_error(runtime_.log, text);
         }
         if (!lost.empty())
-          writer_.report_damage(lost);
+          engine_.report_damage(lost);
         else if (written == 0)
-          writer_.report_damage(wrong);
+          engine_.report_damage(wrong);
         advance(*part);
       });
 }

@@ -9,7 +9,7 @@
 // members of a cluster, whose state hashes are equal, hold equal contents, whatever their engines are, and
 // one that is alone finds out as well. Index records are compared with their records in the same step.
 //
-// [loop] What it finds is told by report_damage() of the writer.
+// [loop] What it finds is told by report_damage() of the engine.
 #pragma once
 
 #include <cstdint>
@@ -34,9 +34,10 @@ class Scrub {
   using Mender = std::function<void(int64_t from, int64_t to, Mended done)>;
 
   // With a scrub_interval_ns of 0 it does nothing. The writer and the size are borrowed.
-  Scrub(const Runtime& runtime, EngineWriter* writer, const StoreOptions& options,
+  Scrub(const Runtime& runtime, EngineSession* engine, EngineWriter* writer, const StoreOptions& options,
         const uint64_t* logical_size, Mender mender)
       : runtime_(runtime),
+        engine_(*engine),
         writer_(*writer),
         interval_ns_(options.scrub_interval_ns),
         pass_ns_(options.scrub_pass_ns),
@@ -68,6 +69,7 @@ class Scrub {
   void advance(const Part& part);
 
   const Runtime runtime_;
+  EngineSession& engine_;
   EngineWriter& writer_;
   const uint64_t interval_ns_, pass_ns_;
   const uint64_t* const logical_size_;

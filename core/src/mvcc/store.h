@@ -3,7 +3,7 @@
 // The engine holds records, revision (main, sub; big-endian, with a tombstone mark) → encoded mvccpb.KeyValue
 // and a checksum bound to the revision, and a keyspace of small meta records. Above it, in memory: a counted
 // B+tree over keys (KeyIndex), a cache of records with a byte budget (RecordCache) and the batches that the
-// engine has not synced yet (EngineWriter). A put is therefore an append; a Range reply is a header plus
+// engine has not synced yet (UnsyncedBatches). A put is therefore an append; a Range reply is a header plus
 // stored bytes.
 //
 // Everything here is [loop] unless said otherwise. Nothing blocks, except open() and close(): engine writes,
@@ -328,9 +328,10 @@ class Store {
   // Whether apply() answers events, as it does at first. Where nobody watches they would be a copy of every
   // change for nothing.
   virtual void collect_events(bool collect) = 0;
-  virtual Index applied() const = 0;
-  virtual int64_t revision() const = 0;
-  virtual int64_t compacted() const = 0;  // -1: never, as etcd reports it
+  virtual const State& state() const = 0;
+  Index applied() const { return state().applied; }
+  int64_t revision() const { return state().revision; }
+  int64_t compacted() const { return state().compacted; }  // -1: never, as etcd reports it
 
   // ---- Reads.
   // The current state, as an apply that changes nothing sees it. It is only read (get, scan, count, range),
@@ -351,7 +352,7 @@ class Store {
                     const std::function<bool(std::string_view key, const KeyVersion&)>& visit,
                     Walk* walk = nullptr) const = 0;
   // Every live key that is attached to a lease, in key order: what the lessor is rebuilt from after open().
-  virtual void for_each_leased(const std::function<void(std::string_view key, int64_t lease)>&) const = 0;
+  void for_each_leased(const std::function<void(std::string_view key, int64_t lease)>&) const;
   // The record of a version, if it is in memory.
   virtual bool hot(const KeyVersion&, Record* record) = 0;
   // The records of these versions, in order. An absent one (compacted meanwhile) comes as an empty Record.
@@ -397,8 +398,9 @@ class Store {
     bool has_live_keys = false;
   };
   // One after the other, and not at all if `wanted` says so when it is its turn: `done` is then let go of.
-  virtual void hash_kv(int64_t revision, UniqueFunction<void(const Hash&)> done,
-                       UniqueFunction<bool()> wanted = {}) = 0;
+  void hash_kv(int64_t revision, UniqueFunction<void(const Hash&)> done, UniqueFunction<bool()> wanted = {}) {
+    hash_kv_bumped(revision, 0, std::move(done), std::move(wanted));
+  }
   // Also gives the hash of an etcd that has the same keys, and the empty record that `etcdutl snapshot
   // restore
   // --bump-revision` leaves at the revision `bump`. With 0, bumped_hash is not set.
@@ -408,7 +410,7 @@ class Store {
   virtual void hash_all(UniqueFunction<void(const Hash&)> done, UniqueFunction<bool()> wanted = {}) = 0;
   // Chains the effects of every apply; equal on all members at an equal applied index, however far each
   // compacted.
-  virtual uint64_t state_hash() const = 0;
+  uint64_t state_hash() const { return state().state_hash; }
 
   // What the scrub has found in these revisions, if that is still so; see on_proof.
   virtual std::optional<Proof> proof(int64_t from, int64_t to) const = 0;

@@ -150,7 +150,7 @@ TEST_F(Changes, SurviveACompactionDuringTheRead) {
   rig_.executor.resume(Lane::kRead);
   rig_.settle();
   EXPECT_TRUE(found == all);
-  EXPECT_EQ(rig_.store->running_reads(), 0u);
+  EXPECT_EQ(rig_.store->parts().pins.count(), 0u);
 }
 
 TEST_F(Changes, ReportAMissingRecord) {

@@ -78,11 +78,11 @@ TEST_F(Growth, APageDoesNotCountTheRestOfItsListAgain) {
 TEST_F(Growth, ADeletedKeyTakesOneOlderVersion) {
   ASSERT_TRUE(rig_.open().ok());
   put(0, 1000);
-  const uint64_t before = rig_.store->index_bytes();
+  const uint64_t before = rig_.store->parts().index.bytes();
   apply([](mvcc::Apply& apply) { apply.remove(api::Interval::all(), nullptr); });
-  EXPECT_EQ(rig_.store->index_bytes() - before, 64 * 1000U);
+  EXPECT_EQ(rig_.store->parts().index.bytes() - before, 64 * 1000U);
   put(0, 1000);
-  EXPECT_EQ(rig_.store->verify_index(), "");
+  EXPECT_EQ(rig_.store->parts().index.verify(), "");
 }
 
 TEST_F(Growth, CompactionKeepsUpWithTheWrites) { EXPECT_TRUE(compaction_ends_beside(5)); }

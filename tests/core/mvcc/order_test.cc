@@ -84,7 +84,7 @@ TEST_F(ManyKeys, WhatNobodyWaitsForIsGivenUp) {
     while (rig_.executor.step()) ++steps;
     EXPECT_LE(steps, 2);
     EXPECT_FALSE(answered);
-    EXPECT_EQ(rig_.store->running_reads(), 0u);
+    EXPECT_EQ(rig_.store->parts().pins.count(), 0u);
   }
 }
 

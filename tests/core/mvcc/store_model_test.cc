@@ -79,7 +79,7 @@ class Scenario {
       do_something_else(what);
     }
     if (chance(3)) {
-      EXPECT_EQ(rig_.store->verify_index(), "");
+      EXPECT_EQ(rig_.store->parts().index.verify(), "");
     }
   }
 
@@ -413,7 +413,7 @@ class Scenario {
   void finish() {
     if (testing::Test::HasFailure()) return;
     EXPECT_TRUE(rig_.damage.empty()) << "a healthy engine is suspected: " << rig_.damage[0];
-    EXPECT_EQ(rig_.store->verify_index(), "");
+    EXPECT_EQ(rig_.store->parts().index.verify(), "");
     EXPECT_LE(rig_.store->cache_bytes(), profile_.cache_bytes);
     std::map<std::string, std::string> expected;
     uint64_t logical = 0;
@@ -503,7 +503,7 @@ TEST(StoreSeeds, AKeyThatARevisionDeletesTwiceIsCompactedOnce) {
     }
     rig.compact(rig.model.revision);
     rig.settle();
-    EXPECT_EQ(rig.store->verify_index(), "");
+    EXPECT_EQ(rig.store->parts().index.verify(), "");
     EXPECT_EQ(rig.disk->live[0].size(), 1u);
   }
 }

@@ -333,7 +333,7 @@ TEST_F(StoreTest, AStartNeedsLittleMemoryBesideWhatStays) {
   if (resident_mib("VmHWM:") > before + 1) GTEST_SKIP() << "this system does not forget the peak";
   ASSERT_TRUE(rig_.open().ok());
   EXPECT_EQ(rig_.store->keys(), static_cast<uint64_t>(kKeys));
-  const double stays = static_cast<double>(rig_.store->index_bytes()) / (1 << 20);
+  const double stays = static_cast<double>(rig_.store->parts().index.bytes()) / (1 << 20);
   const double peak = resident_mib("VmHWM:") - before;
   std::printf("%.0f MiB stay, at most there were %.0f\n", stays, peak);
   EXPECT_LT(peak, stays * 1.4);
@@ -350,7 +350,7 @@ TEST_P(StartInRuns, MergesThoseWhoseKeysBeginDifferently) {
     for (int i = 39; i >= 0; --i) rig_.put(prefix + std::to_string(i), prefix);
   for (int i = 0; i < 100; ++i) rig_.put(std::string("b/") + static_cast<char>('w' + i % 4), "again");
   reopen_cold();
-  EXPECT_EQ(rig_.store->verify_index(), "");
+  EXPECT_EQ(rig_.store->parts().index.verify(), "");
   ModelQuery all = everything();
   EXPECT_EQ(rig_.range(all), rig_.model.range(all));
   all.query.revision = 90;

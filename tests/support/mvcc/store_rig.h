@@ -133,7 +133,7 @@ class StoreRig {
     EXPECT_EQ(store->revision(), model.revision);
     EXPECT_EQ(store->compacted(), model.compacted);
     EXPECT_EQ(store->keys(), static_cast<uint64_t>(model.keys()));
-    EXPECT_EQ(store->verify_index(), "");
+    EXPECT_EQ(store->parts().index.verify(), "");
   }
 
   void put(const std::string& key, const std::string& value, int64_t lease = 0) {

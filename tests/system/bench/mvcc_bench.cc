@@ -145,7 +145,7 @@ void recover_a_million(benchmark::State& state) {
     f.store.reset();
     f.open();
   }
-  state.counters["index_bytes_per_key"] = static_cast<double>(f.store->index_bytes()) / kKeys;
+  state.counters["index_bytes_per_key"] = static_cast<double>(f.store->parts().index.bytes()) / kKeys;
 }
 BENCHMARK(recover_a_million)->Iterations(3)->Unit(benchmark::kMillisecond);
 

@@ -127,7 +127,7 @@ std::vector<ModelAnswer> read_everything(StoreRig* rig) {
     out.push_back(rig->range(q));
     EXPECT_NE(out.back().error, ReadError::kEngine);
   }
-  EXPECT_EQ(rig->store->verify_index(), "");
+  EXPECT_EQ(rig->store->parts().index.verify(), "");
   (void)rig->hash_kv(0);
   (void)rig->history({std::max<int64_t>(1, rig->store->compacted()), 0}, 1 << 20, true);
   return out;

@@ -33,7 +33,7 @@ constexpr Resource kResources[] = {
      [](ClusterRig::Member& m, const Load&) { return server_of(m).hub->unsynced(); }, 100, 0},
     {"running reads",
      [](ClusterRig::Member& m, const Load&) {
-       return static_cast<mvcc::StoreImpl&>(*server_of(m).store).running_reads();
+       return static_cast<mvcc::StoreImpl&>(*server_of(m).store).parts().pins.count();
      },
      1'000, 0},
     {"bytes that the engine has not synced",

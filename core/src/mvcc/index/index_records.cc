@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "base/mutant.h"
-#include "mvcc/engine_writer.h"
+#include "mvcc/engine_views.h"
 #include "telemetry/progress.h"
 
 namespace quorate::mvcc {
@@ -126,7 +126,7 @@ class Conversion final : private plugin::ReadSink {
     step_bytes_ = 0;
     resume_.clear();
     plugin::Ref<plugin::ReadView> view;
-    if (Status s = EngineWriter::open_view(store_, &view); !s.ok()) return s;
+    if (Status s = open_view(store_, &view); !s.ok()) return s;
     plugin::ScanOptions options;
     options.keyspace = keyspace_;
     options.begin = bytes_of(begin);

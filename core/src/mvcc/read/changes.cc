@@ -8,6 +8,7 @@
 #include "base/buggify.h"
 #include "base/mutant.h"
 #include "mvcc/read/read_op.h"
+#include "mvcc/store_impl.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -55,24 +56,24 @@ std::optional<Backlog> narrow_backlog(const KeyIndex& index, const ChangeQuery& 
 
 class ChangesOp final : public ReadOp {
  public:
-  ChangesOp(StoreImpl* store, const ChangeQuery& query, UniqueFunction<void(const Changes&)> done)
+  ChangesOp(ReadContext* store, const ChangeQuery& query, UniqueFunction<void(const Changes&)> done)
       : ReadOp(store),
         begin_(query.interval.begin()),
         end_(query.interval.is_unbounded() ? std::string_view("\0", 1) : query.interval.end()),
         query_(query),
-        compacted_(store->compacted()),
-        current_(store->revision()),
+        compacted_(store->state.compacted),
+        current_(store->state.revision),
         done_(std::move(done)),
         next_(query.from),
         walk_from_(begin_),
         heads_end_{current_ + 1, 0} {
     query_.interval = api::Interval::of(begin_, end_);
-    if (!QUORATE_MUTANT(124)) pin_ = store->pin_reads(std::max(query.from.main - 1, compacted_));
+    if (!QUORATE_MUTANT(124)) pin_ = store->pins.pin(std::max(query.from.main - 1, compacted_));
     max_cold_batch_ = kPreviousPerBatch;
   }
 
   void start() {
-    const std::optional<Backlog> backlog = narrow_backlog(store_.index_, query_);
+    const std::optional<Backlog> backlog = narrow_backlog(store_.index, query_);
     const auto revisions = static_cast<uint64_t>(current_ + 1 - next_.main);
     const bool is_dense =
         backlog && backlog->changes > kLookupsPerBatch && backlog->changes * kRecordsPerLookup > revisions;
@@ -98,7 +99,8 @@ class ChangesOp final : public ReadOp {
   void scan() {
     constexpr uint64_t kRecords = 512;
     const uint64_t left = (query_.max_bytes - bytes_) / (query_.with_previous ? 2 : 1) + 1;
-    const uint64_t bytes = std::min(left, std::max(kMinScanBytes, kRecords * store_.mean_record_size()));
+    const uint64_t bytes =
+        std::min(left, std::max(kMinScanBytes, kRecords * store_.compaction.mean_record_size()));
     store_.history(next_, buggify("mvcc: a scan of one record", 500'000) ? 1 : bytes, false,
                    [self = shared_from_this(), this](Store::History history) { on_scanned(history); });
   }
@@ -114,7 +116,7 @@ class ChangesOp final : public ReadOp {
       }
       if (is_full()) return finish_before(event.revision);
       saved += kRecordsPerLookup;
-      const KeyEntry* entry = query_.with_previous ? store_.index_.find(event.key) : nullptr;
+      const KeyEntry* entry = query_.with_previous ? store_.index.find(event.key) : nullptr;
       const auto size = static_cast<uint32_t>(event.record.size());
       select(entry, {.mod = event.revision, .record_size = size, .tombstone = event.is_delete},
              std::move(event.record));
@@ -128,7 +130,7 @@ class ChangesOp final : public ReadOp {
   void walk(uint64_t keys) {
     Walk slice{.left = std::min(keys, kKeysPerSlice)};
     keys -= slice.left;
-    store_.index_.scan(query_.interval.rest(walk_from_), [&](const KeyEntry& entry) {
+    store_.index.scan(query_.interval.rest(walk_from_), [&](const KeyEntry& entry) {
       if (!slice.step(entry.key())) return false;
       if (const auto head = head_of(entry, next_)) heads_.push_back(*head);
       if (heads_.size() > 2 * max_changes()) drop_latest_heads();
@@ -225,17 +227,18 @@ class ChangesOp final : public ReadOp {
 };
 
 void StoreImpl::changes(const ChangeQuery& query, UniqueFunction<void(const Changes&)> done) {
-  const bool is_compacted = query.from.main < state_.compacted || query.from.main <= 0;
-  if (is_compacted || query.from.main > state_.revision)
+  const bool is_compacted = query.from.main < parts_.state.compacted || query.from.main <= 0;
+  if (is_compacted || query.from.main > parts_.state.revision)
     return done({is_compacted ? ReadError::kCompacted : ReadError::kNone, {}, {}, query.from, revision()});
-  std::make_shared<ChangesOp>(this, query, std::move(done))->start();
+  std::make_shared<ChangesOp>(&parts_.reads, query, std::move(done))->start();
 }
 
 uint64_t StoreImpl::estimate_changes(const ChangeQuery& query) const {
-  if (query.from.main > state_.revision) return 0;
-  if (const std::optional<Backlog> backlog = narrow_backlog(index_, query)) return backlog->bytes;
-  const auto revisions = static_cast<uint64_t>(state_.revision + 1 - query.from.main);
-  const uint64_t each = kChangeOverhead + mean_record_size() * (query.with_previous ? 2 : 1);
+  if (query.from.main > parts_.state.revision) return 0;
+  if (const std::optional<Backlog> backlog = narrow_backlog(parts_.index, query)) return backlog->bytes;
+  const auto revisions = static_cast<uint64_t>(parts_.state.revision + 1 - query.from.main);
+  const uint64_t each =
+      kChangeOverhead + parts_.compaction.mean_record_size() * (query.with_previous ? 2 : 1);
   return std::max(kMinWideBacklog, revisions * each);
 }
 

@@ -63,7 +63,7 @@ struct ColdReader::Round {
   std::vector<RecordKey> keys;
   std::vector<Answer> answers;
   std::vector<Request> requests;
-  EngineWriter::Handle handle;
+  EngineSession::Handle handle;
   plugin::Status status;
   uint64_t bytes = 0;
   uint32_t tries = 0;
@@ -111,20 +111,20 @@ void ColdReader::start_rounds() {
 }
 
 void ColdReader::run(std::shared_ptr<Round> round) {
-  writer_->with_engine([this, round, alive = std::weak_ptr<bool>(alive_)](EngineWriter::Handle handle) {
+  engine_->with_engine([this, round, alive = std::weak_ptr<bool>(alive_)](EngineSession::Handle handle) {
     round->handle = std::move(handle);
     if (round->handle.get() == nullptr) {
-      round->status = writer_->not_open();
+      round->status = engine_->not_open();
       retry_or_finish(round);
       return;
     }
-    writer_->begin_read();
+    begin_read();
     executor_->offload(
-        Lane::kRead, [round, &clock = writer_->stopwatch()] { work(*round, clock); },
+        Lane::kRead, [round, &clock = *stopwatch_] { work(*round, clock); },
         [this, round, alive] {
           if (alive.expired()) return;
-          writer_->end_read();
-          round->handle = EngineWriter::Handle();
+          end_read();
+          round->handle = EngineSession::Handle();
           const bool has_more = round->status.ok() && round->keys_read < round->keys.size();
           if (has_more || (round->status.code() == plugin::Code::kViewExpired && ++round->tries < kMaxTries))
             run(round);
@@ -135,7 +135,7 @@ void ColdReader::run(std::shared_ptr<Round> round) {
 }
 
 void ColdReader::work(Round& round, Clock& clock) {
-  const uint64_t deadline_ns = clock.monotonic_ns() + EngineWriter::kReadSliceNs;
+  const uint64_t deadline_ns = clock.monotonic_ns() + ColdReader::kReadSliceNs;
   round.keys.reserve(round.wants.size());
   for (const Want& want : std::span(round.wants).subspan(round.keys.size()))
     round.keys.emplace_back(want.revision, want.tombstone);
@@ -143,7 +143,7 @@ void ColdReader::work(Round& round, Clock& clock) {
   plugin::Ref<plugin::ReadView> view;
   round.status = round.tries == 0 && buggify("mvcc: a view expires")
                      ? plugin::Status(plugin::Code::kViewExpired)
-                     : EngineWriter::open_view(round.handle.get(), &view);
+                     : open_view(round.handle.get(), &view);
   while (round.status.ok() && round.keys_read < round.keys.size()) {
     const size_t end = std::min(round.keys_read + kKeysPerCall, round.keys.size());
     read_keys(round, view.get(), end);

@@ -6,7 +6,7 @@
 #include <memory>
 #include <vector>
 
-#include "mvcc/engine_writer.h"
+#include "mvcc/engine_session.h"
 
 namespace quorate::mvcc {
 
@@ -37,12 +37,25 @@ class ColdReader {
   };
   using Done = UniqueFunction<void(std::vector<Answer>)>;
 
-  ColdReader(Executor* executor, EngineWriter* writer, uint64_t max_bytes)
-      : executor_(executor), writer_(writer), max_bytes_(max_bytes) {}
+  ColdReader(Executor* executor, EngineSession* engine, Clock* stopwatch, uint64_t max_bytes)
+      : executor_(executor), engine_(engine), stopwatch_(stopwatch), max_bytes_(max_bytes) {}
   // REQUIRES: each record was written to the engine, or stays pinned until `done`. One answer per want, in
   // order.
   void read(std::vector<Want> wants, Done done);
   void end_callbacks() { alive_.reset(); }  // what waits is dropped
+
+  // Around each read on Lane::kRead that a client or the apply waits for. It returns to the loop after
+  // kReadSliceNs, so that its progress shows and other reads get the thread.
+  static constexpr uint64_t kReadSliceNs = 20'000'000;
+  void begin_read() {
+    if (reads_++ == 0) read_progress_ns_ = executor_->clock().monotonic_ns();
+  }
+  void end_read() {
+    --reads_;
+    read_progress_ns_ = executor_->clock().monotonic_ns();
+  }
+  // As in Store.
+  uint64_t reading_since_ns() const { return reads_ != 0 ? read_progress_ns_ : UINT64_MAX; }
 
  private:
   struct Request {
@@ -59,7 +72,10 @@ class ColdReader {
   static void read_keys(Round& round, plugin::ReadView* view, size_t end);
 
   Executor* executor_;
-  EngineWriter* writer_;
+  EngineSession* engine_;
+  Clock* stopwatch_;
+  uint64_t reads_ = 0;
+  uint64_t read_progress_ns_ = 0;  // when the last one ended, or the first began
   const uint64_t max_bytes_;
   std::shared_ptr<Round> next_;
   std::deque<std::shared_ptr<Round>> waiting_;

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "mvcc/store_impl.h"
+#include "mvcc/read/read_context.h"
 
 namespace quorate::mvcc {
 
@@ -11,12 +11,12 @@ namespace quorate::mvcc {
 // pinned with the batches.
 class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_this<HistoryOp> {
  public:
-  HistoryOp(StoreImpl* store, Revision from, int64_t to, uint64_t max_bytes, bool with_previous,
+  HistoryOp(ReadContext* store, Revision from, int64_t to, uint64_t max_bytes, bool with_previous,
             UniqueFunction<void(Store::History)> done)
       : store_(*store),
         next_(from),
         resume_(from),
-        compacted_(store->state_.compacted),
+        compacted_(store->state.compacted),
         expected_(std::max(from, Revision{kFirstRevision, 0})),
         to_(to),
         max_bytes_(max_bytes),
@@ -26,16 +26,16 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   }
 
   void start() {
-    Revision kept = store_.writer_.kept_from();
+    Revision kept = store_.unsynced.first_revision();
     if (QUORATE_MUTANT(167)) kept.sub = 0;
     if (resume_ < kept) {
       if (resume_.main < kept.main) to_ = std::min(to_, kept.main - 1);
       engine_end_ = kept;
-      pin_ = store_.pin_reads(next_.main);
+      pin_ = store_.pins.pin(next_.main);
       read_engine();
       return;
     }
-    store_.writer_.scan(resume_, [this](const WriteBatch::Kept& record) {
+    store_.unsynced.scan(resume_, [this](const WriteBatch::Kept& record) {
       return add(record.revision, record.tombstone, record.record());
     });
     finish(damage_);
@@ -115,7 +115,7 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
     for (int64_t main = next_.main; main < end; ++main) {
       uint64_t found = main == next_.main ? static_cast<uint64_t>(next_.sub) : 0;
       for (; at != events_.end() && at->revision.main == main; ++at) ++found;
-      const uint64_t expected = store_.writer_.ledger().records_of(main);
+      const uint64_t expected = store_.ledger.records_of(main);
       if (found < expected)
         return plugin::Status(plugin::Code::kCorruption, "the engine has " + std::to_string(found) + " of " +
                                                              std::to_string(expected) +
@@ -125,15 +125,15 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   }
 
   void read_engine() {
-    store_.writer_.with_engine([self = shared_from_this(), this](EngineWriter::Handle handle) {
+    store_.engine.with_engine([self = shared_from_this(), this](EngineSession::Handle handle) {
       handle_ = std::move(handle);
       if (handle_.get() == nullptr)
-        return finish(plugin::Status(plugin::Code::kIo, "the engine is not open: " + store_.writer_.why()));
-      store_.writer_.begin_read();
-      store_.runtime_.executor->offload(
-          Lane::kRead, [self, this] { status_ = scan_engine(); }, store_.guarded([self, this] {
-            store_.writer_.end_read();
-            handle_ = EngineWriter::Handle();
+        return finish(plugin::Status(plugin::Code::kIo, "the engine is not open: " + store_.engine.why()));
+      store_.cold().begin_read();
+      store_.runtime.executor->offload(
+          Lane::kRead, [self, this] { status_ = scan_engine(); }, store_.scope().guard([self, this] {
+            store_.cold().end_read();
+            handle_ = EngineSession::Handle();
             const bool has_more = std::exchange(is_paused_, false) && status_.ok();
             if (has_more || (status_.code() == plugin::Code::kViewExpired && ++tries_ < kMaxTries))
               return read_engine();
@@ -148,9 +148,9 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   // On a helper thread. After an expired view it goes on behind the last record.
   plugin::Status scan_engine() {
     // Longer than other slices, because each begins with a seek.
-    pause_at_ns_ = clock_.monotonic_ns() + 5 * EngineWriter::kReadSliceNs;
+    pause_at_ns_ = clock_.monotonic_ns() + 5 * ColdReader::kReadSliceNs;
     plugin::Ref<plugin::ReadView> view;
-    plugin::Status status = EngineWriter::open_view(handle_.get(), &view);
+    plugin::Status status = open_view(handle_.get(), &view);
     if (!status.ok()) return status;
     RecordKey begin(std::max(resume_, Revision{last_.main, last_.sub + 1}), false);
     RecordKey end(std::min(engine_end_, Revision{to_ + 1, 0}), false);
@@ -166,13 +166,13 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
     if (status.ok() && last_.main != to_ && to_ >= kFirstRevision && to_ > compacted_) status = missing();
     if (status.ok()) status = compare_sizes();
     Store::History out;
-    out.current = store_.state_.revision;
+    out.current = store_.state.revision;
     out.next = within_ ? Revision{last_.main, last_.sub + 1} : Revision{to_ + 1, 0};
     if (!status.ok()) {
       out.error = status.code() == plugin::Code::kCorruption ? ReadError::kCorrupt : ReadError::kEngine;
       out.text = status.text();
       out.next = next_;
-      if (out.error == ReadError::kCorrupt) store_.writer_.report_damage(out.text);
+      if (out.error == ReadError::kCorrupt) store_.engine.report_damage(out.text);
     } else {
       if (with_previous_)
         for (Event& event : events_) find_previous(event);
@@ -183,13 +183,13 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   }
 
   void find_previous(Event& event) const {
-    if (event.revision.main - 1 < store_.state_.compacted) return;
-    const KeyEntry* entry = store_.index_.find(event.key);
+    if (event.revision.main - 1 < store_.state.compacted) return;
+    const KeyEntry* entry = store_.index.find(event.key);
     if (entry != nullptr) event.previous = replaced_by(*entry, event.revision, event.is_delete);
   }
 
-  StoreImpl& store_;
-  Clock& clock_ = store_.writer_.stopwatch();
+  ReadContext& store_;
+  Clock& clock_ = *store_.options.stopwatch;
   uint64_t pause_at_ns_ = 0;
   bool is_paused_ = false;
   const Revision next_;
@@ -203,7 +203,7 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   bool with_previous_;
   UniqueFunction<void(Store::History)> done_;
   ReadPins::Pin pin_;
-  EngineWriter::Handle handle_;
+  EngineSession::Handle handle_;
   plugin::Status status_;
   plugin::Status damage_;
   uint32_t tries_ = 0;
@@ -212,18 +212,17 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   std::vector<Event> events_;
 };
 
-void StoreImpl::history(Revision from, uint64_t max_bytes, bool with_previous,
-                        UniqueFunction<void(History)> done) {
-  History out;
-  out.current = state_.revision;
+void ReadContext::history(Revision from, uint64_t max_bytes, bool with_previous,
+                          UniqueFunction<void(Store::History)> done) {
+  Store::History out;
+  out.current = state.revision;
   out.next = from;
-  if (from.main < state_.compacted || from.main <= 0) {
+  if (from.main < state.compacted || from.main <= 0) {
     out.error = ReadError::kCompacted;
     return done(std::move(out));
   }
-  if (from.main > state_.revision) return done(std::move(out));
-  std::make_shared<HistoryOp>(this, from, state_.revision, max_bytes, with_previous, std::move(done))
-      ->start();
+  if (from.main > state.revision) return done(std::move(out));
+  std::make_shared<HistoryOp>(this, from, state.revision, max_bytes, with_previous, std::move(done))->start();
 }
 
 }  // namespace quorate::mvcc

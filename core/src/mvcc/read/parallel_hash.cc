@@ -1,5 +1,7 @@
 #include "mvcc/read/parallel_hash.h"
 
+#include <deque>
+
 #include "base/buggify.h"
 #include "base/crc32c.h"
 #include "base/mutant.h"
@@ -100,14 +102,14 @@ class ParallelHashOp : public std::enable_shared_from_this<ParallelHashOp> {
   }
 
   // No write is under way on their own lane, so all views are of one moment.
-  void start(EngineWriter::Handle handle) {
+  void start(EngineSession::Handle handle) {
     if (handle.get() == nullptr) return hash_.done(std::nullopt);
     handle_ = std::move(handle);
     executor_->offload(
         Lane::kEngine, [self = shared_from_this()] { self->is_given_up_ = !self->open_views(); },
         [self = shared_from_this(), this] {
           if (alive_.expired()) return;
-          handle_ = EngineWriter::Handle();
+          handle_ = EngineSession::Handle();
           if (is_given_up_) return finish();
           running_ = segments_.size();
           for (HashSegment& segment : segments_) step(segment);
@@ -117,10 +119,9 @@ class ParallelHashOp : public std::enable_shared_from_this<ParallelHashOp> {
  private:
   bool open_views() {
     for (HashSegment& segment : segments_)
-      if (!EngineWriter::open_view(handle_.get(), &segment.view).ok()) return false;
+      if (!open_view(handle_.get(), &segment.view).ok()) return false;
     bool fresh = false;
-    return EngineWriter::read_state(segments_[0].view.get(), &state_, &fresh).ok() &&
-           state_.revision >= hash_.revision;
+    return read_state(segments_[0].view.get(), &state_, &fresh).ok() && state_.revision >= hash_.revision;
   }
 
   void step(HashSegment& segment) {
@@ -152,7 +153,7 @@ class ParallelHashOp : public std::enable_shared_from_this<ParallelHashOp> {
   Executor* const executor_;
   const std::weak_ptr<bool> alive_;
   ParallelHash hash_;
-  EngineWriter::Handle handle_;
+  EngineSession::Handle handle_;
   std::deque<HashSegment> segments_;
   State state_;  // of the views
   size_t running_ = 0;
@@ -162,10 +163,10 @@ class ParallelHashOp : public std::enable_shared_from_this<ParallelHashOp> {
 
 }  // namespace
 
-void hash_in_parallel(Executor* executor, EngineWriter* writer, std::weak_ptr<bool> alive,
-                      ParallelHash hash) {
-  auto op = std::make_shared<ParallelHashOp>(executor, std::move(alive), std::move(hash), writer->ledger());
-  writer->with_engine([op](EngineWriter::Handle handle) { op->start(std::move(handle)); });
+void hash_in_parallel(Executor* executor, EngineSession& engine, const Ledger& ledger,
+                      std::weak_ptr<bool> alive, ParallelHash hash) {
+  auto op = std::make_shared<ParallelHashOp>(executor, std::move(alive), std::move(hash), ledger);
+  engine.with_engine([op](EngineSession::Handle handle) { op->start(std::move(handle)); });
 }
 
 }  // namespace quorate::mvcc

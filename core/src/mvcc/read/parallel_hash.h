@@ -3,7 +3,8 @@
 
 #include <optional>
 
-#include "mvcc/engine_writer.h"
+#include "mvcc/engine_session.h"
+#include "mvcc/ledger.h"
 #include "mvcc/read/revision_set.h"
 
 namespace quorate::mvcc {
@@ -20,6 +21,7 @@ struct ParallelHash {
 };
 
 // [loop] Calls nothing back once `alive` has expired. REQUIRES: the engine has all of `hash.revision`.
-void hash_in_parallel(Executor* executor, EngineWriter* writer, std::weak_ptr<bool> alive, ParallelHash hash);
+void hash_in_parallel(Executor* executor, EngineSession& engine, const Ledger& ledger,
+                      std::weak_ptr<bool> alive, ParallelHash hash);
 
 }  // namespace quorate::mvcc

@@ -8,7 +8,7 @@
 
 namespace quorate::mvcc {
 
-PartBuilder::PartBuilder(StoreImpl* store, std::span<FoundKey> items, uint32_t field, Done done)
+PartBuilder::PartBuilder(ReadContext* store, std::span<FoundKey> items, uint32_t field, Done done)
     : store_(*store), items_(items), field_(field), done_(std::move(done)) {
   places_.reserve(items.size());
   uint64_t size = 0;
@@ -23,17 +23,17 @@ void PartBuilder::start() {
   constexpr uint64_t kWorthWorkerBytes = 128u << 10;
   uint64_t cached_bytes = 0;
   CacheRef last = 0;
-  const RecordCache::Pin keep_views(store_.cache_);
+  const RecordCache::Pin keep_views(store_.cache);
   for (uint32_t i = 0; i < items_.size(); ++i) {
     const uint8_t* const data = store_.find_in_memory(items_[i]);
     const CacheRef ref = items_[i].version.ref;
     if (data == nullptr) {
       missing_.push_back(i);
-    } else if (store_.options_.worker_threads == 0 || data != store_.cache_.find(ref)) {
+    } else if (store_.options.worker_threads == 0 || data != store_.cache.find(ref)) {
       write(i, {data, places_[i].size});
     } else {
       if (!RecordCache::in_same_slab(std::exchange(last, ref), ref) && !QUORATE_MUTANT(141))
-        slabs_.push_back(store_.cache_.share_slab(ref));
+        slabs_.push_back(store_.cache.share_slab(ref));
       places_[i].cached = data;
       cached_bytes += places_[i].size;
     }
@@ -42,9 +42,9 @@ void PartBuilder::start() {
     copy_cached();
     return read_missing();
   }
-  store_.runtime_.executor->offload(
+  store_.runtime.executor->offload(
       Lane::kEncode, [self = shared_from_this()] { self->copy_cached(); },
-      store_.guarded([self = shared_from_this()] { self->read_missing(); }));
+      store_.scope().guard([self = shared_from_this()] { self->read_missing(); }));
 }
 
 void PartBuilder::write(uint32_t place, plugin::ByteView record) {
@@ -65,8 +65,8 @@ void PartBuilder::read_missing() {
   std::vector<ColdReader::Want> wants;
   wants.reserve(missing_.size());
   for (const uint32_t i : missing_) wants.push_back({items_[i].version.mod, false, places_[i].size, this, i});
-  store_.cold_.read(std::move(wants),
-                    [self = shared_from_this()](const auto& answers) { self->finish(answers); });
+  store_.cold().read(std::move(wants),
+                     [self = shared_from_this()](const auto& answers) { self->finish(answers); });
 }
 
 void PartBuilder::finish(const std::vector<ColdReader::Answer>& answers) {

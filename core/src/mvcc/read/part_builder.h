@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "mvcc/store_impl.h"
+#include "mvcc/read/read_context.h"
 
 namespace quorate::mvcc {
 
@@ -16,7 +16,7 @@ class PartBuilder final : public ColdReader::Destination, public std::enable_sha
   using Done = UniqueFunction<void(const Fetched&)>;
 
   // `items` are borrowed until `done`, and must stay pinned. Each becomes the protobuf field `field`.
-  PartBuilder(StoreImpl* store, std::span<FoundKey> items, uint32_t field, Done done);
+  PartBuilder(ReadContext* store, std::span<FoundKey> items, uint32_t field, Done done);
   // `done` gets Fetched::encoded, perhaps before this returns. It is dropped with the store.
   void start();
 
@@ -32,7 +32,7 @@ class PartBuilder final : public ColdReader::Destination, public std::enable_sha
   void read_missing();
   void finish(const std::vector<ColdReader::Answer>& answers);
 
-  StoreImpl& store_;
+  ReadContext& store_;
   const std::span<FoundKey> items_;
   const uint32_t field_;
   Done done_;

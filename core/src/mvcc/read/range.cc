@@ -1,95 +1,14 @@
-// What reads have in common, and fetches.
+// Ranges and fetches.
 #include <algorithm>
 
-#include "base/buggify.h"
-#include "base/mutant.h"
-#include "mvcc/read/read_op.h"
+#include "mvcc/read/range_cursor.h"
+#include "mvcc/store_impl.h"
 
 namespace quorate::mvcc {
-void apply_filters(const RangeQuery& q, std::vector<FoundKey>* found) {
-  if (!RangePlan(q).filtered) return;
-  std::erase_if(*found, [&](const FoundKey& item) { return !passes_filters(q, item.version); });
-}
-
-void sort_by_index(const RangeQuery& q, std::vector<FoundKey>* found) {
-  const bool descend = q.order == SortOrder::kDescend;
-  if (q.target == SortTarget::kValue) return;
-  if (q.target == SortTarget::kKey) {
-    if (descend) std::reverse(found->begin(), found->end());
-    return;
-  }
-  std::stable_sort(found->begin(), found->end(), [&](const FoundKey& a, const FoundKey& b) {
-    const int64_t x = sort_key(q.target, a.version), y = sort_key(q.target, b.version);
-    return descend ? y < x : x < y;
-  });
-}
-
-bool cut_to_limit(const RangeQuery& q, size_t* size) {
-  if (q.limit <= 0 || *size <= static_cast<uint64_t>(q.limit)) return false;
-  *size = static_cast<size_t>(q.limit);
-  return true;
-}
-
-ReadError StoreImpl::check_revision(int64_t* revision) const {
-  if (*revision <= 0) *revision = state_.revision;
-  if (*revision > state_.revision) return ReadError::kFuture;
-  if (*revision < state_.compacted && !QUORATE_MUTANT(37)) return ReadError::kCompacted;
-  return ReadError::kNone;
-}
-
-const uint8_t* StoreImpl::find_in_memory(FoundKey& item) {
-  const KeyVersion& v = item.version;
-  const uint8_t* data = buggify("mvcc: a cold read", 300'000) ? nullptr : cache_.find(v.ref);
-  if (data != nullptr) {
-    ++writer_.metrics().cache_hits;
-    if (item.entry == nullptr || !cache_.aging(v.ref)) return data;
-    RecordCache::Pin while_copied(cache_);
-    remember(item, {data, v.record_size});
-    const uint8_t* moved = cache_.find(item.version.ref);
-    return moved != nullptr ? moved : data;
-  }
-  plugin::ByteView record;
-  const bool is_kept = writer_.find(v.mod, &record);
-  ++(is_kept ? writer_.metrics().cache_hits : writer_.metrics().cache_misses);
-  return is_kept ? record.data : nullptr;
-}
-
-void StoreImpl::remember(FoundKey& item, plugin::ByteView record) {
-  KeyEntry* entry = item.entry;
-  if (entry == nullptr || Revision{entry->main, entry->sub} != item.version.mod) return;
-  cache_.discard(entry->ref, record.size + kChecksumSize);
-  CacheRef ref = cache_.add(record);
-  if (ref != 0) item.version.ref = entry->ref = ref;
-}
-
-Fetched StoreImpl::failed_read(Revision revision, const plugin::Status& status) {
-  const bool absent = status.code() == plugin::Code::kNotFound;
-  if (!absent && status.code() != plugin::Code::kCorruption) return {ReadError::kEngine, status.text()};
-  const std::string what =
-      absent ? "the engine has no record of " + describe(revision) : std::string(status.text());
-  writer_.report_damage(what);
-  return {ReadError::kCorrupt, what};
-}
-
-bool StoreImpl::hot(const KeyVersion& version, Record* record) {
-  FoundKey item{nullptr, version};
-  const uint8_t* data = find_in_memory(item);
-  if (data == nullptr) return false;
-  *record = {data, version.record_size};
-  if (!cache_.aging(version.ref)) return true;
-  item.entry = index_.find(key_of(*record));
-  RecordCache::Pin while_copied(cache_);
-  remember(item, *record);
-  if (const uint8_t* moved = cache_.find(item.version.ref)) record->data = moved;
-  return true;
-}
-
-// ---- Fetch
-// ----------------------------------------------------------------------------------------------------
 
 class FetchOp final : public ReadOp {
  public:
-  FetchOp(StoreImpl* store, const std::vector<KeyVersion>& versions,
+  FetchOp(ReadContext* store, const std::vector<KeyVersion>& versions,
           UniqueFunction<void(const Store::Fetched&)> done, int64_t live_at)
       : ReadOp(store), done_(std::move(done)) {
     absent_is_ok_ = true;
@@ -99,7 +18,7 @@ class FetchOp final : public ReadOp {
       items_.push_back({nullptr, v});
       oldest = std::min(oldest, v.mod.main);
     }
-    pin_ = store->pin_reads(std::max(oldest, live_at));
+    pin_ = store->pins.pin(std::max(oldest, live_at));
   }
   void start() { resolve(); }
 
@@ -115,9 +34,76 @@ class FetchOp final : public ReadOp {
   UniqueFunction<void(const Store::Fetched&)> done_;
 };
 
-void StoreImpl::fetch(std::vector<KeyVersion> versions, UniqueFunction<void(const Fetched&)> done,
-                      int64_t live_at) {
+void ReadContext::fetch(const std::vector<KeyVersion>& versions, UniqueFunction<void(const Fetched&)> done,
+                        int64_t live_at) {
   std::make_shared<FetchOp>(this, versions, std::move(done), live_at)->start();
+}
+
+bool StoreImpl::hot(const KeyVersion& version, Record* record) {
+  FoundKey item{nullptr, version};
+  const uint8_t* data = parts_.reads.find_in_memory(item);
+  if (data == nullptr) return false;
+  *record = {data, version.record_size};
+  if (!parts_.cache.aging(version.ref)) return true;
+  item.entry = parts_.index.find(key_of(*record));
+  RecordCache::Pin while_copied(parts_.cache);
+  parts_.reads.remember(item, *record);
+  if (const uint8_t* moved = parts_.cache.find(item.version.ref)) record->data = moved;
+  return true;
+}
+
+std::shared_ptr<RangeCursor> StoreImpl::cursor(const RangeQuery& query) {
+  return Cursor::make(parts_.reads, query);
+}
+
+void StoreImpl::range(const RangeQuery& query, RangeDone done, UniqueFunction<bool()> wanted) {
+  ++parts_.options.metrics->ranges;
+  // One key whose record is in memory: by far the most frequent read takes no detour.
+  if (query.interval.is_point() && !query.keys_only && query.before.main == 0 && !RangePlan(query).filtered) {
+    RangeResult result;
+    int64_t revision = query.revision;
+    result.error = parts_.reads.check_revision(&revision);
+    result.current_revision = parts_.state.revision;
+    result.read_revision = revision;
+    if (result.error != ReadError::kNone) return done(result);
+    FoundKey item{parts_.index.find(query.interval.begin()), {}};
+    if (item.entry == nullptr || !item.entry->at(revision, &item.version)) return done(result);
+    result.count = 1;
+    if (query.count_only) return done(result);
+    RecordCache::Pin keep_view(parts_.cache);
+    const uint8_t* data = nullptr;
+    if (query.max_bytes == 0 || item.version.record_size < query.max_bytes)
+      data = parts_.reads.find_in_memory(item);
+    if (data != nullptr) {
+      Record record{data, item.version.record_size};
+      result.records = {&record, 1};
+      return done(result);
+    }
+  }
+  const std::shared_ptr<Cursor> cursor = Cursor::make(parts_.reads, query);
+  cursor->while_wanted(std::move(wanted));
+  // The cursor keeps itself alive while it works: what it calls must not.
+  cursor->measure([cursor = cursor.get(), most = query.max_bytes,
+                   done = std::move(done)](const RangeTotals& totals) mutable {
+    RangeResult result;
+    static_cast<RangeTotals&>(result) = totals;
+    if (totals.records == 0) return done(result);
+    // What takes several turns of the loop is not in memory as a whole meanwhile: thousands may be asked for.
+    if (most != 0 && (totals.bytes > most || totals.records > static_cast<int64_t>(Cursor::kAhead))) {
+      result.cursor = cursor->hand_over();
+      return done(result);
+    }
+    cursor->next(UINT64_MAX, [result = std::move(result), done = std::move(done)](const Fetched& f) mutable {
+      result.error = f.error;
+      result.text = f.text;
+      result.records = f.records;
+      if (f.error != ReadError::kNone) {
+        result.count = 0;
+        result.more = false;
+      }
+      done(result);
+    });
+  });
 }
 
 }  // namespace quorate::mvcc

@@ -22,7 +22,7 @@ uint8_t* ReadOp::allocate(size_t size) {
 }
 
 void ReadOp::resolve() {
-  RecordCache::Pin keep_views(store_.cache_);
+  RecordCache::Pin keep_views(store_.cache);
   records_.resize(items_.size());
   size_t end = std::min(items_.size(), at_ + kSlice);
   for (; at_ < end; ++at_) {
@@ -69,16 +69,16 @@ void ReadOp::fetch_missing() {
   wants.reserve(batch.size());
   for (size_t i : batch)
     wants.push_back({items_[i].version.mod, items_[i].version.tombstone, items_[i].version.record_size});
-  store_.cold_.read(std::move(wants),
-                    [self = shared_from_this(), this](std::vector<ColdReader::Answer> answers) {
-                      arrived(std::move(answers));
-                    });
+  store_.cold().read(std::move(wants),
+                     [self = shared_from_this(), this](std::vector<ColdReader::Answer> answers) {
+                       arrived(std::move(answers));
+                     });
 }
 
 void ReadOp::arrived(std::vector<ColdReader::Answer> answers) {
   uint64_t bytes = 0;
   for (const ColdReader::Answer& answer : answers) bytes += answer.record.size();
-  bool remember = bytes <= store_.cache_.budget() / kCacheShare;
+  bool remember = bytes <= store_.cache.budget() / kCacheShare;
   for (size_t i = 0; i < answers.size(); ++i) {
     FoundKey& item = items_[missing_[i]];
     const plugin::Status& status = answers[i].status;

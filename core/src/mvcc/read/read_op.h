@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "mvcc/store_impl.h"
+#include "mvcc/read/read_context.h"
 
 namespace quorate::mvcc {
 
@@ -17,7 +17,7 @@ class ReadOp : public std::enable_shared_from_this<ReadOp> {
   virtual ~ReadOp() = default;
 
  protected:
-  explicit ReadOp(StoreImpl* store) : store_(*store) {}
+  explicit ReadOp(ReadContext* store) : store_(*store) {}
 
   // Fills records_, one per item, then calls resolved(). A record that the engine does not have is an error
   // unless `absent_is_ok_`: then it stays empty.
@@ -35,7 +35,7 @@ class ReadOp : public std::enable_shared_from_this<ReadOp> {
 
   static constexpr size_t kSlice = 2048;  // records of one turn: about a millisecond
 
-  StoreImpl& store_;
+  ReadContext& store_;
   ReadPins::Pin pin_;
   std::vector<FoundKey> items_;
   std::vector<Record> records_;

@@ -50,7 +50,7 @@ void ValueOrder::read() {
     if (++group < groups_.size()) at = groups_[group].begin;
   }
   reading_ = versions.size();
-  store_.fetch(std::move(versions), [self = shared_from_this()](const Fetched& f) { self->arrived(f); });
+  store_.fetch(versions, [self = shared_from_this()](const Fetched& f) { self->arrived(f); });
 }
 
 void ValueOrder::arrived(const Fetched& fetched) {
@@ -71,8 +71,9 @@ void ValueOrder::arrived(const Fetched& fetched) {
     sort();
     return round();
   }
-  store_.runtime_.executor->offload(
-      Lane::kBulk, [self = shared_from_this()] { self->sort(); }, store_.guarded([self = shared_from_this()] {
+  store_.runtime.executor->offload(
+      Lane::kBulk, [self = shared_from_this()] { self->sort(); },
+      store_.scope().guard([self = shared_from_this()] {
         if (self->wanted_()) self->round();
       }));
 }

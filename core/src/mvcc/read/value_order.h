@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "mvcc/store_impl.h"
+#include "mvcc/read/read_context.h"
 
 namespace quorate::mvcc {
 
@@ -20,7 +20,8 @@ class ValueOrder : public std::enable_shared_from_this<ValueOrder> {
 
   // Of the keys as a read at `position` sees them, which the caller keeps from being compacted. Only the
   // first `limit` need be in order; 0: all. Once `wanted` says no, `done` is let go of.
-  ValueOrder(StoreImpl* store, Revision position, bool descend, uint64_t limit, UniqueFunction<bool()> wanted)
+  ValueOrder(ReadContext* store, Revision position, bool descend, uint64_t limit,
+             UniqueFunction<bool()> wanted)
       : store_(*store),
         position_(position),
         descend_(descend),
@@ -55,7 +56,7 @@ class ValueOrder : public std::enable_shared_from_this<ValueOrder> {
   void sort_group(const Group& group, std::vector<Group>* next);
   void finish(ReadError error, const std::string& text);
 
-  StoreImpl& store_;
+  ReadContext& store_;
   const Revision position_;
   const bool descend_;
   const uint64_t limit_;

@@ -2,7 +2,7 @@
 
 #include "base/buggify.h"
 #include "base/mutant.h"
-#include "mvcc/store_impl.h"
+#include "mvcc/read/read_context.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -77,19 +77,18 @@ void PrefixCounters::on_compacted(std::string_view key, const KeyVersion& versio
   if (UsageSums* const sums = sums_with(key)) sums->history_bytes -= logical_record_size(version);
 }
 
-const PrefixCounters& StoreImpl::count_prefixes(const std::shared_ptr<const PrefixSet>& prefixes) {
-  if (prefix_counters_.prefixes() == prefixes.get()) return prefix_counters_;
-  prefix_counters_.set_prefixes(prefixes);
-  if (!is_counting_prefixes_) count_prefixes_slice();
-  return prefix_counters_;
+void PrefixCounters::count(ReadContext& store, const std::shared_ptr<const PrefixSet>& prefixes) {
+  if (prefixes_ == prefixes) return;
+  set_prefixes(prefixes);
+  if (!is_counting_) count_in_slices(store);
 }
 
-void StoreImpl::count_prefixes_slice() {
-  is_counting_prefixes_ = prefix_counters_.count_slice(index_);
-  if (!is_counting_prefixes_) return;
-  const auto next = [this] { count_prefixes_slice(); };
-  if (!buggify("mvcc: a quota is counted slowly", 900'000)) return post_slice(next);
-  runtime_.executor->at(runtime_.executor->clock().monotonic_ns() + 20'000'000, guarded(next));
+void PrefixCounters::count_in_slices(ReadContext& store) {
+  is_counting_ = count_slice(store.index);
+  if (!is_counting_) return;
+  const auto next = [this, &store] { count_in_slices(store); };
+  if (!buggify("mvcc: a quota is counted slowly", 900'000)) return store.post_slice(next);
+  store.scope().after(20'000'000, next);
 }
 
 }  // namespace quorate::mvcc

@@ -14,6 +14,7 @@
 namespace quorate::mvcc {
 
 class KeyIndex;
+class ReadContext;
 
 class PrefixCounters {
  public:
@@ -28,18 +29,21 @@ class PrefixCounters {
 
   // ---- For the store
   // A prefix that stays keeps its counter.
-  void set_prefixes(std::shared_ptr<const PrefixSet> prefixes);
-  // False: all is counted.
-  bool count_slice(const KeyIndex& index);
+  void count(ReadContext& store, const std::shared_ptr<const PrefixSet>& prefixes);
   // `replaced`: the key's live version until now, or null. REQUIRES of both: prefixes() is not null.
   void on_added(std::string_view key, const KeyVersion& version, const KeyVersion* replaced);
   void on_compacted(std::string_view key, const KeyVersion& version);
 
  private:
+  void set_prefixes(std::shared_ptr<const PrefixSet> prefixes);
+  // False: all is counted.
+  bool count_slice(const KeyIndex& index);
+  void count_in_slices(ReadContext& store);
   UsageSums* sums_with(std::string_view key);
 
   std::shared_ptr<const PrefixSet> prefixes_;
   std::vector<Counter> counters_;
+  bool is_counting_ = false;
 };
 
 }  // namespace quorate::mvcc

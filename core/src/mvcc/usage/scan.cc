@@ -9,7 +9,7 @@ namespace quorate::mvcc {
 
 class UsageScan final : public std::enable_shared_from_this<UsageScan> {
  public:
-  UsageScan(StoreImpl* store, UsageQuery query, UniqueFunction<void(const Usage&)> done,
+  UsageScan(ReadContext* store, UsageQuery query, UniqueFunction<void(const Usage&)> done,
             UniqueFunction<bool()> wanted)
       : store_(*store),
         query_(std::move(query)),
@@ -19,8 +19,8 @@ class UsageScan final : public std::enable_shared_from_this<UsageScan> {
         wanted_(std::move(wanted)) {}
 
   void start() {
-    store_.usage_turns_->take(store_.guarded([self = shared_from_this()] {
-      self->revision_ = self->store_.revision();
+    store_.usage_permit().take(store_.scope().guard([self = shared_from_this()] {
+      self->revision_ = self->store_.state.revision;
       self->slice();
     }));
   }
@@ -30,10 +30,10 @@ class UsageScan final : public std::enable_shared_from_this<UsageScan> {
   static constexpr int64_t kSliceCost = 32'000, kKeyCost = 16;
 
   void slice() {
-    if (!wanted_()) return store_.usage_turns_->give_back();
+    if (!wanted_()) return store_.usage_permit().give_back();
     budget_ = kSliceCost;
     std::optional<std::string> rest;
-    store_.index_.scan(api::Interval::of(next_key_, end_), [&](const KeyEntry& entry) {
+    store_.index.scan(api::Interval::of(next_key_, end_), [&](const KeyEntry& entry) {
       if (!add(entry)) rest = entry.key();
       return !rest;
     });
@@ -41,7 +41,7 @@ class UsageScan final : public std::enable_shared_from_this<UsageScan> {
       next_key_ = std::move(*rest);
       return store_.post_slice([self = shared_from_this()] { self->slice(); });
     }
-    store_.usage_turns_->give_back();
+    store_.usage_permit().give_back();
     Usage usage = std::move(tree_).finish();
     usage.revision = revision_;
     done_(usage);
@@ -85,7 +85,7 @@ class UsageScan final : public std::enable_shared_from_this<UsageScan> {
     counted_.reset();
   }
 
-  StoreImpl& store_;
+  ReadContext& store_;
   const UsageQuery query_;
   const std::string end_;
   std::string next_key_;
@@ -100,7 +100,7 @@ class UsageScan final : public std::enable_shared_from_this<UsageScan> {
 
 void StoreImpl::usage(const UsageQuery& query, UniqueFunction<void(const Usage&)> done,
                       UniqueFunction<bool()> wanted) {
-  std::make_shared<UsageScan>(this, query, std::move(done), std::move(wanted))->start();
+  std::make_shared<UsageScan>(&parts_.reads, query, std::move(done), std::move(wanted))->start();
 }
 
 }  // namespace quorate::mvcc

@@ -15,7 +15,8 @@
 #include "api/methods.h"
 #include "quorate/dialer.h"
 #include "quorate/options.h"
-#include "server/standby/scope.h"
+#include "runtime/scope.h"
+#include "server/standby/backoff.h"
 #include "wire/codec.h"
 
 namespace quorate::server::standby {

@@ -3,20 +3,12 @@
 // [loop]
 #pragma once
 
-#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "quorate/runtime.h"
 
-namespace quorate::server::standby {
-
-inline constexpr uint64_t kMillisecond = 1'000'000, kSecond = 1'000'000'000;
-
-// `first_ns` after one failure, and twice as much after each further one.
-inline uint64_t backoff_ns(uint64_t first_ns, int failures, uint64_t max_ns) {
-  return std::min(first_ns << std::clamp(failures - 1, 0, 16), max_ns);
-}
+namespace quorate {
 
 class Scope {
  public:
@@ -36,10 +28,14 @@ class Scope {
     executor_->at(executor_->clock().monotonic_ns() + delay_ns, guard(std::move(task)));
   }
   void reset() { alive_ = std::make_shared<bool>(); }
+  // Like reset(), but functions that are guarded later are not called either.
+  void close() { alive_.reset(); }
+  // Expires when guard() would stop calling.
+  std::weak_ptr<bool> alive() const { return alive_; }
 
  private:
   Executor* const executor_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>();
 };
 
-}  // namespace quorate::server::standby
+}  // namespace quorate

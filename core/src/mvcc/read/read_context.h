@@ -1,0 +1,85 @@
+// What a read may use. It changes nothing through this but the cache.
+//
+// [loop] Private to mvcc.
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "mvcc/compaction.h"
+#include "mvcc/read/cold_reader.h"
+#include "mvcc/read/range_plan.h"
+#include "mvcc/read/recent_counts.h"
+#include "mvcc/read/recent_ranges.h"
+#include "mvcc/slices.h"
+#include "runtime/turns.h"
+
+namespace quorate::mvcc {
+
+struct ReadSources {
+  const Runtime runtime;
+  const StoreOptions& options;
+  const State& state;
+  KeyIndex& index;  // its entries point into the cache
+  RecordCache& cache;
+  ReadPins& pins;
+  const UnsyncedBatches& unsynced;
+  const Ledger& ledger;
+  const HistoryCompaction& compaction;
+  EngineSession& engine;
+};
+
+class ReadContext : public ReadSources {
+ public:
+  explicit ReadContext(const ReadSources& sources) : ReadSources(sources) {}
+  // Drops the reads that wait.
+  void end_callbacks();
+
+  // Replaces a revision of 0 or less by the current one.
+  ReadError check_revision(int64_t* revision) const;
+  // The live version of a key, and the live keys, at a revision that need not be published yet.
+  std::optional<KeyVersion> get_at(int64_t revision, std::string_view key) const;
+  void scan_at(int64_t revision, const api::Interval& interval,
+               const std::function<bool(std::string_view key, const KeyVersion&)>& visit, Walk* walk) const;
+
+  // Null, or where the record is in memory. One that is about to leave the cache is added again.
+  const uint8_t* find_in_memory(FoundKey& item);
+  // Adds the record to the cache, if it is its key's newest.
+  void remember(FoundKey& item, plugin::ByteView record);
+  // Also reports damage.
+  Fetched failed_read(Revision revision, const plugin::Status& status);
+
+  // As in Store. Other reads build on these.
+  void fetch(const std::vector<KeyVersion>& versions, UniqueFunction<void(const Fetched&)> done,
+             int64_t live_at = 0);
+  void history(Revision from, uint64_t max_bytes, bool with_previous,
+               UniqueFunction<void(Store::History)> done);
+
+  // Runs a slice of long work in a later loop iteration, unless the store is gone by then.
+  template <typename F>
+  void post_slice(F task) {
+    slices_->add(scope_.guard(std::move(task)));
+  }
+  const Scope& scope() const { return scope_; }
+  ColdReader& cold() { return cold_; }
+  uint64_t reading_since_ns() const { return cold_.reading_since_ns(); }
+  RecentRanges& recent_ranges() { return recent_ranges_; }
+  RecentCounts& recent_counts() { return recent_counts_; }
+  // Semaphores for the reads that take much memory.
+  const std::shared_ptr<Turns>& sort_permits() { return sort_permits_; }
+  Turns& hash_permit() { return hash_permit_; }
+  Turns& usage_permit() { return usage_permit_; }
+
+ private:
+  static constexpr uint32_t kMaxSorts = 4;  // at a time, of about a MiB each
+
+  Scope scope_{runtime.executor};
+  RecentRanges recent_ranges_;
+  RecentCounts recent_counts_;
+  ColdReader cold_{runtime.executor, &engine, options.stopwatch, options.cold_read_bytes};
+  const std::shared_ptr<Slices> slices_ = std::make_shared<Slices>(runtime.executor);
+  const std::shared_ptr<Turns> sort_permits_ = std::make_shared<Turns>(runtime.executor, kMaxSorts);
+  Turns hash_permit_{runtime.executor}, usage_permit_{runtime.executor};
+};
+
+}  // namespace quorate::mvcc
