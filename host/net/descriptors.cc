@@ -26,8 +26,12 @@ uint64_t engine_files_for(uint64_t limit, uint64_t memory_bytes) {
   constexpr uint64_t kMost = 16384;              // about 160 GB of tables
   constexpr uint64_t kMemoryPerFile = 1u << 20;  // its index takes about a twentieth of that
   const uint64_t spare = limit - std::min(limit, kForClients);
-  return std::clamp(std::min(kDefaultEngineFiles + spare / 16, memory_bytes / kMemoryPerFile),
-                    kDefaultEngineFiles, kMost);
+  // Each table is reserved twice, so 3 % cost the clients 6 %. A very low limit leaves them all.
+  constexpr uint64_t kLowLimit = 2048;
+  const uint64_t share = (limit - std::min(limit, kLowLimit)) / 100 * 3;
+  return std::clamp(
+      std::min(kDefaultEngineFiles + std::max(share, spare / 16), memory_bytes / kMemoryPerFile),
+      kDefaultEngineFiles, kMost);
 }
 
 DescriptorPlan plan_descriptors(uint64_t limit, uint64_t engine_files, uint64_t io_threads) {

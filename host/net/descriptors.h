@@ -9,8 +9,8 @@ namespace quorate::host {
 // Tables that an engine keeps open, unless its `open_files` option says otherwise.
 inline constexpr uint64_t kDefaultEngineFiles = 512;
 
-// More than that for a large store, where `limit` is above what clients use and `memory_bytes` hold the
-// tables' indexes.
+// More than that for a large store, as far as clients can spare them within `limit`, and `memory_bytes` hold
+// the tables' indexes.
 uint64_t engine_files_for(uint64_t limit, uint64_t memory_bytes);
 
 // The soft limit on open files; UINT64_MAX if there is none.

@@ -28,13 +28,15 @@ TEST(Descriptors, ClientsGetWhatWalAndEngineDoNotNeed) {
 
 TEST(Descriptors, TheEngineGetsMoreWhereClientsAndMemoryLeaveRoom) {
   constexpr uint64_t kGiB = 1U << 30;
-  for (const uint64_t limit : {3U, 1024U, 65536U}) EXPECT_EQ(engine_files_for(limit, 64 * kGiB), 512U);
+  for (const uint64_t limit : {3U, 1024U, 2048U}) EXPECT_EQ(engine_files_for(limit, 64 * kGiB), 512U);
   EXPECT_EQ(engine_files_for(524288, kGiB / 4), 512U);
   EXPECT_EQ(engine_files_for(524288, 4 * kGiB), 4096U);
   EXPECT_EQ(engine_files_for(UINT64_MAX, 64 * kGiB), 16384U);
-  for (const uint64_t limit : {65537U, 70'000U, 100'000U, 524288U}) {
-    EXPECT_GE(plan_descriptors(limit, engine_files_for(limit, 64 * kGiB)).max_clients,
-              plan_descriptors(65536, 512).max_clients);
+  EXPECT_GT(engine_files_for(20'000, 4 * kGiB), 1030U);
+  for (const uint64_t limit : {2148U, 4096U, 20'000U, 65536U, 100'000U}) {
+    const DescriptorPlan plan = plan_descriptors(limit, engine_files_for(limit, 64 * kGiB));
+    EXPECT_GE(plan.max_clients * 100, plan_descriptors(limit, 512).max_clients * 94) << limit;
+    EXPECT_LE(plan.wanted, limit);
   }
 }
 
