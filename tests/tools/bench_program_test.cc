@@ -655,10 +655,19 @@ TEST_F(Compare, GrowthRunsEveryStepOfAStoresLife) {
 TEST_F(Compare, ListsAllPodsBesideTheKubernetesMix) {
   Command compare = command("--engines=rocksdb --restart=false --scale=1 --warmup=0");
   compare.argv.emplace_back(
-      "--custom=pods=kubernetes --pods=1200 --nodes=10 --watchers=3 --list-interval=1ms --total=2000");
+      "--custom=pods=kubernetes --pods=1200 --nodes=10 --watchers=3 --list-interval=1ms --list-streams "
+      "--total=2000");
   const Ended ended = run(compare, kLimit);
   ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
   EXPECT_GE(figure("full_lists"), 2);
+  EXPECT_GT(figure("longest_streamed_list_s"), 0);
+}
+
+TEST_F(Compare, ListsByRangeStream) {
+  Command compare = command("--engines=rocksdb --restart=false --scale=1 --warmup=0");
+  compare.argv.emplace_back("--custom=stream=list --keys=3000 --limit=2500 --stream --total=4 --no-cache");
+  const Ended ended = run(compare, kLimit);
+  EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
 }
 
 TEST_F(Compare, PacesLargePodsAtAShareOfTheFirstServersRate) {

@@ -69,6 +69,9 @@ const std::vector<NamedWorkload>& named_workloads() {
        "list --keys=150000 --val-size=4096 --limit=500 --conns=4 --clients=4"},
       {"list-cached", "Pages of 500 values of 4 KiB, from 80 MB", list("")},
       {"list-uncached", "The same without Quorate's record cache", list(" --no-cache")},
+      {"list-stream", "A RangeStream of 150,000 values of 4 KiB, without Quorate's record cache",
+       "list --keys=150000 --val-size=4096 --limit=150000 --stream --conns=1 --clients=1 --total=5 "
+       "--no-cache"},
       {"list-json", "The same as list-cached, over JSON", list(" --protocol=json")},
       {"list-sparse", "Lists of 4,000 uncached values of 200 bytes, written between values of 16 kB",
        "list --keys=4000 --limit=4000 --val-size=200 --filler-size=16000 --conns=4 --clients=4 --no-cache"},
@@ -93,8 +96,8 @@ const std::vector<NamedWorkload>& named_workloads() {
       {kLargeCluster,
        "The same on a million pods and 130,000 nodes, at 13,000 operations a second for 15 minutes. Not in "
        "`all`",
-       "kubernetes --pods=1000000 --nodes=130000 --watchers=3 --list-interval=5m --rate=13000 --duration=15m "
-       "--compact-interval=5m --compact-index-delta=3000000 --conns=4 --clients=1000"},
+       "kubernetes --pods=1000000 --nodes=130000 --watchers=3 --list-interval=5m --list-streams --rate=13000 "
+       "--duration=15m --compact-interval=5m --compact-index-delta=3000000 --conns=4 --clients=1000"},
       ycsb('a', "50 % reads, 50 % updates"),
       ycsb('b', "95 % reads, 5 % updates"),
       ycsb('c', "reads"),

@@ -81,7 +81,8 @@ void Dataset::append_put(std::string& out, uint64_t number, uint64_t stamp) {
 }
 
 // Reads only the first bytes of each value, so that a large page costs little more than receiving it.
-RangeSummary Dataset::check_range(std::string_view response, uint64_t first, uint64_t expected) {
+RangeSummary Dataset::check_range(std::string_view response, uint64_t first, uint64_t expected,
+                                  bool is_chunk) {
   uint64_t number = first;
   const RangeSummary summary = read_range(response, [&](const KeyValue& entry) {
     if (number - first >= expected) return;
@@ -91,6 +92,7 @@ RangeSummary Dataset::check_range(std::string_view response, uint64_t first, uin
                                                                        std::min(sizeof stamp, value_size_)}))
       throw WrongAnswer("a range returned a wrong value");
   });
+  if (is_chunk && summary.count == 0 && summary.returned < expected) return summary;
   if (summary.returned < expected || summary.count < summary.returned)
     throw WrongAnswer("a range lacks keys");
   return summary;

@@ -202,6 +202,7 @@ class Kubernetes final : public Workload {
         pod_size_(arguments.number("pod-size")),
         watchers_of_kind_(arguments.number("watchers")),
         list_interval_(arguments.duration("list-interval")),
+        list_streams_(arguments.on("list-streams")),
         random_(arguments.number("seed")) {
     const uint64_t nodes = arguments.number("nodes");
     if (pods_ + nodes > 10'000'000) throw UsageError("--pods and --nodes must add up to at most 10000000");
@@ -257,7 +258,8 @@ class Kubernetes final : public Workload {
         watchers_.open(session, session.connect(), recorder, {Watchers::request(key, prefix_end(key), true)});
     }
     watchers_.wait_until_created(session);
-    if (list_interval_ != 0) all_pods_.emplace(session, recorder, prefix_ + "pods/", list_interval_);
+    if (list_interval_ != 0)
+      all_pods_.emplace(session, recorder, prefix_ + "pods/", list_interval_, list_streams_);
   }
 
   void next(Operation& operation) override {
@@ -391,6 +393,7 @@ class Kubernetes final : public Workload {
 
   const std::string prefix_;
   const uint64_t pods_, pod_size_, watchers_of_kind_, list_interval_;
+  const bool list_streams_;
   Random random_;
   std::vector<Template> templates_;
   const Template event_ = event_template();
@@ -409,14 +412,15 @@ Command kubernetes_command() {
           "Write pods and node leases, then update, read and watch them like an API server",
           0,
           0,
-          with_compaction(
-              with_pace({{"pods", Flag::kPositive, "10000", "Pods, 100 per namespace"},
-                         {"pod-size", Flag::kPositive, "4000",
-                          "Pods get more containers until they have about this many bytes"},
-                         {"nodes", Flag::kPositive, "1000", "Nodes, each with a lease object"},
-                         {"watchers", Flag::kCount, "1", "Watchers of pods, and of node leases"},
-                         {"list-interval", Flag::kDuration, "0", "List all pods this often, in pages of 500"},
-                         prefix_flag("registry")})),
+          with_compaction(with_pace(
+              {{"pods", Flag::kPositive, "10000", "Pods, 100 per namespace"},
+               {"pod-size", Flag::kPositive, "4000",
+                "Pods get more containers until they have about this many bytes"},
+               {"nodes", Flag::kPositive, "1000", "Nodes, each with a lease object"},
+               {"watchers", Flag::kCount, "1", "Watchers of pods, and of node leases"},
+               {"list-interval", Flag::kDuration, "0", "List all pods this often, in pages of 500"},
+               {"list-streams", Flag::kSwitch, "false", "Make every second of those lists a RangeStream"},
+               prefix_flag("registry")})),
           [](const Arguments& arguments) { return std::make_unique<Kubernetes>(arguments); }};
 }
 

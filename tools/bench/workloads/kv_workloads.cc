@@ -218,6 +218,7 @@ class Read final : public Workload {
         limit_(arguments.has("limit") ? std::min(arguments.number("limit"), data_.keys()) : 0),
         serializable_(is_serializable(arguments)),
         preload_(arguments.on("preload")),
+        stream_(arguments.has("stream") && arguments.on("stream")),
         filler_size_(arguments.has("filler-size") ? arguments.number("filler-size") : 0) {}
 
   std::vector<std::string> kinds() const override { return {limit_ == 0 ? "get" : "page"}; }
@@ -236,7 +237,8 @@ class Read final : public Workload {
   }
 
   void next(Operation& operation) override {
-    operation.set(Method::kRange, read_order(serializable_));
+    operation.set(stream_ ? Method::kRangeStream : Method::kRange,
+                  stream_ ? Operation::kAny : read_order(serializable_));
     operation.count = std::max<uint64_t>(limit_, 1);
     operation.key = random_.below(data_.keys() - operation.count + 1);
     const std::string_view end = limit_ == 0 ? std::string_view() : data_.end();
@@ -244,7 +246,13 @@ class Read final : public Workload {
   }
 
   void check(Operation& operation, std::string_view response) override {
-    const RangeSummary summary = data_.check_range(response, operation.key, operation.count);
+    if (stream_) response = bytes_of(response, 1);
+    const RangeSummary summary = data_.check_range(response, operation.key, operation.count, stream_);
+    if (stream_ && summary.count == 0) {  // only the last chunk has it
+      operation.key += summary.returned;
+      operation.count -= summary.returned;
+      return;
+    }
     // An earlier run may have left more keys.
     if (summary.returned != operation.count || (limit_ != 0 && summary.count < data_.keys() - operation.key))
       throw WrongAnswer("a range has the wrong count");
@@ -254,7 +262,7 @@ class Read final : public Workload {
   Dataset data_;
   Random random_;
   const uint64_t limit_;
-  const bool serializable_, preload_;
+  const bool serializable_, preload_, stream_;
   const uint64_t filler_size_;
 };
 
@@ -431,6 +439,7 @@ std::vector<Command> kv_commands() {
       {"list", "", "Write keys, then read pages that start at random ones", 0, 0,
        with_pace({keys, key_size, value_size_flag("4096"), prefix_flag("list"), consistency, preload,
                   Flag{"limit", Flag::kPositive, "500", "Keys per page"},
+                  Flag{"stream", Flag::kSwitch, "false", "Read each page by RangeStream"},
                   Flag{"filler-size", Flag::kSize, "0",
                        "After each key, write a value of this size that is not read"}}),
        make<Read>},
