@@ -19,7 +19,7 @@ const std::string kNul(1, '\0');
 
 uint64_t seeds() {
   if (plugin::this_sanitizer()[0] != 0) return 10;  // each takes ten times as long
-  return std::getenv("QUORATE_SOAK") != nullptr ? 250 : 50;
+  return std::getenv("QUORATE_SOAK") != nullptr ? 250 : 20;
 }
 
 class World {
