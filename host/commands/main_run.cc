@@ -127,6 +127,7 @@ class Run {
     LoopOptions loop;
     loop.log = host_log_;
     loop.read_threads = config_.read_threads;
+    loop.cpu_threads = std::max(config_.node.worker_threads, 2u);
     executor_ = std::make_unique<AsioExecutor>(loop);
     peer_limits_ = peer_limits(config_.peer_silence_ns, config_.node.election_ms * 1'000'000);
     dialer_ = std::make_unique<PeerDialer>(executor_.get(), peer_transport(), peer_limits_,

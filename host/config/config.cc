@@ -382,7 +382,7 @@ Status read_threads(Config* config) {
   const uint64_t workers = std::max(config->cpus < 4 ? 0 : config->cpus / 2, config->io_threads);
   config->node.worker_threads =
       static_cast<uint32_t>(std::min({workers, kMostWorkers, config->memory_bytes / kBytesPerWorker}));
-  config->read_threads = std::max(config->node.worker_threads, 2u);
+  config->read_threads = std::max(2 * config->node.worker_threads, 16u);  // they wait for a device
   // In a flood of handshakes or logins, half of the CPUs stay with the loop and the disk. A lower priority
   // would make logins time out on a busy machine.
   config->handshake_threads = std::clamp(config->cpus / 2, 2u, 8u);

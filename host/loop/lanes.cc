@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <signal.h>
 
+#include <algorithm>
 #include <condition_variable>
 #include <deque>
 #include <exception>
@@ -129,15 +130,17 @@ WorkerPool::~WorkerPool() { queue_->stop(); }
 
 void WorkerPool::submit(Task work, Task done) { queue_->submit(std::move(work), std::move(done)); }
 
-Lanes::Lanes(Executor* executor, uint32_t read_threads) {
-  constexpr const char* kNames[kLanes] = {"wal", "engine", "engine-sync", "read", "bulk", "encode", "scan"};
+Lanes::Lanes(Executor* executor, uint32_t read_threads, uint32_t cpu_threads) {
+  constexpr const char* kNames[kLanes] = {"wal",  "engine", "engine-sync", "read",
+                                          "bulk", "encode", "scan",        "quick-read"};
   for (uint32_t i = 0; i < kLanes; ++i) {
     queues_[i] = std::make_unique<WorkQueue>();
     queues_[i]->executor = executor;
     queues_[i]->name = kNames[i];
   }
-  for (const Lane lane : {Lane::kRead, Lane::kEncode, Lane::kScan})
-    queues_[static_cast<uint32_t>(lane)]->limit = read_threads == 0 ? 1 : read_threads;
+  for (const Lane lane : {Lane::kRead, Lane::kQuickRead, Lane::kEncode, Lane::kScan})
+    queues_[static_cast<uint32_t>(lane)]->limit =
+        std::max(lane == Lane::kRead ? read_threads : cpu_threads, 1u);
 }
 
 Lanes::~Lanes() { finish(); }

@@ -32,7 +32,7 @@ class WorkerPool {
 class Lanes {
  public:
   // `executor` gets the done tasks, by post(). Outlives this.
-  Lanes(Executor* executor, uint32_t read_threads);
+  Lanes(Executor* executor, uint32_t read_threads, uint32_t cpu_threads);
   ~Lanes();  // runs what is queued, then joins the threads
 
   // Runs what is queued, then joins the threads: afterwards nobody works beside the caller. May be called

@@ -123,7 +123,7 @@ struct AsioExecutor::Impl final : public Readiness {
         clock(plugin::make<LoopClock>(this)),
         uses_asio(options.uses_asio),
         watchdog(options.stall_ns, options.log),
-        lanes(std::make_unique<Lanes>(self, options.read_threads)) {
+        lanes(std::make_unique<Lanes>(self, options.read_threads, options.cpu_threads)) {
     QUORATE_ASSERT(wake_fd >= 0 && watch(wake_fd, this),
                    "no file descriptor is available for the event loop");
     if (uses_asio) wait_for_set();

@@ -48,7 +48,8 @@ class TurnEnd {
 };
 
 struct LoopOptions {
-  uint32_t read_threads = 2;  // each of Lane::kRead, kEncode and kScan; other lanes have one
+  uint32_t read_threads = 2;  // of Lane::kRead
+  uint32_t cpu_threads = 2;   // each of Lane::kQuickRead, kEncode and kScan; other lanes have one
   // A turn longer than this is reported to the log by the watchdog, and is_stalled() answers true. 0: no
   // watchdog.
   uint64_t stall_ns = 1'000'000'000;

@@ -234,6 +234,7 @@ class LyingView final : public plugin::Counted<plugin::ReadView> {
     LyingSink(plugin::ReadSink* s, EngineLies* l, bool n) : sink(s), lies(l), names_absent(n) {}
     uint32_t entry(uint64_t position, uint32_t found, ByteView key, ByteView value) noexcept override {
       if (lies->on_read) lies->on_read();
+      if (lies->on_lookup && names_absent) lies->on_lookup();
       if (found != 0 && lies->dice.chance(lies->hidden_reads)) {
         ++lies->told;
         hidden = true;
@@ -259,8 +260,8 @@ class LyingView final : public plugin::Counted<plugin::ReadView> {
 Status LogStore::new_read_view(plugin::ReadView** out) noexcept {
   Ref<plugin::ReadView> view;
   if (Status s = live_->new_read_view(view.out()); !s.ok()) return s;
-  const bool lying =
-      lies_ != nullptr && (lies_->damaged_reads != 0 || lies_->hidden_reads != 0 || lies_->on_read);
+  const bool lying = lies_ != nullptr && (lies_->damaged_reads != 0 || lies_->hidden_reads != 0 ||
+                                          lies_->on_read || lies_->on_lookup);
   *out = lying ? plugin::make<LyingView>(std::move(view), lies_).detach() : view.detach();
   return {};
 }

@@ -23,7 +23,8 @@ struct EngineLies {
   uint64_t told = 0;           // lies so far
   uint64_t lost = 0;           // of them, changes that were never made
   Dice dice{1};
-  std::function<void()> on_read;  // for each record; may be empty
+  std::function<void()> on_read;    // for each record; may be empty
+  std::function<void()> on_lookup;  // the same, but only in a multi-get
 };
 
 // `memory`: the engine of the storage-memory plugin. `lies` may be null and outlives the engine. [serial]

@@ -19,6 +19,7 @@ void ManualExecutor::cancel(TimerId id) {
 }
 
 void ManualExecutor::offload(Lane lane, Task work, Task done) {
+  if (lane == Lane::kQuickRead) lane = Lane::kRead;  // so that a test holds and counts all reads at once
   lanes_[lane].push_back({std::move(work), std::move(done)});
 }
 

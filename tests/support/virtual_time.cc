@@ -1,6 +1,7 @@
 #include "support/virtual_time.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/assert.h"
@@ -128,9 +129,20 @@ void Machine::forget_timer(TimerId id) {
   for (; !timer_due_.empty() && timer_due_.front() == kGone; ++first_timer_id_) timer_due_.pop_front();
 }
 
+// The one with the least work.
+size_t Machine::read_thread() {
+  const auto work = [this](size_t i) {
+    return std::pair(lanes_[i].queue.size() + lanes_[i].has_returning, lanes_[i].next_ns);
+  };
+  size_t best = static_cast<size_t>(Lane::kRead);
+  for (size_t i = kLanes; i < threads_ && !lanes_[best].idle(); ++i) best = work(i) < work(best) ? i : best;
+  if (lanes_[best].idle() || threads_ == lanes_.size()) return best;
+  return threads_++;
+}
+
 void Machine::offload(Lane lane, Task work, Task done) {
   changed_ = true;
-  LaneState& state = lanes_[static_cast<size_t>(lane)];
+  LaneState& state = lanes_[lane == Lane::kRead ? read_thread() : static_cast<size_t>(lane)];
   if (state.idle()) {
     state.next_ns = std::max(state.next_ns, time_->now_ + spent_ + dice_.heavy(lane_delay_ns / 4, 8));
   }
@@ -147,8 +159,8 @@ uint64_t Machine::next_turn() const {
 uint64_t Machine::find_next_event() const {
   if (paused_) return VirtualTime::kNever;
   uint64_t at = next_turn();
-  for (const LaneState& lane : lanes_) {
-    if (!lane.held && !lane.idle()) at = std::min(at, lane.next_ns);
+  for (size_t i = 0; i < threads_; ++i) {
+    if (!lanes_[i].idle() && !is_held(i)) at = std::min(at, lanes_[i].next_ns);
   }
   return at;
 }
@@ -158,8 +170,8 @@ void Machine::run_next() {
   spent_ = 0;
   size_t first = lanes_.size();
   uint64_t at = next_turn();
-  for (size_t i = 0; i < lanes_.size(); ++i) {
-    if (lanes_[i].held || lanes_[i].idle() || lanes_[i].next_ns >= at) continue;
+  for (size_t i = 0; i < threads_; ++i) {
+    if (lanes_[i].idle() || is_held(i) || lanes_[i].next_ns >= at) continue;
     at = lanes_[i].next_ns;
     first = i;
   }
@@ -167,6 +179,7 @@ void Machine::run_next() {
     turn();
   } else {
     run_lane(first);
+    while (threads_ > kLanes && lanes_[threads_ - 1].idle()) --threads_;
   }
   spent_ = 0;
 }
@@ -210,7 +223,7 @@ void Machine::run_lane(size_t lane) {
   // While it runs the lane is not idle, whatever it offloads.
   state.has_returning = true;
   next.work();
-  if (lane == static_cast<size_t>(Lane::kRead)) spend(read_ns);
+  if (kind_of(lane) == static_cast<size_t>(Lane::kRead)) spend(read_ns);
   next.work = nullptr;  // what it holds goes before `done` runs, as with a real thread
   state.returning = std::move(next.done);
   state.next_ns = time_->now_ + spent_;
@@ -218,7 +231,7 @@ void Machine::run_lane(size_t lane) {
 
 Machine::Load Machine::load() const {
   Load load{posted_.size() + deferred_.size(), timers_.size(), 0};
-  for (const LaneState& lane : lanes_) {
+  for (const LaneState& lane : std::span(lanes_).first(threads_)) {
     if (!lane.queue.empty()) load.offloaded += lane.queue.size();
   }
   return load;

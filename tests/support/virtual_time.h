@@ -151,6 +151,13 @@ class Machine final : public Executor {
   uint64_t next_turn() const;
   void run_next();
   void turn();
+  size_t read_thread();
+  // Reads share their faults, whichever thread runs them.
+  static size_t kind_of(size_t lane) {
+    return lane >= kLanes || lane == static_cast<size_t>(Lane::kQuickRead) ? static_cast<size_t>(Lane::kRead)
+                                                                           : lane;
+  }
+  bool is_held(size_t lane) const { return lanes_[kind_of(lane)].held; }
   void run_lane(size_t lane);
   uint64_t true_time_of(uint64_t local_ns) const;
   void forget_timer(TimerId id);
@@ -165,7 +172,9 @@ class Machine final : public Executor {
   std::map<std::pair<uint64_t, TimerId>, Task> timers_;  // by local time
   std::deque<uint64_t> timer_due_;  // of the timer first_timer_id_ + i; kGone: it is over
   TimerId first_timer_id_ = 1;
-  std::array<LaneState, kLanes> lanes_;
+  // After the lanes come the further threads of Lane::kRead, which start on demand.
+  std::array<LaneState, kLanes + 15> lanes_;
+  size_t threads_ = kLanes;  // the others are idle
   uint64_t next_event_ = 0;
   bool changed_ = true;      // since next_event_ was found
   uint64_t busy_until_ = 0;  // the loop, in true time

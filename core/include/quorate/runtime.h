@@ -19,17 +19,18 @@ using plugin::LogLevel;
 using plugin::Random;
 
 // Helper threads, by what they wait for. Tasks of one lane run in the order posted, one at a time; lanes run
-// beside each other. kRead, kEncode and kScan may run several at once.
+// beside each other. kRead, kQuickRead, kEncode and kScan may run several at once.
 enum class Lane : uint32_t {
   kWal = 0,
   kEngine = 1,
   kEngineSync = 2,
   kRead = 3,
   kBulk = 4,
-  kEncode = 5,  // builds responses, and never waits for a disk
-  kScan = 6,    // reads the whole store
+  kEncode = 5,     // builds responses, and never waits for a disk
+  kScan = 6,       // reads the whole store
+  kQuickRead = 7,  // reads that probably find the page cache, so its threads suit the CPUs
 };
-inline constexpr uint32_t kLanes = 7;
+inline constexpr uint32_t kLanes = 8;
 
 using TimerId = uint64_t;  // 0: none
 

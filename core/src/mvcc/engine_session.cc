@@ -200,21 +200,37 @@ void EngineSession::set_state(EngineState state, std::string why) {
 }
 
 struct EngineSession::Reopening {
-  plugin::Ref<plugin::Store> store;
   uint64_t space_needed = 0;
   bool is_first_open = false;
+  UniqueFunction<void(const plugin::Status&, const State&)> done;
+  uint64_t waited_ns = 0;
+  plugin::Ref<plugin::Store> store;
   plugin::Status status;
   State state;
 };
 
 void EngineSession::reopen(uint64_t space_needed,
                            UniqueFunction<void(const plugin::Status&, const State&)> done) {
-  QUORATE_ASSERT(is_poisoned_ && !is_reopening_ && handles_ == 0, "only a failed, unused engine is reopened");
+  QUORATE_ASSERT(is_poisoned_ && !is_reopening_, "only a failed engine is reopened");
   is_reopening_ = true;
-  auto job = std::make_shared<Reopening>(
-      Reopening{std::move(store_), space_needed, batch_at_full_start_.has_value()});
-  auto on_reopened = [this, job, done = std::move(done)]() mutable {
-    is_reopening_ = false;
+  await_readers(std::make_shared<Reopening>(
+      Reopening{space_needed, batch_at_full_start_.has_value(), std::move(done)}));
+}
+
+// Overlapping reads leave no gap by themselves, so new ones wait meanwhile. They must not wait for a hash or
+// a defragmentation.
+void EngineSession::await_readers(const std::shared_ptr<Reopening>& job) {
+  constexpr uint64_t kPollNs = 2'000'000, kMaxWaitNs = 200'000'000;
+  if (is_closed_) return;
+  if (handles_ != 0) {
+    job->waited_ns += kPollNs;
+    if (job->waited_ns <= kMaxWaitNs && !QUORATE_MUTANT(182))
+      return scope_.after(kPollNs, [this, job] { await_readers(job); });
+    job->status = {plugin::Code::kRetryable, "the engine is being read"};
+    return end_reopening(*job);
+  }
+  job->store = std::move(store_);
+  auto on_reopened = [this, job] {
     store_ = std::move(job->store);
     lacks_descriptors_ = job->status.code() == plugin::Code::kBusy;
     if (job->status.ok()) {
@@ -224,11 +240,16 @@ void EngineSession::reopen(uint64_t space_needed,
       // A member that has peers then fetches their state. A single one retries.
       report_damage("the engine cannot be reopened: " + std::string(job->status.text()));
     }
-    done(job->status, job->state);
-    for (auto& use : std::exchange(waiting_, {})) with_engine(std::move(use));
+    end_reopening(*job);
   };
   runtime_.executor->offload(
       Lane::kEngine, [this, job] { job->status = open_again(*job); }, scope_.guard(std::move(on_reopened)));
+}
+
+void EngineSession::end_reopening(Reopening& job) {
+  is_reopening_ = false;
+  job.done(job.status, job.state);
+  for (auto& use : std::exchange(waiting_, {})) with_engine(std::move(use));
 }
 
 plugin::Status EngineSession::open_again(Reopening& job) {

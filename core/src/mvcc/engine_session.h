@@ -82,9 +82,9 @@ class EngineSession {
   void poison() { is_poisoned_ = true; }
   bool is_poisoned() const { return is_poisoned_; }
   bool is_reopening() const { return is_reopening_; }
-  bool has_handles() const { return handles_ != 0; }
-  // Leaves the engine as it is unless its disk has `space_needed` bytes free. `done` gets what the engine
-  // then holds, before any waiting reader goes on. REQUIRES: it is poisoned, and nobody uses it.
+  // Leaves the engine as it is unless its disk has `space_needed` bytes free, and its readers end soon.
+  // `done` gets what the engine then holds, before any waiting reader goes on. REQUIRES: it is poisoned, and
+  // no write or sync is in flight.
   void reopen(uint64_t space_needed, UniqueFunction<void(const plugin::Status&, const State&)> done);
   void set_state(EngineState state, std::string why);
   // Blocking.
@@ -111,6 +111,8 @@ class EngineSession {
 
   plugin::Status open_for_writing(State* state, bool rebuild_index_records);
   plugin::Status convert(State* state, bool fresh, bool rebuild);
+  void await_readers(const std::shared_ptr<Reopening>& job);
+  void end_reopening(Reopening& job);
   // These four run on any thread, one at a time.
   plugin::Status open_engine(plugin::Ref<plugin::Store>* store, bool read_only = false);
   plugin::Status open_with_state(plugin::Ref<plugin::Store>* store, State* state, bool* fresh);

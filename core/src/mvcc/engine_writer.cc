@@ -359,7 +359,7 @@ void EngineWriter::retry_later() {
 
 void EngineWriter::try_reopen() {
   if (engine_.is_reopening() || engine_.is_closed()) return;
-  if (writing_ || syncing_ || engine_.has_handles()) return retry_later();
+  if (writing_ || syncing_) return retry_later();
   engine_.reopen(engine_.state() == EngineState::kNoSpace ? space_needed() : 0,
                  [this](const plugin::Status& status, const State& state) {
                    status.ok() ? on_reopened(state) : fail(status);

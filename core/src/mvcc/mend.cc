@@ -50,7 +50,7 @@ void Mend::read() {
   wants.reserve(items_.size());
   for (const FoundKey& item : items_)
     wants.push_back({item.version.mod, item.version.tombstone, item.version.record_size});
-  store_.cold().read(std::move(wants), [self = shared_from_this(),
+  store_.bulk().read(std::move(wants), [self = shared_from_this(),
                                         this](std::vector<ColdReader::Answer> answers) { arrived(answers); });
 }
 

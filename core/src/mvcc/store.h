@@ -447,7 +447,7 @@ class Store {
   // Of the batches that are kept until they are synced, which the caller limits: without the largest entry
   // that was applied in parts, so that this keeps nobody else from writing.
   virtual uint64_t retained_bytes() const = 0;
-  // Since when the engine has finished no slice of a read, and when the oldest write or sync in flight began.
+  // Since when one slice of a read has been the oldest, and when the oldest write or sync in flight began.
   // On the loop's clock; UINT64_MAX: there is none.
   virtual uint64_t reading_since_ns() const = 0;
   virtual uint64_t writing_since_ns() const = 0;

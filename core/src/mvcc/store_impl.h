@@ -38,7 +38,7 @@ class StoreImpl final : public Store {
   bool hot(const KeyVersion& version, Record* record) override;
   void fetch(std::vector<KeyVersion> versions, UniqueFunction<void(const Fetched&)> done,
              int64_t live_at = 0) override {
-    parts_.reads.fetch(versions, std::move(done), live_at);
+    parts_.reads.fetch(versions, std::move(done), live_at, /*is_urgent=*/true);
   }
   void history(Revision from, uint64_t max_bytes, bool with_previous,
                UniqueFunction<void(History)> done) override {

@@ -12,8 +12,9 @@
 namespace quorate::watch {
 namespace {
 
-// The largest estimates of the first two lanes. A lane starts reads until their estimates reach the first.
+// The largest estimates of the first two lanes.
 constexpr uint64_t kNearBytes = 256u << 10, kMiddleBytes = 8u << 20;
+constexpr uint64_t kFullLoad = kNearBytes;  // a lane starts reads until their loads reach it
 constexpr uint64_t kMinReadEstimate = 1024;
 constexpr uint64_t kReadBytes = 2u << 20;  // of values, and as much of previous values
 constexpr size_t kStepsPerIteration = 256;
@@ -33,12 +34,14 @@ void dequeue(Lag& lag) {
 struct CatchUp::Read {
   Position position;
   uint64_t began_ns = 0;
-  uint64_t estimate = 0;
+  uint64_t load = 0;
   LagQueue watchers;               // whose turn it is
   std::shared_ptr<Replay> replay;  // null: finished
 };
 
-CatchUp::Position CatchUp::PositionOf::operator()(const Lag& lag) const {
+CatchUp::CatchUp(Hub& hub) : hub_(hub), kept_(hub.runtime_.executor, hub.options_.recent_ns) {}
+
+Position CatchUp::PositionOf::operator()(const Lag& lag) const {
   const Watcher& w = lag.watcher;
   return {reinterpret_cast<uintptr_t>(w.group), w.options(), w.next};
 }
@@ -66,6 +69,7 @@ void CatchUp::on_previous_read() {
 }
 
 void CatchUp::restart() {
+  kept_.clear();
   for (Lane& lane : lanes_) {
     for (const auto& read : lane.reads) arrivals_.splice(arrivals_.end(), read->watchers);
     lane.reads.clear();
@@ -95,10 +99,10 @@ void CatchUp::run() {
 void CatchUp::serve(Lane& lane) {
   // A read from memory finishes at once. It counts until here, which bounds the work of a loop iteration.
   std::erase_if(lane.reads, [](const auto& read) { return read->replay == nullptr; });
-  lane.bytes = 0;
-  for (const auto& read : lane.reads) lane.bytes += read->estimate;
+  lane.load = 0;
+  for (const auto& read : lane.reads) lane.load += read->load;
 
-  for (size_t step = 0; !lane.streams.empty() && lane.bytes < kNearBytes; ++step) {
+  for (size_t step = 0; !lane.streams.empty() && lane.load < kFullLoad; ++step) {
     if (step == kStepsPerIteration) return schedule();
     StreamQueue& queue = lane.streams.front();
     queue.in_lane.unlink();
@@ -219,6 +223,43 @@ void CatchUp::enqueue(Lag& lag, Lane& lane) {
   schedule();
 }
 
+// A long read takes some MiB, so a small member has fewer of them.
+uint64_t CatchUp::load_of_read(const Lane& lane, uint64_t estimate) const {
+  constexpr uint64_t kMaxLongReads = 4;
+  if (&lane == lanes_.data()) return std::max(estimate, kMinReadEstimate);
+  return kFullLoad /
+             std::clamp<uint64_t>(hub_.options_.held_recent_bytes / (2 * kReadBytes), 1, kMaxLongReads) +
+         1;
+}
+
+// Serves the watcher from a kept read, or adds it to one in flight. False: there is neither.
+bool CatchUp::share_read(Lag& lag, Lane& lane, uint64_t estimate) {
+  constexpr uint64_t kSharersPerRead = 16;
+  Watcher& watcher = lag.watcher;
+  const Position position = PositionOf()(lag);
+  const uint64_t load = load_of_read(lane, estimate);
+  // A compaction at the watcher's revision has taken the previous values. And a short replay is sent as one
+  // response, which a read from before the watcher's creation cannot fill.
+  const KeptReads::Ref kept = watcher.next > hub_.store_->compacted() ? kept_.find(position) : nullptr;
+  if (kept != nullptr &&
+      (kept->current >= lag.replays_until || estimate > watcher.stream->response_limit())) {
+    lane.load += load;
+    deliver(*kept, watcher, true);
+    schedule();
+    return true;
+  }
+  for (const auto& read : lane.reads) {
+    // Without watchers, the group that the position names may be gone.
+    if (read->watchers.empty() || read->position != position) continue;
+    const uint64_t share = &lane == lanes_.data() ? load : load / kSharersPerRead;
+    read->load += share;
+    lane.load += share;
+    read->watchers.push_back(lag);
+    return true;
+  }
+  return false;
+}
+
 void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
   dequeue(lag);
   const Watcher& watcher = lag.watcher;
@@ -232,20 +273,13 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
   const uint64_t allowed = watcher.replays() ? watcher.stream->sink_.max_replay_bytes() : UINT64_MAX;
   const bool is_limited = allowed < watcher.stream->response_limit();
   const bool is_near = &lane == lanes_.data(), is_paced = is_limited || &lane == &lanes_.back();
-  estimate = is_near ? std::max(estimate, kMinReadEstimate) : kNearBytes;
-  lane.bytes += estimate;
-  const Position position = PositionOf()(lag);
-  for (const auto& read : lane.reads) {
-    // Without watchers, the group that the position names may be gone.
-    if (is_limited || read->watchers.empty() || read->position != position) continue;
-    read->estimate += estimate;
-    return read->watchers.push_back(lag);
-  }
+  if (!is_limited && share_read(lag, lane, estimate)) return;
 
   Read& read = *lane.reads.emplace_back(std::make_shared<Read>());
-  read.position = position;
+  read.position = PositionOf()(lag);
   read.began_ns = hub_.now_ns();
-  read.estimate = estimate;
+  read.load = load_of_read(lane, estimate);
+  lane.load += read.load;
   read.watchers.push_back(lag);
   const Replay::Limits limits{
       .total_bytes = std::min(watcher.stream->response_limit(), is_near ? kNearBytes : UINT64_MAX),
@@ -258,6 +292,7 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
   read.replay = std::make_shared<Replay>(*hub_.runtime_.executor, *hub_.store_, watcher, limits, may_continue,
                                          [this, &read] { finish_read(read); });
   read.replay->start();
+  if (!is_near && read.replay == nullptr) lane.load = kFullLoad;  // from memory, so the loop did all the work
 }
 
 void CatchUp::finish_read(Read& read) {
@@ -266,21 +301,31 @@ void CatchUp::finish_read(Read& read) {
       log_error(hub_.runtime_.log, "watchers cannot read history", {{"error", read.replay->error()}});
     retry_later(read.watchers);
   } else if (!read.watchers.empty()) {
-    const std::vector<Watcher*> sharers = find_sharers(read);
-    while (!read.watchers.empty()) deliver(read, read.watchers.front().watcher, true);
+    const std::span<const EventRef> events = read.replay->events();
+    const auto finished = std::make_shared<const FinishedRead>(FinishedRead{read.position,
+                                                                            read.replay->end(),
+                                                                            read.replay->current(),
+                                                                            read.began_ns,
+                                                                            {events.begin(), events.end()}});
+    const auto& group = read.watchers.front().watcher.group->watchers;
+    const uint64_t budget = hub_.options_.held_recent_bytes;
+    if (&group.front() != &group.back()) kept_.add(finished, budget - std::min(budget, hub_.recent_.bytes()));
+    const std::vector<Watcher*> sharers = find_sharers(*finished);
+    while (!read.watchers.empty()) deliver(*finished, read.watchers.front().watcher, true);
     for (Watcher* sharer : sharers) {
-      if (!sharer->stream->blocked_) deliver(read, *sharer, false);
+      if (!sharer->stream->blocked_) deliver(*finished, *sharer, false);
     }
   }
   read.replay = nullptr;
   schedule();
 }
 
-// The waiting watchers whose next revision the read covers.
-std::vector<Watcher*> CatchUp::find_sharers(const Read& read) {
-  const auto [group, options, from] = read.position;
-  const Position end{group, options, read.replay->end()};
-  const size_t limit = std::min(kMaxSharers, kMaxSharedEvents / (read.replay->events().size() + 1));
+// The waiting watchers whose next revision the read covers. With many groups, it would no longer be kept when
+// their turn comes.
+std::vector<Watcher*> CatchUp::find_sharers(const FinishedRead& read) {
+  const auto [group, options, from] = read.from;
+  const Position end{group, options, read.end};
+  const size_t limit = std::min(kMaxSharers, kMaxSharedEvents / (read.events.size() + 1));
   std::vector<Watcher*> sharers;
   for (auto at = waiting_.lower_bound({group, options, std::max(from, hub_.store_->compacted())});
        at != waiting_.end() && PositionOf()(*at) < end && sharers.size() < limit; ++at)
@@ -289,11 +334,10 @@ std::vector<Watcher*> CatchUp::find_sharers(const Read& read) {
 }
 
 // Gives the watcher as many whole revisions as fit into one response.
-void CatchUp::deliver(const Read& read, Watcher& watcher, bool is_its_turn) {
-  const Replay& replay = *read.replay;
+void CatchUp::deliver(const FinishedRead& read, Watcher& watcher, bool is_its_turn) {
   Stream& stream = *watcher.stream;
   Lag& lag = *watcher.lag;
-  const std::span<const EventRef> events = replay.events();
+  const std::span<const EventRef> events = read.events;
   const auto first = std::partition_point(events.begin(), events.end(),
                                           [&](const EventRef& e) { return e->revision < watcher.next; });
   const uint64_t limit = stream.response_limit();
@@ -310,14 +354,14 @@ void CatchUp::deliver(const Read& read, Watcher& watcher, bool is_its_turn) {
 
   dequeue(lag);
   if (must_wait) return add(watcher);
-  const int64_t end = excess == events.end() ? replay.end() : (*excess)->revision;
+  const int64_t end = excess == events.end() ? read.end : (*excess)->revision;
   for (auto at = first; at != events.end() && (*at)->revision < end; ++at)
     watcher.pending.push_back(*at, (*at)->plain.size());
   watcher.keeps_pending = is_its_turn && !watcher.pending.empty();
   watcher.next = std::max(watcher.next, end);
   lag.needs_pieces = excess != events.end() && watcher.pending.empty();
-  lag.is_underestimated = end <= replay.current();
-  if (end > replay.current()) lag.since_ns = std::max(lag.since_ns, read.began_ns);
+  lag.is_underestimated = end <= read.current;
+  if (end > read.current) lag.since_ns = std::max(lag.since_ns, read.began_ns);
 
   const bool has_response = lag.needs_pieces || !watcher.pending.empty();
   if (watcher.next >= hub_.next_whole() || QUORATE_MUTANT(42))

@@ -15,11 +15,14 @@
 #include <tuple>
 #include <vector>
 
+#include "watch/kept_reads.h"
+
 namespace quorate::watch {
 
 class Hub;
 class Replay;
 class Stream;
+struct Group;
 struct Watcher;
 
 using AutoUnlink = boost::intrusive::link_mode<boost::intrusive::auto_unlink>;
@@ -61,7 +64,7 @@ using StreamQueues = std::array<StreamQueue, kCatchUpLanes>;
 
 class CatchUp {
  public:
-  explicit CatchUp(Hub& hub) : hub_(hub) {}
+  explicit CatchUp(Hub& hub);
 
   // Queues a watcher that is behind and has nothing pending. Its `next` must not change while it is queued.
   void add(Watcher& watcher);
@@ -69,6 +72,7 @@ class CatchUp {
   void resume(Stream& stream);
   // Some recent events no longer wait for their previous values.
   void on_previous_read();
+  void on_group_ended(const Group& group) { kept_.forget(reinterpret_cast<uintptr_t>(&group)); }
   // Abandons the reads under way, because the store was replaced.
   void restart();
   // Serves the queues in a later loop iteration.
@@ -79,10 +83,8 @@ class CatchUp {
   struct Lane {
     LinkedList<StreamQueue, &StreamQueue::in_lane> streams;
     std::vector<std::shared_ptr<Read>> reads;
-    uint64_t bytes = 0;  // the estimates of `reads`
+    uint64_t load = 0;  // of `reads`, and of what was served from memory in this loop iteration
   };
-  // The keys, the options and the next revision. Watchers that agree in the first two can share events.
-  using Position = std::tuple<uintptr_t, int, int64_t>;
   struct PositionOf {
     using type = Position;
     Position operator()(const Lag& lag) const;
@@ -93,15 +95,18 @@ class CatchUp {
   uint64_t settle_or_estimate(Watcher& watcher);
   bool serve_from_recent(Watcher& watcher);
   Lane& lane_for(const Lag& lag, uint64_t estimate);
+  uint64_t load_of_read(const Lane& lane, uint64_t estimate) const;
   void enqueue(Lag& lag, Lane& lane);
+  bool share_read(Lag& lag, Lane& lane, uint64_t estimate);
   void start_read(Lag& lag, Lane& lane, uint64_t estimate);
   void finish_read(Read& read);
-  std::vector<Watcher*> find_sharers(const Read& read);
-  void deliver(const Read& read, Watcher& watcher, bool is_its_turn);
+  std::vector<Watcher*> find_sharers(const FinishedRead& read);
+  void deliver(const FinishedRead& read, Watcher& watcher, bool is_its_turn);
   void pace(StreamQueue& queue);
   void retry_later(LagQueue& watchers);
 
   Hub& hub_;
+  KeptReads kept_;
   LagQueue arrivals_;                                     // have no lane yet
   LagQueue await_previous_;                               // wait for on_previous_read()
   LagQueue failed_;                                       // wait for retry_later()'s timer

@@ -125,6 +125,7 @@ void Hub::remove(Watcher& watcher) {
   forget_old(now_ns());
   if (!watcher.synced()) sync(watcher);
   if (!group.watchers.empty()) return;
+  if (!QUORATE_MUTANT(183)) catch_up_.on_group_ended(group);
   long_keys_bytes_ -= long_part(group.keys.bytes());
   if (!group.keys.is_point()) return ranges_.erase(group.keys);
   points_.erase(points_.find(group));
@@ -205,8 +206,9 @@ void Hub::replace_store(mvcc::Store& store) {
   catch_up_.restart();
   auto resume = [&](const Group& group) {
     for (Watcher& w : group.watchers) {
+      if (w.stream == nullptr) continue;
       if (w.stream->is_busy() && &w.stream->large_->watcher() == &w) w.stream->large_->read();
-      if (w.stream == nullptr || !w.synced() || QUORATE_MUTANT(20)) continue;
+      if (!w.synced() || QUORATE_MUTANT(20)) continue;
       w.pending.take_back(published + 1);
       w.next = std::max(w.next, published + 1);
       unsync(w);

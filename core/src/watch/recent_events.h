@@ -51,6 +51,7 @@ class RecentEvents {
   // The oldest revision that a watcher of previous values still needs.
   int64_t held_from() const { return held_from_; }
   void hold_from(int64_t revision) { held_from_ = revision; }
+  uint64_t bytes() const { return bytes_; }
   bool exceeds_limit() const { return bytes_ > limits_.bytes; }
 
   void forget_old(uint64_t now_ns);

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "core/watch/watch_client.h"
+#include "server/server.h"
 #include "support/fake_connection.h"
 #include "telemetry/metrics.h"
 #include "telemetry/monitor.h"
@@ -84,7 +85,11 @@ TEST_F(CatchUp, AWatcherNearThePresentDoesNotWaitForThoseFarBehind) {
   read_once();
   rig_.put("live", "new");
   resumed.create({.key = "resumed", .start_revision = resumed_from});
-  for (int i = 0; i < 4; ++i) read_once();
+  // Their reads run beside those that are in flight already.
+  rig_.executor.advance(10 * kMs);
+  const size_t in_flight = rig_.executor.offloaded(Lane::kRead);
+  ASSERT_LE(in_flight, 5u);
+  for (size_t i = 0; i < in_flight; ++i) read_once();
   EXPECT_EQ(live.events(), 1u);
   EXPECT_EQ(resumed.events(), 1u);
   EXPECT_LT(others_.back().events(), 12'000u);
@@ -154,6 +159,81 @@ TEST_F(CatchUp, WatchersOfTheSameKeysShareTheirReads) {
   EXPECT_LT(read_all(), 30u);
   size_t i = 0;
   for (Client& client : others_) EXPECT_EQ(client.events(), 1000 - i++ % 50);
+}
+
+// Their reads exceed what is kept, and each group's watchers are far apart in the queue.
+TEST_F(CatchUp, ManyGroupsShareTheirReadsToo) {
+  constexpr size_t kGroups = 30;
+  write_history(100, 10'000);
+  for (size_t i = 0; i < 5 * kGroups; ++i) {
+    const std::string end = "i" + std::to_string(i % kGroups);
+    others_.emplace_back(rig_).create({.key = "h", .range_end = end, .start_revision = 1});
+  }
+  EXPECT_LT(read_all(), 2 * kGroups);
+  for (Client& client : others_) EXPECT_EQ(client.events(), 100u);
+}
+
+TEST_F(CatchUp, SeveralGroupsAreReadAtOnce) {
+  write_history(3000, 4000);
+  for (const char* end : {"i", "j", "k"})
+    others_.emplace_back(rig_).create({.key = "h", .range_end = end, .start_revision = 1});
+  rig_.executor.advance(10 * kMs);
+  EXPECT_EQ(rig_.executor.offloaded(Lane::kRead), 3u);
+}
+
+TEST_F(CatchUp, AWatcherThatPausedGoesOnFromTheReadsOfAnother) {
+  write_history(2500, 4000);
+  Client first(rig_), paused(rig_);
+  paused.call().stop_reading();
+  for (Client* client : {&first, &paused}) client->create(history_from(1));
+  read_all();
+  ASSERT_EQ(first.events(), 2500u);
+  ASSERT_LT(paused.events(), 2000u);
+  paused.read_on();
+  EXPECT_EQ(read_all(), 0u);
+  EXPECT_EQ(paused.events(), 2500u);
+}
+
+TEST_F(CatchUp, AKeptReadEndsWithItsGroupItsRevisionsAndItsTime) {
+  const int64_t first = rig_.put("a", "v");
+  for (int i = 0; i < 9; ++i) rig_.put("a", "v");
+  write_history(100, 1000);
+  Client client(rig_);
+  client.create({.key = "other"});
+  const auto replay = [&](int64_t id, const char* key, int64_t from) {
+    client.create({.key = key, .start_revision = from, .watch_id = id});
+    return read_all();
+  };
+  replay(1, "a", first);
+  replay(2, "a", first);
+  EXPECT_EQ(replay(3, "a", first + 1), 0u);
+  EXPECT_EQ(client.events(3), 9u);
+  rig_.executor.advance(6 * kSecond);
+  EXPECT_EQ(replay(4, "a", first), 1u);
+  rig_.call("/etcdserverpb.KV/Compact", api::CompactionRequest{.revision = first + 3});
+  replay(5, "a", first + 1);
+  EXPECT_EQ(client.events(5), 0u);
+
+  for (int64_t id = 1; id <= 5; ++id) client.cancel(id);
+  replay(6, "h1", first + 4);  // its group gets the same address
+  EXPECT_EQ(client.events(6), 1u);
+}
+
+TEST_F(CatchUp, TheStoreIsReplacedWhileTheWatchersOfAnEndedStreamAreRemoved) {
+  Client ended(rig_), client(rig_);
+  client.create({.key = "k"});
+  for (int i = 0; i < 600; ++i) {
+    ended.create({.key = "k"});
+    rig_.executor.run_until_idle();
+  }
+  ended.call().cancel();
+  server::Replica& replica = static_cast<server::Server&>(rig_.node()).replica();
+  while (replica.hub->watchers() == 601) ASSERT_TRUE(rig_.executor.step());
+  ASSERT_GT(replica.hub->watchers(), 1u);
+  replica.hub->replace_store(*replica.store);
+  rig_.put("k", "v");
+  rig_.executor.advance(kSecond);
+  EXPECT_EQ(client.events(), 1u);
 }
 
 TEST_F(CatchUp, ALargeEventArrivesWhenThereIsOnlyMemoryForPieces) {

@@ -412,13 +412,13 @@ TEST(Cpus, TheFlagSizesEveryPoolAndCheckConfigShowsThem) {
   const auto counts = [](const Config& c) {
     return Counts{c.io_threads, c.node.worker_threads, c.read_threads, c.handshake_threads, c.bcrypt_threads};
   };
-  EXPECT_EQ(counts(on("1")), (Counts{0, 0, 2, 2, 1}));
-  EXPECT_EQ(counts(on("8")), (Counts{2, 4, 4, 4, 4}));
-  EXPECT_EQ(counts(on("64")), (Counts{4, 16, 16, 8, 4}));
+  EXPECT_EQ(counts(on("1")), (Counts{0, 0, 16, 2, 1}));
+  EXPECT_EQ(counts(on("8")), (Counts{2, 4, 16, 4, 4}));
+  EXPECT_EQ(counts(on("64")), (Counts{4, 16, 32, 8, 4}));
   EXPECT_EQ(on("0").cpus, available_cpus());
   for (const char* line :
        {"cpus: \"64\"  # --cpus", "I/O threads: 4\n", "build long responses: 16\n", "being built: 33554432\n",
-        "uncached values: 16\n", "of clients: 8\n", "checks: 4\n"})
+        "uncached values: 32\n", "of clients: 8\n", "checks: 4\n"})
     EXPECT_TRUE(has(describe(on("64")), line)) << line;
   for (const char* wrong : {"--cpus=-1", "--cpus=1.5", "--cpus=500m"})
     EXPECT_TRUE(has(from_flags({wrong}).error, "cpus")) << wrong;

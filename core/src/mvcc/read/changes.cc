@@ -20,8 +20,7 @@ constexpr uint64_t kRecordsPerLookup = 4;  // can be scanned in the time that re
 constexpr uint64_t kChangeOverhead = 512;  // counted beside a change's records, which bounds their number
 constexpr uint64_t kMinScanBytes = 256u << 10;
 constexpr uint64_t kMinWideBacklog = 16u << 10;
-// A batch of scattered reads occupies a worker thread that other clients need.
-constexpr size_t kLookupsPerBatch = 128, kPreviousPerBatch = 1024;
+constexpr size_t kMinDenseChanges = 128;  // fewer are never worth a scan
 
 Revision successor(Revision revision) { return {revision.main, revision.sub + 1}; }
 
@@ -69,14 +68,13 @@ class ChangesOp final : public ReadOp {
         heads_end_{current_ + 1, 0} {
     query_.interval = api::Interval::of(begin_, end_);
     if (!QUORATE_MUTANT(124)) pin_ = store->pins.pin(std::max(query.from.main - 1, compacted_));
-    max_cold_batch_ = kPreviousPerBatch;
   }
 
   void start() {
     const std::optional<Backlog> backlog = narrow_backlog(store_.index, query_);
     const auto revisions = static_cast<uint64_t>(current_ + 1 - next_.main);
     const bool is_dense =
-        backlog && backlog->changes > kLookupsPerBatch && backlog->changes * kRecordsPerLookup > revisions;
+        backlog && backlog->changes > kMinDenseChanges && backlog->changes * kRecordsPerLookup > revisions;
     if (!backlog || is_dense || buggify("mvcc: a narrow range is scanned", 500'000)) return scan();
     walk(kNarrowKeys);
   }
@@ -160,7 +158,6 @@ class ChangesOp final : public ReadOp {
 
   // Merges the version chains. The scan may have passed some heads since they were found.
   void merge() {
-    max_cold_batch_ = kLookupsPerBatch;
     const auto is_later = [](const Head& a, const Head& b) { return a.revision > b.revision; };
     std::make_heap(heads_.begin(), heads_.end(), is_later);
     while (!heads_.empty()) {

@@ -3,31 +3,28 @@
 #include <algorithm>
 #include <array>
 
+#include "base/assert.h"
 #include "base/buggify.h"
 #include "base/mutant.h"
 
 namespace quorate::mvcc {
 namespace {
 
-constexpr uint64_t kMostBytes = 2u << 20;  // of a round
-// Records that a round begins with at most: of a hundred that are asked for at once, the first are answered
-// while the engine, by several threads, looks for the others.
-constexpr size_t kAtOnce = 16;
+constexpr uint64_t kMostBytes = 2u << 20;  // of a batch
 constexpr size_t kKeysPerCall = 32;
-constexpr uint64_t kBusyRetryNs = 50'000'000;
-constexpr uint32_t kMaxTries = 3;  // a view expires when the engine is reopened under it
+constexpr size_t kRoundsInFlight = 8;        // of one batch
+constexpr uint64_t kMinRoundNs = 1'000'000;  // a shorter one is not worth waking a thread
 
 // Takes the answers of a multi-get, or of single gets from `first` on.
 class AnswerSink final : public plugin::ReadSink {
  public:
-  AnswerSink(const std::vector<RecordKey>& keys, const std::vector<ColdReader::Want>& wants,
-             std::vector<ColdReader::Answer>* answers)
+  AnswerSink(std::span<const RecordKey> keys, const ColdReader::Want* wants, ColdReader::Answer* answers)
       : keys_(keys), wants_(wants), answers_(answers) {}
   uint32_t entry(uint64_t position, uint32_t found, plugin::ByteView,
                  plugin::ByteView value) noexcept override {
     size_t i = first + position;
     if (i >= keys_.size()) return 0;
-    ColdReader::Answer& answer = (*answers_)[i];
+    ColdReader::Answer& answer = answers_[i];
     plugin::ByteView record;
     if (found == 0)
       answer.status = plugin::Status(plugin::Code::kNotFound);
@@ -51,42 +48,108 @@ class AnswerSink final : public plugin::ReadSink {
     return {};
   }
 
-  const std::vector<RecordKey>& keys_;
-  const std::vector<ColdReader::Want>& wants_;
-  std::vector<ColdReader::Answer>* answers_;
+  const std::span<const RecordKey> keys_;
+  const ColdReader::Want* wants_;
+  ColdReader::Answer* answers_;
 };
+
+plugin::Status read_keys(plugin::ReadView& view, std::span<const ColdReader::Want> wants,
+                         ColdReader::Answer* answers) {
+  std::array<RecordKey, kKeysPerCall> keys;
+  std::array<plugin::ByteView, kKeysPerCall> views;
+  for (size_t i = 0; i < wants.size(); ++i) {
+    keys[i] = RecordKey(wants[i].revision, wants[i].tombstone);
+    views[i] = keys[i].view();
+  }
+  AnswerSink sink({keys.data(), wants.size()}, wants.data(), answers);
+  plugin::Status status = view.multi_get(kRecordsKeyspace, {views.data(), wants.size()}, &sink);
+  if (status.code() != plugin::Code::kCorruption) return status;
+  // One bad record must not fail the others: find out which it is.
+  for (size_t i = 0; i < wants.size(); ++i) {
+    sink.first = i;
+    status = view.get(kRecordsKeyspace, views[i], &sink);
+    if (status.code() == plugin::Code::kCorruption)
+      answers[i].status = plugin::Status(
+          plugin::Code::kCorruption, "the record of " + describe(wants[i].revision) + ": " + status.text());
+    else if (!status.ok())
+      answers[i].status = status;
+  }
+  return {};
+}
 
 }  // namespace
 
-struct ColdReader::Round {
+// Requests that are read and answered together.
+struct ColdReader::Batch {
   std::vector<Want> wants;
-  std::vector<RecordKey> keys;
-  std::vector<Answer> answers;
+  std::vector<Answer> answers;  // each round writes its own
   std::vector<Request> requests;
-  EngineSession::Handle handle;
+  UniqueFunction<bool()> wanted;  // of its only request
   plugin::Status status;
   uint64_t bytes = 0;
-  uint32_t tries = 0;
-  size_t keys_read = 0;
+  size_t next = 0;    // the first want that is in no round
+  size_t rounds = 0;  // in flight
 };
 
-void ColdReader::read(std::vector<Want> wants, Done done) {
-  uint64_t bytes = 0;
-  for (const Want& want : wants) bytes += want.size;
-  if (next_ != nullptr && (next_->bytes + bytes > kMostBytes || next_->wants.size() >= kAtOnce ||
-                           buggify("mvcc: a cold read goes alone", 300'000)))
-    close_round();
+class ColdReader::Round final : public ReadQueue::Read {
+ public:
+  Round(ColdReader& reader, std::shared_ptr<Batch> of, size_t keys)
+      : batch(std::move(of)),
+        begin(batch->next),
+        end(begin + keys),
+        reader_(reader),
+        clock_(*reader.options_.stopwatch) {}
+
+  Lane lane() const override { return reader_.pace_.reads_wait() ? Lane::kRead : Lane::kQuickRead; }
+  plugin::Status read(plugin::ReadView& view) override {
+    const uint64_t began_ns = clock_.monotonic_ns();
+    do {
+      const auto wants = std::span(batch->wants).subspan(at, std::min(end - at, kKeysPerCall));
+      if (plugin::Status s = read_keys(view, wants, &batch->answers[at]); !s.ok()) return s;
+      at += wants.size();
+      for (const Want& want : wants) bytes += want.size;
+      took_ns = clock_.monotonic_ns() - began_ns;
+    } while (at < end && (took_ns < ReadQueue::kSliceNs || QUORATE_MUTANT(131)));
+    return {};
+  }
+  void on_read(const plugin::Status& status) override { reader_.on_round(*this, status); }
+
+  const std::shared_ptr<Batch> batch;
+  const size_t begin, end;
+  size_t at = begin;
+  uint64_t bytes = 0, took_ns = 0;
+
+ private:
+  ColdReader& reader_;
+  Clock& clock_;
+};
+
+void ColdReader::end_callbacks() {
+  scope_.close();
+  queue_.end_callbacks();
+  waiting_.clear();
+  next_ = nullptr;
+}
+
+void ColdReader::read(std::vector<Want> wants, Done done, UniqueFunction<bool()> wanted) {
+  QUORATE_ASSERT(!wants.empty(), "a request has a key");
+  uint64_t bytes = 0;  // a destination has its memory already
+  for (const Want& want : wants) bytes += want.into == nullptr ? want.size : 0;
+  if (next_ != nullptr &&
+      (wanted || next_->wanted || next_->bytes + bytes > kMostBytes ||
+       next_->wants.size() + wants.size() > kFewKeys || buggify("mvcc: a cold read goes alone", 300'000)))
+    close_batch();
   if (next_ == nullptr) {
-    next_ = std::make_shared<Round>();
-    auto go = [this, alive = std::weak_ptr<bool>(alive_)] {
-      if (alive.expired()) return;
-      close_round();
-      start_rounds();
+    next_ = std::make_shared<Batch>();
+    next_->wanted = std::move(wanted);
+    auto go = [this] {
+      close_batch();
+      admit_batches();
     };
     if (buggify("mvcc: a cold read takes long", 300'000))
-      executor_->at(executor_->clock().monotonic_ns() + 20'000'000, std::move(go));
+      scope_.after(20'000'000, go);
     else
-      executor_->defer(std::move(go));
+      executor_->defer(scope_.guard(go));
   }
   next_->bytes += bytes;
   next_->requests.push_back({wants.size(), std::move(done)});
@@ -96,111 +159,68 @@ void ColdReader::read(std::vector<Want> wants, Done done) {
     next_->wants.insert(next_->wants.end(), wants.begin(), wants.end());
 }
 
-void ColdReader::close_round() {
-  if (next_ != nullptr) waiting_.push_back(std::exchange(next_, nullptr));
+void ColdReader::close_batch() {
+  if (next_ == nullptr) return;
+  if (next_->bytes == 0) return start_rounds(std::exchange(next_, nullptr));
+  waiting_.push_back(std::exchange(next_, nullptr));
 }
 
-void ColdReader::start_rounds() {
-  while (!waiting_.empty() && (running_ == 0 || running_bytes_ + waiting_.front()->bytes <= max_bytes_)) {
-    std::shared_ptr<Round> round = std::move(waiting_.front());
-    waiting_.pop_front();
-    ++running_;
-    running_bytes_ += round->bytes;
-    run(std::move(round));
+void ColdReader::admit_batches() {
+  for (; !waiting_.empty(); waiting_.pop_front()) {
+    if (running_bytes_ != 0 && running_bytes_ + waiting_.front()->bytes > options_.cold_read_bytes) return;
+    running_bytes_ += waiting_.front()->bytes;
+    start_rounds(waiting_.front());
   }
 }
 
-void ColdReader::run(std::shared_ptr<Round> round) {
-  engine_->with_engine([this, round, alive = std::weak_ptr<bool>(alive_)](EngineSession::Handle handle) {
-    round->handle = std::move(handle);
-    if (round->handle.get() == nullptr) {
-      round->status = engine_->not_open();
-      retry_or_finish(round);
-      return;
-    }
-    begin_read();
-    executor_->offload(
-        Lane::kRead, [round, &clock = *stopwatch_] { work(*round, clock); },
-        [this, round, alive] {
-          if (alive.expired()) return;
-          end_read();
-          round->handle = EngineSession::Handle();
-          const bool has_more = round->status.ok() && round->keys_read < round->keys.size();
-          if (has_more || (round->status.code() == plugin::Code::kViewExpired && ++round->tries < kMaxTries))
-            run(round);
-          else
-            retry_or_finish(round);
-        });
-  });
-}
-
-void ColdReader::work(Round& round, Clock& clock) {
-  const uint64_t deadline_ns = clock.monotonic_ns() + ColdReader::kReadSliceNs;
-  round.keys.reserve(round.wants.size());
-  for (const Want& want : std::span(round.wants).subspan(round.keys.size()))
-    round.keys.emplace_back(want.revision, want.tombstone);
-  round.answers.resize(round.keys.size());
-  plugin::Ref<plugin::ReadView> view;
-  round.status = round.tries == 0 && buggify("mvcc: a view expires")
-                     ? plugin::Status(plugin::Code::kViewExpired)
-                     : open_view(round.handle.get(), &view);
-  while (round.status.ok() && round.keys_read < round.keys.size()) {
-    const size_t end = std::min(round.keys_read + kKeysPerCall, round.keys.size());
-    read_keys(round, view.get(), end);
-    if (round.status.ok()) round.keys_read = end;
-    if (clock.monotonic_ns() >= deadline_ns && !QUORATE_MUTANT(131)) return;
+// A split round is one call of the engine. Otherwise a round takes all the rest, and may leave some unread.
+void ColdReader::start_rounds(const std::shared_ptr<Batch>& batch) {
+  const size_t all = batch->wants.size();
+  batch->answers.resize(all);
+  const size_t share = (all - 1) / kRoundsInFlight + 1;
+  size_t keys = buggify("mvcc: a cold read is split", 700'000) ? std::min(share, kKeysPerCall) : all;
+  if (pace_.reads_wait())
+    keys = std::min(
+        std::clamp<size_t>(share, pace_.keys_within(kMinRoundNs), pace_.keys_within(ReadQueue::kSliceNs)),
+        kKeysPerCall);
+  for (; batch->next < all && batch->rounds < kRoundsInFlight; ++batch->rounds) {
+    auto round = std::make_shared<Round>(*this, batch, std::min(keys, all - batch->next));
+    batch->next = round->end;
+    queue_.add(std::move(round));
   }
 }
 
-void ColdReader::read_keys(Round& round, plugin::ReadView* view, size_t end) {
-  std::array<plugin::ByteView, kKeysPerCall> keys;
-  for (size_t i = round.keys_read; i < end; ++i) keys[i - round.keys_read] = round.keys[i].view();
-  AnswerSink sink(round.keys, round.wants, &round.answers);
-  sink.first = round.keys_read;
-  round.status = view->multi_get(kRecordsKeyspace, {keys.data(), end - round.keys_read}, &sink);
-  if (round.status.code() != plugin::Code::kCorruption) return;
-  // One bad record must not fail the others: find out which it is.
-  round.status = plugin::Status();
-  for (size_t i = round.keys_read; i < end; ++i) {
-    sink.first = i;
-    plugin::Status status = view->get(kRecordsKeyspace, round.keys[i].view(), &sink);
-    if (status.code() == plugin::Code::kCorruption)
-      round.answers[i].status =
-          plugin::Status(plugin::Code::kCorruption,
-                         "the record of " + describe(round.wants[i].revision) + ": " + status.text());
-    else if (!status.ok())
-      round.answers[i].status = status;
+void ColdReader::on_round(Round& round, const plugin::Status& status) {
+  Batch& batch = *round.batch;
+  --batch.rounds;
+  if (status.ok()) {
+    pace_.observe(round.at - round.begin, round.bytes, round.took_ns);
+    QUORATE_ASSERT(round.at == round.end || round.end == batch.next, "only the last round ends early");
+    batch.next -= round.end - round.at;
+  } else if (!QUORATE_MUTANT(181)) {
+    batch.status = status;
   }
+  const bool is_wanted = !batch.wanted || batch.wanted();
+  if (batch.status.ok() && is_wanted) start_rounds(round.batch);
+  if (batch.rounds != 0) return;
+  if (!is_wanted) batch.requests.clear();
+  finish(batch);
 }
 
-// A table could not be opened for lack of a file descriptor. That passes, whereas a failed read would stop
-// the apply that waits for it.
-void ColdReader::retry_or_finish(const std::shared_ptr<Round>& round) {
-  if (round->status.code() != plugin::Code::kBusy) return finish(*round);
-  executor_->at(executor_->clock().monotonic_ns() + kBusyRetryNs,
-                [this, round, alive = std::weak_ptr<bool>(alive_)] {
-                  if (!alive.expired()) run(round);
-                });
-}
-
-void ColdReader::finish(Round& round) {
-  if (!round.status.ok()) {
-    round.answers.assign(round.wants.size(), Answer());
-    for (Answer& answer : round.answers) answer.status = round.status;
-  }
-  std::weak_ptr<bool> alive = alive_;
+void ColdReader::finish(Batch& batch) {
+  if (!batch.status.ok()) batch.answers.assign(batch.wants.size(), {batch.status});
+  const std::weak_ptr<bool> alive = scope_.alive();
   size_t at = 0;
-  for (Request& request : round.requests) {
-    auto begin = std::make_move_iterator(round.answers.begin()) + static_cast<ptrdiff_t>(at);
+  for (Request& request : batch.requests) {
+    auto begin = std::make_move_iterator(batch.answers.begin()) + static_cast<ptrdiff_t>(at);
     at += request.count;
-    request.done(round.requests.size() == 1
-                     ? std::move(round.answers)
+    request.done(batch.requests.size() == 1
+                     ? std::move(batch.answers)
                      : std::vector<Answer>(begin, begin + static_cast<ptrdiff_t>(request.count)));
     if (alive.expired()) return;
   }
-  --running_;
-  running_bytes_ -= round.bytes;
-  start_rounds();
+  running_bytes_ -= batch.bytes;
+  admit_batches();
 }
 
 }  // namespace quorate::mvcc

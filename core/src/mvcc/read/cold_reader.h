@@ -6,13 +6,14 @@
 #include <memory>
 #include <vector>
 
-#include "mvcc/engine_session.h"
+#include "mvcc/read/read_pace.h"
+#include "mvcc/read/read_queue.h"
 
 namespace quorate::mvcc {
 
-// What is asked for in one tick of the loop becomes a few multi-gets on Lane::kRead, of some records each.
-// What is read and not handed out yet stays below `max_bytes` (the engine and its readers copy it), or one
-// question. [loop]
+// Looks records up in the engine, in rounds on worker threads. While reads wait for a device, several rounds
+// of a request run at once (ADR 42). What is read and not handed out yet stays below
+// StoreOptions::cold_read_bytes, or one request. [loop]
 class ColdReader {
  public:
   // Takes records of the expected size on a worker thread, which saves a copy.
@@ -37,51 +38,38 @@ class ColdReader {
   };
   using Done = UniqueFunction<void(std::vector<Answer>)>;
 
-  ColdReader(Executor* executor, EngineSession* engine, Clock* stopwatch, uint64_t max_bytes)
-      : executor_(executor), engine_(engine), stopwatch_(stopwatch), max_bytes_(max_bytes) {}
-  // REQUIRES: each record was written to the engine, or stays pinned until `done`. One answer per want, in
-  // order.
-  void read(std::vector<Want> wants, Done done);
-  void end_callbacks() { alive_.reset(); }  // what waits is dropped
+  // Requests of one loop iteration are joined until they have so many keys.
+  static constexpr size_t kFewKeys = 16;
 
-  // Around each read on Lane::kRead that a client or the apply waits for. It returns to the loop after
-  // kReadSliceNs, so that its progress shows and other reads get the thread.
-  static constexpr uint64_t kReadSliceNs = 20'000'000;
-  void begin_read() {
-    if (reads_++ == 0) read_progress_ns_ = executor_->clock().monotonic_ns();
-  }
-  void end_read() {
-    --reads_;
-    read_progress_ns_ = executor_->clock().monotonic_ns();
-  }
-  // As in Store.
-  uint64_t reading_since_ns() const { return reads_ != 0 ? read_progress_ns_ : UINT64_MAX; }
+  ColdReader(Executor* executor, EngineSession* engine, ReadProgress* progress, const StoreOptions& options,
+             size_t max_rounds)
+      : executor_(executor), options_(options), queue_(executor, engine, progress, max_rounds) {}
+  // REQUIRES: each record was written to the engine, or stays pinned until `done`. One answer per want, in
+  // order. Once `wanted` returns false, no more rounds start and `done` is dropped.
+  void read(std::vector<Want> wants, Done done, UniqueFunction<bool()> wanted = {});
+  void end_callbacks();  // what waits is dropped
 
  private:
   struct Request {
     size_t count = 0;
     Done done;
   };
-  struct Round;
-  void close_round();
-  void start_rounds();
-  void run(std::shared_ptr<Round> round);
-  void retry_or_finish(const std::shared_ptr<Round>& round);
-  void finish(Round& round);
-  static void work(Round& round, Clock& clock);
-  static void read_keys(Round& round, plugin::ReadView* view, size_t end);
+  struct Batch;
+  class Round;
+  void close_batch();
+  void admit_batches();
+  void start_rounds(const std::shared_ptr<Batch>& batch);
+  void on_round(Round& round, const plugin::Status& status);
+  void finish(Batch& batch);
 
   Executor* executor_;
-  EngineSession* engine_;
-  Clock* stopwatch_;
-  uint64_t reads_ = 0;
-  uint64_t read_progress_ns_ = 0;  // when the last one ended, or the first began
-  const uint64_t max_bytes_;
-  std::shared_ptr<Round> next_;
-  std::deque<std::shared_ptr<Round>> waiting_;
-  uint64_t running_ = 0;  // rounds ...
+  const StoreOptions& options_;
+  ReadQueue queue_;
+  ReadPace pace_;
+  std::shared_ptr<Batch> next_;
+  std::deque<std::shared_ptr<Batch>> waiting_;
   uint64_t running_bytes_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Scope scope_{executor_};
 };
 
 }  // namespace quorate::mvcc

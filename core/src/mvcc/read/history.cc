@@ -9,7 +9,9 @@ namespace quorate::mvcc {
 // Events before the kept batches come from the engine, later ones from those batches. One call answers from
 // one of the two, unless a revision lies in both, and the next goes on where it ended. No view needs to be
 // pinned with the batches.
-class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_this<HistoryOp> {
+class HistoryOp final : public plugin::ReadSink,
+                        public ReadQueue::Read,
+                        public std::enable_shared_from_this<HistoryOp> {
  public:
   HistoryOp(ReadContext* store, Revision from, int64_t to, uint64_t max_bytes, bool with_previous,
             UniqueFunction<void(Store::History)> done)
@@ -61,7 +63,6 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   }
 
  private:
-  static constexpr uint32_t kMaxTries = 3;
   static constexpr int64_t kFirstRevision = 2;  // an empty store is at 1
 
   // False: enough. Ends between revisions, or within one that alone is too much. Nothing is missing between
@@ -124,34 +125,20 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
     return {};
   }
 
-  void read_engine() {
-    store_.engine.with_engine([self = shared_from_this(), this](EngineSession::Handle handle) {
-      handle_ = std::move(handle);
-      if (handle_.get() == nullptr)
-        return finish(plugin::Status(plugin::Code::kIo, "the engine is not open: " + store_.engine.why()));
-      store_.cold().begin_read();
-      store_.runtime.executor->offload(
-          Lane::kRead, [self, this] { status_ = scan_engine(); }, store_.scope().guard([self, this] {
-            store_.cold().end_read();
-            handle_ = EngineSession::Handle();
-            const bool has_more = std::exchange(is_paused_, false) && status_.ok();
-            if (has_more || (status_.code() == plugin::Code::kViewExpired && ++tries_ < kMaxTries))
-              return read_engine();
-            if (!status_.ok() || !damage_.ok() || within_ || engine_end_.main > to_)
-              return finish(damage_.ok() ? status_ : damage_);
-            resume_ = engine_end_;  // in the middle of a revision
-            start();
-          }));
-    });
+  void read_engine() { store_.scans().add(shared_from_this()); }
+
+  void on_read(const plugin::Status& status) override {
+    if (std::exchange(is_paused_, false) && status.ok()) return read_engine();
+    if (!status.ok() || !damage_.ok() || within_ || engine_end_.main > to_)
+      return finish(damage_.ok() ? status : damage_);
+    resume_ = engine_end_;  // in the middle of a revision
+    start();
   }
 
   // On a helper thread. After an expired view it goes on behind the last record.
-  plugin::Status scan_engine() {
+  plugin::Status read(plugin::ReadView& view) override {
     // Longer than other slices, because each begins with a seek.
-    pause_at_ns_ = clock_.monotonic_ns() + 5 * ColdReader::kReadSliceNs;
-    plugin::Ref<plugin::ReadView> view;
-    plugin::Status status = open_view(handle_.get(), &view);
-    if (!status.ok()) return status;
+    pause_at_ns_ = clock_.monotonic_ns() + 5 * ReadQueue::kSliceNs;
     RecordKey begin(std::max(resume_, Revision{last_.main, last_.sub + 1}), false);
     RecordKey end(std::min(engine_end_, Revision{to_ + 1, 0}), false);
     plugin::ScanOptions options;
@@ -159,7 +146,7 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
     options.begin = begin.view();
     options.end = end.view();
     options.fill_cache = 0;
-    return view->scan(options, this);
+    return view.scan(options, this);
   }
 
   void finish(plugin::Status status) {
@@ -203,10 +190,7 @@ class HistoryOp final : public plugin::ReadSink, public std::enable_shared_from_
   bool with_previous_;
   UniqueFunction<void(Store::History)> done_;
   ReadPins::Pin pin_;
-  EngineSession::Handle handle_;
-  plugin::Status status_;
   plugin::Status damage_;
-  uint32_t tries_ = 0;
   Revision last_;
   bool within_ = false;  // ends in the middle of a revision
   std::vector<Event> events_;

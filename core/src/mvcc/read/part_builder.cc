@@ -19,7 +19,8 @@ PartBuilder::PartBuilder(ReadContext* store, std::span<FoundKey> items, uint32_t
   encoded_ = plugin::Buffer::allocate(size, &bytes_);
 }
 
-void PartBuilder::start() {
+void PartBuilder::start(UniqueFunction<bool()> wanted) {
+  wanted_ = std::move(wanted);
   constexpr uint64_t kWorthWorkerBytes = 128u << 10;
   uint64_t cached_bytes = 0;
   CacheRef last = 0;
@@ -65,8 +66,9 @@ void PartBuilder::read_missing() {
   std::vector<ColdReader::Want> wants;
   wants.reserve(missing_.size());
   for (const uint32_t i : missing_) wants.push_back({items_[i].version.mod, false, places_[i].size, this, i});
-  store_.cold().read(std::move(wants),
-                     [self = shared_from_this()](const auto& answers) { self->finish(answers); });
+  store_.bulk().read(
+      std::move(wants), [self = shared_from_this()](const auto& answers) { self->finish(answers); },
+      std::move(wanted_));
 }
 
 void PartBuilder::finish(const std::vector<ColdReader::Answer>& answers) {

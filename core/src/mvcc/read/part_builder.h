@@ -17,8 +17,9 @@ class PartBuilder final : public ColdReader::Destination, public std::enable_sha
 
   // `items` are borrowed until `done`, and must stay pinned. Each becomes the protobuf field `field`.
   PartBuilder(ReadContext* store, std::span<FoundKey> items, uint32_t field, Done done);
-  // `done` gets Fetched::encoded, perhaps before this returns. It is dropped with the store.
-  void start();
+  // `done` gets Fetched::encoded, perhaps before this returns. It is dropped with the store, or once `wanted`
+  // returns false.
+  void start(UniqueFunction<bool()> wanted);
 
  private:
   struct Place {
@@ -36,6 +37,7 @@ class PartBuilder final : public ColdReader::Destination, public std::enable_sha
   const std::span<FoundKey> items_;
   const uint32_t field_;
   Done done_;
+  UniqueFunction<bool()> wanted_;
   std::vector<Place> places_;
   std::vector<uint32_t> missing_;
   std::vector<std::shared_ptr<const void>> slabs_;  // of Place::cached

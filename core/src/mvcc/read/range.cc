@@ -9,9 +9,10 @@ namespace quorate::mvcc {
 class FetchOp final : public ReadOp {
  public:
   FetchOp(ReadContext* store, const std::vector<KeyVersion>& versions,
-          UniqueFunction<void(const Store::Fetched&)> done, int64_t live_at)
+          UniqueFunction<void(const Store::Fetched&)> done, int64_t live_at, bool is_urgent)
       : ReadOp(store), done_(std::move(done)) {
     absent_is_ok_ = true;
+    is_urgent_ = is_urgent;
     int64_t oldest = INT64_MAX;
     items_.reserve(versions.size());
     for (const KeyVersion& v : versions) {
@@ -35,8 +36,8 @@ class FetchOp final : public ReadOp {
 };
 
 void ReadContext::fetch(const std::vector<KeyVersion>& versions, UniqueFunction<void(const Fetched&)> done,
-                        int64_t live_at) {
-  std::make_shared<FetchOp>(this, versions, std::move(done), live_at)->start();
+                        int64_t live_at, bool is_urgent) {
+  std::make_shared<FetchOp>(this, versions, std::move(done), live_at, is_urgent)->start();
 }
 
 bool StoreImpl::hot(const KeyVersion& version, Record* record) {

@@ -207,7 +207,7 @@ bool Cursor::gather(const FoundKey& found) {
 // What is read in passing must not push out what is read often.
 bool Cursor::may_be_cached() {
   const uint64_t budget = store_.cache.budget();
-  if (totals_.bytes > budget / kCacheShare) return false;
+  if (std::max(totals_.bytes, read_bytes_) > budget / kCacheShare) return false;
   if (totals_.bytes <= kLongRangeBytes) return true;
   if (!is_repeated_) is_repeated_ = store_.recent_ranges().repeats(begin_, end_, totals_.bytes, budget / 4);
   return *is_repeated_ || store_.cache.admits_scanned();
@@ -221,7 +221,7 @@ void Cursor::gathered() {
   const bool is_large = part_bytes_ > kEncodedPartBytes || buggify("mvcc: a small part is encoded", 700'000);
   if (field_ == 0 || !is_large || part_bytes_ > part_limit_) return resolve();
   auto done = [self = self()](const Fetched& part) { self->deliver(part); };
-  std::make_shared<PartBuilder>(&store_, items_, field_, std::move(done))->start();
+  std::make_shared<PartBuilder>(&store_, items_, field_, std::move(done))->start([this] { return wanted(); });
 }
 
 KeyValueView Cursor::without_value(const FoundKey& found) const {

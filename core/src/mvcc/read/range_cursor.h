@@ -58,7 +58,7 @@ class Cursor : public ReadOp, public RangeCursor {
       if (wanted()) step();
     });
   }
-  bool wanted();
+  bool wanted() override;
   bool sees(const KeyEntry& entry, KeyVersion* version) const { return visible(entry, position_, version); }
 
   // Counts a slice of rest_, and passes what the filters leave to `take`, until that refuses one. kEnough:

@@ -7,7 +7,9 @@ namespace quorate::mvcc {
 
 void ReadContext::end_callbacks() {
   scope_.close();
-  cold_.end_callbacks();
+  urgent_.end_callbacks();
+  bulk_.end_callbacks();
+  scans_.end_callbacks();
   slices_->forget();
   sort_permits_->forget();
   hash_permit_.forget();

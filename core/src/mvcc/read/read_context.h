@@ -51,7 +51,7 @@ class ReadContext : public ReadSources {
 
   // As in Store. Other reads build on these.
   void fetch(const std::vector<KeyVersion>& versions, UniqueFunction<void(const Fetched&)> done,
-             int64_t live_at = 0);
+             int64_t live_at, bool is_urgent);
   void history(Revision from, uint64_t max_bytes, bool with_previous,
                UniqueFunction<void(Store::History)> done);
 
@@ -61,8 +61,11 @@ class ReadContext : public ReadSources {
     slices_->add(scope_.guard(std::move(task)));
   }
   const Scope& scope() const { return scope_; }
-  ColdReader& cold() { return cold_; }
-  uint64_t reading_since_ns() const { return cold_.reading_since_ns(); }
+  // The last two leave some threads to the first.
+  ColdReader& urgent() { return urgent_; }  // a few keys, or what the apply or a live watcher waits for
+  ColdReader& bulk() { return bulk_; }
+  ReadQueue& scans() { return scans_; }
+  uint64_t reading_since_ns() const { return progress_.since_ns(); }
   RecentRanges& recent_ranges() { return recent_ranges_; }
   RecentCounts& recent_counts() { return recent_counts_; }
   // Semaphores for the reads that take much memory.
@@ -72,11 +75,17 @@ class ReadContext : public ReadSources {
 
  private:
   static constexpr uint32_t kMaxSorts = 4;  // at a time, of about a MiB each
+  // Lane::kRead has at least 16 threads.
+  static constexpr uint32_t kBulkThreads = 9, kScanThreads = 3;
 
   Scope scope_{runtime.executor};
   RecentRanges recent_ranges_;
   RecentCounts recent_counts_;
-  ColdReader cold_{runtime.executor, &engine, options.stopwatch, options.cold_read_bytes};
+  ReadProgress progress_;
+  ColdReader urgent_{runtime.executor, &engine, &progress_, options, SIZE_MAX};
+  ColdReader bulk_{runtime.executor, &engine, &progress_, options,
+                   std::max(kBulkThreads, options.worker_threads)};
+  ReadQueue scans_{runtime.executor, &engine, &progress_, std::max(kScanThreads, options.worker_threads / 2)};
   const std::shared_ptr<Slices> slices_ = std::make_shared<Slices>(runtime.executor);
   const std::shared_ptr<Turns> sort_permits_ = std::make_shared<Turns>(runtime.executor, kMaxSorts);
   Turns hash_permit_{runtime.executor}, usage_permit_{runtime.executor};

@@ -65,14 +65,13 @@ void ReadOp::own_borrowed() {
 
 void ReadOp::fetch_missing() {
   std::vector<ColdReader::Want> wants;
-  const auto batch = std::span(missing_).first(std::min(missing_.size(), max_cold_batch_));
-  wants.reserve(batch.size());
-  for (size_t i : batch)
+  wants.reserve(missing_.size());
+  for (size_t i : missing_)
     wants.push_back({items_[i].version.mod, items_[i].version.tombstone, items_[i].version.record_size});
-  store_.cold().read(std::move(wants),
-                     [self = shared_from_this(), this](std::vector<ColdReader::Answer> answers) {
-                       arrived(std::move(answers));
-                     });
+  auto done = [self = shared_from_this()](auto answers) { self->arrived(std::move(answers)); };
+  if (is_urgent_ || wants.size() <= ColdReader::kFewKeys)
+    return store_.urgent().read(std::move(wants), std::move(done));
+  store_.bulk().read(std::move(wants), std::move(done), [this] { return wanted(); });
 }
 
 void ReadOp::arrived(std::vector<ColdReader::Answer> answers) {
@@ -92,8 +91,6 @@ void ReadOp::arrived(std::vector<ColdReader::Answer> answers) {
     const Fetched failed = store_.failed_read(item.version.mod, status);
     return resolved(failed.error, failed.text);
   }
-  missing_.erase(missing_.begin(), missing_.begin() + std::ssize(answers));
-  if (!missing_.empty()) return fetch_missing();
   resolved(ReadError::kNone, {});
 }
 

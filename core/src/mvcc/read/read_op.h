@@ -23,6 +23,7 @@ class ReadOp : public std::enable_shared_from_this<ReadOp> {
   // unless `absent_is_ok_`: then it stays empty.
   void resolve();
   virtual void resolved(ReadError error, std::string text) = 0;
+  virtual bool wanted() { return true; }
   // Lets go of the records, for others.
   void clear_records();
   // Continues in a later turn of the loop.
@@ -40,7 +41,7 @@ class ReadOp : public std::enable_shared_from_this<ReadOp> {
   std::vector<FoundKey> items_;
   std::vector<Record> records_;
   bool absent_is_ok_ = false;
-  size_t max_cold_batch_ = SIZE_MAX;  // records that are read from the engine at a time
+  bool is_urgent_ = false;
 
  private:
   void own_borrowed();

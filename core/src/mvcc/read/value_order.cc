@@ -50,7 +50,8 @@ void ValueOrder::read() {
     if (++group < groups_.size()) at = groups_[group].begin;
   }
   reading_ = versions.size();
-  store_.fetch(versions, [self = shared_from_this()](const Fetched& f) { self->arrived(f); });
+  store_.fetch(
+      versions, [self = shared_from_this()](const Fetched& f) { self->arrived(f); }, 0, /*is_urgent=*/false);
 }
 
 void ValueOrder::arrived(const Fetched& fetched) {

@@ -7,6 +7,7 @@
 #include "runtime/in_pieces.h"
 #include "runtime/turns.h"
 #include "server/rpc/pieces.h"
+#include "server/services/chunk_reader.h"
 #include "server/services/range_page.h"
 #include "server/services/services.h"
 #include "server/state/txn.h"
@@ -64,6 +65,7 @@ class RangeStreamCall final : public ServerStreamCall {
     if (usage_) usage_->response_bytes += bytes;
   }
   void ended_now() override {
+    reader_ = nullptr;
     if (!usage_) return;
     usage_->scanned_keys = static_cast<uint64_t>(sent_);
     context().load().on_request_end(*this, *usage_, 0);
@@ -130,12 +132,45 @@ class RangeStreamCall final : public ServerStreamCall {
   void read(Seat seat, flow::Grant grant) {
     if (ended()) return;
     query_.interval = api::Interval::of(key_, range_end_);
-    query_.max_bytes = query_.limit == 1 ? 0 : std::min(kMostBytes, in_pieces_.most_in_turn());
+    if (reader_ != nullptr) return read_chunk(std::move(seat), std::move(grant));
+    query_.max_bytes =
+        query_.limit == 1 ? 0 : std::max(2 * earned_bytes(), std::min(kMostBytes, in_pieces_.most_in_turn()));
     if (is_proxied()) return read_page(std::move(seat), std::move(grant));
     context().store().range(query_, [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat),
                                      grant = std::move(grant)](const mvcc::RangeResult& result) mutable {
       chunk(result, std::move(grant));
     });
+  }
+
+  void read_chunk(Seat seat, flow::Grant grant) {
+    auto done = [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat),
+                 grant = std::move(grant)](const mvcc::Fetched& fetched) mutable {
+      mvcc::RangeResult result{{.error = fetched.error, .text = fetched.text, .count = count_ - sent_},
+                               fetched.records};
+      result.more = std::ssize(fetched.records) < result.count;
+      if (fetched.error == mvcc::ReadError::kNone && fetched.records.empty())
+        return finish(api::untranslated("etcdserver: a range changed while it was sent"));
+      chunk(result, std::move(grant), fetched.encoded);
+    };
+    reader_->read(rest(), large_ != nullptr ? 1 : chunk_bytes(), std::move(done));
+  }
+
+  ChunkReader::Rest rest() {
+    query_.interval = api::Interval::of(key_, range_end_);
+    const int64_t records = std::min(count_, total_);
+    return {query_, records - sent_ + (large_ != nullptr ? 1 : 0),
+            sent_bytes_ / static_cast<uint64_t>(sent_) * static_cast<uint64_t>(records)};
+  }
+
+  // Each chunk can cost a trip to a worker thread or to the leader. So chunks grow with what the client has
+  // taken, slowly enough that a socket's buffers earn it no more than kMostBytes.
+  uint64_t earned_bytes() {
+    const NodeOptions& options = context().options();
+    const uint64_t share = options.budget.long_responses(options.worker_threads) / 2 / in_pieces_.responses();
+    return std::min<uint64_t>({taken_bytes_ / 32, share, 1u << 20});
+  }
+  uint64_t chunk_bytes() {
+    return std::max(earned_bytes(), std::min(kChunkBytes, in_pieces_.most_in_turn()));
   }
 
   void read_page(Seat seat, flow::Grant grant) {
@@ -160,7 +195,7 @@ class RangeStreamCall final : public ServerStreamCall {
     next_soon();
   }
 
-  void chunk(const mvcc::RangeResult& result, flow::Grant grant) {
+  void chunk(const mvcc::RangeResult& result, flow::Grant grant, const plugin::Buffer& encoded = {}) {
     if (ended()) return;
     if (result.error != mvcc::ReadError::kNone) return finish(context().to_error(result.error, result.text));
     if (large_ != nullptr) return give_large(result.records.front(), std::move(grant));
@@ -169,9 +204,15 @@ class RangeStreamCall final : public ServerStreamCall {
     const bool is_large = size > kPartBytes && result.records.size() == 1 && long_message() != nullptr;
     const auto size_of_chunk = static_cast<int64_t>(result.records.size());
     const bool done = query_.count_only || !result.more || sent_ + size_of_chunk == total_;
+    if (size > kMostBytes && size_of_chunk > 1 && !may_send({size}, grant)) {
+      taken_bytes_ = 0;
+      return read_fewer();
+    }
     // Where more follows, a little is as good as much: thousands of clients that read nothing each had some.
-    if (!may_send_now(is_large || !done ? kPartBytes : size, grant)) return;
-    if (!within_limits(size)) return;
+    if (!may_send_now(is_large || !done ? kPartBytes : size, grant) || !within_limits(size)) {
+      taken_bytes_ = 0;
+      return;
+    }
     if (header_revision_ == 0) {
       header_revision_ = result.current_revision;
       if (query_.revision <= 0) query_.revision = result.current_revision;  // pinned for the rest
@@ -182,30 +223,46 @@ class RangeStreamCall final : public ServerStreamCall {
       query_.target = mvcc::SortTarget::kKey;
       return next_soon();
     }
+    // Each chunk counts what is left from its first key on: together with what went before, the whole range.
+    count_ = sent_ + result.count;
     sent_ += size_of_chunk;
+    sent_bytes_ += size;
+    taken_bytes_ += size;
+    send_chunk(result, encoded, is_large, done, std::move(grant));
+  }
+
+  void send_chunk(const mvcc::RangeResult& result, const plugin::Buffer& encoded, bool is_large, bool done,
+                  flow::Grant grant) {
     wire::Writer body;
     if (done) context().header().write(body, header_revision_, context().term());
     if (is_large) {
       body.message_header(2, result.records[0].size);
-    } else {
+    } else if (encoded.empty()) {
       for (const mvcc::Record& record : result.records) body.message_field(2, {record.chars(), record.size});
     }
     wire::Writer end;
     if (done) {
-      // Each chunk counts what is left from its first key on: together with what went before, the whole
-      // range.
-      const int64_t before = sent_ - size_of_chunk;
       end.varint_field(3, result.more);
-      end.varint_field(4, static_cast<uint64_t>(before + result.count));
+      end.varint_field(4, static_cast<uint64_t>(count_));
     }
     if (is_large) return begin_large(result.records[0], body.view(), end.take(), done, std::move(grant));
     wire::Writer message;
-    message.message_header(1, body.size() + end.size());
-    message.append(body.view());
-    message.append(end.view());
-    send(message.take());
+    const uint64_t size = body.size() + encoded.size();
+    message.message_header(1, size + end.size());
+    std::vector<plugin::Buffer> pieces{message.take(), body.take(), encoded, end.take()};
+    count_sent(pieces[0].size() + size + pieces[3].size());
+    std::erase_if(pieces, [](const plugin::Buffer& piece) { return piece.empty(); });
+    writer().write({pieces.data(), pieces.size()});
     if (done) return finish_ok();
-    go_on_behind(result.records.back(), body.size());
+    go_on_behind(result.records.back(), size);
+    if (waiting_ && !encoded.empty() && earned_bytes() > kMostBytes) read_ahead();
+  }
+
+  // In a task of its own, since the cursor is still delivering the last chunk.
+  void read_ahead() {
+    context().runtime().executor->defer([this, keep = plugin::Ref<Call>::share(this)] {
+      if (!ended() && waiting_ && large_ == nullptr) reader_->read_ahead(rest(), chunk_bytes());
+    });
   }
 
   // Whether the client may be given so much now. False: it has other answers to read first, however long it
@@ -229,9 +286,12 @@ class RangeStreamCall final : public ServerStreamCall {
   }
 
   void go_on_behind(const mvcc::Record& last, uint64_t size) {
+    if (ended()) return;
     key_ = key_of(last) + '\0';
-    query_.limit = std::min(
-        next_limit(query_.limit, size, std::min(kChunkBytes, 2 * in_pieces_.most_in_turn())), total_ - sent_);
+    if (is_proxied())
+      query_.limit = std::min(next_limit(query_.limit, size, chunk_bytes()), total_ - sent_);
+    else if (reader_ == nullptr)
+      reader_ = std::make_shared<ChunkReader>(context());
     if (has_much_queued()) {
       waiting_ = true;
     } else {
@@ -297,7 +357,10 @@ class RangeStreamCall final : public ServerStreamCall {
   mvcc::RangeQuery query_{.interval = api::Interval::all()};
   std::string key_, range_end_, prefix_;
   std::optional<CallUsage> usage_;
-  int64_t total_ = 0, sent_ = 0, header_revision_ = 0;
+  std::shared_ptr<ChunkReader> reader_;  // from the second chunk on, unless it is proxied
+  uint64_t sent_bytes_ = 0;
+  uint64_t taken_bytes_ = 0;  // since it last had to wait for memory or a limit
+  int64_t total_ = 0, count_ = 0, sent_ = 0, header_revision_ = 0;
   bool waiting_ = false, is_serializable_ = false;
   const InPieces in_pieces_{context().limits().piecewise_responses};
 };
