@@ -257,8 +257,8 @@ while [ "$2" = quoratectl ] && [ -e hold ]; do sleep 0.02; done
       fs::create_symlink(QUORATE_BINARY_DIR "/" + name, folder / ("build/release/" + name));
   }
   NodeRun dev_run(std::vector<std::string> flags, const std::string& variable = "") {
-    flags.insert(flags.begin(), "run");
-    return start(folder / "dev", flags, false,
+    flags.insert(flags.begin(), {"--default-signal=INT", "setsid", folder / "dev", "run"});
+    return start("/usr/bin/env", flags, false,
                  {{"PATH", folder / "tools:/usr/bin:/bin"}, {"QUORATE_PLUGINS", variable}});
   }
   std::string targets() const { return read_file(folder / "targets"); }
@@ -302,7 +302,7 @@ TEST_F(DevRun, EndsTheBuildWithTheServer) {
   ASSERT_TRUE(wait_until(Millis(30'000), [&] { return has(targets(), "quoratectl"); }));
   const std::string builder = "/proc/" + std::to_string(std::stoi(read_file(folder / "builder"))) + "/cwd";
   ASSERT_TRUE(fs::exists(builder));
-  process.signal(SIGINT);
+  ASSERT_EQ(kill(-process.pid(), SIGINT), 0);  // Ctrl-C reaches the whole process group
   process.wait();
   std::error_code error;
   EXPECT_TRUE(wait_until(Millis(30'000), [&] { return !fs::exists(builder, error); }));
