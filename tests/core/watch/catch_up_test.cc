@@ -119,6 +119,9 @@ TEST_F(CatchUp, AStreamOfManyWatchersGetsOneTurn) {
 
 // The client reads slowly, and its other watcher has refilled the stream before each turn.
 TEST_F(CatchUp, ABusyWatcherDoesNotStarveAnotherOnItsStream) {
+  ASSERT_TRUE(rig_.stop().ok());
+  rig_.options.budget.memory = 256u << 20;  // one other watcher then fills the lane
+  ASSERT_TRUE(rig_.start().ok());
   write_history(12'000, 1000);
   Client client(rig_);
   client.create({.key = "busy"});
