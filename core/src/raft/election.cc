@@ -74,6 +74,12 @@ void RaftCore::tick_election() {
   }
   if (timer_ > 0) --timer_;
   if (timer_ > 0) return;
+  // Other voters forget a silent leader by campaigning. This one would send its clients to it for ever.
+  if (!promotable() && config_.is_voter(options_.id) && since_leader_ >= options_.election_ticks &&
+      leader()) {
+    dirty_ = true;
+    become_follower(term_, MemberId(0));
+  }
   // Who yields waits once more: anybody else may win meanwhile.
   if (promotable() && (!yields_ || std::exchange(yielded_, true)))
     start_election(false);

@@ -402,6 +402,24 @@ TEST(Cluster3, AMemberThatMayNotVoteStillFollows) {
   EXPECT_EQ(c.leader(), 1u);
 }
 
+TEST(Cluster3, AVoterThatMayNotCampaignForgetsOnlyASilentLeader) {
+  Cluster c(3);
+  c.elect(1);
+  c.node(3)->restrict(true, false);
+  for (int i = 0; i < 300; ++i) {
+    c.run(1);
+    ASSERT_EQ(c.node(3)->leader(), MemberId(1));
+  }
+  const Term term = c.node(3)->term();
+  c.isolated = {MemberId(3)};
+  c.run(300);
+  EXPECT_EQ(c.node(3)->leader(), MemberId());
+  c.isolated = {};
+  c.run(25);
+  EXPECT_EQ(c.node(3)->leader(), MemberId(1));
+  EXPECT_EQ(c.node(3)->term(), term);
+}
+
 // It has no room for writes, say.
 TEST(Cluster3, WhoYieldsLetsTheOthersLead) {
   Cluster c(3);

@@ -178,6 +178,22 @@ TEST_F(Mistakes, APasswordSavesAClusterWhoseDirectoriesAreAllDeleted) {
   }
 }
 
+TEST_F(Mistakes, APasswordSavesAFollowerWithoutItsDirectoryAndItsLeader) {
+  create({"--bcrypt-cost=4"});
+  start();
+  for (const char* line : {"put key v", "user add root:pw", "auth enable"}) ctl(member(0), line);
+  ASSERT_EQ(ctl(member(2), "--user=root:pw get key"), "key\nv\n");
+  ASSERT_TRUE(delete_tree(member(2).folder() + "/wal"));
+  ASSERT_TRUE(will_log(member(2), kGone));
+  for (const size_t i : {1, 0}) member(i).kill9();
+  ASSERT_TRUE(wait_until(kEventually, [&] {
+    return http_get(member(2), "/metrics").find("\netcd_server_has_leader 0") != std::string::npos;
+  }));
+  const std::string saved = member(2).folder() + "/saved.db";
+  const std::string output = ctl(member(2), "--user=root:pw snapshot save " + saved);
+  EXPECT_EQ(ask_restored(saved, "--user=root:pw get key"), "key\nv\n") << output;
+}
+
 TEST(LostSegment, EndsWritesAlthoughTheLockFileStays) {
   Server server(quorate());
   ASSERT_TRUE(server.start());
