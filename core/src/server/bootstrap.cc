@@ -4,7 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "base/mutant.h"
 #include "server/disk/force_marker.h"
 #include "server/disk/member_check.h"
 #include "server/disk/rollback_guard.h"
@@ -16,31 +15,6 @@ namespace quorate::server {
 
 using plugin::Code;
 using plugin::Status;
-
-namespace {
-
-// The latest member list that the log holds.
-const std::string& members_in(const wal::Recovered& log) {
-  return log.members.empty() ? log.base.members : log.members;
-}
-
-LogNote note_from(const wal::Recovered& log) {
-  return {log.metadata, log.hard_state.term, members_in(log), {}, {}};
-}
-
-// Empty if the list is malformed, which restore() reports.
-Membership membership_in(const wal::Recovered& log) {
-  Membership members;
-  return decode_members(members_in(log), &members) ? members : Membership();
-}
-
-std::string force_hint(const NodeOptions& options) {
-  return options.force_new_cluster
-             ? ". If other members are running, remove --force-new-cluster, which prevents a repair from them"
-             : "";
-}
-
-}  // namespace
 
 Status Bootstrap::open() {
   const NodeOptions& options = replica_.options;
@@ -113,13 +87,6 @@ Status Bootstrap::create_log(wal::Base base, const wal::Metadata& metadata, Term
                           &created);
 }
 
-std::vector<std::string> Bootstrap::own_peer_urls() const {
-  for (const auto& [name, urls] : replica_.options.initial_cluster) {
-    if (name == replica_.options.name) return urls;
-  }
-  return replica_.options.peer_urls;
-}
-
 void Bootstrap::join(UniqueFunction<void(const Status&)> done) {
   if (!must_be_silent_.empty()) return check_silence(std::move(done));
   std::vector<std::vector<std::string>> others;
@@ -137,7 +104,7 @@ void Bootstrap::join(UniqueFunction<void(const Status&)> done) {
     done(status.ok() ? open_existing() : status);
   };
   joiner_ = std::make_unique<Joiner>(replica_.runtime, *replica_.environment.dialer, std::move(others),
-                                     own_peer_urls(), std::move(joined));
+                                     own_peer_urls(replica_.options), std::move(joined));
 }
 
 // ---- An existing member
@@ -148,8 +115,10 @@ Status Bootstrap::open_existing() {
   wal::Recovered log;
   wal::Wal::Opener open_log;
   Status status = read_checked_log(replica_.runtime, directory, replica_.wal_options(), &log, &open_log);
+  NewLog new_log;
   if (log.corruption) {
-    status = replace_damaged_log(status, log);
+    status = rules().on_damaged_log(status, log, &new_log);
+    if (status.ok()) status = begin_new_log(new_log);
     if (status.ok())
       status = read_checked_log(replica_.runtime, directory, replica_.wal_options(), &log, &open_log);
   }
@@ -165,37 +134,23 @@ Status Bootstrap::open_existing() {
   }
   mvcc::Recovered recovered;
   status = open_store(log, &recovered);
-  if (!status.ok() &&
-      (recovered.applied > log.last.index || (status.code() == Code::kCorruption && has_newer_engine(log)))) {
+  if (!status.ok() && (recovered.applied > log.last.index || rules().has_newer_engine(status, log))) {
     open_log = nullptr;
-    status = replace_older_log(status, log);
+    status = rules().on_older_log(status, log, &new_log);
+    if (status.ok()) status = begin_new_log(new_log);
     return status.ok() ? open_existing() : status;
   }
   if (!status.ok()) status = replace_state(status, log, &recovered);
   if (status.ok()) status = open_log(&replica_.wal);
   if (status.ok()) status = restore(std::move(log), recovered);
-  if (!status.ok()) return status;
-
-  // Should this fail, the next start or change of members tries again.
-  const std::string path = directory.path(kIdentity);
-  LogNote known;
-  if (!read_note(files(), path, &known).ok() || known != identity())
-    (void)write_note(files(), path, identity());
-  return {};
+  if (status.ok()) refresh_identity();
+  return status;
 }
 
 Status Bootstrap::open_store(const wal::Recovered& log, mvcc::Recovered* recovered) {
   const NodeOptions& options = replica_.options;
   const std::string engine(DataDir::engine_of(log.base.directory));
-  if (engine != options.engine_name) {
-    return Status(Code::kIncompatible,
-                  "the data directory " + options.data_directory + " was written by the engine '" + engine +
-                      "', but this node would use '" + options.engine_name + "'; name storage-" + engine +
-                      " in plugins.toml, or move the data with `quorate migrate --to " + options.engine_name +
-                      " --data-dir " + options.data_directory +
-                      (options.wal_directory.empty() ? "" : " --wal-dir " + options.wal_directory) +
-                      (options.plugins_file.empty() ? "" : " --plugins " + options.plugins_file) + "`");
-  }
+  if (Status s = rules().check_engine(engine); !s.ok()) return s;
   replica_.store_directory = log.base.directory;
   const auto open = [&](const std::string& path, const mvcc::StoreOptions& store) {
     return mvcc::Store::open(replica_.runtime, replica_.environment.engine, path, options.engine_options,
@@ -211,7 +166,6 @@ Status Bootstrap::open_store(const wal::Recovered& log, mvcc::Recovered* recover
 
 // Rebuilds the replicated state and the Raft core from what was recovered.
 Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) {
-  const NodeOptions& options = replica_.options;
   Membership& membership = replica_.membership;
   membership = Membership();
   membership.cluster_id = log.metadata.cluster.value;
@@ -231,7 +185,14 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
   }
   replica_.ids = std::make_unique<api::IdGenerator>(MemberId(membership.self),
                                                     replica_.runtime.executor->clock().unix_ns() / 1'000'000);
+  restore_raft(std::move(log), recovered);
+  return {};
+}
 
+void Bootstrap::restore_raft(wal::Recovered log, const mvcc::Recovered& recovered) {
+  const NodeOptions& options = replica_.options;
+  const Membership& membership = replica_.membership;
+  const bool state_lost = replica_.health == StateHealth::kRebuilding;
   raft::Options raft_options =
       raft::options_for_timers(Cluster::kTickMs, static_cast<uint32_t>(options.heartbeat_ms),
                                static_cast<uint32_t>(options.election_ms));
@@ -255,7 +216,6 @@ Status Bootstrap::restore(wal::Recovered log, const mvcc::Recovered& recovered) 
                           .commit = index_of_change(log.members),
                           .state_lost = state_lost};
   replica_.raft = std::make_unique<raft::RaftCore>(raft_options, std::move(restored));
-  return {};
 }
 
 Status Bootstrap::decide_force(const wal::Recovered& log) {
@@ -313,21 +273,9 @@ void Bootstrap::remember_force(const wal::Recovered& log) const {
 // entry that this member proposes as leader removes the others for good.
 Status Bootstrap::force_new_cluster(wal::Recovered* log) {
   Membership& membership = replica_.membership;
-  const MemberInfo* known = membership.find(membership.self);
-  if (known == nullptr) {
-    return Status(Code::kInvalid, "--force-new-cluster: member " + api::to_hex(membership.self) +
-                                      " was removed from its cluster, and lacks later writes: use the data "
-                                      "directory of a member that was not removed");
-  }
-  // A member that is joining, or has lost its log, begins without data.
-  if (!log->base.index) {
-    return Status(Code::kInvalid,
-                  "--force-new-cluster: this member has not received its data from the others yet, and would "
-                  "start empty: use the data directory of another member, or a backup. " +
-                      std::string(kQuarantineHint));
-  }
+  if (Status s = OpenRules::check_force(*log, membership); !s.ok()) return s;
   remember_force(*log);
-  MemberInfo self = *known;
+  MemberInfo self = *membership.find(membership.self);
   for (const auto& [id, info] : membership.members()) {
     if (id != membership.self) result_.dropped_members.set(info);
   }
@@ -389,85 +337,16 @@ void Bootstrap::warn_if_initial_cluster_differs() const {
 
 // ---- Replacing what is damaged or lost
 
-// A learner never leads, and so cannot send a snapshot.
-bool Bootstrap::has_other_voters(const LogNote& note) const {
-  Membership known;
-  return replica_.environment.dialer != nullptr && !replica_.options.force_new_cluster &&
-         decode_members(note.members, &known) &&
-         std::ranges::any_of(known.members(), [&](const auto& member) {
-           return member.first != note.metadata.member.value &&
-                  (!member.second.is_learner || QUORATE_MUTANT(156));
-         });
-}
-
-// The log names an engine that is gone, and another one has data, which must not be taken for garbage.
-bool Bootstrap::has_newer_engine(const wal::Recovered& log) const {
-  plugin::FileStat stat;
-  std::string other;
-  return files().stat(replica_.data_dir.path(log.base.directory).c_str(), &stat).code() == Code::kNotFound &&
-         replica_.data_dir.find_used_engine(&other).ok() && !other.empty();
-}
-
-Status Bootstrap::unrecoverable(const Status& why) const {
-  return Status(
-      Code::kCorruption,
-      std::string(why.text()) +
-          "; there is no other member to recover from. First move the damaged files aside. Restore " +
-          replica_.options.data_directory + ", with the log, from a copy. Without one, " + kSalvageHint +
-          force_hint(replica_.options));
-}
-
-// A damaged log is never guessed at, but the other members have what it held.
-Status Bootstrap::replace_damaged_log(const Status& why, const wal::Recovered& log) {
-  LogNote note = note_from(log);
-  if (identify(&note) && has_other_voters(note)) return begin_new_log(why.text(), note);
-  return {Code::kCorruption,
-          std::string(why.text()) +
-              "; nothing was changed. Move the data directory aside and restore it from a copy, or " +
-              std::string(kReplaceMember) + ". Otherwise " + kSalvageHint + force_hint(replica_.options)};
-}
-
-// The engine holds entries that the log lacks: the log's end is gone, or an older log came back. The member
-// has forgotten what it acknowledged, as with a damaged log.
-Status Bootstrap::replace_older_log(const Status& why, const wal::Recovered& log) {
-  LogNote note = note_from(log);
-  if (!identify(&note) || !has_other_voters(note)) return unrecoverable(why);
-  return begin_new_log(why.text(), note);
-}
-
-// A directory with a member's data and no log is not a new member's: nothing in it may be taken for garbage.
-// not_found: it has no such data.
+// not_found: the directory has no member's data.
 Status Bootstrap::replace_lost_log() {
-  DataDir& data_dir = replica_.data_dir;
-  std::string trace;
-  if (Status s = data_dir.find_used_engine(&trace); !s.ok()) return s;
-  LogNote kept;
-  Status read = read_note(files(), data_dir.path(kIdentity), &kept);
-  if (trace.empty()) trace = kIdentity;
-  if (trace == kIdentity && read.code() == Code::kNotFound) return read;
-  const std::string& directory = data_dir.wal_directory();
-  const std::string why = "there is no write-ahead log in " + directory + ", and " + data_dir.path(trace) +
-                          " belongs to a member that had one";
-  const std::string& flag = replica_.options.wal_directory;
-  const bool moved = read.ok() && kept.log_directory != flag;
-  // An empty --wal-dir may be a mount point whose disk is missing.
-  plugin::FileStat stat;
-  const bool lost = !moved && (flag.empty() || files().stat((directory + "/lock").c_str(), &stat).ok());
-  LogNote note;
-  if (lost && identify(&note) && has_other_voters(note)) return begin_new_log(why, note);
-  data_dir.leave_as_found();
-  const std::string where = !moved ? "elsewhere (is its disk mounted?) or lost"
-                            : kept.log_directory.empty()
-                                ? "in " + data_dir.path("wal") + ", without --wal-dir"
-                                : "in " + kept.log_directory + ": give --wal-dir";
-  return Status(Code::kCorruption, why + ". The log is " + where +
-                                       "; nothing was changed. If it is lost, move the data directory aside "
-                                       "and restore both from one copy, or " +
-                                       std::string(kReplaceMember) + ". Otherwise " + kSalvageHint +
-                                       force_hint(replica_.options));
+  NewLog new_log;
+  const Status status = rules().on_lost_log(&new_log);
+  if (status.code() == Code::kCorruption) replica_.data_dir.leave_as_found();
+  return status.ok() ? begin_new_log(new_log) : status;
 }
 
-Status Bootstrap::begin_new_log(const std::string& why, const LogNote& note) {
+Status Bootstrap::begin_new_log(const NewLog& new_log) {
+  const auto& [why, note] = new_log;
   log_error(replica_.runtime.log,
             why +
                 "; starting a new log and recovering from the other members. The old "
@@ -491,14 +370,10 @@ Status Bootstrap::renew_log(const LogNote& note) {
 // The engine's data is damaged or gone. The log is intact, so the member still has all that it acknowledged.
 // It starts with an empty store, refuses clients, and asks for a snapshot.
 Status Bootstrap::replace_state(const Status& why, const wal::Recovered& log, mvcc::Recovered* recovered) {
-  if (why.code() != Code::kCorruption) return why;
-  const bool log_is_complete = log.base.term <= Term(1) && log.start.index == log.base.index;
-  const bool can_replay =
-      log_is_complete && !replica_.options.force_new_cluster && membership_in(log).members().size() > 1;
-  if (!can_replay && !has_other_voters(note_from(log))) return unrecoverable(why);
+  if (Status s = rules().on_damaged_state(why, log); !s.ok()) return s;
   if (Status s = replica_.data_dir.remove_others(log.base.directory); !s.ok()) return s;
   if (Status s = files().make_dir(replica_.data_dir.path(log.base.directory).c_str()); !s.ok()) return s;
-  if (log_is_complete) {
+  if (is_complete(log)) {
     result_.replay_until = log.last.index;
     return replay_log(why, log, recovered);
   }
@@ -529,43 +404,23 @@ Status Bootstrap::replay_log(const Status& why, const wal::Recovered& log, mvcc:
 
 // ---- The identity file
 
-// Completes what the log says about this member from the identity file. False: neither identifies it.
-bool Bootstrap::identify(LogNote* note) const {
-  const std::string path = replica_.data_dir.path(kIdentity);
-  LogNote kept;
-  if (!read_note(files(), path, &kept).ok()) return note->metadata.member != MemberId();
-  if (note->metadata.member) {
-    // Members and terms may have changed in the damaged part of the log.
-    if (kept.metadata.member == note->metadata.member && kept.metadata.node_id == note->metadata.node_id) {
-      note->members = std::move(kept.members);
-      note->term = std::max(note->term, kept.term);
-    }
-    return true;
-  }
-  if (kept.started_as == started_as()) {
-    *note = std::move(kept);
-    return true;
-  }
-  log_error(replica_.runtime.log, path + " is ignored: it belongs to a member that was started as " +
-                                      kept.started_as + ", and this one is started as " + started_as());
-  return false;
-}
-
-std::string Bootstrap::started_as() const {
-  std::string text = replica_.options.name;
-  for (const std::string& url : own_peer_urls()) text.append(" ").append(url);
-  return text;
-}
-
 LogNote Bootstrap::identity() const {
   LogNote note{replica_.metadata,
                replica_.raft->term(),
                encode_members(replica_.membership),
                replica_.options.wal_directory,
-               started_as(),
+               started_as(replica_.options),
                replica_.options.data_directory};
   note.metadata.config = std::string(kRelearns);
   return note;
+}
+
+// Should this fail, the next start or change of members tries again.
+void Bootstrap::refresh_identity() const {
+  const std::string path = replica_.data_dir.path(kIdentity);
+  LogNote known;
+  if (!read_note(files(), path, &known).ok() || known != identity())
+    (void)write_note(files(), path, identity());
 }
 
 void Bootstrap::update_identity() {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "server/disk/log_repair.h"
+#include "server/disk/open_rules.h"
 #include "server/replication/joiner.h"
 #include "server/replication/replica.h"
 #include "server/silence_check.h"
@@ -55,17 +55,20 @@ class Bootstrap {
 
  private:
   FileSystem& files() const { return *replica_.runtime.files; }
+  OpenRules rules() const {
+    return {replica_.runtime, replica_.options, replica_.data_dir, replica_.environment.dialer != nullptr};
+  }
 
   // ---- A new member
   plugin::Status found_cluster();
   plugin::Status create_log(wal::Base base, const wal::Metadata& metadata, Term term);
   wal::Metadata new_metadata() const;
-  std::vector<std::string> own_peer_urls() const;
 
   // ---- An existing member
   plugin::Status open_existing();
   plugin::Status open_store(const wal::Recovered& log, mvcc::Recovered* recovered);
   plugin::Status restore(wal::Recovered log, const mvcc::Recovered& recovered);
+  void restore_raft(wal::Recovered log, const mvcc::Recovered& recovered);
   plugin::Status decide_force(const wal::Recovered& log);
   void check_silence(UniqueFunction<void(const plugin::Status&)> done);
   void remember_force(const wal::Recovered& log) const;
@@ -74,21 +77,15 @@ class Bootstrap {
   bool warn_if_peer_urls_differ() const;
 
   // ---- Replacing what is damaged or lost
-  bool has_other_voters(const LogNote& note) const;
-  bool has_newer_engine(const wal::Recovered& log) const;
-  plugin::Status unrecoverable(const plugin::Status& why) const;
-  plugin::Status replace_damaged_log(const plugin::Status& why, const wal::Recovered& log);
-  plugin::Status replace_older_log(const plugin::Status& why, const wal::Recovered& log);
   plugin::Status replace_lost_log();
-  plugin::Status begin_new_log(const std::string& why, const LogNote& note);
+  plugin::Status begin_new_log(const NewLog& new_log);
   plugin::Status renew_log(const LogNote& note);
   plugin::Status replace_state(const plugin::Status& why, const wal::Recovered& log,
                                mvcc::Recovered* recovered);
   plugin::Status replay_log(const plugin::Status& why, const wal::Recovered& log, mvcc::Recovered* recovered);
 
   // ---- The identity file
-  bool identify(LogNote* note) const;
-  std::string started_as() const;
+  void refresh_identity() const;
   LogNote identity() const;
 
   Replica& replica_;

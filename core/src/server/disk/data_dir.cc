@@ -89,10 +89,14 @@ std::string DataDir::wal_of(FileSystem& files, const std::string& data, const st
   return member == data + "/member" ? wal : wal + "/" + kImported;
 }
 
-Status DataDir::open(FileSystem& files, const std::string& data, const std::string& wal) {
+void DataDir::locate(FileSystem& files, const std::string& data, const std::string& wal) {
   files_ = &files;
   member_ = member_of(files, data);
   wal_ = wal_of(files, data, wal);
+}
+
+Status DataDir::open(FileSystem& files, const std::string& data, const std::string& wal) {
+  locate(files, data, wal);
   for (const std::string& directory : {data, member_}) {
     if (Status s = files.make_dir(directory.c_str()); !s.ok()) return s;
   }
@@ -120,7 +124,7 @@ void DataDir::leave_as_found() {
   if (made_wal_) (void)files_->remove(wal_.c_str());
 }
 
-Status DataDir::list(std::vector<std::string>* names) {
+Status DataDir::list(std::vector<std::string>* names) const {
   Status status;
   for (std::string& name : list_names(*files_, member_, &status)) {
     if (is_engine_directory(name)) names->push_back(std::move(name));
@@ -142,7 +146,7 @@ Status DataDir::new_engine_directory(std::string_view engine, std::string* name)
   return files_->sync_dir(member_.c_str());
 }
 
-Status DataDir::find_used_engine(std::string* name) {
+Status DataDir::find_used_engine(std::string* name) const {
   std::vector<std::string> names;
   if (Status s = list(&names); !s.ok()) return s;
   for (const std::string& n : names) {

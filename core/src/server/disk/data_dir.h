@@ -27,6 +27,8 @@ class DataDir {
   static std::string member_of(FileSystem& files, const std::string& data);
   static std::string wal_of(FileSystem& files, const std::string& data, const std::string& wal);
 
+  // Only sets the paths, for a caller that reads.
+  void locate(FileSystem& files, const std::string& data, const std::string& wal);
   // Creates what is missing and takes the lock. Errors: busy (another process), incompatible (a directory
   // that etcd wrote), io, no_space.
   plugin::Status open(FileSystem& files, const std::string& data, const std::string& wal);
@@ -48,13 +50,13 @@ class DataDir {
   // An engine's directory with something in it, for a start that finds no log: bootstrap() makes the log
   // before the engine writes, so such a directory belongs to a log that is somewhere else, or gone. Empty:
   // there is none.
-  plugin::Status find_used_engine(std::string* name);
+  plugin::Status find_used_engine(std::string* name) const;
   // Takes back the log's directory that open() made: a log that is moved there would end up inside it.
   void leave_as_found();
   void close() { lock_.reset(); }
 
  private:
-  plugin::Status list(std::vector<std::string>* names);
+  plugin::Status list(std::vector<std::string>* names) const;
 
   FileSystem* files_ = nullptr;
   std::string member_, wal_;

@@ -4,6 +4,7 @@
 #include "server/disk/log_repair.h"
 #include "snapshot/receiver.h"
 #include "telemetry/log.h"
+#include "wal/recovery.h"
 
 namespace quorate::server {
 namespace {
@@ -18,27 +19,41 @@ std::string describe(const wal::Place& place) {
   return place.file + " at offset " + std::to_string(place.offset);
 }
 
+bool is_missing(FileSystem& files, const std::string& path) {
+  plugin::FileStat stat;
+  return files.stat(path.c_str(), &stat).code() == Code::kNotFound;
+}
+
 // A crash may have come before a new directory was made. But an older log also names a directory that is
 // gone.
-Status create_missing_engine(FileSystem& files, DataDir& directory, const wal::Recovered& log) {
-  const std::string path = directory.path(log.base.directory);
-  if (plugin::FileStat stat; files.stat(path.c_str(), &stat).code() != Code::kNotFound) return {};
+Status check_missing_engine(const DataDir& directory, const wal::Recovered& log) {
   std::string other;
   if (Status s = directory.find_used_engine(&other); !s.ok()) return s;
   if (!other.empty())
     return {Code::kCorruption, "it is missing, and " + other + " exists: the log may be an older one"};
-  if (!check_log_continues_state(log, {}).ok()) return {Code::kCorruption, "it is missing"};
-  return files.make_dir(path.c_str());
+  return check_log_continues_state(log, {}).ok() ? Status() : Status(Code::kCorruption, "it is missing");
+}
+
+Status naming_engine(const Status& status, const DataDir& directory, const wal::Recovered& log) {
+  if (status.ok()) return status;
+  return {status.code(), "the engine '" + std::string(DataDir::engine_of(log.base.directory)) + "' in " +
+                             directory.path(log.base.directory) + ": " + status.text()};
+}
+
+Status judge_log(const Status& read, FileSystem& files, const DataDir& directory, const wal::Recovered& log) {
+  if (const auto& damage = log.corruption)
+    return {Code::kCorruption, "the write-ahead log is damaged: " + describe({damage->file, damage->offset}) +
+                                   ": " + damage->what};
+  if (!read.ok()) return read;
+  return check_own_log(files, directory.member_directory(), directory.wal_directory(), log.metadata);
 }
 
 }  // namespace
 
 Status read_checked_log(const Runtime& runtime, const DataDir& directory, const wal::Options& options,
                         wal::Recovered* log, wal::Wal::Opener* opener) {
-  Status status = wal::Wal::inspect(runtime, options, log, opener);
-  if (const auto& damage = log->corruption)
-    return {Code::kCorruption, "the write-ahead log is damaged: " + describe({damage->file, damage->offset}) +
-                                   ": " + damage->what};
+  Status status =
+      judge_log(wal::Wal::inspect(runtime, options, log, opener), *runtime.files, directory, *log);
   if (!status.ok()) return status;
   for (const wal::Place& copy : log->damaged_copies)
     log_warn(runtime.log, "one copy of a write-ahead log header is damaged, and the other was used: " +
@@ -48,8 +63,27 @@ Status read_checked_log(const Runtime& runtime, const DataDir& directory, const 
              "dropped the incomplete last batch of the write-ahead log, as a power cut during a write leaves "
              "it: " +
                  describe(*log->torn_tail));
-  return check_own_log(*runtime.files, directory.member_directory(), directory.wal_directory(),
-                       log->metadata);
+  return {};
+}
+
+Status read_log_unlocked(const Runtime& runtime, const DataDir& directory, wal::Recovered* log) {
+  const wal::SegmentDirectory segments(runtime.files, runtime.random,
+                                       {.directory = directory.wal_directory()});
+  std::vector<uint64_t> sequences, spares;
+  if (Status s = segments.list(&sequences, &spares); !s.ok()) return s;
+  if (sequences.empty()) return Status(Code::kNotFound);
+  wal::Tail tail;
+  return judge_log(wal::read_log(segments, sequences, log, &tail), *runtime.files, directory, *log);
+}
+
+Status check_engine_has_files(FileSystem& files, const DataDir& directory, const wal::Recovered& log) {
+  const std::string path = directory.path(log.base.directory);
+  Status status;
+  if (is_missing(files, path))
+    status = check_missing_engine(directory, log);
+  else if (list_names(files, path, &status).empty() && status.ok())
+    status = check_log_continues_state(log, {});
+  return naming_engine(status, directory, log);
 }
 
 Status check_log_continues_state(const wal::Recovered& log, const mvcc::Recovered& state) {
@@ -79,11 +113,12 @@ Status open_checked_store(FileSystem& files, DataDir& directory, const wal::Reco
   options.accept = [&log](const mvcc::Recovered& state) { return check_log_continues_state(log, state); };
   // Before the engine needs their space.
   options.before_writing = [&] { return directory.remove_others(log.base.directory); };
-  Status status = create_missing_engine(files, directory, log);
-  if (status.ok()) status = open(path, options);
-  if (status.ok()) return status;
-  return {status.code(), "the engine '" + std::string(DataDir::engine_of(log.base.directory)) + "' in " +
-                             path + ": " + status.text()};
+  Status status;
+  if (is_missing(files, path)) {
+    status = check_missing_engine(directory, log);
+    if (status.ok()) status = files.make_dir(path.c_str());
+  }
+  return naming_engine(status.ok() ? open(path, options) : status, directory, log);
 }
 
 }  // namespace quorate::server

@@ -19,6 +19,11 @@ inline constexpr char kSalvageHint[] =
 // Errors: those of Wal::inspect(), and incompatible (another member's log).
 plugin::Status read_checked_log(const Runtime& runtime, const DataDir& directory, const wal::Options& options,
                                 wal::Recovered* log, wal::Wal::Opener* opener);
+// The same without a lock file. REQUIRES: no member is writing the log.
+plugin::Status read_log_unlocked(const Runtime& runtime, const DataDir& directory, wal::Recovered* log);
+
+// As much of open_checked_store()'s verdict as can be had without the engine. Changes nothing.
+plugin::Status check_engine_has_files(FileSystem& files, const DataDir& directory, const wal::Recovered& log);
 
 // corruption, unless the log continues exactly where the engine's state ends.
 plugin::Status check_log_continues_state(const wal::Recovered& log, const mvcc::Recovered& state);
