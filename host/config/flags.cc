@@ -163,8 +163,10 @@ constexpr char kIntroduction[] = R"(# Flags
 Quorate takes the flags, environment variables and YAML file of etcd 3.7.1. This page is generated from
 `host/config/flags_table.cc`; `quorate --help` describes every flag.
 
-- **Command line:** `--flag=value` or `--flag value`; a boolean takes its value only after `=`. Sizes are bytes
-  without a unit. Durations look like `300ms` or `1h30m`. Lists are separated by commas.
+- **Command line:** `--flag=value` or `--flag value`; a boolean takes its value only after `=`. Durations look
+  like `300ms` or `1h30m`. Lists are separated by commas.
+- **Sizes** are bytes, or a number and a unit, such as `8GiB` or `1.5 MB`. `kB`, `MB`, `GB` and `TB` are powers of 1000,
+  and `KiB`, `MiB`, `GiB` and `TiB` of 1024. The limits file and the options of the bundled plugins take the same.
 - **Environment:** `--data-dir` is `ETCD_DATA_DIR`, and so on. The flags in the section Quorate use the prefix
   `QUORATE_`. Setting both a flag and its variable is an error. `ETCD_ROOT_PASSWORD` and
   `ETCD_ROOT_PASSWORD_FILE` have no flag; see [the root password](../start/containers.md#the-root-password).

@@ -6,6 +6,7 @@
 
 #include "host/config/command_line.h"
 #include "quorate/plugin/duration.h"
+#include "quorate/plugin/size.h"
 
 namespace quorate::host {
 
@@ -110,10 +111,19 @@ std::string in_quotes(std::string_view text) {
 
 namespace {
 
-// Sizes and times are often written with a unit, which a numeric flag does not take.
+bool is_size(std::string_view flag) { return flag.find("-bytes") != std::string_view::npos; }
+
+// Go's syntax comes first: 010 is 8, as in etcd.
+std::string in_bytes(std::string_view size) {
+  size = plugin::trim_blanks(size);
+  const bool has_unit = size.ends_with('B') && !parse_unsigned(size);
+  const std::optional<uint64_t> bytes = has_unit ? plugin::parse_size(size) : std::nullopt;
+  return bytes ? std::to_string(*bytes) : std::string(size);
+}
+
+// Times are often written with a unit, which a numeric flag does not take.
 const char* number_complaint(std::string_view flag, const char* otherwise) {
-  if (flag.ends_with("-bytes"))
-    return "is not a number of bytes; write it without a unit, such as 8589934592 for 8 GiB";
+  if (is_size(flag)) return "is not a size such as 8589934592, 8GiB or 500MB";
   if (flag == "heartbeat-interval" || flag == "election-timeout")
     return "is not a number of milliseconds; write it without a unit, such as 100 for 100ms";
   if (flag == "auth-token-ttl") return "is not a number of seconds; write it without a unit, such as 300";
@@ -147,8 +157,15 @@ FlagValues::FlagValues() {
 
 Status FlagValues::set(size_t index, std::string text, FlagSource source, std::string where) {
   const FlagRow& row = kFlags[index];
-  if (const char* wrong = complaint(row, text); wrong != nullptr)
+  std::string value = is_size(row.name) ? in_bytes(text) : text;
+  if (const char* wrong = complaint(row, value); wrong != nullptr) {
+    if (complaint(row, plugin::trim_blanks(value)) == nullptr)
+      wrong = value.ends_with('\r')
+                  ? "ends in a carriage return; save the file that sets it with Unix line ends"
+                  : "begins or ends with a space or a no-break space; remove it";
     return Status(Code::kInvalid, where + ": " + in_quotes(text) + " " + wrong);
+  }
+  text = std::move(value);
   // As etcd: --listen-peer-urls "$URLS" with nothing in the variable is given, and changes nothing.
   if (row.type == FlagType::kUrls && text.empty()) text = values_[index].text;
   values_[index] = {std::move(text), source, std::move(where)};

@@ -14,6 +14,7 @@
 #include "host/config/config_file.h"
 #include "host/config/flags_values.h"
 #include "host/config/toml_reader.h"
+#include "quorate/plugin/size.h"
 
 namespace quorate::host {
 namespace {
@@ -67,22 +68,10 @@ struct Networks {
   std::set<unsigned, std::greater<>> lengths;
 };
 
-// "10 MB", "1.5MiB".
-std::optional<double> parse_size(std::string_view text) {
-  constexpr std::array<std::pair<std::string_view, double>, 8> kUnits = {{{"B", 1},
-                                                                          {"kB", 1e3},
-                                                                          {"KB", 1e3},
-                                                                          {"MB", 1e6},
-                                                                          {"GB", 1e9},
-                                                                          {"KiB", 0x1p10},
-                                                                          {"MiB", 0x1p20},
-                                                                          {"GiB", 0x1p30}}};
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const std::string_view name = trimmed({end, text.data() + text.size()});
-  const auto* const unit = std::ranges::find(kUnits, name, [](const auto& known) { return known.first; });
-  if (error != std::errc() || unit == kUnits.end()) return std::nullopt;
-  return number * unit->second;
+std::optional<double> size_of(const toml::node& node) {
+  if (!node.is_string()) return node.value<double>();
+  const std::optional<long double> bytes = plugin::parse_fractional_size(node.as_string()->get());
+  return bytes ? std::optional(static_cast<double>(*bytes)) : std::nullopt;
 }
 
 class LimitsReader : TomlReader {
@@ -143,8 +132,7 @@ class LimitsReader : TomlReader {
     if (status.ok()) status = read_enforce(table, "quota", &quota.enforce);
     if (!status.ok()) return status;
     if (const toml::node* node = table.get("size")) {
-      const std::optional<double> size =
-          node->is_string() ? parse_size(node->as_string()->get()) : node->value<double>();
+      const std::optional<double> size = size_of(*node);
       if (!size || !std::isfinite(*size) || *size < 0 || *size > 0x1p62)
         return wrong(*node, "quota.size",
                      R"(must be a number of bytes, such as 500_000, "500 MB" or "2 GiB")");
@@ -236,7 +224,7 @@ class LimitsReader : TomlReader {
     const toml::node* node = table.get(key);
     if (node == nullptr) return {};
     const bool is_size = key == "bytes";
-    *out = is_size && node->is_string() ? parse_size(node->as_string()->get()) : node->value<double>();
+    *out = is_size ? size_of(*node) : node->value<double>();
     if (*out && std::isfinite(**out) && **out >= 0) return {};
     return wrong(*node, "limit." + key,
                  is_size ? R"(must be the bytes per second, such as 5_000_000, "5 MB" or "5 MiB")"

@@ -133,8 +133,8 @@ TEST(EtcdYaml, SpacesAroundListItemsAreTrimmed) {
 }
 
 TEST(EtcdYaml, MistakesAreNamed) {
-  EXPECT_TRUE(has(from_yaml("name: node1\nquota-backend-bytes: 8GB\n").error,
-                  "is not a number of bytes; write it without a unit, such as 8589934592"));
+  EXPECT_TRUE(has(from_yaml("name: node1\nquota-backend-bytes: 8G\n").error,
+                  "is not a size such as 8589934592, 8GiB"));
   EXPECT_TRUE(has(from_yaml("name: node1\nclient-transport-security:\n\tauto-tls: false\n").error,
                   "f.yaml:3: is indented with a tab"));
   EXPECT_TRUE(

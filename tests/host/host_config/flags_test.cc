@@ -179,8 +179,7 @@ INSTANTIATE_TEST_SUITE_P(
                  "",
                  "",
                  2,
-                 "--quota-backend-bytes: \"1.5\" is not a number of bytes; write it without a unit, such "
-                 "as 8589934592 for 8 GiB"},
+                 "--quota-backend-bytes: \"1.5\" is not a size such as 8589934592, 8GiB or 500MB"},
         LineCase{{"--pre-vote=maybe"}, "", "", 2, "--pre-vote: \"maybe\" is not true or false"},
         LineCase{{"--grpc-keepalive-timeout=5"},
                  "",

@@ -4,7 +4,7 @@
 //   uint64_t cache = 16 << 20;
 //   Status s = OptionTable().size("block_cache", &cache, 0, 1ull << 40).apply(options);
 //
-// The value is a TOML scalar as text: true, 42, lz4 or "lz4"; a size may end in KiB, MiB or GiB. The first
+// The value is a TOML scalar as text: true, 42, lz4 or "lz4"; size.h has the syntax of a size. The first
 // wrong option answers `invalid` with its name, what was wrong, and for an unknown name the nearest known
 // one, or all of them when none is near.
 //
@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "quorate/plugin/abi.h"
+#include "quorate/plugin/size.h"
 
 namespace quorate::plugin {
 
@@ -209,18 +210,10 @@ class OptionTable {
   }
 
   static bool parse(std::string_view value, bool units, uint64_t* out) {
-    size_t digits = 0;
-    uint64_t number = 0;
-    for (; digits < value.size() && value[digits] >= '0' && value[digits] <= '9'; ++digits) {
-      if (number > (UINT64_MAX - 9) / 10) return false;
-      number = number * 10 + static_cast<uint64_t>(value[digits] - '0');
-    }
-    if (digits == 0) return false;
-    std::string_view unit = value.substr(digits);
-    int shift = unit.empty() ? 0 : unit == "KiB" ? 10 : unit == "MiB" ? 20 : unit == "GiB" ? 30 : -1;
-    if (shift < 0 || (shift > 0 && (!units || number >> (64 - shift) != 0))) return false;
-    *out = number << shift;
-    return true;
+    if (!units && value.find_first_not_of("0123456789") != std::string_view::npos) return false;
+    const std::optional<uint64_t> number = parse_size(value);
+    *out = number.value_or(0);
+    return number.has_value();
   }
 
   static std::string joined(const std::vector<const char*>& words) {
