@@ -684,83 +684,10 @@ Status build_config(Config* config) {
   for (Status (*step)(Config*) : {read_log, check_verdicts, read_places, read_cluster, read_directories,
                                   read_times, read_limits, read_words, read_auth})
     if (Status s = step(config); !s.ok()) return s;
+  if (!config->will_serve) return {};
   warn_of_plaintext_listeners(config);
   warn_in_container(config);
   return {};
-}
-
-namespace {
-
-// --config-file, and the flags that count beside it. A service may have variables only, so those count, too.
-Status read_file(const FlagValues& flags, const Environment& environment, Config* config) {
-  std::vector<const char*> beside = {"plugins",       "check-config",   "restore-from",
-                                     "bump-revision", "mark-compacted", "skip-hash-check"};
-  for (const FlagRow& row : kFlags) {
-    if (std::string_view(row.name).starts_with("standby-")) beside.push_back(row.name);
-  }
-  for (const char* flag : beside) {
-    for (const auto& [name, value] : environment) {
-      if (value.empty() || name != env_name(flag_row(flag))) continue;
-      Status status = config->values.set(flag_index(flag), value, FlagSource::kEnvironment, name);
-      if (!status.ok()) return status;
-    }
-  }
-  beside.push_back("config-file");
-  for (const char* name : beside) {
-    const FlagValue& flag = flags.get(name);
-    if (!flag.given()) continue;
-    Status status = config->values.set(flag_index(name), flag.text, flag.source, flag.where);
-    if (!status.ok()) return status;
-  }
-  if (flags.text("config-file").empty()) {
-    Status status = config->values.set(flag_index("config-file"), config->config_file,
-                                       FlagSource::kEnvironment, "ETCD_CONFIG_FILE");
-    if (!status.ok()) return status;
-  }
-  if (Status s = apply_yaml_file(config->config_file, &config->values, &config->notices); !s.ok()) return s;
-  config->notices.push_back(
-      {Notice::Level::kInfo,
-       "loaded server configuration, other configuration command line flags and environment "
-       "variables will be ignored if provided",
-       {{"path", config->config_file}}});
-  return {};
-}
-
-}  // namespace
-
-FlagError read_config(const std::vector<std::string>& arguments, const Environment& environment,
-                      Config* config, Action* action) {
-  CommandLine line;
-  *action = Action::kRun;
-  if (FlagError e = parse_command_line(arguments, &line); !e.ok()) return e;
-  config->notices = std::move(line.notices);
-  if (line.help)
-    *action = Action::kHelp;
-  else if (line.values.boolean("version"))
-    *action = Action::kVersion;
-  if (*action != Action::kRun) return {};
-  warn_of_carriage_returns(line.values, environment, &config->notices);
-  config->plugins_file = line.values.text("plugins");
-  config->check_only = line.values.boolean("check-config");
-  config->config_file = line.values.text("config-file");
-  for (const auto& [name, value] : environment) {
-    if (config->config_file.empty() && name == "ETCD_CONFIG_FILE") config->config_file = value;
-    if (name == "KUBERNETES_SERVICE_HOST") config->is_in_pod = true;
-  }
-  Status status;
-  if (config->config_file.empty()) {
-    config->values = std::move(line.values);
-    if (FlagError e = apply_environment(environment, &config->values, &config->notices); !e.ok()) return e;
-    config->plugins_file = config->values.text("plugins");
-    config->check_only = config->values.boolean("check-config");
-  } else {
-    status = read_file(line.values, environment, config);
-    config->plugins_file = config->values.text("plugins");
-    config->check_only = config->values.boolean("check-config");
-  }
-  if (status.ok()) status = build_config(config);
-  if (status.ok()) status = read_root_password(environment, config);
-  return status.ok() ? FlagError() : FlagError{1, status.text(), {}};
 }
 
 }  // namespace quorate::host

@@ -37,6 +37,7 @@ struct Config {
   std::string config_file;    // where `values` come from, if not from flags
   std::string plugins_file;   // --plugins
   bool check_only = false;    // --check-config
+  bool will_serve = true;     // false: the flags only describe a stopped member
   std::string root_password;  // from ETCD_ROOT_PASSWORD or ETCD_ROOT_PASSWORD_FILE; never shown
   std::vector<Notice> notices;
   // Of the machine. read_config() asks the system for those that are not set.

@@ -172,6 +172,10 @@ class Reader {
     if (key == "peer-ca-file") return "; use peer-transport-security.trusted-ca-file";
     for (const RemovedFlag& removed : kRemovedFlags)
       if (key == removed.name) return "; " + as_yaml(removed.advice);
+    if (const FormerFlag* former = find_former_flag(key); former != nullptr && former->gate != nullptr)
+      return std::string("; use feature-gates: ") + former->gate + "=true";
+    if (key == "client-transport-security.crl-file") return "; use client-crl-file at the top level";
+    if (key == "peer-transport-security.crl-file") return "; use peer-crl-file at the top level";
     constexpr std::string_view kExperimental = "experimental-";
     const std::string name = key.starts_with(kExperimental) ? key.substr(kExperimental.size()) : key;
     if (const size_t flag = flag_index(name); flag != kNoFlag) {

@@ -43,6 +43,12 @@ const FlagRow& flag_row(std::string_view name) {
   return kFlags[i];
 }
 
+const FormerFlag* find_former_flag(std::string_view name) {
+  for (const FormerFlag& former : kFormerFlags)
+    if (name == std::string("experimental-") + former.name) return &former;
+  return nullptr;
+}
+
 std::string env_name(const FlagRow& row) {
   std::string name = row.section == std::string_view("Quorate") ? "QUORATE_" : "ETCD_";
   for (const char* c = row.name; *c != 0; ++c) name += *c == '-' ? '_' : static_cast<char>(std::toupper(*c));
@@ -158,6 +164,21 @@ std::string flags_by_reason(Verdict verdict) {
   return text;
 }
 
+std::string former_flags() {
+  std::string text =
+      "\n## Flags of etcd 3.5\n\nThese work on the command line, with a warning, but not as variables or "
+      "YAML "
+      "keys. If the new name is set too, it wins.\n\n- `--experimental-NAME` means `--NAME`, for";
+  for (const FormerFlag& flag : kFormerFlags)
+    if (flag.gate == nullptr) append_wrapped(code(flag.name) + ",", &text);
+  text.back() = '.';
+  for (const FormerFlag& flag : kFormerFlags)
+    if (flag.gate != nullptr)
+      text += "\n- `--experimental-" + std::string(flag.name) + "` sets the feature gate " + code(flag.gate) +
+              ".";
+  return text + "\n";
+}
+
 constexpr char kIntroduction[] = R"(# Flags
 
 Quorate takes the flags, environment variables and YAML file of etcd 3.7.1. This page is generated from
@@ -183,6 +204,7 @@ std::string flags_document() {
   text += flags_by_reason(Verdict::kNoEffect);
   text += "\n## Refused\n\nAny value but the default stops the start.\n";
   text += flags_by_reason(Verdict::kRefused);
+  text += former_flags();
   text += "\n## Removed from etcd\n\n";
   text += "Like etcd 3.7.1, Quorate refuses these on the command line. The error names the replacement.\n\n-";
   for (const RemovedFlag& flag : kRemovedFlags)

@@ -50,6 +50,14 @@ struct RemovedFlag {
 };
 extern const std::vector<RemovedFlag> kRemovedFlags;
 
+// Flags of etcd 3.5 and 3.6 that still work on the command line.
+struct FormerFlag {
+  const char* name;            // after "experimental-"
+  const char* gate = nullptr;  // the feature gate that it became; null: it became the flag `name`
+};
+extern const std::vector<FormerFlag> kFormerFlags;
+const FormerFlag* find_former_flag(std::string_view name);  // by its whole name; null: there is none
+
 constexpr size_t kNoFlag = ~size_t{0};
 size_t flag_index(std::string_view name);        // kNoFlag: there is none
 const FlagRow& flag_row(std::string_view name);  // REQUIRES: there is one

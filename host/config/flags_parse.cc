@@ -28,7 +28,7 @@ std::string hint_for(const std::string& name) {
   std::string stripped = name.compare(0, kExperimental.size(), kExperimental) == 0
                              ? name.substr(kExperimental.size())
                              : std::string();
-  if (flag_index(stripped) != kNoFlag) return "; it is --" + stripped + " since etcd 3.6";
+  if (flag_index(stripped) != kNoFlag) return "; did you mean --" + stripped + "?";
   std::string near = nearest_flag(name);
   return near.empty() ? "" : "; did you mean --" + near + "?";
 }
@@ -57,6 +57,30 @@ po::option make_option(const std::string& key, std::string value) {
   return option;
 }
 
+// Nothing: there is no such flag.
+std::optional<FlagType> type_of(std::string_view name) {
+  if (const FormerFlag* former = find_former_flag(name))
+    return former->gate != nullptr ? FlagType::kBool : flag_row(former->name).type;
+  return flag_index(name) == kNoFlag ? std::nullopt : std::optional(flag_row(name).type);
+}
+
+void take_former_flag(const FormerFlag& former, const std::string& name, const std::string& value,
+                      CommandLine* out) {
+  if (former.gate == nullptr) {
+    const Status status = FlagValues().set(flag_index(former.name), value, FlagSource::kFlag, "--" + name);
+    if (!status.ok()) refuse(status.text());
+  } else if (!parse_bool(value)) {
+    refuse("--" + name + ": " + in_quotes(value) + " is not true or false");
+  }
+  out->former[name] = value;
+}
+
+bool names_gate(const std::string& gates, std::string_view gate) {
+  return std::ranges::any_of(split_list(gates), [gate](std::string_view item) {
+    return trimmed(item.substr(0, item.find('='))) == gate;
+  });
+}
+
 // Takes one flag, by Go's rules, off the front of `arguments`. Boost gives it what is left, again and again.
 std::vector<po::option> take_flag(std::vector<std::string>& arguments) {
   std::string word = arguments.front();
@@ -72,13 +96,12 @@ std::vector<po::option> take_flag(std::vector<std::string>& arguments) {
   if (body.empty() || body[0] == '-' || body[0] == '=') refuse("bad flag syntax: " + word);
   size_t equals = body.find('=');
   std::string name = body.substr(0, equals);
-  size_t index = flag_index(name);
-  if (index == kNoFlag) {
+  const std::optional<FlagType> type = type_of(name);
+  if (!type) {
     if (name == "h" || name == kHelp) return {make_option(kHelp, "true")};
     throw po::unknown_option(name);
   }
   if (equals != std::string::npos) return {make_option(name, body.substr(equals + 1))};
-  FlagType type = kFlags[index].type;
   if (type == FlagType::kBool || type == FlagType::kIgnored) return {make_option(name, "true")};
   if (arguments.empty()) refuse("--" + name + ": needs a value");
   std::string value = arguments.front();
@@ -90,6 +113,8 @@ const po::options_description& description() {
   static const po::options_description* all = [] {
     auto* made = new po::options_description;
     for (const FlagRow& row : kFlags) made->add_options()(row.name, po::value<std::string>(), row.help);
+    for (const FormerFlag& former : kFormerFlags)
+      made->add_options()((std::string("experimental-") + former.name).c_str(), po::value<std::string>());
     made->add_options()(kHelp, po::value<std::string>())(kRest, po::value<std::string>());
     return made;
   }();
@@ -105,6 +130,10 @@ void apply(const po::parsed_options& parsed, CommandLine* out) {
     }
     if (option.string_key == kRest)
       throw Refused{{1, in_quotes(value) + " is not a valid flag; " + advice_for_word(value), {}}};
+    if (const FormerFlag* former = find_former_flag(option.string_key)) {
+      take_former_flag(*former, option.string_key, value, out);
+      continue;
+    }
     size_t index = flag_index(option.string_key);
     if (kFlags[index].type == FlagType::kIgnored)
       out->notices.push_back({Notice::Level::kWarn,
@@ -119,8 +148,7 @@ void apply(const po::parsed_options& parsed, CommandLine* out) {
 bool takes_next_word(std::string_view word) {
   if (word.find('=') != std::string_view::npos) return false;
   word.remove_prefix(word.starts_with("--") ? 2 : 1);
-  if (const size_t index = flag_index(word); index != kNoFlag)
-    return kFlags[index].type != FlagType::kBool && kFlags[index].type != FlagType::kIgnored;
+  if (const auto type = type_of(word)) return type != FlagType::kBool && type != FlagType::kIgnored;
   // The last one is the only switch that a subcommand adds.
   return !word.empty() && word != "h" && word != kHelp && word != "insecure-discovery";
 }
@@ -217,6 +245,28 @@ FlagError apply_environment(const Environment& environment, FlagValues* values,
     notices->push_back({Notice::Level::kInfo,
                         "recognized and used environment variable",
                         {{"variable-name", name}, {"variable-value", shown(kFlags[index], value)}}});
+  }
+  return {};
+}
+
+Status apply_former_flags(const std::map<std::string, std::string>& former, FlagValues* values,
+                          std::vector<Notice>* notices) {
+  for (const auto& [name, value] : former) {
+    const FormerFlag& old = *find_former_flag(name);
+    const bool is_gate = old.gate != nullptr;
+    const std::string flag = is_gate ? "feature-gates" : old.name;
+    const std::string text = is_gate ? old.gate + ("=" + value) : value;
+    FlagValue now = values->get(flag);
+    const bool is_set = is_gate ? names_gate(now.text, old.gate) : now.given();
+    notices->push_back(
+        {Notice::Level::kWarn,
+         is_set ? "deprecated flag is ignored, because its replacement is set"
+                : "flag is deprecated; use its replacement",
+         {{"flag", "--" + name}, {"replacement", "--" + flag + "=" + (is_set ? now.text : text)}}});
+    if (is_set) continue;
+    if (!now.given()) now = {"", FlagSource::kFlag, "--" + name};
+    now.text += (now.text.empty() ? "" : ",") + text;
+    if (Status s = values->set(flag_index(flag), now.text, now.source, now.where); !s.ok()) return s;
   }
   return {};
 }

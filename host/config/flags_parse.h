@@ -1,6 +1,7 @@
 // The command line and the environment, into FlagValues.
 #pragma once
 
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,6 +31,7 @@ struct FlagError {
 
 struct CommandLine {
   FlagValues values;
+  std::map<std::string, std::string> former;  // the values of kFormerFlags, by their whole names
   bool help = false;
   std::vector<Notice> notices;
 };
@@ -54,6 +56,10 @@ void warn_of_carriage_returns(const FlagValues& flags, const Environment& enviro
 // Sets what the command line did not from ETCD_* (and QUORATE_*). A variable whose flag is given, too, is an
 // error; an unknown one is a warning.
 FlagError apply_environment(const Environment& environment, FlagValues* values, std::vector<Notice>* notices);
+
+// Sets the flags and feature gates that have replaced CommandLine::former, unless they are set, and warns.
+plugin::Status apply_former_flags(const std::map<std::string, std::string>& former, FlagValues* values,
+                                  std::vector<Notice>* notices);
 
 // The process' own.
 Environment process_environment();

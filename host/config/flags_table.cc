@@ -162,7 +162,7 @@ const std::vector<FlagRow> kFlags = {
     {kSecurity, "client-cert-auth", kBool, "false", kHonoured,
      "Require client certificates, and take the common name as the user.", "",
      "client-transport-security.client-cert-auth"},
-    {kSecurity, "client-crl-file", kText, "", kHonoured, "Revocation list for client certificates.", "", ""},
+    {kSecurity, "client-crl-file", kText, "", kHonoured, "Revocation list for client certificates."},
     {kSecurity, "client-cert-allowed-hostname", kList, "", kHonoured,
      "Host names allowed in client certificates.", "", "client-transport-security.allowed-hostname"},
     {kSecurity, "trusted-ca-file", kText, "", kHonoured,
@@ -181,7 +181,7 @@ const std::vector<FlagRow> kFlags = {
      "peer-transport-security.client-key-file"},
     {kSecurity, "peer-client-cert-auth", kBool, "false", kHonoured, "Require certificates from peers.", "",
      "peer-transport-security.client-cert-auth"},
-    {kSecurity, "peer-crl-file", kText, "", kHonoured, "Revocation list for peer certificates.", "", ""},
+    {kSecurity, "peer-crl-file", kText, "", kHonoured, "Revocation list for peer certificates."},
     {kSecurity, "peer-trusted-ca-file", kText, "", kHonoured, "CA certificates that verify peers.", "",
      "peer-transport-security.trusted-ca-file"},
     {kSecurity, "peer-cert-allowed-cn", kList, "", kHonoured, "Common names allowed in peer certificates.",
@@ -266,8 +266,10 @@ const std::vector<FlagRow> kFlags = {
     {kUnsafe, "unsafe-no-fsync", kBool, "false", kHonoured, "Never call fsync. A power failure loses data."},
 
     {kGeneral, "config-file", kText, "", kHonoured,
-     "A YAML file. Other flags and variables are then ignored, except --plugins, --check-config and those of "
-     "a restore.",
+     "A YAML file. Other flags and variables are then ignored with a warning, except --plugins, "
+     "--check-config "
+     "and those of a restore or a standby. The revocation lists, --audit-log and --limits-file count unless "
+     "the file sets them.",
      "", ""},
     {kGeneral, "version", kBool, "false", kHonoured, "Print the version and exit.", "", ""},
 
@@ -282,7 +284,7 @@ const std::vector<FlagRow> kFlags = {
      "a client's certificate is never compared with its address",
      "client-transport-security.skip-client-san-verification"},
     {kQuorate, "check-config", kBool, "false", kHonoured,
-     "Check the configuration and the plugins, print the effective values and exit.", "", ""},
+     "Rehearse the start without changing anything, print the effective values and exit.", "", ""},
     {kQuorate, "enable-console", kBool, "false", kHonoured,
      "Serve the web console at /console/ on the client URLs."},
     {kQuorate, "restore-from", kText, "", kHonoured,
@@ -384,13 +386,33 @@ const std::vector<RemovedFlag> kRemovedFlags = {
     {"peers", "use --initial-cluster"},
     {"experimental-v3demo", "version 3 of the API is always there"},
     {"experimental-gRPC-addr", "use --listen-client-urls"},
-    {"experimental-initial-corrupt-check", "use --feature-gates=InitialCorruptCheck=true"},
-    {"experimental-compact-hash-check-enabled", "use --feature-gates=CompactHashCheck=true"},
-    {"experimental-enable-lease-checkpoint", "use --feature-gates=LeaseCheckpoint=true"},
-    {"experimental-enable-lease-checkpoint-persist", "use --feature-gates=LeaseCheckpointPersist=true"},
-    {"experimental-stop-grpc-service-on-defrag", "use --feature-gates=StopGRPCServiceOnDefrag=true"},
-    {"experimental-txn-mode-write-with-shared-buffer",
-     "use --feature-gates=TxnModeWriteWithSharedBuffer=true"},
+};
+
+const std::vector<FormerFlag> kFormerFlags = {
+    {"bootstrap-defrag-threshold-megabytes"},
+    {"compact-hash-check-time"},
+    {"compaction-batch-limit"},
+    {"compaction-sleep-interval"},
+    {"corrupt-check-time"},
+    {"distributed-tracing-address"},
+    {"distributed-tracing-instance-id"},
+    {"distributed-tracing-sampling-rate"},
+    {"distributed-tracing-service-name"},
+    {"downgrade-check-time"},
+    {"enable-distributed-tracing"},
+    {"max-learners"},
+    {"memory-mlock"},
+    {"peer-skip-client-san-verification"},
+    {"snapshot-catchup-entries"},
+    {"warning-apply-duration"},
+    {"warning-unary-request-duration"},
+    {"watch-progress-notify-interval"},
+    {"initial-corrupt-check", "InitialCorruptCheck"},
+    {"compact-hash-check-enabled", "CompactHashCheck"},
+    {"enable-lease-checkpoint", "LeaseCheckpoint"},
+    {"enable-lease-checkpoint-persist", "LeaseCheckpointPersist"},
+    {"stop-grpc-service-on-defrag", "StopGRPCServiceOnDefrag"},
+    {"txn-mode-write-with-shared-buffer", "TxnModeWriteWithSharedBuffer"},
 };
 
 }  // namespace quorate::host

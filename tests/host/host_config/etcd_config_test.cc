@@ -80,7 +80,7 @@ TEST(EtcdYaml, AnUnknownKeyIsAWarningThatNamesIt) {
 
 TEST(EtcdYaml, AnUnknownSecuritySettingWithAValueIsFatal) {
   for (const char* text : {"ca-file: x", "client-transport-security:\n  ca-file: x", "client-cert-auth: true",
-                           "Key-File: k", "peer-auto-tls: yes", "client-crl-file: x", "trusted_ca_file: x",
+                           "Key-File: k", "peer-auto-tls: yes", "crl-file: x", "trusted_ca_file: x",
                            "client-transport-securty:\n  cert-file: x", "peer-cert-allowed-cn: [a]"})
     EXPECT_TRUE(has(from_yaml(text).error, "looks like a security setting")) << text;
 }

@@ -163,12 +163,6 @@ INSTANTIATE_TEST_SUITE_P(
                  "",
                  2,
                  "--experimental-enable-v2v3: there is no such flag; it was removed in etcd 3.6"},
-        LineCase{{"--experimental-corrupt-check-time=1s"},
-                 "",
-                 "",
-                 2,
-                 "--experimental-corrupt-check-time: there is no such flag; it is --corrupt-check-time since "
-                 "etcd 3.6"},
         LineCase{{"--max-txn-ops=x"}, "", "", 2, "--max-txn-ops: \"x\" is not a number from 0 to 2^64-1"},
         LineCase{{"--max-concurrent-streams=4294967296"},
                  "",
