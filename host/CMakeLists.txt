@@ -29,7 +29,7 @@ foreach(header cereal/cereal.hpp fmt/format.h spdlog/logger.h toml++/toml.h yaml
   quorate_need_header(${variable} ${header})
   list(APPEND include_directories ${${variable}})
 endforeach()
-# The allocator, for the plugins as well: see memory.h. A sanitizer brings its own.
+# The allocator, for the plugins as well: see process/memory.h. A sanitizer brings its own.
 add_library(quorate_allocator INTERFACE)
 if(NOT QUORATE_SANITIZE)
   quorate_need_library(QUORATE_JEMALLOC jemalloc)
@@ -41,49 +41,23 @@ if(NOT QUORATE_SANITIZE)
 endif()
 target_include_directories(quorate_core SYSTEM PUBLIC ${Boost_INCLUDE_DIRS} ${QUORATE_INCLUDE_cereal_cereal_hpp})
 
-file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cc)
-list(REMOVE_ITEM sources main.cc)
-
-# host_library(<name> <regex>...): takes the matching files out of `sources`.
-function(host_library name)
-  list(JOIN ARGN "|" pattern)
-  set(taken ${sources})
-  list(FILTER taken INCLUDE REGEX "^(${pattern})\\.cc$")
-  list(REMOVE_ITEM sources ${taken})
-  set(sources ${sources} PARENT_SCOPE)
-  add_library(${name} STATIC ${taken})
-  target_include_directories(${name} PUBLIC ${PROJECT_SOURCE_DIR})
-  target_include_directories(${name} SYSTEM PUBLIC ${include_directories})
-  target_link_libraries(${name} PRIVATE Boost::headers)
-  target_compile_definitions(${name} PRIVATE BOOST_DLL_USE_STD_FS
+# Each folder is the library quorate_host_<folder>, and its CMakeLists.txt says what that links. A tool links only
+# those that it needs. The program and the tests link all of them, as quorate_host.
+add_library(quorate_host INTERFACE)
+foreach(folder address auth base bridge command_line config loader log loop net offline plugins process proxy serve
+               watchdog)
+  set(library quorate_host_${folder})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folder}/*.cc)
+  add_library(${library} STATIC ${sources})
+  target_include_directories(${library} PUBLIC ${PROJECT_SOURCE_DIR})
+  target_include_directories(${library} SYSTEM PUBLIC ${include_directories})
+  target_link_libraries(${library} PRIVATE Boost::headers)
+  target_compile_definitions(${library} PRIVATE BOOST_DLL_USE_STD_FS
     SPDLOG_FMT_EXTERNAL FMT_HEADER_ONLY  # Debian has these two as shared libraries only
     QUORATE_INSTALL_PLUGINS="${CMAKE_INSTALL_LIBDIR}/quorate/plugins")
-endfunction()
-
-# The tools link only the first three. tests/system/tidy lists the headers that each tool may include.
-host_library(quorate_command_line config/command_line)
-
-# Loads a plugin, and provides its services.
-host_library(quorate_host_runtime "(base|loader|log|loop)/.*" "net/(address|host_names)" auth/answer)
-target_link_libraries(quorate_host_runtime PUBLIC quorate_core
-  PRIVATE ${QUORATE_CRYPTO} ${compressors} Threads::Threads ${CMAKE_DL_LIBS})
-
-# Reads a member's configuration, and works on its data without a server.
-host_library(quorate_host_offline "config/.*" auth/exception_barrier
-  "commands/(data_folders|dry_run|main_plugins|notify|offline|restore|service_user|startup_errors)")
-target_link_libraries(quorate_host_offline PUBLIC quorate_host_runtime quorate_command_line
-  PRIVATE Boost::program_options ${QUORATE_YAML_CPP} resolv)
-quorate_optimise_less(quorate_host_offline)
-
-# The simulator runs this too.
-host_library(quorate_bridge "bridge/.*")
-target_link_libraries(quorate_bridge PUBLIC quorate_core)
-
-# The rest of the server but main(), so that tests link what the binary runs.
-host_library(quorate_host ".*")
-set_property(SOURCE commands/host_metrics.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(quorate_host PUBLIC quorate_host_offline quorate_bridge PRIVATE quorate_console ${QUORATE_CRYPT}
-  ${QUORATE_STATIC_z} -Wl,--exclude-libs,libz.a)
+  add_subdirectory(${folder})
+  target_link_libraries(quorate_host INTERFACE ${library})
+endforeach()
 
 find_package(Git QUIET)
 set(git_sha unknown)
@@ -102,8 +76,9 @@ if(GIT_FOUND)
   endif()
 endif()
 
-add_executable(quorate main.cc)
-target_compile_definitions(quorate PRIVATE QUORATE_VERSION="${PROJECT_VERSION}" QUORATE_GIT_SHA="${git_sha}")
+add_executable(quorate main.cc start.cc member.cc)
+quorate_optimise_less(quorate)
+set_property(SOURCE main.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}" QUORATE_GIT_SHA="${git_sha}")
 add_executable(QuorateSDK::quorate ALIAS quorate)
 target_link_libraries(quorate PRIVATE quorate_allocator quorate_host)
 # Where the tarball keeps its shared libraries. Unlike RUNPATH, RPATH also serves the plugins and what they link.

@@ -5,11 +5,11 @@
 #include <string>
 #include <vector>
 
+#include "host/address/address.h"
 #include "host/config/config_urls.h"
 #include "host/config/container.h"
 #include "host/config/flags_parse.h"
 #include "host/log/log.h"
-#include "host/net/address.h"
 #include "quorate/options.h"
 #include "quorate/plugin/transport.h"
 

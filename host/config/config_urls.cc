@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "host/address/address.h"
 #include "host/config/flags_values.h"
-#include "host/net/address.h"
 #include "wire/primitive.h"
 
 namespace quorate::host {

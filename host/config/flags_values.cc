@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "host/config/command_line.h"
+#include "host/command_line/command_line.h"
 #include "quorate/plugin/duration.h"
 #include "quorate/plugin/size.h"
 

@@ -1,17 +1,17 @@
 #include "host/loader/guarded_engine.h"
-#include "host/loader/exit_permit.h"
 
 #include <unistd.h>
 
 #include <algorithm>
 #include <boost/intrusive/list.hpp>
 #include <chrono>
-#include <condition_variable>
 #include <mutex>
+#include <optional>
 #include <string_view>
-#include <thread>
 
-#include "host/loop/lanes.h"
+#include "host/watchdog/exit_permit.h"
+#include "host/watchdog/hang_rule.h"
+#include "host/watchdog/probe.h"
 #include "quorate/plugin/storage_load.h"
 #include "quorate/plugin/storage_space.h"
 
@@ -25,10 +25,10 @@ using plugin::Mark;
 using plugin::Ref;
 using plugin::Status;
 using plugin::View;
+using std::chrono::nanoseconds;
 
-constexpr uint64_t kSecond = 1'000'000'000;
-constexpr uint64_t kWarnNs = 10 * kSecond;
-constexpr uint64_t kLongCallFactor = 60;
+constexpr nanoseconds kSecond = std::chrono::seconds(1);
+constexpr int kLongCallFactor = 60;
 constexpr char kCaller[] = "host/storage";
 
 std::string_view text(ByteView v) { return {v.chars(), v.size}; }
@@ -53,8 +53,7 @@ struct Call : boost::intrusive::list_base_hook<> {
   const Pace pace;
   Call* const outer;
   std::atomic<bool> made_progress{true};  // since the watchdog's last tick
-  uint64_t waited_ns = 0;                 // the watchdog's
-  uint64_t counted_ns = 0;                // of that, while the process might exit
+  Hang hang;                              // the watchdog's
 };
 
 thread_local Call* current_call = nullptr;
@@ -63,19 +62,13 @@ thread_local Call* current_call = nullptr;
 class Guard {
  public:
   Guard(std::string name, uint64_t timeout_ns, LogSink* log)
-      : name_(std::move(name)), timeout_ns_(timeout_ns), log_(log) {}
-  ~Guard() {
-    {
-      const std::lock_guard lock(mutex_);
-      stopping_ = true;
-    }
-    wake_.notify_one();
-    if (watchdog_.joinable()) watchdog_.join();
-  }
+      : name_(std::move(name)),
+        timeout_(std::min<uint64_t>(timeout_ns, INT64_MAX / kLongCallFactor)),
+        tick_(timeout_ns == 0 ? kSecond : std::clamp(timeout_ / 4, kSecond / 100, kSecond)),
+        log_(log) {}
 
   void start_watchdog() {
-    const std::lock_guard lock(mutex_);
-    if (!watchdog_.joinable()) watchdog_ = std::thread([this] { watch(); });
+    std::call_once(started_, [this] { probe_.emplace(tick_, [this] { on_tick(); }); });
   }
   void enter(Call& call) {
     const std::lock_guard lock(mutex_);
@@ -113,49 +106,40 @@ class Guard {
   }
 
  private:
-  // Counts ticks and does not read a clock, so that a pause of the process or machine does not count.
-  void watch() {
-    become_helper_thread("engine-watchdog");
-    const uint64_t tick_ns = timeout_ns_ == 0 ? kSecond : std::clamp(timeout_ns_ / 4, kSecond / 100, kSecond);
-    std::unique_lock lock(mutex_);
-    while (!wake_.wait_for(lock, std::chrono::nanoseconds(tick_ns), [this] { return stopping_; })) {
-      const bool compacting = std::any_of(calls_.begin(), calls_.end(),
-                                          [](const Call& c) { return c.pace == Pace::kCompaction; });
-      uint64_t longest_read_ns = 0;
-      for (Call& call : calls_) {
-        if (call.made_progress.exchange(false) || (compacting && call.pace == Pace::kWrite))
-          call.waited_ns = call.counted_ns = 0;
-        else
-          add_tick(call, tick_ns);
-        if (call.pace == Pace::kRead) longest_read_ns = std::max(longest_read_ns, call.waited_ns);
-      }
-      stuck_read_ns = longest_read_ns;
+  void on_tick() {
+    const std::lock_guard lock(mutex_);
+    const bool compacting =
+        std::any_of(calls_.begin(), calls_.end(), [](const Call& c) { return c.pace == Pace::kCompaction; });
+    nanoseconds longest_read(0);
+    for (Call& call : calls_) {
+      if (call.made_progress.exchange(false) || (compacting && call.pace == Pace::kWrite))
+        call.hang = {};
+      else
+        add_tick(call);
+      if (call.pace == Pace::kRead) longest_read = std::max(longest_read, call.hang.waited);
     }
+    stuck_read_ns = static_cast<uint64_t>(longest_read.count());
   }
 
-  void add_tick(Call& call, uint64_t tick_ns) const {
-    const uint64_t factor = call.pace == Pace::kLong || call.pace == Pace::kCompaction ? kLongCallFactor : 1;
-    const uint64_t before_ns = call.waited_ns / factor;
-    call.waited_ns += tick_ns;
-    if (may_exit()) call.counted_ns += tick_ns;
+  void add_tick(Call& call) const {
+    const int factor = call.pace == Pace::kLong || call.pace == Pace::kCompaction ? kLongCallFactor : 1;
+    call.hang = after_tick(call.hang, tick_, {10 * kSecond * factor, timeout_ * factor}, may_exit());
     const std::string what = std::string(call.method) + " has not returned for " +
-                             std::to_string(call.waited_ns / kSecond) + " s; check the disk";
-    if (timeout_ns_ != 0 && call.counted_ns / factor >= timeout_ns_)
-      exit(what + ", or raise --storage-call-timeout");
-    if (before_ns < timeout_ns_ && call.waited_ns / factor >= timeout_ns_ && !may_exit())
+                             std::to_string(call.hang.waited / kSecond) + " s; check the disk";
+    if (call.hang.action == Hang::Action::kExit) exit(what + ", or raise --storage-call-timeout");
+    if (call.hang.action == Hang::Action::kStay)
       log(LogLevel::kError, "a call to the storage plugin hangs", what + "; " + kStaysText);
-    if (before_ns < kWarnNs && call.waited_ns / factor >= kWarnNs)
+    if (call.hang.action == Hang::Action::kWarn)
       log(LogLevel::kWarn, "a call to the storage plugin is slow", what);
   }
 
   const std::string name_;
-  const uint64_t timeout_ns_;
+  const nanoseconds timeout_, tick_;
   LogSink* const log_;
-  std::mutex mutex_;  // guards the rest
-  std::condition_variable wake_;
+  std::mutex mutex_;  // guards calls_
   boost::intrusive::list<Call> calls_;
-  bool stopping_ = false;
-  std::thread watchdog_;
+  std::once_flag started_;
+  std::optional<Probe> probe_;  // last: it uses the rest
 };
 
 Call::Call(Guard* owner, const char* method_name, Pace method_pace)

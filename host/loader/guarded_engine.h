@@ -16,7 +16,7 @@
 namespace quorate::host {
 
 // `name` is "storage-x". `log` outlives the result. A call may take `timeout_ns` (0: for ever), and open(),
-// close() and compact() 60 times as long. The first open() starts a watchdog thread.
+// close() and compact() 60 times as long. The first open() starts to watch the calls.
 plugin::Ref<plugin::Engine> guard_engine(plugin::Ref<plugin::Engine> engine, const std::string& name,
                                          uint64_t timeout_ns, LogSink* log);
 

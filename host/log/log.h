@@ -16,7 +16,11 @@
 
 namespace quorate::host {
 
-enum class LogFormat : uint32_t { kJson, kConsole };
+// kPlain is for a command in a terminal: no time or caller, and each field on a line of its own.
+enum class LogFormat : uint32_t { kJson, kConsole, kPlain };
+
+// The caller of the lines about a start and a stop.
+inline constexpr char kMainCaller[] = "host/main";
 
 struct LogRotation {
   uint64_t max_bytes =

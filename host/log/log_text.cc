@@ -85,6 +85,24 @@ std::string one_line(std::string_view text) {
   return out;
 }
 
+// Without JSON's punctuation. Control characters stay escaped.
+std::string plain_fields(std::string_view members) {
+  std::string out = members.empty() ? "" : "\n  ";
+  bool in_string = false;
+  for (size_t i = 0; i < members.size(); ++i) {
+    const char c = members[i];
+    if (c == '\\' && members.find_first_of("\"\\", i + 1) == i + 1)
+      out += members[++i];
+    else if (c == '"')
+      in_string = !in_string;
+    else if (!in_string && (c == ',' || c == ':'))
+      out += c == ',' ? "\n  " : ": ";
+    else
+      out += c;
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string json_string(std::string_view text) {
@@ -140,6 +158,10 @@ std::string timestamp(uint64_t unix_ns) {
 std::string format_line(LogFormat format, LogLevel level, uint64_t unix_ns, std::string_view caller,
                         std::string_view message, std::string_view fields_json) {
   std::string members = members_of(fields_json);
+  if (format == LogFormat::kPlain) {
+    const char* label = level > LogLevel::kWarn ? "Error: " : level == LogLevel::kWarn ? "Warning: " : "";
+    return label + one_line(message) + plain_fields(members);
+  }
   if (format == LogFormat::kConsole) {
     std::string line =
         timestamp(unix_ns) + "\t" + level_name(level) + "\t" + one_line(caller) + "\t" + one_line(message);

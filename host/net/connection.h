@@ -18,7 +18,7 @@
 #include <optional>
 
 #include "flow/buffer_pool.h"
-#include "host/net/address.h"
+#include "host/address/address.h"
 #include "host/net/buffer_queue.h"
 #include "host/net/net.h"
 #include "host/net/net_log.h"

@@ -12,8 +12,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "host/base/descriptors.h"
 #include "host/net/connection.h"
-#include "host/net/descriptors.h"
 #include "host/net/dialling.h"
 #include "host/net/io/io_threads.h"
 #include "host/net/resolver.h"
@@ -268,13 +268,18 @@ Net::~Net() {
 
 void Net::serve(plugin::CallHandler* handler) { impl_->hub->handler = handler; }
 
-Status Net::listen(const ListenOptions& options, std::string* bound) {
+Status check_listener(const ListenOptions& options) {
   if (options.transports.empty())
     return Status(Code::kInvalid, "listen " + options.address +
                                       ": no transport in plugins.toml serves this listener; HTTP needs a "
                                       "[[transport]] with plugin = \"transport-http\"");
   if (Status s = check_channel(options); !s.ok())
     return Status(s.code(), "listen " + options.address + ": " + s.text());
+  return {};
+}
+
+Status Net::listen(const ListenOptions& options, std::string* bound) {
+  if (Status s = check_listener(options); !s.ok()) return s;
   std::vector<SocketAddress> addresses;
   Status status = resolve(options.address, true, &addresses);
   if (!status.ok()) return status;

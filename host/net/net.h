@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "flow/flow_rules.h"
+#include "host/address/address.h"
 #include "host/loop/loop.h"
-#include "host/net/address.h"
 #include "host/net/resolver.h"
 #include "quorate/plugin/auth.h"
 #include "quorate/plugin/http.h"
@@ -87,6 +87,8 @@ struct DialOptions {
 
 // Whether the listener's channel, if it has one, can serve its role: it has a certificate, say.
 plugin::Status check_channel(const ListenOptions& options);
+// That, and all else for which Net::listen() fails before it makes a socket.
+plugin::Status check_listener(const ListenOptions& options);
 
 class Net {
  public:

@@ -6,8 +6,8 @@
 #include <thread>
 #include <utility>
 
+#include "host/address/slow_answers.h"
 #include "host/loop/lanes.h"
-#include "host/net/slow_answers.h"
 
 namespace quorate::host {
 

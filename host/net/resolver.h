@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "host/net/address.h"
+#include "host/address/address.h"
 #include "quorate/runtime.h"
 
 namespace quorate::host {

@@ -2,16 +2,16 @@
 
 #include <algorithm>
 
-#include "host/commands/main_output.h"
-#include "host/commands/main_signals.h"
-#include "host/commands/notify.h"
-#include "host/commands/startup_errors.h"
-#include "host/config/command_line.h"
+#include "host/command_line/command_line.h"
 #include "host/config/config_urls.h"
 #include "host/config/flags_parse.h"
 #include "host/config/flags_values.h"
 #include "host/config/srv.h"
 #include "host/log/log.h"
+#include "host/process/notify.h"
+#include "host/process/output.h"
+#include "host/process/signals.h"
+#include "host/process/startup_errors.h"
 #include "host/proxy/tcp_proxy.h"
 
 namespace quorate::host {

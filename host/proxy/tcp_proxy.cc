@@ -14,9 +14,9 @@
 #include <functional>
 #include <utility>
 
+#include "host/address/address.h"
+#include "host/base/descriptors.h"
 #include "host/log/log.h"
-#include "host/net/address.h"
-#include "host/net/descriptors.h"
 #include "host/net/net_log.h"
 #include "host/net/resolver.h"
 

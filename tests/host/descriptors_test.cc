@@ -1,5 +1,5 @@
 // The limit on open files: how it is divided, and a real server under low limits.
-#include "host/net/descriptors.h"
+#include "host/base/descriptors.h"
 
 #include <filesystem>
 

@@ -2,7 +2,7 @@
 // The scenarios mostly wait, so they run at the same time.
 #include <future>
 
-#include "host/commands/source_dialer.h"
+#include "host/serve/source_dialer.h"
 #include "plugins/service_clients.h"
 #include "plugins/slow_network.h"
 

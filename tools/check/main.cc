@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <stdexcept>
 
-#include "host/config/command_line.h"
+#include "host/command_line/command_line.h"
 #include "host/loader/loader.h"
 #include "tools/check/runner.h"
 #include "tools/check/suite.h"

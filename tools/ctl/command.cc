@@ -7,7 +7,7 @@
 #include <numeric>
 #include <utility>
 
-#include "host/config/command_line.h"
+#include "host/command_line/command_line.h"
 #include "host/config/flags_values.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/help.h"

@@ -7,7 +7,7 @@
 #include "backup/database.h"
 #include "host/base/machine.h"
 #include "host/base/sha256.h"
-#include "host/commands/offline.h"
+#include "host/offline/offline.h"
 #include "server/disk/origin.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/snapshot_file.h"

@@ -549,7 +549,7 @@ TEST(Yaml, NumbersAreWrittenInManyWays) {
       {"1.5", nullptr},
       {"1e30", nullptr},
       {".inf", nullptr},
-      {"8GB", nullptr},
+      {"8GB", "8000000000"},
       {"_", nullptr},
       {"''", nullptr},
   };

@@ -1,11 +1,11 @@
 // A configuration that etcd 3.7.1 starts with also starts Quorate, and a mistake is named with its cure.
 #include <gtest/gtest.h>
 
-#include "host/commands/plugin_settings.h"
 #include "host/config/config.h"
 #include "host/config/plugins_toml.h"
 #include "host/config/system_info.h"
 #include "host/host_config/process.h"
+#include "host/plugins/plugin_settings.h"
 
 namespace quorate::host {
 namespace {

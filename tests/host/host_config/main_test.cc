@@ -528,15 +528,16 @@ TEST(Program, SaysWhyItEndsAlsoWhereTheLogIsAFile) {
 
 TEST(Program, CheckConfigLooksAtTheDataDirectory) {
   TempFolder folder;
-  folder.write("data/member/leveldb-0000000000000001/CURRENT", "x");
+  NodeRun first(node(folder));
+  ASSERT_TRUE(first.wait_for(kReady)) << first.err();
   const std::string data = folder / "data";
   Result r = run({"--check-config", "--data-dir=" + data, "--name=a"});
   EXPECT_EQ(r.code, 1);
-  EXPECT_TRUE(contains(r.err, "was written by the engine 'leveldb', but this node would use 'rocksdb'"))
+  EXPECT_TRUE(contains(r.err, "was written by the engine 'memory', but this node would use 'rocksdb'"))
       << r.err;
-  folder.write("data/member/rocksdb-0000000000000002/CURRENT", "x");
+  first.kill();
   folder.write("data/member/snap/db", "x");  // of an etcd that was started here by mistake
-  EXPECT_EQ(run({"--check-config", "--data-dir=" + data, "--name=a"}).code, 0);
+  EXPECT_EQ(run(node(folder, {"--check-config"})).code, 0);
   folder.write("etcd/member/snap/db", "x");
   r = run({"--check-config", "--data-dir=" + (folder / "etcd"), "--name=a"});
   EXPECT_EQ(r.code, 1);
@@ -577,8 +578,7 @@ TEST(Program, CheckConfigLooksAtWhatTheStartNeeds) {
 
 TEST(Program, CheckConfigMissesTheLogOfAMember) {
   TempFolder folder;
-  const std::string log = folder / "log",
-                    moved = "--wal-dir: the log of the member in " + (folder / "data") + " is ";
+  const std::string log = folder / "log", moved = "The log is ";
   const auto check = [&](std::vector<std::string> more) {
     more.insert(more.begin(), "--check-config");
     return run(node(folder, more));
@@ -597,7 +597,7 @@ TEST(Program, CheckConfigMissesTheLogOfAMember) {
   std::filesystem::remove_all(log);
   const Result r = check({"--wal-dir=" + log});
   EXPECT_EQ(r.code, 1);
-  EXPECT_TRUE(contains(r.err, "whose write-ahead log is gone from " + log)) << r.err;
+  EXPECT_TRUE(contains(r.err, "there is no write-ahead log in " + log)) << r.err;
 }
 
 TEST(Program, CheckConfigFindsAPluginThatWouldNotStart) {

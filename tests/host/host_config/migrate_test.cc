@@ -1,4 +1,5 @@
 // `quorate migrate`, as an operator uses it.
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/stat.h>
@@ -62,6 +63,34 @@ TEST(MigrateCommand, FollowsTheRefusalOfAForeignDataDirectory) {
   EXPECT_EQ(again.code, 0) << again.err;
   EXPECT_EQ(again.out, "[storage]\nplugin = 'storage-leveldb'\n");
   EXPECT_TRUE(contains(again.err, "the data already uses this engine")) << again.err;
+}
+
+// What the command writes to standard error if that is a terminal.
+std::string in_terminal(const std::vector<std::string>& arguments, int expected_code) {
+  const int terminal = posix_openpt(O_RDWR | O_NOCTTY | O_CLOEXEC);
+  EXPECT_EQ(unlockpt(terminal), 0);
+  const int screen = open(ptsname(terminal), O_WRONLY | O_NOCTTY | O_CLOEXEC);
+  NodeRun command(arguments, {}, [screen] { dup2(screen, STDERR_FILENO); });
+  close(screen);
+  std::string text;
+  for (char c = 0; ::read(terminal, &c, 1) == 1;)
+    if (c != '\r') text += c;
+  close(terminal);
+  EXPECT_EQ(command.wait(), expected_code);
+  return text;
+}
+
+TEST(MigrateCommand, SpeaksPlainlyInATerminal) {
+  Node node;
+  const std::vector<std::string> command = {"migrate", "--to=lmdb", "--data-dir", node.data};
+  const std::string first = "Migrating " + node.data + " to lmdb...\n";
+  EXPECT_EQ(in_terminal(command, 1),
+            first + "Error: the migration failed\n  error: there is no member's data in " + node.data + "\n");
+  node.serve_once("rocksdb");
+  EXPECT_EQ(in_terminal(command, 0),
+            first +
+                "Moved the data from rocksdb to lmdb.\n"
+                "Before you start the member, name storage-lmdb in its plugins.toml, like this:\n\n");
 }
 
 TEST(MigrateCommand, PrintsTheRestOfTheFileUnchanged) {

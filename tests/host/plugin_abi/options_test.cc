@@ -27,6 +27,30 @@ TEST(Options, AnUnknownNameIsAnsweredWithTheNearestOrAll) {
   EXPECT_EQ(size, 7u);
 }
 
+TEST(Options, SizesHaveTheSyntaxOfFlagsAndLimits) {
+  uint64_t size = 0;
+  OptionTable table;
+  table.size("size", &size, 0, UINT64_MAX).integer("count", &size, 0, 9999);
+  const std::pair<const char*, uint64_t> good[] = {{"010", 10},
+                                                   {"16MiB", 16 << 20},
+                                                   {"64 MiB", 64 << 20},
+                                                   {"64MB", 64'000'000},
+                                                   {"5\xc2\xa0MB\r", 5'000'000},
+                                                   {"1.1 kB", 1100},
+                                                   {".5KiB", 512},
+                                                   {"2e3 B", 2000},
+                                                   {"25e-1KB", 2500},
+                                                   {"18446744073709551615", UINT64_MAX}};
+  for (const auto& [text, bytes] : good) {
+    EXPECT_EQ(answer(table, "size", text), "");
+    EXPECT_EQ(size, bytes) << text;
+  }
+  for (const char* text : {"", "MB", ".MB", "1.5", "-1MB", "1,5MB", "5M", "5mb", "1 2MB", "1eB", "1e99999B",
+                           "16777216TiB", "18446744073709551616"})
+    EXPECT_NE(answer(table, "size", text), "") << text;
+  EXPECT_NE(answer(table, "count", "1kB"), "");
+}
+
 TEST(Options, TextsAndListsArriveAsGiven) {
   std::string text;
   uint64_t number = 0;

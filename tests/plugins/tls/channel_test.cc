@@ -2,9 +2,9 @@
 #include <filesystem>
 #include <future>
 
+#include "host/address/host_names.h"
 #include "host/loader/config_services.h"
 #include "host/net/auth_offload.h"
-#include "host/net/host_names.h"
 #include "record.h"
 #include "runtime/posix_files.h"
 #include "runtime/system.h"

@@ -1,11 +1,11 @@
 // The system's look-ups, by which a peer's certificate is compared with its address.
-#include "host/net/host_names.h"
+#include "host/address/host_names.h"
 
 #include <gtest/gtest.h>
 
 #include <sstream>
 
-#include "host/net/slow_answers.h"
+#include "host/address/slow_answers.h"
 
 namespace quorate::host {
 namespace {

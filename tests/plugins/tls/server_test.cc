@@ -5,6 +5,7 @@
 #include <atomic>
 #include <csignal>
 #include <filesystem>
+#include <sstream>
 #include <thread>
 
 #include "quorate/plugin/crc32c.h"
@@ -231,6 +232,45 @@ INSTANTIATE_TEST_SUITE_P(PeerTransport, TlsCluster, ::testing::Values("transport
                          [](const auto& param) {
                            return std::string(param.param).substr(std::strlen("transport-"));
                          });
+
+TEST_F(TlsServer, RevocationListsHoldInAndBesideAConfigFile) {
+  make_certificates();
+  const Credential revoked = ca.issue({.common_name = "revoked"});
+  const std::string crl = dir / "crl";
+  write_text(crl, ca.revocation_list({revoked}));
+  const std::string keys = "client-crl-file: " + crl + "\npeer-crl-file: " + crl + "\n";
+  const std::string tls = "-transport-security: {cert-file: " + dir / "server.crt" +
+                          ", key-file: " + dir / "server.key" + ", trusted-ca-file: " + dir / "ca.crt" +
+                          "}\n";
+  for (const bool in_file : {true, false}) {
+    Server server(quorate(), {.flags = {"--config-file=" + dir / "f.yaml"}});
+    std::ostringstream yaml;
+    yaml << "data-dir: " << server.data_dir() << "\nclient" << tls << "peer" << tls << (in_file ? keys : "");
+    for (const char* key : {"listen-client", "advertise-client"})
+      yaml << key << "-urls: https://" << server.endpoint() << "\n";
+    for (const char* key : {"listen-peer", "initial-advertise-peer"})
+      yaml << key << "-urls: https://" << peer_address(server) << "\n";
+    write_text(dir / "f.yaml", yaml.str());
+    if (!in_file) {
+      server.setup().flags.push_back("--client-crl-file=" + crl);
+      server.setup().launcher = {find_program("env"), "ETCD_PEER_CRL_FILE=" + crl};
+    }
+    const bool has_started = server.start();
+    EXPECT_TRUE(has_started) << server.log();
+    if (!has_started) continue;
+    EXPECT_EQ(put(channel_to(server, ca.cert_pem, client), "key"), "");
+    EXPECT_NE(put(channel_to(server, ca.cert_pem, revoked), "key"), "");
+    for (const bool is_revoked : {false, true}) {
+      (is_revoked ? revoked : ca.issue()).write(dir / "caller");
+      const Ended ended = run(
+          {{find_program("curl"), "--noproxy", "*", "--cacert", dir / "ca.crt", "--cert", dir / "caller.crt",
+            "--key", dir / "caller.key", "https://" + peer_address(server) + "/version"},
+           {},
+           {}});
+      EXPECT_EQ(ended.code != 0, is_revoked) << ended.err;
+    }
+  }
+}
 
 TEST_F(TlsServer, Ghsa3wh4_BadCertificatesAreRefusedOnEveryListenerAndTransport) {
   make_certificates();

@@ -8,7 +8,7 @@
 #include <csignal>
 #include <stdexcept>
 
-#include "host/net/address.h"
+#include "host/address/address.h"
 
 namespace quorate::test {
 

@@ -13,7 +13,7 @@
 
 #include "echo_transport.h"
 #include "flow/buffer_pool.h"
-#include "host/net/address.h"
+#include "host/address/address.h"
 #include "host/net/net.h"
 
 namespace quorate::host::test {

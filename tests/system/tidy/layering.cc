@@ -144,24 +144,19 @@ Verdict judge_host(const Include& inc) {
   // The hash of a pinned plugin, and no more: TLS is a plugin's.
   if (inc.name == "openssl/evp.h" || inc.name == "openssl/sha.h") return {};
   if (any_prefix(inc.name, kBackends)) return "backends live in plugins";
+  if (starts_with(inc.name, "server/") || inc.name.find("src/server/") != std::string_view::npos)
+    return "the host reaches the server only through quorate/*.h";
   return {};
 }
 
-// The headers of the host that a tool may include.
+// The folders of the host that a tool may include.
 bool is_offered_to_tool(std::string_view path, std::string_view header) {
-  constexpr std::array<std::string_view, 5> kToChecker = {"host/loader/loader_file.h", "host/base/",
-                                                          "host/auth/answer.h", "host/loader/loader.h",
-                                                          "host/net/host_names.h"};
-  constexpr std::array<std::string_view, 8> kToCtl = {"host/base/",
-                                                      "host/commands/offline.h",
-                                                      "host/config/config_file.h",
-                                                      "host/config/flags_values.h",
-                                                      "host/config/srv.h",
-                                                      "host/loader/loader.h",
-                                                      "host/loader/loader_file.h",
-                                                      "host/log/log.h"};
+  constexpr std::array<std::string_view, 4> kToChecker = {"host/address/", "host/auth/", "host/base/",
+                                                          "host/loader/"};
+  constexpr std::array<std::string_view, 5> kToCtl = {"host/base/", "host/config/", "host/loader/",
+                                                      "host/log/", "host/offline/"};
   if (starts_with(path, "tools/common/")) return false;
-  return header == "host/config/command_line.h" ||
+  return starts_with(header, "host/command_line/") ||
          (starts_with(path, "tools/bench/user_data/") && starts_with(header, "host/base/")) ||
          (starts_with(path, "tools/check/") && any_prefix(header, kToChecker)) ||
          (starts_with(path, "tools/ctl/") && any_prefix(header, kToCtl));
@@ -275,7 +270,8 @@ void check_tool_build(const File& file, Findings* findings) {
   for (std::string_view line : lines_of(file.content)) {
     ++number;
     const std::string code = std::string(line.substr(0, line.find('#'))) + " ";
-    for (const char* name : {"quorate_host ", "quorate_host)", "/tests"}) {
+    for (const char* name :
+         {"quorate_host ", "quorate_host)", "quorate_host_net", "quorate_host_serve", "/tests"}) {
       if (code.find(name) != code.npos)
         findings->push_back(
             {file.path, number, "layering", "a tool builds without the server and the tests"});
@@ -310,7 +306,8 @@ Findings check_folders(const Tree& tree) {
        {"services/", "standby/", "rpc/", "leases/", "integrity/", "replication/", "disk/", "state/"}},
       {"host/",
        "host/",
-       {"proxy/", "commands/", "auth/", "config/", "loader/", "net/", "bridge/", "loop/", "log/", "base/"}}};
+       {"proxy/", "serve/", "net/", "bridge/", "offline/", "plugins/", "process/", "auth/", "config/",
+        "loader/", "address/", "watchdog/", "loop/", "log/", "base/", "command_line/"}}};
   constexpr int kUnknown = -1;
   const auto rank = [](const Order& order, std::string_view name) {
     if (name.find('/') == std::string_view::npos) return 0;

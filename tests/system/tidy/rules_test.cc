@@ -95,14 +95,15 @@ TEST(Folders, HoldAnyNumberOfSourceFiles) {
 
 TEST(Layering, ToolsUseOnlyNarrowPartsOfTheHostAndTheClient) {
   const auto include = [](const std::string& name) { return "#include \"" + name + "\"\n"; };
-  for (const char* name : {"host/commands/offline.h", "client/internal/reason.h", "tools/common/curl.h"})
+  for (const char* name : {"host/offline/offline.h", "client/internal/reason.h", "tools/common/curl.h"})
     EXPECT_TRUE(accepts(check_layering, "tools/ctl/a/b.cc", include(name))) << name;
-  for (const char* name :
-       {"host/commands/restore.h", "client/src/retry.h", "tools/check/suite.h", "curl/curl.h"})
+  for (const char* name : {"host/net/net.h", "client/src/retry.h", "tools/check/suite.h", "curl/curl.h"})
     EXPECT_TRUE(refuses(check_layering, "tools/ctl/a/b.cc", include(name))) << name;
   EXPECT_TRUE(refuses(check_layering, "tools/bench/a.cc", include("host/loader/loader.h")));
   EXPECT_TRUE(refuses(check_layering, "tools/common/a.cc", include("tools/ctl/text.h")));
   EXPECT_TRUE(refuses(check_layering, "host/main.cc", include("tools/common/hex.h")));
+  EXPECT_TRUE(refuses(check_layering, "host/start.cc", include("server/disk/data_dir.h")));
+  EXPECT_TRUE(accepts(check_layering, "host/start.cc", include("quorate/offline.h")));
   const char* build = "tools/ctl/CMakeLists.txt";
   EXPECT_TRUE(accepts(check_layering, build, "target_link_libraries(a quorate_host_offline)\n"));
   EXPECT_TRUE(refuses(check_layering, build, "target_link_libraries(a quorate_host)\n"));

@@ -2,8 +2,8 @@
 
 #include <thread>
 
+#include "host/address/host_names.h"
 #include "host/base/machine.h"
-#include "host/net/host_names.h"
 #include "quorate/plugin/auth_channel.h"
 
 namespace quorate::check::auth {

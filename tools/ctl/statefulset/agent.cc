@@ -7,8 +7,8 @@
 #include <mutex>
 #include <random>
 
-#include "host/commands/offline.h"
 #include "host/config/config_file.h"
+#include "host/offline/offline.h"
 #include "tools/common/probe_server.h"
 #include "tools/ctl/agent_log.h"
 #include "tools/ctl/commands.h"

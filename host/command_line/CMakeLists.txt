@@ -1,0 +1,1 @@
+# Scans a command line, for the tools as well. It links nothing.

@@ -1,0 +1,145 @@
+#include "host/offline/migrate.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "host/loader/loader_file.h"
+#include "host/offline/session.h"
+#include "host/plugins/plugins.h"
+#include "host/process/output.h"
+#include "quorate/migrate.h"
+
+namespace quorate::host {
+
+using plugin::LogLevel;
+using plugin::Status;
+
+namespace {
+
+constexpr char kMigrateCaller[] = "host/migrate";
+constexpr char kGuessWarning[] =
+    "if the member starts with --plugins, change only [storage] in that file: this output lacks its other "
+    "plugins";
+
+// Nothing that a signal interrupts here is worse than a power cut, which does no harm either.
+void let_signals_end_us() {
+  sigset_t set;
+  sigemptyset(&set);
+  for (int signal : {SIGTERM, SIGINT}) sigaddset(&set, signal);
+  pthread_sigmask(SIG_UNBLOCK, &set, nullptr);
+}
+
+// Root's files below `folder` become its owner's. By descriptors, and not where a file has a second name: who
+// may write here must not be given what lies elsewhere.
+void give_to(const struct stat& owner, int folder, int depth) {
+  DIR* names = fdopendir(openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (names == nullptr) return;
+  while (const dirent* entry = readdir(names)) {
+    const std::string name = entry->d_name;
+    if (name == "." || name == "..") continue;
+    const OpenFile file(openat(folder, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    struct stat st {};
+    if (file.get() < 0 || fstat(file.get(), &st) != 0) continue;
+    if (S_ISDIR(st.st_mode) && depth > 0) give_to(owner, file.get(), depth - 1);
+    if (st.st_uid == 0 && (S_ISDIR(st.st_mode) || (S_ISREG(st.st_mode) && st.st_nlink == 1)))
+      (void)!fchownat(file.get(), "", owner.st_uid, owner.st_gid, AT_EMPTY_PATH);
+  }
+  closedir(names);
+}
+
+// Root may move the data of a node that runs as another user, who has to go on with it.
+void give_to_owner(const std::string& path) {
+  constexpr int kDepth = 4;
+  const OpenFile folder(open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  struct stat owner {};
+  if (geteuid() != 0 || folder.get() < 0 || fstat(folder.get(), &owner) != 0 || owner.st_uid == 0) return;
+  give_to(owner, folder.get(), kDepth);
+}
+
+void log_result(const Migrated& done, const PluginsConfig& plugins, const std::string& to, bool is_guess,
+                LogSink* log) {
+  if (done.was_there) {
+    log->write(LogLevel::kInfo, kMigrateCaller, "the data already uses this engine",
+               json_fields({{"engine", to}}));
+  } else {
+    log->write(LogLevel::kInfo, kMigrateCaller, "the migration is complete",
+               json_fields({{"from", done.from},
+                            {"to", to},
+                            {"keys", std::to_string(done.keys)},
+                            {"revision", std::to_string(done.revision)},
+                            {"log-entries-for-the-next-start", std::to_string(done.log_entries)}}));
+  }
+  if (plugins.storage.request.name != to) {
+    log->write(LogLevel::kWarn, kMigrateCaller,
+               "the next start would use another engine; change [storage] in the member's plugins.toml",
+               json_fields({{"plugins", plugins.source}}));
+  }
+  if (is_guess)
+    log->write(LogLevel::kWarn, kMigrateCaller, kGuessWarning, json_fields({{"plugins", plugins.source}}));
+}
+
+std::string summary(const Migrated& done, const PluginsConfig& plugins, const std::string& to) {
+  std::string text = done.was_there ? "The data already uses " + to + ".\n"
+                                    : "Moved the data from " + done.from + " to " + to + ".\n";
+  if (plugins.storage.request.name == to) return text + "The plugin configuration names it already:\n\n";
+  return text + "Before you start the member, name storage-" + to + " in its plugins.toml, like this:\n\n";
+}
+
+}  // namespace
+
+bool take_engine(std::vector<std::string>* arguments, std::string* to) {
+  for (size_t i = 0; i < arguments->size(); ++i) {
+    const std::string& argument = (*arguments)[i];
+    const bool is_alone = argument == "--to" || argument == "-to";
+    if (!is_alone && argument.rfind("--to=", 0) != 0) continue;
+    if (is_alone && i + 1 == arguments->size()) return false;
+    *to = is_alone ? (*arguments)[i + 1] : argument.substr(5);
+    const auto at = arguments->begin() + static_cast<ptrdiff_t>(i);
+    arguments->erase(at, at + (is_alone ? 2 : 1));
+    break;
+  }
+  constexpr char kPrefix[] = "storage-";
+  if (to->rfind(kPrefix, 0) == 0) to->erase(0, sizeof kPrefix - 1);
+  plugin::Kind kind{};
+  std::string name;
+  return split_plugin_name(kPrefix + *to, &kind, &name) && name == *to;
+}
+
+int migrate_data(const Config& config, const PluginsConfig& plugins, const std::string& to, LogSink* log) {
+  let_signals_end_us();
+  Plugins loaded(log);
+  const std::string& data = config.node.data_directory;
+  log->write(LogLevel::kInfo, kMigrateCaller, "migrating the data to another engine",
+             json_fields({{"data-dir", data}, {"to", to}}));
+  const bool is_for_person = config.log.format == LogFormat::kPlain;
+  log->flush(500);
+  if (is_for_person) write_error("Migrating " + data + " to " + to + "...\n");
+  Migrated done;
+  const Status status =
+      migrate(OfflineSession(log).for_stopped_member(&loaded, plugins), config.node, to, &done);
+  for (const std::string& folder : {data, config.node.wal_directory}) {
+    if (!folder.empty()) give_to_owner(folder);
+  }
+  if (!status.ok()) {
+    log->write(LogLevel::kFatal, kMigrateCaller, "the migration failed",
+               json_fields({{"error", status.text()}}));
+    return 1;
+  }
+  // The data directory does not record the member's --plugins, so the default profile is only a guess.
+  const bool is_guess = config.plugins_file.empty() && plugins.source != data + "/plugins.toml";
+  if (is_for_person)
+    write_error(summary(done, plugins, to));
+  else
+    log_result(done, plugins, to, is_guess, log);
+  // Also if nothing changes: an empty output that is copied over the file would drop every plugin.
+  log->flush(500);
+  if (is_guess && plugins.text.find(kGuessWarning) == std::string::npos)
+    write_out(std::string("# ") + kGuessWarning + "\n");
+  write_out(plugins.storage.request.name == to ? plugins.text : with_engine(plugins, to));
+  return 0;
+}
+
+}  // namespace quorate::host

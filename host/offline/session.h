@@ -1,0 +1,33 @@
+// Runs the core on a member's data without a server: for a migration, restore, import, save or
+// defragmentation. The caller's thread turns the loop.
+#pragma once
+
+#include "host/loop/loop.h"
+#include "host/plugins/plugins.h"
+#include "quorate/backup.h"
+#include "quorate/migrate.h"
+
+namespace quorate::host {
+
+// With the options of plugins.toml if that names this engine, and otherwise with none.
+plugin::Status load_engine(Plugins* loaded, const PluginsConfig& plugins, const std::string& name,
+                           EngineChoice* out);
+
+// [serial]
+class OfflineSession {
+ public:
+  // `log` lives as long as the process.
+  explicit OfflineSession(LogSink* log);
+  // Waits for the work of the helper threads.
+  ~OfflineSession() { executor_.finish_lanes(); }
+
+  // Each result is valid as long as the session and the arguments.
+  MigrateEnvironment for_stopped_member(Plugins* loaded, const PluginsConfig& plugins);
+  RestoreEnvironment for_restore(const EngineChoice& engine);
+
+ private:
+  AsioExecutor executor_;
+  const Runtime runtime_;
+};
+
+}  // namespace quorate::host

@@ -1,0 +1,17 @@
+// Checks and creates a member's directories before a start or a restore.
+#pragma once
+
+#include "host/config/config.h"
+
+namespace quorate::host {
+
+// What is there already under --data-dir and --wal-dir must be a folder whose files this user can read.
+plugin::Status check_folders(const Config& config);
+
+// Creates both, and the folders above them. With --check-config it only finds out whether it could.
+plugin::Status make_folders(const Config& config);
+
+// Whether a process holds the lock of this file. Takes no lock itself.
+bool is_locked(const std::string& path);
+
+}  // namespace quorate::host

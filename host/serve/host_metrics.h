@@ -1,0 +1,36 @@
+// The metrics that only the host knows: the process, the plugins and the certificates. [loop]
+#pragma once
+
+#include <cstdint>
+
+#include "host/plugins/plugins.h"
+#include "quorate/plugin/auth.h"
+#include "telemetry/metrics.h"
+
+namespace quorate::host {
+
+class LimitsFile;
+class Net;
+
+class HostMetrics {
+ public:
+  // All are borrowed; `channel` may be null.
+  HostMetrics(const Plugins* plugins, const HostAuthBackend* auth, plugin::Channel* channel, const Net* net,
+              const LimitsFile* limits);
+  void write(telemetry::MetricsWriter* out);
+
+ private:
+  void write_process(telemetry::MetricsWriter* out);
+  uint64_t open_files();
+
+  const Plugins* plugins_;
+  const HostAuthBackend* auth_;
+  plugin::Channel* channel_;
+  const Net* net_;
+  const LimitsFile* limits_;
+  double start_unix_s_;
+  uint64_t open_files_ = 0;
+  uint64_t next_count_ns_ = 0;
+};
+
+}  // namespace quorate::host

@@ -1,0 +1,172 @@
+#include "host/start.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "console/embed/files.h"
+#include "host/config/config_auth.h"
+#include "host/config/config_discovery.h"
+#include "host/config/config_tls.h"
+#include "host/config/source_flags.h"
+#include "host/log/crash_report.h"
+#include "host/offline/restore.h"
+#include "host/process/data_folders.h"
+#include "host/process/output.h"
+#include "host/process/startup_errors.h"
+#include "quorate/offline.h"
+
+namespace quorate::host {
+namespace {
+
+using plugin::LogLevel;
+using plugin::Status;
+
+// Completes *config from DNS if --discovery-srv asks for that. A restore always forms a new cluster.
+Status prepare_new_member(Config* config, bool has_identity, LogSink* log) {
+  if (!config->node.standby.urls.empty() && !has_identity && !config->node.join_existing &&
+      config->values.text("restore-from").empty()) {
+    return {plugin::Code::kInvalid,
+            "--standby-of: a new standby starts from a snapshot of its source; save one with `quoratectl "
+            "snapshot save`, and give every member --restore-from with that file"};
+  }
+  if (needs_discovery(*config)) {
+    if (has_identity) return {};  // it has lost its log, and still knows the others
+    if (Status s = discover_members(config, log); !s.ok()) return s;
+  }
+  Config effective = *config;
+  if (!config->values.text("restore-from").empty()) effective.node.join_existing = false;
+  return check_bootstrap(effective, {.log = log});
+}
+
+Status prepare_folders(Prepared* parts) {
+  Config& config = parts->config;
+  const DirectoryInfo directory = inspect_directory(machine().files, config.node);
+  parts->is_new = !directory.is_initialized;
+  if (parts->is_new) {
+    parts->has_discovered = needs_discovery(config);
+    if (Status s = prepare_new_member(&config, directory.has_identity, parts->log); !s.ok()) return s;
+  }
+  // A restore makes the folders itself, so that one that fails leaves none.
+  const bool restores = !config.check_only && !config.values.text("restore-from").empty();
+  if (Status s = restores ? Status() : make_folders(config); !s.ok() || config.check_only) return s;
+  parts->log->write(LogLevel::kInfo, kMainCaller,
+                    parts->is_new ? "initializing a new member" : "opening the data directory",
+                    json_fields({{"data-dir", config.node.data_directory}}));
+  return {};
+}
+
+Status load_plugins(Prepared* parts) {
+  Config& config = parts->config;
+  const PluginsConfig& chosen = parts->plugin_config;
+  config.node.engine_name = chosen.storage.request.name;
+  config.node.engine_options = chosen.storage.request.options;
+  config.node.plugins_file = config.plugins_file;
+  if (Status s = parts->plugins.load(chosen); !s.ok()) return s;
+  if (Status s = parts->plugins.create(chosen, &parts->engine, &parts->transports); !s.ok()) return s;
+  if (Status s = parts->channel.open(parts->plugins, config, config.check_only); !s.ok()) return s;
+  return parts->source.open(config, chosen, &parts->plugins, parts->transports, config.check_only);
+}
+
+Status plan_listeners(Prepared* parts) {
+  parts->listeners.emplace(parts->config, parts->plugin_config, parts->transports, parts->channel.get(),
+                           parts->peer_limits);
+  return parts->config.check_only ? parts->listeners->probe() : Status();
+}
+
+Status open_audit_log(Prepared* parts) {
+  const std::string& path = parts->config.values.text("audit-log");
+  if (path.empty()) return {};
+  const Status status = parts->config.check_only
+                            ? check_places({.outputs = {path}})
+                            : parts->audit_log.open(path, parts->log->named("host/audit"));
+  return status.ok() ? Status() : Status(status.code(), std::string("--audit-log: ") + status.text());
+}
+
+// In place of Node::start(). Sets *verdict to what a success means.
+Status predict(const NodeOptions& node, LogSink* log, std::string* verdict) {
+  FileSystem& files = machine().files;
+  *verdict = "The configuration is valid, and the member can start.";
+  if (needs_import(files, node)) return {};  // the dry run has read etcd's files
+  const DirectoryInfo directory = inspect_directory(files, node);
+  const bool is_running = std::ranges::any_of(directory.lock_files, is_locked);
+  if (is_running)
+    *verdict = "The configuration is valid. A member is running on this data, so its log was not read.";
+  return predict_start({nullptr, &files, &machine().random, log->named("core").get()}, node, is_running);
+}
+
+}  // namespace
+
+std::unique_ptr<LogSink> open_log(const Config& config, FlagError* error) {
+  LogOptions options = config.log;
+  std::unique_ptr<LogSink> log;
+  const Status status = config.check_only ? check_places(options) : LogSink::open(options, &log);
+  if (error->ok() && !status.ok()) *error = {1, "--log-outputs: " + std::string(status.text()), {}};
+  if (config.check_only || !status.ok()) {
+    options.outputs = {"stderr"};
+    options.rotate = false;
+    if (!LogSink::open(options, &log).ok()) return nullptr;
+  }
+  report_crashes(options);
+  for (const Notice& notice : config.notices) {
+    const LogLevel level = notice.level == Notice::Level::kWarn ? LogLevel::kWarn : LogLevel::kInfo;
+    log->write(level, kMainCaller, notice.message, json_fields(notice.fields));
+  }
+  if (error->ok() && config.will_serve && config.node.name == "default")
+    log->write(LogLevel::kWarn, kMainCaller, "the member has the default name; set a unique one with --name",
+               "{}");
+  return log;
+}
+
+FlagError choose_plugins(Config* config, LogSink* log, PluginsConfig* out) {
+  if (access("/proc/self/exe", F_OK) != 0)
+    return {1, "/proc is not mounted, and plugins are loaded through it; mount it", {}};
+  if (config->values.boolean("enable-console") && console::files().empty())
+    return {1, std::string("--enable-console: ") + console::kNotBuilt, {}};
+  if (const Status s = find_plugins(config->plugins_file, config->node.data_directory, out); !s.ok())
+    return {1,
+            "cannot read the plugin configuration",
+            {{"error", with_cure(config->values.with_place(s.text()))}}};
+  if (!out->shared.empty())
+    log->write(LogLevel::kInfo, kMainCaller,
+               "another user can change the plugin configuration, so it may load only installed plugins",
+               json_fields({{"reason", out->shared}}));
+  if (!out->ignored.empty())
+    log->write(LogLevel::kWarn, kMainCaller,
+               "a plugin configuration is ignored; to use it, name it with --plugins or QUORATE_PLUGINS",
+               json_fields({{"file", out->ignored}, {"used", out->source}}));
+  if (const Status s = read_standby_flags(config); !s.ok()) return {1, s.text(), {}};
+  add_tls_options(*config, out);
+  add_jwt_options(*config, out);
+  return {};
+}
+
+Status prepare(Prepared* parts) {
+  const Config& config = parts->config;
+  if (Status s = check_folders(config); !s.ok()) return s;
+  if (Status s = parts->limits_file.open(config.values.text("limits-file")); !s.ok()) return s;
+  for (const auto step : {prepare_folders, load_plugins, plan_listeners, open_audit_log})
+    if (Status s = step(parts); !s.ok()) return s;
+  return prepare_data(
+      config, {parts->engine, parts->plugins.engine_capabilities(), config.node.engine_options}, parts->log);
+}
+
+int check_config(Config& config, const PluginsConfig& plugins, LogSink* log) {
+  Prepared parts{config, plugins, log};
+  std::string verdict;
+  Status status = prepare(&parts);
+  if (status.ok()) status = predict(config.node, log, &verdict);
+  if (!status.ok()) {
+    log->write(LogLevel::kFatal, kMainCaller, "invalid configuration", error_fields(config, status.text()));
+    return 1;
+  }
+  log->flush(500);  // in a terminal, the verdict is the last line
+  const std::string values = describe(config) + "\n" + describe(plugins) + parts.limits_file.describe();
+  return write_out(values + "\n# " + verdict + "\n") ? 0 : 1;
+}
+
+std::string error_fields(const Config& config, const std::string& error) {
+  return json_fields({{"error", with_cure(config.values.with_place(error))}});
+}
+
+}  // namespace quorate::host
