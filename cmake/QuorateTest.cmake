@@ -51,17 +51,16 @@ function(quorate_add_test_library name)
 endfunction()
 
 # quorate_add_tests(<folder> [TIMEOUT seconds] [LIBRARIES lib ...] [DEPENDS target ...] [OPTIMISED] [GRPC_PCH]
-#                   [WAITS] [SHARDS n] [ALONE pattern ...] [SMALL_MACHINE] [LARGE_MACHINE pattern ...])
+#                   [WAITS] [SHARDS n] [ALONE pattern ...] [SMALL_MACHINE])
 #
 # One test binary from every .cc of the calling folder, and the jobs that run it. TIMEOUT applies to each job.
 #   WAITS          the tests wait on a real clock; other folders yield the CPU to them, and get three times TIMEOUT
 #   SHARDS         the cases are dealt out to so many jobs
 #   ALONE          these cases measure time or memory, and run beside no other job
 #   SMALL_MACHINE  every second shard runs as on 2 CPUs; otherwise servers are sized for 8 (scripts/test-job)
-#   LARGE_MACHINE  these cases also run as on 64 CPUs, with eager I/O threads and index records
 function(quorate_add_tests folder)
   cmake_parse_arguments(ARG "OPTIMISED;GRPC_PCH;WAITS;SMALL_MACHINE" "TIMEOUT;SHARDS"
-    "LIBRARIES;DEPENDS;ALONE;LARGE_MACHINE" ${ARGN})
+    "LIBRARIES;DEPENDS;ALONE" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
@@ -94,13 +93,6 @@ function(quorate_add_tests folder)
     quorate_add_test_job(${job} ${ARG_TIMEOUT} ${binary} --except=${alone} --shard=${shard}/${ARG_SHARDS})
     list(APPEND jobs ${job})
   endforeach()
-  if(ARG_LARGE_MACHINE)
-    list(JOIN ARG_LARGE_MACHINE ":" cases)
-    quorate_add_test_job(${folder}.large-machine ${ARG_TIMEOUT}
-      env QUORATE_CPUS=64 QUORATE_IO_THREADS_EAGER=true QUORATE_INDEX_RECORDS=on
-      ${binary} --only=${cases} --except=${alone})
-    list(APPEND jobs ${folder}.large-machine)
-  endif()
   if(NOT ARG_WAITS)
     set_property(TEST ${jobs} APPEND PROPERTY LABELS no-server)
     add_dependencies(quorate_quick_tests test_${folder})

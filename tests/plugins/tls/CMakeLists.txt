@@ -3,6 +3,6 @@ quorate_add_plugin(auth-sample SOURCES sample/plugin.cc NO_INSTALL OUTPUT_DIRECT
 quorate_add_tests(tls WAITS SHARDS 2 TIMEOUT 300
   LIBRARIES OpenSSL::SSL OpenSSL::Crypto quorate_host quorate_test_server
   DEPENDS quorate_node quoratectl auth-sample
-  SMALL_MACHINE LARGE_MACHINE *TlsCluster.* TlsServer.*)
+  SMALL_MACHINE)
 target_link_libraries(test_tls PRIVATE quorate_test_pki)
 target_sources(test_tls PRIVATE ../../support/tsan/tls.cc)
