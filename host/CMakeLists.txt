@@ -78,7 +78,8 @@ endif()
 
 add_executable(quorate main.cc start.cc member.cc)
 quorate_optimise_less(quorate)
-set_property(SOURCE main.cc PROPERTY COMPILE_DEFINITIONS QUORATE_VERSION="${PROJECT_VERSION}" QUORATE_GIT_SHA="${git_sha}")
+set_property(SOURCE main.cc PROPERTY COMPILE_DEFINITIONS
+  QUORATE_VERSION="${PROJECT_VERSION}" QUORATE_GIT_SHA="${git_sha}")
 add_executable(QuorateSDK::quorate ALIAS quorate)
 target_link_libraries(quorate PRIVATE quorate_allocator quorate_host)
 # Where the tarball keeps its shared libraries. Unlike RUNPATH, RPATH also serves the plugins and what they link.

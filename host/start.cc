@@ -76,7 +76,7 @@ Status plan_listeners(Prepared* parts) {
 
 Status open_audit_log(Prepared* parts) {
   const std::string& path = parts->config.values.text("audit-log");
-  if (path.empty()) return {};
+  if (path.empty() || (parts->config.check_only && awaits_new_folder(parts->config, path))) return {};
   const Status status = parts->config.check_only
                             ? check_places({.outputs = {path}})
                             : parts->audit_log.open(path, parts->log->named("host/audit"));

@@ -68,6 +68,9 @@ bool has_value(const YAML::Node& node) {
 // and mostly a wrong one.
 bool is_unset_by_empty(const FlagRow& row) {
   if (row.type == FlagType::kUrls) return true;
+  // A template's empty key must not turn off a protection that is set beside the file.
+  for (const char* key : {"client-crl-file", "peer-crl-file", "audit-log", "limits-file"})
+    if (std::string_view(row.name) == key) return true;
   for (const char* key : {"auth-token", "initial-cluster-state", "metrics", "v2-deprecation"})
     if (std::string_view(row.name) == key) return true;
   return false;
@@ -174,8 +177,7 @@ class Reader {
       if (key == removed.name) return "; " + as_yaml(removed.advice);
     if (const FormerFlag* former = find_former_flag(key); former != nullptr && former->gate != nullptr)
       return std::string("; use feature-gates: ") + former->gate + "=true";
-    if (key == "client-transport-security.crl-file") return "; use client-crl-file at the top level";
-    if (key == "peer-transport-security.crl-file") return "; use peer-crl-file at the top level";
+    if (key.ends_with("crl-file")) return "; use client-crl-file or peer-crl-file, at the top level";
     constexpr std::string_view kExperimental = "experimental-";
     const std::string name = key.starts_with(kExperimental) ? key.substr(kExperimental.size()) : key;
     if (const size_t flag = flag_index(name); flag != kNoFlag) {

@@ -85,7 +85,8 @@ std::string summary(const Migrated& done, const PluginsConfig& plugins, const st
   std::string text = done.was_there ? "The data already uses " + to + ".\n"
                                     : "Moved the data from " + done.from + " to " + to + ".\n";
   if (plugins.storage.request.name == to) return text + "The plugin configuration names it already:\n\n";
-  return text + "Before you start the member, name storage-" + to + " in its plugins.toml, like this:\n\n";
+  return text + "Before you start the member, name storage-" + to + " in its plugin configuration (" +
+         plugins.source + "):\n\n";
 }
 
 }  // namespace

@@ -5,10 +5,13 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <filesystem>
 
+#include "host/base/machine.h"
 #include "host/loader/loader_file.h"
 #include "host/process/service_user.h"
 #include "host/process/startup_errors.h"
+#include "quorate/offline.h"
 
 namespace quorate::host {
 namespace {
@@ -49,18 +52,34 @@ Status check_writable(const char* flag, const std::string& path) {
   return folder_error(flag, path, errno);
 }
 
+std::string member_directory(const Config& config) {
+  return inspect_directory(machine().files, config.node).member_directory;
+}
+
 }  // namespace
 
 Status check_folders(const Config& config) {
   Status status = check_folder("--data-dir", config.node.data_directory);
+  if (status.ok()) status = check_folder("--data-dir", member_directory(config));
   if (status.ok()) status = check_folder("--wal-dir", config.node.wal_directory);
   return status.ok() ? check_data_access(config.node) : status;
 }
 
 Status make_folders(const Config& config) {
   const auto make = config.check_only ? check_writable : make_folder;
-  if (Status s = make("--data-dir", config.node.data_directory); !s.ok()) return s;
+  // An existing member writes only into its own directory.
+  const std::string member = member_directory(config);
+  const bool exists = access(member.c_str(), F_OK) == 0;
+  if (Status s = make("--data-dir", exists ? member : config.node.data_directory); !s.ok()) return s;
   return config.node.wal_directory.empty() ? Status() : make("--wal-dir", config.node.wal_directory);
+}
+
+bool awaits_new_folder(const Config& config, const std::string& file) {
+  std::error_code ignored;
+  const std::string folder = std::filesystem::absolute(file, ignored).lexically_normal().remove_filename();
+  return access(folder.c_str(), F_OK) != 0 && config.values.text("restore-from").empty() &&
+         ((config.node.data_directory + "/").starts_with(folder) ||
+          (config.node.wal_directory + "/").starts_with(folder));
 }
 
 bool is_locked(const std::string& path) {

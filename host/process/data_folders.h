@@ -10,6 +10,8 @@ plugin::Status check_folders(const Config& config);
 
 // Creates both, and the folders above them. With --check-config it only finds out whether it could.
 plugin::Status make_folders(const Config& config);
+// Whether the folder of `file` is missing, and a start makes it first.
+bool awaits_new_folder(const Config& config, const std::string& file);
 
 // Whether a process holds the lock of this file. Takes no lock itself.
 bool is_locked(const std::string& path);

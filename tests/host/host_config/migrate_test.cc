@@ -90,7 +90,7 @@ TEST(MigrateCommand, SpeaksPlainlyInATerminal) {
   EXPECT_EQ(in_terminal(command, 0),
             first +
                 "Moved the data from rocksdb to lmdb.\n"
-                "Before you start the member, name storage-lmdb in its plugins.toml, like this:\n\n");
+                "Before you start the member, name storage-lmdb in its plugin configuration (built in):\n\n");
 }
 
 TEST(MigrateCommand, PrintsTheRestOfTheFileUnchanged) {

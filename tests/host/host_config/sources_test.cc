@@ -28,7 +28,7 @@ TEST_F(Settings, ProtectionsCountBesideTheFileWhichWins) {
     const std::string variable = flag == "audit-log" ? "QUORATE_AUDIT_LOG" : "QUORATE_LIMITS_FILE";
     const std::string a = folder_.write("a", ""), b = folder_.write("b", "");
     const std::string key = flag + ": ", quoted = key + "\"", option = "--" + flag + "=";
-    for (const Result& result : {check({yaml(""), option + a}), check({yaml("")}, {{variable, a}})}) {
+    for (const Result& result : {check({yaml(key + "''"), option + a}), check({yaml("")}, {{variable, a}})}) {
       EXPECT_PRED_FORMAT2(IsSubstring, quoted + a, result.out);
       EXPECT_PRED_FORMAT2(IsNotSubstring, flag, result.err);
       EXPECT_PRED_FORMAT2(IsNotSubstring, variable, result.err);

@@ -1,5 +1,7 @@
 // --check-config and the start agree, apart from the differences in docs/reference/server.md.
 #include <gtest/gtest.h>
+#include <linux/capability.h>
+#include <sys/prctl.h>
 
 #include <csignal>
 #include <filesystem>
@@ -52,6 +54,8 @@ std::vector<Row> rows() {
       {"NoCertificate", kNone, "", "--listen-metrics-urls=unixs://@/metrics", "--listen-metrics-urls"},
       {"BadLimits", kNone, "echo '[[limit]]' > l.toml", "--limits-file=@/l.toml", "must name exactly one"},
       {"NoFolderForTheAuditLog", kNone, "", "--audit-log=@/gone/audit", "--audit-log"},
+      {"AuditLogInANewDirectory", kNone, "", "--audit-log=@/data/audit", ""},
+      {"DanglingMember", kNone, "mkdir data; ln -s gone data/member", "", "dangling symbolic link"},
       {"NoSnapshot", kNone, "", "--restore-from=@/gone.db", "gone.db"},
       {"OtherEngine", kSingle, kUseLmdb, "--plugins=@/p.toml", "written by the engine 'rocksdb'"},
       {"UnfinishedMigration", kSingle, std::string(kUseLmdb) + "; mkdir data/member/lmdb-0000000000000002",
@@ -156,6 +160,20 @@ TEST_P(Verdict, IsThatOfTheStart) {
   if (has_started) return;
   const int code = start.wait();
   expect_refusal(code, start.err(), row.error);
+}
+
+TEST_F(Verdict, DependsOnTheModeOfTheMembersOwnDirectory) {
+  ASSERT_NO_FATAL_FAILURE(make_data(kSingle));
+  flags_.emplace_back("--check-config");
+  for (const std::string folder : {"data", "data/member"}) {
+    shell("chmod 500 " + folder);
+    const auto obey_modes = [] { prctl(PR_CAPBSET_DROP, CAP_DAC_OVERRIDE); };
+    if (run(Command{{"/bin/sh", "-c", "test -w " + folder_ / folder}, {}, {}, obey_modes}).code == 0)
+      GTEST_SKIP() << "root cannot give up CAP_DAC_OVERRIDE here";
+    NodeRun check(flags_, {}, obey_modes);
+    EXPECT_EQ(check.wait(), folder == "data" ? 0 : 1) << check.err();
+    shell("chmod 700 " + folder);
+  }
 }
 
 INSTANTIATE_TEST_SUITE_P(CheckConfig, Verdict, testing::Range<size_t>(0, rows().size()),

@@ -306,8 +306,8 @@ Findings check_folders(const Tree& tree) {
        {"services/", "standby/", "rpc/", "leases/", "integrity/", "replication/", "disk/", "state/"}},
       {"host/",
        "host/",
-       {"proxy/", "serve/", "net/", "bridge/", "offline/", "plugins/", "process/", "auth/", "config/",
-        "loader/", "address/", "watchdog/", "loop/", "log/", "base/", "command_line/"}}};
+       {"proxy/", "serve/", "offline/", "plugins/", "process/", "auth/", "config/", "loader/", "net/",
+        "bridge/", "address/", "watchdog/", "loop/", "log/", "base/", "command_line/"}}};
   constexpr int kUnknown = -1;
   const auto rank = [](const Order& order, std::string_view name) {
     if (name.find('/') == std::string_view::npos) return 0;
