@@ -154,6 +154,36 @@ Status make_standby(const RestoreOptions& options, const backup::Database& datab
   });
 }
 
+// The flags with which a member once founded or joined its cluster may list too few members, or former ones.
+void warn_of_members_left_out(Log* log, const backup::Database& database,
+                              const server::Membership& restored) {
+  std::vector<std::string> urls, left_out;
+  for (const auto& [id, info] : restored.members())
+    urls.insert(urls.end(), info.peer_urls.begin(), info.peer_urls.end());
+  size_t saved = 0;
+  (void)database.bolt().for_each(backup::kMembersBucket, [&](std::string_view, std::string_view json) {
+    backup::Member member;
+    if (!backup::parse_member(json, &member) || member.peer_urls.empty()) return Status();
+    ++saved;
+    if (std::ranges::find_first_of(urls, member.peer_urls) == urls.end())
+      left_out.push_back(member.name + "=" + member.peer_urls[0]);
+    return Status();
+  });
+  if (left_out.empty() || saved == 1) return;  // a single member has merely moved
+  log_warn(log, "the snapshot has members that --initial-cluster leaves out",
+           {{"left-out", left_out},
+            {"restored-peer-urls", urls},
+            {"action",
+             "none if that is intended. Otherwise restore every member with one current --initial-cluster"}});
+}
+
+// A single member keeps its cluster ID, and clients such as Patroni refuse a term that goes back. No member
+// holds an election every millisecond. Several members must agree on the term, and get a new cluster ID.
+uint64_t restored_term(const RestoreEnvironment& environment, const server::Membership& membership) {
+  if (membership.members().size() > 1) return kRestoredTerm;
+  return std::max(kRestoredTerm, environment.runtime.executor->clock().unix_ns() / 1'000'000);
+}
+
 Status restore_member(const RestoreEnvironment& environment, const NodeOptions& node,
                       const RestoreOptions& options, server::Membership membership, Restored* out) {
   FileSystem& files = *environment.runtime.files;
@@ -181,7 +211,7 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
       database.summary().revision > mvcc::State::kMaxRevision / 2)
     return {Code::kInvalid, "the revision, with --bump-revision, is too large"};
   status = member.load(database, records, static_cast<int64_t>(options.bump_revision),
-                       options.skip_hash_check, kRestoredIndex, kRestoredTerm);
+                       options.skip_hash_check, kRestoredIndex, restored_term(environment, membership));
   if (!status.ok()) return status;
 
   // Naming a directory asks for all that etcd has there. Naming the file asks for the file.
@@ -211,6 +241,7 @@ Status restore_member(const RestoreEnvironment& environment, const NodeOptions& 
         server::fingerprint(database, records) + " " + std::to_string(options.bump_revision);
     membership.cluster_id ^= uint64_t{crc32c(origin.data(), origin.size())} << 1 | 1;
   }
+  if (node.standby.urls.empty()) warn_of_members_left_out(environment.runtime.log, database, membership);
   status = member.write_file(server::kRestoreNote,
                              server::restore_note(digest, options.bump_revision, member.node_id()));
   if (status.ok()) status = member.write_file(server::kRestorePathNote, options.path);
