@@ -243,6 +243,7 @@ Status read_directories(Config* config) {
   if (data.empty()) {
     data = config->node.name + ".etcd";
     if (std::string usual; config->container && absolute(data, &usual).ok()) {
+      if (Status s = config->container->check_default_data_directory(usual); !s.ok()) return s;
       if (std::string chosen = config->container->default_data_directory(usual); chosen != usual)
         data = chosen;
     }

@@ -10,6 +10,8 @@
 namespace quorate::host {
 namespace {
 
+constexpr char kBitnamiData[] = "/bitnami/etcd/data";
+
 // The kernel writes a space in a mount point as \040, and a few other characters likewise.
 std::string unescape_mount_point(const std::string& text) {
   std::string path;
@@ -51,12 +53,26 @@ bool Container::is_on_root_mount(const std::string& path) const {
 }
 
 std::string Container::default_data_directory(const std::string& usual) const {
-  const std::string bitnami = "/bitnami/etcd/data";
   std::error_code error;
   // A directory that cannot be read may have data.
   const bool has_data =
       !std::filesystem::is_empty(root_ + usual, error) && error != std::errc::no_such_file_or_directory;
-  return has_data || is_on_root_mount(bitnami) ? usual : bitnami;
+  return has_data || is_on_root_mount(kBitnamiData) ? usual : kBitnamiData;
+}
+
+plugin::Status Container::check_default_data_directory(const std::string& usual) const {
+  const auto has_member = [this](const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::exists(root_ + path + "/member", ignored);
+  };
+  if (!is_in_own_layer(usual + "/member") || is_on_root_mount(kBitnamiData) || !has_member(usual) ||
+      !has_member(kBitnamiData))
+    return {};
+  return {plugin::Code::kInvalid, "both " + usual + " and the volume's " + kBitnamiData +
+                                      " hold a member, and the first is lost when the "
+                                      "container is removed. To keep the first, move the volume's folder "
+                                      "`member` aside, and copy the first one "
+                                      "there (docker cp). Then recreate the container"};
 }
 
 void warn_in_container(Config* config) {

@@ -22,6 +22,9 @@ class Container {
   // The data directory of a member that was given none: `usual`, or that of Bitnami's image if it is on a
   // volume and `usual` has no data.
   std::string default_data_directory(const std::string& usual) const;
+  // An error if both hold a member, and `usual` would vanish with the container: the next one would go back
+  // to the volume's data.
+  plugin::Status check_default_data_directory(const std::string& usual) const;
 
  private:
   bool is_on_root_mount(const std::string& path) const;

@@ -77,6 +77,17 @@ TEST_F(ComposeFile, AVolumeOfBitnamiDoesNotHideOtherData) {
   EXPECT_EQ(config_.node.data_directory, usual_);
 }
 
+TEST_F(ComposeFile, ARestoreIntoTheContainersLayerDoesNotHideTheVolume) {
+  mount("/bitnami/etcd");
+  root_.write("bitnami/etcd/data/member/lock", "");
+  EXPECT_FALSE(has(read({}), "error: "));
+  root_.write(usual_.substr(1) + "/member/lock", "");
+  EXPECT_PRED2(has, read({}), "error: both " + usual_);
+  EXPECT_FALSE(has(read({{"ETCD_DATA_DIR", "/bitnami/etcd/data"}}), "error: "));
+  mount(usual_);
+  EXPECT_FALSE(has(read({}), "error: "));
+}
+
 TEST_F(ComposeFile, OnlyDataInTheContainersOwnLayerIsWarnedOf) {
   mount("/my\\040data");
   EXPECT_FALSE(has(read({{"ETCD_DATA_DIR", "/my data/etcd"}}), kLost));
