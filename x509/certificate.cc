@@ -15,54 +15,7 @@ std::string printed(Print print) {
   return {data, static_cast<size_t>(size)};
 }
 
-bool add_extension(X509* certificate, int nid, const char* value) {
-  const Owned<X509_EXTENSION, X509_EXTENSION_free> extension(
-      X509V3_EXT_conf_nid(nullptr, nullptr, nid, value));
-  return extension && X509_add_ext(certificate, extension.get(), -1) == 1;
-}
-
-bool add_hosts(X509* certificate, const std::vector<std::string>& hosts) {
-  if (hosts.empty()) return true;
-  const Owned<GENERAL_NAMES, GENERAL_NAMES_free> names(GENERAL_NAMES_new());
-  for (const std::string& host : hosts) {
-    const Owned<ASN1_OCTET_STRING, ASN1_OCTET_STRING_free> ip(a2i_IPADDRESS(host.c_str()));
-    GENERAL_NAME* name =
-        a2i_GENERAL_NAME(nullptr, nullptr, nullptr, ip ? GEN_IPADD : GEN_DNS, host.c_str(), 0);
-    if (name == nullptr || sk_GENERAL_NAME_push(names.get(), name) <= 0) return false;
-  }
-  return X509_add1_ext_i2d(certificate, NID_subject_alt_name, names.get(), 0, 0) == 1;
-}
-
 }  // namespace
-
-bool make_self_signed(const std::vector<std::string>& hosts, int64_t now_s, uint64_t years,
-                      std::string* cert_pem, std::string* key_pem) {
-  constexpr uint64_t kMaxYears = 7000;  // a certificate's year has four digits
-  const Owned<EVP_PKEY, EVP_PKEY_free> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"));
-  const Owned<X509, X509_free> owner(X509_new());
-  const Owned<BIGNUM, BN_free> serial(BN_new());
-  X509* made = owner.get();
-  if (!key || !owner || !serial) return false;
-  X509_NAME* name = X509_get_subject_name(made);
-  const auto* organization = reinterpret_cast<const unsigned char*>("quorate");
-  const int days = static_cast<int>(std::min(years, kMaxYears) * 365);
-  const bool is_made =
-      X509_set_version(made, X509_VERSION_3) == 1 &&
-      BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
-      BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(made)) != nullptr &&
-      X509_NAME_add_entry_by_txt(name, "O", MBSTRING_ASC, organization, -1, -1, 0) == 1 &&
-      X509_set_issuer_name(made, name) == 1 && X509_set_pubkey(made, key.get()) == 1 &&
-      ASN1_TIME_adj(X509_getm_notBefore(made), now_s, 0, -300) != nullptr &&  // clocks differ a little
-      ASN1_TIME_adj(X509_getm_notAfter(made), now_s, days, 0) != nullptr &&
-      add_extension(made, NID_basic_constraints, "critical,CA:TRUE") &&  // clients may give it as their CA
-      add_extension(made, NID_key_usage, "critical,digitalSignature,keyCertSign") &&
-      add_extension(made, NID_ext_key_usage, "serverAuth,clientAuth") && add_hosts(made, hosts) &&
-      X509_sign(made, key.get(), EVP_sha256()) > 0;
-  if (!is_made) return false;
-  *cert_pem = to_pem(made);
-  *key_pem = to_pem(key.get());
-  return !cert_pem->empty() && !key_pem->empty();
-}
 
 std::string to_pem(const X509* certificate) {
   return printed([&](BIO* bio) { return PEM_write_bio_X509(bio, certificate); });
@@ -71,6 +24,10 @@ std::string to_pem(const X509* certificate) {
 std::string to_pem(const EVP_PKEY* key) {
   return printed(
       [&](BIO* bio) { return PEM_write_bio_PrivateKey(bio, key, nullptr, nullptr, 0, nullptr, nullptr); });
+}
+
+std::string to_pem(const X509_CRL* list) {
+  return printed([&](BIO* bio) { return PEM_write_bio_X509_CRL(bio, list); });
 }
 
 std::string_view bytes_of(const ASN1_STRING* string) {

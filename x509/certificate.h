@@ -1,4 +1,4 @@
-// Certificates and keys: owning pointers, self-signed certificates, and texts for messages. [thread-safe]
+// Certificates and keys: owning pointers, and texts for messages. [thread-safe]
 #pragma once
 
 #include <openssl/x509v3.h>
@@ -23,13 +23,10 @@ using Owned = std::unique_ptr<T, Deleter<Free>>;
 using Certificate = std::shared_ptr<X509>;
 using Key = std::shared_ptr<EVP_PKEY>;
 
-// A new key and a self-signed certificate for servers and clients, both as PEM. False: see openssl_error().
-bool make_self_signed(const std::vector<std::string>& hosts, int64_t now_s, uint64_t years,
-                      std::string* cert_pem, std::string* key_pem);
-
 // In the plain form that every PEM reader takes. Empty: see openssl_error().
 std::string to_pem(const X509* certificate);
 std::string to_pem(const EVP_PKEY* key);
+std::string to_pem(const X509_CRL* list);
 
 // Null if the extension is absent or cannot be decoded. Only version 3 has extensions.
 template <typename T, auto Free>

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "x509/chain.h"
+#include "x509/issue.h"
 #include "x509/names.h"
 #include "x509/pem.h"
 

@@ -10,6 +10,7 @@ x-member: &member
     interval: 10s
     timeout: 8s
     retries: 3
+    start_period: 2m
 
 x-environment: &environment
   ETCD_DATA_DIR: /var/lib/etcd/data

@@ -4,6 +4,8 @@
 
 #include "quorate/plugin/json_string.h"
 
+#include "x509/issue.h"
+
 namespace quorate::tls {
 namespace {
 

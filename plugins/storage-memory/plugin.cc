@@ -211,6 +211,6 @@ Status create(plugin::HostServices*, View<plugin::Option> options, plugin::Objec
 }  // namespace
 }  // namespace quorate::memory
 
-QUORATE_PLUGIN(kStorage, "memory", "0.1.0",
+QUORATE_PLUGIN(kStorage, "memory", "1.0.0",
                ::quorate::plugin::kCapDeleteRange | ::quorate::plugin::kCapVolatile,
                ::quorate::memory::create, ::quorate::memory::check_options);

@@ -4,8 +4,10 @@
 #include <stop_token>
 
 #include "client/internal/reason.h"
+#include "host/config/config_urls.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/member_names.h"
+#include "tools/ctl/members/replace.h"
 #include "tools/ctl/terminal.h"
 
 namespace quorate::ctl {
@@ -163,17 +165,10 @@ int member_add(const Arguments& arguments) {
   const Context context(arguments);
   const auto response = context.call<pb::MemberAddResponse>("Cluster/MemberAdd", request);
   const pb::Member& added = response.member();
-  std::vector<std::string> cluster;
-  for (const pb::Member& member : response.members()) {
-    for (const std::string& url : member.peerurls())
-      cluster.push_back(join({member.id() == added.id() ? name : member.name(), url}, "="));
-  }
   context.printer().member_change(
       response,
       member_line(added.id(), added.islearner() ? "added as learner to" : "added to", response.header()) +
-          "\n\nETCD_NAME=" + go_quote(name) + "\nETCD_INITIAL_CLUSTER=" + go_quote(join(cluster, ",")) +
-          "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + go_quote(arguments.text("peer-urls")) +
-          "\nETCD_INITIAL_CLUSTER_STATE=\"existing\"");
+          "\n\n" + members::join_settings(response.members(), added.id(), name, arguments.text("peer-urls")));
   return 0;
 }
 
@@ -189,8 +184,26 @@ int member_update(const Arguments& arguments) {
 }
 
 int member_promote(const Arguments& arguments) {
-  return change_member<pb::MemberPromoteResponse>(arguments, "Cluster/MemberPromote",
-                                                  pb::MemberPromoteRequest(), "promoted in");
+  if (!arguments.boolean("wait"))
+    return change_member<pb::MemberPromoteResponse>(arguments, "Cluster/MemberPromote",
+                                                    pb::MemberPromoteRequest(), "promoted in");
+  const Context context(arguments);
+  uint64_t id = 0;
+  const pb::MemberListResponse list = members::promote_when_ready(context, arguments.operands[0], &id);
+  context.printer().member_change(list, member_line(id, "promoted in", list.header()));
+  return 0;
+}
+
+int member_replace(const Arguments& arguments) {
+  const std::vector<std::string> urls =
+      arguments.given("peer-urls") ? peer_urls(arguments) : std::vector<std::string>();
+  // The server would refuse them only after the removal.
+  if (std::vector<host::Url> parsed; !urls.empty()) {
+    if (const plugin::Status status = host::parse_urls(join(urls, ","), &parsed); !status.ok())
+      throw Failure(kBadArguments, std::string("--peer-urls: ") + status.text());
+  }
+  members::replace(Context(arguments), arguments.operands[0], urls, arguments.boolean("force"));
+  return 0;
 }
 
 int member_list(const Arguments& arguments) {
@@ -300,6 +313,10 @@ int move_leader(const Arguments& arguments) {
     const client::Status status = single.try_call("Maintenance/Status", pb::StatusRequest(), member);
     if (!status.ok()) failed = status;
     if (!status.ok() || member.leader() != member.header().member_id()) continue;
+    // The standard output stays etcdctl's, and so does all that a script with IDs sees.
+    if (member.leader() == request.targetid() &&
+        (terminal_lines() != 0 || to_uint(arguments.operands[0], 16) != member.leader()))
+      print_error("Warning: that member is the leader already; nothing changes\n");
     context.printer().text(
         single.call<pb::MoveLeaderResponse>("Maintenance/MoveLeader", request),
         join({"Leadership transferred from", hex(member.leader()), "to", hex(request.targetid())}, " "));

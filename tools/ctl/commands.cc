@@ -11,6 +11,7 @@
 #include "tools/ctl/help.h"
 #include "tools/ctl/local_cluster/command.h"
 #include "tools/ctl/restore_keys/command.h"
+#include "tools/ctl/setup/command.h"
 #include "tools/ctl/standby_commands.h"
 #include "tools/ctl/statefulset/agent.h"
 #include "tools/ctl/status/command.h"
@@ -45,8 +46,8 @@ Command lenient(Command command) {
   return command;
 }
 
-// For a command that release 0.2.0 lacks (generation 1), 0.3.0 too (2) or 0.4.0 too (3), so that the
-// abbreviations in scripts keep their meaning.
+// For a command that release 0.2.0 lacks (generation 1), 0.3.0 too (2), 0.4.0 too (3) or 0.6.0 too (4), so
+// that the abbreviations in scripts keep their meaning.
 Command added(Command command, int generation = 1) {
   command.generation = generation;
   return command;
@@ -202,7 +203,14 @@ std::vector<Command> cluster_commands() {
      "quoratectl member add node4 --peer-urls=http://10.0.0.4:2380 --learner",
      {kPeerUrls, {"learner", kBool, "", "Add it without a vote, to be promoted when it has caught up"}}, member_add},
     {"member promote", "MEMBER", 1, 1, "Give a learner a vote", kMemberOperand,
-     "quoratectl member promote node4", {}, member_promote},
+     "quoratectl member promote node4 --wait",
+     {{"wait", kBool, "", "Wait until the learner has started and caught up"}}, member_promote},
+    added({"member replace", "NAME", 1, 1, "Replace a failed member with a new one of the same name",
+     "Checks that the quorum survives, removes the member, and adds a learner. It prints how to start that learner, "
+     "waits for it, and promotes it. After an interruption, repeat the command as the same user on the same machine.",
+     "quoratectl member replace node3\nquoratectl member replace node3 --peer-urls=https://10.0.0.9:2380",
+     {{"peer-urls", kList, "", "Peer URLs of the new member (default: those of the old one)"},
+      {"force", kBool, "", "Replace a member that responds, or beside another learner"}}, member_replace}, 4),
     {"member update", "MEMBER", 1, 1, "Change a member's peer URLs", kMemberOperand,
      "quoratectl member update 8e9e05c52164694d --peer-urls=http://10.0.0.9:2380", {kPeerUrls}, member_update},
     {"member remove", "MEMBER", 1, 1, "Remove a member", kMemberOperand,
@@ -336,6 +344,7 @@ std::vector<Command> auth_commands() {
 
 std::vector<Command> local_commands() {
   return {
+    added(setup::command(), 4),
     added(statefulset::agent_command()),
     added({"local-cluster", "[-- FLAG...]", 0, kAnyNumber, "Run a cluster on this machine, to try things out",
      "Runs until interrupted. A later start with the same --data-dir continues with the same members and data. "

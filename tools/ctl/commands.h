@@ -61,6 +61,7 @@ int member_add(const Arguments& arguments);
 int member_remove(const Arguments& arguments);
 int member_update(const Arguments& arguments);
 int member_promote(const Arguments& arguments);
+int member_replace(const Arguments& arguments);
 int member_list(const Arguments& arguments);
 int endpoint_health(const Arguments& arguments);
 int endpoint_status(const Arguments& arguments);

@@ -78,6 +78,8 @@ std::string describe(const client::Status& status) {
     text += "; check the host name in --endpoints";
   if (text.find(":2380:") != text.npos || text.find(":2380 ") != text.npos)
     text += "; did you mean port 2379?";
+  if (text.find("this client's certificate") != text.npos || text.find("certificate required") != text.npos)
+    text += "; a client certificate is given with --cert and --key";
   if (client::reason_of(status) == client::Reason::kTooLargeToSend) text += "; raise --max-request-bytes";
   std::replace(text.begin(), text.end(), '\n', ' ');
   return text;
@@ -92,6 +94,12 @@ void check(const client::Status& status, int exit_code, const std::string& prefi
   if (status.ok()) return;
   check_login(status);
   throw Failure(exit_code, prefix.empty() ? describe(status) : prefix + " (" + describe(status) + ")");
+}
+
+void check_permitted(const client::Status& status, const std::string& needs, int exit_code) {
+  if (status.code != Code::kPermissionDenied) return check(status, exit_code);
+  throw Failure(exit_code, describe(status) + "; this needs " + needs +
+                               ": use such a user's --user, or --cert and --key");
 }
 
 client::KeyRange key_range(const Arguments& arguments, size_t first) {

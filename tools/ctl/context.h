@@ -19,6 +19,8 @@ std::string without_resolver_details(std::string text);
 // Throws unless the status is ok. A refused login always has kBadConnection.
 void check(const client::Status& status, int exit_code = kError, const std::string& prefix = "");
 void check_login(const client::Status& status);
+// As check(), and a denial says what the caller `needs`.
+void check_permitted(const client::Status& status, const std::string& needs, int exit_code = kError);
 
 template <typename T>
 T value_of(client::Result<T> result, int exit_code = kError) {

@@ -48,6 +48,7 @@ int main(int argc, char** argv) {
   for (int fd = 0; fd <= 2; ++fd) {
     if (fcntl(fd, F_GETFD) == -1 && errno == EBADF) (void)!open("/dev/null", O_RDWR);
   }
+  quorate::ctl::end_on_signals();
   try {
     return quorate::ctl::run({argv + (argc > 0 ? 1 : 0), argv + argc});
   } catch (const std::exception& error) {

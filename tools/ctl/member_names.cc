@@ -1,5 +1,7 @@
 #include "tools/ctl/member_names.h"
 
+#include <algorithm>
+
 namespace quorate::ctl {
 
 uint64_t find_member(const pb::MemberListResponse& list, const std::string& text) {
@@ -26,6 +28,9 @@ uint64_t find_member(const pb::MemberListResponse& list, const std::string& text
   if (!names.empty()) message += "; the names are " + join(names, ", ");
   if (!unstarted.empty())
     message += "; a member that has not started has only its ID: " + join(unstarted, ", ");
+  if (std::any_of(list.members().begin(), list.members().end(),
+                  [](const pb::Member& member) { return member.islearner() && member.name().empty(); }))
+    message += ". A learner has not started yet; `member promote --wait` waits for it";
   throw Failure(kBadArguments, message);
 }
 

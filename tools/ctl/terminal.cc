@@ -32,6 +32,7 @@ std::atomic<std::chrono::steady_clock::time_point> arrived_at;
 void die_of(int number) {
   signal(number, SIG_DFL);
   raise(number);
+  if (getpid() == 1) _exit(128 + number);
 }
 
 void on_signal(int number) {
@@ -156,6 +157,10 @@ int run_process(const std::vector<std::string>& argv, const std::vector<std::str
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
+void end_on_signals() {
+  if (getpid() == 1) set_signal_action(die_of);
+}
+
 SignalHandler::SignalHandler(std::function<void(int signal)> handler) {
   sem_init(&signal_arrived, 0, 0);
   arrived_signal = 0;
@@ -170,7 +175,7 @@ SignalHandler::SignalHandler(std::function<void(int signal)> handler) {
 }
 
 SignalHandler::~SignalHandler() {
-  if (arrived_signal == 0) set_signal_action(SIG_DFL);
+  if (arrived_signal == 0) set_signal_action(die_of);
   sem_post(&signal_arrived);
   thread_.join();
 }

@@ -33,6 +33,9 @@ std::string read_password(std::string_view prompt);
 int run_process(const std::vector<std::string>& argv, const std::vector<std::string>& variables,
                 const std::function<void(int pid)>& started = {});
 
+// Lets SIGINT and SIGTERM end a container's first process, for which the kernel has no default action.
+void end_on_signals();
+
 // While it exists, the first SIGINT or SIGTERM calls `handler` on another thread instead of ending the
 // process. Another one, half a second later, ends it. At most one object at a time.
 class SignalHandler {

@@ -55,7 +55,7 @@ LoadResponse fetch_load(const Context& context, const LoadRequest& request) {
     throw Failure(kError, status.message +
                               "; if the cluster has no quorum, a password cannot log in: use root's "
                               "certificate (--cert, --key) instead of --user");
-  check(status);
+  check_permitted(status, "the role root");
   return response;
 }
 

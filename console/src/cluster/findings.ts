@@ -78,7 +78,7 @@ function* checkQuorum(cluster: Cluster): Generator<Finding> {
     yield warning("no-spare", "One more failure would stop the cluster.", count);
   }
   if (voters.length % 2 === 0) {
-    const problem = `${voters.length} voting members tolerate no more failures than ${voters.length - 1}.`;
+    const problem = `${voters.length} voting members are no safer than ${voters.length - 1}.`;
     yield warning("even-size", problem, "Add or remove one.");
   }
 }

@@ -207,9 +207,10 @@ Verdict judge(std::string_view path, const Include& inc) {
   if (starts_with(path, "x509/")) return judge_x509(inc);
   if (starts_with(inc.name, "x509/"))
     return starts_with(path, "plugins/auth-tls/") || path == "client/src/tls.cc" ||
-                   starts_with(path, "tools/ctl/local_cluster/") || starts_with(path, "tests/")
+                   starts_with(path, "tools/ctl/local_cluster/") || starts_with(path, "tools/ctl/setup/") ||
+                   starts_with(path, "tests/")
                ? Verdict()
-               : "only auth-tls, the client's tls.cc and local-cluster use x509/";
+               : "only auth-tls, the client's tls.cc, setup and local-cluster use x509/";
   if (starts_with(path, "core/include/quorate/plugin/")) return judge_sdk(inc);
   if (starts_with(path, "core/")) return judge_core(path, inc);
   if (starts_with(path, "raftlib/include/"))

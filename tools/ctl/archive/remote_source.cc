@@ -300,7 +300,7 @@ std::shared_ptr<client::Stream> RemoteFollower::connect(const RemoteSource& sour
   if (must_reconnect_) stream->cancel();
   assembler_.begin_watch(start);
   state_.is_verified = !assembler_.is_comparing();
-  state_.is_failing = false;
+  if (std::exchange(state_.is_failing, false)) link_.log.info("following the source again");
   return stream_ = stream;
 }
 

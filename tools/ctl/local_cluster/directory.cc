@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -11,8 +10,9 @@
 #include <fstream>
 
 #include "tools/ctl/commands.h"
+#include "tools/ctl/private_files.h"
 #include "tools/ctl/text.h"
-#include "x509/certificate.h"
+#include "x509/issue.h"
 
 namespace quorate::ctl::local_cluster {
 namespace {
@@ -20,35 +20,17 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr uint64_t kCertificateYears = 10;
+constexpr char kAdvice[] = "choose another --data-dir";
 
 Failure system_failure(const std::string& action, const fs::path& path) {
   const std::string cause = strerror(errno);
-  return {kError,
-          "cannot " + action + " " + go_quote(path.string()) + ": " + cause + "; choose another --data-dir"};
-}
-
-// Private, whatever the umask: a member refuses a plugins.toml that others could replace.
-void make_directories(const fs::path& path) {
-  fs::path part;
-  for (const fs::path& name : path) {
-    part /= name;
-    if (access(part.c_str(), F_OK) != 0 && mkdir(part.c_str(), 0700) != 0 && errno != EEXIST)
-      throw system_failure("create", part);
-  }
-}
-
-void write_file(const fs::path& path, const std::string& text) {
-  const host::OpenFile file(open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  errno = file.get() < 0 ? errno : ENOSPC;  // the cause of a short write
-  if (file.get() < 0 || write(file.get(), text.data(), text.size()) != std::ssize(text) ||
-      fsync(file.get()) != 0)
-    throw system_failure("write", path);
+  return {kError, "cannot " + action + " " + go_quote(path.string()) + ": " + cause + "; " + kAdvice};
 }
 
 }  // namespace
 
 Directory::Directory(const fs::path& path) : path_(fs::absolute(path)) {
-  make_directories(path_);
+  make_private_directory(path_, kAdvice);
   lock_ = host::OpenFile(open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (lock_.get() < 0) throw system_failure("open", path_);
   path_ = fs::canonical(path_);
@@ -79,20 +61,21 @@ std::optional<Plan> Directory::load() const {
 }
 
 void Directory::create(const Plan& plan) const {
-  write_file(plan_file(), format_plan(plan));
+  write_private_file(plan_file(), format_plan(plan), kAdvice);
   for (size_t i = 0; i < plan.members.size(); ++i) {
-    make_directories(path_ / Plan::name(i));
+    make_private_directory(path_ / Plan::name(i), kAdvice);
     // A member prefers this file to the installed one, which belongs to the machine's real member.
-    write_file(path_ / Plan::name(i) / "plugins.toml",
-               "[storage]\nplugin = " + json_quote("storage-" + plan.members[i].engine) + "\n");
+    write_private_file(path_ / Plan::name(i) / "plugins.toml",
+                       "[storage]\nplugin = " + json_quote("storage-" + plan.members[i].engine) + "\n",
+                       kAdvice);
   }
   if (!plan.tls) return;
   std::string cert_pem, key_pem;
   if (!x509::make_self_signed({"127.0.0.1", "localhost"}, std::time(nullptr), kCertificateYears, &cert_pem,
                               &key_pem))
     throw Failure(kError, "cannot make a certificate: " + x509::openssl_error());
-  write_file(certificate(), cert_pem);
-  write_file(key(), key_pem);
+  write_private_file(certificate(), cert_pem, kAdvice);
+  write_private_file(key(), key_pem, kAdvice);
 }
 
 std::vector<std::string> Directory::flags(const Plan& plan, size_t member) const {

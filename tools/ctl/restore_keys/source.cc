@@ -101,6 +101,10 @@ void read_file(const std::string& path, bool checks_hash, const std::vector<Patt
   const auto require = [&](const plugin::Status& status) {
     if (!status.ok()) throw Failure(kError, "cannot read " + go_quote(path) + ": " + status.text());
   };
+  if (std::filesystem::is_directory(path))
+    require({plugin::Code::kInvalid,
+             "it is a directory. First make a snapshot file: with `quoratectl backup restore` "
+             "from a continuous backup, or with `snapshot save --data-dir` from a member"});
   backup::Database database;
   require(database.open(host::machine().files,
                         std::filesystem::weakly_canonical(std::filesystem::absolute(path))));

@@ -12,7 +12,7 @@
 #include "tools/common/probe_server.h"
 #include "tools/ctl/agent_log.h"
 #include "tools/ctl/commands.h"
-#include "tools/ctl/statefulset/cluster.h"
+#include "tools/ctl/members/cluster.h"
 #include "tools/ctl/statefulset/probes.h"
 #include "tools/ctl/statefulset/server_flags.h"
 #include "tools/ctl/statefulset/volume.h"
@@ -21,6 +21,7 @@
 namespace quorate::ctl::statefulset {
 namespace {
 
+using members::Cluster;
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
 
@@ -222,7 +223,7 @@ class Agent {
   }
 
   pb::MemberListResponse join_as_learner(const Cluster& cluster) const {
-    pb::MemberListResponse list = cluster.add_learner(pods_.peer_url(ordinal_));
+    pb::MemberListResponse list = cluster.add_learner({pods_.peer_url(ordinal_)});
     const pb::Member* member = pods_.member_of(ordinal_, list);
     if (member == nullptr) throw Failure(kError, "the new member was removed at once");
     volume_.set_identity({list.header().cluster_id(), member->id()});

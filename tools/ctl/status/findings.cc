@@ -132,7 +132,7 @@ class Inspection {
     }
     if (voters > 0 && voters % 2 == 0)
       warn("even-size", 0,
-           "The cluster has " + to_string(voters) + " voting members, which tolerate no more failures than " +
+           "The cluster has " + to_string(voters) + " voting members, which is no safer than " +
                to_string(voters - 1) + ". Add or remove one.");
   }
 

@@ -31,7 +31,8 @@ void DirectoryMonitor::on_result(const plugin::Status& status) {
     return on_change_({});
   }
   const std::string error = std::string("the data directory is gone: ") + status.text() +
-                            "; this member stores no writes. If it was moved by mistake, move it back. If it "
+                            "; this member stores no writes. If it was moved by mistake, move it back. If "
+                            "only the file `lock` was deleted, a restart is enough. If more "
                             "was deleted or overwritten, run "
                             "`quoratectl snapshot save` on every member before you stop any, and restore the "
                             "file with the highest revision: open files may be the only copy";

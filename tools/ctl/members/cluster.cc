@@ -1,8 +1,8 @@
-#include "tools/ctl/statefulset/cluster.h"
+#include "tools/ctl/members/cluster.h"
 
 #include "tools/ctl/context.h"
 
-namespace quorate::ctl::statefulset {
+namespace quorate::ctl::members {
 
 Cluster::Cluster(client::Options options)
     : connection_(value_of(client::Connection::open(std::move(options)))) {}
@@ -10,7 +10,12 @@ Cluster::Cluster(client::Options options)
 template <typename Response>
 Response Cluster::call(const std::string& method, const Message& request) const {
   Response response;
-  check(connection_->call("/etcdserverpb." + method, request, response), kError, method);
+  const client::Status status = connection_->call("/etcdserverpb." + method, request, response);
+  try {
+    check(status, kError, method);
+  } catch (const Failure& failure) {
+    throw RequestFailure(failure, status.code);
+  }
   return response;
 }
 
@@ -33,9 +38,9 @@ pb::MemberListResponse Cluster::members() const {
   return call<pb::MemberListResponse>("Cluster/MemberList", request);
 }
 
-pb::MemberListResponse Cluster::add_learner(const std::string& peer_url) const {
+pb::MemberListResponse Cluster::add_learner(const std::vector<std::string>& peer_urls) const {
   pb::MemberAddRequest request;
-  request.add_peerurls(peer_url);
+  for (const std::string& url : peer_urls) request.add_peerurls(url);
   request.set_islearner(true);
   const auto response = call<pb::MemberAddResponse>("Cluster/MemberAdd", request);
   pb::MemberListResponse list;
@@ -81,4 +86,4 @@ void Cluster::enable_auth(const std::string& root_password) const {
   call<pb::AuthEnableResponse>("Auth/AuthEnable", pb::AuthEnableRequest());
 }
 
-}  // namespace quorate::ctl::statefulset
+}  // namespace quorate::ctl::members

@@ -1,4 +1,4 @@
-// The pod agent's requests to the cluster.
+// The requests with which `member replace` and the pod agent change a cluster.
 #pragma once
 
 #include <memory>
@@ -7,9 +7,15 @@
 #include "quorate/client/connection.h"
 #include "tools/ctl/printer.h"
 
-namespace quorate::ctl::statefulset {
+namespace quorate::ctl::members {
 
-// [thread-safe] Every function throws Failure if its request fails.
+struct RequestFailure : Failure {
+  RequestFailure(const Failure& failure, client::Code status_code) : Failure(failure), code(status_code) {}
+  client::Code code;
+};
+
+// [thread-safe] Every function throws Failure if its request fails, which is a RequestFailure for those
+// about members.
 class Cluster {
  public:
   // Does not wait for the network.
@@ -18,7 +24,7 @@ class Cluster {
   pb::StatusResponse status() const;
   pb::MemberListResponse members() const;  // linearizable
   // Returns the members after the change.
-  pb::MemberListResponse add_learner(const std::string& peer_url) const;
+  pb::MemberListResponse add_learner(const std::vector<std::string>& peer_urls) const;
   void promote(uint64_t member) const;
   void remove(uint64_t member) const;
 
@@ -36,4 +42,4 @@ class Cluster {
   std::shared_ptr<client::Connection> connection_;
 };
 
-}  // namespace quorate::ctl::statefulset
+}  // namespace quorate::ctl::members

@@ -1,0 +1,42 @@
+#include "tools/ctl/private_files.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+
+#include "host/loader/loader_file.h"
+#include "tools/ctl/commands.h"
+#include "tools/ctl/text.h"
+
+namespace quorate::ctl {
+
+void make_private_directory(const std::filesystem::path& path, const std::string& advice) {
+  std::filesystem::path part;
+  for (const std::filesystem::path& name : path) {
+    part /= name;
+    if (access(part.c_str(), F_OK) == 0 || mkdir(part.c_str(), 0700) == 0 || errno == EEXIST) continue;
+    const std::string cause = strerror(errno);
+    throw Failure(kError, join({"cannot create ", go_quote(part.string()), ": ", cause, "; ", advice}, ""));
+  }
+}
+
+void write_private_file(const std::filesystem::path& path, const std::string& text,
+                        const std::string& advice) {
+  const std::string partial = path.parent_path() / ("." + path.filename().string() + ".part");
+  unlink(partial.c_str());
+  const host::OpenFile folder(open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const host::OpenFile file(open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  errno = file.get() < 0 ? errno : ENOSPC;  // the cause of a short write
+  if (file.get() >= 0 && write(file.get(), text.data(), text.size()) == std::ssize(text) &&
+      fsync(file.get()) == 0 && rename(partial.c_str(), path.c_str()) == 0 &&
+      (fsync(folder.get()) == 0 || errno == EINVAL))
+    return;
+  const std::string cause = strerror(errno);
+  unlink(partial.c_str());
+  throw Failure(kError, "cannot write " + go_quote(path.string()) + ": " + cause + "; " + advice);
+}
+
+}  // namespace quorate::ctl
