@@ -7,6 +7,6 @@ quorate_add_test_job(manual 300 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/tutorial_
 quorate_add_plugin(auth-freeze SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/authorizer-plugin/plugin.cc
   NO_INSTALL OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 add_dependencies(test_manual auth-freeze)
-foreach(name slips safeguards)
+foreach(name slips safeguards setup)
   quorate_add_test_job(manual.${name} 600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${PROJECT_BINARY_DIR})
 endforeach()

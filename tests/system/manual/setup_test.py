@@ -1,0 +1,273 @@
+"""From empty machines to a secured cluster, and back to health, by the manual's pages.
+
+usage: setup_test.py BUILD_FOLDER [TEST...]
+"""
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from deployment import ROOT, TIMEOUT, Deployment, Failed, free_ports, wait_for
+
+BUILD = sys.argv.pop(1)
+
+
+def commands(page, beginning):
+    """The page's block that begins so, with loopback addresses for its machines."""
+    blocks = re.findall(r"```sh\n\s*(.*?)\s*```", (ROOT / "docs/operate" / page).read_text(), re.S)
+    return next(block for block in blocks if block.startswith(beginning)).replace("10.0.0.", "127.0.0.")
+
+
+class ShellTest(unittest.TestCase):
+    def setUp(self):
+        self.site = self.enterContext(Deployment(BUILD))
+        self.folder = self.site.folder
+        self.files = self.folder / "quorate-cluster"
+        self.environment = {**os.environ, "PATH": f"{self.site.build}/bin:{os.environ['PATH']}",
+                            "XDG_STATE_HOME": str(self.folder / "state"), "ETCDCTL_COMMAND_TIMEOUT": "30s"}
+
+    def spawn(self, script):
+        process = self.enterContext(subprocess.Popen(
+            ["setpriv", "--pdeathsig", "KILL", "bash", "-ec", script], cwd=self.folder, env=self.environment,
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        self.addCleanup(process.kill)
+        return process
+
+    def sh(self, script):
+        process = self.spawn(script)
+        output = "".join(process.communicate(timeout=TIMEOUT))
+        if process.returncode != 0:
+            raise Failed(output)
+        return output
+
+    def fails(self, script, error):
+        self.assertRaisesRegex(Failed, error, self.sh, script)
+
+    def read_settings(self, process):
+        text = ""
+        for line in process.stdout:
+            text += line if line.startswith("ETCD_") else ""
+            if "CLUSTER_STATE" in line:
+                return text
+        return self.fail(process.stderr.read())
+
+
+class Files(ShellTest):
+    def contents(self):
+        return {path: path.read_bytes() for path in self.files.rglob("*") if path.is_file()}
+
+    def test_keys_are_private_and_certificates_pass_strict_checks(self):
+        self.sh("umask 0; quoratectl setup a=db.example b=[fd00::1] --client=app")
+        self.assertEqual({path.stat().st_mode & 0o77 for path in [self.files, *self.files.rglob("*")]}, {0})
+        keys = [text for path, text in self.contents().items() if b"PRIVATE" in text]
+        self.assertEqual((len(keys), len(set(keys))), (8, 8))
+        verify = "cd quorate-cluster/members/a; openssl verify -x509_strict -crl_check -CRLfile revoked.crl -CAfile "
+        self.sh(verify + "ca.crt -purpose sslserver -verify_hostname db.example server.crt")
+        self.sh(verify + "peer-ca.crt -purpose sslclient -verify_ip fd00::1 ../b/peer.crt")
+        self.fails(verify + "ca.crt -purpose sslclient server.crt", "purpose")
+        self.fails(verify + "peer-ca.crt ../../admin/client.crt", "issuer")
+        self.sh("quoratectl setup --revoke=b; quoratectl setup b=10.0.0.9")
+        self.fails(verify + "peer-ca.crt ../../revoked/b.*/peer.crt", "certificate revoked")
+        self.sh(verify + "peer-ca.crt ../b/peer.crt")
+        self.assertIn("STATE=existing", (self.files / "members/b/quorate.env").read_text())
+
+    def test_repeats_and_mistakes_change_nothing(self):
+        self.fails("quoratectl setup a=h b=h", "b has the address of a")
+        self.fails("quoratectl setup --client=app", "there is no cluster")
+        self.assertFalse(self.files.exists())
+        self.sh("quoratectl setup a=h1 b=h2; echo X=1 >> quorate-cluster/members/a/quorate.env")
+        before = self.contents()
+        self.assertIn("unchanged", self.sh("quoratectl setup a=h1 b=h2"))
+        for words, error in {"c=h3 a=h4": "is taken", "root=h5": "is taken", "--client=../x": "must begin",
+                             "'c=$(id)'": "not of the form", "c=h:2380": "--peer-port", "--revoke=a,x": "unknown",
+                             "--renew=a --days=0": "--days", "--dir=. c=h3": "is not empty"}.items():
+            self.fails("quoratectl setup " + words, error)
+        self.assertEqual(self.contents(), before)
+        self.sh("cd quorate-cluster; mv members/b members/.b.part; rm -r admin; quoratectl setup --dir=. a=h1 b=h2")
+        self.assertEqual(self.contents().keys(), before.keys())
+
+
+class SecuredCluster(ShellTest):
+    def on(self, machine, name, script):
+        """Runs root's commands in the member's folder, with the machine's own /etc."""
+        (machine.folder / "etc/default").mkdir(parents=True, exist_ok=True)
+        script = script.replace("-g quorate", "").replace("/etc/", f"{machine.folder}/etc/")
+        self.sh(f"systemctl() {{ :; }}; cd quorate-cluster/members/{name}; {script}")
+
+    def boot(self, name, appended=""):
+        machine = self.site.add(f"machine{len(self.site.services)}")
+        self.on(machine, name, commands("clusters.md", "install"))
+        text = (machine.folder / "etc/default/quorate").read_text() + appended
+        variables = re.findall(r"^\w+=.*", text.replace('"', "").replace("/etc/", f"{machine.folder}/etc/"), re.M)
+        machine.command = lambda: ["env", f"ETCD_DATA_DIR={machine.data}", *variables, machine.binary]
+        self.site.run(*machine.command(), "--check-config")
+        machine.start()
+        return machine
+
+    def test_the_manual(self):
+        port, peer_port = free_ports(2)
+        self.sh(commands("clusters.md", "quoratectl setup n1") + f" --client-port={port} --peer-port={peer_port}")
+        machines = {name: self.boot(name) for name in ("n1", "n2", "n3")}
+        wait_for(lambda: all("ready to serve" in one.log() for one in machines.values()), "the start")
+        self.assertIn("Nothing needs attention", self.sh(commands("clusters.md", "source")))
+        admin, app = (f"source quorate-cluster/{folder}/quoratectl.env; " for folder in ("admin", "clients/app"))
+        self.sh(admin + commands("clusters.md", "quoratectl setup --client"))
+        self.sh(app + "quoratectl put /app/a 1")
+        for line, error in {"put /other 1": "permission denied", "top": "the role root", "du /": "whole prefix",
+                            "snapshot save x.db": "the role root"}.items():
+            self.fails(f"{app} ETCDCTL_ENDPOINTS=https://127.0.0.1:{port} quoratectl {line}", error)
+        self.fails(app + "unset ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_COMMAND_TIMEOUT; quoratectl get a", "--cert and --key")
+
+        # A revocation covers the certificate from before a renewal.
+        self.sh("cp -r quorate-cluster/clients/app copy")
+        self.sh(commands("certificates.md", "quoratectl setup --renew"))
+        self.sh(commands("certificates.md", "quoratectl setup --revoke"))
+        for name, machine in machines.items():
+            self.on(machine, name, commands("certificates.md", "install"))
+        for machine in machines.values():
+            wait_for(lambda: len(re.findall("reloaded a TLS file.*revoked.crl", machine.log())) >= 2, "the reload")
+        self.fails("source copy/quoratectl.env; ETCDCTL_COMMAND_TIMEOUT=5s quoratectl put /app/a 2", "cannot connect")
+        wait_for(lambda: any("'CN=app' is revoked" in one.log() for one in machines.values()), "the refusal")
+
+        self.sh(admin + "quoratectl move-leader n1")  # a put in flight at a leader's death may fail
+        done = threading.Event()
+
+        def write():
+            count = 0
+            while not done.wait(0.2):
+                self.sh(f"{admin} ETCDCTL_ENDPOINTS=https://127.0.0.{count % 2 + 1}:{port} quoratectl put k{count} v")
+                count += 1
+            return count
+
+        writes = self.enterContext(ThreadPoolExecutor()).submit(write)
+        self.addCleanup(done.set)
+        machines["n3"].lose()
+        command = admin + "ETCDCTL_COMMAND_TIMEOUT=10s exec " + commands("members.md", "quoratectl member replace")
+        replace = self.spawn(command)
+        self.boot("n3", self.read_settings(replace))
+        self.assertIn("complete", "".join(replace.communicate(timeout=TIMEOUT)))
+        done.set()
+        count = writes.result()
+        keys = self.sh(f"{admin} ETCDCTL_ENDPOINTS=https://127.0.0.3:{port} quoratectl get k --prefix --keys-only")
+        self.assertEqual(len(keys.split()), max(count, 1))
+        self.assertTrue(machines["n1"].is_running() and machines["n2"].is_running())
+        self.assertIn("Nothing needs attention", self.sh(admin + "quoratectl status"))
+        self.fails(command, "responds")
+
+
+class PlainCluster(ShellTest):
+    def start(self, count):
+        members = [self.site.add(f"n{i + 1}") for i in range(count)]
+        for member in members:
+            member.flags["strict-reconfig-check"] = "false"  # the command must not rely on it
+        self.environment.update(ETCDCTL_ENDPOINTS=members[0].url, ETCDCTL_COMMAND_TIMEOUT="8s")
+        return self.site.form(members)
+
+    def join(self, member, settings):
+        for name, value in re.findall(r'ETCD_(\w+)="(.*)"', settings):
+            member.flags[name.lower().replace("_", "-")] = value
+        member.start()
+
+    def ids(self, member):
+        return {one["ID"] for one in member.call("cluster/member/list", linearizable=True)["members"]}
+
+    def test_replace_refuses_what_would_cost_the_quorum(self):
+        n1, n2, n3 = self.start(3)
+        before = self.ids(n1)
+        self.fails(f"quoratectl member replace n3 --force --peer-urls={n2.peer_url}", '"n2" has these')
+        self.fails("quoratectl member replace n3 --force --peer-urls=htp://a:1", "--peer-urls")
+        self.fails("quoratectl member replace n9", "no member is named")
+        n3.stop()
+        self.fails("quoratectl member replace n2 --force", 'would cost the quorum.*"n3"')
+        self.assertEqual(self.ids(n1), before)
+        n2.lose()
+        self.fails("ETCDCTL_COMMAND_TIMEOUT=1s quoratectl member replace n2", "no quorum")
+
+    def test_replace_goes_on_after_an_interruption_at_each_step(self):
+        n1, _, _ = self.start(3)
+        self.site.add_users(n1)
+        new = self.site.add("new")
+        command = f"exec quoratectl member replace n3 --force --peer-urls={new.peer_url} --user=root:secret"
+        self.fails(command.replace("root:", "alice:"), "MemberRemove.*permission denied")
+        for members_after in (2, 3):  # it dies when it reports a step
+            self.fails(command + " >/dev/full", "No space")
+            self.assertEqual(len(self.ids(n1)), members_after)
+        ids = self.ids(n1)
+        replace = self.spawn(command)
+        settings = self.read_settings(replace)
+        self.assertIn("has not started", replace.stderr.readline())
+        replace.stdout.close()
+        self.join(new, settings)
+        self.assertNotEqual(replace.wait(TIMEOUT), 0)
+        self.assertNotIn("true", self.site.ctl([n1], "member", "list"))
+        self.assertIn("complete", self.sh(command))
+        self.assertEqual(self.ids(n1), ids)
+        self.assertEqual(list((self.folder / "state/quoratectl").iterdir()), [])
+
+    def test_a_grown_cluster_is_not_restored_as_one_member_in_silence(self):
+        n1, n2 = *self.start(1), self.site.add("n2")
+        self.fails("quoratectl member replace n1 --force", "only voter")
+        settings = self.sh(f"quoratectl member add n2 --learner --peer-urls={n2.peer_url}")
+        self.fails("quoratectl member promote n2", "learner has not started")
+        promote = self.spawn("exec quoratectl member promote n2 --wait")
+        self.assertIn("has not started", promote.stderr.readline())
+        self.join(n2, settings)
+        self.assertIn("promoted in", "".join(promote.communicate(timeout=TIMEOUT)))
+        self.assertIn("no safer than 1", self.sh("quoratectl status; quoratectl snapshot save x.db"))
+        n2.lose()
+        n1.lose()
+        n1.move_away()
+        n1.flags["restore-from"] = self.folder / "x.db"
+        rehearsal, warning = [*n1.command(), "--check-config"], f'"left-out":["n2={n2.peer_url}"]'
+        self.assertIn(warning, self.site.run(*rehearsal))
+        self.assertNotIn("left-out", self.site.run(*rehearsal, "--initial-cluster=" + n2.flags["initial-cluster"]))
+        self.site.form([n1])
+        self.assertIn(warning, n1.log())
+
+    def test_the_term_of_a_restored_single_member_does_not_go_back(self):
+        [member] = self.start(1)
+        self.sh("quoratectl snapshot save x.db")
+        for _ in range(2):
+            self.site.form([member])
+            term = int(member.read()["header"]["raft_term"])
+            member.stop()
+            member.move_away()
+            member.flags["restore-from"] = self.folder / "x.db"
+            self.site.form([member])
+            self.assertGreater(int(member.read()["header"]["raft_term"]), term)
+
+    def test_messages_name_the_cure(self):
+        [member] = self.start(1)
+        self.assertIn("is the leader already", self.sh("quoratectl move-leader n1"))
+        self.assertNotIn("0.1.0", json.loads(self.sh("quoratectl status -w json"))["members"][0]["plugins"].values())
+        self.fails("quoratectl restore-keys /a --from=.", "backup restore")
+        log = self.folder / "agent.log"
+        log.touch()
+        self.spawn("exec quoratectl backup run --to=backup --interval=1s 2>agent.log")
+        wait_for(lambda: "stored the snapshot" in log.read_text(), "the backup")
+        (member.data / "member/lock").unlink()
+        wait_for(lambda: "a restart is enough" in member.log(), "the advice")
+        self.site.form([member])[0].put("/a")
+        wait_for(lambda: "following the source again" in log.read_text(), "the agent's line")
+
+    def test_a_containers_first_process_ends_on_a_signal(self):
+        unshare = "exec unshare --pid --kill-child "
+        if self.spawn(unshare + "true").wait() != 0:
+            self.skipTest("cannot make a PID namespace")
+        self.start(1)[0].put("/a")
+        for number in (signal.SIGINT, signal.SIGTERM):
+            watch = self.spawn(unshare + "sh -c 'read -r pid _ </proc/self/stat; echo $pid; "
+                                         "exec quoratectl watch /a --rev=1'")
+            pid = int(watch.stdout.readline())
+            self.assertEqual(watch.stdout.readline(), "PUT\n")
+            os.kill(pid, number)
+            self.assertEqual(watch.wait(30), 128 + number)
+
+
+if __name__ == "__main__":
+    unittest.main()
