@@ -519,6 +519,7 @@ TEST_F(Readers, ManyWithSmallAnswersKeepNobodyWaiting) {
   api::RangeRequest request;
   request.set_key("value");
   for (const uint32_t clients : {100, 1000}) {
+    if (kSanitized && clients > 100) break;  // a million calls would only measure the sanitizer
     attack(
         std::to_string(clients) + " x 1000 x 1 KB, never read", clients == 100 ? 32 * kMiB : 48 * kMiB, [&] {
           ask_without_reading(
