@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -235,6 +236,7 @@ class PlainCluster(ShellTest):
         for _ in range(2):
             self.site.form([member])
             term = int(member.read()["header"]["raft_term"])
+            wait_for(lambda: time.time() > term, "a second for each start")
             member.stop()
             member.move_away()
             member.flags["restore-from"] = self.folder / "x.db"

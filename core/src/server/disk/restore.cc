@@ -178,10 +178,11 @@ void warn_of_members_left_out(Log* log, const backup::Database& database,
 }
 
 // A single member keeps its cluster ID, and clients such as Patroni refuse a term that goes back. No member
-// holds an election every millisecond. Several members must agree on the term, and get a new cluster ID.
+// holds an election every second. Several members must agree on the term, and get a new cluster ID.
 uint64_t restored_term(const RestoreEnvironment& environment, const server::Membership& membership) {
   if (membership.members().size() > 1) return kRestoredTerm;
-  return std::max(kRestoredTerm, environment.runtime.executor->clock().unix_ns() / 1'000'000);
+  constexpr uint64_t kMaxTerm = 4'000'000'000;  // a member that joins refuses a jump of over 2^32
+  return std::clamp(environment.runtime.executor->clock().unix_ns() / 1'000'000'000, kRestoredTerm, kMaxTerm);
 }
 
 Status restore_member(const RestoreEnvironment& environment, const NodeOptions& node,
