@@ -354,6 +354,7 @@ const Command* find_subcommand(const Program& program, const Command* group, std
     if (abbreviated.empty() || command->generation == abbreviated[0]->generation)
       abbreviated.push_back(command);
   }
+  if (word == "set") return nullptr;  // it means the v2 command, and never `setup`
   return abbreviated.size() == 1 ? abbreviated[0] : nullptr;
 }
 
