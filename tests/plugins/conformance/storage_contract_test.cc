@@ -20,7 +20,7 @@ TEST_P(LsmEngine, OptionsAreChecked) {
   EXPECT_NE(std::string(descriptor.check_options(misspelt.view()).text()).find("'memtable'"),
             std::string::npos);
   for (const char* value :
-       {"", "4TiB", "1", "-1", "99999999999999999999999", "4 MiB", "x", "17179869184GiB"}) {
+       {"", "4TiB", "1", "-1", "99999999999999999999999", "4 Mi", "x", "17179869184GiB"}) {
     OptionList wrong({{"memtable", value}});
     const Status s = descriptor.check_options(wrong.view());
     EXPECT_EQ(s.code(), Code::kInvalid) << value;
