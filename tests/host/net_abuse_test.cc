@@ -25,7 +25,7 @@ size_t open_descriptors() {
 TEST_F(AbuseTest, FiveHundredSlowLorisesAreGoneAfterTheHandshakesTime) {
   start();
   ListenOptions options;
-  options.limits.handshake_timeout_ns = 200 * kMs;
+  options.limits.handshake_timeout_ns = 2000 * kMs;  // all must be accepted before the first is closed
   std::string bound = listen(options);
   size_t before = open_descriptors();
   {
