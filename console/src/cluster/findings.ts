@@ -15,6 +15,7 @@ const WAIT_REASONS = new Map([
 ]);
 const WAIT_FOR_MEMORY = ["memory, because a client reads slowly or not at all", "See who asks for much under Clients."];
 const PLUGIN_CALL_SECONDS = 10;
+const CLOCK_SECONDS = 2;
 const RIVAL_MS = 3000;
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 14 * DAY_MS;
@@ -256,6 +257,26 @@ function* checkAccess(label: string, metrics: Sample[]): Generator<Finding> {
   }
 }
 
+function* checkClock(label: string, metrics: Sample[]): Generator<Finding> {
+  const offsets = named(metrics, "quorate_peer_clock_offset_seconds").map(({ value }) => value);
+  const far = offsets.filter((seconds) => Math.abs(seconds) >= CLOCK_SECONDS);
+  if (2 * far.length <= offsets.length) return;
+  const [seconds = 0] = far;
+  const offset = `${formatCount(Math.round(Math.abs(seconds)))} s ${seconds > 0 ? "behind" : "ahead of"}`;
+  const advice = "Tokens and certificates may be refused. Synchronize the clocks.";
+  yield warning("clock", `The clock of ${label} is ${offset} the others.`, advice);
+}
+
+function* checkCopies(cluster: Cluster, member: Member): Generator<Finding> {
+  const copies = reportsOf(cluster)
+    .flatMap(({ metrics }) => named(metrics, "quorate_member_copy"))
+    .filter(({ labels }) => labels.member === BigInt(member.id).toString(16));
+  const advice = "Stop it. If the member has moved there, run “quoratectl member update”.";
+  for (const address of new Set(copies.map(({ labels }) => labels.address ?? ""))) {
+    yield warning("copy", `A copy of ${labelOf(member)} calls from ${address}, and is refused.`, advice);
+  }
+}
+
 function* checkMember(cluster: Cluster, member: Member, report: Report, now: number): Generator<Finding> {
   const label = labelOf(member);
   yield* checkRaft(cluster, member, report);
@@ -271,6 +292,7 @@ function* checkMember(cluster: Cluster, member: Member, report: Report, now: num
     const when = `${expiry <= now ? "expired" : "expires"} on ${formatDate(expiry)}`;
     yield { ...warning("certificate", `A certificate of ${label} ${when}.`, "Replace it."), isError: expiry <= now };
   }
+  yield* checkClock(label, report.metrics);
   yield* checkClients(label, report.metrics);
   yield* checkAccess(label, report.metrics);
   if (report.metrics.length === 0) {
@@ -303,6 +325,7 @@ export function findProblems(cluster: Cluster, now: number): Finding[] {
   for (const member of cluster.members) {
     const { id, report } = member;
     const own = report ? [...checkMember(cluster, member, report, now)] : [explainAbsence(member)];
+    own.push(...checkCopies(cluster, member));
     findings.push(...own.map((finding) => ({ ...finding, member: id })));
     if (report && id === cluster.leader) {
       findings.push(...checkHistory(report.metrics, now), ...checkPreferred(cluster, report.metrics));

@@ -105,6 +105,9 @@ class Acceptor::HelloStream final : public Stream {
         hello.handshake != 0 && !QUORATE_MUTANT(105) ? sender_name(hello) : connection_key(connection_.get());
     if (owner_->admitted_.contains(key_))
       return finish_with({GrpcCode::kFailedPrecondition, "this handshake is open already"});
+    const plugin::ByteView remote = connection_->info().remote_address;
+    const std::string_view address(remote.chars(), remote.size);
+    hello.address = address.substr(0, address.rfind(':'));
     Welcome welcome;
     if (auto error = owner_->hooks_.on_hello(hello, &welcome)) return finish_with(*error);
     if (owner_ == nullptr) return;

@@ -43,6 +43,7 @@ std::string encode(const Hello& hello) {
   out.varint_field(13, hello.handshake);
   if (hello.priority) out.varint_field(14, *hello.priority + 1);
   out.varint_field(15, hello.verifies_digest);
+  out.varint_field(16, hello.is_copy);
   return finish(out);
 }
 
@@ -98,6 +99,9 @@ bool decode(std::string_view bytes, Hello* out) {
       case 15:
         out->verifies_digest = v != 0;
         break;
+      case 16:
+        out->is_copy = v != 0;
+        break;
       default:
         break;
     }
@@ -120,6 +124,8 @@ std::string encode(const Welcome& welcome) {
   out.varint_field(11, welcome.last_term.value);
   out.varint_field(12, welcome.last_index.value);
   out.varint_field(13, welcome.voters);
+  out.varint_field(14, welcome.boot);
+  out.varint_field(15, welcome.confirms_caller);
   return finish(out);
 }
 
@@ -145,6 +151,8 @@ bool decode(std::string_view bytes, Welcome* out) {
     if (fields.number() == 11) out->last_term = Term(fields.varint());
     if (fields.number() == 12) out->last_index = Index(fields.varint());
     if (fields.number() == 13) out->voters = fields.varint();
+    if (fields.number() == 14) out->boot = fields.varint();
+    if (fields.number() == 15) out->confirms_caller = fields.varint() != 0;
   }
   return fields.ok();
 }

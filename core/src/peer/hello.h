@@ -61,6 +61,8 @@ struct Hello {
   uint64_t handshake = 0;
   std::optional<uint32_t> priority;  // as a leader, 0 to 9; none before 0.5.0
   bool verifies_digest = false;      // of a snapshot, and so needs no HashKV; since 0.5.0
+  bool is_copy = false;              // some member has refused its directory with kCopyText; since 0.7.0
+  std::string address;               // of the connection, without the port; not sent
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
@@ -82,6 +84,8 @@ struct Welcome {
   Term last_term;
   Index last_index;
   uint64_t voters = 0;
+  uint64_t boot = 0;             // as in a Hello; since 0.7.0
+  bool confirms_caller = false;  // the calling process answers at its member's peer URL
   friend bool operator==(const Welcome&, const Welcome&) = default;
 };
 
@@ -110,6 +114,10 @@ inline constexpr std::string_view kJoiningText = "etcdserver: this member is joi
 // No reason to give up: after a loss of power the connections of the process before may seem to live on.
 inline constexpr std::string_view kRunsTwiceText =
     "another process runs as this member, perhaps on a copy of its data directory";
+inline constexpr std::string_view kCopyText =
+    "this process is a copy: another one has run as the same member at the same time. Stop the copy. If it "
+    "is to be the member, register its address with `quoratectl member update`; or stop it, delete "
+    "member/copy in its data directory, and start it again";
 inline constexpr std::string_view kOtherDirectoryText =
     "the cluster knows this member with another data directory, which was wiped, or of which this is a copy";
 

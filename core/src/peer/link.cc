@@ -77,7 +77,7 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     const auto on_closed = [self](const Status& why) { self->closed(why); };
     Dialer& dialer = link_->dialer_;
     const uint64_t member = link_->member_.value;
-    if (link_->failed_ && dialer.is_offered(member))
+    if (link_->failed_ && link_->hooks_.takes_offers && dialer.is_offered(member))
       return dialer.take(member, url, link_->lane_, this, on_connected, on_closed);
     dialer.dial(url, link_->lane_, this, on_connected, on_closed);
   }
@@ -165,6 +165,9 @@ class Link::Attempt final : public plugin::DialEvents, public std::enable_shared
     fail(Status(Code::kCorruption, "the peer stopped responding to calls; closing the connection"));
   }
   void blocked() { fail(Status(Code::kRetryable, "the peer stopped reading; closing the connection")); }
+  void leads_to_copy() {
+    fail(Status(Code::kRetryable, "the connection leads to another process of the member"));
+  }
   Link* link() const { return link_; }
 
  private:
@@ -374,6 +377,10 @@ void Link::hurry(const std::vector<std::string>& said) {
   dial();
 }
 
+void Link::expect_boot(uint64_t expected) {
+  if (const auto attempt = attempt_; open_ && boot_ != expected) attempt->leads_to_copy();
+}
+
 void Link::retry() {
   const uint64_t pause = buggify("peer: a connection is made late") ? kLongestPause : pause_ns_;
   pause_ns_ = std::clamp(2 * pause_ns_, kFirstPause, kLongestPause);
@@ -393,6 +400,7 @@ uint64_t Link::random(uint64_t bound) {
 
 void Link::opened(const Welcome& welcome) {
   open_ = true;
+  boot_ = welcome.boot;
   failed_ = has_slow_handshake_ = false;
   sent_ = lacking_ = unanswered_since_ns_ = 0;
   flow_ = {};

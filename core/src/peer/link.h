@@ -47,6 +47,7 @@ class Link {
     // there, which a process that died brings about and a network that is cut does not.
     std::function<void(const plugin::Status& why, bool was_open, bool refused)> on_down;
     std::function<void(const api::RpcError&)> on_refused;  // the other member does not want us
+    bool takes_offers = true;                              // false: only the URLs lead to the member
   };
   // `runtime` and `dialer` are borrowed. Dials once it has URLs.
   Link(const Runtime& runtime, Dialer& dialer, MemberId member, plugin::Lane lane, Hooks hooks,
@@ -59,6 +60,10 @@ class Link {
   // moves tells the cluster first, and listens there only after a restart. None: it is given up.
   void set_urls(std::vector<std::string> urls);
   bool is_open() const { return open_; }
+  // Of the process at the other end. 0: the link is not open, or that is of a release before 0.7.0.
+  uint64_t boot() const { return open_ ? boot_ : 0; }
+  // Connects again if the link is open to another process.
+  void expect_boot(uint64_t expected);
   // The one that was tried last.
   const std::string& url() const { return url_; }
   // The other member has just called, so it is there: a pause before the next try is over. `said`: where it
@@ -111,6 +116,7 @@ class Link {
   uint64_t hurry_after_ns_ = 0;
   TimerId timer_ = 0;
   std::shared_ptr<Attempt> attempt_;
+  uint64_t boot_ = 0;
   bool open_ = false;
   bool failed_ = false;              // the last try
   bool has_slow_handshake_ = false;  // one has timed out since the link was last open

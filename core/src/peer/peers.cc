@@ -68,6 +68,9 @@ struct Peers::Peer {
   uint64_t bulk_used_ns = 0;
   bool bulk_watched = false;  // somebody looks whether it is idle
   uint64_t connected_since_ns = 0;
+  uint64_t heard_ns = 0;  // its last message or call
+  uint64_t next_clock_warning_ns = 0;
+  bool confirms_us = false;    // a Welcome has said so, and the control lane has not broken since
   bool was_reached = false;    // since it has these URLs
   bool is_down = false;        // nobody listens there
   bool expects_calls = false;  // somebody looks whether it calls
@@ -106,10 +109,12 @@ Peers::Peers(const Runtime& runtime, Dialer& dialer, Self self, Hooks hooks)
                },
            .on_traffic =
                [this](MemberId member, uint64_t received, uint64_t sent) {
-                 auto* metrics = counters(member);
-                 if (metrics == nullptr) return;
-                 metrics->received_bytes += received;
-                 metrics->sent_bytes += sent;
+                 const auto at = peers_.find(member);
+                 if (at == peers_.end()) return;
+                 Peer& peer = *at->second;
+                 if (received != 0) peer.heard_ns = runtime_.executor->clock().monotonic_ns();
+                 peer.metrics->received_bytes += received;
+                 peer.metrics->sent_bytes += sent;
                }}) {
   runtime_.random->fill(&boot_, sizeof boot_);
 }
@@ -191,7 +196,8 @@ Hello Peers::hello_to(MemberId member, Lane lane) const {
           .boot = boot_,
           .urls = hooks_.own_urls ? hooks_.own_urls() : std::vector<std::string>(),
           .priority = self_.priority,
-          .verifies_digest = true};
+          .verifies_digest = true,
+          .is_copy = is_copy_};
 }
 
 std::unique_ptr<Link> Peers::link_to(MemberId member, Lane lane) {
@@ -203,6 +209,8 @@ std::unique_ptr<Link> Peers::link_to(MemberId member, Lane lane) {
     at->second->last_complaint.clear();
     at->second->was_reached = true;
     at->second->is_down = false;
+    at->second->confirms_us |= welcome.confirms_caller;
+    if (welcome.confirms_caller) set_copy(false);
     if (lane == Lane::kBulk) {
       for (BulkCall& call : std::exchange(at->second->for_bulk, {}))
         start_bulk(member, *at->second, std::move(call));
@@ -217,7 +225,9 @@ std::unique_ptr<Link> Peers::link_to(MemberId member, Lane lane) {
     link_down(member, lane, why, was_open, is_refused);
   };
   hooks.on_refused = [this, member](const api::RpcError& error) { refused(member, error); };
-  hooks.accept = [this, member](const Welcome& welcome) { return knows(member, welcome.node_id); };
+  hooks.accept = [this, member](const Welcome& welcome) {
+    return knows(member, welcome.node_id) && twins_.may_call(member, welcome.boot);
+  };
   return std::make_unique<Link>(runtime_, dialer_, member, lane, std::move(hooks),
                                 peers_.at(member)->metrics);
 }
@@ -264,6 +274,7 @@ void Peers::link_down(MemberId member, Lane lane, const Status& why, bool was_op
   Peer& peer = *at->second;
   if (lane == Lane::kControl) peer.connected_since_ns = 0;
   if (lane == Lane::kControl && was_open) ++peer.metrics->disconnects;
+  if (lane == Lane::kControl && was_open) peer.confirms_us = false;
   peer.is_down = is_refused;
   if (std::exchange(peer.last_complaint, why.text()) != why.text()) {
     const bool may_be_proxy =
@@ -296,7 +307,12 @@ void Peers::refused(MemberId member, const api::RpcError& error) {
                {"detail", error.text},
                advice_for(error.text)});
   }
-  if (error.text == kRunsTwiceText && hooks_.on_doubted) hooks_.on_doubted(member);
+  // A member that cannot dial this one must not overrule one that can.
+  if (error.text == kCopyText &&
+      std::ranges::none_of(peers_, [](const auto& p) { return p.second->confirms_us; }))
+    set_copy(true);
+  if ((error.text == kRunsTwiceText || error.text == kCopyText) && hooks_.on_doubted)
+    hooks_.on_doubted(member);
   if (error.grpc_code != api::GrpcCode::kPermissionDenied) return;
   const bool left_behind = error.text == kLeftBehindText;
   if (left_behind || error.text == kRemovedText) {
@@ -328,19 +344,22 @@ std::optional<api::RpcError> Peers::judge_hello(const Hello& hello, Welcome* wel
   }
   if (!error && !knows(hello.from, hello.node_id))
     error = api::RpcError{api::GrpcCode::kPermissionDenied, std::string(kOtherDirectoryText)};
-  if (!error && acceptor_.knows_another(hello.from, hello.boot))
-    error = api::RpcError{api::GrpcCode::kFailedPrecondition, std::string(kRunsTwiceText)};
+  if (!error) error = judge_twin(hello, welcome);
   if (error) {
     // Whoever is refused comes again, and says the same.
     if (std::exchange(last_refusal_, error->text) != error->text) {
       const bool is_for_another = hello.cluster == self_.cluster && hello.to != self_.member &&
                                   peers_.contains(hello.from) && !strangers_.contains(hello.from);
       log_warn(runtime_.log, is_for_another ? kOtherMemberText : "refused a peer connection",
-               {{kPeerField, hello.from}, {"detail", error->text}, advice_for(error->text)});
+               {{kPeerField, hello.from},
+                {"remote", hello.address},
+                {"detail", error->text},
+                advice_for(error->text)});
     }
     return error;
   }
   welcome->node_id = self_.node_id;
+  welcome->boot = boot_;
   welcome->software = self_.software;
   const Promised known = hooks_.remembered(hello.from);
   welcome->known_term = known.term;
@@ -351,6 +370,48 @@ std::optional<api::RpcError> Peers::judge_hello(const Hello& hello, Welcome* wel
   if (hooks_.on_greeted) hooks_.on_greeted(hello.from, hello);
   meet(hello);
   return std::nullopt;
+}
+
+std::optional<api::RpcError> Peers::judge_twin(const Hello& hello, Welcome* welcome) {
+  using Verdict = TwinGuard::Verdict;
+  if (stopped_) return std::nullopt;
+  const auto at = peers_.find(hello.from);
+  Peer* const peer = at == peers_.end() ? nullptr : at->second.get();
+  std::optional<uint64_t> rival_heard_ns;
+  if (acceptor_.knows_another(hello.from, hello.boot)) rival_heard_ns = peer != nullptr ? peer->heard_ns : 0;
+  const Verdict verdict = twins_.judge(hello, peer != nullptr ? peer->urls : hello.urls, rival_heard_ns);
+  if (verdict == Verdict::kAlone) return std::nullopt;
+  if (verdict != Verdict::kAtPeerUrl)
+    return api::RpcError{api::GrpcCode::kFailedPrecondition,
+                         std::string(verdict == Verdict::kCopy ? kCopyText : kRunsTwiceText)};
+  welcome->confirms_caller = true;
+  if (rival_heard_ns) acceptor_.disconnect(hello.from);
+  if (peer != nullptr) {
+    for (Link* link : {peer->control.get(), peer->append.get(), peer->bulk.get()})
+      link->expect_boot(hello.boot);
+  }
+  return std::nullopt;
+}
+
+void Peers::set_copy(bool is_copy) {
+  if (std::exchange(is_copy_, is_copy) != is_copy && hooks_.on_copy) hooks_.on_copy(is_copy);
+}
+
+void Peers::on_clock_offset(MemberId member, int64_t offset_ms) {
+  constexpr int64_t kToleratedMs = 2000;
+  constexpr uint64_t kRepeatNs = 600'000'000'000;
+  const auto at = peers_.find(member);
+  if (at == peers_.end()) return;
+  Peer& peer = *at->second;
+  peer.metrics->clock_offset_ms = offset_ms;
+  const uint64_t now = runtime_.executor->clock().monotonic_ns();
+  if (std::abs(offset_ms) < kToleratedMs || now < peer.next_clock_warning_ns) return;
+  peer.next_clock_warning_ns = now + kRepeatNs;
+  log_warn(runtime_.log,
+           "the clock of a member differs from this one's, so tokens and certificates may be refused",
+           {{kPeerField, member},
+            {offset_ms > 0 ? "ahead-ms" : "behind-ms", std::abs(offset_ms)},
+            {"action", "synchronize the clocks, for example with NTP"}});
 }
 
 void Peers::send(raft::Envelope envelope) {
@@ -449,6 +510,7 @@ bool Peers::is_down(MemberId member) const {
 
 void Peers::stop(const api::RpcError& why) {
   stopped_ = true;
+  twins_.stop();
   while (!peers_.empty()) forget(peers_.begin()->first);
   acceptor_.stop(why);
 }

@@ -15,6 +15,7 @@
 #include "peer/acceptor.h"
 #include "peer/link.h"
 #include "peer/membership_conflicts.h"
+#include "peer/twin_guard.h"
 
 namespace quorate::peer {
 
@@ -24,6 +25,7 @@ struct Self {
   std::string node_id;   // of the log
   std::string software;  // version
   std::optional<uint32_t> priority{};
+  bool is_copy = false;  // as Hooks::on_copy last said, before this start
 };
 
 class Peers {
@@ -49,6 +51,8 @@ class Peers {
     std::function<void(MemberId)> on_gone;
     // It takes this process for a second one, as long as it has not noticed the end of the one before.
     std::function<void(MemberId)> on_doubted;
+    // Whether this process counts as a copy has changed. It must be remembered beyond a restart.
+    std::function<void(bool is_copy)> on_copy;
     // Messages to it were lost.
     std::function<void(MemberId)> on_unreachable;
     // A member says that we were removed, or that our data directory is not ours. `left_behind`: it has all
@@ -87,6 +91,9 @@ class Peers {
   // Null: it is not known.
   const telemetry::PeerMetrics* metrics(MemberId member) const { return counters(member); }
   const MembershipConflicts& conflicts() const { return conflicts_; }
+  const TwinGuard& twins() const { return twins_; }
+  // Its wall clock is at least this far ahead of ours, or behind if negative.
+  void on_clock_offset(MemberId member, int64_t offset_ms);
 
   // Calls of other members (methods.h), from listeners of role peer.
   void on_call(const plugin::CallInfo& info, plugin::ServerWriter* writer, plugin::StreamReader** out) {
@@ -103,6 +110,8 @@ class Peers {
   void bulk_idle(MemberId member);
   void close_bulk(Peer& peer);
   std::optional<api::RpcError> judge_hello(const Hello& hello, Welcome* welcome);
+  std::optional<api::RpcError> judge_twin(const Hello& hello, Welcome* welcome);
+  void set_copy(bool is_copy);
   void meet(const Hello& hello);
   void reach(MemberId member, const std::vector<std::string>& urls);
   Hello hello_to(MemberId member, plugin::Lane lane) const;
@@ -127,6 +136,8 @@ class Peers {
       forgotten_;  // until the end of the turn: their links may be on the stack
   std::string last_refusal_;
   MembershipConflicts conflicts_;
+  bool is_copy_ = self_.is_copy;
+  TwinGuard twins_{runtime_, dialer_, [this](MemberId to) { return hello_to(to, plugin::Lane::kBulk); }};
   Acceptor acceptor_;
   bool stopped_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -184,6 +184,9 @@ void write_peers(const Replica& replica, MetricsWriter* out) {
        peers->conflicts().lasting(replica.options.election_ms * 1'000'000ull, replica.now_ns()))
     out->gauge("quorate_membership_conflict", "1 for each member that disagrees about who is a member.", 1,
                {{"member", api::to_hex(other.value)}});
+  for (const auto& [member, address] : peers->twins().copies())
+    out->gauge("quorate_member_copy", "1 for each copy of a member that this one refuses.", 1,
+               {{"member", api::to_hex(member.value)}, {"address", address}});
   const std::string self = api::to_hex(replica.membership.self);
   const auto for_each = [&](const auto& visit) {
     for (const auto& [id, member] : replica.membership.members())
@@ -213,6 +216,12 @@ void write_peers(const Replica& replica, MetricsWriter* out) {
   for_each([&](MemberId, const std::string& id, const PeerMetrics& m) {
     out->histogram("etcd_network_peer_round_trip_time_seconds", "Round trips to a member.", m.round_trip,
                    {{"To", id}});
+  });
+  for_each([&](MemberId member, const std::string& id, const PeerMetrics& m) {
+    if (peers->connected_since_ns(member) == 0) return;
+    out->gauge("quorate_peer_clock_offset_seconds",
+               "How far a member's clock is at least ahead of this one's.",
+               static_cast<double>(m.clock_offset_ms) / 1000, {{"member", id}});
   });
 }
 

@@ -41,7 +41,10 @@ void StateRepair::assemble(Index replay_until, const std::string& damaged_store)
   const MemberId self(replica_.membership.self);
   self_check_ = std::make_unique<SelfCheck>(
       replica_.runtime, self,
-      SelfCheck::Hooks{config, call, [this](Verdict verdict, Index index) { on_verdict(verdict, index); }});
+      SelfCheck::Hooks{config, call, [this](Verdict verdict, Index index) { on_verdict(verdict, index); },
+                       [this](MemberId member, int64_t offset_ms) {
+                         replica_.cluster->peers()->on_clock_offset(member, offset_ms);
+                       }});
   contents_check_ = std::make_unique<ContentsCheck>(
       replica_.runtime, self,
       ContentsCheck::Hooks{config, call, [this](Verdict verdict, const mvcc::Proof& own) {

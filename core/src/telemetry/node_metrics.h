@@ -115,6 +115,7 @@ struct PeerMetrics {
   Histogram round_trip{kRoundTripBuckets};
   Spread round_trip_spread;
   std::array<uint64_t, 2> recent_round_trips{};  // nanoseconds, the latest first
+  int64_t clock_offset_ms = 0;
 };
 
 // Snapshots to or from one other member.

@@ -56,6 +56,7 @@ class PeersTest : public ::testing::Test {
     std::vector<uint64_t> gone, unreachable, removed, welcomed;
     Promised promises{Term(3), Index(30)};
     std::vector<std::string> urls;  // that it tells
+    bool is_copy = false;
     std::function<bool(Request, Answer)> on_request;
   };
 
@@ -77,7 +78,9 @@ class PeersTest : public ::testing::Test {
     executor.run_until_idle();
   }
 
-  Member& start(uint64_t id, uint64_t cluster = 0xc) {
+  Member& start(uint64_t id, uint64_t cluster = 0xc, uint64_t copy_of = 0) {
+    const bool is_copy = members[id] && members[id]->is_copy;
+    const uint64_t self = copy_of != 0 ? copy_of : id;
     Member& m = *(members[id] = std::make_unique<Member>());
     m.dialer = std::make_unique<VirtualDialer>(
         &net, VirtualNet::Caller{machine_of(id), &executor, transport.get(), limits});
@@ -89,6 +92,8 @@ class PeersTest : public ::testing::Test {
       return m.on_request && m.on_request(std::move(r), std::move(a));
     };
     hooks.own_promises = [&m] { return m.promises; };
+    m.is_copy = is_copy;
+    hooks.on_copy = [&m](bool value) { m.is_copy = value; };
     hooks.own_urls = [&m] { return m.urls; };
     hooks.remembered = [](MemberId from) { return Promised{Term(from.value), Index(7)}; };
     hooks.on_welcome = [&m](MemberId from, const Welcome& w) {
@@ -100,7 +105,8 @@ class PeersTest : public ::testing::Test {
     hooks.on_removed = [&m](MemberId from, bool) { m.removed.push_back(from.value); };
     const Runtime runtime{&executor, nullptr, random.get(), log.get()};
     m.peers = std::make_unique<Peers>(
-        runtime, *m.dialer, Self{ClusterId(cluster), MemberId(id), "node" + std::to_string(id), "3.7.1"},
+        runtime, *m.dialer,
+        Self{ClusterId(cluster), MemberId(self), "node" + std::to_string(self), "3.7.1", {}, is_copy},
         std::move(hooks));
     net.listen(url_of(id),
                {machine_of(id), &executor, &m, {transport.get()}, plugin::ListenerRole::kPeer, limits});
@@ -158,27 +164,71 @@ class PeersTest : public ::testing::Test {
   std::map<uint64_t, std::unique_ptr<Member>> members;
 };
 
-// Two processes on copies of one data directory: who came first is the member, until it is gone.
-TEST_F(PeersTest, ACopyThatRunsBesideTheOriginalIsRefused) {
+// Machine 9 has a copy of member 1.
+class Twins : public PeersTest {
+ protected:
+  void boot(uint64_t machine) {
+    const uint64_t other = machine == 2 ? 1 : 2;
+    if (members.contains(machine)) stop(machine);
+    start(machine, 0xc, machine == 9 ? 1 : 0).peers->set(MemberId(other), {url_of(other)});
+  }
+  // The machines whose messages have reached member 2 during that time.
+  std::set<uint64_t> heard_in(uint64_t seconds) {
+    members[2]->received.clear();
+    for (uint64_t i = 0; i < 10 * seconds; ++i) {
+      for (const auto& [id, m] : members)
+        if (id != 2 && m->peers) send(id, 2, raft::Heartbeat{Term(id), Index(2), 3});
+      executor.advance(100 * kMillisecond);
+    }
+    std::set<uint64_t> machines;
+    for (const auto& [from, m] : members[2]->received)
+      machines.insert(std::get<raft::Heartbeat>(m).term.value);
+    return machines;
+  }
+  const std::set<uint64_t> original{1}, copy{9}, nobody{};
+};
+
+TEST_F(Twins, ACopyStaysOutThroughRestartsUntilItsAddressIsRegistered) {
   pair();
-  VirtualDialer dialer(&net, VirtualNet::Caller{"machine9", &executor, transport.get(), limits});
-  Peers::Hooks hooks;
-  hooks.own_promises = [] { return Promised{}; };
-  hooks.remembered = [](MemberId) { return Promised{}; };
-  hooks.on_message = [](MemberId, raft::Message) {};
-  Peers copy({&executor, nullptr, random.get(), log.get()}, dialer,
-             Self{ClusterId(0xc), MemberId(1), "node1", "3.7.1"}, std::move(hooks));
-  copy.set(MemberId(2), {url_of(2)});
-  executor.advance(3 * kSecond);
-  EXPECT_EQ(copy.connected_since_ns(MemberId(2)), 0u);
-  EXPECT_NE(lines().find(std::string(kRunsTwiceText)), std::string::npos) << lines();
-  EXPECT_NE(members[1]->peers->connected_since_ns(MemberId(2)), 0u) << "the original is left alone";
+  boot(9);
+  EXPECT_EQ(heard_in(6), original);
+  EXPECT_EQ(members[2]->peers->twins().copies().size(), 1u);
   stop(1);
-  executor.advance(3 * kSecond);
-  EXPECT_NE(copy.connected_since_ns(MemberId(2)), 0u) << lines();
-  copy.stop({GrpcCode::kUnavailable, "stopped"});
-  net.kill("machine9");
-  executor.run_until_idle();
+  EXPECT_EQ(heard_in(20), nobody);
+  boot(9), boot(2);
+  EXPECT_EQ(heard_in(20), nobody);
+  boot(1);
+  EXPECT_EQ(heard_in(1), original);
+  members[2]->peers->set(MemberId(1), {url_of(9)});
+  heard_in(4);
+  EXPECT_EQ(heard_in(2), copy);
+  EXPECT_FALSE(members[9]->is_copy);
+  EXPECT_LT(until_heard(2, 9, kSecond), kSecond);
+}
+
+TEST_F(Twins, TheProcessAtThePeerUrlDisplacesACopyThatCameFirst) {
+  boot(2), boot(9);
+  EXPECT_EQ(heard_in(10), copy);
+  boot(1);
+  heard_in(2);
+  EXPECT_EQ(heard_in(8), original);
+  EXPECT_LT(until_heard(2, 1, kSecond), kSecond);
+  EXPECT_TRUE(members[9]->is_copy && !members[1]->is_copy);
+  stop(9);
+  heard_in(11);
+  EXPECT_TRUE(members[2]->peers->twins().copies().empty());
+}
+
+TEST_F(Twins, AMemberThatMovesIsNoCopyHoweverLongItsDeadConnectionLasts) {
+  limits.keepalive_timeout_ns = 30 * kSecond;
+  pair();
+  EXPECT_EQ(heard_in(1), original);
+  net.block(machine_of(1), machine_of(2));
+  net.block(machine_of(2), machine_of(1));
+  boot(9);
+  EXPECT_EQ(heard_in(20), nobody);
+  EXPECT_EQ(heard_in(20), copy);
+  EXPECT_EQ(lines().find("is a copy"), std::string::npos);
 }
 
 // It may lead, and be new to who was away.

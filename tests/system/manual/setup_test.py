@@ -5,6 +5,7 @@ usage: setup_test.py BUILD_FOLDER [TEST...]
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -242,6 +243,37 @@ class PlainCluster(ShellTest):
             member.flags["restore-from"] = self.folder / "x.db"
             self.site.form([member])
             self.assertGreater(int(member.read()["header"]["raft_term"]), term)
+
+    def test_a_copy_of_a_member_stays_out(self):
+        n1, _, n3 = self.start(3)
+        copy = self.site.add("copy")
+        copy.flags["name"] = "n3"
+        n3.stop()
+        shutil.copytree(n3.data, copy.data)
+        n3.start()
+        wait_for(n3.is_healthy, "the restart")
+        self.assertNotIn("is a copy", n1.log())
+        copy.start()
+        wait_for((copy.data / "member/copy").exists, "the marker")
+        self.assertIn("A copy of n3 calls from 127.0.0.1", self.site.ctl([n1], "status", check=False))
+        n3.stop()
+        copy.start()
+        wait_for(lambda: copy.log().count("delete member/copy") >= 4, "the refusals")
+        self.assertFalse(copy.is_healthy())
+        wait_for(n1.is_healthy, "a leader")
+        self.sh(f"quoratectl member update n3 --peer-urls={copy.peer_url}")
+        wait_for(lambda: copy.is_healthy() and not (copy.data / "member/copy").exists(), "the move")
+
+    def test_a_wrong_clock_is_named(self):
+        n1, _, n3 = self.start(3)
+        command = n3.command()
+        n3.command = lambda: ["env", f"LD_PRELOAD={self.site.build}/tests/system/manual/late_clock.so",
+                              "ASAN_OPTIONS=verify_asan_link_order=0", *command]
+        self.assertNotIn("clock", n1.log())
+        n3.start()
+        wait_for(lambda: "behind-ms" in n1.log() and n3.log().count("ahead-ms") == 2, "the warnings")
+        status = self.site.ctl([n1], "status", check=False)
+        self.assertEqual(re.findall(r"clock of (\w+) is (?:39.|400) s (\w+)", status), [("n3", "behind")])
 
     def test_messages_name_the_cure(self):
         [member] = self.start(1)

@@ -64,6 +64,8 @@ struct Report {
   };
   std::vector<Preferred> preferred;
   std::vector<uint64_t> conflicts;  // running members that have removed this one, or that it has removed
+  std::set<std::pair<uint64_t, std::string>> copies;  // of other members, which it refuses; with the address
+  std::vector<double> clock_offsets_s;                // how far each other member is ahead
 };
 
 struct Member {

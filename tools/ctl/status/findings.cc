@@ -19,6 +19,7 @@ constexpr uint64_t kConnectionPercent = 80;
 constexpr uint64_t kWatchLagSeconds = 10;
 constexpr uint64_t kPluginCallSeconds = 10;
 constexpr uint64_t kCallWaitSeconds = 5;
+constexpr double kClockSeconds = 2;  // as in the member's log
 constexpr uint64_t kMaxLag = 5000;
 constexpr int64_t kDay = 86400;
 // No metric has the retention, and automatic compaction waits for all of it after each start. So these are
@@ -40,6 +41,7 @@ class Inspection {
             "Cannot list the members, so only the endpoints are shown: " + printable(cluster_.list_error) +
                 ".");
     check_alarms();
+    check_copies();
     for (const Member& member : cluster_.members) {
       if (!member.report) {
         check_absent(member);
@@ -52,6 +54,7 @@ class Inspection {
       check_clients(member, *member.report);
       check_access(member, *member.report);
       check_certificate(member, *member.report);
+      check_clock(member, *member.report);
       check_sources(member, *member.report);
     }
     for (const Report& report : cluster_.strangers)
@@ -362,6 +365,30 @@ class Inspection {
                              (has_expired ? " expired at " : " expires at ") + format_time(expiry.unix_s) +
                              ". Replace it" + (expiry.file.empty() ? "" : " in " + printable(expiry.file)) +
                              "."});
+  }
+
+  // Only the member that differs from most others is at fault.
+  void check_clock(const Member& member, const Report& report) {
+    std::vector<double> far = report.clock_offsets_s;
+    std::erase_if(far, [](double seconds) { return std::abs(seconds) < kClockSeconds; });
+    if (2 * far.size() <= report.clock_offsets_s.size()) return;
+    warn("clock", member.id,
+         "The clock of " + label_of(member) + " is " + format_fixed(std::abs(far[0]), 0) +
+             (far[0] > 0 ? " s behind" : " s ahead of") +
+             " the others, so tokens and certificates may be refused. Synchronize the clocks.");
+  }
+
+  void check_copies() {
+    std::set<std::pair<uint64_t, std::string>> copies;
+    for (const Member& member : cluster_.members)
+      if (member.report) copies.insert(member.report->copies.begin(), member.report->copies.end());
+    for (const auto& [id, address] : copies)
+      warn(
+          "copy", id,
+          join(
+              {"A copy of ", labels_of({id}), " calls from ", printable(address),
+               ", and is refused. Stop it. If the member has moved there, run \"quoratectl member update\"."},
+              ""));
   }
 
   void check_sources(const Member& member, const Report& report) {

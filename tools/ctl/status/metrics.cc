@@ -38,8 +38,8 @@ std::optional<Sample> parse_sample(std::string_view line) {
   line = trim(line);
   double number = 0;
   if (std::from_chars(line.data(), line.data() + line.size(), number).ec != std::errc()) return std::nullopt;
-  if (number > 0 && number < 0x1p63) sample.exact = number;
-  sample.value = static_cast<uint64_t>(sample.exact);
+  if (number > -0x1p63 && number < 0x1p63) sample.exact = number;
+  if (sample.exact > 0) sample.value = static_cast<uint64_t>(sample.exact);
   return sample;
 }
 
@@ -149,6 +149,9 @@ Report parse_metrics(std::string_view text) {
       report.prefix_quotas[labels["prefix"]] = {sample->exact, labels["enforced"] == "true"};
     if (name == "quorate_membership_conflict")
       report.conflicts.push_back(to_uint(labels["member"], 16).value_or(0));
+    if (name == "quorate_member_copy")
+      report.copies.emplace(to_uint(labels["member"], 16).value_or(0), labels["address"]);
+    if (name == "quorate_peer_clock_offset_seconds") report.clock_offsets_s.push_back(sample->exact);
     if (name == "quorate_longest_wait_seconds") report.longest_wait_s[labels["reason"]] = sample->value;
     if (name == "quorate_leader_priority") report.leader_priority = sample->value;
     if (name == "quorate_preferred_leader_wait_seconds")

@@ -1,5 +1,7 @@
 #include "server/integrity/self_check.h"
 
+#include <algorithm>
+
 #include "base/buggify.h"
 #include "peer/methods.h"
 #include "wire/reader.h"
@@ -16,11 +18,12 @@ constexpr uint64_t kTiePatience = 2'000'000'000;
 constexpr uint64_t kAskAgain = 20'000'000;
 constexpr uint64_t kResponseTimeoutNs = 3'000'000'000;
 
-plugin::Buffer encode(Index index, std::optional<uint64_t> hash) {
-  wire::Writer out(32);
+plugin::Buffer encode(Index index, std::optional<uint64_t> hash, uint64_t unix_ns = 0) {
+  wire::Writer out(48);
   out.varint_field(1, index.value);
   out.varint_field(2, hash.has_value());
   out.varint_field(3, hash.value_or(0));
+  out.varint_field(4, unix_ns);
   return out.take();
 }
 
@@ -102,10 +105,24 @@ void SelfCheck::ask(Index index, uint64_t deadline_ns) {
 
 void SelfCheck::ask(MemberId member, uint64_t deadline_ns) {
   hooks_.call(member, peer::kStateHashMethod, encode(asked_, std::nullopt), deadline_ns,
-              [this, alive = std::weak_ptr<bool>(alive_), round = round_, member](const api::RpcError& error,
-                                                                                  plugin::Buffer reply) {
-                if (!alive.expired() && round == round_) on_answer(member, error, reply);
+              [this, alive = std::weak_ptr<bool>(alive_), round = round_, member,
+               asked_unix_ns = runtime_.executor->clock().unix_ns()](const api::RpcError& error,
+                                                                     plugin::Buffer reply) {
+                if (alive.expired()) return;
+                if (error.ok()) compare_clocks(member, asked_unix_ns, reply);
+                if (round == round_) on_answer(member, error, reply);
               });
+}
+
+// The other clock was read at some moment of the round trip, so a delay never looks like an offset.
+void SelfCheck::compare_clocks(MemberId member, uint64_t asked_unix_ns, const plugin::Buffer& reply) const {
+  const auto ms = [](uint64_t ns) { return static_cast<int64_t>(ns / 1'000'000); };
+  Clock& clock = runtime_.executor->clock();
+  for (wire::FieldReader fields({reply.chars(), reply.size()}); fields.next();) {
+    if (fields.number() != 4 || !fields.is_varint() || !hooks_.on_clock_offset) continue;
+    const int64_t theirs = ms(fields.varint()), ours = ms(clock.unix_ns());
+    hooks_.on_clock_offset(member, theirs - std::clamp(theirs, std::min(ms(asked_unix_ns), ours), ours));
+  }
 }
 
 void SelfCheck::on_answer(MemberId member, const api::RpcError& error, const plugin::Buffer& reply) {
@@ -165,7 +182,7 @@ void SelfCheck::on_request(const peer::Request& request, peer::Answer& answer, b
   std::optional<uint64_t> ignored;
   if (!decode(request.message, &index, &ignored))
     return answer({api::GrpcCode::kInvalidArgument, "the request is malformed"}, {});
-  answer({}, encode(index, trusted ? hash_at(index) : std::nullopt));
+  answer({}, encode(index, trusted ? hash_at(index) : std::nullopt, runtime_.executor->clock().unix_ns()));
 }
 
 }  // namespace quorate::server

@@ -28,6 +28,8 @@ class SelfCheck {
         call;  // Peers::call
     // What the members hold at `index`; told when it changes, and every time for kDiverged.
     std::function<void(Verdict, Index)> on_verdict;
+    // Peers::on_clock_offset. The responses carry the time, because they come regularly and from memory.
+    std::function<void(MemberId, int64_t offset_ms)> on_clock_offset;
   };
   SelfCheck(const Runtime& runtime, MemberId self, Hooks hooks)
       : runtime_(runtime), self_(self), hooks_(std::move(hooks)) {}
@@ -52,6 +54,7 @@ class SelfCheck {
   void ask_again(MemberId member);
   bool is_tie() const;  // members differ, and some that could decide have still to answer
   void on_answer(MemberId member, const api::RpcError& error, const plugin::Buffer& reply);
+  void compare_clocks(MemberId member, uint64_t asked_unix_ns, const plugin::Buffer& reply) const;
   void go_on_if_compared();
   void judge(bool last);
   std::optional<uint64_t> hash_at(Index index) const;

@@ -25,7 +25,7 @@ Cluster::Cluster(Parts parts, Hooks hooks) : parts_(std::move(parts)), hooks_(st
   peers_ = std::make_unique<peer::Peers>(
       parts_.runtime, *parts_.dialer,
       peer::Self{ClusterId(parts_.membership.cluster_id), MemberId(parts_.membership.self), parts_.node_id,
-                 kEtcdVersion, parts_.options.leader_priority},
+                 kEtcdVersion, parts_.options.leader_priority, parts_.is_copy},
       peer_hooks());
 }
 
@@ -46,6 +46,7 @@ peer::Peers::Hooks Cluster::peer_hooks() {
     const MemberInfo* self = parts_.membership.find(parts_.membership.self);
     return self == nullptr ? std::vector<std::string>() : self->peer_urls;
   };
+  hooks.on_copy = hooks_.on_copy;
   hooks.versions = hooks_.versions;
   hooks.had_leader = [this] { return bool(leader_); };
   hooks.known_node = [this](MemberId member) {

@@ -44,6 +44,7 @@ class Cluster final : public Outbox {
     const NodeOptions& options;
     telemetry::NodeMetrics& metrics;
     std::string node_id;  // of the log
+    bool is_copy = false;
   };
   using Answered = UniqueFunction<void(const LeaderAnswer&)>;
   struct Hooks {
@@ -56,6 +57,7 @@ class Cluster final : public Outbox {
     std::function<void(const std::string&)> on_fatal;
     std::function<void()> on_leaderless;  // for three election timeouts; once, until there is one again
     std::function<bool()> is_busy;        // with work that a change of leader would undo
+    std::function<void(bool)> on_copy;    // as in Peers::Hooks
   };
   Cluster(Parts parts, Hooks hooks);
   ~Cluster();

@@ -1,0 +1,90 @@
+#include "peer/twin_guard.h"
+
+#include "base/mutant.h"
+
+namespace quorate::peer {
+namespace {
+
+// Messages of a process that has died do not arrive this much later.
+constexpr uint64_t kOverlapNs = 3'000'000'000;
+// A refused process dials again about once a second.
+constexpr uint64_t kForgetNs = 5'000'000'000;
+constexpr size_t kMaxRefused = 16;  // for each member
+
+}  // namespace
+
+TwinGuard::Verdict TwinGuard::judge(const Hello& hello, const std::vector<std::string>& urls,
+                                    std::optional<uint64_t> rival_heard_ns) {
+  if (!rival_heard_ns && !hello.is_copy && !keeps_out(hello.from, hello.boot)) return Verdict::kAlone;
+  Dispute& dispute = dispute_of(hello.from, urls);
+  if (hello.boot != 0 && hello.boot == dispute.probe->boot() && !QUORATE_MUTANT(185)) {
+    dispute.refused.erase(hello.boot);
+    return Verdict::kAtPeerUrl;
+  }
+  // An older release does not say which process answers at the URL, and it may be this one.
+  if (!rival_heard_ns && !hello.is_copy && dispute.probe->is_open() && dispute.probe->boot() == 0) {
+    dispute.refused.erase(hello.boot);
+    return Verdict::kAlone;
+  }
+  if (dispute.refused.size() == kMaxRefused && !dispute.refused.contains(hello.boot)) return Verdict::kSecond;
+  Refused& refused = dispute.refused.try_emplace(hello.boot, Refused{hello.address, now_ns()}).first->second;
+  refused.last_ns = now_ns();
+  const uint64_t both_ran_ns = QUORATE_MUTANT(186) ? now_ns() : rival_heard_ns.value_or(0);
+  refused.is_copy = refused.is_copy || hello.is_copy || both_ran_ns >= refused.first_ns + kOverlapNs;
+  return refused.is_copy ? Verdict::kCopy : Verdict::kSecond;
+}
+
+TwinGuard::Dispute& TwinGuard::dispute_of(MemberId member, const std::vector<std::string>& urls) {
+  const auto [entry, is_new] = disputes_.try_emplace(member);
+  Dispute& dispute = entry->second;
+  if (is_new) expire_later(member);
+  if (is_new || dispute.urls != urls) {
+    dispute.urls = urls;
+    dispute.probe =
+        std::make_unique<Link>(runtime_, dialer_, member, plugin::Lane::kBulk,
+                               Link::Hooks{.hello = std::bind_front(hello_, member), .takes_offers = false},
+                               std::make_shared<telemetry::PeerMetrics>());
+    dispute.probe->set_urls(urls);
+  }
+  return dispute;
+}
+
+void TwinGuard::expire_later(MemberId member) {
+  scope_.after(kForgetNs, [this, member] {
+    auto& refused = disputes_.at(member).refused;
+    std::erase_if(refused,
+                  [this](const auto& entry) { return entry.second.last_ns + kForgetNs <= now_ns(); });
+    if (!refused.empty()) return expire_later(member);
+    disputes_.erase(member);
+  });
+}
+
+bool TwinGuard::may_call(MemberId member, uint64_t boot) const {
+  const auto dispute = disputes_.find(member);
+  if (dispute == disputes_.end()) return true;
+  const uint64_t at_url = dispute->second.probe->boot();
+  return at_url != 0 ? boot == at_url : !keeps_out(member, boot);
+}
+
+bool TwinGuard::keeps_out(MemberId member, uint64_t boot) const {
+  const auto dispute = disputes_.find(member);
+  if (dispute == disputes_.end()) return false;
+  const auto refused = dispute->second.refused.find(boot);
+  return refused != dispute->second.refused.end() && refused->second.is_copy;
+}
+
+std::set<std::pair<MemberId, std::string>> TwinGuard::copies() const {
+  std::set<std::pair<MemberId, std::string>> found;
+  for (const auto& [member, dispute] : disputes_) {
+    for (const auto& [boot, refused] : dispute.refused)
+      if (refused.is_copy) found.emplace(member, refused.address);
+  }
+  return found;
+}
+
+void TwinGuard::stop() {
+  scope_.reset();
+  disputes_.clear();
+}
+
+}  // namespace quorate::peer
