@@ -84,6 +84,7 @@ class Member {
     listeners.log_addresses(parts_.log);
     std::lock_guard lock(mutex_);
     phase_ = Phase::kRunning;
+    if (has_early_hangup_) auth_->reload();
     executor_->post([this] { node_->begin(); });
     return {};
   }
@@ -247,6 +248,9 @@ class Member {
     parts_.audit_log.reopen();
     parts_.channel.reload_now();
     parts_.source.channel().reload_now();
+    std::lock_guard lock(mutex_);
+    has_early_hangup_ = phase_ == Phase::kStarting;
+    if (phase_ == Phase::kRunning) executor_->post([this] { auth_->reload(); });
   }
 
   // On the signals' thread.
@@ -312,6 +316,7 @@ class Member {
   enum class Phase : uint32_t { kStarting, kRunning, kLeaving };
   std::mutex mutex_;  // of phase_, which the signals' thread reads
   Phase phase_ = Phase::kStarting;
+  bool has_early_hangup_ = false;  // under mutex_
   int exit_code_ = 0;
 };
 

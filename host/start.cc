@@ -161,7 +161,8 @@ int check_config(Config& config, const PluginsConfig& plugins, LogSink* log) {
     return 1;
   }
   log->flush(500);  // in a terminal, the verdict is the last line
-  const std::string values = describe(config) + "\n" + describe(plugins) + parts.limits_file.describe();
+  const std::string values = describe(config) + "\n" + describe(parts.plugins.without_secrets(plugins)) +
+                             parts.limits_file.describe();
   return write_out(values + "\n# " + verdict + "\n") ? 0 : 1;
 }
 

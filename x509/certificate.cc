@@ -49,27 +49,31 @@ std::string hex_of(const ASN1_INTEGER* number) {
 
 std::string serial_of(const X509* certificate) { return hex_of(X509_get0_serialNumber(certificate)); }
 
-std::string name_text(const X509_NAME* name) {
-  constexpr size_t kMaxLength = 200;
+std::string name_text(const X509_NAME* name, size_t max_size) {
   return printed([&](BIO* bio) { return X509_NAME_print_ex(bio, name, 0, XN_FLAG_RFC2253); })
-      .substr(0, kMaxLength);
+      .substr(0, max_size);
 }
 
 std::string describe(const X509* certificate) {
   return "certificate '" + name_text(X509_get_subject_name(certificate)) + "' ";
 }
 
-std::string common_name(const X509* certificate) {
+std::vector<std::string> subject_values(const X509* certificate, int nid) {
   const X509_NAME* subject = X509_get_subject_name(certificate);
-  int last = -1;
-  for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) last = at;
-  if (last < 0) return {};
-  unsigned char* utf8 = nullptr;
-  const int size = ASN1_STRING_to_UTF8(&utf8, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, last)));
-  if (size < 0) return {};
-  std::string name(reinterpret_cast<const char*>(utf8), static_cast<size_t>(size));
-  OPENSSL_free(utf8);
-  return name;
+  std::vector<std::string> values;
+  for (int at = -1; (at = X509_NAME_get_index_by_NID(subject, nid, at)) >= 0;) {
+    unsigned char* utf8 = nullptr;
+    const int size = ASN1_STRING_to_UTF8(&utf8, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    values.emplace_back();
+    if (size > 0) values.back().assign(reinterpret_cast<const char*>(utf8), static_cast<size_t>(size));
+    OPENSSL_free(utf8);
+  }
+  return values;
+}
+
+std::string common_name(const X509* certificate) {
+  const std::vector<std::string> names = subject_values(certificate, NID_commonName);
+  return names.empty() ? std::string() : names.back();
 }
 
 int64_t unix_seconds(const ASN1_TIME* time) {

@@ -40,10 +40,11 @@ std::string_view bytes_of(const ASN1_STRING* string);
 std::string_view der_of(const X509_NAME* name);
 
 std::string hex_of(const ASN1_INTEGER* number);
-std::string serial_of(const X509* certificate);    // hexadecimal
-std::string name_text(const X509_NAME* name);      // printable ASCII, of bounded length
+std::string serial_of(const X509* certificate);                       // hexadecimal
+std::string name_text(const X509_NAME* name, size_t max_size = 200);  // printable ASCII
 std::string describe(const X509* certificate);     // "certificate 'CN=a' ", to begin a sentence
 std::string common_name(const X509* certificate);  // the last one, as Go takes it; UTF-8
+std::vector<std::string> subject_values(const X509* certificate, int nid);  // UTF-8; empty if undecodable
 int64_t unix_seconds(const ASN1_TIME* time);
 std::string time_text(const ASN1_TIME* time);  // "2027-01-31 12:00:00Z"
 

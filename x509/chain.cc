@@ -114,14 +114,25 @@ class Verifier::Search {
     if (Verdict v = check_member(leaf, now_s_)) return v;
     chain_ = {leaf};
     for (const Certificate& authority : verifier_.find_authorities(X509_get_subject_name(leaf)))
-      if (X509_cmp(authority.get(), leaf) == 0 || QUORATE_MUTANT(104)) return check_complete(chain_, usage_);
+      if (X509_cmp(authority.get(), leaf) == 0 || QUORATE_MUTANT(104)) return complete();
     if (extend()) return std::nullopt;
     if (checks_ > kMaxSignatureChecks)
       return reject(X509_V_ERR_CERT_CHAIN_TOO_LONG, leaf, "has more than 100 possible issuers in its chain");
     return cause_ ? cause_ : dead_end_;
   }
 
+  std::vector<Certificate> path;  // the valid one
+
  private:
+  Verdict complete() {
+    if (Verdict v = check_complete(chain_, usage_)) return v;
+    for (X509* certificate : chain_) {
+      X509_up_ref(certificate);
+      path.emplace_back(certificate, X509_free);
+    }
+    return std::nullopt;
+  }
+
   bool extend() {
     X509* child = chain_.back();
     const std::vector<Certificate> anchors = verifier_.find_authorities(X509_get_issuer_name(child));
@@ -158,7 +169,7 @@ class Verifier::Search {
         !passes(check_member(issuer, now_s_)))
       return false;
     chain_.push_back(issuer);
-    const bool is_valid = is_anchor ? passes(check_complete(chain_, usage_)) : extend();
+    const bool is_valid = is_anchor ? passes(complete()) : extend();
     chain_.pop_back();
     return is_valid;
   }
@@ -196,11 +207,13 @@ Verifier::Verifier(std::vector<Certificate> authorities, std::string source)
   ERR_pop_to_mark();
 }
 
-std::optional<Rejection> Verifier::verify(const std::vector<X509*>& presented, Usage usage,
-                                          int64_t now_s) const {
+std::optional<Rejection> Verifier::verify(const std::vector<X509*>& presented, Usage usage, int64_t now_s,
+                                          std::vector<Certificate>* path) const {
   // Issuers that do not fit leave errors, which a handshake would take for its own.
   ERR_set_mark();
-  Verdict verdict = Search(*this, presented, usage, now_s).run();
+  Search search(*this, presented, usage, now_s);
+  Verdict verdict = search.run();
+  if (path != nullptr) *path = std::move(search.path);
   ERR_pop_to_mark();
   return verdict;
 }

@@ -24,8 +24,10 @@ class Verifier {
   Verifier(std::vector<Certificate> authorities, std::string source);
 
   // `presented` is the leaf, then any intermediates in any order; it is borrowed for the call, and must not
-  // be empty. Host names and revocation are the caller's to check. Nothing: a valid chain exists.
-  std::optional<Rejection> verify(const std::vector<X509*>& presented, Usage usage, int64_t now_s) const;
+  // be empty. Host names and revocation are the caller's to check. Nothing: a valid chain exists. It is
+  // stored in `path`, the leaf first, unless that is null.
+  std::optional<Rejection> verify(const std::vector<X509*>& presented, Usage usage, int64_t now_s,
+                                  std::vector<Certificate>* path = nullptr) const;
 
  private:
   class Search;

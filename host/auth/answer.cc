@@ -44,7 +44,7 @@ AuthAnswer AuthAnswer::of_principal(const plugin::PrincipalInfo& info) {
   answer.principal.external = info.external != 0;
   for (const ByteView group : info.groups) answer.principal.groups.emplace_back(group.chars(), group.size);
   answer.principal.auth_revision = info.auth_revision;
-  answer.expires_unix_s = info.expires_unix_s;
+  answer.principal.expires_unix_s = answer.expires_unix_s = info.expires_unix_s;
   return answer;
 }
 

@@ -15,6 +15,7 @@ struct AuthAnswer {
   std::string text;  // a hash or a token
   Principal principal;
   uint64_t expires_unix_s = 0;
+  bool is_remembered = false;  // the plugin wants this refusal repeated
 
   static AuthAnswer of(plugin::Status status);
   // These two have the status `internal` if the plugin has broken a rule of the SDK.

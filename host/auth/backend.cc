@@ -8,11 +8,16 @@
 
 #include "host/auth/answer.h"
 #include "host/auth/bcrypt.h"
+#include "host/auth/completions.h"
 #include "host/auth/detached_pool.h"
 #include "host/auth/exception_barrier.h"
+#include "host/auth/lifecycle.h"
 #include "host/auth/loop_watchdog.h"
-#include "host/auth/open_calls.h"
+#include "host/auth/refusal_cache.h"
 #include "host/auth/token_cache.h"
+#include "host/base/sha256.h"
+#include "quorate/plugin/auth_certificate.h"
+#include "quorate/plugin/auth_lifecycle.h"
 #include "quorate/plugin/auth_policy.h"
 
 namespace quorate::host {
@@ -26,7 +31,9 @@ constexpr uint32_t kPluginThreads = 4;
 
 ByteView view(std::string_view text) { return {text.data(), text.size()}; }
 
-Status named(const std::string& plugin_name, const Status& status) {
+// Counts it, and names the plugin in its text.
+Status failure_of(const std::string& plugin_name, PluginState& state, const Status& status) {
+  ++(status.code() == Code::kInvalid || status.code() == Code::kNotFound ? state.refusals : state.errors);
   constexpr size_t kMaxTextBytes = 512;
   std::string text(status.text(), std::min<size_t>(status.text_size(), kMaxTextBytes));
   std::replace_if(
@@ -53,58 +60,12 @@ class PrincipalView {
   plugin::PrincipalInfo info_;
 };
 
-template <typename Interface>
-class CompletionBase : public plugin::Counted<Interface>, public plugin::PasswordBinding {
- public:
-  CompletionBase(PendingAnswers::Sender sender, OpenCalls::Token call)
-      : sender_(std::move(sender)), call_(std::move(call)) {}
-  ~CompletionBase() override {
-    if (!is_answered_)
-      answer(AuthAnswer::of(Status(Code::kInternal, "dropped the request without an answer")));
-  }
+using State = std::shared_ptr<PluginState>;
 
-  void* query(const char* id) noexcept final {
-    return std::string_view(id) == PasswordBinding::kId ? static_cast<PasswordBinding*>(this) : nullptr;
-  }
-  uint64_t password_id() noexcept final { return password_id_; }
-  void set_password_id(uint64_t id) noexcept final { password_id_ = id; }
-
-  void reject(const Status& why) noexcept final {
-    answer(AuthAnswer::of(why.ok() ? Status(Code::kInternal, "rejected with the status ok") : why));
-  }
-
- protected:
-  void answer(AuthAnswer result) {
-    if (is_answered_.exchange(true)) return;
-    call_.reset();
-    sender_.send(std::move(result));
-  }
-
- private:
-  const PendingAnswers::Sender sender_;
-  OpenCalls::Token call_;
-  std::atomic<bool> is_answered_{false};
-  std::atomic<uint64_t> password_id_{0};
+struct Identities {
+  plugin::CertificateIdentity* with_certificate;
+  plugin::Identity* plain;
 };
-
-class VerifierCompletion final : public CompletionBase<plugin::Completion> {
- public:
-  using CompletionBase::CompletionBase;
-  void accept(const plugin::PrincipalInfo& info) noexcept override {
-    AuthAnswer result = AuthAnswer::of_principal(info);
-    if (!result.principal.external) result.principal.password_id = password_id();
-    answer(std::move(result));
-  }
-};
-
-class IssuerCompletion final : public CompletionBase<plugin::TokenCompletion> {
- public:
-  using CompletionBase::CompletionBase;
-  void issue(ByteView token) noexcept override { answer(AuthAnswer::of_token(token)); }
-};
-
-// Set once an exception has escaped from a plugin. Shared by all of its interfaces, and by their threads.
-using HasThrown = std::shared_ptr<std::atomic<bool>>;
 
 // Of a plugin that offers both, only the first is asked.
 struct Authorizers {
@@ -119,29 +80,30 @@ struct LoopPlugin {
   // a request time out, but the loop must not risk it.
   template <typename Call>
   Status ask(LoopWatchdog* watchdog, const Call& call) const {
-    if (*has_thrown)
+    if (state->has_thrown)
       return Status(Code::kInternal, "let an exception escape earlier, and is not asked until a restart");
     Status status;
     if (watchdog != nullptr) watchdog->enter(&name);
     Status escaped = call_behind_barrier([&] { status = call(methods); });
     if (watchdog != nullptr) watchdog->leave();
     if (escaped.ok()) return status;
-    *has_thrown = true;
+    state->has_thrown = true;
     return escaped;
   }
 
   std::string name;
   Methods methods;
-  HasThrown has_thrown;
+  State state;
 };
 
 // One asynchronous interface of one plugin. It has its own threads, so that a directory that is down delays
 // neither tokens nor other plugins.
 struct AsyncPlugin {
-  AsyncPlugin(AuthPlugin entry, HasThrown flag) : plugin(std::move(entry)), has_thrown(std::move(flag)) {}
+  AsyncPlugin(AuthPlugin entry, State shared) : plugin(std::move(entry)), state(std::move(shared)) {}
   const AuthPlugin plugin;
-  const HasThrown has_thrown;
+  const State state;
   const std::shared_ptr<OpenCalls> calls = std::make_shared<OpenCalls>();
+  RefusalCache refusals;
   DetachedPool pool{"auth-plugin", kPluginThreads};
 };
 using Chain = std::deque<AsyncPlugin>;
@@ -153,12 +115,12 @@ struct Reply {
     const auto completion = plugin::make<Completion>(sender, open_call);
     const Status escaped = call_behind_barrier([&] { call(completion.get()); });
     if (escaped.ok()) return;
-    *has_thrown = true;
+    state->has_thrown = true;
     completion->reject(escaped);
   }
 
   PendingAnswers::Sender sender;
-  HasThrown has_thrown;
+  State state;
   OpenCalls::Token open_call;
 };
 
@@ -167,6 +129,7 @@ struct ChainRequest {
   std::function<void(const AuthPlugin&, const Reply&)> call;  // on a worker thread
   std::function<Status(const AuthAnswer&)> check;             // of an answer that is ok; may be empty
   PendingAnswers::Done done;
+  std::string token_digest;  // empty: it verifies no token
 };
 
 class Backend final : public HostAuthBackend {
@@ -178,25 +141,73 @@ class Backend final : public HostAuthBackend {
         cache_(options.token_cache_bytes),
         pending_(executor) {
     for (const AuthPlugin& entry : options_.plugins) {
-      const auto has_thrown = std::make_shared<std::atomic<bool>>(false);
-      if (auto* identity = entry.query<plugin::Identity>())
-        identities_.push_back({entry.name, identity, has_thrown});
+      const State state = lifecycles_.emplace_back(entry, options_.log).state;
+      const Identities identity{entry.query<plugin::CertificateIdentity>(), entry.query<plugin::Identity>()};
+      if (identity.with_certificate != nullptr || identity.plain != nullptr)
+        identities_.push_back({entry.name, identity, state});
+      if (auto* policy = entry.query<plugin::PolicyVersion>())
+        policies_.push_back({entry.name, policy, state});
+      if (auto* counters = entry.query<plugin::AuthCounters>())
+        counters_.push_back({entry.name, counters, state});
       const Authorizers offered{entry.query<plugin::CallerAuthorizer>(), entry.query<plugin::Authorizer>()};
       if (offered.with_caller != nullptr || offered.plain != nullptr)
-        authorizers_.push_back({entry.name, offered, has_thrown});
-      if (entry.query<plugin::PasswordVerifier>() != nullptr)
-        password_verifiers_.emplace_back(entry, has_thrown);
-      if (entry.query<plugin::TokenVerifier>() != nullptr) token_verifiers_.emplace_back(entry, has_thrown);
-      if (entry.query<plugin::TokenIssuer>() != nullptr) token_issuers_.emplace_back(entry, has_thrown);
+        authorizers_.push_back({entry.name, offered, state});
+      if (entry.query<plugin::PasswordVerifier>() != nullptr) password_verifiers_.emplace_back(entry, state);
+      if (entry.query<plugin::TokenVerifier>() != nullptr) token_verifiers_.emplace_back(entry, state);
+      if (entry.query<plugin::TokenIssuer>() != nullptr) token_issuers_.emplace_back(entry, state);
     }
-    if (options_.log != nullptr && !(identities_.empty() && authorizers_.empty()))
+    if (options_.log != nullptr && !(identities_.empty() && authorizers_.empty() && counters_.empty()))
       watchdog_ = std::make_unique<LoopWatchdog>(options_.log);
   }
 
   void stop() override {
-    is_stopped_ = true;
+    if (std::exchange(is_stopped_, true)) return;
     pending_.stop();
     const auto dropped = std::exchange(verifying_, {});
+    std::map<std::string, std::future<void>> stops;
+    for (PluginLifecycle& one : lifecycles_) stops.emplace(one.entry.name, one.stop());
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(plugin::kStopSeconds);
+    for (const auto& [name, stopped] : stops) {
+      if (stopped.wait_until(deadline) == std::future_status::ready || options_.log == nullptr) continue;
+      options_.log->write(plugin::LogLevel::kWarn, "host/auth", "an auth plugin has not stopped in time",
+                          json_fields({{"plugin", name}}));
+    }
+  }
+
+  void reload() override {
+    for (PluginLifecycle& one : lifecycles_) one.reload();
+  }
+
+  std::map<std::string, Counts> counts() const override {
+    struct Sink final : plugin::CounterSink {
+      void counter(ByteView name, uint64_t value) noexcept override {
+        if (plugin::is_counter_name(name) && own.size() < plugin::kMaxCounters)
+          own[{name.chars(), name.size}] = value;
+      }
+      std::map<std::string, uint64_t> own;
+    };
+    std::map<std::string, Counts> all;
+    for (const PluginLifecycle& one : lifecycles_)
+      all[one.entry.name] = {one.state->refusals, one.state->errors, {}};
+    for (const auto& one : counters_) {
+      Sink sink;
+      (void)one.ask(watchdog_.get(),
+                    [&](plugin::AuthCounters* asked) { return asked->counters(&sink), Status(); });
+      all[one.name].own = std::move(sink.own);
+    }
+    return all;
+  }
+
+  uint64_t policy_version() override {
+    std::vector<uint64_t> parts;
+    parts.reserve(authorizers_.size() + policies_.size());
+    for (const auto& one : authorizers_) parts.push_back(one.state->reloads);
+    for (const auto& one : policies_)
+      (void)one.ask(watchdog_.get(), [&](plugin::PolicyVersion* asked) {
+        return parts.push_back(asked->policy_version()), Status();
+      });
+    if (policy_parts_.empty()) policy_parts_.resize(parts.size());
+    return std::exchange(policy_parts_, parts) == parts ? policy_version_ : ++policy_version_;
   }
 
   std::map<std::string, double> oldest_call_seconds() const override {
@@ -229,6 +240,16 @@ class Backend final : public HostAuthBackend {
   }
 
   Status identify(const plugin::ConnectionInfo& connection, Principal* out) override {
+    return identify_with(connection, nullptr, out);
+  }
+
+  Status identify_client(plugin::Connection& connection, Principal* out) override {
+    void* certificate = identities_.empty() ? nullptr : connection.query(plugin::ClientCertificate::kId);
+    return identify_with(connection.info(), static_cast<plugin::ClientCertificate*>(certificate), out);
+  }
+
+  Status identify_with(const plugin::ConnectionInfo& connection, plugin::ClientCertificate* certificate,
+                       Principal* out) {
     struct Sink final : plugin::PrincipalSink {
       void principal(const plugin::PrincipalInfo& info) noexcept override {
         if (!answer) answer = AuthAnswer::of_principal(info);
@@ -236,14 +257,17 @@ class Backend final : public HostAuthBackend {
       std::optional<AuthAnswer> answer;
     };
     for (const auto& identity : identities_) {
-      const std::string& name = identity.name;
       Sink sink;
-      const Status status = identity.ask(
-          watchdog_.get(), [&](plugin::Identity* asked) { return asked->identify(connection, &sink); });
+      Status status = identity.ask(watchdog_.get(), [&](const Identities& asked) {
+        if (asked.with_certificate != nullptr && certificate != nullptr)
+          return asked.with_certificate->identify(connection, certificate->info(), &sink);
+        return asked.plain != nullptr ? asked.plain->identify(connection, &sink) : Status(Code::kNotFound);
+      });
       if (status.code() == Code::kNotFound) continue;
-      if (!status.ok()) return named(name, status);
-      if (!sink.answer) return named(name, Status(Code::kInternal, "answered ok without a principal"));
-      if (!sink.answer->status.ok()) return named(name, sink.answer->status);
+      if (status.ok())
+        status =
+            sink.answer ? sink.answer->status : Status(Code::kInternal, "answered ok without a principal");
+      if (!status.ok()) return failure_of(identity.name, *identity.state, status);
       *out = std::move(sink.answer->principal);
       return {};
     }
@@ -295,6 +319,7 @@ class Backend final : public HostAuthBackend {
     request.call = [principal](const AuthPlugin& entry, const Reply& reply) {
       const PrincipalView who(principal);
       reply.call_with<IssuerCompletion>([&](IssuerCompletion* completion) {
+        if (principal.needs_recheck) completion->set_recheck();
         completion->set_password_id(principal.password_id);
         entry.query<plugin::TokenIssuer>()->issue_token(who.info(), completion);
       });
@@ -329,7 +354,7 @@ class Backend final : public HostAuthBackend {
         return asked.with_caller != nullptr ? asked.with_caller->authorize(caller, view(method_path), used)
                                             : asked.plain->authorize(who.info(), view(method_path), used);
       });
-      if (!status.ok()) return named(authorizer.name, status);
+      if (!status.ok()) return failure_of(authorizer.name, *authorizer.state, status);
     }
     return {};
   }
@@ -381,6 +406,9 @@ class Backend final : public HostAuthBackend {
       auto waiting = verifying_.extract(token);
       for (PrincipalDone& done : waiting.mapped()) done(answer.status, answer.principal);
     };
+    const auto digest = new_sha256();
+    digest->add(token);
+    request.token_digest = digest->finish();
     ask(&token_verifiers_, 0, std::move(request));
   }
 
@@ -388,32 +416,41 @@ class Backend final : public HostAuthBackend {
   void ask(Chain* chain, size_t index, ChainRequest request) {
     AsyncPlugin& asked = (*chain)[index];
     auto call = request.call;
-    const PendingAnswers::Sender sender =
-        pending_.expect(options_.plugin_timeout_ns,
-                        [this, chain, index, request = std::move(request)](AuthAnswer answer) mutable {
-                          if (answer.status.code() == Code::kNotFound && index + 1 < chain->size())
-                            return ask(chain, index + 1, std::move(request));
-                          if (answer.status.ok() && request.check) answer.status = request.check(answer);
-                          if (!answer.status.ok())
-                            answer = AuthAnswer::of(named((*chain)[index].plugin.name, answer.status));
-                          request.done(std::move(answer));
-                        });
+    const Status* remembered = asked.refusals.find(request.token_digest, executor_->clock().monotonic_ns());
+    const PendingAnswers::Sender sender = pending_.expect(
+        options_.plugin_timeout_ns,
+        [this, chain, index, request = std::move(request)](AuthAnswer answer) mutable {
+          AsyncPlugin& from = (*chain)[index];
+          if (answer.is_remembered && !request.token_digest.empty())
+            from.refusals.insert(request.token_digest, answer.status, executor_->clock().monotonic_ns());
+          if (answer.status.code() == Code::kNotFound && index + 1 < chain->size())
+            return ask(chain, index + 1, std::move(request));
+          if (answer.status.ok() && request.check) answer.status = request.check(answer);
+          if (!answer.status.ok())
+            answer = AuthAnswer::of(failure_of(from.plugin.name, *from.state, answer.status));
+          request.done(std::move(answer));
+        });
+    if (remembered != nullptr) return sender.send(AuthAnswer::of(*remembered));
     const auto deadline =
         std::chrono::steady_clock::now() + std::chrono::nanoseconds(options_.plugin_timeout_ns);
     submit(&asked.pool, sender,
-           [call = std::move(call), entry = asked.plugin, has_thrown = asked.has_thrown, calls = asked.calls,
-            sender, deadline] {
+           [call = std::move(call), entry = asked.plugin, state = asked.state, calls = asked.calls, sender,
+            deadline] {
              // A plugin that recovers does not start with the requests that timed out meanwhile.
-             if (std::chrono::steady_clock::now() < deadline)
-               call(entry, {sender, has_thrown, calls->begin()});
+             if (std::chrono::steady_clock::now() < deadline) call(entry, {sender, state, calls->begin()});
            });
   }
 
   Executor* const executor_;
   const AuthBackendOptions options_;
-  std::vector<LoopPlugin<plugin::Identity*>> identities_;
+  std::vector<LoopPlugin<Identities>> identities_;
   std::vector<LoopPlugin<Authorizers>> authorizers_;
-  std::unique_ptr<LoopWatchdog> watchdog_;  // refers to the names in those two
+  std::vector<LoopPlugin<plugin::PolicyVersion*>> policies_;
+  std::vector<LoopPlugin<plugin::AuthCounters*>> counters_;
+  std::unique_ptr<LoopWatchdog> watchdog_;  // refers to the names in those
+  std::deque<PluginLifecycle> lifecycles_;
+  std::vector<uint64_t> policy_parts_;
+  uint64_t policy_version_ = 0;
   Chain password_verifiers_, token_verifiers_, token_issuers_;
   DetachedPool bcrypt_;
   TokenCache cache_;

@@ -41,11 +41,19 @@ class HostAuthBackend : public AuthBackend {
   static std::unique_ptr<HostAuthBackend> make(Executor* executor, const AuthBackendOptions& options);
 
   // Drops the callbacks that have not run, and all later ones. Call it after the loop's last turn, while what
-  // the callbacks refer to still exists.
+  // the callbacks refer to still exists. Tells the plugins, and waits a moment for them.
   virtual void stop() = 0;
   // For each plugin (0 if it has no worker threads): the age of the oldest call that it has not answered
   // or not returned from, even if the client was refused long ago.
   virtual std::map<std::string, double> oldest_call_seconds() const = 0;
+  // Has the plugins reload, in the background.
+  virtual void reload() = 0;
+
+  struct Counts {
+    uint64_t refusals = 0, errors = 0;
+    std::map<std::string, uint64_t> own;  // what the plugin exports
+  };
+  virtual std::map<std::string, Counts> counts() const = 0;
 };
 
 }  // namespace quorate::host

@@ -151,6 +151,7 @@ class Reader : TomlReader {
         name += "[]";
       } else {
         text = text_of(node);
+        if (!node.is_string()) choice->non_text_options.insert(name);
       }
       choice->request.options.emplace_back(std::move(name), std::move(text));
       choice->option_where.push_back(place(key.source()));

@@ -2,6 +2,7 @@
 // docs/reference/plugins-toml.md.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@ struct PluginChoice {
   std::vector<std::string> option_where;  // the same, of each of request.options
   // Of a transport: the listeners it serves.
   std::vector<plugin::ListenerRole> roles = {plugin::ListenerRole::kClient, plugin::ListenerRole::kPeer};
+  std::set<std::string> non_text_options;  // the keys of numbers and booleans
 };
 
 struct PluginsConfig {

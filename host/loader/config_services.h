@@ -2,6 +2,8 @@
 #pragma once
 
 #include <memory>
+#include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -11,7 +13,9 @@
 
 namespace quorate::host {
 
-class Services final : public plugin::Counted<plugin::HostServices>, public plugin::ConfigFolder {
+class Services final : public plugin::Counted<plugin::HostServices>,
+                       public plugin::ConfigFolder,
+                       public plugin::SecretOptions {
  public:
   // All borrowed; they outlive the process' plugins.
   Services(plugin::Files* files, plugin::Clock* clock, plugin::Random* random, plugin::Ref<plugin::Log> log)
@@ -28,6 +32,15 @@ class Services final : public plugin::Counted<plugin::HostServices>, public plug
   void set_config_folder(std::string folder) { config_folder_ = std::move(folder); }
   plugin::ByteView folder() noexcept override { return {config_folder_.data(), config_folder_.size()}; }
 
+  void mark_secret(plugin::ByteView name) noexcept override {
+    const std::lock_guard lock(mutex_);
+    secrets_.emplace(name.chars(), name.size);
+  }
+  std::set<std::string> secrets() const {
+    const std::lock_guard lock(mutex_);
+    return secrets_;
+  }
+
   void* query(const char* id) noexcept override {
     std::string_view wanted = id;
     if (wanted == plugin::HostServices::kId) return static_cast<plugin::HostServices*>(this);
@@ -39,6 +52,7 @@ class Services final : public plugin::Counted<plugin::HostServices>, public plug
     if (wanted == plugin::HostNames::kId) return names_;
     if (wanted == plugin::HostNameCheck::kId) return name_check_;
     if (wanted == ConfigFolder::kId && !config_folder_.empty()) return static_cast<ConfigFolder*>(this);
+    if (wanted == SecretOptions::kId) return static_cast<SecretOptions*>(this);
     return nullptr;
   }
 
@@ -51,6 +65,8 @@ class Services final : public plugin::Counted<plugin::HostServices>, public plug
   plugin::HostNames* names_ = nullptr;
   plugin::HostNameCheck* name_check_ = nullptr;
   std::string config_folder_;
+  mutable std::mutex mutex_;  // a plugin may parse its options again on any thread
+  std::set<std::string> secrets_;
 };
 
 }  // namespace quorate::host

@@ -275,6 +275,7 @@ void* SocketConnection::query(const char* id) noexcept {
   if (std::strcmp(id, plugin::Room::kId) == 0) return static_cast<plugin::Room*>(account_);
   if (std::strcmp(id, UploadBudget::kId) == 0) return static_cast<UploadBudget*>(this);
   if (std::strcmp(id, TotalUploadBudget::kId) == 0) return static_cast<TotalUploadBudget*>(this);
+  if (secure_ && std::strcmp(id, plugin::ClientCertificate::kId) == 0) return secure_->certificate.get();
   return std::strcmp(id, CloseLog::kId) == 0 ? static_cast<CloseLog*>(this) : nullptr;
 }
 

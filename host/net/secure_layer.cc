@@ -151,6 +151,9 @@ void SocketConnection::check_filter_end() {
 
 void SocketConnection::end_handshake() {
   uncount_handshake();
+  if (void* found = secure_->filter->query(plugin::ClientCertificate::kId))
+    secure_->certificate =
+        plugin::Ref<plugin::ClientCertificate>::share(static_cast<plugin::ClientCertificate*>(found));
   info_.secure = 1;
   info_.alpn = view_of(secure_->alpn);
   info_.principal = view_of(secure_->principal);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "host/net/connection.h"
+#include "quorate/plugin/auth_certificate.h"
 #include "quorate/plugin/auth_channel.h"
 
 namespace quorate::host {
@@ -27,6 +28,7 @@ struct SocketConnection::SecureLayer final : plugin::FilterSink {
   bool has_received = false;  // any byte
   bool is_counted = false;    // in Hub::handshakes
   std::string alpn, principal;
+  plugin::Ref<plugin::ClientCertificate> certificate;  // may be null
   Secured on_secured;  // of a dialled connection, until its handshake has ended
 };
 

@@ -51,13 +51,14 @@ Plugins::Plugins(LogSink* log, uint64_t storage_timeout_ns, plugin::Offload* aut
       auth_offload_(auth_offload),
       loader_(services("host/plugins")) {}
 
-plugin::HostServices* Plugins::services(const std::string& name, const PluginRequest* request) const {
+plugin::HostServices* Plugins::services(const std::string& name, const PluginRequest* request) {
   static auto* const names = new SystemHostNames;
   Machine& m = machine();
   const auto made = plugin::make<Services>(&m.files, &m.clock, &m.random, log_->named(name));
   if (request != nullptr) made->set_config_folder(request->config_folder);
   if (request != nullptr && request->kind == plugin::Kind::kAuth)
     made->offer_to_auth(auth_offload_, names, names);
+  services_.try_emplace(name, made.get());
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): lasting() keeps a reference
   return lasting(made);
 }
@@ -121,6 +122,28 @@ Status Plugins::create_auth(const PluginChoice& choice, const LoadedPlugin& load
   Status status;
   const Status escaped = call_behind_barrier([&] { status = setup->load(); });
   return named(choice.where, named(name, escaped.ok() ? status : escaped));
+}
+
+PluginsConfig Plugins::without_secrets(PluginsConfig config) const {
+  const auto hide = [this](PluginChoice& choice) {
+    const std::string name = full_plugin_name(choice.request.kind, choice.request.name);
+    if (choice.request.options.empty()) return;
+    const std::set<std::string> secrets = services_.at(name)->secrets();
+    const bool is_shipped =
+        std::string_view("," QUORATE_SHIPPED_PLUGINS ",").find("," + name + ",") != name.npos;
+    for (auto& [key, value] : choice.request.options) {
+      const std::string dotted = std::string(".").append(key, 0, key.size() - (key.ends_with("[]") ? 2 : 0));
+      const bool is_marked = std::ranges::any_of(
+          secrets, [&](const std::string& secret) { return dotted.ends_with("." + secret); });
+      if (!is_marked && (is_shipped || !secrets.empty() || choice.non_text_options.contains(key))) continue;
+      key = dotted.substr(1);
+      value = "(hidden)";
+    }
+  };
+  hide(config.storage);
+  std::ranges::for_each(config.transports, hide);
+  std::ranges::for_each(config.auth, hide);
+  return config;
 }
 
 Status Plugins::create_again(const PluginsConfig& config, std::string_view name,

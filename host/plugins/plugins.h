@@ -14,6 +14,8 @@
 
 namespace quorate::host {
 
+class Services;
+
 // Keeps an object for whoever may outlive its maker: a thread of a plugin, say.
 template <typename T>
 T* lasting(plugin::Ref<T> object) {
@@ -40,6 +42,9 @@ class Plugins {
   // After create(), in the order of the list. They live as long as this.
   const std::vector<AuthPlugin>& auth() const { return auth_; }
 
+  // After create(): `config` without the values that may be secrets, for printing.
+  PluginsConfig without_secrets(PluginsConfig config) const;
+
   // After load(): another instance of the auth plugin `name`, with other options. not_found: it is not
   // loaded.
   plugin::Status create_again(const PluginsConfig& config, std::string_view name,
@@ -52,7 +57,7 @@ class Plugins {
 
  private:
   // What a plugin is given; its lines in the log bear its name.
-  plugin::HostServices* services(const std::string& name, const PluginRequest* request = nullptr) const;
+  plugin::HostServices* services(const std::string& name, const PluginRequest* request = nullptr);
   plugin::Status create_auth(const PluginChoice& choice, const LoadedPlugin& loaded);
   plugin::Status load_one(const PluginChoice& choice, const LoadedPlugin** out);
   template <typename T>
@@ -63,7 +68,8 @@ class Plugins {
   LogSink* log_;
   const uint64_t storage_timeout_ns_;
   plugin::Offload* const auth_offload_;
-  Loader loader_;  // one for all: it notices a plugin that is there twice
+  std::map<std::string, const Services*> services_;  // by the plugin's name
+  Loader loader_;                                    // one for all: it notices a plugin that is there twice
   const LoadedPlugin* storage_ = nullptr;
   std::vector<const LoadedPlugin*> transports_;
   std::vector<const LoadedPlugin*> loaded_auth_;  // null: optional, and not installed

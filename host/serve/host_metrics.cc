@@ -58,6 +58,21 @@ class CertificateWriter final : public plugin::CertificateSink {
   MetricsWriter* out_;
 };
 
+void write_auth_counts(const HostAuthBackend& auth, MetricsWriter* out) {
+  const auto all = auth.counts();
+  for (const auto& [name, counts] : all)
+    out->counter("quorate_auth_plugin_refusals_total", "Credentials and requests that a plugin has refused.",
+                 counts.refusals, {{"plugin", name}});
+  for (const auto& [name, counts] : all)
+    out->counter("quorate_auth_plugin_errors_total", "Calls to a plugin that have failed or timed out.",
+                 counts.errors, {{"plugin", name}});
+  for (const auto& [name, counts] : all) {
+    for (const auto& [event, value] : counts.own)
+      out->counter("quorate_auth_plugin_events_total", "A plugin's own counters.", value,
+                   {{"plugin", name}, {"event", event}});
+  }
+}
+
 void write_buffers(const Net& net, MetricsWriter* out) {
   const flow::BufferPool& clients = net.client_buffers();
   const flow::Totals& totals = clients.totals();
@@ -104,6 +119,7 @@ void HostMetrics::write(MetricsWriter* out) {
   for (const auto& [name, seconds] : auth_->oldest_call_seconds())
     out->gauge("quorate_auth_plugin_call_seconds", "The age of a plugin's oldest unfinished call.", seconds,
                {{"plugin", name}});
+  write_auth_counts(*auth_, out);
   if (void* certificates = channel_ != nullptr ? channel_->query(plugin::Certificates::kId) : nullptr) {
     CertificateWriter writer(out);
     static_cast<plugin::Certificates*>(certificates)->list(&writer);

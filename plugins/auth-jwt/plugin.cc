@@ -3,7 +3,7 @@
 #include <optional>
 #include <vector>
 
-#include "quorate/plugin/auth.h"
+#include "quorate/plugin/auth_revocation.h"
 #include "quorate/plugin/duration.h"
 #include "signer.h"
 
@@ -17,6 +17,7 @@ using plugin::Status;
 // etcd reads "username" as one of its own users, so an external user's name has another claim.
 constexpr char kUser[] = "username";
 constexpr char kExternalUser[] = "external_username";
+constexpr char kRecheck[] = "recheck";
 constexpr char kPasswordId[] = "password_id";
 
 Status invalid(const std::string& text) { return Status(Code::kInvalid, text); }
@@ -105,7 +106,7 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
       if (status.ok()) status = signer_.set_keys(private_file, public_file);
       plugin::PrincipalInfo trial;  // a key that cannot sign ends the start, not the first login
       trial.name = {"trial", 5};
-      return status.ok() && signer_.can_sign() ? issue(trial, 0, &token) : status;
+      return status.ok() && signer_.can_sign() ? issue(trial, 0, false, &token) : status;
     });
   }
 
@@ -119,7 +120,10 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
     std::string token;
     plugin::PasswordBinding* binding = binding_of(completion);
     const uint64_t password_id = binding == nullptr ? 0 : binding->password_id();
-    const Status status = plugin::guarded([&] { return issue(principal, password_id, &token); });
+    plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
+    const bool needs_recheck = verdict != nullptr && verdict->needs_recheck();
+    const Status status =
+        plugin::guarded([&] { return issue(principal, password_id, needs_recheck, &token); });
     if (status.ok())
       completion->issue({token.data(), token.size()});
     else
@@ -144,7 +148,8 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
     return {};
   }
 
-  Status issue(const plugin::PrincipalInfo& principal, uint64_t password_id, std::string* token) const {
+  Status issue(const plugin::PrincipalInfo& principal, uint64_t password_id, bool needs_recheck,
+               std::string* token) const {
     if (!signer_.can_sign())
       return Status(Code::kNotFound,
                     "token signing attempted with verify-only key; log in at a member with priv-key");
@@ -153,6 +158,7 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
                                 static_cast<json_int_t>(principal.auth_revision), "exp",
                                 static_cast<json_int_t>(now_s() + options_.ttl_s)));
     bool ok = claims != nullptr;
+    if (ok && needs_recheck) ok = json_object_set_new(claims.get(), kRecheck, json_true()) == 0;
     if (ok && password_id != 0)
       ok = json_object_set_new(claims.get(), kPasswordId,
                                json_integer(static_cast<json_int_t>(password_id))) == 0;
@@ -203,6 +209,8 @@ class JwtPlugin final : public plugin::Counted<plugin::Object>,
     info.groups = {groups.data(), groups.size()};
     if (plugin::PasswordBinding* binding = binding_of(completion))
       binding->set_password_id(number_of(json_object_get(claims.get(), kPasswordId)).value_or(0));
+    plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
+    if (verdict != nullptr && json_is_true(json_object_get(claims.get(), kRecheck))) verdict->set_recheck();
     completion->accept(info);
     return {};
   }

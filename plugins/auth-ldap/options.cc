@@ -125,10 +125,11 @@ Status set_option(const plugin::Option& option, plugin::HostServices* host, Opti
     return invalid("option " + std::string(name) + " has a NUL byte");
   if (name == "url") return set_servers(value, out);
   if (name.starts_with(kRolePrefix)) return add_role(name, value, out);
-  if (name == "timeout-ms" || name == "cache-seconds") {
+  if (name == "timeout-ms" || name == "cache-seconds" || name == "recheck-streams") {
     return plugin::OptionTable()
         .integer("timeout-ms", &out->timeout_ms, 10, kMaxTimeoutMs)
         .integer("cache-seconds", &out->cache_seconds, 0, 3600)
+        .boolean("recheck-streams", &out->rechecks_streams)
         .apply({&option, 1});
   }
   std::string known = "url";
@@ -139,7 +140,7 @@ Status set_option(const plugin::Option& option, plugin::HostServices* host, Opti
     known.append(", ").append(text.name);
   }
   return invalid("unknown option '" + std::string(name) + "'; known: " + known +
-                 ", roles.ROLE, timeout-ms, cache-seconds");
+                 ", roles.ROLE, timeout-ms, cache-seconds, recheck-streams");
 }
 
 // Any byte may be written as \XX, both in a DN (RFC 4514) and in a filter (RFC 4515).

@@ -6,7 +6,7 @@
 
 #include "directory.h"
 #include "login_cache.h"
-#include "quorate/plugin/auth.h"
+#include "quorate/plugin/auth_revocation.h"
 
 namespace quorate::ldap {
 namespace {
@@ -55,7 +55,10 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
                          public plugin::PasswordVerifier {
  public:
   LdapPlugin(const Options& options, plugin::Files* files, plugin::Clock* clock, plugin::Log* log)
-      : clock_(clock), cache_ns_(options.cache_seconds * 1'000'000'000), directory_(options, files, log) {}
+      : clock_(clock),
+        rechecks_streams_(options.rechecks_streams),
+        cache_ns_(options.cache_seconds * 1'000'000'000),
+        directory_(options, files, log) {}
 
   void* query(const char* id) noexcept override {
     const std::string_view wanted = id;
@@ -72,6 +75,11 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
     const Status status = plugin::guarded([&] {
       if (Status s = check_form({name.chars(), name.size}, {password.chars(), password.size}); !s.ok())
         return s;
+      if (rechecks_streams_) {
+        plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
+        if (verdict == nullptr) return Status(Code::kUnsupported, "recheck-streams needs Quorate 0.7.0");
+        verdict->set_recheck();
+      }
       auto login = std::make_unique<Login>();
       login->name.assign(name.chars(), name.size);
       login->password.assign(password.chars(), password.size);
@@ -123,6 +131,7 @@ class LdapPlugin final : public plugin::Counted<plugin::Object>,
   }
 
   plugin::Clock* const clock_;
+  const bool rechecks_streams_;
   const uint64_t cache_ns_;
   Directory directory_;
   LoginCache cache_;

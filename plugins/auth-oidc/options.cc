@@ -74,6 +74,7 @@ Status set_option(const plugin::Option& option, plugin::HostServices* host, Prov
                             .path("bearer-token-file", &out->bearer_token_file)
                             .text("refresh-interval", &interval)
                             .text("refetch-interval", &interval)
+                            .boolean("recheck-streams", &out->rechecks_streams)
                             .apply({&option, 1}, host);
   if (!status.ok()) return status;
   const std::string_view name = plugin::name_of(option);

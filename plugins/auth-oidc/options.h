@@ -24,6 +24,7 @@ struct ProviderOptions {
   std::string ca_file, bearer_token_file;
   std::string username_claim = "sub";
   std::vector<Rule> rules;
+  bool rechecks_streams = false;
   uint64_t refresh_interval_ns = 600'000'000'000;
   uint64_t refetch_interval_ns = 60'000'000'000;
 };

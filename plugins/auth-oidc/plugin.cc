@@ -3,7 +3,7 @@
 
 #include "claims.h"
 #include "key_cache.h"
-#include "quorate/plugin/auth.h"
+#include "quorate/plugin/auth_revocation.h"
 #include "quorate/plugin/json_string.h"
 
 namespace quorate::oidc {
@@ -70,6 +70,7 @@ class LoginCompletion final : public plugin::Counted<Completion> {
  public:
   LoginCompletion(Completion* host, plugin::Log* log)
       : host_(plugin::Ref<Completion>::share(host)), log_(log) {}
+  void* query(const char* id) noexcept override { return host_->query(id); }
   void accept(const plugin::PrincipalInfo& info) noexcept override { host_->accept(info); }
   void reject(const Status& why) noexcept override {
     (void)plugin::guarded([&] {
@@ -150,6 +151,11 @@ class OidcPlugin final : public plugin::Counted<plugin::Object>,
     // The claims come first, so that a token that would be refused anyway causes no fetch.
     if (Status s = read_user(*token, provider.options, now, &user); !s.ok()) return of_provider(name, s);
     user.expires_unix_s = std::min(user.expires_unix_s, now + kCacheSeconds);
+    if (provider.options.rechecks_streams) {
+      plugin::VerdictOptions* verdict = plugin::verdict_options(completion);
+      if (verdict == nullptr) return Status(Code::kUnsupported, "recheck-streams needs Quorate 0.7.0");
+      verdict->set_recheck();
+    }
     const auto request = std::make_shared<const Request>(
         Request{name, std::move(*token), std::move(user), plugin::Ref<Completion>::share(completion)});
     const Status status = request->try_to_accept(*provider.keys.state().keys);

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "identity.h"
+
 namespace quorate::tls {
 namespace {
 
@@ -15,7 +17,6 @@ using plugin::FilterSink;
 using plugin::Ref;
 using plugin::Side;
 using plugin::Status;
-using x509::common_name;
 using x509::openssl_error;
 
 constexpr size_t kRecordHeader = 5;
@@ -120,6 +121,7 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
   }
 
   void* query(const char* id) noexcept override {
+    if (std::strcmp(id, plugin::ClientCertificate::kId) == 0) return certificate_.get();
     if (std::strcmp(id, MovableFilter::kId) == 0) return static_cast<MovableFilter*>(this);
     return std::strcmp(id, FilterEnd::kId) == 0 ? static_cast<FilterEnd*>(this) : nullptr;
   }
@@ -278,10 +280,12 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
     unsigned int alpn_size = 0;
     SSL_get0_alpn_selected(ssl_.get(), &alpn, &alpn_size);
     // A member's certificate never names a user.
-    const X509* certificate = SSL_get0_peer_certificate(ssl_.get());
-    const bool names_user = !policy_->options().is_peer && policy_->options().client_cert_auth &&
-                            setup_.side == Side::kServer && certificate != nullptr;
-    const std::string principal = names_user ? common_name(certificate) : std::string();
+    const EndpointOptions& options = policy_->options();
+    std::string principal;
+    if (!options.is_peer && setup_.side == Side::kServer && !handshake_.chain.empty()) {
+      if (options.client_cert_auth) principal = user_of(handshake_.chain[0].get(), options.user_from);
+      certificate_ = make_client_certificate(std::move(handshake_.chain));
+    }
     sink->secured({alpn, alpn_size}, view_of(principal));
     const std::string early = std::string(wire_.in.chars(), wire_.in.size) + waiting_;
     std::string().swap(input_);
@@ -357,6 +361,7 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
   std::string input_;    // of the current step
   Status result_;        // of the current step
   Handshake handshake_;
+  Ref<plugin::ClientCertificate> certificate_;
   Wire wire_;
   Owned<SSL, SSL_free> ssl_;
 };

@@ -6,6 +6,7 @@
 #include <map>
 #include <variant>
 
+#include "quorate/plugin/auth.h"
 #include "quorate/plugin/options.h"
 
 namespace quorate::tls {
@@ -51,7 +52,32 @@ void add_endpoint(EndpointOptions* e, Table* table) {
   table->emplace(prefix + "auto-tls-hosts", &e->auto_tls_hosts);
 }
 
-Status set(const Table& table, const std::string& key, const std::string& value) {
+Status add_rules(const plugin::Option& option, RoleRules* out) {
+  const std::string key(plugin::name_of(option)), role = key.substr(key.find('.') + 1);
+  if (role.empty() || role.size() > plugin::kMaxNameBytes || out->size() == plugin::kMaxGroups)
+    return invalid("roles: there may be 256 roles, with names of 1 to 1024 bytes");
+  for (const std::string& text : plugin::items_of(option)) {
+    const auto wrong = [&](const char* problem) {
+      return invalid(std::string(key).append(": '").append(text).append("' ").append(problem));
+    };
+    const size_t equals = text.find('=');
+    RoleRule rule{text.substr(0, equals), text.substr(equals + 1), text.ends_with('*')};
+    if (equals == text.npos || rule.value.empty() || rule.value[0] == ' ' ||
+        std::ranges::count(List{"cn", "o", "ou", "uri", "dns"}, rule.field) == 0)
+      return wrong("is not FIELD=VALUE, with cn, o, ou, uri or dns as the field");
+    if (rule.is_prefix) rule.value.pop_back();
+    if (rule.value.find('*') != text.npos) return wrong("has a * that is not at its end");
+    if (rule.is_prefix &&
+        (rule.field == "dns" || (rule.field == "uri" && std::ranges::count(rule.value, '/') < 3)))
+      return wrong(
+          "would match other domains; give a whole DNS name, or a URI such as spiffe://example.org/*");
+    (*out)[role].push_back(std::move(rule));
+  }
+  return {};
+}
+
+Status set(const Table& table, const plugin::Option& option) {
+  const std::string key(plugin::name_of(option)), value(option.value.chars(), option.value.size);
   const auto at = table.find(key);
   if (at == table.end()) {
     const auto nearest = std::min_element(table.begin(), table.end(), [&](const auto& a, const auto& b) {
@@ -59,6 +85,8 @@ Status set(const Table& table, const std::string& key, const std::string& value)
     });
     return invalid("unknown option '" + key + "'; did you mean '" + nearest->first + "'?");
   }
+  if (plugin::is_list(option) && !std::holds_alternative<List*>(at->second))
+    return invalid(key + ": is a list; give a single value");
   if (auto* const* file = std::get_if<NamedFile*>(&at->second)) {
     if (!value.empty() && value[0] != '/') return invalid(key + ": '" + value + "' is not an absolute path");
     (*file)->path = value;
@@ -66,7 +94,7 @@ Status set(const Table& table, const std::string& key, const std::string& value)
     if (value != "true" && value != "false") return invalid(key + ": '" + value + "' is not true or false");
     **flag = value == "true";
   } else if (auto* const* list = std::get_if<List*>(&at->second)) {
-    **list = split(value);
+    **list = plugin::is_list(option) ? plugin::items_of(option) : split(value);
   } else {
     *std::get<std::string*>(at->second) = value;
   }
@@ -140,6 +168,7 @@ Status parse_options(plugin::View<plugin::Option> given, Options* out) {
   Table table = {{"tls-min-version", &min_version},
                  {"tls-max-version", &max_version},
                  {"cipher-suites", &suites},
+                 {"user-from", &out->client.user_from},
                  {"self-signed-cert-validity", &years},
                  {"auto-tls-dir", &out->auto_tls_dir},
                  {"peer-skip-client-san-verification", &out->peer.skip_address_check}};
@@ -147,9 +176,13 @@ Status parse_options(plugin::View<plugin::Option> given, Options* out) {
   add_endpoint(&out->client, &table);
   add_endpoint(&out->peer, &table);
   for (const plugin::Option& option : given) {
-    Status s = set(table, {option.key.chars(), option.key.size}, {option.value.chars(), option.value.size});
+    Status s =
+        plugin::name_of(option).starts_with("roles.") ? add_rules(option, &out->roles) : set(table, option);
     if (!s.ok()) return s;
   }
+  for (const std::string& source : out->client.user_from)
+    if (source != "cn" && source != "uri" && source != "dns")
+      return invalid("user-from: '" + source + "' is not cn, uri or dns");
   const auto parsed = std::from_chars(years.data(), years.data() + years.size(), out->auto_tls_years);
   if (parsed.ec != std::errc() || parsed.ptr != years.data() + years.size())
     return invalid("--self-signed-cert-validity: '" + years + "' is not a number of years");

@@ -1,6 +1,7 @@
 // The options of auth-tls. They have the names of etcd's flags, so that an error names the flag.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,7 @@ struct EndpointOptions {
   bool client_cert_auth = false;
   bool skip_address_check = false;
   std::vector<std::string> allowed_cns, allowed_hostnames;
+  std::vector<std::string> user_from = {"cn"};  // of "cn", "uri" and "dns"
   bool auto_tls = false;
   std::vector<std::string> auto_tls_hosts;
 
@@ -39,7 +41,14 @@ struct ProtocolOptions {
   std::vector<std::string> dropped_ciphers;  // given, but insecure
 };
 
+struct RoleRule {
+  std::string field, value;
+  bool is_prefix = false;  // `value` was followed by "*"
+};
+using RoleRules = std::map<std::string, std::vector<RoleRule>>;  // by role
+
 struct Options {
+  RoleRules roles;
   EndpointOptions client, peer;
   ProtocolOptions protocol;
   std::string auto_tls_dir;

@@ -1,6 +1,7 @@
 // auth-tls: TLS 1.2 and 1.3 on OpenSSL, under every transport. See README.md.
 #include "endpoint.h"
 #include "filter.h"
+#include "identity.h"
 
 namespace quorate::tls {
 namespace {
@@ -15,7 +16,8 @@ std::string text_of(ByteView bytes) { return {bytes.chars(), bytes.size}; }
 
 class TlsChannel final : public plugin::Counted<plugin::Channel>,
                          public plugin::ChannelFiles,
-                         public plugin::Certificates {
+                         public plugin::Certificates,
+                         public plugin::CertificateIdentity {
  public:
   TlsChannel(plugin::HostServices* host, const Services& services, const Options& options)
       : options_(options),
@@ -30,6 +32,8 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
     if (wanted == Channel::kId) return static_cast<Channel*>(this);
     if (wanted == ChannelFiles::kId) return static_cast<ChannelFiles*>(this);
     if (wanted == Certificates::kId) return static_cast<Certificates*>(this);
+    if (wanted == CertificateIdentity::kId && !options_.roles.empty())
+      return static_cast<CertificateIdentity*>(this);
     return nullptr;
   }
 
@@ -47,6 +51,17 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
       *out = make_filter({endpoint.policy(), offload_, names_, side, text_of(info.remote_address),
                           text_of(server_name), text_of(alpn)})
                  .detach();
+      return Status();
+    });
+  }
+
+  // Without a role, the certificate's user is looked up among those of the cluster.
+  Status identify(const plugin::ConnectionInfo& connection, const plugin::ClientCertificateInfo& certificate,
+                  plugin::PrincipalSink* sink) noexcept override {
+    return plugin::guarded([&] {
+      const std::vector<ByteView> roles = roles_of(certificate, options_.roles);
+      if (roles.empty() || connection.principal.empty()) return Status(Code::kNotFound);
+      sink->principal({.name = connection.principal, .groups = {roles.data(), roles.size()}});
       return Status();
     });
   }
@@ -92,6 +107,9 @@ Status create(plugin::HostServices* host, plugin::View<plugin::Option> given, pl
   return plugin::guarded([&] {
     Options options;
     if (Status s = parse_options(given, &options); !s.ok()) return s;
+    if (!options.client.client_cert_auth &&
+        (!options.roles.empty() || options.client.user_from != EndpointOptions().user_from))
+      return Status(Code::kInvalid, "the options user-from and roles need --client-cert-auth");
     const Services services{plugin::service<plugin::Files>(host), plugin::service<plugin::Clock>(host),
                             plugin::service<plugin::Log>(host)};
     if (services.files == nullptr || services.clock == nullptr || services.log == nullptr)
@@ -111,4 +129,5 @@ Status check(plugin::View<plugin::Option> given) noexcept {
 }  // namespace
 }  // namespace quorate::tls
 
-QUORATE_PLUGIN(kAuth, "tls", "1.0.0", 0, quorate::tls::create, quorate::tls::check);
+QUORATE_PLUGIN(kAuth, "tls", "1.0.0", 0, quorate::tls::create, quorate::tls::check,
+               quorate::plugin::kNeedsAbi11);

@@ -130,7 +130,7 @@ int Policy::verdict(X509_STORE_CTX* store, Handshake* handshake, std::string* wh
   for (int i = 0; i < sk_X509_num(all); ++i)
     if (sk_X509_value(all, i) != leaf) presented.push_back(sk_X509_value(all, i));
   const x509::Usage usage = handshake->side == Side::kServer ? x509::Usage::kClient : x509::Usage::kServer;
-  if (const auto rejection = verifier_.verify(presented, usage, std::time(nullptr))) {
+  if (const auto rejection = verifier_.verify(presented, usage, std::time(nullptr), &handshake->chain)) {
     *why = rejection->text;
     return rejection->code;
   }

@@ -35,6 +35,7 @@ struct Handshake {
   std::string alpn;  // in wire format
   // Results:
   std::vector<std::string> serials;  // of the certificates that the other side presented
+  std::vector<Certificate> chain;    // as it was verified
   std::string rejection;             // why they were rejected
 };
 

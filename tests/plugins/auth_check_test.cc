@@ -59,7 +59,7 @@ TEST(AuthCheck, ProvesAuthJwt) {
   const TempDir dir;
   write_text(dir / "secret", "a shared secret of thirty-two bytes");
   EXPECT_EQ(proved(shipped("auth-jwt"), {"sign-method=HS256", "priv-key=" + dir / "secret"}),
-            "interfaces options unknown-tokens issuer valid-token concurrency backend-errors");
+            "interfaces options unknown-tokens issuer valid-token concurrency");
 }
 
 TEST(AuthCheck, ProvesTheTemplate) {
@@ -68,7 +68,7 @@ TEST(AuthCheck, ProvesTheTemplate) {
   Words arguments = {"file=" QUORATE_SOURCE_DIR "/docs/examples/auth-plugin/users.txt",
                      "roles.app=developers,robots"};
   EXPECT_EQ(proved(built_here("auth-file"), arguments),
-            "interfaces options logins-complete unknown-users unknown-tokens concurrency backend-errors");
+            "interfaces options logins-complete unknown-users unknown-tokens");
   arguments.insert(arguments.end(), {"--user=alice", "--password-file=" + dir / "password",
                                      "--token=example-token-do-not-use"});
   EXPECT_EQ(proved(built_here("auth-file"), arguments),
@@ -92,7 +92,7 @@ TEST(AuthCheck, ProvesTheMutantWithoutAFault) {
   EXPECT_EQ(proved(built_here("auth-sound"), credentials_of_ann()),
             "interfaces options logins-complete valid-login unknown-users wrong-passwords unknown-tokens "
             "valid-token "
-            "concurrency backend-errors identity valid-identity authorizer decisions");
+            "concurrency identity valid-identity authorizer decisions");
 }
 
 TEST(AuthCheck, FailsAPluginThatNeverCompletesALogin) {

@@ -582,6 +582,18 @@ TEST(LdapMember, ADirectoryUserCannotBecomeALocalUser) {
   EXPECT_PRED2(has, read_text(audit), R"("user":"uid=root,ou=people,dc=test")");
 }
 
+TEST(LdapMember, WithRecheckStreamsAWatchEndsWithTheTokenOfItsLogin) {
+  const Slapd slapd;
+  write_text(slapd.dir / "secret", "a shared secret of thirty-two bytes");
+  for (const std::string& flag :
+       {std::string("--auth-token-ttl=8"),
+        "--auth-token=jwt,sign-method=HS256,ttl=8s,priv-key=" + slapd.dir / "secret"}) {
+    AuthMember member(toml_of(by_dn(slapd)) + "recheck-streams = true\n", {flag});
+    member.start();
+    EXPECT_PRED2(has, member.watch_team_key(member.login("ann", "pw-ann")), "log in, and watch again");
+  }
+}
+
 TEST(LdapMember, ARemovedUsersTokenEndsAtItsTtlAlthoughItIsInUseButAnOpenWatchGoesOn) {
   const Slapd slapd;
   AuthMember member(toml_of(by_dn(slapd)), {"--auth-token-ttl=3"});

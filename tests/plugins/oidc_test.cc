@@ -386,7 +386,17 @@ TEST_F(Oidc, PassesQuoratePluginCheck) {
                                    "p.roles.team=sub=ann", "p.ca-file=" + issuer_.dir / "ca.crt",
                                    "--token=" + token, "--user=oidc", "--password=" + token});
   EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
-  EXPECT_PRED2(has, ended.out, "auth-oidc passes: 10 proved");
+  EXPECT_PRED2(has, ended.out, "auth-oidc passes: 9 proved");
+}
+
+TEST_F(Oidc, WithRecheckStreamsAWatchEndsWithItsToken) {
+  AuthMember member("[[auth]]\nplugin = 'auth-oidc'\n[auth.options.p]\nissuer = '" + issuer_.url +
+                    "'\nca-file = '" + issuer_.dir / "ca.crt" +
+                    "'\naudience = 'quorate'\nroles.team = 'sub=ann'\nrecheck-streams = true\n");
+  member.start();
+  now_ = time(nullptr);
+  const std::string events = member.watch_team_key(key_.sign(claims({{"exp", now_ + 10}})));
+  EXPECT_PRED2(has, events, "log in, and watch again");
 }
 
 TEST_F(Oidc, StockClientsPassATokenAsATokenOrAsThePassword) {

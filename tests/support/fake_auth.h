@@ -24,6 +24,8 @@ class FakeAuth final : public AuthBackend {
   bool keeps_records = false;
   std::vector<std::string> records;
   uint64_t checks = 0;  // of passwords against hashes
+  uint64_t verifications = 0, verdict_seconds = 1, policy = 0;
+  plugin::Code refusal = plugin::Code::kInvalid;  // of an unknown token or user, and of `denies`
 
   void hash_password(std::string_view password, TextDone done) override {
     later([done = std::move(done), hash = digest(password) + std::to_string(++salt_)]() mutable {
@@ -48,14 +50,18 @@ class FakeAuth final : public AuthBackend {
   }
   bool verifies_tokens() const override { return !tokens.empty(); }
   void verify_token(std::string_view token, PrincipalDone done) override {
+    ++verifications;
+    if (const auto at = tokens.find(std::string(token)); at != tokens.end())
+      at->second.expires_unix_s = executor_->clock().unix_ns() / 1'000'000'000 + verdict_seconds;
     look_up(tokens, std::string(token), std::move(done));
   }
   bool authorizes() const override { return static_cast<bool>(denies); }
   plugin::Status authorize(const Principal&, const CallerDetails& caller, std::string_view method,
                            std::span<const KeyAccess> keys) override {
     if (sees_caller) sees_caller(caller, method);
-    return plugin::Status(denies && denies(method, keys) ? plugin::Code::kInvalid : plugin::Code::kOk);
+    return plugin::Status(denies && denies(method, keys) ? refusal : plugin::Code::kOk);
   }
+  uint64_t policy_version() override { return policy; }
   bool audits() const override { return keeps_records; }
   void audit(std::string_view record) override { records.emplace_back(record); }
 
@@ -66,9 +72,9 @@ class FakeAuth final : public AuthBackend {
   void later(Task task) { executor_->at(executor_->clock().monotonic_ns() + 1'000'000, std::move(task)); }
   void look_up(const std::map<std::string, Principal>& known, const std::string& key, PrincipalDone done) {
     const auto at = known.find(key);
-    later([done = std::move(done),
+    later([done = std::move(done), code = refusal,
            found = at == known.end() ? std::nullopt : std::optional(at->second)]() mutable {
-      done(plugin::Status(found ? plugin::Code::kOk : plugin::Code::kInvalid), found.value_or(Principal()));
+      done(plugin::Status(found ? plugin::Code::kOk : code), found.value_or(Principal()));
     });
   }
 

@@ -28,6 +28,9 @@ struct Principal {
   // Of a cluster user's token: identifies the password of the login. It is refused once the user has another,
   // or is deleted. 0: not checked.
   uint64_t password_id = 0;
+  // Of a token: its open streams end once it is refused. It is verified again at that time; 0: soon.
+  bool needs_recheck = false;
+  uint64_t expires_unix_s = 0;
 };
 
 // The keys [key, range_end) that a request reads or writes, with etcd's conventions for range_end.
@@ -68,6 +71,10 @@ class AuthBackend {
   virtual plugin::Status identify(const plugin::ConnectionInfo& /*connection*/, Principal* /*out*/) {
     return plugin::Status(plugin::Code::kNotFound);
   }
+  // The same, for a backend that needs more of the connection. Core calls this one.
+  virtual plugin::Status identify_client(plugin::Connection& connection, Principal* out) {
+    return identify(connection.info(), out);
+  }
   // For logins with a name that is no user of the cluster. The principal is always treated as external.
   virtual bool verifies_passwords() const { return false; }
   virtual void verify_password(std::string_view /*name*/, std::string_view /*password*/,
@@ -84,6 +91,8 @@ class AuthBackend {
                                    std::string_view /*method_path*/, std::span<const KeyAccess> /*keys*/) {
     return {};
   }
+  // Changes when open streams are to be authorized again.
+  virtual uint64_t policy_version() { return 0; }
 
   // ---- The audit log
   virtual bool audits() const { return false; }

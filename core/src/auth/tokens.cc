@@ -13,7 +13,7 @@ namespace quorate::auth {
 namespace {
 
 enum IdentityField : uint32_t { kFlags = 1, kName = 2, kGroup = 3, kPasswordHash = 4, kPasswordId = 5 };
-enum IdentityFlag : uint64_t { kPresent = 1, kExternal = 2, kSystem = 4, kHasHash = 8 };
+enum IdentityFlag : uint64_t { kPresent = 1, kExternal = 2, kSystem = 4, kHasHash = 8, kNeedsRecheck = 16 };
 
 constexpr size_t kTokenLetters = 24;  // 136 bits
 
@@ -21,6 +21,7 @@ constexpr size_t kTokenLetters = 24;  // 136 bits
 std::string encode(const Identity& identity, const std::string* password_hash) {
   uint64_t flags = kPresent;
   if (identity.principal.external) flags |= kExternal;
+  if (identity.principal.needs_recheck) flags |= kNeedsRecheck;
   if (identity.system) flags |= kSystem;
   if (password_hash != nullptr) flags |= kHasHash;
   wire::Writer out;
@@ -58,6 +59,7 @@ bool decode_identity(std::string_view bytes, Identity* out) {
     if (fields.number() == kPasswordHash) hash = fields.bytes();
   }
   out->principal.external = (flags & kExternal) != 0;
+  out->principal.needs_recheck = (flags & kNeedsRecheck) != 0;
   out->system = (flags & kSystem) != 0;
   if ((flags & kHasHash) != 0) out->principal.password_id = password_id_of(hash);
   return fields.ok() && (flags & kPresent) != 0;

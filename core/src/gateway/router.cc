@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "quorate/plugin/auth_certificate.h"
 #include "wire/json.h"
 
 namespace quorate::gateway {
@@ -76,8 +77,10 @@ bool Router::admit(Request* request, plugin::HttpWriter* writer) const {
   request->allow_origin = allows_all(access_.cors_origins) ? "*" : is_listed ? origin : "";
   const bool is_trusted = origin.empty() || is_listed || is_same_origin(origin, authority);
   const plugin::ConnectionInfo& connection = request->head.connection->info();
-  request->needs_token = !is_trusted && (!connection.principal.empty() ||
-                                         (connection.secure != 0 && access_.requires_certificates));
+  request->needs_token =
+      !is_trusted && (!connection.principal.empty() ||
+                      request->head.connection->query(plugin::ClientCertificate::kId) != nullptr ||
+                      (connection.secure != 0 && access_.requires_certificates));
   // Browsers do not apply CORS to WebSockets; the server has to.
   if (request->head.is_websocket != 0 && request->allow_origin.empty() && !is_trusted) {
     send_text(writer, {}, 403, "the origin of this WebSocket is not in --cors");

@@ -228,9 +228,10 @@ class Stream {
   void request_progress();
   // Answers a request for a watch with a refusal.
   void refuse(std::string_view reason);
-  // The ids of the watchers whose keys match. The arguments follow etcd's conventions.
-  std::vector<int64_t> find(
-      const std::function<bool(std::string_view key, std::string_view range_end)>& matches) const;
+  // Shows up to `count` watchers, from the id `first` on, with etcd's conventions for their keys. Returns the
+  // id of the next one.
+  using Visitor = std::function<void(int64_t id, std::string_view key, std::string_view range_end)>;
+  std::optional<int64_t> visit(int64_t first, size_t count, const Visitor& visitor) const;
   // Ends a watcher without sending what is pending for it. REQUIRES: it exists, and !is_busy().
   void revoke(int64_t id, std::string_view reason);
   // The sink has room again.

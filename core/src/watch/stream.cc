@@ -198,13 +198,12 @@ void Stream::drop_compacted(Watcher& w) {
   sink_.charge(kIdBytes);
 }
 
-std::vector<int64_t> Stream::find(
-    const std::function<bool(std::string_view, std::string_view)>& matches) const {
-  std::vector<int64_t> ids;
-  for (const Watcher& watcher : watchers_) {
-    if (matches(watcher.group->keys.begin(), watcher.group->keys.range_end())) ids.push_back(watcher.id);
+std::optional<int64_t> Stream::visit(int64_t first, size_t count, const Visitor& visitor) const {
+  for (auto at = watchers_.lower_bound(first); at != watchers_.end(); ++at) {
+    if (count-- == 0) return at->id;
+    visitor(at->id, at->group->keys.begin(), at->group->keys.range_end());
   }
-  return ids;
+  return std::nullopt;
 }
 
 void Stream::revoke(int64_t id, std::string_view reason) {

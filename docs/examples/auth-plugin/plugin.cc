@@ -2,7 +2,7 @@
 #include <crypt.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <quorate/plugin/auth.h>
+#include <quorate/plugin/auth_revocation.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -178,6 +178,8 @@ class FilePlugin final : public plugin::Counted<plugin::Object>,
   }
 
   void verify_token(ByteView token, Completion* completion) noexcept override {
+    // A client that repeats a removed token then causes one read a second.
+    if (auto* verdict = plugin::verdict_options(completion)) verdict->remember_refusal();
     const Status status = plugin::guarded([&] {
       Accounts accounts;
       if (Status s = read_accounts(files_, options_.file, &accounts); !s.ok()) return s;
@@ -203,6 +205,8 @@ class FilePlugin final : public plugin::Counted<plugin::Object>,
     principal.name = {account.name.data(), account.name.size()};
     principal.groups = {views.data(), views.size()};
     principal.expires_unix_s = expires_unix_s;
+    // Without this, an open watch outlasts its token.
+    if (auto* verdict = plugin::verdict_options(completion)) verdict->set_recheck();
     completion->accept(principal);  // copies it
     return {};
   }

@@ -11,6 +11,7 @@
 
 #include "core/auth/jwt_keys.h"
 #include "host/auth/bcrypt.h"
+#include "host/auth/refusal_cache.h"
 #include "host/auth/token_cache.h"
 #include "host/config/config_auth.h"
 #include "host/loop/loop.h"
@@ -158,6 +159,35 @@ class Backend : public testing::Test {
   std::unique_ptr<HostAuthBackend> backend_ = HostAuthBackend::make(&executor_, options_);
   std::vector<std::string> answers_;
 };
+
+TEST_F(Backend, RemembersARefusalIfAskedButNeverAnOutage) {
+  add_directory("a");
+  std::set<std::string> refusals, outages;
+  for (int i = 0; i < 300; ++i) {
+    refusals.insert(verify("dir:remember"));
+    outages.insert(verify("dir:remember-down"));
+  }
+  EXPECT_LT(refusals.size(), 100u);
+  EXPECT_EQ(outages.size(), 300u);
+  EXPECT_FALSE(refusals.contains(verify("dir:remember2")));
+  EXPECT_EQ(backend_->counts()["a"].refusals, 301u);
+  EXPECT_EQ(backend_->counts()["a"].errors, 300u);
+}
+
+TEST(RefusalCache, IsBoundedInTimeAndSize) {
+  RefusalCache cache;
+  for (size_t i = 0; i <= RefusalCache::kMaxEntries; ++i)
+    cache.insert(std::to_string(i), Status(Code::kInvalid), 0);
+  EXPECT_EQ(cache.find("0", 0), nullptr);
+  EXPECT_NE(cache.find("1", 999'999'999), nullptr);
+  EXPECT_EQ(cache.find("1", 1'000'000'000), nullptr);
+}
+
+TEST_F(Backend, AnIssuerThatWouldDropARecheckFailsTheLogin) {
+  add_directory("a", {{"issuer", "true"}});
+  EXPECT_EQ(issue({.name = "ann"}), "dir:ann");
+  EXPECT_TRUE(issue({.name = "ann", .needs_recheck = true}).starts_with("unsupported"));
+}
 
 TEST_F(Backend, HashesAndChecksOffTheLoop) {
   backend_->hash_password("secret",

@@ -8,8 +8,11 @@
 #include <sstream>
 
 #include "plugins/conformance/checker.h"
+#include "quorate/plugin/auth_certificate.h"
 #include "quorate/plugin/auth_channel.h"
+#include "quorate/plugin/auth_lifecycle.h"
 #include "quorate/plugin/auth_policy.h"
+#include "quorate/plugin/auth_revocation.h"
 #include "quorate/plugin/http.h"
 #include "quorate/plugin/storage_load.h"
 #include "quorate/plugin/storage_space.h"
@@ -213,8 +216,20 @@ struct TransportSpy final : Spy<Transport, HttpTransport, ThreadedTransport> {
 
 // ---- Auth
 
+struct CertificateSpy final : Spy<ClientCertificate> {
+  using Spy::Spy;
+  const ClientCertificateInfo& info() noexcept override { return CALL(ClientCertificate, info)(); }
+};
+
 struct FilterSpy final : Spy<Filter, FilterEnd, MovableFilter> {
   using Spy::Spy;
+  void* query(const char* id) noexcept override {
+    if (std::string_view(id) != ClientCertificate::kId) return Spy::query(id);
+    if (auto* inner = as<ClientCertificate>())
+      certificate = make<CertificateSpy>(Ref<ClientCertificate>::share(inner));
+    return certificate.get();
+  }
+  Ref<ClientCertificate> certificate;
   Status from_wire(ByteView bytes, FilterSink* s) noexcept override {
     return CALL(Filter, from_wire)(bytes, s);
   }
@@ -262,9 +277,18 @@ struct ChannelSpy final : Spy<Channel, ChannelFiles, Certificates> {
   void list(CertificateSink* sink) noexcept override { CALL(Certificates, list)(sink); }
 };
 
-struct AuthSpy final : Spy<Object, AuthSetup, Identity, PasswordVerifier, TokenVerifier, TokenIssuer,
-                           Authorizer, CallerAuthorizer> {
+struct AuthSpy final
+    : Spy<Object, AuthSetup, Identity, PasswordVerifier, TokenVerifier, TokenIssuer, Authorizer,
+          CallerAuthorizer, CertificateIdentity, AuthReload, AuthStop, AuthCounters, PolicyVersion> {
   using Spy::Spy;
+  Status reload() noexcept override { return CALL(AuthReload, reload)(); }
+  void stop() noexcept override { CALL(AuthStop, stop)(); }
+  void counters(CounterSink* sink) noexcept override { CALL(AuthCounters, counters)(sink); }
+  uint64_t policy_version() noexcept override { return CALL(PolicyVersion, policy_version)(); }
+  Status identify(const ConnectionInfo& c, const ClientCertificateInfo& i,
+                  PrincipalSink* s) noexcept override {
+    return CALL(CertificateIdentity, identify)(c, i, s);
+  }
   Status load() noexcept override { return CALL(AuthSetup, load)(); }
   Status identify(const ConnectionInfo& c, PrincipalSink* s) noexcept override {
     return CALL(Identity, identify)(c, s);
@@ -310,6 +334,7 @@ void run_checks(const Suite& suite, const Names& names, const std::string& file,
   const Target target{.descriptor = [&] { return &spy; },
                       .capabilities = spy.capabilities,
                       .options = std::move(options),
+                      .settings = {{"certificate-uri", "spiffe://planted.test/ann"}},
                       .directory = directory.path()};
   for (const std::string& name : names) {
     const auto check = std::ranges::find(suite.checks, name, &Check::name);
@@ -347,6 +372,9 @@ Names methods_of_plugins() {
                              "CertificateSink",
                              "HostNames",
                              "HostNameCheck",
+                             "VerdictOptions",
+                             "CounterSink",
+                             "SecretOptions",
                              "UploadBudget",
                              "TotalUploadBudget"};
   Names methods;
@@ -375,8 +403,21 @@ TEST(CheckerCoverage, EveryMethodOfTheSdkIsCalled) {
   const test::TempDir dir;
   run_checks(auth_suite(), {"channel", "channel-life", "channel-files"}, shipped("auth-tls"),
              create_spy<ChannelSpy, Channel>, {{"peer-auto-tls", "true"}, {"auto-tls-dir", dir.path()}});
+  const std::string crt = dir / "crt";
+  ASSERT_EQ(
+      test::run({{test::find_program("openssl"), "req", "-x509", "-newkey", "ed25519", "-noenc", "-subj",
+                  "/CN=m", "-addext", "subjectAltName=DNS:localhost", "-keyout", dir / "key", "-out", crt},
+                 {},
+                 {}})
+          .code,
+      0);
+  run_checks(auth_suite(), {"channel"}, shipped("auth-tls"), create_spy<ChannelSpy, Channel>,
+             {{"cert-file", crt}, {"key-file", dir / "key"}, {"trusted-ca-file", crt}});
   const auto auth = create_spy<AuthSpy, Object>;
-  run_checks(auth_suite(), {"logins-complete", "issuer", "authorizer"}, broken("auth-planted"), auth);
+  run_checks(auth_suite(),
+             {"logins-complete", "issuer", "authorizer", "certificates", "reload", "stop", "counters",
+              "policy-version"},
+             broken("auth-planted"), auth, {{"frozen-file", crt}});
   const std::string sample = QUORATE_BINARY_DIR "/tests/plugins/libauth-sound.so";
   run_checks(auth_suite(), {"identity", "authorizer"}, sample, auth, {{"fault", "policy-for-any-host"}});
 

@@ -35,6 +35,7 @@ TEST(PlantedFaults, InAnEngine) {
                 {"reclaim-removes-first", "fault-sequences", "the last calls:"},
                 {"refused-batch-is-saved", "misuse", "has reached the disk"},
                 {"size-in-kibibytes", "space", "approximate_size() is"},
+                {"compact-ignores-error", "disk-full", "compact() on a disk"},
                 {"view-keeps-lock", "lock", "returned busy"}});
   expect_found({"storage", broken("storage-sound")},
                {{"read-only-truncates", "fault-sequences", "opened with read_only changed log"},
@@ -53,6 +54,8 @@ TEST(PlantedFaults, InATransport) {
                 {"status-text-dangles", "metadata", "BROKEN", true},
                 {"timeout-rounds-to-none", "deadlines", "without a deadline"},
                 {"writable-cleared-late", "back-pressure", "no further on_writable()"},
+                {"sending-is-life", "keepalive", "sign of life"},
+                {"ids-wrap", "many-calls", "from number 65000"},
                 {"zero-timeout-expires", "limits", "limits of 0"}});
   // The window of this race is so short that it needs many rounds on two free cores.
   if (!test::env_or("QUORATE_SOAK", "").empty())
@@ -61,7 +64,10 @@ TEST(PlantedFaults, InATransport) {
 }
 
 TEST(PlantedFaults, InAnAuthPlugin) {
+  const test::TempDir dir;
+  test::write_text(dir / "frozen", "/team/frozen");
   expect_found({"auth", broken("auth-planted"), "--user=ann", "--password=ann's long password",
+                "frozen-file=" + dir / "frozen", "--certificate-uri=spiffe://planted.test/ann",
                 "--certificate-name=ann", "--allowed-key=/team/k", "--denied-key=/team/frozen"},
                {{"accepts-empty-signature", "valid-token", "with nothing in the part"},
                 {"error-quotes-token", "valid-token", "contains the password or token"},
@@ -74,6 +80,14 @@ TEST(PlantedFaults, InAnAuthPlugin) {
                 {"open-range-is-empty", "decisions", "allowed a deletion"},
                 {"password-id-after-accept", "issuer", "after the answer"},
                 {"refusal-keeps-completion", "backend-errors", "keeps its reference to a Completion"},
+                {"caches-by-key", "decisions", "depends on earlier requests"},
+                {"waits-for-a-server", "authorizer", "must not block"},
+                {"reload-drops-policy", "reload", "after a failed reload()"},
+                {"counter-resets", "counters", "has fallen"},
+                {"stop-hangs", "stop", "takes longer"},
+                {"version-is-the-time", "policy-version", "all the time"},
+                {"recheck-after-accept", "issuer", "would end no stream"},
+                {"domain-is-a-prefix", "certificates", "must refuse"},
                 {"shares-its-verdict", "concurrency", "right and wrong tokens"}});
 }
 

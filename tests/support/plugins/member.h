@@ -57,6 +57,15 @@ class AuthMember {
       if (const std::string response = call(path, body); response != "ok") throw std::runtime_error(response);
   }
 
+  // What the stream has sent until it ends.
+  std::string watch_team_key(const std::string& token) const {
+    return run({{find_program("curl"), "-sS", "-m", "50", "--noproxy", "*", "-H", "Authorization: " + token,
+                 "-d", R"({"create_request":{"key":"L3RlYW0v"}})", url_ + "/v3/watch"},
+                {},
+                {}})
+        .out;
+  }
+
   int stop() {
     process_->signal(SIGTERM);
     return process_->wait(Millis(30'000)).value_or(-1);

@@ -29,7 +29,7 @@ void close(plugin::Ref<RemoteCall>& call) {
 }  // namespace
 
 Authorization::Authorization(test::ClusterRig* rig, uint64_t seed)
-    : rig_(rig), dice_(seed ^ 0x7265766f6b65) {}
+    : rig_(rig), dice_(seed ^ 0x7265766f6b65), revocation_(rig, seed, &violation, &counts) {}
 
 bool Authorization::runs_in(uint64_t seed) { return test::Dice(seed ^ 0x6f7261636c65).chance(250'000); }
 
@@ -43,6 +43,7 @@ void Authorization::start() {
 
 void Authorization::stop() {
   stopped_ = true;
+  revocation_.stop();
   for (const AccountRef& account : {current_, ended_}) {
     if (account) close(account->watch);
   }
@@ -99,6 +100,7 @@ void Authorization::enable() {
 
 // A step that fails may still take effect later, so its account is given up.
 void Authorization::add_user() {
+  if (accounts_ == 0) revocation_.next_user();
   if (current_ && current_ != ended_) close(current_->watch);
   constexpr uint32_t kRights[] = {kRead, kWrite, kRead | kWrite, kRead | kWrite | kRoot,
                                   kRead | kWrite | kRoot};

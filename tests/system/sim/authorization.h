@@ -15,6 +15,7 @@
 #include <string>
 
 #include "api/methods.h"
+#include "revocation.h"
 #include "support/cluster_rig.h"
 #include "support/sim/sites.h"
 
@@ -79,6 +80,7 @@ class Authorization {
 
   test::ClusterRig* const rig_;
   test::Dice dice_;
+  Revocation revocation_;
   uint64_t accounts_ = 0;
   AccountRef current_, ended_;
   Account after_end_;           // what current_ becomes when its end is acknowledged

@@ -4,6 +4,7 @@
 #include <random>
 #include <thread>
 
+#include "quorate/plugin/auth_certificate.h"
 #include "quorate/plugin/auth_channel.h"
 #include "tools/check/auth/instance.h"
 
@@ -71,6 +72,11 @@ class End final : public plugin::FilterSink {
   void receive(std::string_view bytes, size_t piece_size) {
     for (size_t at = 0; at < bytes.size() && error.ok(); at += piece_size)
       finish(filter_->from_wire(Lender()(bytes.substr(at, piece_size)), this));
+  }
+
+  Ref<plugin::ClientCertificate> certificate() const {
+    void* found = filter_->query(plugin::ClientCertificate::kId);
+    return Ref<plugin::ClientCertificate>::share(static_cast<plugin::ClientCertificate*>(found));
   }
 
   std::string take_wire() {
@@ -204,6 +210,13 @@ void check_channel(const Target& target) {
     for (const std::string& text : {std::string(kMessage), large}) {
       transfer(&connection.client, &connection.server, text, piece_size);
       transfer(&connection.server, &connection.client, text, piece_size);
+    }
+    if (const auto certificate = connection.server.certificate()) {
+      step("the client's certificate, after its filter was released");
+      connection.server.close();
+      const plugin::View<ByteView> chain = certificate->info().chain;
+      require(!chain.empty() && !chain[0].empty() && chain[0].data[0] == 0x30,
+              "its chain is empty or not in DER");
     }
   }
   step("a client that offers only the server's second protocol");

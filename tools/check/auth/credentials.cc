@@ -157,6 +157,7 @@ Principal random_principal(std::mt19937_64& random) {
   for (uint64_t i = 0; i < groups; ++i)
     principal.groups.push_back(std::to_string(i) + text(groups > 5 ? 1 : 24));
   principal.password_id = principal.external ? 0 : 1 + random() % ((uint64_t{1} << 48) - 1);
+  principal.needs_recheck = principal.external && principal.auth_revision % 2 == 0;
   return principal;
 }
 
@@ -193,6 +194,8 @@ void check_issuer(const Target& target) {
             "the token came back with another auth_revision");
     require(answer.principal.password_id == 0 || answer.principal.password_id == principal.password_id,
             "set_password_id() was given another number than password_id() had returned");
+    require(!token.principal.needs_recheck || answer.principal.needs_recheck,
+            "needs_recheck() was true for the issuer, but the verifier did not call set_recheck()");
     if (principal.password_id != 0 && answer.principal.password_id == 0)
       lacking = "the number of PasswordBinding";
     if (!principal.external && answer.principal.auth_revision == 0) lacking = "auth_revision";
@@ -294,6 +297,8 @@ void check_concurrency(const Target& target) {
   mix_requests(target, requests);
   start_hesitating();
   mix_requests(target, requests);
+  if (!requests.has_login() && requests.token.empty())
+    skip("all requests were refused, so none could get another's answer; give valid credentials");
 }
 
 void check_unreadable_files(const Target& target) {
@@ -322,9 +327,25 @@ void check_unreadable_files(const Target& target) {
   require(count_descriptors() < descriptors + 6, "file descriptors leak: each request leaves one open");
   require(eventually([] { return count_held_completions() == 0; }, 5),
           "the plugin keeps its reference to a Completion that it has answered");
+  if (!instance.has_met_failure())
+    skip("requests leak nothing, but they read none of the host's Files, so no error could be injected");
+  if (!requests.has_login() && requests.token.empty()) skip("give --user and --password, or --token");
 }
 
 }  // namespace
+
+std::string credential_verdicts(const Target& target, const Instance& instance) {
+  const auto verdict = [](const AuthAnswer& answer) {
+    return (answer.status.ok() ? show(answer.principal) : plugin::code_name(answer.status.code())) + "; ";
+  };
+  std::string text;
+  const std::string password = secret(target, "password");
+  if (auto* verifier = instance.find<PasswordVerifier>(); verifier != nullptr && !password.empty())
+    text += verdict(log_in(verifier, setting(target, "user"), password));
+  auto* verifier = instance.find<TokenVerifier>();
+  const std::string token = verifier != nullptr ? valid_token(target, instance) : "";
+  return token.empty() ? text : text + verdict(verify(verifier, token));
+}
 
 void add_credential_checks(Suite* suite) {
   suite->checks.insert(

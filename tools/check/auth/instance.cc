@@ -1,5 +1,7 @@
 #include "tools/check/auth/instance.h"
 
+#include <sys/resource.h>
+
 #include <thread>
 
 #include "host/address/host_names.h"
@@ -54,12 +56,14 @@ class WatchedFiles final : public plugin::Counted<plugin::Files> {
   }
 
   std::atomic<Code> failure{Code::kOk};
+  mutable std::atomic<bool> has_failed{false};
   bool forbids_writes = false;
 
  private:
   Status pass(bool writes, const std::function<Status()>& call) const {
     require(!writes || !forbids_writes, "load() wrote a file although check_only was set");
     hesitate();
+    if (failure != Code::kOk) has_failed = true;
     return failure == Code::kOk ? call() : Status(failure, "a fault that the checker has injected");
   }
 
@@ -74,6 +78,28 @@ void hesitate() {
 }
 
 void Instance::fail_files(Code code) const { files_->failure = code; }
+
+bool Instance::has_met_failure() const { return files_->has_failed; }
+
+// A busy machine delays a few calls, but does not make a thread sleep.
+void require_no_blocking(const std::string& method, const std::function<void(int)>& call) {
+  constexpr int kCalls = 40;
+  const auto sleeps = [] {
+    rusage usage{};
+    getrusage(RUSAGE_THREAD, &usage);
+    return usage.ru_nvcsw;
+  };
+  int blocked = 0;
+  for (int i = 0; i < kCalls; ++i) {
+    const auto before = sleeps();
+    const auto begin = std::chrono::steady_clock::now();
+    call(i);
+    blocked += sleeps() != before || std::chrono::steady_clock::now() - begin > std::chrono::milliseconds(1);
+    require(blocked < kCalls * 3 / 4,
+            "most calls of " + method +
+                " waited, or took over 1 ms; it runs on the member's loop and must not block");
+  }
+}
 
 Instance::Instance(const Target& target, plugin::Offload* offload, bool check_only)
     : files_(new WatchedFiles) {

@@ -23,6 +23,8 @@ class Instance {
 
   // Makes the host's Files return that code; kOk makes them work again.
   void fail_files(plugin::Code code) const;
+  // Whether a call of the plugin has met such a failure.
+  bool has_met_failure() const;
 
   template <typename Interface>
   Interface* find() const {
@@ -45,9 +47,16 @@ class Instance {
 // The value of --NAME, or `fallback`.
 std::string setting(const Target& target, const std::string& name, const std::string& fallback = "");
 
+// Fails the check if most of many calls sleep, or take a millisecond. `call` is given their number.
+void require_no_blocking(const std::string& method, const std::function<void(int)>& call);
+// What the plugin says to the credentials and keys of the settings. Empty: there are none.
+std::string credential_verdicts(const Target& target, const Instance& instance);
+std::string policy_verdicts(const Target& target, const Instance& instance);
+
 // Each adds its checks and settings to the suite.
 void add_credential_checks(Suite* suite);
 void add_policy_checks(Suite* suite);
+void add_lifecycle_checks(Suite* suite);
 void add_channel_checks(Suite* suite);
 
 }  // namespace quorate::check::auth

@@ -4,6 +4,7 @@
 #include <optional>
 #include <random>
 
+#include "quorate/plugin/auth_certificate.h"
 #include "quorate/plugin/auth_policy.h"
 #include "tools/check/auth/requests.h"
 
@@ -26,13 +27,14 @@ Status call_on_loop(const std::string& what, const std::function<Status()>& call
 
 // ---- Identity
 
+struct Sink final : plugin::PrincipalSink {
+  void principal(const plugin::PrincipalInfo& info) noexcept override {
+    if (!answer) answer = host::AuthAnswer::of_principal(info);
+  }
+  std::optional<host::AuthAnswer> answer;
+};
+
 AuthAnswer identify(plugin::Identity* identity, const std::string& certificate_name, int64_t uid) {
-  struct Sink final : plugin::PrincipalSink {
-    void principal(const plugin::PrincipalInfo& info) noexcept override {
-      if (!answer) answer = host::AuthAnswer::of_principal(info);
-    }
-    std::optional<host::AuthAnswer> answer;
-  };
   const plugin::TransportLimits limits;
   static uint64_t last_id = 0;
   Lender lend;
@@ -68,6 +70,54 @@ void check_identity(const Target& target) {
   for (const std::string& name : {std::string(), std::string("stranger"), std::string("a\0\xff\n", 4)})
     for (const int64_t uid : {int64_t{-1}, int64_t{0}, int64_t{4'000'000'000}})
       (void)identify(identity, name, uid);
+  require_no_blocking("identify()",
+                      [&](int i) { (void)identify(identity, "client" + std::to_string(i), -1); });
+  require_no_blocking("identify()", [&](int i) { (void)identify(identity, "", 1000 + i); });
+}
+
+AuthAnswer identify_by_uris(plugin::CertificateIdentity* identity, const std::vector<std::string>& uris) {
+  step("identify() for a certificate with " + std::to_string(uris.size()) + " URIs" +
+       (uris.empty() ? "" : ", first " + quote(uris[0])));
+  Lender lend;
+  std::vector<plugin::ByteView> views;
+  views.reserve(uris.size());
+  for (const std::string& uri : uris) views.push_back(lend(uri));
+  const plugin::TransportLimits limits;
+  const plugin::ByteView der = lend("not a certificate");
+  static uint64_t last_id = 0;
+  const plugin::ConnectionInfo connection{.id = ++last_id,
+                                          .secure = 1,
+                                          .principal = views.size() == 1 ? views[0] : plugin::ByteView(),
+                                          .limits = &limits};
+  Sink sink;
+  const Status status =
+      identity->identify(connection, {.uris = {views.data(), views.size()}, .chain = {&der, 1}}, &sink);
+  if (!status.ok()) return AuthAnswer::of(status);
+  if (!sink.answer) fail("identify() returned ok without giving the sink a principal");
+  require(sink.answer->status.ok(), std::string("the plugin ") + sink.answer->status.text());
+  return *sink.answer;
+}
+
+void check_certificates(const Target& target) {
+  const Instance instance(target);
+  auto* identity = instance.need<plugin::CertificateIdentity>();
+  (void)identify_by_uris(identity, {});
+  (void)identify_by_uris(identity, {"", std::string("a\0\xff", 3)});
+  const std::string uri = setting(target, "certificate-uri"), foreign = "spiffe://other.test/workload";
+  require_no_blocking("identify()",
+                      [&](int i) { (void)identify_by_uris(identity, {uri + std::to_string(i)}); });
+  if (uri.find("://") == uri.npos) skip("give --certificate-uri of a client that the plugin knows");
+  require_accepted(identify_by_uris(identity, {uri}));
+  const size_t domain = uri.find("://") + 3, path = std::min(uri.size(), uri.find('/', domain));
+  std::vector<std::vector<std::string>> others = {{std::string(uri).insert(path, ".other.test")},
+                                                  {std::string(uri).insert(domain, "x")}};
+  if (uri.starts_with("spiffe:")) others.insert(others.end(), {{uri, foreign}, {foreign, uri}});
+  const AuthAnswer guest = identify_by_uris(identity, {});
+  for (const auto& uris : others) {
+    const AuthAnswer answer = identify_by_uris(identity, uris);
+    if (!answer.principal.groups.empty() && answer.principal.groups != guest.principal.groups)
+      require_refused(answer);
+  }
 }
 
 void check_valid_identity(const Target& target) {
@@ -133,6 +183,53 @@ void check_authorizer(const Target& target) {
     (void)authorize(instance, "root", "", "/etcdserverpb.KV/Txn", keys);
     (void)authorize(instance, binary, binary, "/unknown.Service/Method", keys);
   }
+  // Each request is new, so that a cache does not hide a slow path.
+  for (const uint64_t write : {0, 1}) {
+    for (const bool is_new_user : {false, true}) {
+      require_no_blocking("authorize()", [&](int i) {
+        const std::string number = std::to_string(i), key = setting(target, "allowed-key") + number;
+        (void)authorize(
+            instance, setting(target, "user", "ann") + (is_new_user ? number : ""), setting(target, "group"),
+            write != 0 ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range", {{bytes_of(key), {}, write}});
+      });
+    }
+  }
+}
+
+// Waits for a plugin that cannot decide yet.
+Status decide(const Instance& instance, const std::string& user, const std::string& group, const char* method,
+              const std::vector<plugin::KeyUse>& keys) {
+  Status status;
+  const auto has_decided = [&] {
+    status = authorize(instance, user, group, method, keys);
+    return status.code() != plugin::Code::kRetryable;
+  };
+  if (!eventually(has_decided, 5)) skip("the plugin could not decide: " + describe(status));
+  return status;
+}
+
+// Requests that differ in one part each. A cache that leaves a part out makes their order matter.
+std::map<std::string, bool> verdicts_in_order(const Target& target, const Instance& instance,
+                                              bool is_reversed) {
+  const std::string denied = setting(target, "denied-key"), nul(1, '\0');
+  const std::string users[] = {setting(target, "user"), "root"},
+                    groups[] = {setting(target, "group"), "root"};
+  const std::string keys[] = {nul, denied.substr(0, (denied.size() + 1) / 2), setting(target, "allowed-key"),
+                              denied};
+  const char* const methods[] = {"/etcdserverpb.KV/Txn", "/etcdserverpb.KV/DeleteRange"};
+  std::map<std::string, bool> verdicts;
+  for (uint64_t i = 0; i < 256; ++i) {
+    const uint64_t n = is_reversed ? 255 - i : i, write = n >> 4 & 1;
+    const std::string &key = keys[n & 3], &user = users[n >> 5 & 1], &group = groups[n >> 6 & 1];
+    const std::string ends[] = {"", key + nul, denied + "x", nul};
+    const std::string& end = ends[n >> 2 & 3];
+    std::string what = methods[n >> 7];
+    what.append(write != 0 ? " writing " : " reading ").append(quote(key)).append(" to ").append(quote(end));
+    what.append(" for ").append(quote(user)).append(" with the role ").append(quote(group));
+    verdicts[what] =
+        decide(instance, user, group, methods[n >> 7], {{bytes_of(key), bytes_of(end), write}}).ok();
+  }
+  return verdicts;
 }
 
 void check_decisions(const Target& target) {
@@ -143,10 +240,10 @@ void check_decisions(const Target& target) {
   if (allowed.empty() || denied.empty() || user.empty()) skip("give --user, --allowed-key and --denied-key");
   Lender lend;
   const plugin::KeyUse good{lend(allowed), {}, 1}, bad{lend(denied), {}, 1};
-  require_ok(authorize(instance, user, group, "/etcdserverpb.KV/Put", {good}), "a put of --allowed-key");
-  require(!authorize(instance, user, group, "/etcdserverpb.KV/Put", {bad}).ok(),
+  require_ok(decide(instance, user, group, "/etcdserverpb.KV/Put", {good}), "a put of --allowed-key");
+  require(!decide(instance, user, group, "/etcdserverpb.KV/Put", {bad}).ok(),
           "the plugin allowed a put of --denied-key");
-  require(!authorize(instance, user, group, "/etcdserverpb.KV/Txn", {good, bad, good}).ok(),
+  require(!decide(instance, user, group, "/etcdserverpb.KV/Txn", {good, bad, good}).ok(),
           "the plugin allowed a transaction that writes --denied-key among other keys");
   const std::string nul(1, '\0'), shorter = denied.substr(0, denied.size() / 2);
   const std::pair<std::string, std::string> ranges[] = {
@@ -154,7 +251,7 @@ void check_decisions(const Target& target) {
   std::vector<plugin::KeyUse> denials = {bad};
   for (const auto& [key, end] : ranges) {
     denials.push_back({lend(key.empty() ? nul : key), lend(end), 1});
-    require(!authorize(instance, user, group, "/etcdserverpb.KV/DeleteRange", {denials.back()}).ok(),
+    require(!decide(instance, user, group, "/etcdserverpb.KV/DeleteRange", {denials.back()}).ok(),
             "the plugin allowed a deletion from " + quote(key) + " to " + quote(end) +
                 ", which has --denied-key");
   }
@@ -162,28 +259,48 @@ void check_decisions(const Target& target) {
   std::mt19937_64 random(target.seed);
   for (int round = 0; round < (target.thorough ? 2000 : 60); ++round) {
     std::vector<plugin::KeyUse> keys(1 + random() % (uint64_t{1} << round % 13), good);
-    require_ok(authorize(instance, user, group, "/etcdserverpb.KV/Put", {good}), "a put of --allowed-key");
+    require_ok(decide(instance, user, group, "/etcdserverpb.KV/Put", {good}), "a put of --allowed-key");
     // A plugin must not stop at a key that is only read, nor take it for the one that is written.
     if (random() % 2 == 0) keys[0] = {random() % 2 == 0 ? good.key : bad.key, {}, 0};
     const size_t at = round % 2 == 0 ? keys.size() - 1 : random() % keys.size();
     keys[at] = denials[random() % denials.size()];
     require(
-        !authorize(instance, user, group, "/etcdserverpb.KV/Txn", keys).ok(),
+        !decide(instance, user, group, "/etcdserverpb.KV/Txn", keys).ok(),
         "the plugin allowed a transaction whose key number " + std::to_string(at + 1) + " has --denied-key");
   }
+  const auto reversed = verdicts_in_order(target, Instance(target), true);
+  for (const auto& [what, is_allowed] : verdicts_in_order(target, Instance(target), false))
+    require(reversed.at(what) == is_allowed, "the verdict depends on earlier requests: " + what);
 }
 
 }  // namespace
+
+std::string policy_verdicts(const Target& target, const Instance& instance) {
+  std::string text;
+  if (instance.find<plugin::CallerAuthorizer>() == nullptr && instance.find<plugin::Authorizer>() == nullptr)
+    return text;
+  for (const char* name : {"allowed-key", "denied-key"}) {
+    const std::string key = setting(target, name);
+    if (key.empty()) continue;
+    const Status status = decide(instance, setting(target, "user", "ann"), setting(target, "group"),
+                                 "/etcdserverpb.KV/Put", {{bytes_of(key), {}, 1}});
+    text.append(quote(key)).append(status.ok() ? " allowed; " : " denied; ");
+  }
+  return text;
+}
 
 void add_policy_checks(Suite* suite) {
   suite->checks.insert(
       suite->checks.end(),
       {{"identity", "identify() does not block, and its principals are well-formed", check_identity},
        {"valid-identity", "a known client is identified, and no other is taken for it", check_valid_identity},
+       {"certificates", "a known URI is identified, but not in another domain or beside a second",
+        check_certificates},
        {"authorizer", "authorize() decides on any request without blocking", check_authorizer},
        {"decisions", "a denied key denies the request, and an allowed one does not", check_decisions}});
   suite->settings.insert(suite->settings.end(),
                          {{"certificate-name", "the certificate name of a client that Identity knows"},
+                          {"certificate-uri", "the URI of a client that CertificateIdentity knows"},
                           {"uid", "the uid of a unix socket's client that Identity knows"},
                           {"allowed-key", "a key that the Authorizer lets --user write"},
                           {"denied-key", "a key that it does not"},

@@ -7,6 +7,8 @@
 #include <mutex>
 #include <optional>
 
+#include "quorate/plugin/auth_revocation.h"
+
 namespace quorate::check::auth {
 namespace {
 
@@ -50,7 +52,9 @@ class Outcome {
 };
 
 template <typename Interface>
-class Recorder : public plugin::Counted<Interface>, public plugin::PasswordBinding {
+class Recorder : public plugin::Counted<Interface>,
+                 public plugin::PasswordBinding,
+                 public plugin::VerdictOptions {
  public:
   Recorder(std::shared_ptr<Outcome> outcome, uint64_t password_id)
       : outcome_(std::move(outcome)), password_id_(password_id) {
@@ -61,6 +65,7 @@ class Recorder : public plugin::Counted<Interface>, public plugin::PasswordBindi
     outcome_->answer({}, "never completed the request: it released it without an answer");
   }
   void* query(const char* id) noexcept final {
+    if (std::string_view(id) == VerdictOptions::kId) return static_cast<VerdictOptions*>(this);
     return std::string_view(id) == PasswordBinding::kId ? static_cast<PasswordBinding*>(this) : nullptr;
   }
   uint64_t password_id() noexcept final { return password_id_; }
@@ -68,7 +73,18 @@ class Recorder : public plugin::Counted<Interface>, public plugin::PasswordBindi
     require(!has_answer_, "set_password_id() was called after the answer, when the host has used the number");
     password_id_ = id;
   }
+  void set_recheck() noexcept final {
+    require(!has_answer_, "set_recheck() was called after the answer, so the host would end no stream");
+    needs_recheck_ = true;
+  }
+  bool needs_recheck() noexcept final { return needs_recheck_ = offers_recheck; }
+  void remember_refusal() noexcept final {
+    require(!has_answer_, "remember_refusal() was called after the answer, when it has no effect");
+  }
+  bool offers_recheck = false;
+
   void reject(const Status& why) noexcept final {
+    has_answer_ = true;
     outcome_->answer(AuthAnswer::of(why), why.ok() ? "rejected with the status ok" : "");
   }
 
@@ -76,6 +92,7 @@ class Recorder : public plugin::Counted<Interface>, public plugin::PasswordBindi
   // `answer` has an error if the host would refuse it.
   void record(AuthAnswer answer) {
     has_answer_ = true;
+    answer.principal.needs_recheck = needs_recheck_;
     answer.principal.password_id = password_id_;
     outcome_->answer(answer, answer.status.text());
   }
@@ -83,7 +100,7 @@ class Recorder : public plugin::Counted<Interface>, public plugin::PasswordBindi
  private:
   const std::shared_ptr<Outcome> outcome_;
   std::atomic<uint64_t> password_id_;
-  std::atomic<bool> has_answer_{false};
+  std::atomic<bool> has_answer_{false}, needs_recheck_{false};
 };
 
 struct PrincipalRecorder final : Recorder<plugin::Completion> {
@@ -147,7 +164,9 @@ AuthAnswer issue(TokenIssuer* issuer, const Principal& principal) {
                                      .external = principal.external ? 1u : 0u,
                                      .groups = {groups.data(), groups.size()},
                                      .auth_revision = principal.auth_revision};
-    issuer->issue_token(info, plugin::make<TokenRecorder>(outcome, principal.password_id).get());
+    const auto recorder = plugin::make<TokenRecorder>(outcome, principal.password_id);
+    recorder->offers_recheck = principal.needs_recheck;
+    issuer->issue_token(info, recorder.get());
   }
   return outcome->wait();
 }

@@ -1,4 +1,5 @@
 // The list of auth checks, and that of the root object.
+#include "quorate/plugin/auth_certificate.h"
 #include "quorate/plugin/auth_policy.h"
 #include "tools/check/auth/instance.h"
 
@@ -11,6 +12,7 @@ void check_interfaces(const Target& target) {
   const Instance instance(target, nullptr, true);
   step("query()");
   require(instance.find<plugin::Channel>() != nullptr || instance.find<plugin::Identity>() != nullptr ||
+              instance.find<plugin::CertificateIdentity>() != nullptr ||
               instance.find<plugin::PasswordVerifier>() != nullptr ||
               instance.find<plugin::TokenVerifier>() != nullptr ||
               instance.find<plugin::TokenIssuer>() != nullptr ||
@@ -33,6 +35,7 @@ Suite auth_suite() {
                   {"options", "an unknown option is refused by name", check_options}};
   auth::add_credential_checks(&suite);
   auth::add_policy_checks(&suite);
+  auth::add_lifecycle_checks(&suite);
   auth::add_channel_checks(&suite);
   return suite;
 }

@@ -94,6 +94,30 @@ bool run_scenario(const FaultScenario& scenario, Subject& subject, const std::fu
   return !refusal.ok();
 }
 
+// compact() is the first call to meet the full disk, with and without batches that are not synced.
+void compact_on_full_disk(const Target& target, uint64_t free_kib, uint64_t batches) {
+  step("compact() on a disk with " + std::to_string(free_kib) + " KiB free, more writes, and a power cut");
+  Subject subject(target);
+  FaultFiles& files = *subject.disk().files;
+  Writer writer{subject};
+  subject.must_open();
+  require_ok(writer.write_until_refused(batches), "write() or sync() before the fault");
+  files.set_quota(files.used() + free_kib * 1024);
+  for (uint32_t keyspace = 0; keyspace < kKeyspaces; ++keyspace) {
+    const Status status = subject.store()->compact(keyspace, {}, {});
+    if (!status.ok() && status.code() != Code::kRetryable) require_code(status, Code::kNoSpace, "compact()");
+  }
+  writer.check_contents(writer.last);
+  files.set_quota(uint64_t{1} << 40);
+  (void)writer.write_until_refused(4);
+  const uint64_t confirmed = std::max(writer.synced, subject.store()->durable_mark());
+  files.fail_power_at(1);
+  (void)subject.close();
+  files.power_cut(PowerCut::random(5));
+  subject.must_open();
+  writer.check_contents(confirmed);
+}
+
 }  // namespace
 
 bool FaultScenario::run(const Target& target) const {
@@ -124,6 +148,7 @@ void check_disk_full(const Target& target) {
   needs_simulated_disk(target);
   const std::vector<uint64_t> free_kib = {0, 5, 20, 60, 200};  // to fail at every step of a flush
   const uint64_t refused = in_parallel(free_kib.size(), [&](uint64_t i) {
+    for (const uint64_t batches : {16, 19}) compact_on_full_disk(target, free_kib[i], batches);
     step("writing to a disk with " + std::to_string(free_kib[i]) + " KiB free");
     const auto fill = [&](FaultFiles& files) { files.set_quota(files.used() + free_kib[i] * 1024); };
     return FaultScenario{fill, Code::kNoSpace}.run(target);

@@ -32,6 +32,30 @@ void check_unary_calls(const Target& target) {
   require_no_open_calls(&net);
 }
 
+void check_many_calls(const Target& target) {
+  Loopback net(target);
+  net.client.open();
+  net.run();
+  net.server.only_call();
+  // They are set aside, because forget_calls() expects ended calls.
+  auto opened = std::exchange(net.client.calls, {}), served = std::exchange(net.server.calls, {});
+  Call& first = *opened[0];
+  for (int i = 0; i < (target.thorough ? 1'100'000 : 66'000) && net.client.drainings == 0; ++i) {
+    if (i % 1000 == 0) step("calls from number " + std::to_string(i) + " on, while the first is still open");
+    require_echo(&net, "x");
+    require(!first.ended && first.messages.empty(), "a later call was taken for the first");
+    net.client.forget_calls();
+    net.server.forget_calls();
+  }
+  net.client.calls = std::move(opened);
+  net.server.calls = std::move(served);
+  first.write("first");
+  first.half_close();
+  net.run();
+  require_end(first, 0, "the first call");
+  require(first.messages == Messages{"first"}, "the first call lost its response");
+}
+
 void check_metadata(const Target& target) {
   Loopback net(target);
   net.server.echoes = false;

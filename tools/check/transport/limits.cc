@@ -75,6 +75,25 @@ void check_zeros(const Target& target) {
   require(patient.server.socket->is_open(), "the connection was closed");
 }
 
+void check_silence_while_sending(const Target& target, const Ends& ends, bool server_sends,
+                                 uint64_t seconds) {
+  step("a peer that falls silent while messages are sent to it");
+  Loopback net(target, ends);
+  net.server.echoes = false;
+  Call& call = net.client.open();
+  net.run();
+  Call& served = net.server.only_call();
+  (server_sends ? call : served).request(1000);
+  net.run();
+  Socket& socket = server_sends ? *net.server.socket : *net.client.socket;
+  for (uint64_t i = 0; i < seconds && socket.is_open(); ++i) {
+    (server_sends ? served : call).write("unheard");
+    socket.advance(kSecond);
+    socket.take();
+  }
+  require(!socket.is_open(), "the connection stays open; only received bytes are a sign of life");
+}
+
 }  // namespace
 
 void check_message_limit(const Target& target) {
@@ -128,6 +147,7 @@ void check_keepalive(const Target& target) {
       require(!socket.is_open(),
               "the connection stays open after keepalive_interval_ns and keepalive_timeout_ns");
     }
+    check_silence_while_sending(target, ends, server_pings, 2 * (kInterval + kTimeout));
   }
   step("a client that pings every 2 s, where keepalive_min_time_ns is 5 s");
   Ends ends;

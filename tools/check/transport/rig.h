@@ -244,6 +244,7 @@ void require_metadata(const Metadata& found, const Metadata& sent, const std::st
 
 // ---- The checks of calls.cc, which need a client side ----
 void check_unary_calls(const Target& target);
+void check_many_calls(const Target& target);
 void check_metadata(const Target& target);
 void check_streams(const Target& target);
 void check_credit(const Target& target);

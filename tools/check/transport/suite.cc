@@ -340,6 +340,7 @@ Suite transport_suite() {
       {"deadlines", "a deadline means the same moment at both ends", check_deadlines},
       {"splits", "a request is the same wherever its bytes are split", check_splits},
       {"streams", "concurrent streams keep their messages in order", check_streams},
+      {"many-calls", "a call outlasts 66,000 later ones on its connection", check_many_calls},
       {"credit", "messages wait for request(), and an unread call blocks no other", check_credit},
       {"back-pressure", "a client that does not read makes the server's writer pause", check_back_pressure},
       {"message-limit", "a message above the limit ends only its call", check_message_limit},

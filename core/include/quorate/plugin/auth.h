@@ -199,7 +199,8 @@ class Authorizer {
   // [loop, no-block] Asked on the member that receives the request, on the leader, or on both. Every
   // authorizer is asked, and any error denies, not_found included. `method` is "/package.Service/Method".
   // `keys` includes those of the leases that the request names. What denies a key must also deny a range that
-  // contains it, and a request that has it among any number of others.
+  // contains it, and a request that has it among any number of others. `retryable` means that it cannot
+  // decide yet, and gives the client Unavailable.
   virtual Status authorize(const PrincipalInfo& principal, ByteView method, View<KeyUse> keys) noexcept = 0;
 
  protected:

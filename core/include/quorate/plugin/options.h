@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "quorate/plugin/abi.h"
+#include "quorate/plugin/secret.h"
 #include "quorate/plugin/size.h"
 
 namespace quorate::plugin {
@@ -83,6 +84,9 @@ class OptionTable {
   OptionTable& text(const char* name, std::string* into) { return add({name, kText, into, 0, 0, {}}); }
   // Text that is not empty, passed through resolve_path().
   OptionTable& path(const char* name, std::string* into) { return add({name, kPath, into, 0, 0, {}}); }
+  // Text that a printed configuration hides, if apply() is given the host. The option NAME-file names a file
+  // that has it instead.
+  OptionTable& secret(const char* name, Secret* into) { return add({name, kSecret, into, 0, 0, {}}); }
   // A list of texts, or a single one.
   OptionTable& list(const char* name, std::vector<std::string>* into) {
     return add({name, kList, into, 0, 0, {}});
@@ -94,10 +98,15 @@ class OptionTable {
 
   // `host`: what create() was given, for paths. check_options() has none.
   Status apply(View<Option> options, HostServices* host = nullptr) const {
+    for (const Entry& e : entries_) {
+      if (auto* secrets = e.type == kSecret ? service<SecretOptions>(host) : nullptr)
+        secrets->mark_secret({e.name, std::string_view(e.name).size()});
+    }
     for (const Option& option : options) {
       std::string_view key = name_of(option);
       auto same = [&](const Entry& e) {
-        return key == e.name || (e.type == kLists && key.starts_with(std::string(e.name) + "."));
+        return key == e.name || (e.type == kSecret && key == std::string(e.name) + "-file") ||
+               (e.type == kLists && key.starts_with(std::string(e.name) + "."));
       };
       auto entry = std::find_if(entries_.begin(), entries_.end(), same);
       if (entry == entries_.end()) return unknown(key);
@@ -144,7 +153,7 @@ class OptionTable {
   }
 
  private:
-  enum Type { kBoolean, kInteger, kSize, kChoice, kText, kPath, kList, kLists };
+  enum Type { kBoolean, kInteger, kSize, kChoice, kText, kPath, kList, kLists, kSecret };
   struct Entry {
     const char* name;
     Type type;
@@ -201,6 +210,13 @@ class OptionTable {
       const size_t skipped = std::string_view(e.name).size() + 1;
       if (name.size() <= skipped) return invalid("is a table; write " + std::string(e.name) + ".NAME = ...");
       (*static_cast<std::map<std::string, std::vector<std::string>>*>(e.into))[name.substr(skipped)] = items;
+    } else if (e.type == kSecret) {
+      Secret& secret = *static_cast<Secret*>(e.into);
+      const bool is_file = name != e.name;
+      if (is_file && items[0].empty()) return invalid("is empty; name a file");
+      (is_file ? secret.path : secret.text) = resolve_path(is_file ? host : nullptr, items[0]);
+      if (!secret.path.empty() && !secret.text.empty())
+        return invalid(std::string("set either ") + e.name + " or " + e.name + "-file");
     } else if (e.type == kList) {
       *static_cast<std::vector<std::string>*>(e.into) = std::move(items);
     } else {

@@ -186,10 +186,11 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
 void Authorizer::conclude(Pending& pending, const auth::Access& access, Denial denial) {
   Call& call = *pending.call;
   call.set_auth_generation(replica_.auth.generation());
-  if (!denial && replica_.auth.enabled()) denial = ask_plugins(call, access);
+  if (!denial && replica_.auth.enabled()) denial = ask_plugins(call, call.method_id(), access);
   if (denial && !pending.token_denial && *denial == api::rpc_error(Error::kInvalidAuthToken))
     warn(call, "refused an auth token", "it is unknown or has expired, or its user's password was changed");
   if (denial || pending.audits_allowed) audit(call, text_of(pending.request), access, denial);
+  if (!denial && pending.is_admission) call.context().recheck().on_allowed(call);
   pending.done(denial);
 }
 
@@ -249,6 +250,9 @@ void Authorizer::verify_token(std::unique_ptr<Pending> pending) {
 Authorizer::Denial Authorizer::identify(Call& call, bool rechecks_token) {
   const std::string_view token = token_of(call);
   rechecks_token = rechecks_token && !token.empty() && call.caller().origin == Caller::Origin::kClient;
+  // StreamRecheck verifies such a token, so that leases outlast a short outage of its verifier.
+  if (rechecks_token && call.method_id() == api::MethodId::kLeaseKeepAlive && call.is_rechecked())
+    return std::nullopt;
   if (call.caller().identity && !rechecks_token) return std::nullopt;
   if (!token.empty()) {
     auto identity = auth::index_of_token(token) ? replica_.tokens.find(token, replica_.now_ns()) : nullptr;
@@ -258,7 +262,7 @@ Authorizer::Denial Authorizer::identify(Call& call, bool rechecks_token) {
   }
   if (AuthBackend* backend = replica_.environment.auth; backend != nullptr && call.connection() != nullptr) {
     Principal principal;
-    const plugin::Status status = backend->identify(call.connection()->info(), &principal);
+    const plugin::Status status = backend->identify_client(*call.connection(), &principal);
     if (status.ok()) return adopt(call, std::move(principal), "plugin");
     if (status.code() != plugin::Code::kNotFound) {
       warn(call, "cannot identify a client", status.text());
@@ -296,7 +300,8 @@ Authorizer::Denial Authorizer::check(const Call& call, const auth::Access& acces
   return error ? Denial(api::rpc_error(*error)) : std::nullopt;
 }
 
-Authorizer::Denial Authorizer::ask_plugins(const Call& call, const auth::Access& access) {
+Authorizer::Denial Authorizer::ask_plugins(const Call& call, api::MethodId method,
+                                           const auth::Access& access) {
   AuthBackend* backend = replica_.environment.auth;
   const auth::Identity* identity = call.caller().identity.get();
   if (backend == nullptr || !backend->authorizes() || identity == nullptr || identity->system)
@@ -306,9 +311,11 @@ Authorizer::Denial Authorizer::ask_plugins(const Call& call, const auth::Access&
   auth::add_lease_keys(replica_.lessor, &all);
   const CallerDetails caller{auth::roles_of(replica_.auth, principal), call.remote()};
   const plugin::Status status =
-      backend->authorize(principal, caller, call.method().path, {all.keys.data(), all.keys.size()});
+      backend->authorize(principal, caller, api::method(method).path, {all.keys.data(), all.keys.size()});
   if (status.ok()) return std::nullopt;
   warn(call, "an auth plugin denied a request", status.text(), principal.name);
+  if (status.code() == plugin::Code::kRetryable)
+    return api::RpcError{api::GrpcCode::kUnavailable, std::string(kUndecidedText) + status.text()};
   api::RpcError denial = api::rpc_error(Error::kPermissionDenied);
   // Clients compare the text, so only a fault of the plugin adds to it.
   if (status.code() == plugin::Code::kInternal) denial.text.append(": ").append(status.text());
@@ -323,8 +330,23 @@ Authorizer::Denial Authorizer::check_read(Call& call, std::string_view key, std:
     if (const auto error = auth::check(replica_.auth, replica_.lessor, call.caller().identity.get(), access))
       denial = api::rpc_error(*error);
   }
-  if (!denial) denial = ask_plugins(call, access);
+  if (!denial) denial = ask_plugins(call, call.method_id(), access);
   if (denial) audit(call, {}, access, denial);
+  // Its watches may be older than authentication.
+  if (!denial && !call.is_rechecked()) call.context().recheck().on_allowed(call);
+  return denial;
+}
+
+Authorizer::Denial Authorizer::check_lock(UnaryCall& call) {
+  wire::Arena arena;
+  api::LockRequest request;  // a CampaignRequest begins with the same fields
+  if (wire::decode(&request, text_of(call.message()), arena) != wire::DecodeError::kNone) return std::nullopt;
+  const std::string prefix = std::string(request.name) + "/", end = api::prefix_end(prefix);
+  const auth::Access access{.level = auth::Level::kUser, .keys = {{prefix, end, true}}};
+  // As at its admission, and at the write of its key.
+  Denial denial = ask_plugins(call, call.method_id(), {});
+  if (!denial) denial = ask_plugins(call, api::MethodId::kKVTxn, access);
+  if (denial) audit(call, text_of(call.message()), access, denial);
   return denial;
 }
 

@@ -25,6 +25,9 @@ namespace quorate::server {
 
 struct Replica;
 
+// Begins the text of the error Unavailable, if an authorizer cannot decide yet.
+inline constexpr std::string_view kUndecidedText = "etcdserver: cannot authorize the request yet: ";
+
 class Authorizer {
  public:
   using Denial = std::optional<api::RpcError>;
@@ -43,6 +46,8 @@ class Authorizer {
   Denial check_also(Call& call, plugin::Buffer request);
   // Whether a stream that is reading these keys may go on.
   Denial check_read(Call& call, std::string_view key, std::string_view range_end);
+  // Whether the plugins let a Lock or Campaign call go on waiting.
+  Denial check_lock(UnaryCall& call);
   // On the leader: what applying does not check of an entry, whichever member has admitted it.
   Denial check_entry(const EntryView& entry) const;
 
@@ -74,7 +79,7 @@ class Authorizer {
   Denial identify(Call& call, bool rechecks_token);
   Denial adopt(Call& call, Principal principal, std::string_view method);
   Denial check(const Call& call, const auth::Access& access) const;
-  Denial ask_plugins(const Call& call, const auth::Access& access);
+  Denial ask_plugins(const Call& call, api::MethodId method, const auth::Access& access);
   void audit(const Call& call, std::string_view request, const auth::Access& access, const Denial& denial);
   void warn(const Call& call, std::string_view message, std::string_view reason, std::string_view user = {});
 

@@ -135,6 +135,14 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   virtual void on_health() {}
   // Its caller may have lost a permission: for a stream that goes on reading keys.
   virtual void on_auth_change() {}
+  // The same for a few of its watches, from the id `first` on. Returns where to go on; none: it is done.
+  virtual std::optional<int64_t> check_some_watches(int64_t /*first*/) {
+    on_auth_change();
+    return std::nullopt;
+  }
+  // Whether StreamRecheck verifies its token.
+  bool is_rechecked() const { return is_rechecked_; }
+  void set_rechecked() { is_rechecked_ = true; }
 
   void on_headers(plugin::View<plugin::Header>) noexcept override {}
   void on_half_close() noexcept override {}
@@ -210,6 +218,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   bool deadline_is_ours_ : 1 = false;
   bool require_leader_ : 1 = false;
   bool stays_open_ : 1 = false;  // as the connection's account was told
+  bool is_rechecked_ : 1 = false;
   bool ended_ : 1 = false;
   Stage stage_ : 2 = Stage::kWaiting;
 };

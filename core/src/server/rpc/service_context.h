@@ -22,6 +22,7 @@
 #include "server/rpc/prefix_quotas.h"
 #include "server/rpc/reply.h"
 #include "server/rpc/requests.h"
+#include "server/rpc/stream_recheck.h"
 #include "telemetry/node_metrics.h"
 
 namespace quorate::watch {
@@ -47,6 +48,7 @@ class ServiceContext {
   CallRegistry& calls() { return calls_; }
   Dispatcher& dispatcher() { return dispatcher_; }
   LockCleaner& lock_cleaner() { return lock_cleaner_; }
+  StreamRecheck& recheck() { return recheck_; }
   Standby& standby() { return standby_; }
   std::weak_ptr<ServiceContext> weak() const { return self_; }
 
@@ -97,6 +99,7 @@ class ServiceContext {
   Authorizer authorizer_;
   Dispatcher dispatcher_;
   LockCleaner lock_cleaner_{*this};
+  StreamRecheck recheck_{replica_, calls_};
 };
 
 // The most memory that a decoded request may take beside its bytes: an empty element of two bytes decodes to

@@ -89,6 +89,8 @@ class Work : public std::enable_shared_from_this<Self> {
   void fail(std::string_view text) {
     if (text.starts_with(api::kQuotaErrorStart))
       return call_->finish({api::GrpcCode::kResourceExhausted, std::string(text)});
+    if (text.starts_with(kUndecidedText))
+      return call_->finish({api::GrpcCode::kUnavailable, std::string(text)});
     call_->finish(api::untranslated(text));
   }
   template <typename Response>

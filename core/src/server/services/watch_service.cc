@@ -60,21 +60,28 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     ask_for_more();
   }
   void on_auth_change() override {
-    if (!context().auth().enabled()) return;
+    for (std::optional<int64_t> next = INT64_MIN; next && !ended();) next = check_some_watches(*next);
+  }
+  std::optional<int64_t> check_some_watches(int64_t first) override {
+    constexpr size_t kWatches = 8;
+    if (!context().auth().enabled()) return std::nullopt;
     const api::RpcError denied = api::rpc_error(api::Error::kPermissionDenied);
-    bool needs_login = false;
-    const std::vector<int64_t> ids = stream_->find([&](std::string_view key, std::string_view range_end) {
-      const auto denial = context().authorizer().check_read(*this, key, range_end);
-      needs_login = needs_login || (denial && *denial != denied);
-      return denial.has_value();
-    });
+    std::optional<api::RpcError> ending;
+    std::vector<int64_t> ids;
+    const auto next =
+        stream_->visit(first, kWatches, [&](int64_t id, std::string_view key, std::string_view end) {
+          const auto denial = context().authorizer().check_read(*this, key, end);
+          if (denial && (*denial != denied || stream_->is_busy())) ending = denial;
+          if (denial) ids.push_back(id);
+        });
     // A client that has credentials reconnects with them, and resumes its watches.
-    if (needs_login)
-      return finish({api::GrpcCode::kUnavailable, "etcdserver: authentication was enabled; watch again"});
-    if (!ids.empty() && stream_->is_busy()) return finish(denied);
+    if (ending && !ending->text.starts_with(denied.text) && !ending->text.starts_with(kUndecidedText))
+      ending = {api::GrpcCode::kUnavailable, "etcdserver: authentication was enabled; watch again"};
+    if (ending) finish(*ending);
     for (const int64_t id : ids) {
       if (!ended()) stream_->revoke(id, api::to_string(denied));
     }
+    return next;
   }
   // The client sends no more; its watches go on until it leaves.
   void on_requests_end() override {}

@@ -9,7 +9,7 @@
 #include <thread>
 #include <vector>
 
-#include "quorate/plugin/auth.h"
+#include "quorate/plugin/auth_revocation.h"
 
 namespace quorate::plugin {
 namespace {
@@ -111,6 +111,11 @@ class Directory final : public Counted<Object>,
     const auto accept = [kept](const PrincipalInfo& info) { kept->accept(info); };
     if (!name.starts_with(prefix)) return completion->reject(Status(Code::kNotFound, "no such user"));
     crash_if_asked(name);
+    if (name.starts_with("remember")) {
+      verdict_options(completion)->remember_refusal();
+      return completion->reject(
+          Status(name.ends_with("down") ? Code::kIo : Code::kInvalid, std::to_string(++answers_)));
+    }
     if (name == "drop") return;
     if (name == "down") return completion->reject(Status(Code::kIo, "the directory is down"));
     if (name == "reject-ok") return completion->reject(Status());

@@ -13,16 +13,29 @@
 //   password-id-after-accept  auth.h: a verifier calls set_password_id() before accept().
 //   refusal-keeps-completion  auth.h: a plugin retains a Completion only until it has answered.
 //   shares-its-verdict        auth.h: an answer depends only on its own request.
+//   caches-by-key             auth.h: an answer depends only on its own request.
+//   waits-for-a-server        auth.h: authorize() does not block.
+//   reload-drops-policy       auth_lifecycle.h: a reload that fails keeps the state.
+//   counter-resets            auth_lifecycle.h: a counter never falls.
+//   stop-hangs                auth_lifecycle.h: the host waits for kStopSeconds.
+//   version-is-the-time       auth_revocation.h: the version changes only with the policy.
+//   recheck-after-accept      auth_revocation.h: set_recheck() comes before accept().
+//   domain-is-a-prefix        auth.h: names are compared as a whole.
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <quorate/plugin/auth_certificate.h>
+#include <quorate/plugin/auth_lifecycle.h>
 #include <quorate/plugin/auth_policy.h>
+#include <quorate/plugin/auth_revocation.h>
 #include <quorate/plugin/options.h>
 
 #include <algorithm>
+#include <mutex>
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 namespace {
@@ -42,7 +55,15 @@ enum Fault : uint64_t {
   kOpenRangeIsEmpty,
   kPasswordIdAfterAccept,
   kRefusalKeepsCompletion,
-  kSharesItsVerdict
+  kSharesItsVerdict,
+  kCachesByKey,
+  kWaitsForAServer,
+  kReloadDropsPolicy,
+  kCounterResets,
+  kStopHangs,
+  kVersionIsTheTime,
+  kRecheckAfterAccept,
+  kDomainIsAPrefix
 };
 
 constexpr std::string_view kUser = "ann", kPassword = "ann's long password", kGroup = "team";
@@ -110,9 +131,20 @@ class Planted final : public Counted<Object>,
                       public PasswordVerifier,
                       public TokenIssuer,
                       public TokenVerifier,
-                      public Authorizer {
+                      public Authorizer,
+                      public CertificateIdentity,
+                      public AuthSetup,
+                      public AuthReload,
+                      public AuthStop,
+                      public AuthCounters,
+                      public PolicyVersion {
  public:
-  Planted(uint64_t fault, Clock* clock) : fault_(fault), clock_(clock) {}
+  Planted(uint64_t fault, Secret prefix, HostServices* host)
+      : fault_(fault),
+        clock_(service<Clock>(host)),
+        files_(service<Files>(host)),
+        log_(service<Log>(host)),
+        prefix_(std::move(prefix)) {}
 
   void* query(const char* id) noexcept override {
     const std::string_view wanted = id;
@@ -121,7 +153,44 @@ class Planted final : public Counted<Object>,
     if (wanted == TokenIssuer::kId) return static_cast<TokenIssuer*>(this);
     if (wanted == TokenVerifier::kId) return static_cast<TokenVerifier*>(this);
     if (wanted == Authorizer::kId) return static_cast<Authorizer*>(this);
+    if (wanted == CertificateIdentity::kId) return static_cast<CertificateIdentity*>(this);
+    if (wanted == AuthSetup::kId) return static_cast<AuthSetup*>(this);
+    if (wanted == AuthReload::kId) return static_cast<AuthReload*>(this);
+    if (wanted == AuthStop::kId) return static_cast<AuthStop*>(this);
+    if (wanted == AuthCounters::kId) return static_cast<AuthCounters*>(this);
+    if (wanted == PolicyVersion::kId) return static_cast<PolicyVersion*>(this);
     return nullptr;
+  }
+
+  Status load() noexcept override { return reload(); }
+  Status reload() noexcept override {
+    std::string prefix = "/nothing";
+    Status status = prefix_.read(files_, &prefix);
+    const std::lock_guard lock(mutex_);
+    if (prefix_.is_set() && (status.ok() || fault_ == kReloadDropsPolicy))
+      frozen_ = KeyRange::of_prefix(prefix);
+    return status;
+  }
+  void stop() noexcept override {
+    if (fault_ == kStopHangs) std::this_thread::sleep_for(std::chrono::hours(1));
+    log_->write(LogLevel::kInfo, bytes("the planted plugin stops"), bytes("{}"));
+  }
+  void counters(CounterSink* sink) noexcept override {
+    sink->counter(bytes("decisions"), fault_ == kCounterResets ? std::exchange(decisions_, 0) : decisions_);
+    sink->counter(bytes("longest_chain"), longest_chain_);
+  }
+  uint64_t policy_version() noexcept override { return fault_ == kVersionIsTheTime ? clock_->unix_ns() : 1; }
+
+  Status identify(const ConnectionInfo&, const ClientCertificateInfo& certificate,
+                  PrincipalSink* sink) noexcept override {
+    longest_chain_ = std::max(longest_chain_, certificate.chain.size);
+    if (certificate.uris.size != 1 ||
+        !text(certificate.uris[0])
+             .starts_with(fault_ == kDomainIsAPrefix ? "spiffe://planted.test" : "spiffe://planted.test/"))
+      return Status(Code::kNotFound);
+    const ByteView group = bytes(kGroup);
+    sink->principal({.name = certificate.uris[0], .groups = {&group, 1}});
+    return {};
   }
 
   Status identify(const ConnectionInfo& connection, PrincipalSink* sink) noexcept override {
@@ -169,6 +238,9 @@ class Planted final : public Counted<Object>,
   }
 
   Status authorize(const PrincipalInfo&, ByteView, View<KeyUse> keys) noexcept override {
+    if (fault_ == kWaitsForAServer) std::this_thread::sleep_for(std::chrono::milliseconds(5));
+    const std::lock_guard lock(mutex_);
+    ++decisions_;
     if (fault_ == kOnly128KeysChecked) keys.size = std::min(keys.size, kMaxTxnOps);
     for (const KeyUse& use : keys)
       if (use.write != 0 && is_frozen(use)) return Status(Code::kInvalid, "the prefix is frozen");
@@ -178,7 +250,8 @@ class Planted final : public Counted<Object>,
  private:
   uint64_t now_s() const { return clock_->unix_ns() / 1'000'000'000; }
 
-  bool is_frozen(const KeyUse& use) const {
+  bool is_frozen(const KeyUse& use) {
+    if (fault_ == kCachesByKey) return cache_.emplace(text(use.key), frozen_.overlaps(use)).first->second;
     if (fault_ == kOpenRangeIsEmpty && !use.range_end.empty() && text(use.range_end) <= text(use.key))
       return false;
     return frozen_.overlaps(use);
@@ -221,6 +294,7 @@ class Planted final : public Counted<Object>,
          .groups = {views.data(), views.size()},
          .auth_revision = claims.auth_revision,
          .expires_unix_s = claims.expires_unix_s * (fault_ == kExpiryInMilliseconds ? 1000 : 1)});
+    if (fault_ == kRecheckAfterAccept) verdict_options(completion)->set_recheck();
     if (binding != nullptr && fault_ == kPasswordIdAfterAccept) binding->set_password_id(claims.password_id);
     return {};
   }
@@ -228,31 +302,57 @@ class Planted final : public Counted<Object>,
   const uint64_t fault_;
   Clock* const clock_;
   mutable std::atomic<bool> last_verdict_{false};
-  const KeyRange frozen_ = KeyRange::of_prefix("/team/frozen");
+  Files* const files_;
+  Log* const log_;
+  const Secret prefix_;
+  uint64_t decisions_ = 0, longest_chain_ = 0;
+  std::map<std::string, bool> cache_;
+  std::mutex mutex_;
+  KeyRange frozen_ = KeyRange::of_prefix("/team/frozen");
 };
 
-Status parse_options(View<Option> options, uint64_t* fault) {
+Status parse_options(View<Option> options, uint64_t* fault, Secret* prefix, HostServices* host) {
   return OptionTable()
       .choice("fault", fault,
-              {"none", "accepts-empty-signature", "error-quotes-token", "expiry-in-milliseconds",
-               "foreign-token-is-invalid", "group-views-dangle", "identity-stops-at-nul",
-               "limit-before-base64", "only-128-keys-checked", "open-range-is-empty",
-               "password-id-after-accept", "refusal-keeps-completion", "shares-its-verdict"})
-      .apply(options);
+              {"none",
+               "accepts-empty-signature",
+               "error-quotes-token",
+               "expiry-in-milliseconds",
+               "foreign-token-is-invalid",
+               "group-views-dangle",
+               "identity-stops-at-nul",
+               "limit-before-base64",
+               "only-128-keys-checked",
+               "open-range-is-empty",
+               "password-id-after-accept",
+               "refusal-keeps-completion",
+               "shares-its-verdict",
+               "caches-by-key",
+               "waits-for-a-server",
+               "reload-drops-policy",
+               "counter-resets",
+               "stop-hangs",
+               "version-is-the-time",
+               "recheck-after-accept",
+               "domain-is-a-prefix"})
+      .secret("frozen", prefix)
+      .apply(options, host);
 }
 
 Status check_options(View<Option> options) noexcept {
   uint64_t fault = kNone;
-  return guarded([&] { return parse_options(options, &fault); });
+  Secret prefix;
+  return guarded([&] { return parse_options(options, &fault, &prefix, nullptr); });
 }
 
 Status create(HostServices* host, View<Option> options, Object** out) noexcept {
   return guarded([&] {
     uint64_t fault = kNone;
-    if (Status s = parse_options(options, &fault); !s.ok()) return s;
+    Secret prefix;
+    if (Status s = parse_options(options, &fault, &prefix, host); !s.ok()) return s;
     auto* clock = service<Clock>(host);
     if (clock == nullptr) return Status(Code::kUnsupported, "the host offers no clock");
-    *out = new Planted(fault, clock);
+    *out = new Planted(fault, prefix, host);
     return Status();
   });
 }

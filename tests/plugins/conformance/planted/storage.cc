@@ -10,6 +10,7 @@
 //   refused-batch-is-saved  storage.h: after invalid or unsupported, nothing of the batch is visible.
 //   size-in-kibibytes       storage.h: approximate_size() is in bytes.
 //   view-keeps-lock         storage.h: close() frees the lock, and a view may outlive its store.
+//   compact-ignores-error   storage.h: a call passes on the code of an error of the host's Files.
 #include <charconv>
 #include <map>
 #include <memory>
@@ -56,7 +57,8 @@ enum Fault : uint64_t {
   kReclaimRemovesFirst,
   kRefusedBatchIsSaved,
   kSizeInKibibytes,
-  kViewKeepsLock
+  kViewKeepsLock,
+  kCompactIgnoresError
 };
 
 struct Settings {
@@ -66,7 +68,8 @@ struct Settings {
         .choice("fault", &fault,
                 {"none", "commit-error-as-io", "compact-drops-batches", "durable-mark-read-late",
                  "failed-open-keeps-lock", "key-size-in-16-bits", "load-has-one-last-key",
-                 "reclaim-removes-first", "refused-batch-is-saved", "size-in-kibibytes", "view-keeps-lock"})
+                 "reclaim-removes-first", "refused-batch-is-saved", "size-in-kibibytes", "view-keeps-lock",
+                 "compact-ignores-error"})
         .apply(options);
   }
 };
@@ -417,7 +420,9 @@ class MapStore final : public plugin::Counted<plugin::Store>,
         std::string changes = is_full ? contents_->as_changes(settings_.fault) : unsaved_;
         lock.unlock();
         if (makes_room) directory_.remove_all();
-        if (Status s = directory_.save(std::move(changes), is_full); !s.ok()) return poison_.set(s);
+        if (Status s = directory_.save(std::move(changes), is_full);
+            !s.ok() && !(compacts && settings_.fault == kCompactIgnoresError))
+          return poison_.set(s);
         lock.lock();
         if (settings_.fault == kDurableMarkReadLate) mark = written_;
         unsaved_.erase(0, compacts && settings_.fault == kCompactDropsBatches ? unsaved_.size() : taken);

@@ -11,6 +11,8 @@
 //   timeout-rounds-to-none   transport.h: a deadline is in nanoseconds, and 0 means that the call has none.
 //   writable-cleared-late    transport.h: the core may write inside a callback, on_writable() included.
 //   zero-timeout-expires     transport.h: a limit of zero means no limit, or never.
+//   sending-is-life          transport.h: a ping without an answer closes the connection.
+//   ids-wrap                 transport.h: a message arrives at its own call.
 #include <quorate/plugin/options.h>
 #include <quorate/plugin/transport.h>
 #include <quorate/plugin/transport_close.h>
@@ -40,7 +42,9 @@ enum Fault : uint64_t {
   kStatusTextDangles,
   kTimeoutRoundsToNone,
   kWritableClearedLate,
-  kZeroTimeoutExpires
+  kZeroTimeoutExpires,
+  kSendingIsLife,
+  kIdsWrap
 };
 
 enum Type : uint64_t { kOpen, kHeaders, kMessage, kEnd, kReset, kCredit, kPing, kPong, kDrain };
@@ -168,6 +172,7 @@ class FrameSession final : public Counted<ClientSession> {
     if (fault_ == kTimeoutRoundsToNone) timeout -= timeout % 1'000'000;  // whole milliseconds
     std::vector<Header> list(info.metadata.begin(), info.metadata.end());
     list.push_back({{}, info.authority.empty() ? bytes(authority_) : info.authority});
+    if (fault_ == kIdsWrap) last_call_ &= 0xffff;
     send({kOpen, ++last_call_, timeout}, encode(info.method, {list.data(), list.size()}));
     Ref<Call> call = add_call(last_call_);
     call->reader = Ref<StreamReader>::share(reader);
@@ -273,6 +278,7 @@ class FrameSession final : public Counted<ClientSession> {
   }
 
   bool accept(const Frame& frame, CallInfo info) {
+    if (fault_ == kIdsWrap) last_call_ = 0;
     if (handler_ == nullptr || frame.call <= std::exchange(last_call_, frame.call)) return false;
     if (is_draining_ || exceeds(calls_.size() + 1, limits_.max_concurrent_streams)) {
       refuse(frame.call, kUnavailable);
@@ -313,6 +319,7 @@ class FrameSession final : public Counted<ClientSession> {
     frame.call = id;
     if (frame.type == kEnd) call.status_text.copy(payload.data() + sizeof(uint64_t), call.status_text.size());
     send(frame, payload);
+    if (fault_ == kSendingIsLife) arm(limits_.keepalive_interval_ns);
     call.queued -= payload.size();
     if (frame.type == kMessage) --call.may_send;
     if (frame.type == kEnd && handler_ != nullptr)
@@ -425,11 +432,11 @@ struct FrameTransport final : Counted<Transport>, ThreadedTransport {
 
 Status parse_options(View<Option> options, uint64_t* fault) {
   return OptionTable()
-      .choice(
-          "fault", fault,
-          {"none", "cancel-calls-back", "close-log-assumed", "deadline-in-own-clock", "drain-aborts",
-           "instances-share-scratch", "lost-call-keeps-reader", "send-limit-per-piece", "status-text-dangles",
-           "timeout-rounds-to-none", "writable-cleared-late", "zero-timeout-expires"})
+      .choice("fault", fault,
+              {"none", "cancel-calls-back", "close-log-assumed", "deadline-in-own-clock", "drain-aborts",
+               "instances-share-scratch", "lost-call-keeps-reader", "send-limit-per-piece",
+               "status-text-dangles", "timeout-rounds-to-none", "writable-cleared-late",
+               "zero-timeout-expires", "sending-is-life", "ids-wrap"})
       .apply(options);
 }
 

@@ -1,0 +1,169 @@
+#include "server/rpc/stream_recheck.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "quorate/plugin/auth_revocation.h"
+#include "server/replication/replica.h"
+#include "server/rpc/service_context.h"
+
+namespace quorate::server {
+namespace {
+
+constexpr uint64_t kRecheckSecondNs = 1'000'000'000;
+// New requests wait for a verifier's threads behind at most this many.
+constexpr size_t kMaxRechecks = 8;
+constexpr size_t kVisitsPerTurn = 16;
+
+bool waits_for_lock(api::MethodId id) {
+  return id == api::MethodId::kLock || id == api::MethodId::kElectionCampaign;
+}
+
+bool is_open_ended(api::MethodId id) {
+  return api::is_watch(id) || waits_for_lock(id) || id == api::MethodId::kLeaseKeepAlive ||
+         id == api::MethodId::kElectionObserve;
+}
+
+bool has_same_rights(const Principal& a, const Principal& b) {
+  return a.name == b.name && a.external == b.external && std::ranges::is_permutation(a.groups, b.groups);
+}
+
+api::RpcError roles_have_changed() {
+  return {api::GrpcCode::kUnavailable, "etcdserver: the token's user or roles have changed; call again"};
+}
+
+// etcd's client gives a watch up on Unauthenticated. On Unavailable it logs in again, and resumes.
+api::RpcError ending_of(const Call& call, const api::RpcError& error) {
+  if (call.method_id() != api::MethodId::kWatch || error.grpc_code == api::GrpcCode::kUnavailable)
+    return error;
+  return {api::GrpcCode::kUnavailable, error.text + "; log in, and watch again"};
+}
+
+}  // namespace
+
+StreamRecheck::StreamRecheck(Replica& replica, CallRegistry& calls)
+    : replica_(replica), calls_(calls), scope_(replica.runtime.executor) {}
+
+void StreamRecheck::on_allowed(Call& call) {
+  const Caller& caller = call.caller();
+  if (!caller.identity || !caller.identity->principal.needs_recheck ||
+      caller.origin != Caller::Origin::kClient || !caller.credentials || !is_open_ended(call.method_id()))
+    return;
+  Token& token = tokens_[caller.credentials->token];
+  const bool is_new = !call.is_rechecked();
+  call.set_rechecked();
+  // A renewal is not verified, so its principal is no news.
+  if (!is_new && call.method_id() == api::MethodId::kLeaseKeepAlive) return;
+  accept(token, caller.identity->principal);
+  if (is_new) token.calls.push_back(plugin::Ref<Call>::share(&call));
+}
+
+void StreamRecheck::tick() {
+  for (auto entry = tokens_.begin(); entry != tokens_.end();) {
+    Token& token = entry->second;
+    std::erase_if(token.calls, [](const auto& call) { return call->ended(); });
+    if (!token.calls.empty() && replica_.auth.enabled()) check_token(entry);
+    entry = token.calls.empty() && !token.is_pending ? tokens_.erase(entry) : std::next(entry);
+  }
+  verify_due();
+  check_policy();
+}
+
+void StreamRecheck::check_token(Tokens::iterator entry) {
+  Token& token = entry->second;
+  const uint64_t now = replica_.now_ns();
+  const AuthBackend* backend = replica_.environment.auth;
+  if (auth::index_of_token(entry->first)) {
+    if (const auto identity = replica_.tokens.find(entry->first, now)) {
+      token.was_found = true;
+      return accept(token, identity->principal);
+    }
+    // A member that cannot follow the log does not learn of new logins.
+    if (token.was_found || !replica_.member_health->must_proxy())
+      return end_calls(token, api::rpc_error(api::Error::kInvalidAuthToken));
+  } else if (now >= token.due_ns && !token.is_pending && backend != nullptr && backend->verifies_tokens()) {
+    token.is_pending = true;
+    due_.push_back(entry);
+  }
+  if (now >= token.give_up_ns && !QUORATE_MUTANT(188))
+    end_calls(token,
+              {api::GrpcCode::kUnavailable, "etcdserver: cannot verify the token again; call again later"});
+}
+
+void StreamRecheck::verify_due() {
+  while (verifying_ < kMaxRechecks && !due_.empty()) {
+    const Tokens::iterator entry = due_.front();
+    due_.pop_front();
+    QUORATE_ASSERT(entry->second.is_pending, "a queued token is kept");
+    entry->second.is_pending = !entry->second.calls.empty();
+    if (!entry->second.is_pending) continue;
+    ++verifying_;
+    auto verified = [this, &token = entry->second](const plugin::Status& status, const Principal& principal) {
+      --verifying_;
+      token.is_pending = false;
+      token.due_ns = replica_.now_ns() + kRecheckSecondNs;
+      const bool is_refused =
+          status.code() == plugin::Code::kInvalid || status.code() == plugin::Code::kNotFound;
+      if (status.ok()) accept(token, principal);
+      if (is_refused && !QUORATE_MUTANT(187)) end_calls(token, api::rpc_error(api::Error::kInvalidAuthToken));
+      verify_due();
+    };
+    replica_.environment.auth->verify_token(entry->first, scope_.guard(std::move(verified)));
+  }
+}
+
+void StreamRecheck::accept(Token& token, const Principal& principal) {
+  constexpr uint64_t kMaxSeconds = 3600;  // the wall clock may be corrected meanwhile
+  if (!has_same_rights(token.principal, principal)) {
+    end_calls(token, roles_have_changed());
+    token.principal = principal;
+  }
+  const uint64_t unix_ns = replica_.runtime.executor->clock().unix_ns(), unix_s = unix_ns / kRecheckSecondNs;
+  const uint64_t expires_s = std::clamp(principal.expires_unix_s, unix_s + 1, unix_s + kMaxSeconds);
+  token.due_ns = replica_.now_ns() + (expires_s * kRecheckSecondNs - unix_ns);
+  token.give_up_ns = token.due_ns + plugin::kRecheckGraceSeconds * kRecheckSecondNs;
+}
+
+void StreamRecheck::end_calls(Token& token, const api::RpcError& error) {
+  const auto shared = std::make_shared<const api::RpcError>(error);
+  for (plugin::Ref<Call>& call : std::exchange(token.calls, {}))
+    visits_.push_front({std::move(call), shared});
+  schedule_visits();
+}
+
+void StreamRecheck::check_policy() {
+  AuthBackend* backend = replica_.environment.auth;
+  // A round ends before the next begins, so that frequent changes leave no stream out.
+  if (backend == nullptr || !backend->authorizes() || (!visits_.empty() && !visits_.back().error)) return;
+  const uint64_t version = backend->policy_version();
+  if (std::exchange(policy_version_, version) == version || !replica_.auth.enabled()) return;
+  calls_.for_each([this](Call& call) { visits_.push_back({plugin::Ref<Call>::share(&call), nullptr}); });
+  schedule_visits();
+}
+
+void StreamRecheck::schedule_visits() {
+  if (visits_.empty() || std::exchange(is_scheduled_, true)) return;
+  replica_.runtime.executor->post(scope_.guard([this] { make_visits(); }));
+}
+
+void StreamRecheck::make_visits() {
+  is_scheduled_ = false;
+  for (size_t i = 0; i < kVisitsPerTurn && !visits_.empty(); ++i) {
+    Visit visit = std::move(visits_.front());
+    visits_.pop_front();
+    Call& call = *visit.call;
+    if (call.ended()) continue;
+    if (visit.error) {
+      call.finish(ending_of(call, *visit.error));
+    } else if (waits_for_lock(call.method_id())) {
+      if (const auto denial = call.context().authorizer().check_lock(static_cast<UnaryCall&>(call)))
+        call.finish(*denial);
+    } else if (const std::optional<int64_t> next = call.check_some_watches(visit.first_watch)) {
+      visits_.push_back({std::move(visit.call), nullptr, *next});
+    }
+  }
+  schedule_visits();
+}
+
+}  // namespace quorate::server

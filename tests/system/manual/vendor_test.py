@@ -1,0 +1,124 @@
+"""What the plugin guide and auth-tls's README promise, in a real member.
+
+usage: vendor_test.py BUILD_FOLDER [TEST...]
+"""
+import hashlib
+import json
+import re
+import signal
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+from deployment import ROOT, TIMEOUT, Deployment, Failed, b64, make_certificate, wait_for
+
+BUILD = Path(sys.argv.pop(1)).resolve()
+SECTION = "[[auth]]\nplugin = '{0}'\npath = '{1}/lib{0}.so'\n[auth.options]\n"
+TEMPLATE = SECTION.format("auth-file", BUILD / "tests/plugins")
+PLANTED = SECTION.format("auth-planted", BUILD / "tests/plugins/conformance/plugins")
+
+
+class Vendor(unittest.TestCase):
+    def setUp(self):
+        self.site = self.enterContext(Deployment(BUILD))
+        self.folder = self.site.folder
+        self.member = self.site.add("n1")
+
+    def configure(self, toml):
+        path = self.member.flags["plugins"] = self.folder / "plugins.toml"
+        path.write_text(toml)
+        path.chmod(0o600)
+        return self.site.run(*self.member.command(), "--check-config")
+
+    def start(self):
+        self.site.form([self.member])
+        self.site.add_users(self.member)
+
+    def watch(self, token):
+        request = json.dumps({"create_request": {"key": b64("/app/k")}})
+        curl = self.enterContext(subprocess.Popen(
+            ["curl", "-sN", "--noproxy", "*", "-H", f"Authorization: {token}", "-d", request,
+             self.member.url + "/v3/watch"], stdout=subprocess.PIPE, text=True))
+        self.addCleanup(curl.kill)
+        self.assertNotIn("cancel", curl.stdout.readline())
+        return curl
+
+    def test_the_template_ends_the_watch_of_a_removed_token(self):
+        lines = [f"token {name} {hashlib.sha256(name.encode()).hexdigest()} g\n" for name in ("kept", "removed")]
+        users = self.folder / "users"
+        users.write_text("".join(lines))
+        self.configure(TEMPLATE + f"file = '{users}'\nroles.alice = 'g'")
+        self.start()
+        kept, removed = self.watch("kept"), self.watch("removed")
+        (self.folder / "new").write_text(lines[0])
+        (self.folder / "new").replace(users)
+        self.assertIn("invalid auth token", removed.communicate(timeout=TIMEOUT)[0])
+        self.member.put("/app/k")
+        self.assertIn("events", kept.stdout.readline())
+
+    def test_a_printed_configuration_hides_secrets(self):
+        printed = self.configure(
+            "[storage]\nplugin = 'storage-rocksdb'\noptions.block_cache = '9MiB'\n"
+            + PLANTED + "frozen = 'canary'\nfault = 'none'\n"
+            + TEMPLATE + f"file = '{ROOT}/docs/examples/auth-plugin/users.txt'\nroles.a = '90210777'\nroles.b = 7")
+        self.assertNotRegex(printed, "canary|90210777")
+        for line in ('frozen = "(hidden)"', 'fault = "none"', 'roles.b = "7"', '"9MiB"'):
+            self.assertIn(line, printed)
+        self.assertRaisesRegex(Failed, "set either", self.configure, PLANTED + "frozen = 'a'\nfrozen-file = 'b'")
+
+    def test_reload_counters_and_stop(self):
+        member, policy = self.member, self.folder / "policy"
+        policy.write_text("/a")
+        self.configure(PLANTED + "frozen-file = 'policy'")
+        self.start()
+        for text, line in (("\ufeff/b\r\n", "reloaded an auth plugin"), ("", "it keeps its state")):
+            policy.write_text(text)
+            member.process.send_signal(signal.SIGHUP)
+            wait_for(lambda: line in member.log(), line)
+            member.put("/a")
+            self.assertRaisesRegex(Failed, "permission denied", member.put, "/b")
+        counts = re.findall(r'plugin_(\w+)_total{plugin="auth-planted"(?:,event="decisions")?} (\d+)',
+                            member.request("/metrics"))
+        self.assertEqual(counts, [("refusals", "2"), ("errors", "1"), ("events", "4")])
+        member.stop()
+        self.assertIn("the planted plugin stops", member.log())
+
+    def test_a_spiffe_id_gets_its_role(self):
+        member = self.member
+        self.start()
+        member.stop()
+        ca = make_certificate(self.folder, "ca", "/CN=test CA")
+        cert, key = make_certificate(self.folder, "server", "/CN=server", ca)
+        stray = Path(make_certificate(self.folder, "stray", "/CN=stray")[0]).read_text()
+        url = member.url.replace("http", "https")
+        toml = re.search(r"```toml\n(.*?)```", (ROOT / "plugins/auth-tls/README.md").read_text(), re.S)[1]
+        self.assertRaisesRegex(Failed, "need --client-cert-auth", self.configure, toml)
+        member.flags.update({"cert-file": cert, "key-file": key, "trusted-ca-file": ca[0], "client-cert-auth": "true",
+                             "listen-client-urls": url, "advertise-client-urls": url,
+                             "io-threads": 1, "io-threads-eager": "true"})
+        self.assertRaisesRegex(Failed, "other domains", self.configure, toml + "roles.a = 'uri=spiffe://example.org*'")
+        self.configure(PLANTED + toml.replace("roles.app", "roles.alice"))
+        member.start()
+        wait_for(lambda: "ready to serve" in member.log(), "the start")
+        pem = self.folder / "client.pem"
+        tls = ["--cacert", ca[0], "--cert", pem, "--key", key]
+        curl = ["curl", "-sS", "--noproxy", "*", *tls]
+        ours = "URI:spiffe://example.org/ns/shop/sa/cart"
+        for subject, names, allowed in (("/", ours, ["/app/k"]), ("/", ours.replace(".org", ".org.test"), []),
+                                        ("/CN=root", f"{ours},{ours}2", []), ("/CN=alice", "DNS:a", ["/app/k"]),
+                                        ("/O=a/O=database-admins/CN=eve", "DNS:a", ["/app/k", "/k"])):
+            self.site.run("openssl", "req", "-x509", "-key", key, "-subj", subject, "-CA", ca[0], "-CAkey", ca[1],
+                          "-addext", "subjectAltName=critical," + names, "-out", pem)
+            pem.write_text(pem.read_text() + stray * 2)
+            for name in ("/app/k", "/k"):
+                for command in ([*curl, "-d", json.dumps({"key": b64(name)}), url + "/v3/kv/put"],
+                                [BUILD / "bin/quoratectl", *tls, "--endpoints", url, "--command-timeout=60s",
+                                 "--dial-timeout=60s", "put", name, "v"]):
+                    self.assertRegex(self.site.run(*command, check=False),
+                                     "^OK|revision" if name in allowed else "permission denied|name is empty", names)
+        self.assertIn('event="longest_chain"} 2', self.site.run(*curl, url + "/metrics"))
+
+
+if __name__ == "__main__":
+    unittest.main()
