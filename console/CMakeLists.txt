@@ -36,7 +36,7 @@ add_custom_command(OUTPUT ${embedded}
 set_property(SOURCE ${embedded} PROPERTY COMPILE_OPTIONS -Wno-overlength-strings)
 target_sources(quorate_console PRIVATE ${embedded})
 
-# The licences of the code that is compiled in. tools/bench/ installs that of Chart.js.
-foreach(package node-react node-d3-hierarchy node-diff)
+# The licences of the code that is compiled in.
+foreach(package libjs-chart.js node-react node-d3-hierarchy node-diff)
   install(FILES /usr/share/doc/${package}/copyright DESTINATION share/doc/quorate/licenses RENAME ${package} OPTIONAL)
 endforeach()

@@ -1,11 +1,16 @@
 // The arithmetic and the escaping of quorate-bench's results.
 #include <gtest/gtest.h>
 
+#include <numeric>
+
 #include "compare/comparison.h"
 #include "compare/machine.h"
 #include "growth/growth.h"
 #include "json_output.h"
+#include "report/plots.h"
+#include "report/tables.h"
 #include "result.h"
+#include "workloads/ycsb.h"
 
 namespace quorate::bench {
 namespace {
@@ -114,13 +119,56 @@ TEST(Comparison, WarnsOnlyIfOtherProgramsTakeTheCpus) {
 }
 
 TEST(Comparison, NamesStayTextInTheCsvAndTheReport) {
-  const Comparison comparison = two_servers("=a,\"b\" </script><img src=x> @CHART_JS@ \xff");
+  const Comparison comparison = two_servers("=a,\"b\" </script><img src=x> @DATA@ \xff");
   EXPECT_NE(comparison.csv().find("\"put\",\"'=a,\"\"b\"\" </script>"), std::string::npos);
   const std::string page = report_html(comparison);
   EXPECT_EQ(page.find("<img"), std::string::npos);
-  EXPECT_NE(page.find("\\u003c/script>\\u003cimg src=x> @CHART_JS@ \\ufffd"), std::string::npos);
-  EXPECT_NE(page.find("Chart.js v"), std::string::npos);
+  EXPECT_NE(page.find("\\u003c/script>\\u003cimg src=x> @DATA@ \\ufffd"), std::string::npos);
+  EXPECT_NE(to_svg(plots_of(comparison).at(0)).find("&#60;img src=x&#62; @DATA@ \uFFFD<"), std::string::npos);
   EXPECT_EQ(page.find("<script src"), std::string::npos);
+}
+
+TEST(Comparison, NamesStayTextInMarkdownAndLatex) {
+  const Table table(1, {"a|b_\n<i> \\input{x} 5% --c"});
+  EXPECT_EQ(split(to_markdown(table), '\n')[0], R"(| a\|b\_ \<i\> \\input{x} 5% --c |)");
+  EXPECT_EQ(split(to_latex(table), '\n')[2],
+            R"(a\textbar{}b\_ \textless{}i\textgreater{} \textbackslash{}input\{x\} 5\% -{}-c \\)");
+}
+
+TEST(Comparison, WarnsOnlyOfReadsThatMissTheEngine) {
+  for (const double percent : {0, 60}) {
+    Comparison comparison = two_servers("other");
+    comparison.samples[0].figures.push_back({"engine_lookups_percent", "", percent});
+    comparison.check_engine_reads();
+    EXPECT_EQ(comparison.workloads[0].warnings.size(), percent == 0 ? 1u : 0u);
+  }
+}
+
+std::vector<double> shares_of(RecordChooser& chooser, uint64_t records) {
+  Random random(1);
+  std::vector<double> shares(records);
+  for (int i = 0; i < 1'000'000; ++i) shares.at(chooser.next(random, records)) += 1e-6;
+  return shares;
+}
+
+// Rank r has the share r^-0.99 / zeta, where zeta is 26.469 for 10^10 items.
+TEST(Ycsb, ScramblesTheRanksOfTenBillionItems) {
+  EXPECT_EQ(ycsb_hash(0), 6284781860667377211u);  // as in the name of YCSB's first record
+  RecordChooser chooser(false, 10'001);
+  std::vector<double> shares = shares_of(chooser, 10'000);
+  EXPECT_NEAR(shares[ycsb_hash(0) % 10'001], 1 / 26.469, 0.001);
+  std::ranges::sort(shares, std::greater());
+  EXPECT_NEAR(std::accumulate(shares.begin(), shares.begin() + 1000, 0.0), 0.38, 0.015);
+  EXPECT_GT(shares.back(), 0);
+}
+
+TEST(Ycsb, TheLatestDistributionGrowsWithTheInserts) {
+  RecordChooser chooser(true, 0);
+  for (const uint64_t records : {100, 10'000}) {
+    double zeta = 0;
+    for (uint64_t rank = 1; rank < records; ++rank) zeta += std::pow(rank, -0.99);
+    EXPECT_NEAR(shares_of(chooser, records).back(), 1 / zeta, 0.002);
+  }
 }
 
 }  // namespace

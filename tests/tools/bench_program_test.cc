@@ -534,8 +534,8 @@ TEST_F(CompareSnapshot, ReplaysAndReadsTheDataAndRevealsNoneOfIt) {
     EXPECT_CONTAINS(read_text(out_ + "/results.csv"), row);
   EXPECT_EQ(read_text(out_ + "/results.csv").find(R"(replay","lmdb",1,live_mib,)"), std::string::npos);
   EXPECT_EQ(manifest()["data_profile"][0], json({{"id", "keys"}, {"label", "Keys"}, {"value", 3}}));
-  for (const fs::directory_entry& file : fs::directory_iterator(out_))
-    EXPECT_EQ(read_text(file.path()).find("canary"), std::string::npos) << file;
+  for (const fs::directory_entry& file : fs::recursive_directory_iterator(out_))
+    EXPECT_EQ(bench::read_file(file.path()).find("canary"), std::string::npos) << file;
   EXPECT_TRUE(fs::is_empty(work_));
 }
 

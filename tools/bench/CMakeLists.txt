@@ -4,8 +4,6 @@ quorate_need("libcurl and libmicrohttpd" TARGET quorate_tools_common)
 quorate_need_package(OpenSSL 3)
 quorate_need_package(nlohmann_json 3)
 quorate_need_library(QUORATE_BENCH_NGHTTP2 nghttp2)
-find_file(QUORATE_CHART_JS chart.min.js PATHS /usr/share/javascript/chart.js)
-quorate_need("Chart.js 3 (QUORATE_CHART_JS)" QUORATE_CHART_JS)
 
 # The library holds everything but main(), for the tests.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
@@ -21,25 +19,25 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_L
   target_compile_options(quorate_bench PRIVATE -Wno-restrict)
 endif()
 target_link_libraries(quorate_bench PRIVATE quorate_sdk quorate_host_command_line quorate_tools_common
-  OpenSSL::SSL OpenSSL::Crypto quorate_host_base nlohmann_json::nlohmann_json ${QUORATE_BENCH_NGHTTP2})
+  OpenSSL::SSL OpenSSL::Crypto quorate_host_base quorate_host_loader nlohmann_json::nlohmann_json ${QUORATE_BENCH_NGHTTP2})
 
-# The assembler embeds the report's page and Chart.js. Their hashes tell a compiler cache when they change.
+# The assembler embeds the report's page. Its hash tells a compiler cache when it changes.
 set(page ${CMAKE_CURRENT_SOURCE_DIR}/report.html)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page} ${QUORATE_CHART_JS})
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page})
 file(MD5 ${page} page_hash)
-file(MD5 ${QUORATE_CHART_JS} chart_hash)
 set_property(SOURCE embedded.cc PROPERTY COMPILE_DEFINITIONS QUORATE_REPORT_PAGE="${page}"
-  QUORATE_CHART_JS="${QUORATE_CHART_JS}" QUORATE_EMBEDDED_HASH="${page_hash}${chart_hash}")
+  QUORATE_EMBEDDED_HASH="${page_hash}")
 
 add_executable(quorate-bench main.cc)
 target_compile_definitions(quorate-bench PRIVATE QUORATE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(quorate-bench PRIVATE quorate_bench)
+# An engine gets the allocator that it gets in the server.
+target_link_libraries(quorate-bench PRIVATE quorate_bench quorate_allocator)
 target_link_options(quorate-bench PRIVATE -Wl,--disable-new-dtags)
 set_target_properties(quorate-bench PROPERTIES
   BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/quorate/deps")
 add_dependencies(quorate_tools quorate-bench)
 install(TARGETS quorate-bench RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 # The licences of the code that is compiled in.
-foreach(package libjs-chart.js nlohmann-json3-dev)
+foreach(package nlohmann-json3-dev)
   install(FILES /usr/share/doc/${package}/copyright DESTINATION share/doc/quorate/licenses RENAME ${package} OPTIONAL)
 endforeach()

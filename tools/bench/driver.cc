@@ -91,11 +91,7 @@ class Driver final : public Recorder {
     ++result_.operations;
     const size_t index = (now - opened_) / Result::kInterval;
     if (index >= result_.timeline.size()) result_.timeline.resize(index + 1);
-    Result::Interval& interval = result_.timeline[index];
-    ++interval.operations;
-    interval.total_latency += latency;
-    interval.min_latency = std::min(interval.min_latency, latency);
-    interval.max_latency = std::max(interval.max_latency, latency);
+    result_.timeline[index].add(latency);
   }
 
   void add_error(const std::string& error, uint64_t count) override {

@@ -1,9 +1,7 @@
-// The report's page and Chart.js as strings. CMakeLists.txt names the files.
+// The report's page as a string. CMakeLists.txt names the file.
 asm(".pushsection .rodata\n"
-    ".globl quorate_report_page, quorate_chart_js\n"
+    ".globl quorate_report_page\n"
     "quorate_report_page: .incbin \"" QUORATE_REPORT_PAGE
-    "\"\n.byte 0\n"
-    "quorate_chart_js: .incbin \"" QUORATE_CHART_JS
     "\"\n.byte 0\n"
     ".ascii \"" QUORATE_EMBEDDED_HASH
     "\"\n"

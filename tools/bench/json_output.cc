@@ -2,8 +2,10 @@
 
 #include <nlohmann/json.hpp>
 
+#include "report/plots.h"
+
 // From embedded.cc.
-extern "C" const char quorate_report_page[], quorate_chart_js[];
+extern "C" const char quorate_report_page[];
 
 namespace quorate::bench {
 namespace {
@@ -51,9 +53,10 @@ Json spreads_json(const std::vector<std::optional<Spread>>& spreads) {
   return list;
 }
 
-Json manifest(const Comparison& comparison, bool with_timelines) {
+Json manifest(const Comparison& comparison) {
   Json json;
   for (const auto& [name, value] : comparison.environment) json["environment"][name] = value;
+  json["arguments"] = comparison.arguments;
   json["rounds"] = comparison.rounds;
   json["finished_rounds"] = comparison.rounds_text();
   json["members"] = comparison.members;
@@ -66,6 +69,7 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
     entry["name"] = server.name;
     entry["binary"] = server.binary;
     entry["version"] = server.version;
+    entry["sha256"] = server.sha256;
     entry["flags"] = server.flags;
     entry["plugins_toml"] = server.plugins;
     entry["engine_options"] = comparison.options_of(json["servers"].size() - 1);
@@ -89,7 +93,6 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
       run["error"] = sample.error;
       run["engine"] = sample.engine;
       run["engine_statistics"] = sample.statistics;
-      if (with_timelines) run["timeline"] = timeline_json(sample.timeline);
     }
     Json& entry = json["workloads"].emplace_back();
     entry["name"] = comparison.workloads[i].name;
@@ -101,6 +104,27 @@ Json manifest(const Comparison& comparison, bool with_timelines) {
     entry["runs"] = runs;
   }
   return json;
+}
+
+// What a repeated run should have in common with the first.
+std::map<std::string, std::string> setup_of(const Json& json) {
+  std::map<std::string, std::string> setup;
+  for (const auto& [name, value] : json.at("environment").items()) setup[name] = dump(value, -1);
+  for (const char* name : {"command", "started", "load_average"}) setup.erase(name);
+  for (const char* name : {"rounds", "members"}) setup[name] = dump(json.at(name), -1);
+  for (const Json& server : json.at("servers")) {
+    const std::string name = server.at("name").get<std::string>() + ": ";
+    for (const char* part : {"version", "flags"}) setup[name + part] = dump(server.at(part), -1);
+    for (const auto& [file, hash] : server.at("sha256").items())
+      setup[format("%sthe SHA-256 of %s", name.c_str(), file.c_str())] = hash;
+  }
+  for (const Json& workload : json.at("workloads"))
+    setup["the workload " + workload.at("name").get<std::string>()] = dump(workload.at("command"), -1);
+  return setup;
+}
+
+UsageError no_manifest(const std::string& path) {
+  return UsageError(format("cannot read %s as a manifest.json of 0.7.0 or later", path.c_str()));
 }
 
 }  // namespace
@@ -141,20 +165,67 @@ std::string plain_log_line(const std::string& line) {
   return message;
 }
 
-std::string manifest_json(const Comparison& comparison) {
-  return dump(manifest(comparison, false), 2) + "\n";
-}
+std::string manifest_json(const Comparison& comparison) { return dump(manifest(comparison), 2) + "\n"; }
 
 std::string report_html(const Comparison& comparison) {
+  Json json = manifest(comparison);
+  json["plots"] = Json::array();
+  for (const Plot& plot : plots_of(comparison))
+    json["plots"].push_back({{"id", plot.id}, {"workload", plot.workload}, {"svg", to_svg(plot)}});
   // Without a "<", no text can end the script element that holds the data.
   std::string data;
-  for (const char c : dump(manifest(comparison, true), -1)) data += c == '<' ? "\\u003c" : std::string(1, c);
+  for (const char c : dump(json, -1)) data += c == '<' ? "\\u003c" : std::string(1, c);
   std::string page = quorate_report_page;
-  constexpr std::string_view kLibrary = "@CHART_JS@", kData = "@DATA@";
-  // The later marker first, so that neither is searched for in inserted text.
-  page.replace(page.find(kData), kData.size(), data);
-  page.replace(page.find(kLibrary), kLibrary.size(), quorate_chart_js);
-  return page;
+  constexpr std::string_view kData = "@DATA@";
+  return page.replace(page.find(kData), kData.size(), data);
 }
+
+std::string sample_json(const Sample& sample) {
+  Json json = {{"engine", sample.engine},
+               {"options", sample.options},
+               {"statistics", sample.statistics},
+               {"warnings", sample.warnings}};
+  for (const Figure& figure : sample.figures)
+    json["figures"].push_back({figure.id, figure.label, figure.value});
+  for (const Result::Interval& part : sample.timeline)
+    json["timeline"].push_back({part.operations, part.min_latency, part.max_latency, part.total_latency});
+  return dump(json, -1);
+}
+
+void read_sample(const std::string& line, Sample& sample) try {
+  const Json json = Json::parse(line);
+  json.at("engine").get_to(sample.engine);
+  json.at("options").get_to(sample.options);
+  json.at("statistics").get_to(sample.statistics);
+  json.at("warnings").get_to(sample.warnings);
+  for (const Json& part : json.at("timeline"))
+    sample.timeline.push_back({part.at(0), part.at(1), part.at(2), part.at(3)});
+  for (const Json& part : json.at("figures")) sample.figures.push_back({part.at(0), part.at(1), part.at(2)});
+} catch (const Json::exception& error) {
+  throw Failure(format("cannot read the measurement: %s", error.what()));
+}
+
+std::vector<std::string> arguments_of_manifest(const std::string& path) try {
+  return Json::parse(read_file(path)).at("arguments");
+} catch (const Json::exception&) {
+  throw no_manifest(path);
+}
+
+std::vector<std::string> differences_from(const std::string& path, const Comparison& comparison) try {
+  auto before = setup_of(Json::parse(read_file(path))), now = setup_of(manifest(comparison));
+  for (const auto& [what, value] : before) now.emplace(what, "absent");
+  std::vector<std::string> differences;
+  for (const auto& [what, value] : now) {
+    const std::string& old = before.emplace(what, "absent").first->second;
+    if (old != value)
+      differences.push_back(
+          printable(format("%s was %s, and is now %s", what.c_str(), old.c_str(), value.c_str())));
+  }
+  return differences;
+} catch (const Json::exception&) {
+  throw no_manifest(path);
+}
+
+std::string valid_utf8(const std::string& text) { return Json::parse(dump(text, -1)); }
 
 }  // namespace quorate::bench

@@ -5,6 +5,8 @@
 #include <cstdio>
 
 #include "compare/compare.h"
+#include "compare/rounds.h"
+#include "engine/command.h"
 #include "growth/growth.h"
 #include "load.h"
 #include "workloads/workloads.h"
@@ -16,9 +18,9 @@ void print_help(const std::vector<Command>& commands, const Command* command) {
   if (command == nullptr) {
     printf("usage: quorate-bench [FLAGS] COMMAND [FLAGS]\n\nCommands:\n");
     for (const Command& entry : commands) printf("  %-17s %s\n", entry.name.c_str(), entry.summary.c_str());
-    printf("\nFlags of every command but compare and growth:\n%s", describe(connection_flags()).c_str());
+    printf("\nFlags of the commands that load a running cluster:\n%s", describe(connection_flags()).c_str());
     printf(
-        "\nEvery command but range, compare and growth writes to the cluster, and leaves its keys there.\n"
+        "\nEach of those but range writes to the cluster, and leaves its keys there.\n"
         "`quorate-bench COMMAND --help` lists a command's flags.\n"
         "The exit status is 1 after an error or a wrong answer, and 2 for wrong usage.\n");
     return;
@@ -27,19 +29,31 @@ void print_help(const std::vector<Command>& commands, const Command* command) {
          command->operands.empty() ? "" : " ", command->operands.c_str(), command->summary.c_str(),
          describe(command->flags).c_str());
   if (command->make_workload)
-    printf("\nFlags of every command but compare and growth:\n%s", describe(connection_flags()).c_str());
+    printf("\nFlags of the commands that load a running cluster:\n%s", describe(connection_flags()).c_str());
   else if (command->name == "compare")
     printf("\nWorkloads:\n%s", describe_named_workloads().c_str());
 }
 
-int run_command(const std::vector<std::string>& words) {
+int run_command(const std::vector<std::string>& words, bool is_repeated = false) {
+  if (!is_repeated && !words.empty() && words[0] == kEngineChild) return run_engine_child(words);
   std::vector<Command> commands = load_commands();
   commands.push_back(compare_command());
+  commands.push_back(engine_command());
+  commands.push_back(repeat_command());
   commands.push_back(growth_command());
   const Arguments arguments(words, commands, connection_flags());
   if (arguments.version) printf("quorate-bench %s\n", QUORATE_VERSION);
   if (arguments.help) print_help(commands, arguments.command);
   if (arguments.version || arguments.help) return 0;
+  const std::string& name = arguments.command->name;
+  if (is_repeated && name != "compare" && name != "engine")
+    throw UsageError("the manifest is not of compare or engine");
+  if (name == "repeat") {
+    const std::vector<std::string> again = words_to_repeat(arguments);
+    if (!arguments.on("print")) return run_command(again, true);
+    for (const std::string& word : again) puts(printable(word).c_str());
+    return 0;
+  }
 
   install_signal_handlers();
   prctl(PR_SET_TIMERSLACK, 1);  // an open loop wakes up within microseconds
@@ -47,7 +61,8 @@ int run_command(const std::vector<std::string>& words) {
     files.rlim_cur = files.rlim_max;
     setrlimit(RLIMIT_NOFILE, &files);
   }
-  if (arguments.command->name == "growth") return run_growth(arguments);
+  if (name == "engine") return run_engines(arguments, words);
+  if (name == "growth") return run_growth(arguments);
   return arguments.command->make_workload ? run_load(arguments) : run_compare(arguments, words);
 }
 

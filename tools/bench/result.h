@@ -73,6 +73,12 @@ struct Result {
   static constexpr uint64_t kInterval = 100 * kMillisecond;
   struct Interval {
     uint64_t operations = 0, min_latency = UINT64_MAX, max_latency = 0, total_latency = 0;
+    void add(uint64_t latency, uint64_t count = 1) {
+      operations += count;
+      total_latency += latency * count;
+      min_latency = std::min(min_latency, latency);
+      max_latency = std::max(max_latency, latency);
+    }
   };
   struct Kind {
     std::string name;
@@ -94,6 +100,23 @@ struct Result {
   std::vector<std::string> warnings;
   std::map<std::string, uint64_t> errors;
 
+  // The rate and the latencies, also by kind if there are several.
+  std::vector<Figure> common_figures() const {
+    std::vector<Figure> all = {{"ops_per_s", "Operations/s", rate()},
+                               {"p50_ms", "Latency p50, ms", latency.quantile(0.5) / 1e6},
+                               {"p99_ms", "Latency p99, ms", latency.quantile(0.99) / 1e6},
+                               {"p999_ms", "Latency p99.9, ms", latency.quantile(0.999) / 1e6}};
+    const auto is_used = [](const Kind& kind) { return kind.latency.count() != 0; };
+    for (const Kind& kind : kinds) {
+      if (!is_used(kind) || std::ranges::count_if(kinds, is_used) == 1) continue;
+      for (const int percent : {50, 99})
+        all.push_back({format("p%d_ms.%s", percent, kind.name.c_str()),
+                       format("Latency p%d of %s, ms", percent, kind.name.c_str()),
+                       kind.latency.quantile(percent / 100.0) / 1e6});
+    }
+    all.push_back({"longest_stall_ms", "Longest stall, ms", longest_stall / 1e6});
+    return all;
+  }
   double rate() const { return seconds > 0 ? operations / seconds : 0; }
   double per_operation_us(uint64_t ns) const { return ns / 1e3 / std::max<uint64_t>(operations, 1); }
 };

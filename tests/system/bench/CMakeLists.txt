@@ -1,5 +1,4 @@
 if(benchmark_FOUND)
   quorate_add_benchmarks(micro LIBRARIES quorate_test_support)
 endif()
-add_subdirectory(engine)
 add_subdirectory(transport)

@@ -157,7 +157,8 @@ bool is_offered_to_tool(std::string_view path, std::string_view header) {
                                                       "host/log/", "host/offline/"};
   if (starts_with(path, "tools/common/")) return false;
   return starts_with(header, "host/command_line/") ||
-         (starts_with(path, "tools/bench/user_data/") && starts_with(header, "host/base/")) ||
+         (starts_with(path, "tools/bench/") && starts_with(header, "host/base/")) ||
+         (starts_with(path, "tools/bench/engine/") && starts_with(header, "host/loader/")) ||
          (starts_with(path, "tools/check/") && any_prefix(header, kToChecker)) ||
          (starts_with(path, "tools/ctl/") && any_prefix(header, kToCtl));
 }

@@ -3,6 +3,7 @@
 
 #include <sys/types.h>
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -59,6 +60,8 @@ struct Server {
   std::string plugins;   // the text of plugins.toml; empty for etcd
   std::string snapshot;  // of --from-snapshot: the copy that this server restores. Its data is private, so
   // the server listens on Unix sockets in the cluster's directory
+  std::map<std::string, std::string> sha256;  // of the program and of each plugin
+  std::vector<std::string> engine;            // its library, and then KEY=VALUE for each option
 };
 
 class Cluster {

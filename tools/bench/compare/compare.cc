@@ -1,24 +1,18 @@
 #include "compare/compare.h"
 
-#include <unistd.h>
-
-#include <filesystem>
-
 #include "client/proto.h"
 #include "compare/backup.h"
 #include "compare/engine_figures.h"
 #include "compare/large_store.h"
 #include "compare/machine.h"
+#include "compare/rounds.h"
 #include "compare/servers.h"
-#include "json_output.h"
 #include "load.h"
 #include "user_data/user_workloads.h"
 #include "workloads/workloads.h"
 
 namespace quorate::bench {
 namespace {
-
-namespace fs = std::filesystem;
 
 constexpr const char* kDefaultWorkloads = "put,get,overwrite-4k,ycsb-a,ycsb-e,kubernetes";
 constexpr const char* kLargeCluster = "kubernetes-large";
@@ -158,6 +152,18 @@ std::vector<NamedWorkload> workloads_of(const Arguments& arguments) {
     chosen.push_back({text.substr(0, equals), text.substr(equals + 1), text.substr(equals + 1)});
   }
   if (chosen.empty()) throw UsageError("--workloads is empty");
+  // The defaults compare engines, and all of their data would fit into the record cache.
+  const auto given = [&](const char* flag) { return arguments.given(flag); };
+  const auto others = {"workloads", "custom", "from-snapshot", "etcd", "no-cache"};
+  std::vector<std::string> flags = arguments.all("quorate-flag");
+  for (const char* name : {"vary", "server-flag"})
+    std::ranges::copy(arguments.all(name), std::back_inserter(flags));
+  const auto sets_cache = [](const std::string& flag) { return flag.find("cache-bytes") != flag.npos; };
+  if (std::ranges::any_of(others, given) || std::ranges::any_of(flags, sets_cache)) return chosen;
+  for (NamedWorkload& workload : chosen) {
+    workload.command += " --no-cache";
+    workload.description += "; without the record cache";
+  }
   return chosen;
 }
 
@@ -380,11 +386,7 @@ class Trial {
 
   void add_load_figures(const Result& result) {
     figures_.insert(figures_.end(), result.figures.begin(), result.figures.end());
-    add("ops_per_s", "Operations/s", result.rate());
-    add("p50_ms", "Latency p50, ms", result.latency.quantile(0.5) / 1e6);
-    add("p99_ms", "Latency p99, ms", result.latency.quantile(0.99) / 1e6);
-    add("p999_ms", "Latency p99.9, ms", result.latency.quantile(0.999) / 1e6);
-    add("longest_stall_ms", "Longest stall, ms", result.longest_stall / 1e6);
+    for (const Figure& figure : result.common_figures()) figures_.push_back(figure);
     add("server_cpu_us", "Server CPU, us/op", result.per_operation_us(result.server_cpu));
     uint64_t loop_cpu = 0;  // of the busiest member; 0 if the kernel does not count it
     for (size_t i = 0; i < loop_cpu_before_.size(); ++i)
@@ -438,23 +440,6 @@ void add_scaling(const Comparison& comparison, Sample& sample) {
   }
 }
 
-// Refuses a directory with contents, so that no file is overwritten.
-std::string results_directory(const Arguments& arguments) {
-  std::string path =
-      arguments.given("out") ? arguments.text("out") : time_text("quorate-bench-%Y%m%d-%H%M%S");
-  std::error_code error;
-  if (fs::is_directory(path, error) && !fs::is_empty(path, error) && !error)
-    throw UsageError(format("%s is not empty; give --out a new directory", path.c_str()));
-  return path;
-}
-
-void create_results_directory(const std::string& path) {
-  std::error_code error;
-  fs::create_directories(path, error);
-  if (error || access(path.c_str(), W_OK) != 0)
-    throw Failure(format("cannot write to the directory '%s'; check --out", path.c_str()));
-}
-
 // Finds a wrong flag, engine, option or transport before any time is spent and anything is written.
 void start_each_once(const std::vector<Server>& servers, const std::string& scratch) {
   for (const Server& server : servers) {
@@ -491,35 +476,26 @@ double baseline_rate(const Comparison& comparison, const NamedWorkload& workload
   return rate_of(sample);
 }
 
-void run_rounds(Comparison& comparison, const Arguments& arguments, const std::string& scratch) {
-  std::map<size_t, double> baseline_rates;  // by workload
-  const size_t servers = comparison.servers.size();
-  const size_t total = comparison.rounds * comparison.workloads.size() * servers;
-  for (size_t i = 0; i < total; ++i) {
-    Sample sample{i / servers % comparison.workloads.size(), i % servers,
-                  i / servers / comparison.workloads.size()};
-    // Every other round runs backwards, which cancels a steady drift of the machine's speed.
-    if (sample.round % 2 == 1) sample.server = servers - 1 - sample.server;
-    const NamedWorkload& workload = comparison.workloads[sample.workload];
-    const Server& server = comparison.servers[sample.server];
-    fprintf(stderr, "[%zu/%zu] round %zu, %s, %s\n", i + 1, total, sample.round + 1, workload.name.c_str(),
-            server.name.c_str());
-    try {
-      Plan plan(workload, arguments, sample.round, comparison.user_data);
-      if (arguments.given("relative-rate")) {
-        double& rate = baseline_rates[sample.workload];
-        if (rate == 0) rate = baseline_rate(comparison, workload, arguments, scratch);
-        plan.shape.rate = rate * arguments.real("relative-rate");
-      }
-      Trial(plan, arguments, server, scratch).run(sample);
-    } catch (const Failure& failure) {
-      // It may quote a server's log, and that may quote a key.
-      sample.error =
-          arguments.given("from-snapshot") ? "failed; the cause was printed on stderr" : failure.what();
-      fprintf(stderr, "error: %s\n", failure.what());
+// One workload for each value of --sweep.
+std::vector<NamedWorkload> swept(const Comparison& comparison, const Arguments& arguments) {
+  const std::vector<std::string> parts = split(arguments.text("sweep"), '=');
+  if (parts.size() != 2 || (parts[0] != "clients" && parts[0] != "rate") || split(parts[1], ',').empty())
+    throw UsageError("--sweep takes clients or rate with values, as in --sweep=clients=1,10,100");
+  std::vector<NamedWorkload> points;
+  for (const NamedWorkload& workload : comparison.workloads) {
+    const Plan plan(workload, arguments, 0, comparison.user_data);
+    if (plan.is_large_store) throw UsageError("--sweep does not apply to large-store");
+    const char* flag = parts[0] == "rate" && plan.arguments.has("put-rate") ? "put-rate" : parts[0].c_str();
+    for (const std::string& value : split(parts[1], ',')) {
+      const std::string setting = format("%s=%s", flag, value.c_str());
+      points.push_back({.name = workload.name + " " + setting,
+                        .description = workload.description + "; but with " + setting,
+                        .command = workload.command + " --" + setting,
+                        .curve = workload.name,
+                        .point = setting});
     }
-    comparison.samples.push_back(std::move(sample));
   }
+  return points;
 }
 
 }  // namespace
@@ -531,37 +507,38 @@ Command compare_command() {
       "Start clusters, run the same workloads on each, and write a report",
       0,
       0,
-      {{"engines", Flag::kRepeated, "",
-        "Engines, separated by commas, each NAME or FILE.so, with any :OPTION=VALUE; by default all durable "
-        "ones"},
-       {"transports", Flag::kRepeated, "", "Transports between members, in the same form: grpc, tcp"},
-       {"etcd", Flag::kRepeated, "", "[LABEL=]PATH of an etcd to compare with; ratios are then to it"},
-       {"quorate", Flag::kRepeated, "", "[LABEL=]PATH of a server; by default the one beside this program"},
-       {"members", Flag::kPositive, "1", "Members of each cluster; the load goes to the leader"},
-       {"no-cache", Flag::kSwitch, "false",
-        "Turn Quorate's record cache off; writes that the engine has not synced are still read from memory"},
-       {"server-flag", Flag::kRepeated, "",
-        "A flag for all servers, as in --server-flag=--snapshot-count=500"},
-       {"quorate-flag", Flag::kRepeated, "", "A flag for Quorate only"},
-       {"vary", Flag::kText, "", "A flag of Quorate with values to compare, as in --vary=--io-threads=0,2"},
-       {"etcd-flag", Flag::kRepeated, "", "A flag for etcd only"},
-       {"workloads", Flag::kText, kDefaultWorkloads,
-        "Names from the list below; watch-replay for replay-*; or all, which omits those"},
-       {"from-snapshot", Flag::kText, "",
-        "A snapshot of etcd or Quorate; the workloads are then snapshot-* by default"},
-       {"custom", Flag::kRepeated, "",
-        "NAME=COMMAND: a load command with its flags; --tls turns TLS on, and --cold empties the page cache"},
-       {"rounds", Flag::kPositive, "3", "How often each workload runs on each server"},
-       {"duration", Flag::kDuration, "2s", "Measured time of each workload that has no fixed total"},
-       {"warmup", Flag::kDuration, "500ms", "Time under load before that"},
-       {"scale", Flag::kReal, "1", "Multiplies the numbers of keys, pods and leases, and fixed totals"},
-       {"relative-rate", Flag::kReal, "1",
-        "Load all servers at a fixed rate: this share of what the first one reaches, as in 0.7"},
-       {"settle", Flag::kDuration, "5s", "Longest wait for background work after the preload and the load"},
-       {"restart", Flag::kSwitch, "true", "With =false: do not restart the servers"},
-       {"work-dir", Flag::kText, "/var/tmp", "The servers' data goes into a temporary directory in it"},
-       {"out", Flag::kText, "",
-        "A new or empty directory for the results; by default quorate-bench-DATE-TIME"}},
+      with_round_flags(
+          {{"transports", Flag::kRepeated, "", "Transports between members, in the same form: grpc, tcp"},
+           {"etcd", Flag::kRepeated, "", "[LABEL=]PATH of an etcd to compare with; ratios are then to it"},
+           {"quorate", Flag::kRepeated, "",
+            "[LABEL=]PATH of a server; by default the one beside this program"},
+           {"members", Flag::kPositive, "1", "Members of each cluster; the load goes to the leader"},
+           {"no-cache", Flag::kSwitch, "false",
+            "Turn Quorate's record cache off; writes that the engine has not synced are still read from "
+            "memory"},
+           {"server-flag", Flag::kRepeated, "",
+            "A flag for all servers, as in --server-flag=--snapshot-count=500"},
+           {"quorate-flag", Flag::kRepeated, "", "A flag for Quorate only"},
+           {"vary", Flag::kText, "",
+            "A flag of Quorate with values to compare, as in --vary=--io-threads=0,2"},
+           {"etcd-flag", Flag::kRepeated, "", "A flag for etcd only"},
+           {"workloads", Flag::kText, kDefaultWorkloads,
+            "Names from the list below; watch-replay for replay-*; or all, which omits those"},
+           {"from-snapshot", Flag::kText, "",
+            "A snapshot of etcd or Quorate; the workloads are then snapshot-* by default"},
+           {"custom", Flag::kRepeated, "",
+            "NAME=COMMAND: a load command with its flags; --tls turns TLS on, and --cold empties the page "
+            "cache"},
+           {"sweep", Flag::kText, "",
+            "Run each workload at several loads: clients=1,10,100 or rate=1000,5000"},
+           {"duration", Flag::kDuration, "2s", "Measured time of each workload that has no fixed total"},
+           {"warmup", Flag::kDuration, "500ms", "Time under load before that"},
+           {"scale", Flag::kReal, "1", "Multiplies the numbers of keys, pods and leases, and fixed totals"},
+           {"relative-rate", Flag::kReal, "1",
+            "Load all servers at a fixed rate: this share of what the first one reaches, as in 0.7"},
+           {"settle", Flag::kDuration, "5s",
+            "Longest wait for background work after the preload and the load"},
+           {"restart", Flag::kSwitch, "true", "With =false: do not restart the servers"}}),
       {}};
 }
 
@@ -575,12 +552,11 @@ std::string describe_named_workloads() {
 
 int run_compare(const Arguments& arguments, const std::vector<std::string>& command_line) {
   Comparison comparison;
-  comparison.rounds = arguments.number("rounds");
   comparison.members = arguments.number("members");
-  if (comparison.members > 15 || comparison.rounds > 10000)
-    throw UsageError("--members must be at most 15, and --rounds at most 10000");
+  if (comparison.members > 15) throw UsageError("--members must be at most 15");
   if (arguments.duration("duration") == 0) throw UsageError("--duration must be more than 0");
   comparison.workloads = workloads_of(arguments);
+  if (arguments.given("sweep")) comparison.workloads = swept(comparison, arguments);
   for (const NamedWorkload& workload : comparison.workloads) {  // so that no usage error comes late
     const Plan plan(workload, arguments, 0, comparison.user_data);
     plan.arguments.command->make_workload(plan.arguments);
@@ -591,8 +567,7 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
   }
   const ScratchDirectory scratch(arguments.text("work-dir"));
   comparison.servers = servers_of(arguments, scratch.path());
-  const std::string out = results_directory(arguments);
-  describe_environment(comparison, command_line, scratch.path());
+  Rounds rounds(comparison, arguments, command_line, scratch.path());
   if (arguments.given("transports") && comparison.members == 1)
     comparison.warnings.emplace_back("a single member uses no transport between members; add --members=3");
   if (arguments.real("scale") != 1)
@@ -602,9 +577,10 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
     for (const Server& server : comparison.servers)
       if (server.plugins.empty()) restore_tool_of(server.binary, scratch.path());
     comparison.user_data = read_user_data(arguments.text("from-snapshot"), scratch.path());
+    comparison.environment.emplace_back("snapshot_sha256", sha256_of_file(arguments.text("from-snapshot")));
     adapt_to(comparison.user_data, comparison);
   }
-  for (const std::string& warning : comparison.warnings) fprintf(stderr, "warning: %s\n", warning.c_str());
+  rounds.print_warnings();
   start_each_once(comparison.servers, scratch.path());
   for (size_t i = 0; i < comparison.servers.size() && arguments.given("from-snapshot"); ++i) {
     Server& server = comparison.servers[i];
@@ -612,29 +588,25 @@ int run_compare(const Arguments& arguments, const std::vector<std::string>& comm
     if (server.plugins.empty())
       let_etcd_rewrite_snapshot(server, format("%s.%zu", server.snapshot.c_str(), i), scratch.path());
   }
-  create_results_directory(out);
-
-  int status = 0;
-  try {
-    run_rounds(comparison, arguments, scratch.path());
-  } catch (const Interrupted& interrupted) {
-    status = 128 + interrupted.signal;
-    comparison.warnings.emplace_back("the comparison was interrupted, so some runs are missing");
-    fprintf(stderr, "\nwarning: %s\n", comparison.warnings.back().c_str());
-  }
+  std::map<size_t, double> baseline_rates;  // by workload
+  rounds.run([&](Sample& sample) {
+    const NamedWorkload& workload = comparison.workloads[sample.workload];
+    Plan plan(workload, arguments, sample.round, comparison.user_data);
+    if (arguments.given("relative-rate")) {
+      double& rate = baseline_rates[sample.workload];
+      if (rate == 0) rate = baseline_rate(comparison, workload, arguments, scratch.path());
+      plan.shape.rate = rate * arguments.real("relative-rate");
+    }
+    Trial(plan, arguments, comparison.servers[sample.server], scratch.path()).run(sample);
+  });
   for (Sample& sample : comparison.samples) {
     add_scaling(comparison, sample);
     add_cores(comparison, sample);
-    if (!sample.error.empty() && status == 0) status = 1;
   }
   comparison.check_data_sizes();
   comparison.check_equal_work();
-  printf("\n%s", comparison.text().c_str());
-  write_file(out + "/results.csv", comparison.csv());
-  write_file(out + "/manifest.json", manifest_json(comparison));
-  write_file(out + "/report.html", report_html(comparison));
-  printf("\nWrote report.html, results.csv and manifest.json to %s\n", out.c_str());
-  return status;
+  comparison.check_engine_reads();
+  return rounds.report();
 }
 
 }  // namespace quorate::bench

@@ -10,13 +10,6 @@ std::optional<Spread> spread_of(std::vector<double> values) {
                 values.back()};
 }
 
-// Three significant digits, without an exponent.
-std::string rounded(double value) {
-  if (value == 0) return "0";
-  return format("%.*f", std::clamp(2 - static_cast<int>(std::floor(std::log10(std::abs(value)))), 0, 5),
-                value);
-}
-
 std::string with_range(const std::optional<Spread>& spread, const char* unit) {
   if (!spread) return "-";
   std::string text = rounded(spread->median) + unit;
@@ -25,7 +18,7 @@ std::string with_range(const std::optional<Spread>& spread, const char* unit) {
   return text;
 }
 
-std::string aligned(const std::vector<std::vector<std::string>>& table) {
+std::string aligned(const Table& table) {
   std::vector<size_t> widths(table[0].size());
   for (const auto& cells : table)
     for (size_t i = 0; i < cells.size(); ++i) widths[i] = std::max(widths[i], cells[i].size());
@@ -48,6 +41,27 @@ std::string csv_text(std::string_view text) {
 }
 
 }  // namespace
+
+std::string rounded(double value) {
+  if (value == 0) return "0";
+  return format("%.*f", std::clamp(2 - static_cast<int>(std::floor(std::log10(std::abs(value)))), 0, 5),
+                value);
+}
+
+void Comparison::check_engine_reads() {
+  constexpr double kEnoughPercent = 10;
+  for (size_t workload = 0; workload < workloads.size(); ++workload) {
+    double least = kEnoughPercent;
+    for (const Row& row : rows(workload))
+      for (const std::optional<Spread>& spread : row.values)
+        if (row.id == "engine_lookups_percent" && spread) least = std::min(least, spread->median);
+    if (least < kEnoughPercent)
+      workloads[workload].warnings.push_back(
+          format("%.0f %% of the look-ups reached the engine, so these reads do not measure it; use "
+                 "--no-cache, or raise --scale",
+                 least));
+  }
+}
 
 void Comparison::check_data_sizes() {
   constexpr double kEnoughMib = 256;  // twice what etcd preallocates for its log
@@ -148,9 +162,40 @@ std::vector<Row> Comparison::rows(size_t workload) const {
   return rows;
 }
 
+Table Comparison::table(size_t workload) const {
+  Table table = {{""}};
+  for (size_t server = 0; server < servers.size(); ++server) {
+    table[0].push_back(servers[server].name);
+    if (server > 0) table[0].emplace_back("ratio");
+  }
+  if (const std::vector<size_t> counts = finished_rounds(workload);
+      *std::min_element(counts.begin(), counts.end()) < rounds) {
+    std::vector<std::string>& cells = table.emplace_back(1, "Finished rounds");
+    for (size_t server = 0; server < servers.size(); ++server) {
+      cells.push_back(std::to_string(counts[server]));
+      if (server > 0) cells.emplace_back("-");
+    }
+  }
+  for (const Row& row : rows(workload)) {
+    std::vector<std::string>& cells = table.emplace_back(1, row.label);
+    for (size_t server = 0; server < servers.size(); ++server) {
+      cells.push_back(with_range(row.values[server], ""));
+      if (server > 0) cells.push_back(with_range(row.ratios[server], "x"));
+    }
+  }
+  return table;
+}
+
+Table Comparison::profile_table() const {
+  Table table(1, std::vector<std::string>{"The snapshot", ""});
+  for (const Figure& figure : user_data.profile) table.push_back({figure.label, rounded(figure.value)});
+  return table;
+}
+
 std::string Comparison::text() const {
-  std::string out = format("Median (lowest-highest) of %s round(s), %zu member(s). Ratios are to %s.\n",
-                           rounds_text().c_str(), members, servers[0].name.c_str());
+  std::string out =
+      format("Median (lowest-highest) of %s round(s), %s. Ratios are to %s.\n", rounds_text().c_str(),
+             members == 0 ? "no server" : format("%zu member(s)", members).c_str(), servers[0].name.c_str());
   std::map<size_t, std::string> engines;
   for (const Sample& sample : samples)
     if (!sample.engine.empty()) engines[sample.server] = printable(sample.engine);
@@ -159,34 +204,10 @@ std::string Comparison::text() const {
     if (const std::string options = options_of(server); !options.empty())
       out += format("  %s\n", options.c_str());
   }
-  if (!user_data.profile.empty()) {
-    std::vector<std::vector<std::string>> table;
-    for (const Figure& figure : user_data.profile) table.push_back({figure.label, rounded(figure.value)});
-    out += "\nThe snapshot\n" + aligned(table);
-  }
+  if (!user_data.profile.empty()) out += "\n" + aligned(profile_table());
   for (size_t workload = 0; workload < workloads.size(); ++workload) {
-    std::vector<std::vector<std::string>> table = {{""}};
-    for (size_t server = 0; server < servers.size(); ++server) {
-      table[0].push_back(servers[server].name);
-      if (server > 0) table[0].emplace_back("ratio");
-    }
-    if (const std::vector<size_t> counts = finished_rounds(workload);
-        *std::min_element(counts.begin(), counts.end()) < rounds) {
-      std::vector<std::string>& cells = table.emplace_back(1, "Finished rounds");
-      for (size_t server = 0; server < servers.size(); ++server) {
-        cells.push_back(std::to_string(counts[server]));
-        if (server > 0) cells.emplace_back("-");
-      }
-    }
-    for (const Row& row : rows(workload)) {
-      std::vector<std::string>& cells = table.emplace_back(1, row.label);
-      for (size_t server = 0; server < servers.size(); ++server) {
-        cells.push_back(with_range(row.values[server], ""));
-        if (server > 0) cells.push_back(with_range(row.ratios[server], "x"));
-      }
-    }
     out += format("\n%s: %s\n", workloads[workload].name.c_str(), workloads[workload].description.c_str());
-    out += aligned(table);
+    out += aligned(table(workload));
     for (const std::string& warning : workloads[workload].warnings)
       out += format("  warning: %s\n", warning.c_str());
     for (const Sample& sample : samples) {
@@ -196,6 +217,22 @@ std::string Comparison::text() const {
       for (const std::string& warning : sample.warnings)
         out += format("  warning: %s: %s\n", where.c_str(), warning.c_str());
       if (!sample.error.empty()) out += format("  ERROR: %s: %s\n", where.c_str(), sample.error.c_str());
+    }
+  }
+  return out;
+}
+
+std::string Comparison::timeline_csv() const {
+  std::string out = "workload,server,round,start_s,operations,mean_latency_ms,max_latency_ms\n";
+  for (const Sample& sample : samples) {
+    for (size_t i = 0; i < sample.timeline.size(); ++i) {
+      const Result::Interval& part = sample.timeline[i];
+      out += format("%s,%s,%zu,%.1f,%lu,", csv_text(workloads[sample.workload].name).c_str(),
+                    csv_text(servers[sample.server].name).c_str(), sample.round + 1,
+                    to_seconds(i * Result::kInterval), part.operations);
+      out += part.operations == 0
+                 ? ",\n"
+                 : format("%g,%g\n", part.total_latency / 1e6 / part.operations, part.max_latency / 1e6);
     }
   }
   return out;

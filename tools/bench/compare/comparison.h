@@ -18,6 +18,7 @@ struct NamedWorkload {
   std::string command;  // a load command with its flags, separated by spaces
   std::vector<std::string> warnings;
   bool has_equal_work = true;  // false: the servers were given different amounts of data
+  std::string curve, point;    // of a sweep: the workload's own name, and the swept value
 };
 
 // One workload on one server in one round.
@@ -45,12 +46,18 @@ struct Row {
   bool is_comparable = true;                  // false: it has no ratios
 };
 
+using Table = std::vector<std::vector<std::string>>;  // the heads first
+
+// Three significant digits, without an exponent.
+std::string rounded(double value);
+
 struct Comparison {
+  std::vector<std::string> arguments;
   std::vector<std::pair<std::string, std::string>> environment;  // versions and hardware
   std::vector<std::string> warnings;
   std::vector<Server> servers;
   std::vector<NamedWorkload> workloads;
-  size_t rounds = 0, members = 0;
+  size_t rounds = 0, members = 0;  // no members: engines without a server
   std::vector<Sample> samples;
   UserData user_data;  // of --from-snapshot; only its profile is in the results
 
@@ -59,6 +66,8 @@ struct Comparison {
   void check_data_sizes();
   // Likewise: takes the ratios from the figures of disk space where a faster server has written more.
   void check_equal_work();
+  // Likewise: warns of workloads whose reads say nothing of the engine.
+  void check_engine_reads();
 
   // The options that a server's engine has reported, separated by spaces.
   std::string options_of(size_t server) const;
@@ -67,7 +76,10 @@ struct Comparison {
   std::string rounds_text() const;                             // "3", or "1 to 2 of 3" if runs are missing
   std::vector<Row> rows(size_t workload) const;
   std::string text() const;
+  Table table(size_t workload) const;
+  Table profile_table() const;
   std::string csv() const;
+  std::string timeline_csv() const;
 };
 
 }  // namespace quorate::bench

@@ -98,16 +98,15 @@ void EngineFigures::add_state(Sample& sample) const {
   const std::string metrics = scrape(cluster_);
   for (const std::string& line : lines_of(metrics, "quorate_plugin_info{plugin=\"storage-"))
     sample.engine = label_of(line, "plugin") + " " + label_of(line, "version");
-  for (const std::string& line : lines_of(metrics, "quorate_engine_statistic{")) {
-    constexpr std::string_view kOption = ".option.";
-    const std::string name = label_of(line, "name");
-    if (const size_t at = name.find(kOption); at != std::string::npos)
-      sample.options.insert(name.substr(at + kOption.size()));
-    else
-      sample.statistics.emplace(name, value_of(line));
-  }
-  for (const auto& [name, value] : sample.statistics) {
-    if (!name.ends_with("library_version")) continue;
+  for (const std::string& line : lines_of(metrics, "quorate_engine_statistic{"))
+    add_statistic(sample, label_of(line, "name"), value_of(line));
+}
+
+void add_statistic(Sample& sample, const std::string& name, double value) {
+  constexpr std::string_view kOption = ".option.";
+  if (const size_t at = name.find(kOption); at != std::string::npos) {
+    sample.options.insert(name.substr(at + kOption.size()));
+  } else if (sample.statistics.emplace(name, value).second && name.ends_with("library_version")) {
     const auto number = std::lround(value);
     sample.engine += format(", library %ld.%ld.%ld", number / 10000, number / 100 % 100, number % 100);
   }

@@ -24,4 +24,7 @@ class EngineFigures {
 // Compacts the whole history beside small puts.
 void measure_compaction(Session& session, std::vector<Figure>& figures);
 
+// Files one of an engine's statistics under the sample's options or statistics.
+void add_statistic(Sample& sample, const std::string& name, double value);
+
 }  // namespace quorate::bench

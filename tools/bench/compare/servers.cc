@@ -3,7 +3,11 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <fstream>
 #include <set>
+
+#include "host/base/sha256.h"
+#include "tools/common/hex.h"
 
 namespace quorate::bench {
 namespace {
@@ -56,6 +60,10 @@ std::string toml_string(std::string_view text) {
   return out + '"';
 }
 
+fs::path plugin_folder_of(const std::string& binary) {
+  return fs::path(binary).parent_path().parent_path() / QUORATE_INSTALL_PLUGINS;
+}
+
 // NAME or NAME:KEY=VALUE:KEY=VALUE, with or without the kind before the name. The path of a library may stand
 // for NAME.
 struct PluginChoice {
@@ -77,13 +85,18 @@ struct PluginChoice {
                         toml_string(parts[i].substr(equals + 1)).c_str());
     }
     toml = format("plugin = %s\n", toml_string(plugin).c_str());
-    if (is_file)
-      toml +=
-          format("path = %s\n", toml_string(fs::absolute(text.substr(0, text.find(':'))).string()).c_str());
+    settings.assign(parts.begin() + 1, parts.end());
+    if (is_file) path = fs::absolute(text.substr(0, text.find(':')));
+    if (is_file) toml += format("path = %s\n", toml_string(path).c_str());
     if (!options.empty()) toml += format("options = { %s }\n", options.c_str());
   }
 
-  std::string label, plugin, toml;
+  std::string library_for(const std::string& binary) const {
+    return path.empty() ? (plugin_folder_of(binary) / ("lib" + plugin + ".so")).string() : path;
+  }
+
+  std::string label, plugin, path, toml;
+  std::vector<std::string> settings;
 };
 
 // Clients always need gRPC and HTTP; the chosen transport is the one between members.
@@ -95,7 +108,7 @@ std::string plugins_toml(const PluginChoice& engine, const PluginChoice& transpo
 }
 
 std::vector<std::string> durable_engines(const std::string& binary, const std::string& scratch) {
-  const fs::path folder = fs::path(binary).parent_path().parent_path() / QUORATE_INSTALL_PLUGINS;
+  const fs::path folder = plugin_folder_of(binary);
   std::set<std::string> names;
   std::error_code error;
   for (const fs::directory_entry& entry : fs::directory_iterator(folder, error)) {
@@ -131,6 +144,7 @@ Server base_server(const std::string& text, const std::string& fallback_name, co
   for (const char* option : {"server-flag", own_flags})
     for (const std::string& flag : checked_flags(arguments.all(option), option)) server.flags.push_back(flag);
   server.binary = find_binary(labelled ? text.substr(equals + 1) : text);
+  server.sha256["server"] = sha256_of_file(server.binary);
   for (const std::string& line : split(output_of({server.binary, "--version"}, scratch), '\n'))
     server.version.append(server.version.empty() ? "" : "; ").append(line);
   return server;
@@ -149,6 +163,14 @@ std::vector<Server> variants_of(const Server& server, const Arguments& arguments
   }
   if (variants.empty()) throw UsageError("--vary takes a flag and its values, as in --vary=--io-threads=0,2");
   return variants;
+}
+
+std::vector<Server> with_unique_names(std::vector<Server> servers) {
+  // The same server twice shows how noisy the machine is.
+  std::map<std::string, int> uses;
+  for (Server& server : servers)
+    if (const int use = ++uses[server.name]; use > 1) server.name += format(" (%d)", use);
+  return servers;
 }
 
 }  // namespace
@@ -172,17 +194,41 @@ std::vector<Server> servers_of(const Arguments& arguments, const std::string& sc
         const PluginChoice engine("storage-", engine_text), transport("transport-", transport_text);
         Server server = base;
         server.plugins = plugins_toml(engine, transport);
+        for (const PluginChoice& one : {PluginChoice("auth-", "tls"), PluginChoice("transport-", "grpc"),
+                                        PluginChoice("transport-", "http"), transport, engine})
+          server.sha256[one.plugin] = sha256_of_file(one.library_for(base.binary));
         server.name.append(base.name.empty() ? "" : " ").append(engine.label);
         if (arguments.given("transports")) server.name.append(" ").append(transport.label);
         for (Server& variant : variants_of(server, arguments)) servers.push_back(std::move(variant));
       }
     }
   }
-  // The same server twice shows how noisy the machine is.
-  std::map<std::string, int> uses;
-  for (Server& server : servers)
-    if (const int use = ++uses[server.name]; use > 1) server.name += format(" (%d)", use);
-  return servers;
+  return with_unique_names(std::move(servers));
+}
+
+std::vector<Server> engines_of(const Arguments& arguments, const std::string& scratch) {
+  const fs::path self = fs::read_symlink("/proc/self/exe");
+  std::vector<std::string> engines = list_of(arguments, "engines");
+  if (engines.empty()) engines = durable_engines(self.parent_path() / "quorate", scratch);
+  std::vector<Server> servers;
+  for (const std::string& text : engines) {
+    const PluginChoice engine("storage-", text);
+    Server& server =
+        servers.emplace_back(Server{engine.label, self, QUORATE_VERSION, {}, "[storage]\n" + engine.toml});
+    server.engine = engine.settings;
+    server.engine.insert(server.engine.begin(), engine.library_for(self));
+    server.sha256[engine.plugin] = sha256_of_file(server.engine[0]);
+  }
+  return with_unique_names(std::move(servers));
+}
+
+std::string sha256_of_file(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  const auto hash = host::new_sha256();
+  for (std::string part(1 << 20, '\0'); file.read(part.data(), part.size()).gcount() > 0;
+       throw_if_interrupted())
+    hash->add({part.data(), static_cast<size_t>(file.gcount())});
+  return file.eof() ? tools::hex_bytes(hash->finish()) : "";
 }
 
 }  // namespace quorate::bench

@@ -11,5 +11,10 @@ namespace quorate::bench {
 
 // Runs the binaries for their versions, with temporary files in `scratch`.
 std::vector<Server> servers_of(const Arguments& arguments, const std::string& scratch);
+// For `engine`: this program, with each engine.
+std::vector<Server> engines_of(const Arguments& arguments, const std::string& scratch);
+
+// In hexadecimal. Empty if the file cannot be read.
+std::string sha256_of_file(const std::string& path);
 
 }  // namespace quorate::bench

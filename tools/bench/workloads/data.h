@@ -31,6 +31,7 @@ class Dataset {
   // A chunk of a stream may have fewer, unless it has the count, and so is the last.
   RangeSummary check_range(std::string_view response, uint64_t first, uint64_t expected,
                            bool is_chunk = false);
+  void check_entry(const KeyValue& entry, uint64_t number);
   // Writes all keys.
   void preload(Session& session, Workload& owner, bool show_progress);
 

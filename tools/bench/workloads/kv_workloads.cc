@@ -1,9 +1,7 @@
-// Puts, ranges, transactions and the YCSB mixes.
-#include <array>
-#include <set>
-
+// Puts, ranges and transactions.
 #include "workloads/data.h"
 #include "workloads/workloads.h"
+#include "workloads/ycsb.h"
 
 namespace quorate::bench {
 namespace {
@@ -266,120 +264,6 @@ class Read final : public Workload {
   const uint64_t filler_size_;
 };
 
-// Ranks from 0 with YCSB's skew, by the method of Gray and others (SIGMOD 1994).
-class Zipfian {
- public:
-  explicit Zipfian(uint64_t items) : items_(items) {
-    constexpr uint64_t kExact = 100'000;  // beyond it, the integral is as good as the sum
-    for (uint64_t i = 1; i <= std::min(items, kExact); ++i) zeta_ += std::pow(i, -kTheta);
-    if (items > kExact)
-      zeta_ += (std::pow(items + 0.5, 1 - kTheta) - std::pow(kExact + 0.5, 1 - kTheta)) / (1 - kTheta);
-    if (items > 2) eta_ = (1 - std::pow(2.0 / items, 1 - kTheta)) / (1 - zeta_of_two_ / zeta_);
-  }
-
-  uint64_t next(Random& random) const {
-    const double u = random.fraction();
-    if (u * zeta_ < zeta_of_two_) return u * zeta_ < 1 ? 0 : 1;
-    return std::min<uint64_t>(items_ - 1, items_ * std::pow(eta_ * u - eta_ + 1, 1 / (1 - kTheta)));
-  }
-
- private:
-  static constexpr double kTheta = 0.99;
-  const uint64_t items_;
-  const double zeta_of_two_ = 1 + std::pow(0.5, kTheta);
-  double zeta_ = 0, eta_ = 0;
-};
-
-class Ycsb final : public Workload {
- public:
-  explicit Ycsb(const Arguments& arguments)
-      : mix_(mix_of(arguments.operands[0])),
-        data_(dataset_of(arguments, arguments.number("keys"))),
-        zipfian_(data_.keys()),
-        random_(~arguments.number("seed")),
-        serializable_(is_serializable(arguments)),
-        preload_(arguments.on("preload")),
-        next_insert_(data_.keys()) {
-    if (arguments.number("key-size") < 10) throw UsageError("ycsb needs --key-size=10 or more");
-  }
-
-  std::vector<std::string> kinds() const override {
-    return {"read", "update", "insert", "scan", "read-modify-write"};
-  }
-
-  void preload(Session& session, bool show_progress) override {
-    if (preload_) data_.preload(session, *this, show_progress);
-  }
-
-  void next(Operation& operation) override {
-    operation.kind = random_.below(100) < mix_.percent ? mix_.common : mix_.other;
-    // Only keys whose insert was acknowledged are read.
-    const uint64_t present = inserting_.empty() ? next_insert_ : *inserting_.begin();
-    const uint64_t rank = zipfian_.next(random_);
-    operation.key = mix_.latest ? present - 1 - rank : scramble(rank) % data_.keys();
-    if (operation.kind == kInsert) inserting_.insert(operation.key = next_insert_++);
-    if (operation.kind == kInsert || operation.kind == kUpdate) {
-      operation.set(Method::kPut, Operation::kNewer);
-      return append_put(operation.request, operation.key);
-    }
-    operation.set(Method::kRange, read_order(serializable_));
-    operation.count = operation.kind == kScan ? std::min(1 + random_.below(100), present - operation.key) : 1;
-    RangeRequest request{.serializable = serializable_};
-    // An exact end spares the server from counting all later keys.
-    if (operation.kind == kScan) request.end = scan_end_ = data_.key(operation.key + operation.count);
-    request.key = data_.key(operation.key);
-    request.append_to(operation.request);
-  }
-
-  void check(Operation& operation, std::string_view response) override {
-    if (operation.kind == kInsert) inserting_.erase(operation.key);
-    if (operation.method != Method::kRange) return;
-    // A follower may not have applied a recent insert yet.
-    if (serializable_ && operation.key + operation.count > data_.keys()) return;
-    if (data_.check_range(response, operation.key, operation.count).returned != operation.count)
-      throw WrongAnswer("a range returned too many keys");
-    if (operation.kind != kReadModifyWrite) return;
-    operation.follow_up(Method::kPut, Operation::kNewer);
-    append_put(operation.request, operation.key);
-  }
-
- private:
-  enum Kind { kRead, kUpdate, kInsert, kScan, kReadModifyWrite };
-  struct Mix {
-    uint64_t percent;  // of the common kind
-    Kind common, other;
-    bool latest = false;
-  };
-
-  static Mix mix_of(const std::string& name) {
-    constexpr std::array<Mix, 6> kMixes = {{{50, kRead, kUpdate},
-                                            {95, kRead, kUpdate},
-                                            {100, kRead, kRead},
-                                            {95, kRead, kInsert, true},
-                                            {95, kScan, kInsert},
-                                            {50, kRead, kReadModifyWrite}}};
-    const size_t index =
-        name.size() == 1 ? std::string_view("abcdefABCDEF").find(name[0]) : std::string::npos;
-    if (index == std::string::npos)
-      throw UsageError(format("the YCSB mixes are A to F, not '%s'", name.c_str()));
-    return kMixes[index % 6];
-  }
-
-  void append_put(std::string& out, uint64_t key) {
-    data_.append_put(out, key);
-    count_put(data_.entry_size());
-  }
-
-  const Mix mix_;
-  Dataset data_;
-  const Zipfian zipfian_;
-  Random random_;
-  const bool serializable_, preload_;
-  uint64_t next_insert_;
-  std::set<uint64_t> inserting_;
-  std::string scan_end_;
-};
-
 template <typename T>
 std::unique_ptr<Workload> make(const Arguments& arguments) {
   return std::make_unique<T>(arguments);
@@ -446,7 +330,7 @@ std::vector<Command> kv_commands() {
       {"ycsb", "A|B|C|D|E|F", "Write keys, then run a core mix of YCSB", 1, 1,
        with_compaction(with_pace(
            {keys, key_size_flag("16"), value_size_flag("1000"), prefix_flag("ycsb"), consistency, preload})),
-       make<Ycsb>},
+       make_ycsb},
   };
 }
 

@@ -1,0 +1,73 @@
+"""From an outside engine to the figures of a paper, as docs/develop/benchmark.md describes it.
+
+usage: paper_test.py BUILD_FOLDER [TEST...]
+"""
+import csv
+import hashlib
+import json
+import shutil
+import sys
+import unittest
+from pathlib import Path
+from xml.etree import ElementTree
+
+from deployment import Deployment, Failed, b64
+
+BUILD = Path(sys.argv.pop(1)).resolve()
+
+
+class Paper(unittest.TestCase):
+    def setUp(self):
+        self.site = self.enterContext(Deployment(BUILD))
+        self.runs = 0
+
+    def bench(self, *words):
+        self.runs += 1
+        self.out = self.site.folder / str(self.runs)
+        return self.site.run(BUILD / "bin/quorate-bench", *words, "--rounds=1", f"--out={self.out}",
+                             f"--work-dir={self.site.folder}")
+
+    def rows(self, name):
+        return list(csv.DictReader((self.out / name).read_text().splitlines()))
+
+    def test_an_outside_engine_alone_and_its_repetition(self):
+        library = Path(shutil.copy(BUILD / "lib/quorate/plugins/libstorage-lmdb.so", self.site.folder))
+        self.assertRaisesRegex(Failed, "unknown option", self.bench, "engine", f"--engines={library}:a=1")
+        self.assertFalse(self.out.exists())
+        self.bench("engine", f"--engines={library},rocksdb:compression=none", "--keys=1234", "--reads=1234")
+        self.assertEqual(sum(int(row["operations"]) for row in self.rows("timeline.csv")), 2 * 7 * 1234)
+        self.assertEqual(len(ElementTree.parse(self.out / "plots/throughput.svg").findall("{*}g/{*}rect")), 14)
+        self.assertIn("Writes/s meanwhile &", (self.out / "tables/readwhilewriting.tex").read_text())
+        manifest = self.out / "manifest.json"
+        digest = hashlib.sha256(library.read_bytes()).hexdigest()
+        self.assertIn("compression=none", json.loads(manifest.read_text())["servers"][1]["engine_options"])
+        self.assertIn("is that of the earlier run", self.bench("repeat", manifest))
+        manifest.write_text(manifest.read_text().replace(digest, "other"))
+        self.assertIn(f"storage-lmdb was other, and is now {digest}", self.bench("repeat", manifest))
+        self.assertRaisesRegex(Failed, "cannot read", self.bench, "repeat", library)
+
+    def test_a_sweep_gives_a_curve(self):
+        output = self.bench("compare", "--engines=lmdb", "--custom=../<a>=ycsb A --keys=100 --total=200", "--settle=0",
+                            "--sweep=clients=1,4", "--restart=false")
+        self.assertIn("0 % of the look-ups reached the engine", output)
+        [curve] = self.out.glob("plots/*a--curve-p99.svg")
+        self.assertEqual(len(ElementTree.parse(curve).findall(".//{*}circle")), 2)
+        self.assertLess({"p99_ms.read", "p99_ms.update"}, {row["figure"] for row in self.rows("results.csv")})
+        hashes = json.loads((self.out / "manifest.json").read_text())["servers"][0]["sha256"]
+        self.assertEqual([len(digest) for digest in hashes.values()], [64] * 5)
+
+    def test_the_default_workloads_reach_the_engine(self):
+        self.bench("compare", "--engines=lmdb", "--scale=0.002", "--duration=1s", "--warmup=0", "--settle=0")
+        for workload in json.loads((self.out / "manifest.json").read_text())["workloads"]:
+            self.assertIn("--no-cache", workload["command"])
+        self.assertIn('"get","lmdb",1,engine_lookups_percent,100,', (self.out / "results.csv").read_text())
+
+    def test_ycsb_loads_in_hashed_order(self):
+        [member] = self.site.form([self.site.add("n1")])
+        self.site.run(BUILD / "bin/quorate-bench", "ycsb", "C", "--keys=256", "--total=1", "--endpoints", member.url)
+        first = member.call("kv/range", key=b64("/"), range_end=b64("0"), limit=64)["kvs"]
+        self.assertEqual({entry["mod_revision"] for entry in first}, {"2", "3"})
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,17 @@
+// db_bench's usual loads on one storage plugin, in this process.
+#pragma once
+
+#include "compare/comparison.h"
+#include "flags.h"
+
+namespace quorate::bench {
+
+const std::vector<NamedWorkload>& engine_loads();
+// The sizes of a load.
+Flags engine_load_flags();
+
+// The operands are the load, an empty directory, the plugin's library, and KEY=VALUE for each of its options.
+// Once in a process. Throws Failure.
+Sample measure_engine(const Arguments& arguments);
+
+}  // namespace quorate::bench

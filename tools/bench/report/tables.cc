@@ -1,0 +1,70 @@
+#include "report/tables.h"
+
+namespace quorate::bench {
+namespace {
+
+std::string latex_text(const std::string& text) {
+  static const std::map<char, const char*> kCommands = {{'\\', "\\textbackslash{}"},
+                                                        {'~', "\\textasciitilde{}"},
+                                                        {'^', "\\textasciicircum{}"},
+                                                        {'<', "\\textless{}"},
+                                                        {'>', "\\textgreater{}"},
+                                                        {'|', "\\textbar{}"},
+                                                        {'[', "{[}"},
+                                                        {'*', "{*}"},
+                                                        {'`', "\\textasciigrave{}"},
+                                                        {'"', "\\texttt{\"}"}};
+  std::string out;
+  for (const char c : printable(text)) {
+    if (std::string_view("#$%&_{}").find(c) != text.npos) out += '\\';
+    if (c == '-' && out.ends_with('-')) out += "{}";  // two would be a dash
+    out += kCommands.contains(c) ? kCommands.at(c) : std::string(1, c);
+  }
+  return out;
+}
+
+}  // namespace
+
+std::vector<std::pair<std::string, Table>> tables_of(const Comparison& comparison) {
+  std::vector<std::pair<std::string, Table>> tables;
+  tables.reserve(comparison.workloads.size() + 3);
+  for (size_t i = 0; i < comparison.workloads.size(); ++i)
+    tables.emplace_back(comparison.workloads[i].name, comparison.table(i));
+  if (!comparison.user_data.profile.empty()) tables.emplace_back("snapshot", comparison.profile_table());
+  Table servers = {{"Server", "Version", "Options in effect"}},
+        machine(1, std::vector<std::string>{"Machine", ""});
+  for (size_t i = 0; i < comparison.servers.size(); ++i)
+    servers.push_back({comparison.servers[i].name, comparison.servers[i].version, comparison.options_of(i)});
+  for (const auto& [name, value] : comparison.environment) machine.push_back({name, value});
+  tables.insert(tables.end(), {{"servers", servers}, {"machine", machine}});
+  return tables;
+}
+
+std::string to_markdown(const Table& table) {
+  std::string out;
+  for (const auto& cells : table) {
+    for (const std::string& cell : cells) {
+      out += "| ";
+      for (const char c : printable(cell))
+        out.append(std::string_view("\\`*_[]<>|&~$:@").find(c) != cell.npos ? "\\" : "") += c;
+      out += ' ';
+    }
+    out += "|\n";
+    if (&cells != &table[0]) continue;
+    for (size_t i = 0; i < cells.size(); ++i) out += i == 0 ? "|---" : "|--:";
+    out += "|\n";
+  }
+  return out;
+}
+
+std::string to_latex(const Table& table) {
+  std::string out = "\\begin{tabular}{l" + std::string(table[0].size() - 1, 'r') + "}\n\\hline\n";
+  for (const auto& cells : table) {
+    for (const std::string& cell : cells)
+      out.append(&cell == &cells[0] ? "" : " & ").append(latex_text(cell));
+    out += &cells == &table[0] ? " \\\\\n\\hline\n" : " \\\\\n";
+  }
+  return out + "\\hline\n\\end{tabular}\n";
+}
+
+}  // namespace quorate::bench
