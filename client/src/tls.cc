@@ -105,7 +105,11 @@ bool has_marker(const SSL* ssl, const Marker& marker) {
 // setting for that. The marker tells our connections from the others of the process.
 void offer_more(SSL* ssl, const Marker& marker) {
   if (!has_marker(ssl, marker)) return;
-  SSL_set1_groups_list(ssl, "P-256:X25519:P-384:P-521");
+  // "?" skips a group that OpenSSL lacks. "*" sends its key at once, so that no server needs a second round
+  // trip.
+  const bool has_post_quantum = OpenSSL_version_num() >= 0x30500000;
+  SSL_set1_groups_list(
+      ssl, has_post_quantum ? "?*X25519MLKEM768:*P-256:?X25519:P-384:P-521" : "P-256:X25519:P-384:P-521");
   if (std::getenv("GRPC_SSL_CIPHER_SUITES") == nullptr)
     SSL_set_cipher_list(ssl, "ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES+SHA1");
 }
