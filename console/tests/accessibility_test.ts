@@ -1,4 +1,4 @@
-// Every page in both themes, checked by axe-core.
+// Every page in both themes, checked by axe-core, and on a phone. QUORATE_SCREENSHOTS names a folder for pictures.
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import axe from "axe-core";
@@ -13,6 +13,7 @@ import { mockLoad } from "./support/load";
 const VIEWS = {
   cluster: "member-1",
   "keys?prefix=/app/": "Revision",
+  "keys?prefix=/colour0/": "40 kB",
   "keys?prefix=/app/&view=new": "Hexadecimal",
   "keys?search=/none": "No keys with this prefix",
   "keys?key=/app/json": "CRC-32",
@@ -35,6 +36,19 @@ async function violationsOf(page: Page, view: string): Promise<string[]> {
   );
 }
 
+/** Runs in the page. A wide table may scroll within its card. */
+function misfits(): string[] {
+  const failing = (selector: string, test: (element: Element) => boolean) =>
+    Array.from(document.querySelectorAll(selector))
+      .filter(test)
+      .map((element) => `${element.tagName} ${element.className}`);
+  return [
+    ...failing("html, main, .card, .badge", (element) => element.scrollWidth > Math.min(element.clientWidth, 390)),
+    ...failing(".pane", (element) => element.clientWidth < 350),
+    ...failing(".members th", (element) => element.clientHeight > 60),
+  ];
+}
+
 export function accessibilityTests() {
   const cluster = new Cluster();
   before(async () => {
@@ -53,6 +67,25 @@ export function accessibilityTests() {
     await first.enableAuth();
   });
   after(() => cluster.stop());
+
+  it("fits a phone", () =>
+    withPage(
+      `${cluster.first.url}/console/`,
+      async (page) => {
+        await mockLoad(page);
+        await logIn(page, "root");
+        const found: string[] = [];
+        for (const [view, text] of Object.entries(VIEWS)) {
+          await go(page, `#/${view}`);
+          await shows(page, text);
+          const folder = process.env.QUORATE_SCREENSHOTS;
+          if (folder) await page.screenshot({ path: `${folder}/${view.replace(/\W+/g, "-")}.png`, fullPage: true });
+          found.push(...(await page.evaluate(misfits)).map((name) => `${view}: ${name}`));
+        }
+        assert.deepEqual(found, []);
+      },
+      { viewport: { width: 390, height: 844 }, isMobile: true, reducedMotion: "reduce" },
+    ));
 
   for (const colorScheme of ["light", "dark"] as const) {
     it(`has no violations in the ${colorScheme} theme`, () =>

@@ -114,6 +114,7 @@ export function servingTests() {
           await hasTexts(treeItems(page), ["/ 1", "app/ 1", "mine"]);
           await click(page, "Cluster");
           await shows(page, /A certificate of member-1 expires on/);
+          await shows(page, /Next certificate expiry\s*\d{4}-/);
         }),
       );
     });

@@ -30,11 +30,13 @@ export interface Permitted {
   /** The server refuses a whole range if one key of it is not permitted, so listings must stay within these. */
   readable: KeyRange[];
   writable: KeyRange[];
+  /** Also set if the roles are unknown. */
+  isRoot?: boolean;
 }
 
 /** If the roles are unknown, as those of an external user are, the result is all keys, and the server decides. */
 export async function permittedRanges(signal: AbortSignal): Promise<Permitted> {
-  const all = { readable: [ALL_KEYS], writable: [ALL_KEYS] };
+  const all = { readable: [ALL_KEYS], writable: [ALL_KEYS], isRoot: true };
   const unlessDenied = <T>(request: Promise<T>) =>
     request.catch((thrown: unknown) => {
       if (!toApiError(thrown).isDenied) throw thrown;
@@ -51,7 +53,11 @@ export async function permittedRanges(signal: AbortSignal): Promise<Permitted> {
     const permissions = (await Promise.all(roles.map((role) => permissionsOf(role, signal)))).flat();
     const rangesFor = (kind: "read" | "write") =>
       union(permissions.filter((one) => one[kind]).map(({ range }) => range));
-    return { readable: readsAll ? all.readable : rangesFor("read"), writable: rangesFor("write") };
+    return {
+      readable: readsAll ? all.readable : rangesFor("read"),
+      writable: rangesFor("write"),
+      isRoot: roles.includes("root"),
+    };
   } catch (thrown) {
     if (toApiError(thrown).isTransient) throw thrown;
     return all;

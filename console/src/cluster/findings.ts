@@ -1,6 +1,6 @@
 // What needs attention. tools/ctl/status/findings.cc has the same rules, and the reasons for their limits.
 // tests/tools/testdata/findings.json tests both.
-import { formatCount, formatId, formatPercent, formatQuota, plural } from "../lib/format";
+import { formatCount, formatDate, formatId, formatPercent, formatQuota, plural } from "../lib/format";
 import { named, type Sample, total } from "./metrics";
 import { claimantsOf, type Cluster, labelOf, lagOf, type Member, pluginsOf, type Report, reportsOf } from "./model";
 
@@ -37,7 +37,6 @@ export interface Finding {
 
 const error = (kind: string, problem: string, advice = ""): Finding => ({ isError: true, kind, problem, advice });
 const warning = (kind: string, problem: string, advice = ""): Finding => ({ isError: false, kind, problem, advice });
-const formatDate = (unixMs: number) => new Date(unixMs).toISOString().slice(0, 10);
 
 const isLeaderless = ({ leader, members }: Cluster) =>
   leader === undefined && members.some(({ isLearner, report }) => !isLearner && report);

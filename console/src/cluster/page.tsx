@@ -3,6 +3,7 @@ import "./cluster.css";
 import {
   formatBytes,
   formatCount,
+  formatDate,
   formatId,
   formatLatency,
   formatPercent,
@@ -63,6 +64,7 @@ function Summary({ cluster }: { cluster: Cluster }) {
     (sum, one) => sum + total(one.metrics, "etcd_debugging_mvcc_watcher_total"),
     0,
   );
+  const expiry = Math.min(...reportsOf(cluster).map((one) => one.certificateExpiryMs ?? Infinity));
   const known = (value: number) => (metrics.length > 0 ? formatCount(value) : "–");
   return (
     <div className="stats">
@@ -70,6 +72,7 @@ function Summary({ cluster }: { cluster: Cluster }) {
       <Stat label="Revision" value={formatCount(revision)} note={`term ${term}`} />
       <Stat label="Size" value={formatBytes(used)} note={quota > 0 ? `${formatPercent(used, quota)} of quota` : ""} />
       <Stat label="Watches" value={known(watches)} />
+      {expiry < Infinity && <Stat label="Next certificate expiry" value={formatDate(expiry)} />}
     </div>
   );
 }

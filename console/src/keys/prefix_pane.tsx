@@ -2,9 +2,10 @@ import { useCallback, useState } from "react";
 
 import { list, type Listing } from "../api/kv";
 import { type Bytes, escapeBytes } from "../lib/bytes";
-import { formatCount, plural } from "../lib/format";
+import { formatBytes, formatCount, plural } from "../lib/format";
 import { useLoad } from "../lib/load";
 import { clip, covers, type KeyRange, prefixRange } from "../lib/ranges";
+import { readSize } from "../space/usage";
 import { Icon } from "../ui/icon";
 import { Breadcrumbs, Tabs } from "../ui/layout";
 import { RangeLink } from "../ui/range";
@@ -77,8 +78,14 @@ function Restricted({ parts }: { parts: KeyRange[] }) {
   );
 }
 
+function Size({ prefix }: { prefix: Bytes }) {
+  const load = useCallback((signal: AbortSignal) => readSize(prefix, signal), [prefix]);
+  const { data } = useLoad(load, { version: useKeys().version });
+  return data ? <span title="Without history">{formatBytes(data)}</span> : null;
+}
+
 export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
-  const { link, readable, writable, version } = useKeys();
+  const { link, readable, writable, isRoot, version } = useKeys();
   const [isDeleting, setDeleting] = useState(false);
   const isReadable = covers(readable, prefixRange(prefix));
   const load = useCallback(
@@ -91,7 +98,10 @@ export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
       <header>
         <div>
           <h2>{prefix ? <Breadcrumbs path={prefix} link={(parent) => link({ prefix: parent })} /> : "All keys"}</h2>
-          <p className="muted facts">{listing.data && plural(listing.data.count, "key")}</p>
+          <p className="muted facts">
+            {listing.data && <span>{plural(listing.data.count, "key")}</span>}
+            {isRoot && <Size prefix={prefix} />}
+          </p>
         </div>
         {clip(writable, prefixRange(prefix)).length > 0 && (
           <a className="button" href={link({ prefix, view: "new" })}>

@@ -51,3 +51,5 @@ export function formatPercent(part: number, whole: number): string {
 export const formatId = (decimal: string): string => BigInt(decimal).toString(16);
 
 export const formatClock = (unixMs: number): string => new Date(unixMs).toLocaleTimeString("en-GB");
+
+export const formatDate = (unixMs: number): string => new Date(unixMs).toISOString().slice(0, 10);

@@ -81,6 +81,10 @@ export async function readUsage(prefix: Bytes, since: string | undefined, signal
   return usage;
 }
 
+/** The bytes of the current keys and values. */
+export const readSize = async (prefix: Bytes, signal: AbortSignal): Promise<number> =>
+  (await readTree(prefix, { depth: 1, limit: 1 }, signal)).root.current;
+
 /** The heaviest stems that several children share. None begins with another. */
 function stemsOf({ path, children }: UsageNode): Bytes[] {
   const samples = new Map<Bytes, { bytes: number; count: number }>();
