@@ -261,6 +261,7 @@ class Kubeadm(unittest.TestCase):
             with load(cluster.members):
                 self.check_dashboard(prometheus)
             self.check_promtool(Scrape(cluster.members[0]))
+            self.expect_colour(prometheus, "green", "Leader", "Alarms", "Members with a leader", "Quota used")
 
             survivor = cluster.members[0]
             for member in cluster.members[1:]:
@@ -268,6 +269,7 @@ class Kubeadm(unittest.TestCase):
             self.assertEqual([survivor.status_of(path) for path in ("/health", "/readyz", "/livez")], [503, 503, 200])
             for alert in ("MemberDown", "NoLeader", "QuorumLost", "PeerDisconnected", "CertificateExpiresSoon"):
                 wait_until(lambda: prometheus.query(f'ALERTS{{alertname="Quorate{alert}"}}'), alert)
+            self.expect_colour(prometheus, "red", "Leader", "Members with a leader")
             groups = json.loads(fetch(f"{prometheus.url}/api/v1/rules")[2])["data"]["groups"]
             self.assertEqual({rule["health"] for group in groups for rule in group["rules"]}, {"ok"})
 
@@ -278,6 +280,20 @@ class Kubeadm(unittest.TestCase):
             self.assertEqual([survivor.status_of(path) for path in ("/livez", "/health")], [200, 503])
             cluster.members[1].start()
             wait_until(lambda: survivor.status_of("/readyz") == 200, "the quorum to return")
+            self.expect_colour(prometheus, "orange", "Members with a leader")
+            survivor.call("maintenance/alarm", {"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1})
+            self.expect_colour(prometheus, "red", "Alarms")
+
+    def expect_colour(self, prometheus, colour, *titles):
+        with open(DASHBOARD) as dashboard:
+            panels = {panel["title"]: panel for panel in json.load(dashboard)["panels"]}
+
+        def colours(panel):
+            steps = panel["fieldConfig"]["defaults"]["thresholds"]["steps"]
+            return [[step["color"] for step in steps if step["value"] is None or step["value"] <= value][-1]
+                    for value in prometheus.query(panel["targets"][0]["expr"].replace("$job", "quorate"))]
+        for title in titles:
+            wait_until(lambda: colours(panels[title]) == [colour], f"{title} to be {colour}")
 
     def check_dashboard(self, prometheus):
         with open(DASHBOARD) as dashboard:
