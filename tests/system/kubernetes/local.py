@@ -56,7 +56,7 @@ def start_cluster(name, program, *flags):
 
 
 class ApiServer:
-    def __init__(self, name, endpoints, port=None):
+    def __init__(self, name, endpoints, port=None, flags=()):
         self.port = port or free_ports(1)[0]
         self.url = f"https://127.0.0.1:{self.port}"
         self.process = start(
@@ -65,7 +65,7 @@ class ApiServer:
             f"--cert-dir={WORK}/{name}", f"--token-auth-file={WORK}/tokens", "--authorization-mode=RBAC",
             f"--service-account-issuer={self.url}", f"--service-account-jwks-uri={self.url}/openid/v1/jwks",
             f"--service-account-key-file={WORK}/key", f"--service-account-signing-key-file={WORK}/key",
-            "--service-cluster-ip-range=198.18.0.0/24", "--shutdown-watch-termination-grace-period=1s")
+            "--service-cluster-ip-range=198.18.0.0/24", "--shutdown-watch-termination-grace-period=1s", *flags)
         wait_until(name, lambda: self.open("GET", "/readyz") and self.open("GET", "/api/v1/namespaces/default"))
 
     def open(self, method, path, body=None):
