@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# For scripts/package and scripts/package-image: the libraries and licences of the system that the programs were
+# For the scripts that make packages: the libraries and licences of the system that the programs were
 # built against. The caller sets `arch` (Debian's name) and `sysroot` (empty for this system, or from scripts/sysroot).
 
 triplet=$(dpkg-architecture -A "${arch:?}" -q DEB_TARGET_MULTIARCH)
@@ -7,25 +7,29 @@ triplet=$(dpkg-architecture -A "${arch:?}" -q DEB_TARGET_MULTIARCH)
 
 query() { dpkg-query --admindir="$sysroot/var/lib/dpkg" "$@"; }
 
+# find_library NAME: its path.
+find_library() {
+  local folder
+  for folder in "usr/lib/$triplet" "lib/$triplet" usr/lib; do
+    [[ ! -e $sysroot/$folder/$1 ]] || { echo "$sysroot/$folder/$1" && return; }
+  done
+  echo "package: $1 is not in $sysroot/usr/lib/$triplet" >&2
+  return 1
+}
+
 # libraries_of FILE...: the paths of the shared libraries that these load, directly or not. ldd would have to run them.
 libraries_of() {
   local -A seen=()
-  local files=("$@") name folder
+  local files=("$@") name
   while ((${#files[@]})); do
     local names
     names=$(LC_ALL=C readelf -d "${files[@]}" | sed -n 's/.*(NEEDED).*\[\(.*\)\]$/\1/p')
     files=()
     for name in $names; do
       [[ -z ${seen[$name]:-} ]] || continue
-      for folder in "usr/lib/$triplet" "lib/$triplet" usr/lib; do
-        [[ -e $sysroot/$folder/$name ]] || continue
-        seen[$name]=1
-        files+=("$sysroot/$folder/$name")
-        echo "$sysroot/$folder/$name"
-        continue 2
-      done
-      echo "package: $name is not in $sysroot/usr/lib/$triplet" >&2
-      return 1
+      seen[$name]=$(find_library "$name") || return
+      files+=("${seen[$name]}")
+      echo "${seen[$name]}"
     done
   done
 }

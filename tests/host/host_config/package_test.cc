@@ -33,6 +33,12 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
   EXPECT_EQ(output_of("ls 'a b'/lib/quorate/deps").find("libm.so"), std::string::npos)
       << "it must match the system's libc";
 
+  output_of("'" QUORATE_SOURCE_DIR "/scripts/package-sbom' *.tar.gz >bom");
+  EXPECT_EQ(output_of("jq -r '.components[].evidence.occurrences[]?.location' bom | sed 's,.*/,,' | sort"),
+            output_of("ls 'a b'/lib/quorate/deps | grep -v libquorate- | sort"));
+  EXPECT_EQ(output_of("jq -j '.components[] | select(.name == \"libssl-dev\") | .version' bom"),
+            output_of("dpkg-query -W -f '${Version}' libssl-dev"));
+
   // A later build system makes a tarball for its own glibc.
   if (!__GLIBC_PREREQ(2, 37)) {
     EXPECT_EQ(output_of("readelf -WV 'a b'/bin/* 'a b'/lib/quorate/*/* | grep -o 'Name: GLIBC_[^ ]*' | sort "
