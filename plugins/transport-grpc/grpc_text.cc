@@ -101,6 +101,8 @@ void percent_encode(std::string_view text, std::string* into) {
     if (length == 0) {
       into->append("%EF%BF%BD");
       i += 1;
+    } else if (p[i] == ' ' && (i == 0 || i + 1 == text.size())) {
+      percent_byte(p[i++], into);  // HTTP/2 forbids a blank at either end of a value
     } else if (length == 1 && p[i] >= ' ' && p[i] <= '~' && p[i] != '%') {
       into->push_back(static_cast<char>(p[i++]));
     } else {
