@@ -1,5 +1,5 @@
 // Builds the components of replication, each after those that it uses, and connects their events.
-#include "server/disk/copy_marker.h"
+#include "server/disk/twin_marker.h"
 #include "server/rpc/relay.h"
 #include "server/server.h"
 
@@ -94,8 +94,8 @@ void Server::assemble_cluster() {
   Cluster::Hooks hooks = peer_service_.cluster_hooks();
   hooks.on_fatal = [this](const std::string& why) { fatal(why); };
   hooks.is_busy = [this] { return replica_.snapshots->pinned() != Index(UINT64_MAX) || standby_.is_busy(); };
-  const auto copy_marker = std::make_shared<CopyMarker>(r.runtime, r.data_dir);
-  hooks.on_copy = [copy_marker](bool is_copy) { copy_marker->set(is_copy); };
+  const auto twin_marker = std::make_shared<TwinMarker>(r.runtime, r.data_dir);
+  hooks.on_copy = [twin_marker](bool is_copy) { twin_marker->set(is_copy); };
   r.cluster = std::make_unique<Cluster>(Cluster::Parts{.runtime = r.runtime,
                                                        .dialer = r.environment.dialer,
                                                        .raft = *r.raft,
@@ -111,7 +111,7 @@ void Server::assemble_cluster() {
                                                        .options = r.options,
                                                        .metrics = *r.metrics,
                                                        .node_id = r.metadata.node_id,
-                                                       .is_copy = copy_marker->is_set()},
+                                                       .is_copy = twin_marker->is_set()},
                                         std::move(hooks));
 }
 

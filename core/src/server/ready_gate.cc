@@ -111,6 +111,10 @@ void ReadyGate::on_leading(const OpenResult& opened) {
   publish_version();
 }
 
+void ReadyGate::tick() {
+  if (ready_ && caught_up_ && publishing_ == 0 && !replica_.halted()) publish_self();
+}
+
 // Publishes this member's name and client URLs, unless the cluster has them.
 void ReadyGate::publish_self() {
   const MemberInfo* known = replica_.membership.find(replica_.membership.self);

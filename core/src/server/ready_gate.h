@@ -30,6 +30,8 @@ class ReadyGate {
   bool caught_up() const { return caught_up_; }
   // The member leads, and has applied the first entry of its term.
   void on_leading(const OpenResult& opened);
+  // Publishes the client URLs again if a copy of this member has replaced them.
+  void tick();
   // The engine has synced up to `index`.
   void on_synced(Index index);
   void close();

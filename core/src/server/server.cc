@@ -145,6 +145,7 @@ void Server::housekeeping() {
     context_.authorizer().check_plugins();
     context_.load().check_identities();
   }
+  gate_.tick();
   context_.recheck().tick();
   context_.quotas().tick();
   leases_->tick();

@@ -203,7 +203,8 @@ TEST_F(Twins, ACopyStaysOutThroughRestartsUntilItsAddressIsRegistered) {
   heard_in(4);
   EXPECT_EQ(heard_in(2), copy);
   EXPECT_FALSE(members[9]->is_copy);
-  EXPECT_LT(until_heard(2, 9, kSecond), kSecond);
+  EXPECT_EQ(until_heard(2, 1, kSecond), kSecond);
+  EXPECT_FALSE(members[9]->received.empty());
 }
 
 TEST_F(Twins, TheProcessAtThePeerUrlDisplacesACopyThatCameFirst) {

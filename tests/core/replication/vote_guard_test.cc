@@ -45,6 +45,21 @@ TEST_F(VoteGuardTest, AMemberThatWasRolledBackDoesNotVoteUntilItHasCaughtUp) {
   EXPECT_EQ(note, "");
 }
 
+TEST_F(VoteGuardTest, AfterACopyHasRunInItsPlaceAMemberMustHearEveryVoterAgain) {
+  restart();
+  const peer::Welcome plain{.voters = raft.settled_voters()};
+  peer::Welcome revealing = plain;
+  revealing.known_term = Term(2);
+  revealing.known_index = last() + 2;
+  guard->on_welcome(other, plain);
+  guard->on_welcome(third, plain);
+  guard->on_welcome(other, revealing);
+  EXPECT_FALSE(may_vote());
+  guard->on_welcome(third, revealing);
+  guard->on_welcome(other, revealing);
+  EXPECT_TRUE(may_vote());
+}
+
 TEST_F(VoteGuardTest, ACopyAcceptsNoEntriesUntilACurrentLeaderHasNamedItsTarget) {
   restart(true);
   executor.advance(kSec);

@@ -1,16 +1,16 @@
-#include "server/disk/copy_marker.h"
+#include "server/disk/twin_marker.h"
 
 #include "telemetry/log.h"
 
 namespace quorate::server {
 
-CopyMarker::CopyMarker(const Runtime& runtime, const DataDir& directory)
+TwinMarker::TwinMarker(const Runtime& runtime, const DataDir& directory)
     : runtime_(runtime), directory_(directory.member_directory()), path_(directory.path("copy")) {
   plugin::FileStat stat;
   is_set_ = runtime_.files->stat(path_.c_str(), &stat).ok();
 }
 
-void CopyMarker::set(bool is_set) {
+void TwinMarker::set(bool is_set) {
   is_set_ = is_set;
   if (std::exchange(is_writing_, true)) return;
   const auto status = std::make_shared<plugin::Status>();

@@ -8,9 +8,9 @@
 
 namespace quorate::server {
 
-class CopyMarker {
+class TwinMarker {
  public:
-  CopyMarker(const Runtime& runtime, const DataDir& directory);
+  TwinMarker(const Runtime& runtime, const DataDir& directory);
 
   bool is_set() const { return is_set_; }
   // The file follows in the background. A failure is logged.

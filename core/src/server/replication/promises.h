@@ -84,6 +84,11 @@ class Promises {
   void heard_of_log(MemberId member, const peer::Welcome& welcome) {
     logs_[member] = {{welcome.last_index, welcome.last_term}, welcome.voters};
   }
+  // For a rollback that `member` reveals. If it has answered before, another process has run as this member
+  // since, and the logs have grown beyond what the others said then.
+  void forget_logs_if_heard(MemberId member) {
+    if (logs_.contains(member)) logs_.clear();
+  }
   // At the start: its files are copies, of any age.
   void doubt() { in_doubt_ = true; }
   bool in_doubt() const { return in_doubt_; }

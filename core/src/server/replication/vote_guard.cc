@@ -71,8 +71,10 @@ void VoteGuard::observe_heartbeat(const raft::Heartbeat& heartbeat) {
 
 void VoteGuard::on_welcome(MemberId from, const peer::Welcome& welcome) {
   const raft::RaftLog::Position last = parts_.raft.log().last();
+  const bool was_recovering = is_recovering();
   if (own_.compare({welcome.known_term, welcome.known_index}, parts_.raft)) {
     QUORATE_ASSERT(is_recovering(), "a rollback sets a recovery target");
+    if (!was_recovering && !QUORATE_MUTANT(189)) own_.forget_logs_if_heard(from);
     log_error(
         parts_.log,
         "this member's disk was rolled back: it lacks entries that it acknowledged; not voting until "
