@@ -61,9 +61,10 @@ TEST_P(ShippedTransport, PassesTheChecker) {
   Names not_proved = {"http-requests"};
   if (GetParam() == "transport-tcp") not_proved.insert("long-messages");
   if (GetParam() == "transport-http")  // it has no client
-    not_proved = {"unary-calls",   "metadata",        "deadlines",     "streams",   "credit",
-                  "message-limit", "limits",          "long-messages", "budget",    "keepalive",
-                  "cancel",        "connection-loss", "drain",         "sequences", "damaged-responses"};
+    not_proved = {"unary-calls",     "metadata",   "deadlines",     "streams",
+                  "credit",          "many-calls", "message-limit", "limits",
+                  "long-messages",   "budget",     "keepalive",     "cancel",
+                  "connection-loss", "drain",      "sequences",     "damaged-responses"};
   expect_pass({"transport", shipped(GetParam())}, not_proved);
 }
 

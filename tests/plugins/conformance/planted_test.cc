@@ -21,7 +21,8 @@ void expect_found(const std::vector<std::string>& command, const std::vector<Pla
   }
   std::vector<std::string> sound = command;
   sound.push_back(checks);
-  expect_pass(sound, {});
+  // The planted plugin reads no file for a request, so no error can be injected.
+  expect_pass(sound, checks.find("backend-errors") == checks.npos ? Names{} : Names{"backend-errors"});
 }
 
 TEST(PlantedFaults, InAnEngine) {

@@ -21,6 +21,7 @@ using plugin::View;
 
 struct Faults {
   bool has(const std::string& fault) const {
+    if (const char* always = getenv("STORAGE_FAULT")) return fault == always;
     std::string line;
     return std::getline(std::ifstream(path), line) && line == fault;
   }

@@ -9,7 +9,7 @@ quorate_add_plugin(auth-freeze SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/autho
 add_library(late_clock MODULE late_clock.cc)
 set_target_properties(late_clock PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 target_compile_options(late_clock PRIVATE -fno-sanitize=all)
-add_dependencies(test_manual auth-freeze late_clock auth-file auth-planted quorate-bench)
+add_dependencies(test_manual auth-freeze late_clock auth-file auth-planted storage-faulty quorate-bench)
 foreach(name slips safeguards setup vendor paper)
   quorate_add_test_job(manual.${name} 600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${PROJECT_BINARY_DIR})
 endforeach()

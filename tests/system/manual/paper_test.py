@@ -8,10 +8,12 @@ import json
 import shutil
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 from xml.etree import ElementTree
 
-from deployment import Deployment, Failed, b64
+from deployment import Deployment, Failed, b64, wait_for
 
 BUILD = Path(sys.argv.pop(1)).resolve()
 
@@ -46,6 +48,19 @@ class Paper(unittest.TestCase):
         self.assertIn(f"storage-lmdb was other, and is now {digest}", self.bench("repeat", manifest))
         self.assertRaisesRegex(Failed, "cannot read", self.bench, "repeat", library)
 
+    def test_an_engine_that_is_replaced_has_no_figures(self):
+        library = Path(shutil.copy(BUILD / "lib/quorate/plugins/libstorage-lmdb.so", self.site.folder))
+        with ThreadPoolExecutor() as pool:
+            run = pool.submit(self.bench, "engine", f"--engines={library}", "--keys=100", "--reads=100")
+            wait_for(lambda: Path(shutil.copy(library, f"{library}.new")).rename(library) and run.done(), "the run")
+        self.assertRaisesRegex(Failed, "has changed since", run.result)
+
+    def test_an_engine_that_hangs_or_loses_writes_has_no_figures(self):
+        engine = f"--engines={BUILD}/tests/plugins/libstorage-faulty.so"
+        for fault, timeout, error in (("write hangs", "1s", "does not end"), ("write drops batches", "1m", "missing")):
+            with mock.patch.dict("os.environ", STORAGE_FAULT=fault), self.assertRaisesRegex(Failed, error):
+                self.bench("engine", engine, "--workloads=fillrandom", "--keys=100", f"--timeout={timeout}")
+
     def test_a_sweep_gives_a_curve(self):
         output = self.bench("compare", "--engines=lmdb", "--custom=../<a>=ycsb A --keys=100 --total=200", "--settle=0",
                             "--sweep=clients=1,4", "--restart=false")
@@ -57,10 +72,16 @@ class Paper(unittest.TestCase):
         self.assertEqual([len(digest) for digest in hashes.values()], [64] * 5)
 
     def test_the_default_workloads_reach_the_engine(self):
-        self.bench("compare", "--engines=lmdb", "--scale=0.002", "--duration=1s", "--warmup=0", "--settle=0")
+        self.bench("compare", "--engines=lmdb", "--scale=0.004", "--duration=1s", "--warmup=0", "--settle=0")
         for workload in json.loads((self.out / "manifest.json").read_text())["workloads"]:
             self.assertIn("--no-cache", workload["command"])
         self.assertIn('"get","lmdb",1,engine_lookups_percent,100,', (self.out / "results.csv").read_text())
+
+    def test_scans_pass_the_keys_of_earlier_runs(self):
+        [member] = self.site.form([self.site.add("n1")])
+        for flag in ("--val-size=200", "--val-size=100", "--key-size=12"):
+            self.assertIn("scan", self.site.run(BUILD / "bin/quorate-bench", "ycsb", "E", "--keys=200", "--total=200",
+                                                flag, "--endpoints", member.url))
 
     def test_ycsb_loads_in_hashed_order(self):
         [member] = self.site.form([self.site.add("n1")])

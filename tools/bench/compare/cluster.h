@@ -62,6 +62,7 @@ struct Server {
   // the server listens on Unix sockets in the cluster's directory
   std::map<std::string, std::string> sha256;  // of the program and of each plugin
   std::vector<std::string> engine;            // its library, and then KEY=VALUE for each option
+  std::map<std::string, std::string> files;   // the identity of each hashed file, by its path
 };
 
 class Cluster {

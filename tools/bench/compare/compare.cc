@@ -481,12 +481,16 @@ std::vector<NamedWorkload> swept(const Comparison& comparison, const Arguments& 
   const std::vector<std::string> parts = split(arguments.text("sweep"), '=');
   if (parts.size() != 2 || (parts[0] != "clients" && parts[0] != "rate") || split(parts[1], ',').empty())
     throw UsageError("--sweep takes clients or rate with values, as in --sweep=clients=1,10,100");
+  std::vector<std::string> values = split(parts[1], ',');
+  // A curve follows the load. A rate of 0 means no limit.
+  std::ranges::stable_sort(values, {},
+                           [](const std::string& value) { return strtoull(value.c_str(), nullptr, 10) - 1; });
   std::vector<NamedWorkload> points;
   for (const NamedWorkload& workload : comparison.workloads) {
     const Plan plan(workload, arguments, 0, comparison.user_data);
     if (plan.is_large_store) throw UsageError("--sweep does not apply to large-store");
     const char* flag = parts[0] == "rate" && plan.arguments.has("put-rate") ? "put-rate" : parts[0].c_str();
-    for (const std::string& value : split(parts[1], ',')) {
+    for (const std::string& value : values) {
       const std::string setting = format("%s=%s", flag, value.c_str());
       points.push_back({.name = workload.name + " " + setting,
                         .description = workload.description + "; but with " + setting,

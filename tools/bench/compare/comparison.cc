@@ -57,8 +57,8 @@ void Comparison::check_engine_reads() {
         if (row.id == "engine_lookups_percent" && spread) least = std::min(least, spread->median);
     if (least < kEnoughPercent)
       workloads[workload].warnings.push_back(
-          format("%.0f %% of the look-ups reached the engine, so these reads do not measure it; use "
-                 "--no-cache, or raise --scale",
+          format("%.0f %% of the look-ups reached the engine, so these reads do not measure it; they need "
+                 "--no-cache, and enough data (--scale)",
                  least));
   }
 }

@@ -89,6 +89,7 @@ void Rounds::run(const std::function<void(Sample&)>& measure) try {
             comparison_.servers[sample.server].name.c_str());
     try {
       measure(sample);
+      require_unchanged(comparison_.servers[sample.server]);
     } catch (const Failure& failure) {
       // It may quote a server's log, and that may quote a key.
       sample.error =

@@ -1,5 +1,6 @@
 #include "compare/servers.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -73,6 +74,9 @@ struct PluginChoice {
     if (parts.empty()) throw UsageError(format("'%s' names no plugin", text.c_str()));
     const std::string stem = fs::path(parts[0]).stem(), before_name = "lib" + kind;
     const bool is_file = parts[0].ends_with(".so") && stem.starts_with(before_name);
+    if (parts[0].ends_with(".so") && !is_file)
+      throw UsageError(
+          format("the file '%s' must be named %sNAME.so", parts[0].c_str(), before_name.c_str()));
     const std::string name = is_file ? stem.substr(before_name.size()) : parts[0];
     label.replace(0, parts[0].size(), name);
     plugin = kind + name;
@@ -133,6 +137,17 @@ std::vector<std::string> list_of(const Arguments& arguments, const char* flag) {
   return items;
 }
 
+std::string identity_of_file(const std::string& path) {
+  struct stat info {};
+  if (stat(path.c_str(), &info) != 0) return {};
+  return format("%lu %ld.%ld", info.st_ino, info.st_mtim.tv_sec, info.st_mtim.tv_nsec);
+}
+
+void add_file(Server& server, const std::string& name, const std::string& path) {
+  server.files[path] = identity_of_file(path);
+  server.sha256[name] = sha256_of_file(path);
+}
+
 // [LABEL=]PATH, with the flags that all servers get.
 Server base_server(const std::string& text, const std::string& fallback_name, const Arguments& arguments,
                    const char* own_flags, const std::string& scratch) {
@@ -144,7 +159,7 @@ Server base_server(const std::string& text, const std::string& fallback_name, co
   for (const char* option : {"server-flag", own_flags})
     for (const std::string& flag : checked_flags(arguments.all(option), option)) server.flags.push_back(flag);
   server.binary = find_binary(labelled ? text.substr(equals + 1) : text);
-  server.sha256["server"] = sha256_of_file(server.binary);
+  add_file(server, "server", server.binary);
   for (const std::string& line : split(output_of({server.binary, "--version"}, scratch), '\n'))
     server.version.append(server.version.empty() ? "" : "; ").append(line);
   return server;
@@ -196,7 +211,7 @@ std::vector<Server> servers_of(const Arguments& arguments, const std::string& sc
         server.plugins = plugins_toml(engine, transport);
         for (const PluginChoice& one : {PluginChoice("auth-", "tls"), PluginChoice("transport-", "grpc"),
                                         PluginChoice("transport-", "http"), transport, engine})
-          server.sha256[one.plugin] = sha256_of_file(one.library_for(base.binary));
+          add_file(server, one.plugin, one.library_for(base.binary));
         server.name.append(base.name.empty() ? "" : " ").append(engine.label);
         if (arguments.given("transports")) server.name.append(" ").append(transport.label);
         for (Server& variant : variants_of(server, arguments)) servers.push_back(std::move(variant));
@@ -213,13 +228,17 @@ std::vector<Server> engines_of(const Arguments& arguments, const std::string& sc
   std::vector<Server> servers;
   for (const std::string& text : engines) {
     const PluginChoice engine("storage-", text);
-    Server& server =
-        servers.emplace_back(Server{engine.label, self, QUORATE_VERSION, {}, "[storage]\n" + engine.toml});
+    Server& server = servers.emplace_back(Server{engine.label, self, {}, {}, "[storage]\n" + engine.toml});
     server.engine = engine.settings;
     server.engine.insert(server.engine.begin(), engine.library_for(self));
-    server.sha256[engine.plugin] = sha256_of_file(server.engine[0]);
+    add_file(server, engine.plugin, server.engine[0]);
   }
   return with_unique_names(std::move(servers));
+}
+
+void require_unchanged(const Server& server) {
+  for (const auto& [path, identity] : server.files)
+    if (identity_of_file(path) != identity) throw Failure(path + " has changed since the comparison began");
 }
 
 std::string sha256_of_file(const std::string& path) {

@@ -17,4 +17,7 @@ std::vector<Server> engines_of(const Arguments& arguments, const std::string& sc
 // In hexadecimal. Empty if the file cannot be read.
 std::string sha256_of_file(const std::string& path);
 
+// Throws if its program or a plugin was replaced since it was hashed.
+void require_unchanged(const Server& server);
+
 }  // namespace quorate::bench

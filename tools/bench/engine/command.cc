@@ -11,13 +11,13 @@ namespace {
 constexpr std::string_view kSampleLine = "\nsample: ";
 
 void measure_in_child(const Server& server, const std::string& command, const std::string& scratch,
-                      Sample& sample) {
+                      uint64_t timeout_ns, Sample& sample) {
   const ScratchDirectory data(scratch);
   std::vector<std::string> argv = split(command, ' ');
   argv.insert(argv.begin(), {server.binary, kEngineChild});
   argv.insert(argv.end(), {"--", data.path()});
   argv.insert(argv.end(), server.engine.begin(), server.engine.end());
-  const std::string output = output_of(argv, scratch, kNever / 2);
+  const std::string output = output_of(argv, scratch, timeout_ns);
   const size_t at = output.rfind(kSampleLine), begin = at + kSampleLine.size();
   if (at == output.npos) throw Failure("the plugin ended the process");
   read_sample(output.substr(begin, output.find('\n', begin) - begin), sample);
@@ -30,6 +30,7 @@ Command engine_command() {
   for (const NamedWorkload& load : engine_loads()) names.append(names.empty() ? "" : ",").append(load.name);
   Flags flags = engine_load_flags();
   flags.push_back({"workloads", Flag::kText, names, "The loads, with db_bench's names"});
+  flags.push_back({"timeout", Flag::kDuration, "1h", "A run that takes longer fails"});
   return {"engine", "", "Run db_bench's loads on storage plugins without a server, and write a report",
           0,        0,  with_round_flags(flags),
           {}};
@@ -50,15 +51,17 @@ int run_engines(const Arguments& arguments, const std::vector<std::string>& comm
   const ScratchDirectory scratch(arguments.text("work-dir"));
   comparison.servers = engines_of(arguments, scratch.path());
   Rounds rounds(comparison, arguments, command_line, scratch.path());
-  rounds.print_warnings();
-  for (const Server& server : comparison.servers) {  // so that a wrong option is found at once
-    Sample ignored{};
-    measure_in_child(server, "fillseq --keys=1", scratch.path(), ignored);
+  const uint64_t timeout_ns = arguments.number("timeout");
+  for (Server& server : comparison.servers) {  // so that a wrong option is found at once
+    Sample trial{};
+    measure_in_child(server, "fillseq --keys=1", scratch.path(), timeout_ns, trial);
+    server.version = trial.engine;
   }
+  rounds.print_warnings();
   rounds.run([&](Sample& sample) {
     const std::string seed = format(" --seed=%lu", arguments.number("seed") + sample.round);
     measure_in_child(comparison.servers[sample.server], comparison.workloads[sample.workload].command + seed,
-                     scratch.path(), sample);
+                     scratch.path(), timeout_ns, sample);
   });
   return rounds.report();
 }

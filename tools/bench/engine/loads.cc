@@ -120,9 +120,14 @@ class EngineWriter {
     std::string bytes(batch * entry, '\0');
     std::vector<plugin::WriteOp> ops;
     Meter meter;
-    for (uint64_t done = 0, unsynced = 0, offset = 0; done < count; ops.clear()) {
+    for (uint64_t done = 0, unsynced = 0, offset = 0, next_kept = 0; done < count; ops.clear()) {
       for (char* at = bytes.data(); ops.size() < batch && done < count; at += entry, ++done) {
-        const EngineKey key(is_random ? random_.below(keys_) : done);
+        const uint64_t number = is_random ? random_.below(keys_) : done;
+        if (done == next_kept) {
+          some_keys.push_back(number);
+          next_kept += 1 + count / 1000;
+        }
+        const EngineKey key(number);
         offset = offset + 2 * size_ > pool_.size() ? 0 : offset + size_;
         memcpy(at, key.bytes, sizeof key);
         memcpy(at + sizeof key, pool_.data() + offset, size_);
@@ -140,6 +145,8 @@ class EngineWriter {
     }
     return meter.result;
   }
+
+  std::vector<uint64_t> some_keys;  // of those that were written
 
  private:
   plugin::Store& store_;
@@ -164,6 +171,16 @@ class EngineReader final : plugin::ReadSink {
     is_long_ = true;
     check(view->scan({.read_ahead = 2 << 20, .fill_cache = 0}, this));
     return meter_.result;
+  }
+
+  void verify(const std::vector<uint64_t>& keys) {
+    Ref<plugin::ReadView> view;
+    must(store_.new_read_view(view.out()), "taking a view");
+    for (const uint64_t key : keys) {
+      next_ = key;
+      end_ = key + 1;
+      check(view->get(0, EngineKey(key).view(), this));
+    }
   }
 
   Result read_random(uint64_t count, bool seeks) {
@@ -292,6 +309,7 @@ Sample measure_engine(const Arguments& arguments) {
                            {"write_amplification", "Write amplification, by process",
                             (own_figure("/proc/self/io", "write_bytes") - written_before) / keys / entry}});
   }
+  EngineReader(*host->store, arguments).verify(writer.some_keys);
   must(host->store->close(), "close");
   return sample;
 }

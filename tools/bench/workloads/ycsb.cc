@@ -99,7 +99,8 @@ class Ycsb final : public Workload {
 
   uint64_t key_of(uint64_t record) const { return ycsb_hash(record) & (UINT64_MAX >> (64 - 4 * digits_)); }
 
-  // Inserted keys may lie between the loaded ones, of which none may be missing.
+  // Inserted keys, also of earlier runs with other sizes, may lie between the loaded ones, of which none may
+  // be missing.
   void check_scan(const Operation& operation, std::string_view response) {
     uint64_t lowest = key_of(operation.key);
     data_.check_range(response, lowest, 1);
@@ -107,10 +108,10 @@ class Ycsb final : public Workload {
     const RangeSummary summary = read_range(response, [&](const KeyValue& entry) {
       uint64_t key = 0;
       std::from_chars(entry.key.end() - std::min(digits_, entry.key.size()), entry.key.end(), key, 16);
-      data_.check_entry(entry, key);
+      if (entry.key != data_.key(key)) return;
       if (key < lowest || (expected != loaded_.end() && key > *expected))
         throw WrongAnswer("a scan skipped or repeated a key");
-      if (expected != loaded_.end() && key == *expected) ++expected;
+      if (expected != loaded_.end() && key == *expected) data_.check_entry(entry, *expected++);
       lowest = key + 1;
     });
     if (summary.returned > operation.count ||
