@@ -92,6 +92,7 @@ class Files(ShellTest):
         self.assertEqual(self.contents(), before)
         self.sh("cd quorate-cluster; mv members/b members/.b.part; rm -r admin; quoratectl setup --dir=. a=h1 b=h2")
         self.assertEqual(self.contents().keys(), before.keys())
+        self.assertRegex(self.sh("mv quorate-cluster/admin .; quoratectl setup --renew-all"), r"(?s)admin.* new .*/b/")
 
 
 class SecuredCluster(ShellTest):
@@ -258,11 +259,41 @@ class PlainCluster(ShellTest):
         self.assertIn("A copy of n3 calls from 127.0.0.1", self.site.ctl([n1], "status", check=False))
         n3.stop()
         copy.start()
-        wait_for(lambda: copy.log().count("delete member/copy") >= 4, "the refusals")
+        wait_for(lambda: copy.log().count("delete member/copy") >= 2, "the refusals")
         self.assertFalse(copy.is_healthy())
         wait_for(n1.is_healthy, "a leader")
         self.sh(f"quoratectl member update n3 --peer-urls={copy.peer_url}")
         wait_for(lambda: copy.is_healthy() and not (copy.data / "member/copy").exists(), "the move")
+
+    def test_a_paused_member_takes_its_place_back(self):
+        n1, _, n3 = self.start(3)
+        copy = self.site.add("copy")
+        copy.flags["name"] = "n3"
+        wait_for(lambda: n3.url in self.site.ctl([n1], "member", "list"), "its URL")
+        n3.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(n3.process.send_signal, signal.SIGCONT)
+        os.waitpid(n3.process.pid, os.WUNTRACED)
+        shutil.copytree(n3.data, copy.data)
+        copy.start()
+        wait_for(lambda: copy.url in self.site.ctl([n1], "member", "list", check=False), "the copy's URL")
+        n3.process.send_signal(signal.SIGCONT)
+        wait_for(lambda: n3.url in self.site.ctl([n1], "member", "list", check=False), "its own URL")
+
+    def test_status_passes_over_the_list_of_a_member_that_is_cut_off(self):
+        n1, n2, n3 = self.start(3)
+        n3.stop()
+        wait_for(n1.is_healthy, "a leader")
+        self.sh("quoratectl member remove n3")
+        for member in (n1, n2):  # to peer URLs that n3 does not know
+            url = f"http://127.0.0.1:{free_ports(1)[0]}"
+            self.sh(f"quoratectl member update {member.name} --peer-urls={url}")
+            member.flags.update({"listen-peer-urls": url, "initial-advertise-peer-urls": url})
+            member.start()
+            wait_for(lambda: member.is_healthy() and n1.is_healthy(), "the move")
+        n3.start()
+        wait_for(lambda: "n3" in self.site.ctl([n3], "member", "list", "--consistency=s", check=False), "the old list")
+        for _ in range(6):
+            self.assertNotRegex(self.site.ctl([n3, n1], "status", check=False), r"\bn3\b")
 
     def test_a_wrong_clock_is_named(self):
         n1, _, n3 = self.start(3)

@@ -166,7 +166,8 @@ std::string try_promotion(const Context& context, const Cluster& cluster, const 
                        : client::reason_of(status) == client::Reason::kLearner;
   };
   if (std::none_of(learner.clienturls().begin(), learner.clienturls().end(), responds))
-    return "the learner does not respond at its client URLs. If it runs, use `member promote` without --wait";
+    return "the learner does not respond at its client URLs. If it runs, use `member promote` without "
+           "--wait. If it has lost its data, `member remove` it, and repeat this command";
   try {
     cluster.promote(learner.id());
     return "";

@@ -74,7 +74,8 @@ void explain_members(Directory& directory, const std::vector<Holder>& members) {
   }
   print("Start it:\n  systemctl enable --now --no-block quorate\n");
   if (!std::ranges::all_of(members, &Holder::is_founder))
-    print_line({"Clients should now use these endpoints: ", directory.record().endpoints()});
+    print_line({"Put these endpoints into each quoratectl.env, and give them to all clients: ",
+                directory.record().endpoints()});
 }
 
 void explain_client(const Directory& directory, const Holder& client) {
@@ -117,14 +118,19 @@ std::vector<Holder*> holders_named(Record& record, const std::vector<std::string
 }
 
 void renew(Directory& directory, const std::vector<Holder*>& holders) {
+  bool has_new_keys = false;
   for (Holder* holder : holders) {
-    directory.renew(*holder);
-    print_line({"Renewed. Copy ", directory.folder_of(*holder), "/*.crt to ",
+    // A folder that was given away is written again, with new keys.
+    const bool is_new = directory.write_folder(*holder);
+    has_new_keys = has_new_keys || (is_new && holder->is_member());
+    if (!is_new) directory.renew(*holder);
+    print_line({"Renewed. Copy ", directory.folder_of(*holder),
+                is_new ? "/*.crt and the new *.key to " : "/*.crt to ",
                 holder->is_member() ? holder->host : "the client", "."});
   }
   if (std::ranges::none_of(holders, &Holder::is_member)) return;
   print("A member needs no restart. There, run as root:\n");
-  print_install("*.crt");
+  print_install(has_new_keys ? "*.crt *.key" : "*.crt");
 }
 
 void revoke(Directory& directory, const std::string& path, const std::vector<Holder*>& holders) {
@@ -132,6 +138,8 @@ void revoke(Directory& directory, const std::string& path, const std::vector<Hol
   print_line(
       {"The revocation takes effect when every member has ", path, "/revoked.crl. There, run as root:"});
   print_install("revoked.crl");
+  if (std::ranges::any_of(holders, &Holder::is_member))
+    print("Clients read no revocation list. Stop the revoked member, and remove it from their endpoints.\n");
   if (std::ranges::any_of(holders,
                           [](const Holder* one) { return one->is_member() || one->name == kAdministrator; }))
     print("That folder also held root's password. If it may have leaked:\n  quoratectl user passwd root\n");

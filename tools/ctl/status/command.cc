@@ -50,7 +50,7 @@ client::Status log_in(const Context& context, client::Options* options) {
   return client::reason_of(status) == Reason::kAuthNotEnabled ? client::Status() : status;
 }
 
-Cluster list_members(const client::Options& options, const client::Status& login) {
+Cluster list_members(const client::Options& options, const client::Status& login, uint64_t* responder) {
   // Not linearizable: the members' states matter most when there is no quorum.
   pb::MemberListResponse list;
   const client::Status status = value_of(Connection::open(options))
@@ -65,6 +65,7 @@ Cluster list_members(const client::Options& options, const client::Status& login
   else if (!status.ok())
     cluster.list_error = describe(status);
   if (!status.ok()) return cluster;
+  *responder = list.header().member_id();
   cluster.id = list.header().cluster_id();
   for (const pb::Member& listed : list.members()) {
     Member& member = cluster.members.emplace_back();
@@ -158,15 +159,26 @@ std::vector<Report> ask_all(size_t count, const std::function<Report(size_t)>& a
   return reports;
 }
 
-Cluster inspect(const Context& context) {
+// `lister`: the endpoint that gives the list of members; by default any.
+Cluster inspect(const Context& context, const std::string& lister = {}) {
   check(context.connection()->wait_connected());
   client::Options options = context.connection()->options();
   const client::Status login = log_in(context, &options);
-  Cluster cluster = list_members(options, login);
+  client::Options listing = options;
+  if (!lister.empty()) listing.endpoints = {lister};
+  uint64_t responder = 0;
+  Cluster cluster = list_members(listing, login, &responder);
   std::vector<Probe> probes;
   for (const std::string& endpoint : endpoints_to_ask(cluster, options.endpoints))
     probes.emplace_back(endpoint, options);
   const std::vector<Report> first = ask_all(probes.size(), [&](size_t i) { return probes[i].ask(); });
+  // A member that is cut off, or was removed without learning of it, has an old list.
+  const auto is_cut_off = [&](const Report& one) { return one.id == responder && one.leader == 0; };
+  if (lister.empty() && responder != 0 && std::ranges::any_of(first, is_cut_off)) {
+    for (size_t i = 0; i < options.endpoints.size(); ++i)
+      if (first[i].leader != 0 && !first[i].is_learner && first[i].cluster_id == cluster.id)
+        return inspect(context, first[i].endpoint);
+  }
   const auto ask_again = [&](size_t i) { return probes[i].add_read(probes[i].update_applied(first[i])); };
   add_reports(ask_all(probes.size(), ask_again), &cluster);
   return cluster;
