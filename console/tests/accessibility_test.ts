@@ -13,7 +13,7 @@ import { mockLoad } from "./support/load";
 const VIEWS = {
   cluster: "member-1",
   "keys?prefix=/app/": "Revision",
-  "keys?prefix=/colour0/": "40 kB",
+  "keys?prefix=/colour0/": "40.1 kB",
   "keys?prefix=/app/&view=new": "Hexadecimal",
   "keys?search=/none": "No keys with this prefix",
   "keys?key=/app/json": "CRC-32",

@@ -16,6 +16,8 @@ import { Editor } from "./editor";
 import { LiveView } from "./live";
 
 const LISTED = 50;
+/** A size costs a scan of the index, so larger prefixes are left to the Space page. */
+const MAX_SIZED = 100_000;
 
 function KeyTable({ prefix, listing: { keys, count } }: { prefix: Bytes; listing: Listing }) {
   const { link } = useKeys();
@@ -100,7 +102,7 @@ export function PrefixPane({ prefix, view }: { prefix: Bytes; view?: string }) {
           <h2>{prefix ? <Breadcrumbs path={prefix} link={(parent) => link({ prefix: parent })} /> : "All keys"}</h2>
           <p className="muted facts">
             {listing.data && <span>{plural(listing.data.count, "key")}</span>}
-            {isRoot && <Size prefix={prefix} />}
+            {isRoot && listing.data && listing.data.count <= MAX_SIZED && <Size prefix={prefix} />}
           </p>
         </div>
         {clip(writable, prefixRange(prefix)).length > 0 && (
