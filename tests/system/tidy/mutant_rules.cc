@@ -8,7 +8,7 @@
 namespace quorate::tidy {
 namespace {
 
-constexpr const char* kList = "docs/develop/simulator.md";
+constexpr const char* kList = "tests/mutants.md";
 
 size_t number_at(std::string_view text, size_t at) {
   size_t number = 0;

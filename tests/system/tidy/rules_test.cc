@@ -344,8 +344,7 @@ TEST(Refusals, TheGuideListsThemInOrder) {
 TEST(Mutants, AreListedAndPlanted) {
   auto judge_tree = [](const std::string& rows, const std::string& path, const std::string& code) {
     Tree tree;
-    tree.add("docs/develop/simulator.md",
-             "| 9 | another table |\n## Mutants\n" + rows + "## Next\n| 7 | also |\n");
+    tree.add("tests/mutants.md", "| 9 | another table |\n## Mutants\n" + rows + "## Next\n| 7 | also |\n");
     tree.add(path, code);
     return check_mutants(tree).size();
   };
