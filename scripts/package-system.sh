@@ -36,9 +36,14 @@ libraries_of() {
 
 # packages_of FILE...: the packages that own these files, each once.
 packages_of() {
-  # With its folder, since other architectures' packages have files of the same name.
-  realpath -- "$@" | awk -F/ '{ print "*/" $(NF-1) "/" $NF }' |
-    xargs -d '\n' dpkg-query --admindir="$sysroot/var/lib/dpkg" -S | sed '/^diversion /d; s/[:,].*//' | sort -u
+  local file
+  # A package lists a file with or without /usr. `dpkg-query -S` is slow with patterns.
+  for file; do
+    file=$(realpath -- "$file")
+    file=${file#"$sysroot"}
+    grep -lxF -e "${file#/usr}" -e "/usr${file#/usr}" "$sysroot"/var/lib/dpkg/info/*.list ||
+      { echo "package: no package has $file" >&2 && exit 1; }
+  done | sed -E 's,.*/,,; s/(:.*)?\.list$//' | sort -u
 }
 
 # The packages whose code is compiled into the programs, from static libraries or from headers.
