@@ -41,7 +41,7 @@ packages_of() {
   for file; do
     file=$(realpath -- "$file")
     file=${file#"$sysroot"}
-    grep -lxF -e "${file#/usr}" -e "/usr${file#/usr}" "$sysroot"/var/lib/dpkg/info/*.list ||
+    grep -lxF -e "$sysroot${file#/usr}" -e "$sysroot/usr${file#/usr}" "$sysroot"/var/lib/dpkg/info/*.list ||
       { echo "package: no package has $file" >&2 && exit 1; }
   done | sed -E 's,.*/,,; s/(:.*)?\.list$//' | sort -u
 }
