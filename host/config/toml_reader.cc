@@ -47,8 +47,9 @@ std::string quoting_advice(const std::string& toml, size_t number) {
                        value != "true" && value != "false" && !parse_signed(value) &&
                        std::all_of(value.begin(), value.end(), [](char c) { return c >= ' ' && c <= '~'; });
   if (!is_bare) return {};
-  return "; the value needs quotes: " + std::string(trimmed(line.substr(0, equals))) + " = " +
-         in_quotes(value);
+  const std::string key(trimmed(line.substr(0, equals)));
+  // Any other value may be a secret.
+  return "; the value needs quotes: " + key + " = " + in_quotes(key == "plugin" ? value : "...");
 }
 
 }  // namespace

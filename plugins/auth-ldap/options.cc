@@ -80,7 +80,8 @@ Status set_servers(const std::string& value, Options* out) {
     if ((scheme != "ldap" && scheme != "ldaps") || parsed->lud_host == nullptr || *parsed->lud_host == 0 ||
         parsed->lud_port < 1 || parsed->lud_port > 65535 ||
         (parsed->lud_dn != nullptr && *parsed->lud_dn != 0))
-      return wrong("url", url, "is not ldaps://HOST[:PORT] or ldap://HOST[:PORT]");
+      return wrong("url", url.find('@') == std::string::npos ? url : "...@" + url.substr(url.rfind('@') + 1),
+                   "is not ldaps://HOST[:PORT] or ldap://HOST[:PORT]");
     out->servers.push_back({url, parsed->lud_host, std::to_string(parsed->lud_port), scheme == "ldap"});
   }
   return {};

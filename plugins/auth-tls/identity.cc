@@ -49,11 +49,20 @@ class VerifiedCertificate final : public plugin::Counted<plugin::ClientCertifica
   plugin::ClientCertificateInfo info_;
 };
 
+// Without a scheme it could be a user's name, and with dot segments it could leave a rule's prefix.
+bool is_plain_uri(std::string_view uri) {
+  return uri.find(':') != uri.npos && uri.find("/../") == uri.npos && !uri.ends_with("/..");
+}
+
 Texts values_of(const plugin::ClientCertificateInfo& certificate, const std::string& field) {
   if (field == "o") return certificate.organizations;
   if (field == "ou") return certificate.organizational_units;
   if (field == "dns") return certificate.dns_names;
-  if (field == "uri") return certificate.uris.size == 1 ? certificate.uris : Texts();
+  if (field == "uri")
+    return certificate.uris.size == 1 &&
+                   is_plain_uri({certificate.uris.data[0].chars(), certificate.uris.data[0].size})
+               ? certificate.uris
+               : Texts();
   return {&certificate.common_name, certificate.common_name.empty() ? 0u : 1u};
 }
 
@@ -73,8 +82,8 @@ std::string user_of(const X509* certificate, const std::vector<std::string>& sou
     const std::vector<std::string>& listed = source == "uri" ? names.uris : names.dns;
     if (listed.empty()) continue;
     // SPIFFE allows one URI. Of several, the issuer may have checked only one.
-    const bool is_ambiguous =
-        (source == "uri" && listed.size() > 1) || listed[0].find('\0') != std::string::npos;
+    const bool is_ambiguous = (source == "uri" && (listed.size() > 1 || !is_plain_uri(listed[0]))) ||
+                              listed[0].find('\0') != std::string::npos;
     return is_ambiguous ? std::string() : listed[0];
   }
   return {};

@@ -65,6 +65,11 @@ class Vendor(unittest.TestCase):
         self.assertNotRegex(printed, "canary|90210777")
         for line in ('frozen = "(hidden)"', 'fault = "none"', 'roles.b = "7"', '"9MiB"'):
             self.assertIn(line, printed)
+        ldap = "[[auth]]\nplugin = 'auth-ldap'\noptions.url = 'ldaps://u:canary@127.0.0.1:1'"
+        for toml, error in ((PLANTED + "frozen = canary", "needs quotes"), (ldap, "is not ldaps")):
+            with self.assertRaisesRegex(Failed, error) as refusal:
+                self.configure(toml)
+            self.assertNotIn("canary", str(refusal.exception))
         self.assertRaisesRegex(Failed, "set either", self.configure, PLANTED + "frozen = 'a'\nfrozen-file = 'b'")
 
     def test_reload_counters_and_stop(self):
@@ -106,6 +111,7 @@ class Vendor(unittest.TestCase):
         curl = ["curl", "-sS", "--noproxy", "*", *tls]
         ours = "URI:spiffe://example.org/ns/shop/sa/cart"
         for subject, names, allowed in (("/", ours, ["/app/k"]), ("/", ours.replace(".org", ".org.test"), []),
+                                        ("/", "URI:root", []), ("/CN=a", ours.replace("/sa/", "/../"), []),
                                         ("/CN=root", f"{ours},{ours}2", []), ("/CN=alice", "DNS:a", ["/app/k"]),
                                         ("/O=a/O=database-admins/CN=eve", "DNS:a", ["/app/k", "/k"])):
             self.site.run("openssl", "req", "-x509", "-key", key, "-subj", subject, "-CA", ca[0], "-CAkey", ca[1],
