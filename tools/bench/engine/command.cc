@@ -51,7 +51,7 @@ int run_engines(const Arguments& arguments, const std::vector<std::string>& comm
   const ScratchDirectory scratch(arguments.text("work-dir"));
   comparison.servers = engines_of(arguments, scratch.path());
   Rounds rounds(comparison, arguments, command_line, scratch.path());
-  const uint64_t timeout_ns = arguments.number("timeout");
+  const uint64_t timeout_ns = arguments.duration("timeout");
   for (Server& server : comparison.servers) {  // so that a wrong option is found at once
     Sample trial{};
     measure_in_child(server, "fillseq --keys=1", scratch.path(), timeout_ns, trial);
