@@ -78,6 +78,9 @@ class Files(ShellTest):
         self.sh(verify + "peer-ca.crt ../b/peer.crt")
         self.assertIn("STATE=existing", (self.files / "members/b/quorate.env").read_text())
 
+    def test_compose_gives_a_member_time_to_start(self):
+        self.assertRegex((ROOT / "packaging/compose/compose.yaml").read_text(), r"start_period: \d+m")
+
     def test_repeats_and_mistakes_change_nothing(self):
         self.fails("quoratectl setup a=h b=h", "b has the address of a")
         self.fails("quoratectl setup --client=app", "there is no cluster")
