@@ -19,7 +19,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_L
   target_compile_options(quorate_bench PRIVATE -Wno-restrict)
 endif()
 target_link_libraries(quorate_bench PRIVATE quorate_sdk quorate_host_command_line quorate_tools_common
-  OpenSSL::SSL OpenSSL::Crypto quorate_host_base quorate_host_loader nlohmann_json::nlohmann_json ${QUORATE_BENCH_NGHTTP2})
+  OpenSSL::SSL OpenSSL::Crypto quorate_host_base quorate_host_loader
+  nlohmann_json::nlohmann_json ${QUORATE_BENCH_NGHTTP2})
 
 # The assembler embeds the report's page. Its hash tells a compiler cache when it changes.
 set(page ${CMAKE_CURRENT_SOURCE_DIR}/report.html)
