@@ -210,7 +210,7 @@ class EngineReader final : plugin::ReadSink {
     return next_ != end_;
   }
   void check(const plugin::Status& status) const {
-    must(status, "a read");
+    if (status.code() != plugin::Code::kNotFound) must(status, "a read");
     if (next_ != end_) throw Failure(format("the value of key %lu is wrong or missing", next_));
   }
 
