@@ -22,7 +22,7 @@ export async function closeBrowser(): Promise<void> {
 }
 
 /**
- * Opens `url` with a new profile, in a window of the smallest supported width. Fails if the page requests anything
+ * Opens `url` with a new profile, by default in a small desktop window. Fails if the page requests anything
  * from another origin, violates its policy, opens an alert, throws, or is wider than the window.
  */
 export async function withPage(url: string, body: (page: Page) => Promise<void>, options: BrowserContextOptions = {}) {
