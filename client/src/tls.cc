@@ -75,6 +75,15 @@ Status read_pair(const TlsOptions& options, TlsFiles& files) {
   });
 }
 
+// A bundle from the environment is parsed only here: that takes 0.1 s, and plaintext connections do not need
+// it.
+std::shared_ptr<const x509::Verifier> make_verifier(std::vector<x509::Certificate> parsed,
+                                                    const std::string& pem) {
+  if (parsed.empty() && !pem.empty()) (void)x509::parse_certificates(pem, x509::FileKind::kBundle, &parsed);
+  const char* source = parsed.empty() ? "the system's CAs" : "the CA certificate file";
+  return std::make_shared<x509::Verifier>(std::move(parsed), source);
+}
+
 std::string without_port(const std::string& name) {
   if (name.starts_with('[')) return name.substr(1, name.find(']') - 1);
   return name.find(':') == name.rfind(':') ? name.substr(0, name.find(':')) : name;
@@ -155,12 +164,16 @@ Result<TlsFiles> read_tls_files(const TlsOptions& options) {
   };
   if (Status status = read_file("CA certificate file", options.ca_file, parse); !status.ok()) return status;
   // As in gRPC, the system's CAs apply if that file cannot be read.
-  if (options.ca_file.empty() && grpc_roots != nullptr)
-    (void)read_file("CA certificate file", grpc_roots, parse);
+  if (options.ca_file.empty() && grpc_roots != nullptr) {
+    (void)read_file("CA certificate file", grpc_roots, [&](const std::string& pem) {
+      files.authorities = pem;
+      return std::string();
+    });
+  }
   if (Status status = read_pair(options, files); !status.ok()) return status;
   if (options.insecure_skip_verify) return files;
-  const char* source = authorities.empty() ? "the system's CAs" : "the CA certificate file";
-  files.verifier = std::make_shared<x509::Verifier>(std::move(authorities), source);
+  files.verifier =
+      std::async(std::launch::deferred, make_verifier, std::move(authorities), files.authorities);
   return files;
 }
 
@@ -192,7 +205,8 @@ Result<std::string> read_password_file(const std::string& path) {
 }
 
 ServerCheck make_server_check(const TlsFiles& files, const std::string& server_name) {
-  return [verifier = files.verifier, host = without_port(server_name)](std::string_view pem) -> std::string {
+  const auto verifier = files.verifier.valid() ? files.verifier.get() : nullptr;
+  return [verifier, host = without_port(server_name)](std::string_view pem) -> std::string {
     if (!verifier) return "";
     std::vector<x509::Certificate> chain;
     if (!x509::parse_certificates(pem, x509::FileKind::kChain, &chain).empty())

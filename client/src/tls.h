@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -16,9 +17,10 @@ class Verifier;
 namespace quorate::client {
 
 struct TlsFiles {
-  std::string cert, key;                           // in the plain PEM that gRPC reads; empty: none
-  std::shared_ptr<const x509::Verifier> verifier;  // null: any server is accepted
-  std::string authorities;                         // what the verifier was made from
+  std::string cert, key;  // in the plain PEM that gRPC reads; empty: none
+  // Made on first use. Not valid: any server is accepted.
+  std::shared_future<std::shared_ptr<const x509::Verifier>> verifier;
+  std::string authorities;  // what the verifier is made from
 };
 
 // Errors: kInvalidArgument, naming the file.

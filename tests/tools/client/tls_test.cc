@@ -141,6 +141,20 @@ TEST_F(ClientTls, WithoutACaFileTheSystemsAuthoritiesApply) {
   }
 }
 
+TEST_F(ClientTls, APlaintextConnectionParsesNoCertificate) {
+  const auto fail = [](void*, void*, CRYPTO_EX_DATA*, int, long, void*) { _exit(1); };
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT(
+      {
+        setenv("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH", ca_file.c_str(), 1);
+        X509_get_ex_new_index(0, nullptr, fail, nullptr, nullptr);
+        const bool is_open = Connection::open({.endpoints = {"unix://" + dir / "nobody"}}).ok();
+        std::filesystem::remove_all(dir.path());
+        _exit(is_open ? 0 : 2);
+      },
+      testing::ExitedWithCode(0), "");
+}
+
 TEST_F(ClientTls, AKeyOfAnotherCertificateIsNamed) {
   const std::string own = ca.issue().write(dir / "own");
   const Status status =
