@@ -240,6 +240,7 @@ void ColdReads::run_script(const std::string& file) {
 void ColdReads::run_scripts() {
   for (const std::string& file : all_scripts()) {
     if (file == "users.grpc") continue;  // it advances the auth revision for good, and reads no cold data
+    if (is_ctl(file) && env_or("QUORATE_SOAK", "").empty()) continue;  // a process for each request
     if (is_ctl(file) && (etcdctl().empty() || !etcdctl_is_34())) {
       std::printf("not run: %s needs etcdctl 3.4\n", file.c_str());
     } else {

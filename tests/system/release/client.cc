@@ -44,9 +44,8 @@ class DefaultToken final : public hooks::ClientInterceptorFactoryInterface {
   std::string token_;
 } default_token;
 
-UnaryCaller::Answer send_text(const Server& server, const std::string& method, const std::string& text,
+UnaryCaller::Answer send_text(UnaryCaller& caller, const std::string& method, const std::string& text,
                               const std::multimap<std::string, std::string>& metadata) {
-  UnaryCaller caller(server.connect());
   const auto request = caller.request_of(method);
   EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, request.get())) << text;
   return caller.call(method, *request, metadata);
@@ -57,7 +56,8 @@ UnaryCaller::Answer send_text(const Server& server, const std::string& method, c
 void set_default_token(std::string token) { default_token.set(std::move(token)); }
 
 std::string call_text(const Server& server, const std::string& method, const std::string& request) {
-  const auto answer = send_text(server, method, request, {});
+  UnaryCaller caller(server.connect());
+  const auto answer = send_text(caller, method, request, {});
   EXPECT_TRUE(answer.status.ok()) << method << " " << request << ": " << answer.status.error_message();
   google::protobuf::Message* response = answer.message.get();
   response->GetReflection()->ClearField(response, response->GetDescriptor()->FindFieldByName("header"));
@@ -66,7 +66,13 @@ std::string call_text(const Server& server, const std::string& method, const std
 
 std::string try_as(const std::string& token, const Server& server, const std::string& method,
                    const std::string& request) {
-  const grpc::Status status = send_text(server, method, request, {{"token", token}}).status;
+  UnaryCaller caller(server.connect());
+  return try_as(token, caller, method, request);
+}
+
+std::string try_as(const std::string& token, UnaryCaller& caller, const std::string& method,
+                   const std::string& request) {
+  const grpc::Status status = send_text(caller, method, request, {{"token", token}}).status;
   return status.ok() ? "ok" : status.error_message();
 }
 

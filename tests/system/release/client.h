@@ -22,6 +22,8 @@ Response call(const Server& server, const std::string& method, const google::pro
 // The next two take the request in protobuf's text format. This one returns the response without its header.
 std::string call_text(const Server& server, const std::string& method, const std::string& request);
 // Returns "ok" or the error. An empty token makes an anonymous call.
+std::string try_as(const std::string& token, UnaryCaller& caller, const std::string& method,
+                   const std::string& request);
 std::string try_as(const std::string& token, const Server& server, const std::string& method,
                    const std::string& request);
 

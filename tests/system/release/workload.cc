@@ -37,7 +37,7 @@ std::string abbreviated(std::string text) {
 }
 
 // Tries what the roles of write_users() allow and deny. The deletions find nothing to delete.
-std::string describe_access(const Server& server, const std::string& token) {
+std::string describe_access(UnaryCaller& caller, const std::string& token) {
   std::ostringstream out;
   for (const auto& [method, key] : {std::pair{"Range", "key/0"},
                                     {"Range", "large"},
@@ -45,7 +45,7 @@ std::string describe_access(const Server& server, const std::string& token) {
                                     {"DeleteRange", "key/absent"},
                                     {"DeleteRange", "txn/absent"}})
     out << "  " << method << " " << key << ": "
-        << try_as(token, server, method, "key: '" + std::string(key) + "'") << "\n";
+        << try_as(token, caller, method, "key: '" + std::string(key) + "'") << "\n";
   return out.str();
 }
 
@@ -195,14 +195,15 @@ std::string describe_users(const Server& server) {
   const auto roles = call<api::AuthRoleListResponse>(server, "RoleList", api::AuthRoleListRequest());
   for (const std::string& role : roles.roles())
     out << "role " << role << " " << call_text(server, "RoleGet", "role: '" + role + "'") << "\n";
-  out << "anonymous\n" << describe_access(server, "");
+  UnaryCaller caller(server.connect());
+  out << "anonymous\n" << describe_access(caller, "");
   const auto users = call<api::AuthUserListResponse>(server, "UserList", api::AuthUserListRequest());
   for (const std::string& user : users.users()) {
     out << "user " << user << " " << call_text(server, "UserGet", "name: '" + user + "'") << "\n";
     for (const std::string& password : {std::string("former"), password_of(user)}) {
       const std::string token = log_in(server, user, password);
       out << "  password " << password << (token.empty() ? ": refused\n" : ": accepted\n");
-      if (!token.empty()) out << describe_access(server, token);
+      if (!token.empty()) out << describe_access(caller, token);
     }
   }
   return abbreviated(out.str());
