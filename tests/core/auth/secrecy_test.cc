@@ -2,7 +2,7 @@
 // Each seed draws the permissions and a sequence of requests, and runs it on both stores. Between the
 // requests, root writes forbidden keys, whose number, names and sizes depend on the store.
 //
-// docs/develop/testing.md lists what a user can learn all the same. The stores agree in those things, or
+// docs/reference/auth.md lists what a user can learn all the same. The stores agree in those things, or
 // mask() removes them.
 #include <gtest/gtest.h>
 

@@ -1,6 +1,12 @@
 // Crosses heavy operations with bad conditions: one run has one operation, one or two conditions on one
 // member of three, and a bystander at that member and at a healthy one. To add an operation or a condition,
 // add a row to crossing_operations.cc or crossing_conditions.cc.
+//
+// - No call of a bystander fails or takes over 3 s, plus two syncs of a slow log. A large delete on a slow
+//   engine is exempt (docs/reference/failures.md).
+// - No read goes back behind the bystander's last put, and no lease is lost.
+// - The operation ends with the right result, and the member starts again while the condition lasts.
+// - All members agree once the condition is healed.
 #pragma once
 
 #include <span>
