@@ -43,7 +43,7 @@ UsageResponse scan(const Context& context, const UsageRequest& request, const cl
     throw Failure(kError,
                   "this server cannot sum sizes by prefix: it lacks the call Inspect.Usage, as etcd and "
                   "Quorate before 0.3.0 do");
-  check_permitted(status, "permission to read the whole prefix");
+  check_permitted(status, "the role root");
   return response;
 }
 

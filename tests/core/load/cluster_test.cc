@@ -309,7 +309,7 @@ TEST_F(Load, RenewalsHealthChecksAndAdministrationPassWhileOtherCallsWait) {
   }
   const uint64_t began = rig.time.now();
   EXPECT_EQ(as(root, Id::kLeaseKeepAlive, api::LeaseKeepAliveRequest{.ID = 5}), "");
-  EXPECT_EQ(get(root, "health"), "");
+  for (const char* key : {"health", "/registry/health", "/blue/health"}) EXPECT_EQ(get(root, key), "") << key;
   EXPECT_EQ(as(root, Id::kMaintenanceStatus, api::StatusRequest()), "");
   EXPECT_EQ(as(root, Id::kKVCompact, api::CompactionRequest{.revision = 2}), "");
   EXPECT_EQ(as(root, Id::kInspectLoad, api::LoadRequest()), "");
@@ -317,6 +317,8 @@ TEST_F(Load, RenewalsHealthChecksAndAdministrationPassWhileOtherCallsWait) {
   login("carol");
   EXPECT_LT(rig.time.now() - began, kSecond / 4);
   EXPECT_EQ(get(root, "health", "i"), kTooMany);
+  for (const char* key : {"/health", "a/health", "/a/b/health", "/a/health/"})
+    EXPECT_EQ(get(root, key), kTooMany) << key;
   EXPECT_EQ(as(root, Id::kLock, api::LockRequest{.name = "l"}), kTooMany);
   EXPECT_EQ(as(root, Id::kLeaseGrant, api::LeaseGrantRequest{.TTL = 5}), kTooMany);
   EXPECT_EQ(as(root, Id::kKVRangeStream, list), kTooMany);

@@ -24,6 +24,13 @@ std::string_view leading_key(std::string_view request) {
   return is_short ? request.substr(2, static_cast<size_t>(request[1])) : std::string_view();
 }
 
+// etcdctl reads "health", and kube-apiserver that key below its prefix. Deeper keys are left to the limits,
+// because applications poll such keys as /services/web/health.
+bool is_health_key(std::string_view key) {
+  if (key.starts_with('/')) key.remove_prefix(key.find('/', 1) + 1);
+  return key == "health";
+}
+
 void classify_range(std::string_view request, CallUsage* out) {
   out->key = leading_key(request);
   if (!out->key.empty() && !out->key.ends_with("health")) {
@@ -35,9 +42,7 @@ void classify_range(std::string_view request, CallUsage* out) {
     if (fields.number() == 1 && fields.is_bytes()) out->key = fields.bytes();
     if (fields.number() == 2 && fields.is_bytes()) has_end = !fields.bytes().empty();
   }
-  // The keys that etcdctl and kube-apiserver read to check a member.
-  const bool is_health_check = out->key == "health" || out->key == "/registry/health";
-  out->kind = has_end ? Kind::kList : is_health_check ? Kind::kUnlimited : Kind::kRead;
+  out->kind = has_end ? Kind::kList : is_health_key(out->key) ? Kind::kUnlimited : Kind::kRead;
 }
 
 // A transaction is a read only if both of its branches hold nothing but ranges.
