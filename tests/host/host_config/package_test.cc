@@ -38,6 +38,8 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
             output_of("ls 'a b'/lib/quorate/deps | grep -v libquorate- | sort"));
   EXPECT_EQ(output_of("jq -j '.components[] | select(.name == \"libssl-dev\") | .version' bom"),
             output_of("dpkg-query -W -f '${Version}' libssl-dev"));
+  EXPECT_EQ(output_of("jq -j '.components[] | select(.name == \"libssl-dev\") | .properties[].value' bom"),
+            output_of("dpkg-query -W -f 'openssl${source:Version}' libssl-dev"));
 
   // A later build system makes a tarball for its own glibc.
   if (!__GLIBC_PREREQ(2, 37)) {
