@@ -44,7 +44,8 @@ function misfits(): string[] {
       .map((element) => `${element.tagName} ${element.className}`);
   return [
     ...failing("html, main, .card, .badge", (element) => element.scrollWidth > Math.min(element.clientWidth, 390)),
-    ...failing(".pane", (element) => element.clientWidth < 350),
+    ...failing(":is(table, .tree) .ellipsis:not(.key-text)", (element) => element.scrollWidth > element.clientWidth),
+    ...failing(".pane, .page-header .grow", (element) => element.clientWidth < 350),
     ...failing(".members th", (element) => element.clientHeight > 60),
   ];
 }
@@ -58,6 +59,7 @@ export function accessibilityTests() {
     await first.put("/app/json", '{"a":[1,"b"]}', "1");
     await first.put("/app/pod", kubernetesValue("Pod", "web", { app: "web" }));
     await first.put("/app/secrets/a", "v");
+    await first.put("/app/kube-prometheus-stack-kube-state-metrics-6b7f9c8d5-x2k4q", "v");
     for (const value of ["old", "new \r\n"]) await first.put("/app/gone", value);
     await first.delete("/app/gone");
     // A tile of each colour, and more keys than the Space page lists.
