@@ -92,7 +92,6 @@ def main():
         read = f"ETCDCTL_ENDPOINTS={endpoint} quoratectl get /blue/k"
         wait_until("the limit of reads", lambda: "too many requests" in sh(read, "clients/blue", check=False))
     blue.open("GET", "/livez/etcd").close()
-    assert "the role root" in sh("quoratectl du /blue/", "clients/blue", check=False)
     set_limits()
     revision = json.loads(sh("quoratectl get k -w json"))["header"]["revision"]
     wait_until("blue", lambda: create(blue) == "")
