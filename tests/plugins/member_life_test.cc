@@ -7,6 +7,7 @@
 #include "support/member_process.h"
 #include "support/plugin_host.h"
 #include "support/plugins/member.h"
+#include "support/sanitizer.h"
 
 namespace quorate::test {
 namespace {
@@ -85,6 +86,8 @@ TEST(ChangingTheEngine, MigrateWarnsIfItMayNotKnowTheOtherPlugins) {
 }
 
 TEST(CrashReport, AMemberThatIsPid1ExitsOnSigabrt) {
+  if (kThreadSanitized)
+    GTEST_SKIP() << "ThreadSanitizer may run the handler under its own lock, and deadlock";
   MemberProcess member;
   member.launcher = {find_program("unshare"), "--pid", "--kill-child", "--mount-proc"};
   if (run({{member.launcher[0], "--pid", "--fork", "--mount-proc", "true"}, {}, {}}).code != 0)

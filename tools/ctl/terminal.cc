@@ -177,7 +177,7 @@ SignalHandler::SignalHandler(std::function<void(int signal)> handler) {
 SignalHandler::~SignalHandler() {
   if (arrived_signal == 0) set_signal_action(die_of);
   sem_post(&signal_arrived);
-  thread_.join();
+  if (thread_.joinable()) thread_.join();
 }
 
 ProgressBar::ProgressBar(std::string label, Unit unit) : label_(std::move(label)), unit_(unit) {

@@ -43,6 +43,8 @@ class SignalHandler {
   explicit SignalHandler(std::function<void(int signal)> handler);
   ~SignalHandler();
   bool raised() const { return raised_; }
+  // Until a signal has been handled. At most once.
+  void wait() { thread_.join(); }
 
  private:
   std::atomic<bool> raised_ = false;

@@ -2,8 +2,6 @@
 
 #include <openssl/pem.h>
 
-#include <future>
-
 #include "client/internal/reason.h"
 #include "console/embed/files.h"
 #include "tools/ctl/console/server.h"
@@ -47,12 +45,11 @@ int run(const Arguments& arguments) {
   if (port < 0 || port > 65535) throw Failure(kBadArguments, "--port must be from 0 to 65535");
   const Context context(arguments);
   check_credentials(context);
-  std::promise<void> interrupted;
-  const SignalHandler signals([&](int) { interrupted.set_value(); });
+  SignalHandler signals([](int) {});
   const Server server(context, static_cast<uint16_t>(port), user_of(context.connection()->options()));
   print(server.url() + "\n");
   print_error("Open this URL in a browser. Whoever has it acts with your credentials. Ctrl-C stops.\n");
-  interrupted.get_future().wait();
+  signals.wait();
   return 0;
 }
 
