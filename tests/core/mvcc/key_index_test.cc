@@ -141,6 +141,7 @@ TEST(KeyIndex, EverythingCanGo) {
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   std::shuffle(keys.begin(), keys.end(), random);
   uint64_t empty = index.bytes();
+  EXPECT_GT(empty, 0U) << "the first leaf counts";
   for (const std::string& k : keys) index.put(k, version(2, 2));
   EXPECT_EQ(index.verify(), "");
   EXPECT_GT(index.reserved_bytes(), 1u << 20);

@@ -28,7 +28,7 @@ void close_gap(Array& array, uint32_t slot, uint32_t size) {
 
 }  // namespace
 
-KeyIndex::KeyIndex() : root_(new_node<Leaf>()) {}
+KeyIndex::KeyIndex() { root_ = new_node<Leaf>(); }  // which counts in bytes_, a later member
 
 KeyIndex::~KeyIndex() {
   auto destroy = [this](auto&& self, void* node, uint32_t height) -> void {
