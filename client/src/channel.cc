@@ -21,6 +21,7 @@
 #include <mutex>
 #include <thread>
 
+#include "connect_error.h"
 #include "hosts_file.h"
 
 #ifdef __SANITIZE_THREAD__
@@ -32,25 +33,6 @@ namespace quorate::client {
 namespace {
 
 constexpr Duration kLookUpInterval{1000};
-
-// The latest TLS error in gRPC's log, which is the only place where gRPC reports the cause.
-struct TlsLog {
-  std::mutex mutex;
-  std::string error;
-};
-
-TlsLog& tls_log() {
-  static auto* log = new TlsLog;  // gRPC's threads may log during exit
-  return *log;
-}
-
-void on_grpc_error(std::string_view file, std::string_view text) {
-  if (file.find("ssl_transport_security") == std::string_view::npos) return;
-  if (const size_t at = text.rfind(':'); at != std::string_view::npos) text.remove_prefix(at + 1);
-  if (text.ends_with('.')) text.remove_suffix(1);
-  const std::lock_guard lock(tls_log().mutex);
-  tls_log().error = text;
-}
 
 // The tag of an operation on the completion queue.
 class Tag {
@@ -262,19 +244,8 @@ class GrpcChannel final : public Channel {
     std::string ignored;
     const Status status = call({"/grpc.health.v1.Health/Check", deadline_after(Duration(100))}, {}, ignored);
     if (status.ok() || status.code == Code::kDeadlineExceeded) return "no response";
-    std::string cause = status.message;
-    for (const std::string_view noise :
-         {"last error: ", "UNKNOWN: ", "UNAVAILABLE: ", "remote host: ",
-          "Custom verification check failed with error: ", "UNAUTHENTICATED: "}) {
-      if (const size_t at = cause.find(noise); at != std::string::npos) cause.erase(0, at + noise.size());
-    }
-    if (cause.ends_with("Socket closed") || cause.ends_with("reset by peer"))
-      cause += address_.tls ? " (does the server use TLS, and accept this client's certificate?)"
-                            : " (does the server require TLS?)";
+    std::string cause = explain_connect_error(status.message, address_.tls);
     if (const std::lock_guard lock(mutex_); !files_problem_.empty()) cause += " (" + files_problem_ + ")";
-    const std::lock_guard lock(tls_log().mutex);
-    if (address_.tls && !tls_log().error.empty() && !cause.ends_with("refused"))
-      cause += ": " + tls_log().error;
     return cause;
   }
 

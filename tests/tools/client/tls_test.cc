@@ -11,6 +11,7 @@
 #include <csignal>
 #include <filesystem>
 
+#include "client/src/connect_error.h"
 #include "client/src/hosts_file.h"
 #include "fixture.h"
 #include "support/tls/arrangements.h"
@@ -162,6 +163,19 @@ TEST_F(ClientTls, AKeyOfAnotherCertificateIsNamed) {
           .status();
   EXPECT_EQ(status.code, Code::kInvalidArgument);
   EXPECT_CONTAINS(status.message, "ca.key\" does not match the first certificate in \"" + own + ".crt\"");
+}
+
+// In TLS 1.3, the refusal of a certificate races with the client's first write.
+TEST(ConnectError, ARefusedCertificateIsNamedWhicheverCallNoticesIt) {
+  for (const char* line : {"error:0A00045C:SSL routines::tlsv13 alert certificate required",
+                           "SSL_write failed with error SSL_ERROR_ZERO_RETURN.", "Corruption detected."}) {
+    on_grpc_error("src/core/tsi/ssl_transport_security.cc", line);
+    EXPECT_CONTAINS(explain_connect_error("Endpoint read failed", true), "alert certificate required");
+  }
+  for (const char* message :
+       {"Endpoint read failed", "Socket closed", "Broken pipe", "Connection reset by peer"})
+    EXPECT_CONTAINS(explain_connect_error(message, true), "this client's certificate");
+  EXPECT_EQ(explain_connect_error("last error: UNKNOWN: Connection refused", true), "Connection refused");
 }
 
 // Stands for a thread of gRPC that uses OpenSSL after the handlers of exit() have run.
