@@ -78,6 +78,19 @@ class Files(ShellTest):
         self.sh(verify + "peer-ca.crt ../b/peer.crt")
         self.assertIn("STATE=existing", (self.files / "members/b/quorate.env").read_text())
 
+    def test_a_record_of_version_1_is_read_and_a_newer_one_is_refused(self):
+        self.sh("quoratectl setup x=h; rm -r quorate-cluster/members")
+        text = (ROOT / "tests/system/manual/testdata/setup-1.json").read_text()
+        record, member = self.files / "ca/setup.json", self.files / "members/b"
+        record.write_text(text.replace('"version": 1', '"version": 2'))
+        self.fails("quoratectl setup b=h", "setup.json.*a later release")
+        record.write_text(text)
+        self.sh("quoratectl setup b=h")
+        old, new = json.loads(text), json.loads(record.read_text())
+        self.assertEqual({**new, "holders": new["holders"][:-1]}, old)
+        self.assertIn("a=https://db.example:12380", (member / "quorate.env").read_text())
+        self.assertIn(old["holders"][2]["serials"]["ca"][0], self.sh(f"openssl crl -text -in {member}/revoked.crl"))
+
     def test_compose_gives_a_member_time_to_start(self):
         self.assertRegex((ROOT / "packaging/compose/compose.yaml").read_text(), r"start_period: \d+m")
 
