@@ -3,9 +3,9 @@ quorate_part(storage-rocksdb DEFAULT)
 quorate_need_header(ROCKSDB_INCLUDE rocksdb/db.h)
 quorate_need_library(ROCKSDB_LIBRARY rocksdb)
 quorate_add_plugin(storage-rocksdb SOURCES plugin.cc store.cc view.cc compactor.cc host_files.cc memtable.cc fast_crc.cc
-                   background_writer.cc level0_tables.cc table_loader.cc LIBRARIES ${ROCKSDB_LIBRARY})
+                   background_writer.cc level0_tables.cc table_loader.cc compact_range.cc LIBRARIES ${ROCKSDB_LIBRARY})
 target_include_directories(storage-rocksdb SYSTEM PRIVATE ${ROCKSDB_INCLUDE})
-# One more symbol than other plugins: see fast_crc.cc.
+# Two more symbols than other plugins: see fast_crc.cc and compact_range.cc.
 get_target_property(link_options storage-rocksdb LINK_OPTIONS)
 list(TRANSFORM link_options REPLACE "--version-script=.*" "--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
 set_target_properties(storage-rocksdb PROPERTIES LINK_OPTIONS "${link_options}")

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "compact_range.h"
 #include "store.h"
 
 namespace quorate::rocks {
@@ -102,9 +103,7 @@ std::vector<plugin::TableExtent> Compactor::tables_to_purge(uint32_t keyspace) {
 rocksdb::Status Compactor::purge(uint32_t keyspace, const plugin::TableExtent& table) {
   rocksdb::CompactRangeOptions options = manual_compaction();
   options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-  const rocksdb::Slice from(table.first_key);
-  const rocksdb::Slice to(table.last_key);
-  return database_.db->CompactRange(options, database_.families[keyspace], &from, &to);
+  return compact_range(database_, options, keyspace, table.first_key, table.last_key);
 }
 
 rocksdb::Status Compactor::reclaim(uint64_t live_bytes, bool* more) {
@@ -146,9 +145,7 @@ rocksdb::Status Compactor::compact_tables(uint32_t keyspace, const std::string& 
 rocksdb::Status Compactor::step(uint32_t keyspace, std::string* position, const std::string& end) {
   const std::string first = std::exchange(
       *position, plugin::end_of_step(tables_of(metadata(keyspace)), *position, end, step_bytes_));
-  const rocksdb::Slice from(first);
-  const rocksdb::Slice to(*position);
-  return database_.db->CompactRange(manual_compaction(), database_.families[keyspace], &from, &to);
+  return compact_range(database_, manual_compaction(), keyspace, first, *position);
 }
 
 rocksdb::Status Compactor::clean_blob_files() {
@@ -183,9 +180,7 @@ rocksdb::Status Compactor::clean_oldest_blob_files(const Family& family, uint64_
   options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kForce;
   options.blob_garbage_collection_age_cutoff =  // a share of the files, which RocksDB rounds down
       std::min(1.0, (count + 0.5) / static_cast<double>(family.blob_files.size()));
-  const rocksdb::Slice from(table->smallestkey);
-  const rocksdb::Slice to(table->largestkey);
-  return database_.db->CompactRange(options, database_.families[0], &from, &to);
+  return compact_range(database_, options, 0, table->smallestkey, table->largestkey);
 }
 
 }  // namespace quorate::rocks

@@ -311,7 +311,9 @@ Status RocksStore::write(plugin::View<plugin::WriteOp> batch, Mark mark) noexcep
     if (Status s = fill(batch); !s.ok()) return s;
     rocksdb::WriteOptions options;
     options.disableWAL = true;
+    std::unique_lock writing(database_->write_mutex);
     rocksdb::Status s = database_->db->Write(options, &batch_);
+    writing.unlock();
     if (batch_.GetDataSize() > kMaxKeptBatchBytes) batch_ = rocksdb::WriteBatch();
     if (!s.ok()) return poison_.set(to_plugin(s, "write"));
     marks_.written(database_->db->GetLatestSequenceNumber(), mark);
@@ -412,14 +414,11 @@ Status RocksStore::flush() {
   const Mark mark = marks_.last_written();
   if (marks_.durable() >= mark) return Status();
   tie_small_flushes();
-  rocksdb::FlushOptions options;
-  options.wait = true;
-  options.allow_write_stall = true;
   // An atomic flush of RocksDB 9 can return before the last memtable of a family is written, if another
   // family had only an older one to write. So the flush counts once the listener has confirmed it, or none is
   // left.
   do {
-    rocksdb::Status s = database_->db->Flush(options, database_->families);
+    rocksdb::Status s = database_->flush();
     if (!s.ok()) return poison_.set(to_plugin(s, "flush"));
     if (Status poisoned = usable(); !poisoned.ok()) return poisoned;
   } while (marks_.durable() < mark && has_unflushed_memtables(*database_));

@@ -45,6 +45,12 @@ struct Database : plugin::SharedDatabase<rocksdb::DB, rocksdb::Snapshot> {
   // looks for such ranges ends with "ok" at a table whose first block cannot be read (RocksDB 7.8).
   std::atomic<bool> has_deleted_ranges{false};
   Level0Tables level0;
+  std::mutex write_mutex;  // held while a batch is written; see compact_range.cc
+  rocksdb::Status flush() {
+    rocksdb::FlushOptions options;
+    options.allow_write_stall = true;
+    return db->Flush(options, families);
+  }
   plugin::Status check(uint32_t keyspace) const {
     return keyspace < families.size() ? plugin::Status() : plugin::no_keyspace(keyspace);
   }

@@ -1,5 +1,7 @@
-// What a sync of storage-rocksdb promises while RocksDB is flushing by itself.
+// What storage-rocksdb promises while RocksDB is flushing by itself.
+#include <future>
 #include <random>
+#include <thread>
 
 #include "plugins/conformance/engine.h"
 
@@ -31,6 +33,53 @@ TEST(RocksDbSync, CoversABatchForOneKeyspaceBehindAFlushOfSeveral) {
     ASSERT_TRUE(read_all(subject.view().get(), &found).ok());
     EXPECT_TRUE(found == expected) << "round " << round;
   }
+}
+
+// A compaction flushes the memtables. It meets the batch when only one keyspace has any of it.
+TEST(RocksDbSync, ACompactionDuringAWriteFlushesAllOfTheBatch) {
+  const Engine engine("storage-rocksdb");
+  Batch batch;
+  for (int i = 0; i < 50'000; ++i)
+    batch.push_back({plugin::WriteKind::kPut, kRecords, std::to_string(i), ""});
+  batch.push_back({plugin::WriteKind::kPut, kMeta, "applied", "1"});
+  Model expected;
+  expected.apply(batch);
+  for (int round = 0; round < 3; ++round) {
+    Subject subject(engine.target);
+    subject.must_open();
+    std::jthread compactions([&](const std::stop_token& stop) {
+      while (!stop.stop_requested()) EXPECT_TRUE(subject.store()->compact(kRecords, {}, {}).ok());
+    });
+    subject.must_write(batch, 1);
+    compactions = {};
+    ASSERT_TRUE(subject.store()->compact(kRecords, {}, {}).ok());
+    Subject recovered(engine.target, {subject.disk().files->clone(), subject.disk().directory});
+    recovered.disk().files->power_cut(test::PowerCut::keep_none());
+    recovered.must_open();
+    Model found;
+    ASSERT_TRUE(read_all(recovered.view().get(), &found).ok());
+    EXPECT_TRUE(found == expected) << "round " << round;
+  }
+}
+
+TEST(RocksDbSync, WritesGoOnWhileACompactionWaitsForTheDisk) {
+  const Engine engine("storage-rocksdb");
+  const Batch batch = {{plugin::WriteKind::kPut, kRecords, "key", "v"}};
+  Subject subject(engine.target);
+  subject.must_open();
+  subject.must_write(batch, 1);
+  std::once_flag once;
+  std::future<void> write;
+  subject.disk().files->set_hook([&](test::FileOp op, const std::string& path) {
+    if (op != test::FileOp::kSync || !path.ends_with(".sst")) return;
+    std::call_once(once, [&] {
+      write = std::async(std::launch::async, [&] { subject.must_write(batch, 2); });
+      EXPECT_EQ(write.wait_for(std::chrono::seconds(60)), std::future_status::ready);
+    });
+  });
+  EXPECT_TRUE(subject.store()->compact(kRecords, {}, {}).ok());
+  subject.disk().files->set_hook(nullptr);
+  ASSERT_TRUE(write.valid());
 }
 
 }  // namespace

@@ -220,6 +220,8 @@ Verdict judge(std::string_view path, const Include& inc) {
   if (starts_with(path, "raftlib/")) return judge_core(path, inc);
   // For the size of a page.
   if (path == "plugins/transport-grpc/session_memory.cc" && inc.name == "unistd.h") return {};
+  // It wraps a function of its own backend (ADR 15).
+  if (path == "plugins/storage-rocksdb/compact_range.cc" && inc.name == "dlfcn.h") return {};
   if (starts_with(path, "plugins/")) {
     std::string_view rest = path.substr(8);
     return judge_plugin(rest.substr(0, rest.find('/')), inc);
