@@ -206,6 +206,10 @@ INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedStandby, testing::ValuesIn(stand
                          testing::PrintToStringParamName());
 INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedBackup, testing::ValuesIn(backups("0.6.0")),
                          testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Release_0_7_0, ReleasedStandby, testing::ValuesIn(standbys("0.7.0")),
+                         testing::PrintToStringParamName());
+INSTANTIATE_TEST_SUITE_P(Release_0_7_0, ReleasedBackup, testing::ValuesIn(backups("0.7.0")),
+                         testing::PrintToStringParamName());
 
 }  // namespace
 }  // namespace quorate::test

@@ -415,6 +415,34 @@ TEST_P(ReleasedRootSetup, IsCompleted) {
   }
 }
 
+class ReleasedCopyMarker : public ReleasedFile {
+ protected:
+  static ServerSetup setup_of_clone(const TempDir& folder) {
+    return setup_of(3, folder, {"--data-dir=m4", "--listen-peer-urls=unix://peer:4"});
+  }
+};
+
+// m4 is a clone of m3, and has run beside it.
+TEST_P(ReleasedCopyMarker, KeepsTheCloneOutWhileTheOriginalIsDown) {
+  ASSERT_NO_FATAL_FAILURE(load("copy", [&](const TempDir& folder) {
+    ASSERT_NO_FATAL_FAILURE(start(folder));
+    stop();
+    std::filesystem::copy(folder / "m3", folder / "m4", std::filesystem::copy_options::recursive);
+    ASSERT_NO_FATAL_FAILURE(start(folder));
+    Server clone(quorate(), setup_of_clone(folder));
+    clone.launch();
+    ASSERT_TRUE(wait_until(kCallLimit, [&] { return std::filesystem::exists(folder / "m4/member/copy"); }));
+    EXPECT_EQ(clone.stop(), 0);
+    stop();
+  }));
+  Server first(quorate(), setup_of(1, folder_)), clone(quorate(), setup_of_clone(folder_));
+  first.launch();
+  clone.launch();
+  EXPECT_TRUE(wait_until(kCallLimit, [&] {
+    return first.log().find("this process is a copy") != std::string::npos;
+  })) << first.log();
+}
+
 // WAL version 3. A member with the gate LeaseCheckpoint was killed 40 s after the grant of lease 7.
 TEST(LeaseCheckpointData, KeepsTheRemainingTime) {
   const TempDir folder;
@@ -524,6 +552,24 @@ INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedForceMarker, testing::Values(Var
                          [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Release_0_6_0, ReleasedRootSetup,
                          testing::Values(Variant{"0.6.0", "mixed", true, 3}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_7_0, ReleasedData,
+                         testing::ValuesIn(variants("0.7.0", {"rocksdb"}, {"mixed"})),
+                         [](const auto& test) { return test.param.name(); });
+INSTANTIATE_TEST_SUITE_P(Release_0_7_0, ReleasedSnapshot, testing::Values(Variant{"0.7.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_7_0, ReleasedCompactionSamples,
+                         testing::Values(Variant{"0.7.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_7_0, ReleasedPartialEntry, testing::Values(Variant{"0.7.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_7_0, ReleasedForceMarker, testing::Values(Variant{"0.7.0", "rocksdb"}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_7_0, ReleasedRootSetup,
+                         testing::Values(Variant{"0.7.0", "mixed", true, 3}),
+                         [](const auto& test) { return test.param.engine; });
+INSTANTIATE_TEST_SUITE_P(Release_0_7_0, ReleasedCopyMarker,
+                         testing::Values(Variant{"0.7.0", "mixed", false, 3}),
                          [](const auto& test) { return test.param.engine; });
 INSTANTIATE_TEST_SUITE_P(Releases, ConvertedData,
                          testing::Values(Variant{"0.1.0", "rocksdb", true}, Variant{"0.1.0", "leveldb"},
