@@ -24,6 +24,7 @@ class UncachedReads : public RigTest {
     };
     write("k", kKeys);
   }
+  void TearDown() override { EXPECT_GT(server(0).metrics->store.cache_misses, 0u); }
   // Returns the first revision.
   int64_t write(const std::string& prefix, size_t keys) {
     const int64_t first = server(0).store->revision() + 1;
@@ -88,6 +89,31 @@ TEST_F(UncachedReads, AGetWaitsForNoListAndNoReplay) {
   const uint64_t began_ns = rig.time.now();
   for (int i = 0; i < 50; ++i) ASSERT_EQ(get(0, "k7"), value_) << last_text;
   EXPECT_LT((rig.time.now() - began_ns) / 50, kLookupNs * 3 / 2);
+}
+
+TEST_F(UncachedReads, AShortListOrReplayTakesTurnsWithLongReplays) {
+  lookup_ns_ = 1'000'000;
+  start();
+  const int64_t from = write("k", kKeys);
+  write("short", 20);
+  const int64_t short_from = write("short", 20);
+  const uint64_t began_ns = rig.time.now();
+  for (int i = 0; i < 6; ++i) replay(from, "l" + std::to_string(i));
+  rig.time.run_for(kSecond / 10);
+  const mvcc::ChangeQuery changes{
+      .interval = api::Interval::from("short"), .from = {short_from, 0}, .max_bytes = 1 << 20};
+  for (int i = 0; i < 5; ++i) {
+    const uint64_t asked_ns = rig.time.now();
+    EXPECT_EQ(ask<api::RangeResponse>(0, kList, api::RangeRequest{.key = "short", .range_end = "t"}).count,
+              20);
+    size_t events = 0;
+    server(0).store->changes(changes, [&](const mvcc::Changes& found) { events = found.changes.size(); });
+    ASSERT_TRUE(runs_until([&] { return events == 20; }));
+    EXPECT_LT(rig.time.now() - asked_ns, 2 * 45 * lookup_ns_);
+  }
+  EXPECT_LT(events_, 6 * kKeys) << "the replays have ended too early";
+  ASSERT_TRUE(runs_until([&] { return events_ == 6 * kKeys; }));
+  EXPECT_LT(rig.time.now() - began_ns, 6 * kKeys * lookup_ns_ / 7);
 }
 
 TEST_F(UncachedReads, AreNotLimitedByTheIterationsOfABusyLoop) {

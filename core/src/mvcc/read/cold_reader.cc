@@ -135,6 +135,7 @@ void ColdReader::read(std::vector<Want> wants, Done done, UniqueFunction<bool()>
   QUORATE_ASSERT(!wants.empty(), "a request has a key");
   uint64_t bytes = 0;  // a destination has its memory already
   for (const Want& want : wants) bytes += want.into == nullptr ? want.size : 0;
+  if (!QUORATE_MUTANT(193)) bytes = std::min(bytes, max_charge_);
   if (next_ != nullptr &&
       (wanted || next_->wanted || next_->bytes + bytes > kMostBytes ||
        next_->wants.size() + wants.size() > kFewKeys || buggify("mvcc: a cold read goes alone", 300'000)))
@@ -161,29 +162,36 @@ void ColdReader::read(std::vector<Want> wants, Done done, UniqueFunction<bool()>
 
 void ColdReader::close_batch() {
   if (next_ == nullptr) return;
-  if (next_->bytes == 0) return start_rounds(std::exchange(next_, nullptr));
+  if (next_->bytes == 0) return start(std::exchange(next_, nullptr));
   waiting_.push_back(std::exchange(next_, nullptr));
 }
 
 void ColdReader::admit_batches() {
   for (; !waiting_.empty(); waiting_.pop_front()) {
     if (running_bytes_ != 0 && running_bytes_ + waiting_.front()->bytes > options_.cold_read_bytes) return;
-    running_bytes_ += waiting_.front()->bytes;
-    start_rounds(waiting_.front());
+    start(waiting_.front());
   }
+}
+
+void ColdReader::start(const std::shared_ptr<Batch>& batch) {
+  ++running_;
+  running_bytes_ += batch->bytes;
+  batch->answers.resize(batch->wants.size());
+  start_rounds(batch);
 }
 
 // A split round is one call of the engine. Otherwise a round takes all the rest, and may leave some unread.
 void ColdReader::start_rounds(const std::shared_ptr<Batch>& batch) {
   const size_t all = batch->wants.size();
-  batch->answers.resize(all);
-  const size_t share = (all - 1) / kRoundsInFlight + 1;
+  // More than its share of the threads would only lengthen the queue in front of the next request.
+  const size_t rounds = std::min(kRoundsInFlight, (max_rounds_ - 1) / running_ + 1);
+  const size_t share = (all - 1) / rounds + 1;
   size_t keys = buggify("mvcc: a cold read is split", 700'000) ? std::min(share, kKeysPerCall) : all;
   if (pace_.reads_wait())
     keys = std::min(
         std::clamp<size_t>(share, pace_.keys_within(kMinRoundNs), pace_.keys_within(ReadQueue::kSliceNs)),
         kKeysPerCall);
-  for (; batch->next < all && batch->rounds < kRoundsInFlight; ++batch->rounds) {
+  for (; batch->next < all && batch->rounds < rounds; ++batch->rounds) {
     auto round = std::make_shared<Round>(*this, batch, std::min(keys, all - batch->next));
     batch->next = round->end;
     queue_.add(std::move(round));
@@ -219,6 +227,7 @@ void ColdReader::finish(Batch& batch) {
                      : std::vector<Answer>(begin, begin + static_cast<ptrdiff_t>(request.count)));
     if (alive.expired()) return;
   }
+  --running_;
   running_bytes_ -= batch.bytes;
   admit_batches();
 }

@@ -12,8 +12,8 @@
 namespace quorate::mvcc {
 
 // Looks records up in the engine, in rounds on worker threads. While reads wait for a device, several rounds
-// of a request run at once (ADR 42). What is read and not handed out yet stays below
-// StoreOptions::cold_read_bytes, or one request. [loop]
+// of a request run at once, and requests share the threads equally (ADR 42). What requests are charged stays
+// below StoreOptions::cold_read_bytes, or one request. [loop]
 class ColdReader {
  public:
   // Takes records of the expected size on a worker thread, which saves a copy.
@@ -41,13 +41,19 @@ class ColdReader {
   // Requests of one loop iteration are joined until they have so many keys.
   static constexpr size_t kFewKeys = 16;
 
+  // A request is charged its bytes, up to `max_charge`. Callers must limit the number of larger ones.
   ColdReader(Executor* executor, EngineSession* engine, ReadProgress* progress, const StoreOptions& options,
-             size_t max_rounds)
-      : executor_(executor), options_(options), queue_(executor, engine, progress, max_rounds) {}
+             size_t max_rounds, uint64_t max_charge)
+      : executor_(executor),
+        options_(options),
+        max_rounds_(max_rounds),
+        max_charge_(max_charge),
+        queue_(executor, engine, progress, max_rounds) {}
   // REQUIRES: each record was written to the engine, or stays pinned until `done`. One answer per want, in
   // order. Once `wanted` returns false, no more rounds start and `done` is dropped.
   void read(std::vector<Want> wants, Done done, UniqueFunction<bool()> wanted = {});
   void end_callbacks();  // what waits is dropped
+  bool is_idle() const { return running_ == 0 && running_bytes_ == 0 && waiting_.empty(); }
 
  private:
   struct Request {
@@ -58,16 +64,20 @@ class ColdReader {
   class Round;
   void close_batch();
   void admit_batches();
+  void start(const std::shared_ptr<Batch>& batch);
   void start_rounds(const std::shared_ptr<Batch>& batch);
   void on_round(Round& round, const plugin::Status& status);
   void finish(Batch& batch);
 
   Executor* executor_;
   const StoreOptions& options_;
+  const size_t max_rounds_;
+  const uint64_t max_charge_;
   ReadQueue queue_;
   ReadPace pace_;
   std::shared_ptr<Batch> next_;
   std::deque<std::shared_ptr<Batch>> waiting_;
+  size_t running_ = 0;  // batches
   uint64_t running_bytes_ = 0;
   Scope scope_{executor_};
 };

@@ -77,14 +77,18 @@ class ReadContext : public ReadSources {
   static constexpr uint32_t kMaxSorts = 4;  // at a time, of about a MiB each
   // Lane::kRead has at least 16 threads.
   static constexpr uint32_t kBulkThreads = 9, kScanThreads = 3;
+  // The most that a list reads at once. Replays, sorts and repairs read more, but limit their own number. If
+  // one of them took the whole budget, every list would wait for its last round.
+  static constexpr uint64_t kMaxBulkCharge = 128u << 10;
 
   Scope scope_{runtime.executor};
   RecentRanges recent_ranges_;
   RecentCounts recent_counts_;
   ReadProgress progress_;
-  ColdReader urgent_{runtime.executor, &engine, &progress_, options, SIZE_MAX};
-  ColdReader bulk_{runtime.executor, &engine, &progress_, options,
-                   std::max(kBulkThreads, options.worker_threads)};
+  ColdReader urgent_{runtime.executor, &engine, &progress_, options, SIZE_MAX, UINT64_MAX};
+  ColdReader bulk_{
+      runtime.executor, &engine, &progress_, options, std::max(kBulkThreads, options.worker_threads),
+      kMaxBulkCharge};
   ReadQueue scans_{runtime.executor, &engine, &progress_, std::max(kScanThreads, options.worker_threads / 2)};
   const std::shared_ptr<Slices> slices_ = std::make_shared<Slices>(runtime.executor);
   const std::shared_ptr<Turns> sort_permits_ = std::make_shared<Turns>(runtime.executor, kMaxSorts);
