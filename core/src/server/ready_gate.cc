@@ -73,9 +73,11 @@ void ReadyGate::arm_early_timer() {
       admit_clients();
     const bool readable = replica_.metadata.config != kRelearns && !may_lack_writes();
     context_.requests().allow_local_reads(readable);
-    context_.requests().release_early_reads(readable ? std::nullopt
-                                                     : std::optional(api::rpc_error(api::Error::kNoLeader)));
-    if (!readable || !serving_) arm_early_timer();
+    std::optional<api::RpcError> error;
+    if (!context_.requests().serves_local_reads())
+      error = readable ? member_has_no_data() : api::rpc_error(api::Error::kNoLeader);
+    context_.requests().release_early_reads(error);
+    if (error || !serving_) arm_early_timer();
   });
 }
 

@@ -303,6 +303,7 @@ class Hub {
 
   uint64_t watchers() const { return watcher_count_; }
   uint64_t unsynced() const { return unsynced_count_; }
+  const Turns& large_reads() const { return *large_reads_; }
   uint64_t sent_events() const { return sent_events_; }
   uint64_t pending_events() const;  // that the next round sends
   int64_t lag() const;              // revisions that the slowest watcher has not been given

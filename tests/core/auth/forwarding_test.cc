@@ -172,5 +172,25 @@ TEST_F(Forwarding, AMemberWithoutALeaderServesAnAdministratorByWhatItKnows) {
   EXPECT_EQ(as("", Id::kMaintenanceHashKV, api::HashKVRequest()), kAnonymous);
 }
 
+TEST_F(Forwarding, AProxiedStreamThatReadsLocallyEndsWithItsPermission) {
+  for (int i = 0; i < 100; ++i) {
+    const std::string key = "k" + std::to_string(i), value(50'000, 'v');
+    ASSERT_EQ(as(root, Id::kKVPut, api::PutRequest{.key = key, .value = value}), "");
+  }
+  fill_disk(follower);
+  VirtualClient& slow = rig.add_client("slow", ClusterRig::peer_limits(), plugin::ListenerRole::kClient);
+  rig.net.direction(rig.member(follower).name, "slow").read_bytes_per_second = 200'000;
+  const CallRef stream = slow.call(rig.member(follower).client_url, api::method(Id::kKVRangeStream).path,
+                                   api::RangeRequest{.key = "k", .range_end = "l"});
+  stream->token = admin;
+  ASSERT_TRUE(wait([&] { return !stream->messages.empty(); }));
+  rig.member(follower).files->set_part_quota("", 0);
+  rig.time.run_for(8 * kSecond);
+  ASSERT_FALSE(stream->ended || replica(follower).member_health->must_proxy()) << stream->text;
+  set_root_role("admin", false);
+  ASSERT_TRUE(wait([&] { return stream->ended; }, 60 * kSecond));
+  EXPECT_EQ(stream->text, kDenied);
+}
+
 }  // namespace
 }  // namespace quorate::test

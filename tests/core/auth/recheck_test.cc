@@ -97,6 +97,19 @@ TEST_F(Recheck, ANewPolicyEndsWhatItDeniesOrCannotDecide) {
   EXPECT_EQ(last->code, api::GrpcCode::kUnavailable);
 }
 
+TEST_F(Recheck, AnUndecidedWatchLeavesTheOthersOfItsStream) {
+  const CallRef stream = watching("plain");
+  backend().refusal = plugin::Code::kRetryable;
+  backend().denies = [](auto, auto keys) { return !keys.empty() && keys[0].key == "x"; };
+  stream->write(watch_request("x"));
+  ASSERT_TRUE(wait([&] { return stream->messages.size() == 2; })) << stream->text;
+  const auto refusal = stream->reply<api::WatchResponse>(arena, 1);
+  EXPECT_TRUE(refusal.canceled && has(std::string(refusal.cancel_reason), "cannot authorize"));
+  ASSERT_EQ(put(root, "k"), "");
+  ASSERT_TRUE(wait([&] { return stream->messages.size() == 3; }));
+  EXPECT_EQ(stream->reply<api::WatchResponse>(arena, 2).events.size(), 1u);
+}
+
 TEST_F(Recheck, TenThousandWatchesCostOneVerificationATokenAndManyShortTurns) {
   backend().verdict_seconds = 100;
   std::vector<CallRef> streams;

@@ -155,6 +155,10 @@ class AuthTest : public testing::Test {
   }
   // The fourth member.
   void add_member(bool is_learner) {
+    start_member(is_learner, NodeOptions().snapshot_bytes_per_second);
+    ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
+  }
+  void start_member(bool is_learner, uint64_t snapshot_bytes_per_second) {
     rig.time.run_for(6 * kSecond);  // a change of members needs connections that have lasted
     ClusterRig::Member& fresh = rig.add_machine();
     std::string_view url = fresh.peer_url;
@@ -164,8 +168,8 @@ class AuthTest : public testing::Test {
     fresh.options.join_existing = true;
     fresh.options.initial_cluster = rig.member(0).options.initial_cluster;
     fresh.options.initial_cluster.push_back({fresh.name, {fresh.peer_url}});
+    fresh.options.snapshot_bytes_per_second = snapshot_bytes_per_second;
     ASSERT_TRUE(rig.start(3).ok());
-    ASSERT_TRUE(rig.run_until_ready()) << rig.logs();
   }
 
   ClusterRig rig{{.seed = 7}};

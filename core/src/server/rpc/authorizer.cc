@@ -176,7 +176,8 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
       return after_barrier(std::move(pending), std::move(denial));
     if (is_behind && can_ask) return ask_leader(std::move(pending));
     // The leader has not decided, but may serve the call.
-    if (is_behind && pending->is_admission && can_be_proxied(call.method()))
+    if (is_behind && pending->is_admission &&
+        (can_be_proxied(call.method()) || call.method_id() == api::MethodId::kKVRangeStream))
       return pending->done(member_is_behind());
   }
   conclude(*pending, request.access, std::move(denial));
@@ -213,9 +214,10 @@ void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
 }
 
 void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwise) {
-  replica_.reads->wait(
+  replica_.reads->wait_proxyable(
       [this, pending = std::move(pending), otherwise = std::move(otherwise)](const Denial& failed) mutable {
         if (pending->call->ended()) return;
+        if (failed == member_is_behind()) return decide(std::move(pending));
         if (failed && (!otherwise || replica_.halted())) return pending->call->finish(*failed);
         // If the barrier failed, the earlier denial is found again and becomes final.
         pending->state_is_current = true;
@@ -335,6 +337,15 @@ Authorizer::Denial Authorizer::check_read(Call& call, std::string_view key, std:
   // Its watches may be older than authentication.
   if (!denial && !call.is_rechecked()) call.context().recheck().on_allowed(call);
   return denial;
+}
+
+bool Authorizer::allows_read(const Call& call, std::string_view key, std::string_view range_end) {
+  const auth::Identity* identity = call.caller().identity.get();
+  if (state_may_be_stale(call)) return false;
+  if (!replica_.auth.enabled()) return identity == nullptr;
+  const auth::Access access{.level = auth::Level::kUser, .keys = {{key, range_end, false}}};
+  return !auth::check(replica_.auth, replica_.lessor, identity, access) &&
+         !ask_plugins(call, call.method_id(), access);
 }
 
 Authorizer::Denial Authorizer::check_lock(UnaryCall& call) {

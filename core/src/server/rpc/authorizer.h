@@ -46,6 +46,9 @@ class Authorizer {
   Denial check_also(Call& call, plugin::Buffer request);
   // Whether a stream that is reading these keys may go on.
   Denial check_read(Call& call, std::string_view key, std::string_view range_end);
+  // The same at a member whose users and roles may be older than the stream. So false is no denial, and is
+  // not audited.
+  bool allows_read(const Call& call, std::string_view key, std::string_view range_end);
   // Whether the plugins let a Lock or Campaign call go on waiting.
   Denial check_lock(UnaryCall& call);
   // On the leader: what applying does not check of an entry, whichever member has admitted it.

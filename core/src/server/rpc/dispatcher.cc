@@ -15,6 +15,15 @@ bool lacks_source(ServiceContext& context) {
   return upstream != nullptr && !upstream->outage().empty();
 }
 
+// Whether the method would respond from the empty state of a new member. Other reads wait, or are proxied.
+bool would_read_empty_state(const Replica& replica, api::MethodId id) {
+  // A founder's empty store is the cluster's first revision, so a watch can begin there.
+  if (api::is_watch(id)) return !replica.raft->applied_index();
+  const bool reads_at_once = id == api::MethodId::kMaintenanceHash ||
+                             id == api::MethodId::kMaintenanceHashKV || id == api::MethodId::kInspectUsage;
+  return reads_at_once && !replica.store->applied();
+}
+
 std::string_view text_of(plugin::ByteView bytes) { return {bytes.chars(), bytes.size}; }
 
 api::RpcError not_implemented(const api::Method& method) {
@@ -65,6 +74,11 @@ api::RpcError member_is_repairing() {
 api::RpcError member_awaits_root() {
   return {api::GrpcCode::kUnavailable,
           "etcdserver: this new cluster has not enabled authentication yet; start a majority of its members"};
+}
+
+api::RpcError member_has_no_data() {
+  return {api::GrpcCode::kUnavailable,
+          "etcdserver: this member has not received its cluster's data yet; use another member"};
 }
 
 bool served_with_invalid_state(api::MethodId id) {
@@ -146,6 +160,8 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
   if (!from_peer && method->on_learner == api::OnLearner::kNo && replica_.is_learner())
     return api::rpc_error(api::Error::kNotSupportedForLearner);
   if (api::is_watch(method->id) && replica_.member_health->must_refuse_streams()) return member_is_behind();
+  if (method->work == api::Work::kLocal && would_read_empty_state(replica_, method->id))
+    return member_has_no_data();
   if (method->kind == api::MethodKind::kUnary && handlers_.unary(method->id) == nullptr)
     return not_implemented(*method);
   return std::nullopt;
@@ -189,6 +205,12 @@ void Dispatcher::dispatch(StreamCall& call, plugin::Buffer message) {
 void Dispatcher::serve(StreamCall& call, plugin::Buffer message, const Authorizer::Denial& denial) {
   CallUsage usage;
   classify(call.method_id(), {message.chars(), message.size()}, &usage);
+  // As for a unary call. Each page is then a call that is authorized by itself.
+  if (denial && *denial == member_is_behind() && call.method_id() == api::MethodId::kKVRangeStream &&
+      context_.load().knows_limits_of(call, usage)) {
+    call.set_stage(Call::Stage::kProxied);
+    return serve(call, std::move(message), std::nullopt);
+  }
   if (denial || !context_.load().has_limits()) {
     call.count_request(usage);
     return call.on_decided(std::move(message), denial);

@@ -27,6 +27,8 @@ api::RpcError member_is_behind();
 // so it is Unavailable, on which clients retry elsewhere.
 api::RpcError member_is_repairing();
 api::RpcError member_awaits_root();
+// The error for a read of the empty state that a new member has until it gets the cluster's.
+api::RpcError member_has_no_data();
 // Whether a member serves the method while its state is invalid.
 bool served_with_invalid_state(api::MethodId id);
 // The same for a broken standby, from which an operator must be able to learn the cause and save the data.

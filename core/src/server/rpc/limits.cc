@@ -12,6 +12,7 @@ namespace {
 constexpr uint32_t kMaxLongReads = 8;
 constexpr uint32_t kMaxLongWrites = 128;
 constexpr uint32_t kMaxParts = 64;
+constexpr uint32_t kMaxPages = 64;
 constexpr uint32_t kMaxPasswordHashes = 4;
 constexpr uint32_t kMaxExternalLogins = 16;
 
@@ -34,6 +35,7 @@ Limits::Limits(Replica& replica)
       long_writes(std::make_shared<Turns>(replica.runtime.executor, kMaxLongWrites)),
       rewrites(std::make_shared<Turns>(replica.runtime.executor)),
       parts(std::make_shared<Turns>(replica.runtime.executor, kMaxParts)),
+      pages(std::make_shared<Turns>(replica.runtime.executor, kMaxPages)),
       password_hashes(std::make_shared<Turns>(replica.runtime.executor, kMaxPasswordHashes)),
       external_logins(std::make_shared<Turns>(replica.runtime.executor, kMaxExternalLogins)),
       logins(replica.runtime.executor),
@@ -79,9 +81,7 @@ void Limits::check_applied(const raft::Entry& entry) {
 }
 
 void Limits::drop_waiters() {
-  for (const Semaphore* semaphore :
-       {&long_reads, &long_writes, &rewrites, &parts, &password_hashes, &external_logins})
-    (*semaphore)->forget();
+  for (const Semaphore* semaphore : semaphores()) (*semaphore)->forget();
   logins.drop_waiters();
 }
 

@@ -3,6 +3,7 @@
 // [loop] Semaphores and counters are shared pointers, since a call that holds one may outlive the node.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 
@@ -36,11 +37,18 @@ class Limits {
   void check_applied(const raft::Entry& entry);
   // Drops whatever waits for a semaphore.
   void drop_waiters();
+  // Nothing may wait for one while it holds a permit of the same, also not through an internal call.
+  auto semaphores() const {
+    return std::array{&long_reads, &long_writes,     &rewrites,       &parts,
+                      &pages,      &password_hashes, &external_logins};
+  }
 
   const Semaphore long_reads;   // read-only transactions that take long
   const Semaphore long_writes;  // transactions that write and find much, until their response begins
   const Semaphore rewrites;     // small requests that write large values again
   const Semaphore parts;        // parts of large responses that are being read
+  // Pages of proxied streams. Each is a call that may be served here after all, and then needs `parts`.
+  const Semaphore pages;
 
   const Semaphore password_hashes;  // passwords that are being hashed or checked
   const Semaphore external_logins;  // passwords that a plugin is verifying

@@ -132,7 +132,7 @@ void Requests::admit_next_call(UnaryCall& call) {
 }
 
 void Requests::read_local(plugin::Ref<UnaryCall> call, Read read, int64_t revision) {
-  if (local_reads_ && proxied_.empty() && !call->caller().is_forwarded()) return read(*call);
+  if (serves_local_reads() && proxied_.empty() && !call->caller().is_forwarded()) return read(*call);
   const Call& waiting = *call;
   await_serializable(waiting, revision, waiter_for(std::move(call), std::move(read)));
 }
@@ -145,7 +145,7 @@ void Requests::await_serializable(const Call& call, int64_t revision, ReadWaiter
   else
     needed.revision = revision > 0 ? std::min(revision, proxied_.revision) : proxied_.revision;
   // A member that proxies a read may have passed on more than a new leader has applied.
-  if (has_applied(needed) && !call.caller().is_forwarded() && (local_reads_ || !must_proxy()))
+  if (has_applied(needed) && !call.caller().is_forwarded() && (serves_local_reads() || !must_proxy()))
     return when_caught_up(std::move(waiter));
   // A healthy member waits. If it proxied, each response would put it behind again.
   must_proxy() ? waiter(member_is_behind()) : replica_.reads->wait_proxyable(std::move(waiter));
@@ -176,8 +176,12 @@ void Requests::check_proxied_progress() {
   });
 }
 
+bool Requests::serves_local_reads() const {
+  return local_reads_ && (replica_.store->applied() || QUORATE_MUTANT(192));
+}
+
 void Requests::when_caught_up(ReadWaiter waiter) {
-  if (local_reads_) return waiter(std::nullopt);
+  if (serves_local_reads()) return waiter(std::nullopt);
   early_reads_.push_back(std::move(waiter));
 }
 

@@ -89,7 +89,9 @@ class Requests {
 
   // ---- For ReadyGate, which decides when serializable reads are served.
   void allow_local_reads(bool allowed) { local_reads_ = allowed; }
-  bool serves_local_reads() const { return local_reads_; }
+  bool allows_local_reads() const { return local_reads_; }
+  // They are allowed, and the member has the cluster's data.
+  bool serves_local_reads() const;
   // Runs the reads that wait, or fails them with `error`.
   void release_early_reads(const std::optional<api::RpcError>& error);
   void drop_early_reads() { early_reads_.clear(); }

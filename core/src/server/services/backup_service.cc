@@ -84,6 +84,7 @@ class SnapshotCall final : public ServerStreamCall {
   void fail_as_behind() { refuse("this member is behind its cluster"); }
 
   void admit_without_leader() {
+    if (!context().store().applied()) return refuse("this member has not received its cluster's data yet");
     log(LogLevel::kWarn, "saving a snapshot without a leader; it may lack writes that other members have");
     admit();
   }

@@ -151,6 +151,7 @@ void time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call) {
 
 void list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   if (context.requests().must_proxy()) return relay(std::move(call));
+  if (!context.store().applied()) return call->finish(member_has_no_data());
   answer_list(context, call, {});
 }
 

@@ -11,31 +11,34 @@ namespace quorate::server {
 namespace {
 
 struct PageRead : std::enable_shared_from_this<PageRead> {
-  plugin::Ref<Call> stream;
+  Call* stream = nullptr;
+  plugin::Ref<OwnCall> call;
   plugin::Buffer request, response;
   uint64_t max_bytes = 0, give_up_ns = 0;
   UniqueFunction<void(const RangePage&)> done;
 
+  ~PageRead() {
+    if (call) call->cancel();
+  }
+
   void attempt() {
-    if (stream->ended()) return;
-    const auto self = shared_from_this();
-    OwnCall::start(stream->context(), stream->caller().internal(), api::MethodId::kKVRange, request,
-                   {.message = [self](const plugin::Buffer& message) { self->response = message; },
-                    .end = [self](const api::RpcError& error) { self->on_end(error); }},
-                   {.most_bytes = max_bytes});
+    call = OwnCall::start(stream->context(), stream->caller().internal(), api::MethodId::kKVRange, request,
+                          {.message = [this](const plugin::Buffer& message) { response = message; },
+                           .end = [this](const api::RpcError& error) { shared_from_this()->on_end(error); }},
+                          {.most_bytes = max_bytes});
   }
 
   void on_end(const api::RpcError& error) {
     constexpr uint64_t kRetryNs = 50'000'000;
-    if (stream->ended()) return;
     if (error.ok()) return deliver();
     if (error == OwnCall::too_large()) return done({.is_too_large = true});
     ServiceContext& context = stream->context();
     if (error.grpc_code != api::GrpcCode::kUnavailable || context.now_ns() >= give_up_ns ||
         context.admin().stopping())
       return done({.error = error});
-    context.runtime().executor->at(context.now_ns() + kRetryNs,
-                                   [self = shared_from_this()] { self->attempt(); });
+    context.runtime().executor->at(context.now_ns() + kRetryNs, [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->attempt();
+    });
   }
 
   // The records stay encoded, as the store would give them.
@@ -62,16 +65,17 @@ struct PageRead : std::enable_shared_from_this<PageRead> {
 
 }  // namespace
 
-void read_range_page(plugin::Ref<Call> stream, const api::RangeRequest& request, uint64_t max_bytes,
-                     UniqueFunction<void(const RangePage&)> done) {
-  stream->remember_remote();
-  const auto read = std::make_shared<PageRead>();
+std::shared_ptr<void> read_range_page(Call& stream, const api::RangeRequest& request, uint64_t max_bytes,
+                                      UniqueFunction<void(const RangePage&)> done) {
+  stream.remember_remote();
+  auto read = std::make_shared<PageRead>();
   read->request = wire::encode_to_buffer(request);
   read->max_bytes = max_bytes != 0 ? max_bytes : UINT64_MAX;
-  read->give_up_ns = stream->context().now_ns() + stream->context().requests().timeout_ns();
+  read->give_up_ns = stream.context().now_ns() + stream.context().requests().timeout_ns();
   read->done = std::move(done);
-  read->stream = std::move(stream);
+  read->stream = &stream;
   read->attempt();
+  return read;
 }
 
 }  // namespace quorate::server

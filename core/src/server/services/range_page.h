@@ -17,8 +17,9 @@ struct RangePage {
 
 // The page is authorized as the stream's caller. A client does not retry a stream, so this retries an
 // unavailable leader until the request timeout. `max_bytes` 0: no limit. `done` runs in a later task, and
-// only while the stream is open.
-void read_range_page(plugin::Ref<Call> stream, const api::RangeRequest& request, uint64_t max_bytes,
-                     UniqueFunction<void(const RangePage&)> done);
+// only while the result is kept: dropping that cancels the internal call. The stream must outlive it.
+[[nodiscard]] std::shared_ptr<void> read_range_page(Call& stream, const api::RangeRequest& request,
+                                                    uint64_t max_bytes,
+                                                    UniqueFunction<void(const RangePage&)> done);
 
 }  // namespace quorate::server

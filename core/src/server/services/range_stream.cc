@@ -49,8 +49,8 @@ class RangeStreamCall final : public ServerStreamCall {
   }
 
   void on_auth_change() override {
-    if (key_.empty()) return;  // its request has not been admitted yet
-    if (is_proxied()) return;  // each page is authorized, and not by this member's stale state
+    if (key_.empty()) return;    // its request has not been admitted yet
+    if (began_proxied_) return;  // each chunk is authorized, and only the leader denies one
     if (const auto denial = context().authorizer().check_read(*this, key_, range_end_)) finish(*denial);
   }
 
@@ -66,6 +66,7 @@ class RangeStreamCall final : public ServerStreamCall {
   }
   void ended_now() override {
     reader_ = nullptr;
+    page_ = nullptr;
     if (!usage_) return;
     usage_->scanned_keys = static_cast<uint64_t>(sent_);
     context().load().on_request_end(*this, *usage_, 0);
@@ -84,17 +85,27 @@ class RangeStreamCall final : public ServerStreamCall {
     total_ = query_.limit <= 0 ? std::numeric_limits<int64_t>::max() : query_.limit;
     query_.limit = std::min(kFirstChunk, total_);
     is_serializable_ = request.serializable;
+    if (is_proxied()) return begin_proxied();  // the Dispatcher has left the authorization to the leader
     auto begin = [this, keep = plugin::Ref<Call>::share(this), message](const auto& failed) {
-      if (failed == member_is_behind() && !QUORATE_MUTANT(179)) {
-        set_stage(Stage::kProxied);
-        return next();
-      }
+      if (failed == member_is_behind() && !QUORATE_MUTANT(179)) return begin_proxied();
       if (failed) return finish(*failed);
       if (authorized_at(context().auth().generation()) || !context().auth().enabled()) return next();
       context().authorizer().authorize_again(
           keep, message, [this](const Authorizer::Denial& denial) { denial ? finish(*denial) : next(); });
     };
     context().requests().await_read(*this, is_serializable_, request.revision, std::move(begin));
+  }
+
+  void begin_proxied() {
+    began_proxied_ = true;
+    next();
+  }
+  // The first page has fixed the revision. A member that is merely slow applies it soon.
+  bool can_read_locally() {
+    const Requests& requests = context().requests();
+    return header_revision_ != 0 && context().store().revision() >= query_.revision &&
+           requests.serves_local_reads() && !requests.must_refuse_streams() &&
+           (context().authorizer().allows_read(*this, key_, range_end_) || QUORATE_MUTANT(191));
   }
 
   bool is_proxied() const { return stage() == Stage::kProxied; }
@@ -121,7 +132,14 @@ class RangeStreamCall final : public ServerStreamCall {
       const plugin::Buffer kept = large_->record;
       return give_large({kept.data(), kept.size()}, std::move(grant));
     }
-    const std::shared_ptr<Turns>& parts = context().limits().parts;
+    if (began_proxied_)
+      set_stage(can_read_locally() && !QUORATE_MUTANT(190) ? Stage::kWaiting : Stage::kProxied);
+    if (is_proxied())
+      reader_ = nullptr;
+    else if (reader_ == nullptr && sent_ != 0 && large_ == nullptr)
+      reader_ = std::make_shared<ChunkReader>(context());
+    const std::shared_ptr<Turns>& parts =
+        is_proxied() && !QUORATE_MUTANT(190) ? context().limits().pages : context().limits().parts;
     if (parts->take_now()) return read(Seat(parts), std::move(grant));
     parts->take([this, parts, keep = plugin::Ref<Call>::share(this), grant = std::move(grant)]() mutable {
       read(Seat(parts), std::move(grant));
@@ -162,12 +180,13 @@ class RangeStreamCall final : public ServerStreamCall {
             sent_bytes_ / static_cast<uint64_t>(sent_) * static_cast<uint64_t>(records)};
   }
 
-  // Each chunk can cost a trip to a worker thread or to the leader. So chunks grow with what the client has
-  // taken, slowly enough that a socket's buffers earn it no more than kMostBytes.
+  // Each chunk can cost a trip to a worker thread. So chunks grow with what the client has taken, slowly
+  // enough that a socket's buffers earn it no more than kMostBytes. A page costs several round trips to the
+  // leader, and grows faster.
   uint64_t earned_bytes() {
     const NodeOptions& options = context().options();
     const uint64_t share = options.budget.long_responses(options.worker_threads) / 2 / in_pieces_.responses();
-    return std::min<uint64_t>({taken_bytes_ / 32, share, 1u << 20});
+    return std::min<uint64_t>({taken_bytes_ / (is_proxied() ? 1 : 32), share, 1u << 20});
   }
   uint64_t chunk_bytes() {
     return std::max(earned_bytes(), std::min(kChunkBytes, in_pieces_.most_in_turn()));
@@ -183,11 +202,13 @@ class RangeStreamCall final : public ServerStreamCall {
                                     .serializable = is_serializable_,
                                     .keys_only = query_.keys_only,
                                     .count_only = query_.count_only};
-    read_range_page(plugin::Ref<Call>::share(this), request, query_.max_bytes,
-                    [this, seat = std::move(seat), grant = std::move(grant)](const RangePage& page) mutable {
-                      if (!page.error.ok()) return finish(page.error);
-                      page.is_too_large ? read_fewer() : chunk(page.result, std::move(grant));
-                    });
+    auto done = [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat),
+                 grant = std::move(grant)](const RangePage& page) mutable {
+      page_ = nullptr;
+      if (!page.error.ok()) return finish(page.error);
+      page.is_too_large ? read_fewer() : chunk(page.result, std::move(grant));
+    };
+    page_ = read_range_page(*this, request, query_.max_bytes, std::move(done));
   }
 
   void read_fewer() {
@@ -261,7 +282,8 @@ class RangeStreamCall final : public ServerStreamCall {
   // In a task of its own, since the cursor is still delivering the last chunk.
   void read_ahead() {
     context().runtime().executor->defer([this, keep = plugin::Ref<Call>::share(this)] {
-      if (!ended() && waiting_ && large_ == nullptr) reader_->read_ahead(rest(), chunk_bytes());
+      if (!ended() && waiting_ && large_ == nullptr && reader_ != nullptr)
+        reader_->read_ahead(rest(), chunk_bytes());
     });
   }
 
@@ -288,10 +310,8 @@ class RangeStreamCall final : public ServerStreamCall {
   void go_on_behind(const mvcc::Record& last, uint64_t size) {
     if (ended()) return;
     key_ = key_of(last) + '\0';
-    if (is_proxied())
-      query_.limit = std::min(next_limit(query_.limit, size, chunk_bytes()), total_ - sent_);
-    else if (reader_ == nullptr)
-      reader_ = std::make_shared<ChunkReader>(context());
+    if (is_proxied()) query_.limit = next_limit(query_.limit, size, chunk_bytes());
+    query_.limit = std::min(query_.limit, total_ - sent_);
     if (has_much_queued()) {
       waiting_ = true;
     } else {
@@ -358,10 +378,11 @@ class RangeStreamCall final : public ServerStreamCall {
   std::string key_, range_end_, prefix_;
   std::optional<CallUsage> usage_;
   std::shared_ptr<ChunkReader> reader_;  // from the second chunk on, unless it is proxied
+  std::shared_ptr<void> page_;           // in flight
   uint64_t sent_bytes_ = 0;
   uint64_t taken_bytes_ = 0;  // since it last had to wait for memory or a limit
   int64_t total_ = 0, count_ = 0, sent_ = 0, header_revision_ = 0;
-  bool waiting_ = false, is_serializable_ = false;
+  bool waiting_ = false, is_serializable_ = false, began_proxied_ = false;
   const InPieces in_pieces_{context().limits().piecewise_responses};
 };
 

@@ -51,7 +51,8 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   }
   // As in etcd, only that watch is refused.
   void on_denied(plugin::Buffer message, const api::RpcError& error) override {
-    if (error.grpc_code == api::GrpcCode::kUnavailable) return finish(error);
+    if (error.grpc_code == api::GrpcCode::kUnavailable && !error.text.starts_with(kUndecidedText))
+      return finish(error);
     if (stream_->is_busy()) {
       late().held = std::move(message);
       return;
