@@ -178,8 +178,12 @@ class FilePlugin final : public plugin::Counted<plugin::Object>,
   }
 
   void verify_token(ByteView token, Completion* completion) noexcept override {
-    // A client that repeats a removed token then causes one read a second.
-    if (auto* verdict = plugin::verdict_options(completion)) verdict->remember_refusal();
+    if (auto* verdict = plugin::verdict_options(completion)) {
+      verdict->remember_refusal();  // a client that repeats a removed token then causes one read a second
+      // Without this, an open watch outlasts its token. A password cannot be checked again, so for a login
+      // the same call would end all of its streams at every expiry.
+      verdict->set_recheck();
+    }
     const Status status = plugin::guarded([&] {
       Accounts accounts;
       if (Status s = read_accounts(files_, options_.file, &accounts); !s.ok()) return s;
@@ -205,8 +209,6 @@ class FilePlugin final : public plugin::Counted<plugin::Object>,
     principal.name = {account.name.data(), account.name.size()};
     principal.groups = {views.data(), views.size()};
     principal.expires_unix_s = expires_unix_s;
-    // Without this, an open watch outlasts its token.
-    if (auto* verdict = plugin::verdict_options(completion)) verdict->set_recheck();
     completion->accept(principal);  // copies it
     return {};
   }

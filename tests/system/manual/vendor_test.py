@@ -57,6 +57,22 @@ class Vendor(unittest.TestCase):
         self.member.put("/app/k")
         self.assertIn("events", kept.stdout.readline())
 
+    def test_the_template_keeps_the_watch_of_an_expired_login(self):
+        users = self.folder / "users"
+        users.write_text((ROOT / "docs/examples/auth-plugin/users.txt").read_text().replace("user alice", "user bob")
+                         + f"token removed {hashlib.sha256(b'removed').hexdigest()} developers\n")
+        self.configure(TEMPLATE + f"file = '{users}'\nroles.alice = 'developers'")
+        self.member.flags["auth-token-ttl"] = 5
+        self.start()
+        token = self.member.call("auth/authenticate", None, name="bob", password="wonderland")["token"]
+        kept, removed = self.watch(token), self.watch("removed")
+        users.write_text("")
+        removed.communicate(timeout=TIMEOUT)  # after 10 s, so a recheck would have found the expired login
+        self.assertRaisesRegex(Failed, "invalid auth token", self.member.request, "/v3/kv/range",
+                               json.dumps({"key": b64("/app/k")}), {"Authorization": token})
+        self.member.put("/app/k")
+        self.assertIn("events", kept.stdout.readline())
+
     def test_a_printed_configuration_hides_secrets(self):
         printed = self.configure(
             "[storage]\nplugin = 'storage-rocksdb'\noptions.block_cache = '9MiB'\n"
