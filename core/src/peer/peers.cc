@@ -68,7 +68,6 @@ struct Peers::Peer {
   uint64_t bulk_used_ns = 0;
   bool bulk_watched = false;  // somebody looks whether it is idle
   uint64_t connected_since_ns = 0;
-  uint64_t heard_ns = 0;  // its last message or call
   uint64_t next_clock_warning_ns = 0;
   bool confirms_us = false;    // a Welcome has said so, and the control lane has not broken since
   bool was_reached = false;    // since it has these URLs
@@ -112,7 +111,6 @@ Peers::Peers(const Runtime& runtime, Dialer& dialer, Self self, Hooks hooks)
                  const auto at = peers_.find(member);
                  if (at == peers_.end()) return;
                  Peer& peer = *at->second;
-                 if (received != 0) peer.heard_ns = runtime_.executor->clock().monotonic_ns();
                  peer.metrics->received_bytes += received;
                  peer.metrics->sent_bytes += sent;
                }}) {
@@ -377,15 +375,14 @@ std::optional<api::RpcError> Peers::judge_twin(const Hello& hello, Welcome* welc
   if (stopped_) return std::nullopt;
   const auto at = peers_.find(hello.from);
   Peer* const peer = at == peers_.end() ? nullptr : at->second.get();
-  std::optional<uint64_t> rival_heard_ns;
-  if (acceptor_.knows_another(hello.from, hello.boot)) rival_heard_ns = peer != nullptr ? peer->heard_ns : 0;
-  const Verdict verdict = twins_.judge(hello, peer != nullptr ? peer->urls : hello.urls, rival_heard_ns);
+  const bool has_rival = acceptor_.knows_another(hello.from, hello.boot);
+  const Verdict verdict = twins_.judge(hello, peer != nullptr ? peer->urls : hello.urls, has_rival);
   if (verdict == Verdict::kAlone) return std::nullopt;
   if (verdict != Verdict::kAtPeerUrl)
     return api::RpcError{api::GrpcCode::kFailedPrecondition,
                          std::string(verdict == Verdict::kCopy ? kCopyText : kRunsTwiceText)};
   welcome->confirms_caller = true;
-  if (rival_heard_ns) acceptor_.disconnect(hello.from);
+  if (has_rival) acceptor_.disconnect(hello.from);
   if (peer != nullptr) {
     for (Link* link : {peer->control.get(), peer->append.get(), peer->bulk.get()})
       link->expect_boot(hello.boot);

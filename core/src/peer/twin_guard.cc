@@ -5,8 +5,6 @@
 namespace quorate::peer {
 namespace {
 
-// Messages of a process that has died do not arrive this much later.
-constexpr uint64_t kOverlapNs = 3'000'000'000;
 // A refused process dials again about once a second.
 constexpr uint64_t kForgetNs = 5'000'000'000;
 constexpr size_t kMaxRefused = 16;  // for each member
@@ -14,23 +12,26 @@ constexpr size_t kMaxRefused = 16;  // for each member
 }  // namespace
 
 TwinGuard::Verdict TwinGuard::judge(const Hello& hello, const std::vector<std::string>& urls,
-                                    std::optional<uint64_t> rival_heard_ns) {
-  if (!rival_heard_ns && !hello.is_copy && !keeps_out(hello.from, hello.boot)) return Verdict::kAlone;
+                                    bool has_rival) {
+  if (!has_rival && !hello.is_copy && !keeps_out(hello.from, hello.boot)) return Verdict::kAlone;
   Dispute& dispute = dispute_of(hello.from, urls);
   if (hello.boot != 0 && hello.boot == dispute.probe->boot() && !QUORATE_MUTANT(185)) {
     dispute.refused.erase(hello.boot);
     return Verdict::kAtPeerUrl;
   }
   // An older release does not say which process answers at the URL, and it may be this one.
-  if (!rival_heard_ns && !hello.is_copy && dispute.probe->is_open() && dispute.probe->boot() == 0) {
+  if (!has_rival && !hello.is_copy && dispute.probe->is_open() && dispute.probe->boot() == 0) {
     dispute.refused.erase(hello.boot);
     return Verdict::kAlone;
   }
   if (dispute.refused.size() == kMaxRefused && !dispute.refused.contains(hello.boot)) return Verdict::kSecond;
-  Refused& refused = dispute.refused.try_emplace(hello.boot, Refused{hello.address, now_ns()}).first->second;
+  const auto [entry, is_new] = dispute.refused.try_emplace(hello.boot, Refused{hello.address});
+  // An older connection may lead to a process that died before this one started.
+  if (is_new) probe(hello.from, dispute);
+  Refused& refused = entry->second;
   refused.last_ns = now_ns();
-  const uint64_t both_ran_ns = QUORATE_MUTANT(186) ? now_ns() : rival_heard_ns.value_or(0);
-  refused.is_copy = refused.is_copy || hello.is_copy || both_ran_ns >= refused.first_ns + kOverlapNs;
+  const bool another_answers = (hello.boot != 0 && dispute.probe->boot() != 0) || QUORATE_MUTANT(186);
+  refused.is_copy = refused.is_copy || hello.is_copy || another_answers;
   return refused.is_copy ? Verdict::kCopy : Verdict::kSecond;
 }
 
@@ -40,13 +41,17 @@ TwinGuard::Dispute& TwinGuard::dispute_of(MemberId member, const std::vector<std
   if (is_new) expire_later(member);
   if (is_new || dispute.urls != urls) {
     dispute.urls = urls;
-    dispute.probe =
-        std::make_unique<Link>(runtime_, dialer_, member, plugin::Lane::kBulk,
-                               Link::Hooks{.hello = std::bind_front(hello_, member), .takes_offers = false},
-                               std::make_shared<telemetry::PeerMetrics>());
-    dispute.probe->set_urls(urls);
+    probe(member, dispute);
   }
   return dispute;
+}
+
+void TwinGuard::probe(MemberId member, Dispute& dispute) {
+  dispute.probe =
+      std::make_unique<Link>(runtime_, dialer_, member, plugin::Lane::kBulk,
+                             Link::Hooks{.hello = std::bind_front(hello_, member), .takes_offers = false},
+                             std::make_shared<telemetry::PeerMetrics>());
+  dispute.probe->set_urls(dispute.urls);
 }
 
 void TwinGuard::expire_later(MemberId member) {

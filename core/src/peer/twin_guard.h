@@ -24,10 +24,8 @@ class TwinGuard {
   TwinGuard(const Runtime& runtime, Dialer& dialer, std::function<Hello(MemberId)> hello)
       : runtime_(runtime), dialer_(dialer), hello_(std::move(hello)) {}
 
-  // `urls`: the member's peer URLs. `rival_heard_ns`: when the other admitted process last sent something;
-  // none if there is no such process.
-  Verdict judge(const Hello& hello, const std::vector<std::string>& urls,
-                std::optional<uint64_t> rival_heard_ns);
+  // `urls`: the member's peer URLs. `has_rival`: another process of the member is admitted.
+  Verdict judge(const Hello& hello, const std::vector<std::string>& urls, bool has_rival);
   // Whether a connection that this process has offered may be used.
   bool may_call(MemberId member, uint64_t boot) const;
   // The copies that still call, with their addresses.
@@ -37,15 +35,16 @@ class TwinGuard {
  private:
   struct Refused {
     std::string address;
-    uint64_t first_ns = 0, last_ns = 0;
+    uint64_t last_ns = 0;
     bool is_copy = false;
   };
   struct Dispute {
     std::map<uint64_t, Refused> refused;  // by boot
     std::vector<std::string> urls;
-    std::unique_ptr<Link> probe;  // shows which process answers at `urls`
+    std::unique_ptr<Link> probe;  // shows which process answers at `urls`; younger than all of `refused`
   };
   Dispute& dispute_of(MemberId member, const std::vector<std::string>& urls);
+  void probe(MemberId member, Dispute& dispute);
   bool keeps_out(MemberId member, uint64_t boot) const;
   void expire_later(MemberId member);
   uint64_t now_ns() const { return runtime_.executor->clock().monotonic_ns(); }

@@ -232,6 +232,32 @@ TEST_F(Twins, AMemberThatMovesIsNoCopyHoweverLongItsDeadConnectionLasts) {
   EXPECT_EQ(lines().find("is a copy"), std::string::npos);
 }
 
+// The messages of machine 1 stand for a dead process's, which a slow tunnel still delivers.
+TEST_F(Twins, AMemberThatNobodyCanDialIsNoCopyOfItsLastProcess) {
+  boot(1);
+  start(2).peers->set(MemberId(1), {url_of(5)});
+  EXPECT_EQ(heard_in(2), original);
+  boot(9);
+  EXPECT_EQ(heard_in(10), original);
+  stop(1);
+  heard_in(2);
+  EXPECT_EQ(heard_in(2), copy);
+  EXPECT_FALSE(members[9]->is_copy);
+}
+
+TEST_F(Twins, AConnectionFromBeforeTheRefusalProvesNoCopy) {
+  limits.keepalive_timeout_ns = 30 * kSecond;
+  pair();
+  start(8, 0xc, 1).peers->set(MemberId(2), {url_of(2)});
+  EXPECT_EQ(heard_in(5), original);
+  EXPECT_TRUE(members[8]->is_copy);
+  net.block(machine_of(1), machine_of(2));
+  net.block(machine_of(2), machine_of(1));
+  boot(9);
+  EXPECT_EQ(heard_in(40), copy);
+  EXPECT_FALSE(members[9]->is_copy);
+}
+
 // It may lead, and be new to who was away.
 TEST_F(PeersTest, AStrangerIsAnsweredAsLongAsItCalls) {
   start(1), start(2);
