@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/buggify.h"
 #include "base/mutant.h"
+#include "telemetry/log.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -37,6 +38,14 @@ void HistoryCompaction::load(const std::function<void()>& add) {
 void HistoryCompaction::found_compacted(const KeyVersion& v) {
   doomed_.insert(QUORATE_MUTANT(29) ? doomed_.begin() : doomed_.end(),
                  {RecordKey(v.mod, v.tombstone), logical_record_size(v)});
+}
+
+void HistoryCompaction::resume() {
+  schedule_compaction(options_.compaction_pause_ns);
+  if (doomed_.empty()) return;
+  when_scrubbed([log = runtime_.log, revision = state_.compacted] {
+    log_info(log, "finished scheduled compaction", {{"compact-revision", revision}});
+  });
 }
 
 void HistoryCompaction::begin() {

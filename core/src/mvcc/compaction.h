@@ -50,6 +50,8 @@ class HistoryCompaction {
   // A version that the start has found below the compacted revision. A key's must come in ascending order.
   void found_compacted(const KeyVersion& version);
 
+  // After a start: continues the removals that the last process has left.
+  void resume();
   // State::compacted has risen.
   void begin();
   void schedule_compaction(uint64_t delay_ns);

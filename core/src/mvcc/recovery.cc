@@ -168,7 +168,7 @@ plugin::Status Recovery::run(bool rebuild_index_records, Recovered* out, bool* b
   // Such a start has checked no value, so a scrub that always began at the oldest might never reach the rest.
   const uint64_t scrub_offset = state.index_records == IndexRecords::kComplete ? state.state_hash : 0;
   store_.runtime.executor->post(store_.reads.scope().guard([store = &store_, scrub_offset] {
-    store->compaction.schedule_compaction(store->options.compaction_pause_ns);
+    store->compaction.resume();
     store->scrub.start(scrub_offset);
     store->reclaim_timer.start();
   }));

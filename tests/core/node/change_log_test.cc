@@ -40,5 +40,24 @@ TEST_F(ChangeLog, NamesAlarmsAndCompactions) {
   EXPECT_TRUE(says(R"(finished scheduled compaction{"compact-revision":3})"));
 }
 
+TEST(ResumedCompaction, LogsItsEndOnce) {
+  NodeRig rig("leveldb", 1);
+  rig.options.compaction_batch_limit = 1;
+  rig.options.compaction_sleep_ns = 1'000'000'000;
+  const auto lines = [&] {
+    return std::ranges::count(rig.log->lines(), R"(finished scheduled compaction{"compact-revision":50})");
+  };
+  ASSERT_TRUE(rig.start().ok());
+  for (int i = 0; i < 50; ++i) rig.put("a", "v");
+  ASSERT_TRUE(rig.call("/etcdserverpb.KV/Compact", api::CompactionRequest{.revision = 50})->ok());
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    ASSERT_TRUE(rig.stop().ok());
+    ASSERT_TRUE(rig.start().ok());
+    EXPECT_EQ(lines(), restarts);
+    for (int i = 0; i < 100; ++i) rig.executor.advance(1'000'000'000);
+    EXPECT_EQ(lines(), 1);
+  }
+}
+
 }  // namespace
 }  // namespace quorate::test
