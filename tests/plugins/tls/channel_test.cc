@@ -5,6 +5,7 @@
 #include "host/address/host_names.h"
 #include "host/loader/config_services.h"
 #include "host/net/auth_offload.h"
+#include "host/serve/peer_dialer.h"
 #include "record.h"
 #include "runtime/posix_files.h"
 #include "runtime/system.h"
@@ -648,6 +649,27 @@ TEST_F(ChannelTest, StoppingDuringAHandshakeEndsTheDial) {
   ASSERT_TRUE(until([&] { return net->connections() == 1; }));
   net.reset();
   EXPECT_CONTAINS(error, "shutting down");
+}
+
+TEST_F(ChannelTest, ASilentRelayGetsTheDialsTimeoutAndThenALongerOne) {
+  net_options.tls_timeout_ns = 600'000 * kMs;
+  start(net_options);
+  ListenOptions held;
+  held.held = true;
+  const std::string url = "https://" + listen(held);
+  PeerDialer dialer(&loop, transport.get(), {.budget = 1 << 20, .dial_timeout_ns = 1000 * kMs});
+  dialer.use(net.get());
+  dialer.secure_with(channel(mutual()));
+  for (const uint64_t timeout_ns : {1000 * kMs, 4000 * kMs}) {
+    const auto error = std::make_shared<std::string>();
+    const uint64_t began_ns = loop.clock().monotonic_ns();
+    dialer.dial(
+        url, plugin::Lane::kControl, nullptr,
+        [error](const Status& s, plugin::ClientSession*) { *error = s.text(); }, nullptr);
+    ASSERT_TRUE(until([&] { return !error->empty(); }, 30'000));
+    EXPECT_CONTAINS(*error, "the TLS handshake timed out");
+    EXPECT_GE(loop.clock().monotonic_ns() - began_ns, timeout_ns);
+  }
 }
 
 TEST_F(ChannelTest, ABrokenFileKeepsItsOldContentsAndHoldsBackNoOther) {
