@@ -534,7 +534,7 @@ Status read_words(Config* config) {
   // etcd checks the flag, but not the file's key.
   if (values.get("v2-deprecation").source != FlagSource::kFile && values.list("v2-deprecation").size() < 2) {
     Status s = one_of(values, "v2-deprecation",
-                      {"write-only", "write-only-skip-check", "write-only-drop-data", "gone"});
+                      {"not-yet", "write-only", "write-only-skip-check", "write-only-drop-data", "gone"});
     if (!s.ok()) return s;
   }
   if (values.boolean("enable-console") && !values.boolean("enable-grpc-gateway"))

@@ -209,7 +209,9 @@ std::string flags_document() {
   text += "Like etcd 3.7.1, Quorate refuses these on the command line. The error names the replacement.\n\n-";
   for (const RemovedFlag& flag : kRemovedFlags)
     append_wrapped(code("--" + std::string(flag.name)) + ",", &text);
-  return text + "\n  and all other `--experimental-*` flags.\n";
+  return text +
+         "\n  and all other `--experimental-*` flags.\n\n"
+         "As an exception, `--proxy=off` and the `--proxy-*` timeouts are ignored with a warning.\n";
 }
 
 }  // namespace quorate::host

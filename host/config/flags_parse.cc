@@ -57,8 +57,15 @@ po::option make_option(const std::string& key, std::string value) {
   return option;
 }
 
+// etcd 3.5 ignores these while its v2 proxy is off.
+bool is_proxy_flag(std::string_view name) {
+  return name.starts_with("proxy") &&
+         std::ranges::any_of(kRemovedFlags, [name](const RemovedFlag& flag) { return name == flag.name; });
+}
+
 // Nothing: there is no such flag.
 std::optional<FlagType> type_of(std::string_view name) {
+  if (is_proxy_flag(name)) return FlagType::kText;
   if (const FormerFlag* former = find_former_flag(name))
     return former->gate != nullptr ? FlagType::kBool : flag_row(former->name).type;
   return flag_index(name) == kNoFlag ? std::nullopt : std::optional(flag_row(name).type);
@@ -115,6 +122,8 @@ const po::options_description& description() {
     for (const FlagRow& row : kFlags) made->add_options()(row.name, po::value<std::string>(), row.help);
     for (const FormerFlag& former : kFormerFlags)
       made->add_options()((std::string("experimental-") + former.name).c_str(), po::value<std::string>());
+    for (const RemovedFlag& removed : kRemovedFlags)
+      if (is_proxy_flag(removed.name)) made->add_options()(removed.name, po::value<std::string>());
     made->add_options()(kHelp, po::value<std::string>())(kRest, po::value<std::string>());
     return made;
   }();
@@ -134,11 +143,14 @@ void apply(const po::parsed_options& parsed, CommandLine* out) {
       take_former_flag(*former, option.string_key, value, out);
       continue;
     }
+    if (option.string_key == "proxy" && value != "off")
+      refuse("--proxy: only \"off\" is accepted" + hint_for("proxy"));
     size_t index = flag_index(option.string_key);
-    if (kFlags[index].type == FlagType::kIgnored)
+    if (index == kNoFlag || kFlags[index].type == FlagType::kIgnored)
       out->notices.push_back({Notice::Level::kWarn,
                               "flag is no longer supported - ignoring",
                               {{"flag-name", option.string_key}}});
+    if (index == kNoFlag) continue;
     Status status = out->values.set(index, value, FlagSource::kFlag, "--" + option.string_key);
     if (!status.ok()) refuse(status.text());
   }

@@ -274,8 +274,9 @@ TEST(Rules, AreEnforced) {
       {{"--tls-max-version=1.3"}, "--tls-max-version: \"1.3\" is not one of TLS1.2, TLS1.3"},
       {{"--cipher-suites=TLS_RSA_WITH_AES_128_CBC_SHA,foo"},
        "--cipher-suites: unexpected TLS cipher suite \"foo\""},
-      {{"--v2-deprecation=not-yet"},
-       "--v2-deprecation: \"not-yet\" is not one of write-only, write-only-skip-check, write-only-drop-data, "
+      {{"--v2-deprecation=never"},
+       "--v2-deprecation: \"never\" is not one of not-yet, write-only, write-only-skip-check, "
+       "write-only-drop-data, "
        "gone"},
       {{"--feature-gates=Foo=true"}, "--feature-gates: unrecognized feature gate: Foo"},
       {{"--feature-gates=CompactHashChek=true"},
