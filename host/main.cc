@@ -122,7 +122,7 @@ void speak_plainly_in_a_terminal(Config* config) {
   if (isatty(STDERR_FILENO) == 0 || is_given("log-format") || config->log.outputs.size() != 1) return;
   if (config->log.outputs[0] != "default" && config->log.outputs[0] != "stderr") return;
   config->log.format = LogFormat::kPlain;
-  if (config->log.level == LogLevel::kInfo) config->log.level = LogLevel::kWarn;
+  if (!is_given("log-level")) config->log.level = LogLevel::kWarn;
 }
 
 int run_with_flags(const std::vector<std::string>& arguments, const Purpose& purpose = {}) {

@@ -47,9 +47,7 @@ Status prepare_folders(Prepared* parts) {
     parts->has_discovered = needs_discovery(config);
     if (Status s = prepare_new_member(&config, directory.has_identity, parts->log); !s.ok()) return s;
   }
-  // A restore makes the folders itself, so that one that fails leaves none.
-  const bool restores = !config.check_only && !config.values.text("restore-from").empty();
-  if (Status s = restores ? Status() : make_folders(config); !s.ok() || config.check_only) return s;
+  if (Status s = make_folders(config); !s.ok() || config.check_only) return s;
   parts->log->write(LogLevel::kInfo, kMainCaller,
                     parts->is_new ? "initializing a new member" : "opening the data directory",
                     json_fields({{"data-dir", config.node.data_directory}}));

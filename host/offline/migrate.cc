@@ -59,6 +59,13 @@ void give_to_owner(const std::string& path) {
   give_to(owner, folder.get(), kDepth);
 }
 
+// The log of a terminal has only warnings by default, but the core's lines are the progress.
+LogSink* open_progress_log(const Config& config, LogSink* log) {
+  if (config.log.format != LogFormat::kPlain || config.values.get("log-level").given()) return log;
+  std::unique_ptr<LogSink> opened;
+  return LogSink::open({.format = LogFormat::kPlain}, &opened).ok() ? opened.release() : log;
+}
+
 void log_result(const Migrated& done, const PluginsConfig& plugins, const std::string& to, bool is_guess,
                 LogSink* log) {
   if (done.was_there) {
@@ -118,9 +125,11 @@ int migrate_data(const Config& config, const PluginsConfig& plugins, const std::
   const bool is_for_person = config.log.format == LogFormat::kPlain;
   log->flush(500);
   if (is_for_person) write_error("Migrating " + data + " to " + to + "...\n");
+  static LogSink* const progress = open_progress_log(config, log);  // for the life of the process
   Migrated done;
   const Status status =
-      migrate(OfflineSession(log).for_stopped_member(&loaded, plugins), config.node, to, &done);
+      migrate(OfflineSession(progress).for_stopped_member(&loaded, plugins), config.node, to, &done);
+  progress->flush(500);
   for (const std::string& folder : {data, config.node.wal_directory}) {
     if (!folder.empty()) give_to_owner(folder);
   }

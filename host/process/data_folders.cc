@@ -66,6 +66,12 @@ Status check_folders(const Config& config) {
 }
 
 Status make_folders(const Config& config) {
+  // A restore makes the folders itself, so that one that fails leaves none. Only automatic certificates need
+  // theirs earlier.
+  if (const FlagValues& values = config.values; !config.check_only && !values.text("restore-from").empty()) {
+    const bool has_certificates = values.boolean("auto-tls") || values.boolean("peer-auto-tls");
+    return has_certificates ? make_folder("--data-dir", config.node.data_directory) : Status();
+  }
   const auto make = config.check_only ? check_writable : make_folder;
   // An existing member writes only into its own directory.
   const std::string member = member_directory(config);

@@ -6,10 +6,12 @@ quorate_add_test_job(manual 300 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/tutorial_
 # The manual's procedures with an operator's slips. Their members load a policy, which no slip may turn off.
 quorate_add_plugin(auth-freeze SOURCES ${PROJECT_SOURCE_DIR}/docs/examples/authorizer-plugin/plugin.cc
   NO_INSTALL OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-add_library(late_clock MODULE late_clock.cc)
-set_target_properties(late_clock PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-target_compile_options(late_clock PRIVATE -fno-sanitize=all)
-add_dependencies(test_manual auth-freeze late_clock auth-file auth-planted storage-faulty quorate-bench)
+foreach(clock late_clock hasty_clock)
+  add_library(${clock} MODULE ${clock}.cc)
+  set_target_properties(${clock} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+  target_compile_options(${clock} PRIVATE -fno-sanitize=all)
+endforeach()
+add_dependencies(test_manual auth-freeze late_clock hasty_clock auth-file auth-planted storage-faulty quorate-bench)
 foreach(name slips safeguards setup vendor paper)
   quorate_add_test_job(manual.${name} 600 python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${PROJECT_BINARY_DIR})
 endforeach()

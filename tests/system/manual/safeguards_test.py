@@ -2,6 +2,7 @@
 
 usage: safeguards_test.py BUILD_FOLDER [TEST...]
 """
+import shlex
 import signal
 import sys
 import unittest
@@ -141,6 +142,45 @@ class CheckConfig(DeploymentTest):
         command = [*self.site.add("new").command(), "--check-config", f"--restore-from={self.site.folder}/backup.db"]
         self.assertNotIn("exceeds the quota", self.site.run(*command, "--quota-backend-bytes=700000"))
         self.assertIn("exceeds the quota", self.site.run(*command, "--quota-backend-bytes=500000"))
+
+
+class Starting(DeploymentTest):
+    def test_a_restore_with_automatic_certificates_needs_no_directory(self):
+        source, = self.start({})
+        source.put("/saved")
+        backup = self.site.folder / "backup.db"
+        self.site.ctl([source], "snapshot", "save", backup)
+        new = self.site.add("new")
+        new.peer_url = new.peer_url.replace("http", "https")
+        new.flags.update({"peer-auto-tls": "true", "listen-peer-urls": new.peer_url, "restore-from": backup,
+                          "initial-advertise-peer-urls": new.peer_url, "initial-cluster": f"new={new.peer_url}"})
+        damaged = self.site.folder / "damaged.db"
+        damaged.write_bytes(backup.read_bytes()[:-32] + bytes(32))
+        self.assertRaisesRegex(Failed, "damaged.db", self.site.run, *new.command(), f"--restore-from={damaged}")
+        self.assertEqual([path.name for path in new.data.iterdir()], ["fixtures"])
+        new.flags["data-dir"] = new.folder / "other/data"
+        self.site.form([new])
+        self.assertEqual(new.keys(), source.keys())
+
+    def test_the_defaults_of_etcd_3_5_are_accepted(self):
+        member = self.site.add("n1")
+        member.flags.update({"proxy": "off", "proxy-failure-wait": 5000, "v2-deprecation": "not-yet"})
+        self.assertIn("can start", self.site.run(*member.command(), "--proxy", "off", "--check-config"))
+        self.assertRaisesRegex(Failed, "v2 proxy was removed", self.site.run, *member.command(), "--proxy=on")
+        self.site.form([member])
+
+
+class Migration(DeploymentTest):
+    def test_a_long_one_shows_its_progress_in_a_terminal(self):
+        member, = self.start({})
+        member.stop()
+        command = ["env", f"LD_PRELOAD={self.site.build}/tests/system/manual/hasty_clock.so",
+                   "ASAN_OPTIONS=verify_asan_link_order=0", str(member.binary), "migrate", f"--data-dir={member.data}"]
+        for flags, shows in ((["--to=lmdb"], True), (["--to=leveldb", "--log-level=info"], True),
+                             (["--to=lmdb", "--log-level=warn"], False)):
+            screen = self.site.run("script", "-qec", shlex.join(command + flags), "/dev/null")
+            self.assertIn("Moved the data", screen)
+            self.assertEqual("copying the records" in screen, shows, screen)
 
 
 class TimeZones(DeploymentTest):
