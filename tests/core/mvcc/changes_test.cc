@@ -24,6 +24,7 @@ class Changes : public testing::Test {
     rig_.drop();
     rig_.options.cache_bytes = 0;
     rig_.restart();
+    ASSERT_EQ(rig_.store->cache_bytes() + rig_.store->retained_bytes(), 0u);
     rig_.disk->scanned = rig_.disk->multi_gets = 0;
   }
   // Asks once, and moves the query on.

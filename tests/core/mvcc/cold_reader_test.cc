@@ -17,6 +17,7 @@ class ColdRounds : public testing::Test {
     rig_.settle();
     rig_.executor.hold(Lane::kRead);
   }
+  void TearDown() override { EXPECT_GT(rig_.disk->multi_gets, 0u); }
   void list() {
     rig_.store->range({.interval = api::Interval::all()},
                       [this](const mvcc::RangeResult& result) { results_.push_back(result.error); });

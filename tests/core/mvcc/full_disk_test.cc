@@ -83,7 +83,9 @@ TEST_F(FullDisk, KeepsTheEngineOpenForColdReads) {
   rig_.executor.advance(10'000'000'000);
   EXPECT_EQ(rig_.store->engine_state(), EngineState::kNoSpace);
   EXPECT_EQ(rig_.disk->generation, generation) << "it was closed although there is no space to open it";
+  rig_.disk->multi_gets = 0;
   EXPECT_EQ(rig_.range(key7), rig_.model.range(key7));
+  EXPECT_GT(rig_.disk->multi_gets, 0u);
   disk.free = 1u << 30;
   rig_.settle();
   EXPECT_EQ(rig_.store->engine_state(), EngineState::kHealthy);

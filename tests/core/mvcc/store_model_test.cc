@@ -28,6 +28,7 @@ class Scenario {
  public:
   Scenario(uint64_t seed, const Profile& profile) : rig_(seed), random_(seed), profile_(profile) {
     rig_.options.cache_bytes = profile.cache_bytes;
+    rig_.options.metrics = std::make_shared<telemetry::StoreMetrics>();
     rig_.options.sync_bytes = 20'000;
     rig_.options.sync_interval_ns = 300'000'000;
     rig_.options.scrub_interval_ns = 2'000'000;
@@ -41,6 +42,7 @@ class Scenario {
     for (int i = 0; i < steps && !testing::Test::HasFatalFailure(); ++i) step();
     heal();
     finish();
+    EXPECT_TRUE(profile_.cache_bytes > 64u << 10 || rig_.options.metrics->cache_misses > 0);
   }
 
  private:

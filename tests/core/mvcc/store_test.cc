@@ -698,6 +698,7 @@ TEST(StoreOverPlugin, MemoryEngine) {
   StoreRig rig;
   rig.options.is_volatile = true;
   rig.options.cache_bytes = 16u << 10;
+  rig.options.metrics = std::make_shared<telemetry::StoreMetrics>();
   const plugin::Descriptor& descriptor = load_plugin(plugin_path(QUORATE_BINARY_DIR, "storage-memory"));
   plugin::Object* object = nullptr;
   ASSERT_TRUE(descriptor.create(host.get(), {}, &object).ok());
@@ -718,6 +719,7 @@ TEST(StoreOverPlugin, MemoryEngine) {
     EXPECT_EQ(rig.range(q), rig.model.range(q)) << revision;
     EXPECT_EQ(rig.hash_kv(revision).hash, rig.model.hash_kv(revision)) << revision;
   }
+  EXPECT_GT(rig.options.metrics->cache_misses, 0u);
   EXPECT_EQ(rig.store->engine_state(), EngineState::kHealthy);
   EXPECT_TRUE(rig.store->close().ok());
 }

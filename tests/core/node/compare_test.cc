@@ -2,6 +2,7 @@
 // time, and as if all were looked at together.
 #include <gtest/gtest.h>
 
+#include "support/cache_misses.h"
 #include "support/node_rig.h"
 
 namespace quorate::test {
@@ -20,6 +21,7 @@ class Compares : public testing::Test {
     for (int i = 0; i < kKeys; ++i) rig_.put(key(i), value(i));
     rig_.executor.advance(20'000'000'000);  // the engine has everything, and the cache little
   }
+  void TearDown() override { EXPECT_GT(cache_misses(rig_.node()), 0); }
   static std::string key(int i) { return "k" + std::to_string(1000 + i); }
   static std::string value(int i) { return "value " + std::to_string(i % 7) + std::string(2000, '.'); }
 

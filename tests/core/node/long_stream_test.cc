@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "server/server.h"
+#include "support/cache_misses.h"
 #include "support/fake_connection.h"
 #include "support/node_rig.h"
 
@@ -25,6 +26,7 @@ class LongStream : public testing::Test {
     call_->ask(api::RangeRequest{.key = "k", .range_end = "l"});
     rig_.executor.run_until_idle();
   }
+  void TearDown() override { EXPECT_GT(cache_misses(rig_.node()), 0); }
   static std::string key(int i) { return "k" + std::to_string(1000 + i); }
   void read_some() {
     call_->read_on();

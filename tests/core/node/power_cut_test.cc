@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <map>
 
+#include "support/cache_misses.h"
 #include "support/node_rig.h"
 
 namespace quorate::test {
@@ -121,6 +122,7 @@ TEST_P(PowerCuts, LoseNothingThatWasAcknowledged) {
   rig.options.cache_bytes = 64 << 10;
   let_the_log_go(&rig.options);
   int cuts = 0;
+  double misses = 0;
   for (int round = 0; cuts < wanted; ++round) {
     ASSERT_LT(round, 2 * wanted) << "too many rounds end in order";
     SCOPED_TRACE(testing::Message() << "round " << round);
@@ -129,6 +131,7 @@ TEST_P(PowerCuts, LoseNothingThatWasAcknowledged) {
     ASSERT_TRUE(rig.ready) << rig.fatal;
     verify(rig);
     if (HasFatalFailure()) return;
+    misses += cache_misses(rig.node());
     const bool mid_operation = random() % 4 != 0;
     if (mid_operation) rig.files->fail_power_at(1 + random() % 400);
     const int batches = 1 + static_cast<int>(random() % 40);
@@ -145,6 +148,7 @@ TEST_P(PowerCuts, LoseNothingThatWasAcknowledged) {
     rig.power_cut(PowerCut::random(random(), round % 2 == 1));
     ++cuts;
   }
+  EXPECT_GT(misses, 0);
   EXPECT_GT(rig.oldest_segment(), wanted) << "where the log is not cut, nobody sees it cut too early";
 }
 

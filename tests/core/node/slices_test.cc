@@ -2,6 +2,7 @@
 // between, and what comes out is what it would be in one piece.
 #include <gtest/gtest.h>
 
+#include "support/cache_misses.h"
 #include "support/dice.h"
 #include "support/node_rig.h"
 #include "wire/text.h"
@@ -252,6 +253,7 @@ TEST_F(SameAnswers, AsInOnePiece) {
   }
   EXPECT_GT(done_, 700);
   EXPECT_GT(refused_, 50);
+  EXPECT_GT(cache_misses(rigs_[1].node()), 0);
 }
 
 }  // namespace

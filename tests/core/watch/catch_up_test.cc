@@ -40,6 +40,7 @@ class CatchUp : public testing::Test {
   void write_history(int events, size_t bytes) {
     for (int i = 0; i < events; ++i) rig_.put("h" + std::to_string(i % 1000), std::string(bytes, 'h'));
     rig_.executor.advance(60 * kSecond);
+    EXPECT_EQ(static_cast<server::Server&>(rig_.node()).replica().store->retained_bytes(), 0u);
     rig_.executor.hold(Lane::kRead);
   }
   static Create history_from(int64_t revision) {

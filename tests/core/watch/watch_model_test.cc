@@ -8,6 +8,7 @@
 
 #include "core/watch/model.h"
 #include "quorate/plugin/abi.h"
+#include "support/cache_misses.h"
 #include "support/fake_connection.h"
 
 namespace quorate::test {
@@ -33,6 +34,7 @@ class World {
     rig_.options.watch_progress_interval_ns = 2 * kSecond;
   }
   void run(int steps);
+  double misses() { return cache_misses(rig_.node()); }
   // What was met, so that a run that proves nothing is seen.
   uint64_t events = 0, pieces = 0, progress = 0, compacted = 0, without_previous = 0;
 
@@ -365,6 +367,7 @@ void run_seeds(uint64_t first, uint64_t cache_bytes, uint64_t slice_keys = 1000,
     EXPECT_GT(world.events, 5'000u);
     EXPECT_GT(world.progress, 20u);
     EXPECT_GT(world.compacted, 3u);
+    EXPECT_TRUE(cache_bytes >= 1u << 20 || world.misses() > 0);
   }
 }
 

@@ -2,6 +2,7 @@
 #include <cstring>
 #include <fstream>
 
+#include "support/cache_misses.h"
 #include "system/attack/siege.h"
 
 namespace quorate::test {
@@ -246,6 +247,7 @@ TEST_P(WideWindows, OfManyWhoReadNothing) {
     attack("500 x 20 MB of " + size + " records, never read, a window of 2 GiB", 32 * kMiB,
            [&] { ask_without_reading("KV/Range", all, 1, INT32_MAX, rest, 500); });
   }
+  EXPECT_TRUE(!GetParam() || cache_misses_at(server_->client_url()) > 0);
 }
 INSTANTIATE_TEST_SUITE_P(From, WideWindows, testing::Bool(),
                          [](const auto& info) { return info.param ? "TheEngine" : "TheCache"; });

@@ -19,6 +19,7 @@
 #include <random>
 
 #include "rpc.grpc.pb.h"
+#include "support/cache_misses.h"
 #include "support/cluster/cluster.h"
 #include "support/cluster/load.h"
 #include "support/cluster/rounds.h"
@@ -204,6 +205,9 @@ TEST_P(BitFlips, AMemberServesAgainAndIsNeverWrong) {
     SCOPED_TRACE("round " + std::to_string(i) + ", seed " + std::to_string(seed()));
     round(i, flipper);
   }
+  double misses = 0;
+  for (size_t i = 0; i < 3; ++i) misses += cache_misses_at(cluster_[i].client_url());
+  EXPECT_GT(misses, 0);
   for (auto& [kind, times] : times_) {
     std::sort(times.begin(), times.end());
     std::printf("%s, %-12s %4zu bits: served after %s\n", GetParam(), kind.c_str(), times.size(),

@@ -14,6 +14,7 @@
 #include <fstream>
 #include <random>
 
+#include "support/cache_misses.h"
 #include "support/e2e/ctl_script.h"
 #include "support/sanitizer.h"
 #include "system/e2e/cold_data.h"
@@ -283,6 +284,7 @@ TEST_P(ColdReads, AreWhatWasWritten) {
   read_all_ways("after the fill");
   if (HasFatalFailure()) return;
   expect_little_memory("after the reads");
+  EXPECT_GT(cache_misses_at(server_.client_url()), 0);
 
   server_.kill9();
   restart();
