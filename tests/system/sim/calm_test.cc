@@ -5,6 +5,7 @@
 
 #include "api/messages.h"
 #include "server/server.h"
+#include "support/cache_misses.h"
 #include "support/cluster_rig.h"
 #include "system/sim/seeds.h"
 
@@ -56,6 +57,9 @@ class Scenario {
     // Three replays of 4,000 records at 5 ms each take a minute.
     if (!rig_.time.run_until([this] { return events_ == watches_ * light_writes_; }, 120 * kSecond))
       fail("a watcher lacks events");
+    double misses = 0;
+    for (size_t i = 0; i < rig_.size(); ++i) misses += test::cache_misses(*rig_.member(i).node);
+    if (misses == 0) fail("no read has missed the cache");
     return problem_;
   }
   std::string logs() const { return rig_.logs(); }

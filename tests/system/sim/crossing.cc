@@ -27,6 +27,7 @@ plugin::Ref<test::RemoteCall> Scene::watch(test::VirtualClient& client, size_t m
 }
 
 void Scene::write_data(size_t member) {
+  last_data_revision = replica(member).store->revision() + 1;
   constexpr size_t kPerTxn = 40;
   for (size_t n = 0; n < kDataKeys;) {
     wire::Arena arena;
@@ -34,7 +35,7 @@ void Scene::write_data(size_t member) {
     std::array<api::PutRequest, kPerTxn> puts;
     for (api::PutRequest& put : puts) {
       put = {.key = arena.copy("data/" + std::to_string(1000 + n++)),
-             .value = arena.copy(std::string(dice.heavy(150, 3), 'v')),
+             .value = arena.copy(std::string(n <= large_values ? 200'000 : dice.heavy(value_bytes, 3), 'v')),
              .lease = kDataLease};
       api::RequestOp op;
       op.set_request_put(&put);
@@ -61,6 +62,7 @@ void Scene::interrupt(size_t member, bool is_clean) {
 }
 
 void Scene::start(size_t member) {
+  rig.member(member).files->clear_faults();  // a start writes to the log
   if (const plugin::Status status = rig.start(member); !status.ok())
     fail("a member does not start: " + std::string(status.text()));
 }

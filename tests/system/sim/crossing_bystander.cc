@@ -70,7 +70,13 @@ void Bystander::judge(const std::string& method, const RemoteCall& call, uint64_
   const std::string what = method + " through " + s_.rig.member(member_).name;
   if (!call.ok()) return s_.fail(what + " failed: " + call.text);
   const uint64_t took_ns = s_.rig.time.now() - began_ns;
-  if (took_ns > 3 * kSec + (s_.has_slow_log ? 2 * s_.slow_sync_ns : 0))
+  // A few clients take turns with it. Behind more than the permits and budgets admit, it waits in a queue.
+  const uint64_t reads =
+      s_.clients.size() > kFewClients ? s_.clients.size() * kDataKeys / 4 : 2 * kListedKeys;
+  const uint64_t reads_ns = is_sick ? reads * s_.slow_read_ns : 0;
+  const bool only_reads_are_slow = reads_ns != 0 && !s_.may_pause && s_.clients.size() > 1;
+  const uint64_t pause_ns = 3 * kSec + (s_.has_slow_log ? 2 * s_.slow_sync_ns : 0);
+  if (took_ns > (only_reads_are_slow ? 100 * kMs : pause_ns) + (s_.clients.size() > 1 ? reads_ns : 0))
     s_.fail(what + " took " + std::to_string(took_ns / kMs) + " ms");
 }
 

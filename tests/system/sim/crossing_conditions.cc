@@ -13,10 +13,11 @@ void slow_syncs(Scene& s, Part part) {
   s.has_slow_log = s.has_slow_log || part == Part::kLog;
 }
 
+// Some devices are slow only at look-ups, and read ahead for scans.
 void slow_reads(Scene& s) {
-  s.sick().lies.on_read = [&machine = *s.sick().machine, ns = s.dice.between(kMs, 10 * kMs)] {
-    machine.spend(ns);
-  };
+  s.slow_read_ns = s.dice.between(kMs, 10 * kMs);
+  auto& hook = s.dice.chance(500'000) ? s.sick().lies.on_read : s.sick().lies.on_lookup;
+  hook = [&machine = *s.sick().machine, ns = s.slow_read_ns] { machine.spend(ns); };
 }
 
 void without_cache(Scene& s) { s.sick().options.cache_bytes = 0; }
@@ -25,11 +26,14 @@ void without_cache(Scene& s) { s.sick().options.cache_bytes = 0; }
 void fill_disk(Scene& s) {
   test::FaultFiles& files = *s.sick().files;
   const uint64_t left = s.dice.below(24 << 10);
-  if (s.dice.chance(700'000))
+  if (s.heals_early && s.dice.chance(700'000))  // as with copy-on-write, even allocated space is of no use
+    files.fail(
+        {.op = test::FileOp::kWrite, .path_part = "/wal/", .repeated = true, .code = plugin::Code::kNoSpace});
+  else if (s.dice.chance(700'000))
     files.set_part_quota("/log-", files.used("/log-") + left);  // the engine's own disk
   else
     files.set_quota(files.used() + left);
-  s.has_full_disk = true;
+  s.has_full_disk = s.had_full_disk = true;
 }
 
 void set_memory(Scene& s, uint64_t bytes) {
@@ -39,15 +43,6 @@ void set_memory(Scene& s, uint64_t bytes) {
     member.options.worker_threads = bytes > MemoryBudget::kGiB ? 2 : 0;
     member.buffers = {.total_budget = member.options.budget.connections(),
                       .unread_budget = member.options.budget.slow_clients()};
-  }
-}
-
-void allow_large_values(Scene& s) {
-  for (size_t i = 0; i < s.rig.size(); ++i) {
-    s.rig.member(i).options.max_request_bytes = NodeOptions().max_request_bytes;
-    s.rig.member(i).client_limits.max_receive_message = 2 << 20;
-    s.rig.member(i).client_limits.send_mark = 64 << 10;
-    s.rig.member(i).options.wal_segment_bytes = 4 << 20;
   }
 }
 
@@ -87,24 +82,34 @@ void leave_streams_unread(Scene& s) {
 const Condition kConditions[] = {
     {"a slow engine", nullptr, [](Scene& s) { slow_syncs(s, Part::kEngine); }},
     {"a slow log", nullptr, [](Scene& s) { slow_syncs(s, Part::kLog); }},
-    {"slow reads", without_cache, slow_reads},
+    {"slow reads", without_cache, slow_reads, false},
     {"a full disk", nullptr, fill_disk},
     {"a clean stop", nullptr, [](Scene& s) { s.interrupt(Scene::kSick, true); }},
     {"a kill", nullptr, [](Scene& s) { s.interrupt(Scene::kSick, false); }},
     {"unread streams", allow_large_values, leave_streams_unread},
-    {"the smallest budgets", [](Scene& s) { set_memory(s, 128 * MemoryBudget::kMiB); }, nullptr},
-    {"the largest budgets", [](Scene& s) { set_memory(s, 16 * MemoryBudget::kGiB); }, nullptr},
+    {"the smallest budgets", [](Scene& s) { set_memory(s, 128 * MemoryBudget::kMiB); }, nullptr, false},
+    {"the largest budgets", [](Scene& s) { set_memory(s, 16 * MemoryBudget::kGiB); }, nullptr, false},
 };
 
 }  // namespace
 
 std::span<const Condition> conditions() { return kConditions; }
 
+void allow_large_values(Scene& s) {
+  for (size_t i = 0; i < s.rig.size(); ++i) {
+    s.rig.member(i).options.max_request_bytes = NodeOptions().max_request_bytes;
+    s.rig.member(i).client_limits.max_receive_message = 2 << 20;
+    s.rig.member(i).client_limits.send_mark = 64 << 10;
+    s.rig.member(i).options.wal_segment_bytes = 4 << 20;
+  }
+}
+
 void heal(Scene& s) {
   s.sick().disk = {};
-  s.sick().lies.on_read = [] {};
+  s.sick().lies.on_read = s.sick().lies.on_lookup = [] {};
   s.sick().files->set_part_quota("", 0);
   s.sick().files->set_quota(UINT64_MAX);
+  s.sick().files->clear_faults();
   s.has_full_disk = false;
 }
 

@@ -11,12 +11,13 @@ const api::RangeRequest kAllData{.key = "data/", .range_end = "data0"};
 
 // Like an operator, it repeats a call that finds the member unavailable. `check` gets a call that succeeded.
 template <typename Request>
-void until_done(Scene& s, size_t member, const std::string& method, const Request& request,
+void until_done(Scene& s, size_t client, size_t member, const std::string& method, const Request& request,
                 std::function<void(RemoteCall&)> check = nullptr, std::string_view also_done = {}) {
-  s.call(s.rig.client(), member, method, request, [=, &s](RemoteCall& call) {
+  s.call(*s.clients[client], member, method, request, [=, &s](RemoteCall& call) {
     if (call.code == api::GrpcCode::kUnavailable)
-      return s.after(200 * kMs, [=, &s] { until_done(s, member, method, request, check, also_done); });
-    s.operation_has_ended = true;
+      return s.after(200 * kMs,
+                     [=, &s] { until_done(s, client, member, method, request, check, also_done); });
+    ++s.ended_operations;
     if (call.ok() && check) check(call);
     if (!call.ok() && call.text != also_done) s.fail(method + " failed: " + call.text);
   });
@@ -29,65 +30,102 @@ void when(Scene& s, std::function<bool()> holds, Task then) {
 
 size_t any_member(Scene& s) { return s.dice.chance(300'000) ? kSick : kHealthy; }
 
-void delete_data(Scene& s) {
-  until_done(s, any_member(s), "KV/DeleteRange", api::DeleteRangeRequest{kAllData.key, kAllData.range_end});
+void delete_data(Scene& s, size_t client) {
+  until_done(s, client, any_member(s), "KV/DeleteRange",
+             api::DeleteRangeRequest{kAllData.key, kAllData.range_end});
 }
 
-void revoke_lease(Scene& s) {
-  until_done(s, any_member(s), "Lease/LeaseRevoke", api::LeaseRevokeRequest{.ID = kDataLease}, nullptr,
-             "etcdserver: requested lease not found");
+void revoke_lease(Scene& s, size_t client) {
+  until_done(s, client, any_member(s), "Lease/LeaseRevoke", api::LeaseRevokeRequest{.ID = kDataLease},
+             nullptr, "etcdserver: requested lease not found");
 }
 
-void compact(Scene& s) {
+void compact(Scene& s, size_t client) {
   const api::CompactionRequest request{.revision = s.replica(kHealthy).store->revision(), .physical = true};
-  until_done(s, kHealthy, "KV/Compact", request, nullptr,
+  until_done(s, client, kHealthy, "KV/Compact", request, nullptr,
              "etcdserver: mvcc: required revision has been compacted");
 }
 
-void defragment(Scene& s) { until_done(s, kSick, "Maintenance/Defragment", api::DefragmentRequest()); }
+void defragment(Scene& s, size_t client) {
+  until_done(s, client, kSick, "Maintenance/Defragment", api::DefragmentRequest());
+}
 
 // A member with a full engine refuses, and says to save from another one.
 void save_snapshot_at(Scene& s, size_t member) {
   s.call(
       s.rig.client(), member, "Maintenance/Snapshot", api::SnapshotRequest(), [&s, member](RemoteCall& call) {
-        const bool is_full = s.has_full_disk && call.text.ends_with("save from another member");
+        const bool is_full = s.had_full_disk && call.text.ends_with("save from another member");
         if (is_full || call.code == api::GrpcCode::kUnavailable)
           return s.after(200 * kMs, [&s, next = is_full ? kHealthy : member] { save_snapshot_at(s, next); });
-        s.operation_has_ended = true;
+        ++s.ended_operations;
         size_t bytes = 0;
         for (const std::string& message : call.messages) bytes += message.size();
         if (!call.ok() || bytes < kDataKeys * 300) s.fail("a snapshot is incomplete: " + call.text);
       });
 }
 
-void list(Scene& s, bool is_stream) {
-  until_done(s, kSick, is_stream ? "KV/RangeStream" : "KV/Range", kAllData,
+void read_all(Scene& s, size_t client, const api::RangeRequest& request, bool is_stream) {
+  until_done(s, client, kSick, is_stream ? "KV/RangeStream" : "KV/Range", request,
              [&s, is_stream](RemoteCall& call) {
                if (count_keys(call, is_stream) != kDataKeys) s.fail("a list is incomplete");
              });
 }
 
-void hash(Scene& s) { until_done(s, kSick, "Maintenance/HashKV", api::HashKVRequest()); }
+void list(Scene& s, size_t client) { read_all(s, client, kAllData, false); }
+void stream(Scene& s, size_t client) { read_all(s, client, kAllData, true); }
+
+void list_by_value(Scene& s, size_t client) {
+  api::RangeRequest request = kAllData;
+  request.sort_order = api::RangeRequest::SortOrder::kDescend;
+  request.sort_target = api::RangeRequest::SortTarget::kValue;
+  read_all(s, client, request, false);
+}
+
+void read_many_ranges(Scene& s, size_t client) {
+  static const api::RangeRequest range{.key = "data/11", .range_end = "data0", .limit = 20};
+  static std::array<api::RequestOp, 20> ops;
+  for (api::RequestOp& op : ops) op.set_request_range(&range);
+  until_done(s, client, kSick, "KV/Txn", api::TxnRequest{.success = {ops.data(), ops.size()}},
+             [&s](RemoteCall& call) {
+               wire::Arena arena;
+               size_t keys = 0;
+               for (const api::ResponseOp& op : call.reply<api::TxnResponse>(arena).responses)
+                 keys += op.response_range->kvs.size();
+               if (keys != ops.size() * range.limit) s.fail("a transaction is incomplete");
+             });
+}
+
+void hash(Scene& s, size_t client) {
+  until_done(s, client, kSick, "Maintenance/HashKV", api::HashKVRequest());
+}
 
 // As a client does, it goes to another member if its stream ends.
-void replay_at(Scene& s, size_t member) {
+void replay_at(Scene& s, size_t client, size_t member) {
+  const std::string end = "data0" + std::to_string(client);  // watchers of one range would share their reads
+  // With several clients, each event needs a look-up of its previous value.
+  const bool is_alone = s.clients.size() == 1;
+  const int64_t from = is_alone ? 2 : s.last_data_revision;
   const auto stream =
-      s.watch(s.rig.client(), member,
-              {.key = kAllData.key, .range_end = kAllData.range_end, .start_revision = 2, .prev_kv = true});
-  stream->on_over = [&s] {
-    if (!s.is_over && !s.operation_has_ended) s.after(200 * kMs, [&s] { replay_at(s, kHealthy); });
+      s.watch(*s.clients[client], member,
+              {.key = kAllData.key, .range_end = end, .start_revision = from, .prev_kv = true});
+  const auto events = std::make_shared<size_t>(is_alone ? 0 : kDataKeys);
+  stream->on_over = [&s, client, events] {
+    if (!s.is_over && *events != 2 * kDataKeys)
+      s.after(200 * kMs, [&s, client] { replay_at(s, client, kHealthy); });
   };
-  stream->on_answer = [&s, events = size_t{0}](std::string_view message) mutable {
+  stream->on_answer = [&s, events](std::string_view message) {
     wire::Arena arena;
     api::WatchResponse response;
     if (wire::decode(&response, message, arena) != wire::DecodeError::kNone || response.canceled)
       return s.fail("a replay was cancelled");
     for (const api::Event& event : response.events) {
-      if ((event.prev_kv != nullptr) != (++events > kDataKeys)) s.fail("a wrong previous value");
+      if ((event.prev_kv != nullptr) != (++*events > kDataKeys)) s.fail("a wrong previous value");
+      if (*events == 2 * kDataKeys) ++s.ended_operations;
     }
-    s.operation_has_ended = s.operation_has_ended || events == 2 * kDataKeys;
   };
 }
+
+void replay(Scene& s, size_t client) { replay_at(s, client, kSick); }
 
 // A member with a full disk never catches up, and that is not the operation's fault.
 void await_caught_up(Scene& s, size_t member) {
@@ -96,7 +134,7 @@ void await_caught_up(Scene& s, size_t member) {
     return (member == kSick && s.has_full_disk) ||
            (s.rig.member(member).joined() && s.replica(member).store->applied() >= target);
   };
-  when(s, has_caught_up, [&s] { s.operation_has_ended = true; });
+  when(s, has_caught_up, [&s] { ++s.ended_operations; });
 }
 
 void add_learner(Scene& s) {
@@ -112,7 +150,7 @@ void add_learner(Scene& s) {
   s.must(kHealthy, "Cluster/MemberAdd", request);
 }
 
-void join(Scene& s) {
+void join(Scene& s, size_t) {
   s.start(3);
   await_caught_up(s, 3);
 }
@@ -129,7 +167,7 @@ void fall_behind(Scene& s) {
   s.sick().options.snapshot_bytes_per_second = s.dice.between(100, 300) << 10;
 }
 
-void return_to_cluster(Scene& s) {
+void return_to_cluster(Scene& s, size_t) {
   if (!s.sick().running()) s.start(kSick);
   await_caught_up(s, kSick);
 }
@@ -139,13 +177,15 @@ const Operation kOperations[] = {
     {.name = "the end of a large lease", .start = revoke_lease, .is_large_entry = true},
     {"a compaction", compact},
     {"a defragmentation", defragment},
-    {"a snapshot for a client", [](Scene& s) { save_snapshot_at(s, kSick); }},
+    {"a snapshot for a client", [](Scene& s, size_t) { save_snapshot_at(s, kSick); }},
     {"a join", join, add_learner},
     {"a snapshot for a member that returns", return_to_cluster, fall_behind},
-    {"a long list", [](Scene& s) { list(s, false); }},
-    {"a RangeStream", [](Scene& s) { list(s, true); }},
-    {"a replay with previous values", [](Scene& s) { replay_at(s, kSick); }},
-    {"HashKV", hash},
+    {.name = "a long list", .start = list, .is_concurrent = true},
+    {.name = "a RangeStream", .start = stream, .is_concurrent = true},
+    {.name = "a replay with previous values", .start = replay, .is_concurrent = true},
+    {.name = "HashKV", .start = hash, .is_concurrent = true},
+    {.name = "a sorted list", .start = list_by_value, .is_concurrent = true},
+    {.name = "a transaction of many ranges", .start = read_many_ranges, .is_concurrent = true},
 };
 
 }  // namespace

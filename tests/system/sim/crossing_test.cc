@@ -1,9 +1,11 @@
 // Every pair of a heavy operation and a bad condition, on a leader and on a follower; see crossing.h.
 // Consecutive seeds go through all pairs. Each draws the moment, and half of them a second condition.
+// They also draw whether the conditions end early, and how many clients run the operation.
 #include <gtest/gtest.h>
 
 #include "system/sim/crossing.h"
 #include "system/sim/crossing_bystander.h"
+#include "system/sim/resources.h"
 #include "system/sim/seeds.h"
 
 namespace quorate::sim::crossing {
@@ -18,14 +20,18 @@ class Crossing {
         operation_(operations()[seed / 2 / conditions().size() % operations().size()]),
         conditions_{&conditions()[seed / 2 % conditions().size()]},
         on_leader_(seed % 2 == 0) {
+    s_.heals_early = s_.dice.chance(400'000);
     const Condition& second = conditions()[s_.dice.below(conditions().size())];
     if (s_.dice.chance(500'000) && &second != conditions_[0]) conditions_.push_back(&second);
+    if (operation_.is_concurrent)
+      clients_ = std::array<size_t, 3>{1, kFewClients, kManyClients}[s_.dice.below(3)];
   }
   ~Crossing() { s_.is_over = true; }
 
   // What went wrong first, with the log. Empty: nothing.
   std::string run() {
-    for (const auto step : {&Crossing::set_up, &Crossing::cross, &Crossing::restart, &Crossing::recover}) {
+    for (const auto step : {&Crossing::set_up, &Crossing::cross, &Crossing::restart, &Crossing::recover,
+                            &Crossing::leave, &Crossing::check_data}) {
       if (s_.problem.empty()) (this->*step)();
     }
     return s_.problem;
@@ -33,7 +39,7 @@ class Crossing {
   std::string name() const {
     std::string name = std::string(operation_.name) + (on_leader_ ? " on a leader" : " on a follower");
     for (const Condition* condition : conditions_) name += std::string(", with ") + condition->name;
-    return name;
+    return name + (s_.heals_early ? ", healed early" : "") + ", by " + std::to_string(clients_) + " clients";
   }
   std::string logs() const { return s_.rig.logs(); }
 
@@ -69,7 +75,9 @@ class Crossing {
     }
     for (const Condition* condition : conditions_) {
       if (condition->configure != nullptr) condition->configure(s_);
+      s_.may_pause = s_.may_pause || condition->may_pause;
     }
+    add_clients();
     s_.rig.start_all();
     if (!s_.rig.run_until_ready(30 * kSec)) return s_.fail("the cluster did not start");
     const size_t leader = on_leader_ ? Scene::kSick : 1 + s_.dice.below(2);
@@ -80,34 +88,79 @@ class Crossing {
     for (size_t member : {Scene::kSick, size_t{1}})
       bystanders_.emplace_back(s_, member, operation_.is_large_entry);
     s_.bystander_client = &bystanders_.front().client();
+    // Until the engine has synced, memory answers every read.
+    const bool reads_engine = s_.sick().options.cache_bytes == 0;
+    if (reads_engine) run_for(11 * kSec);
     if (operation_.prepare != nullptr) operation_.prepare(s_);
+    // Otherwise a condition could end before they have connected.
+    for (size_t i = 0; clients_ > 1 && i < clients_; ++i)
+      s_.call(*s_.clients[i], Scene::kSick, "Maintenance/Status", api::StatusRequest(),
+              [](test::RemoteCall&) {});
     for (Bystander& bystander : bystanders_) bystander.start();
     run_for(kSec);
+    if (reads_engine && s_.sick().running() && s_.replica(Scene::kSick).metrics->store.cache_misses == 0)
+      s_.fail("the bystander's lists have not missed the cache");
   }
 
-  // A condition begins up to two seconds before the operation, or some events into it.
+  // Few clients read megabytes each. Many read less, so that a run stays short.
+  void add_clients() {
+    if (clients_ == 1) return s_.clients.push_back(&s_.rig.client());
+    allow_large_values(s_);
+    if (clients_ == kFewClients) s_.value_bytes = 1500;
+    if (s_.heals_early) s_.large_values = 3;
+    plugin::TransportLimits limits = test::ClusterRig::peer_limits();
+    limits.keepalive_interval_ns = limits.keepalive_timeout_ns = limits.handshake_timeout_ns = 60 * kSec;
+    while (s_.clients.size() < clients_)
+      s_.clients.push_back(
+          &s_.rig.add_client(client_name(s_.clients.size()), limits, plugin::ListenerRole::kClient));
+  }
+  static std::string client_name(size_t i) { return "client" + std::to_string(i); }
+
+  // A condition begins some seconds before the operation, or some events into it.
   void cross() {
     std::vector<const Condition*> later;
     for (const Condition* condition : conditions_) {
-      if (s_.dice.chance(500'000)) {
+      if (s_.dice.chance(s_.heals_early ? 200'000 : 500'000)) {
         later.push_back(condition);
         continue;
       }
       begin(*condition);
       run_for(s_.dice.heavy(10 * kMs, 7));
     }
+    if (s_.heals_early) run_until([&] { return proxies(); }, 5 * kSec);
     s_.rig.timeline.add("client", operation_.name);
-    operation_.start(s_);
+    for (size_t i = 0; i < clients_; ++i) operation_.start(s_, i);
     for (const Condition* condition : later) {
-      const uint64_t event = s_.rig.time.events() + s_.dice.heavy(20, 6);
-      run_until([&] { return s_.rig.time.events() >= event; }, kSec);
+      run_some_events();
       begin(*condition);
     }
+    if (s_.heals_early) heal_early();
     run_for(5 * kSec);
     // With these budgets, the engine syncs for every few keys.
-    if (!run_until([&] { return s_.operation_has_ended; }, 120 * kSec + 200 * s_.slow_sync_ns))
+    const uint64_t limit_ns =
+        120 * kSec + 200 * s_.slow_sync_ns + (clients_ - 1) * 2 * kDataKeys * s_.slow_read_ns;
+    if (!run_until([&] { return s_.ended_operations == clients_; }, limit_ns))
       s_.fail("the operation does not end");
     await_rounds();
+  }
+  bool proxies() { return s_.sick().running() && s_.replica(Scene::kSick).member_health->must_proxy(); }
+  void run_some_events() {
+    const uint64_t event = s_.rig.time.events() + s_.dice.heavy(20, 6);
+    run_until([&] { return s_.rig.time.events() >= event; }, kSec);
+  }
+  // A member notices its recovery only after seconds. The clients pause until then, or most operations would
+  // be over.
+  void heal_early() {
+    run_some_events();
+    s_.rig.timeline.add(s_.sick().name, "is healed");
+    heal(s_);
+    for (size_t i = 0; i < clients_; ++i) s_.rig.net.block(s_.sick().name, client_name(i));
+    run_until([&] { return !proxies(); }, 20 * kSec);
+    // The member finds all of them ready at once.
+    s_.sick().machine->pause();
+    s_.rig.net.unblock_all();
+    run_for(20 * kMs);
+    s_.sick().machine->resume();
   }
   void begin(const Condition& condition) {
     s_.rig.timeline.add(s_.sick().name, condition.name);
@@ -121,8 +174,10 @@ class Crossing {
     }
   }
 
-  // The conditions still hold.
+  // The conditions still hold. If they do not, the process stays, and shows what it has leaked.
   void restart() {
+    if (s_.heals_early) return;
+    s_.may_pause = true;
     s_.interrupt(Scene::kSick, s_.dice.chance(500'000));
     await_rounds();
   }
@@ -139,8 +194,19 @@ class Crossing {
       }
       return std::ranges::all_of(bystanders_, &Bystander::is_idle);
     };
-    if (!run_until(agree, 120 * kSec)) return s_.fail("the members do not agree, or a call hangs");
-    // A start reads all that the engine holds, and would repair what is wrong with it.
+    if (!run_until(agree, 120 * kSec)) s_.fail("the members do not agree, or a call hangs");
+  }
+
+  void leave() {
+    s_.is_over = true;
+    for (const char* name : {"client", "bystander0", "bystander1"}) disconnect_client(s_.rig, name);
+    for (size_t i = 0; i < clients_; ++i) disconnect_client(s_.rig, client_name(i));
+    if (!run_until([&] { return held_without_clients(s_.rig).empty(); }, kIdleWithinNs))
+      s_.fail(held_without_clients(s_.rig));
+  }
+
+  // A start reads all that the engine holds, and would repair what is wrong with it.
+  void check_data() {
     const uint64_t repairs = s_.replica(Scene::kSick).metrics->repairs;
     s_.interrupt(Scene::kSick, true);
     if (s_.problem.empty() && (repairs != 0 || !s_.replica(Scene::kSick).state_is_good()))
@@ -152,6 +218,7 @@ class Crossing {
   const Operation& operation_;
   std::vector<const Condition*> conditions_;
   const bool on_leader_;
+  size_t clients_ = 1;
 };
 
 TEST(Crossing, EveryOperationMeetsEveryCondition) {

@@ -9,6 +9,7 @@
 
 #include "api/messages.h"
 #include "server/server.h"
+#include "support/cache_misses.h"
 #include "support/cluster_rig.h"
 #include "support/flow_invariants.h"
 #include "system/sim/seeds.h"
@@ -53,6 +54,8 @@ class Scenario {
     is_over_ = true;
     if (!run_until([&] { return open_.empty() && unseen_.empty(); }, 4 * bound_ns())) fail("a call hangs");
     if (!run_until([&] { return pool().totals().granted == 0; }, kSecond)) fail("a grant is held in vain");
+    if (member().options.cache_bytes == 0 && test::cache_misses(*member().node) == 0)
+      fail("no read has missed the cache");
     coverage_.seeds_with_waits += has_waited_;
     coverage_.evictions += pool().closed_as_stalled();
     check_that_all_is_released();
@@ -120,6 +123,7 @@ class Scenario {
     put("list/large", dice_.between(40, 300) * kK);
     put("value", value_bytes_);
     put("small", 10);
+    rig_.time.run_for(6 * kSecond);  // until the engine has synced, memory answers every read
     return true;
   }
 

@@ -5,6 +5,7 @@
 #include <list>
 
 #include "api/messages.h"
+#include "support/cache_misses.h"
 #include "support/cluster_rig.h"
 #include "support/fake_connection.h"
 #include "system/sim/seeds.h"
@@ -70,6 +71,9 @@ class Scenario {
     }
     if (exists(nth(sick), kAbandonedLease)) fail("the abandoned lease lives");
     if (writes_ < 20) fail("too few writes");
+    double misses = 0;
+    for (size_t i = 0; i < rig_.size(); ++i) misses += test::cache_misses(*rig_.member(i).node);
+    if (misses == 0) fail("no read has missed the cache");
     return problem_;
   }
   std::string logs() const { return rig_.logs(); }

@@ -1,5 +1,6 @@
 #include "resources.h"
 
+#include "flow/buffer_pool.h"
 #include "mvcc/store_impl.h"
 #include "server/server.h"
 
@@ -51,6 +52,24 @@ std::string describe(const Resource& r, uint64_t held, uint64_t most) {
   return std::to_string(held) + " " + r.name + ", and there may be " + std::to_string(most);
 }
 
+std::string held_by_server(server::ServiceContext& context) {
+  std::string call;
+  context.calls().for_each([&](server::Call& open) { call = open.method().path; });
+  if (!call.empty()) return "a call of " + call;
+  const server::Limits& limits = context.limits();
+  for (const server::Limits::Semaphore* semaphore : limits.semaphores())
+    if (!(*semaphore)->is_idle()) return "a permit for calls";
+  if (limits.kept_records->used() != 0 || limits.kept_requests->used() != 0) return "memory for slow clients";
+  if (*limits.piecewise_responses != 0 || *limits.keep_alive_streams != 0) return "a response or a stream";
+  if (context.hub().watchers() != 0 || !context.hub().large_reads().is_idle())
+    return "a watcher or its permit";
+  mvcc::ReadContext& reads = static_cast<mvcc::StoreImpl&>(context.store()).parts().reads;
+  if (reads.pins.count() != 0) return "a pin";
+  if (!reads.sort_permits()->is_idle() || !reads.hash_permit().is_idle() || !reads.usage_permit().is_idle())
+    return "a permit of the store";
+  return reads.urgent().is_idle() && reads.bulk().is_idle() ? "" : "memory for uncached reads";
+}
+
 }  // namespace
 
 std::string too_much(ClusterRig::Member& member) {
@@ -78,6 +97,25 @@ std::string too_much_at_rest(ClusterRig::Member& member) {
   std::string all;
   for (const std::string& name : names) all += " " + name;
   if (names.size() > 5) return std::to_string(names.size()) + " things in the data directory at rest:" + all;
+  return "";
+}
+
+void disconnect_client(ClusterRig& rig, const std::string& name) {
+  for (size_t i = 0; i < rig.size(); ++i) {
+    rig.net.block(name, rig.member(i).name);
+    rig.net.reset(name, rig.member(i).name);
+  }
+}
+
+std::string held_without_clients(ClusterRig& rig) {
+  for (size_t i = 0; i < rig.size(); ++i) {
+    const ClusterRig::Member& member = rig.member(i);
+    if (!member.joined()) continue;
+    std::string held = held_by_server(static_cast<server::Server&>(*member.node).context());
+    const flow::BufferPool* pool = rig.net.client_buffers(member.name);
+    if (held.empty() && pool != nullptr && pool->totals() != flow::Totals()) held = "memory of connections";
+    if (!held.empty()) return member.name + " holds " + held + ", although its clients have left";
+  }
   return "";
 }
 

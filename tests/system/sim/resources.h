@@ -15,4 +15,11 @@ namespace quorate::sim {
 std::string too_much(test::ClusterRig::Member& member);
 std::string too_much_at_rest(test::ClusterRig::Member& member);
 
+// Ends the connections of the clients of that name, for good.
+void disconnect_client(test::ClusterRig& rig, const std::string& name);
+// A permit, reservation, pin or call that a running member still has. Empty: none.
+std::string held_without_clients(test::ClusterRig& rig);
+// A leader keeps a proxied response for 300 s if its receiver has died.
+inline constexpr uint64_t kIdleWithinNs = 310'000'000'000;
+
 }  // namespace quorate::sim

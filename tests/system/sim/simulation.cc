@@ -43,6 +43,7 @@ class Simulation {
     if (violation.empty()) violation = rest();
     if (violation.empty())
       violation = check(workload_.history, {.fastest_clock = nemesis_.fastest_clock, .leases_over = true});
+    if (violation.empty()) violation = idle_without_clients();
     return report(printable(violation));
   }
   const History& history() const { return workload_.history; }
@@ -271,6 +272,13 @@ class Simulation {
       return left.empty();
     });
     return left.empty() ? violation : left;
+  }
+
+  std::string idle_without_clients() {
+    rig_.client_machine().pause();
+    disconnect_client(rig_, "client");
+    rig_.time.run_until([&] { return held_without_clients(rig_).empty(); }, kIdleWithinNs);
+    return held_without_clients(rig_);
   }
 
   server::Replica& server(size_t i) { return static_cast<server::Server&>(*rig_.member(i).node).replica(); }

@@ -9,6 +9,7 @@
 #include "api/messages.h"
 #include "api/ranges.h"
 #include "server/server.h"
+#include "support/cache_misses.h"
 #include "support/cluster_rig.h"
 #include "system/sim/seeds.h"
 
@@ -68,6 +69,7 @@ class Scenario {
       for (Watch& watch : watches_) check_progress(watch);
     }
     if (near_events_ < 20) fail("too few events");
+    if (test::cache_misses(*rig_.member(member_).node) == 0) fail("no read has missed the cache");
     const watch::Hub& hub = *static_cast<server::Server&>(*rig_.member(member_).node).replica().hub;
     if (has_stalled && hub.lag_ns() < kRunNs / 2) fail("the stream that stopped reading is not behind");
     return problem_;
