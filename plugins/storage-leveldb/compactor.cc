@@ -1,13 +1,11 @@
 #include "compactor.h"
 
-#include <charconv>
 #include <memory>
-#include <sstream>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "store.h"
+#include "tables.h"
 
 namespace quorate::level {
 namespace {
@@ -18,40 +16,12 @@ using plugin::TableExtent;
 
 constexpr uint64_t kStepMemtables = 8;
 
-// LevelDB prints other bytes than printable ASCII as \xNN, and leaves a backslash as it is. A key that is
-// misread for that reason makes a compaction cover another range, and does no other harm.
-std::string unescape(std::string_view text) {
-  std::string key;
-  while (!text.empty()) {
-    uint8_t byte = 0;
-    const bool is_escape = text.size() >= 4 && text.starts_with("\\x") &&
-                           std::from_chars(text.data() + 2, text.data() + 4, byte, 16).ptr == text.data() + 4;
-    key.push_back(is_escape ? static_cast<char>(byte) : text.front());
-    text.remove_prefix(is_escape ? 4 : 1);
-  }
-  return key;
-}
-
-// LevelDB lists its tables only as text, in lines of the form: NUMBER:BYTES['FIRST' @ 7 : 1 .. 'LAST' @ 9 :
-// 1]
-std::vector<TableExtent> tables_of(leveldb::DB& db) {
-  std::string text;
-  db.GetProperty("leveldb.sstables", &text);
-  std::vector<TableExtent> tables;
-  std::istringstream lines(text);
-  for (std::string line; std::getline(lines, line);) {
-    const size_t first = line.find("['");
-    const size_t first_end = line.find("' @ ", first);
-    const size_t last = line.find(" .. '", first_end);
-    const size_t last_end = line.rfind("' @ ");
-    if (last == std::string::npos || first_end < first + 2 || last_end < last + 5) continue;
-    TableExtent& table = tables.emplace_back();
-    table.first_key = unescape(line.substr(first + 2, first_end - first - 2));
-    table.last_key = unescape(line.substr(last + 5, last_end - last - 5));
-    std::from_chars(line.data() + line.find(':') + 1, line.data() + first, table.bytes);
-  }
-  return tables;
-}
+// Makes a ReclaimTrigger wait for no view.
+struct NoViews {
+  Database& database;
+  uint64_t snapshots_taken() { return database.snapshots_taken(); }
+  static bool holds_snapshot_among_first(uint64_t) { return false; }
+};
 
 }  // namespace
 
@@ -68,9 +38,47 @@ Status Compactor::reclaim(uint64_t live_bytes, bool* more) {
   }
   const leveldb::Range records(Slice(), end);
   uint64_t file_bytes = 0;
-  database_.db->GetApproximateSizes(&records, 1, &file_bytes);
-  *more = trigger_.is_due(file_bytes, live_bytes, database_);
+  database_.level().GetApproximateSizes(&records, 1, &file_bytes);
+  // A view keeps the tables that a pass replaces, so the pass waits unless it frees much more than it writes.
+  NoViews no_views{database_};
+  *more = trigger_.is_over_limit(file_bytes, 2 * live_bytes)
+              ? trigger_.is_due(file_bytes, live_bytes, no_views)
+              : trigger_.is_due(file_bytes, live_bytes, database_);
   if (*more) pass_position_ = std::string();
+  return Status::OK();
+}
+
+// LevelDB deletes files only at the end of a background job, and an idle store has none.
+bool Compactor::remove_released_tables(leveldb::Env& env, const std::string& directory) {
+  if (const uint64_t bytes = database_.table_bytes(); std::exchange(table_bytes_, bytes) != bytes)
+    views_with_old_tables_ = database_.snapshots_taken();
+  if (!views_with_old_tables_ || database_.holds_snapshot_among_first(*views_with_old_tables_)) return false;
+  std::vector<std::string> names;
+  if (!env.GetChildren(directory, &names).ok()) return false;
+  views_with_old_tables_.reset();
+  std::erase_if(names, [](const std::string& name) { return !name.ends_with(".ldb"); });
+  if (names.size() <= tables_of(database_.level()).size()) return false;
+  database_.flush_memtable();
+  return true;
+}
+
+// The new deletion lies above both tables, so the compaction that brings it there takes both.
+Status Compactor::repeat_split_deletions(PausedEnv& env) {
+  leveldb::WriteBatch deletions;
+  bool has_deletions = false;
+  for (const std::string& key : split_keys(database_.level())) {
+    std::string value;
+    Status s = database_.db->get(key, &value);
+    if (s.ok() || s.IsCorruption()) continue;  // no compaction gets past a damaged block
+    if (!s.IsNotFound()) return s;
+    deletions.Delete(key);
+    has_deletions = true;
+  }
+  if (!has_deletions) return Status::OK();
+  if (Status s = database_.level().Write({}, &deletions); !s.ok()) return s;
+  constexpr size_t kLevel0StopsFlushes = 12;  // LevelDB's kL0_StopWritesTrigger
+  count_tables(database_.level(), 0) < kLevel0StopsFlushes ? env.resume_with_flush() : env.resume();
+  database_.flush_memtable();
   return Status::OK();
 }
 
@@ -83,7 +91,7 @@ Status Compactor::compact(std::string first, const std::string& last) {
 
 // Advances *position, also when it fails. REQUIRES: *position < end.
 Status Compactor::step(std::string* position, const std::string& end) {
-  leveldb::DB& db = *database_.db;
+  leveldb::DB& db = database_.level();
   const std::string first =
       std::exchange(*position, plugin::end_of_step(tables_of(db), *position, end, step_bytes_));
   database_.compact_range(first, *position);
@@ -102,10 +110,7 @@ Status Compactor::step(std::string* position, const std::string& end) {
 Status Compactor::has_garbage(const TableExtent& table, bool* result) const {
   constexpr uint64_t kEntryOverhead = 11;        // sequence number and three lengths
   constexpr uint64_t kTableOverhead = 64 << 10;  // not worth a compaction
-  leveldb::ReadOptions options;
-  options.fill_cache = false;
-  options.verify_checksums = true;
-  const std::unique_ptr<leveldb::Iterator> it(database_.db->NewIterator(options));
+  const std::unique_ptr<leveldb::Iterator> it = database_.db->new_iterator(false);
   uint64_t live = 0;
   const auto is_explained = [&] { return table.bytes <= live + live / 16 + kTableOverhead; };
   for (it->Seek(table.first_key); it->Valid() && it->key().compare(table.last_key) <= 0 && !is_explained();
@@ -117,13 +122,11 @@ Status Compactor::has_garbage(const TableExtent& table, bool* result) const {
 
 // Leaves the contents as they are.
 Status Compactor::write_again(const std::string& key) {
-  leveldb::ReadOptions options;
-  options.verify_checksums = true;
   std::string value;
   const std::lock_guard lock(database_.write_mutex);
-  const Status s = database_.db->Get(options, key, &value);
-  if (s.IsNotFound()) return database_.db->Delete({}, key);
-  return s.ok() ? database_.db->Put({}, key, value) : s;
+  const Status s = database_.db->get(key, &value);
+  if (s.IsNotFound()) return database_.level().Delete({}, key);
+  return s.ok() ? database_.level().Put({}, key, value) : s;
 }
 
 }  // namespace quorate::level

@@ -41,10 +41,9 @@ class LevelView final : public plugin::Counted<plugin::ReadView> {
     return plugin::guarded([&] {
       std::shared_lock lock(database_->gate);
       if (Status s = check(keyspace); !s.ok()) return s;
-      leveldb::Status s = look_up(keyspace, key);
-      if (s.IsNotFound()) return Status(Code::kNotFound);
+      Status s = look_up(keyspace, key);
       if (s.ok()) sink->entry(0, 1, key, {value_.data(), value_.size()});
-      return to_plugin(s, "get");
+      return s;
     });
   }
 
@@ -55,13 +54,13 @@ class LevelView final : public plugin::Counted<plugin::ReadView> {
       if (Status s = check(keyspace); !s.ok()) return s;
       Status first;
       for (uint64_t i = 0; i < keys.size; ++i) {
-        leveldb::Status s = look_up(keyspace, keys[i]);
+        Status s = look_up(keyspace, keys[i]);
         if (s.ok()) {
           sink->entry(i, 1, keys[i], {value_.data(), value_.size()});
-        } else if (s.IsNotFound()) {
+        } else if (s.code() == Code::kNotFound) {
           sink->entry(i, 0, keys[i], {});
         } else if (first.ok()) {
-          first = to_plugin(s, "multi_get");
+          first = s;
         }
       }
       return first;
@@ -75,11 +74,11 @@ class LevelView final : public plugin::Counted<plugin::ReadView> {
       const std::string begin = stored_key(options.keyspace, options.begin);
       const std::string end = stored_end(options.keyspace, options.end);
       if (begin >= end) return Status();
-      leveldb::ReadOptions read = read_options();
-      read.fill_cache = options.fill_cache != 0;
-      std::unique_ptr<leveldb::Iterator> it(database_->db->NewIterator(read));
-      return options.reverse != 0 ? backward(it.get(), begin, end, sink)
-                                  : forward(it.get(), begin, end, sink);
+      std::unique_ptr<leveldb::Iterator> own;
+      if (is_current()) own = database_->db->new_iterator(options.fill_cache != 0);
+      leveldb::Iterator* it = is_current() ? own.get() : snapshot_->iterator.get();
+      if (it != own.get() && !it->status().ok()) return expired();
+      return options.reverse != 0 ? backward(it, begin, end, sink) : forward(it, begin, end, sink);
     });
   }
 
@@ -91,15 +90,26 @@ class LevelView final : public plugin::Counted<plugin::ReadView> {
     Status s = database_->visible();
     return s.ok() ? database_->check(keyspace) : s;
   }
-  leveldb::ReadOptions read_options() const {
-    leveldb::ReadOptions read;
-    read.snapshot = snapshot_;
-    read.verify_checksums = true;
-    return read;
+  // Until the next write, reads go to the database itself: that reads fewer blocks, and errors do not last.
+  bool is_current() const { return database_->db->is_current(*snapshot_); }
+  Status expired() const {
+    return Status(Code::kViewExpired, to_plugin(snapshot_->iterator->status(), "the view has failed").text());
   }
-  leveldb::Status look_up(uint32_t keyspace, ByteView key) {
+  Status look_up(uint32_t keyspace, ByteView key) {
     key_.assign(1, static_cast<char>(keyspace)).append(key.chars(), key.size);
-    return database_->db->Get(read_options(), key_, &value_);
+    if (is_current()) {
+      const leveldb::Status s = database_->db->get(key_, &value_);
+      if (is_current()) return s.IsNotFound() ? Status(Code::kNotFound) : to_plugin(s, "get");
+    }
+    leveldb::Iterator& it = *snapshot_->iterator;
+    if (!it.status().ok()) return expired();
+    it.Seek(key_);
+    // A seek reads a block of every level, so the damage may be in another record.
+    if (const leveldb::Status s = it.status(); !s.ok())
+      return s.IsCorruption() ? expired() : to_plugin(s, "get");
+    if (!it.Valid() || it.key() != key_) return Status(Code::kNotFound);
+    value_.assign(it.value().data(), it.value().size());
+    return Status();
   }
 
   Status forward(leveldb::Iterator* it, const std::string& begin, const std::string& end,
@@ -139,7 +149,7 @@ class LevelView final : public plugin::Counted<plugin::ReadView> {
   }
 
   const std::shared_ptr<Database> database_;
-  const leveldb::Snapshot* const snapshot_;
+  const PointInTime* const snapshot_;
   const Mark mark_;
   std::string key_;
   std::string value_;
@@ -182,9 +192,11 @@ Status LevelStore::open(const plugin::OpenInfo& info, const Settings& settings, 
                                       std::to_string(kMaxKeyspaces));
   }
   auto store = plugin::Ref<LevelStore>::adopt(new LevelStore(events, settings));
-  store->env_ = make_host_env(files, store.get());
+  std::unique_ptr<leveldb::Env> env = make_host_env(files, store.get());
   store->read_only_ = info.read_only != 0;
-  if (store->read_only_) store->env_ = make_read_only_env(std::move(store->env_));
+  if (store->read_only_) env = make_read_only_env(std::move(env));
+  store->env_ = std::make_unique<PausedEnv>(std::move(env));
+  store->directory_ = info.directory;
   store->logger_ = make_host_logger(log);
   store->cache_.reset(leveldb::NewLRUCache(settings.block_cache));
   store->database_->keyspaces = info.keyspaces;
@@ -203,11 +215,13 @@ Status LevelStore::open(const plugin::OpenInfo& info, const Settings& settings, 
   options.max_open_files = static_cast<int>(settings.open_files);
   options.compression = settings.compression == 0 ? leveldb::kNoCompression : leveldb::kSnappyCompression;
   leveldb::DB* db = nullptr;
-  const leveldb::Status opened = leveldb::DB::Open(options, info.directory, &db);
-  store->database_->db.reset(db);
+  leveldb::Status opened = leveldb::DB::Open(options, info.directory, &db);
+  if (db != nullptr) store->database_->db = std::make_unique<Library>(db);
+  if (opened.ok() && !store->read_only_) opened = store->compactor_.repeat_split_deletions(*store->env_);
   // The cause of what LevelDB says, or an error that it has ignored.
   if (Status s = store->poison_.get(); !s.ok()) return s;
   if (!opened.ok()) return to_plugin(opened, "open");
+  if (!store->read_only_) store->env_->resume();
   *out = store.detach();
   return Status();
 }
@@ -218,6 +232,7 @@ Status LevelStore::close() noexcept {
     if (database_->db == nullptr) return Status();
     Status result = usable().ok() ? flush() : Status();
     database_->release_snapshots();
+    env_->resume();
     database_->db.reset();
     return result;
   });
@@ -241,7 +256,7 @@ Status LevelStore::write(plugin::View<plugin::WriteOp> batch, Mark mark) noexcep
     batch_.Clear();
     if (Status s = fill(batch); !s.ok()) return s;
     const std::lock_guard writing(database_->write_mutex);
-    leveldb::Status s = database_->db->Write({}, &batch_);
+    leveldb::Status s = database_->db->write(&batch_);
     if (batch_.ApproximateSize() > kMaxKeptBatchBytes) {
       std::destroy_at(&batch_);  // neither Clear() nor assignment frees the buffer
       std::construct_at(&batch_);
@@ -291,10 +306,8 @@ Status LevelStore::flush() {
   // not even that where its wish for a new memtable waits behind a write that is held up: the two are done as
   // one write, into the old memtable. So what counts is that the log is gone which a flush makes superfluous
   // (log_removed).
-  const std::string behind(1, static_cast<char>(kMaxKeyspaces));
-  const Slice range(behind);
   while (marks_.durable() < mark) {
-    database_->compact_range(range, range);
+    database_->flush_memtable();
     if (Status s = background_status(); !s.ok()) return s;
   }
   return Status();
@@ -304,7 +317,7 @@ Status LevelStore::flush() {
 Status LevelStore::background_status() {
   if (Status s = poison_.get(); !s.ok()) return s;
   leveldb::WriteBatch nothing;
-  leveldb::Status s = database_->db->Write({}, &nothing);
+  leveldb::Status s = database_->level().Write({}, &nothing);
   return s.ok() ? poison_.get() : poison_.set(to_plugin(s, "flush"));
 }
 
@@ -331,7 +344,9 @@ Status LevelStore::reclaim(uint64_t live_bytes, uint32_t* more) noexcept {
     bool has_more = false;
     const leveldb::Status s = compactor_.reclaim(live_bytes, &has_more);
     *more = has_more ? 1 : 0;
-    const Status background = has_more ? background_status() : Status();
+    const bool is_idle = !has_more && marks_.durable() >= marks_.last_written();
+    const bool has_written = has_more || (is_idle && compactor_.remove_released_tables(*env_, directory_));
+    const Status background = has_written ? background_status() : Status();
     return background.ok() ? to_plugin(s, "compact") : background;
   });
 }
@@ -351,12 +366,7 @@ Status LevelStore::new_read_view(plugin::ReadView** out) noexcept {
 
 uint64_t LevelStore::approximate_size() noexcept {
   std::shared_lock lock(database_->gate);
-  if (database_->db == nullptr) return 0;
-  const std::string behind(1, static_cast<char>(kMaxKeyspaces));
-  const leveldb::Range all(Slice(), behind);
-  uint64_t size = 0;
-  database_->db->GetApproximateSizes(&all, 1, &size);
-  return size;
+  return database_->db == nullptr ? 0 : database_->table_bytes();
 }
 
 void LevelStore::statistics(plugin::StatisticsSink* sink) noexcept {
@@ -372,7 +382,7 @@ void LevelStore::statistics(plugin::StatisticsSink* sink) noexcept {
     for (const std::string& name : names) {
       std::string value;
       const std::string full = "leveldb." + name;
-      if (!database_->db->GetProperty(full, &value)) continue;
+      if (!database_->level().GetProperty(full, &value)) continue;
       sink->statistic({full.data(), full.size()}, {value.data(), value.size()});
     }
     return Status();

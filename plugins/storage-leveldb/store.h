@@ -15,6 +15,7 @@
 
 #include "compactor.h"
 #include "host_env.h"
+#include "library.h"
 #include "quorate/plugin/options.h"
 #include "quorate/plugin/storage.h"
 #include "quorate/plugin/storage_support.h"
@@ -34,7 +35,8 @@ struct Settings {
 
 inline constexpr uint32_t kMaxKeyspaces = 255;  // the byte 255 lies behind all of them
 
-struct Database : plugin::SharedDatabase<leveldb::DB, leveldb::Snapshot> {
+struct Database : plugin::SharedDatabase<Library, PointInTime> {
+  leveldb::DB& level() { return db->db(); }
   uint32_t keyspaces = 0;
   std::mutex write_mutex;  // held around writes, so that the Compactor can read a key and write it back
   std::mutex range_mutex;
@@ -42,7 +44,18 @@ struct Database : plugin::SharedDatabase<leveldb::DB, leveldb::Snapshot> {
   // compaction.
   void compact_range(const leveldb::Slice& first, const leveldb::Slice& last) {
     const std::lock_guard lock(range_mutex);
-    db->CompactRange(&first, &last);
+    level().CompactRange(&first, &last);
+  }
+  void flush_memtable() {
+    const std::string behind(1, static_cast<char>(kMaxKeyspaces));
+    compact_range(behind, behind);
+  }
+  uint64_t table_bytes() {
+    const std::string behind(1, static_cast<char>(kMaxKeyspaces));
+    const leveldb::Range all(leveldb::Slice(), behind);
+    uint64_t size = 0;
+    level().GetApproximateSizes(&all, 1, &size);
+    return size;
   }
   plugin::Status check(uint32_t keyspace) const {
     return keyspace < keyspaces ? plugin::Status() : plugin::no_keyspace(keyspace);
@@ -88,7 +101,8 @@ class LevelStore final : public plugin::Counted<plugin::Store>,
   const std::shared_ptr<Database> database_ = std::make_shared<Database>();
   Compactor compactor_;
   bool read_only_ = false;
-  std::unique_ptr<leveldb::Env> env_;
+  std::string directory_;
+  std::unique_ptr<PausedEnv> env_;
   std::unique_ptr<leveldb::Logger> logger_;
   std::unique_ptr<leveldb::Cache> cache_;
   plugin::Marks marks_;

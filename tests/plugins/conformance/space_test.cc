@@ -256,6 +256,25 @@ TEST_P(LsmSpace, DefragmentationWritesTheDataOnceAndNeedsLittleSpace) {
   records.check_contents();
 }
 
+TEST(LevelDbSpace, OverwritesBesideASlowBackupStayWithinTheBound) {
+  Records records(leveldb());
+  records.put(500, 8 * kKiB);
+  const auto backup = records.view();
+  std::vector<std::string> previous;
+  for (int round = 0; round < 120; ++round) {
+    records.remove(std::exchange(previous, records.put(16, 32 * kKiB)));
+    ASSERT_TRUE(records.shrinks_to(2 * records.live() + leveldb().slack)) << round;
+  }
+  records.check_contents();
+}
+
+TEST(LevelDbSpace, AnIdleStoreWritesNothing) {
+  Records records(leveldb());
+  records.put(10, kKiB);
+  records.defragment();
+  EXPECT_EQ(records.measure([&] { records.sync_and_reclaim(); }).written, 0u);
+}
+
 TEST(RocksDbSpace, ValuesThatStayAreWrittenOnce) {
   Records records(rocksdb());
   const Records::Cost cost = records.measure([&] {
