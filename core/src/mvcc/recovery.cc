@@ -115,6 +115,7 @@ class Recovery {
   plugin::Status load_records();
   plugin::Status scan_meta(plugin::ReadView* view, Recovered* out);
   plugin::Status check_contents() const;
+  plugin::Status check_last_record(plugin::ReadView* view) const;
   void set_width(int64_t revisions, uint64_t records);
   Runs next_runs() const;
   plugin::Status accept(Runs* runs);
@@ -131,8 +132,9 @@ class Recovery {
   uint64_t most_ = 0;  // records of a run
   int64_t width_ = 0;  // revisions of a run, so that it has about half as many
   size_t at_once_ = kRunsAtOnce;
-  int64_t last_ = 0;       // main revision that was loaded
-  int64_t gap_ = 0;        // the first one that is missing; 0: none
+  int64_t last_ = 0;  // main revision that was loaded
+  int64_t gap_ = 0;   // the first one that is missing; 0: none
+  std::optional<KeyVersion> newest_;
   plugin::Status status_;  // of the load
 };
 
@@ -152,6 +154,7 @@ plugin::Status Recovery::run(bool rebuild_index_records, Recovered* out, bool* b
   *bad_index_records = is_damaged && read_as_.index_records == IndexRecords::kComplete;
   if (status.ok()) status = scan_meta(view.get(), out);
   if (status.ok()) status = status_.ok() ? check_contents() : status_;
+  if (status.ok()) status = check_last_record(view.get());
   if (!status.ok()) return status;
   out->applied = state.applied;
   out->applied_term = state.applied_term;
@@ -271,6 +274,18 @@ plugin::Status Recovery::check_contents() const {
   return corrupt(wrong);
 }
 
+// Index records do not prove that their records exist. An engine that has torn a batch between the keyspaces
+// lacks the newest record. Other damage is left to reads and the scrub, so that the rest is still served.
+plugin::Status Recovery::check_last_record(plugin::ReadView* view) const {
+  struct Ignore final : plugin::ReadSink {
+    uint32_t entry(uint64_t, uint32_t, plugin::ByteView, plugin::ByteView) noexcept override { return 1; }
+  } ignore;
+  if (read_as_.index_records != IndexRecords::kComplete || !newest_) return {};
+  const RecordKey key(newest_->mod, newest_->tombstone);
+  if (view->get(kRecordsKeyspace, key.view(), &ignore).code() != plugin::Code::kNotFound) return {};
+  return corrupt("the engine has no record of " + describe(newest_->mod));
+}
+
 void RecoveryRun::read(plugin::ReadView* view) {
   items.reserve(most_);  // what a vector leaves behind while it grows would be as much again
   versions.reserve(most_);
@@ -384,6 +399,7 @@ void Recovery::account(const RecoveryRun& run) {
   Ledger& ledger = store_.writer.ledger();
   store_.compaction.added(run.logical_size);
   digest_ += run.digest;
+  if (!run.versions.empty()) newest_ = run.versions.back();
   for (const KeyVersion& v : run.versions) {
     ledger.load(v.mod, v.tombstone);
     if (v.mod.main > last_ + 1 && gap_ == 0) gap_ = last_ + 1;

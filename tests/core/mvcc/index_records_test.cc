@@ -150,6 +150,20 @@ TEST_F(IndexRecordsTest, ARebuildDoesNotHideALostRecord) {
   EXPECT_STREQ(status.text(), "the engine has no record of revision 50/0");
 }
 
+TEST_F(IndexRecordsTest, AStartNoticesATornEndWithOneLookup) {
+  fill(200);
+  for (const char* key : {"a", "b"}) rig_.put(key, "v");
+  stop();
+  const int64_t last = rig_.model.revision;
+  tamper(mvcc::kRecordsKeyspace, [&](auto& all) { all.erase(all.find(record(last - 1)), all.end()); });
+  rig_.disk->gets = rig_.disk->scanned = 0;
+  const plugin::Status status = rig_.open();
+  EXPECT_EQ(status.code(), Code::kCorruption);
+  EXPECT_EQ(status.text(), "the engine has no record of revision " + std::to_string(last) + "/0");
+  EXPECT_LE(rig_.disk->gets, 2u) << "and one for the state record";
+  EXPECT_EQ(rig_.disk->scanned, index_records());
+}
+
 TEST_F(IndexRecordsTest, TheScrubFindsADamagedRecordThatTheStartDidNotRead) {
   fill(200);
   stop();
