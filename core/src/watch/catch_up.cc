@@ -296,7 +296,9 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
 }
 
 void CatchUp::finish_read(Read& read) {
-  if (!read.replay->error().empty()) {
+  if (read.replay->is_damaged()) {
+    on_damaged_history(read);
+  } else if (!read.replay->error().empty()) {
     if (failed_.empty())
       log_error(hub_.runtime_.log, "watchers cannot read history", {{"error", read.replay->error()}});
     retry_later(read.watchers);
@@ -318,6 +320,31 @@ void CatchUp::finish_read(Read& read) {
   }
   read.replay = nullptr;
   schedule();
+}
+
+// The store has reported the damage. A member that can be repaired ends its streams before the one retry, and
+// their clients resume elsewhere. Otherwise the watch ends as compacted: clients answer that by listing
+// again, whereas Go's client reports no error for any other cancellation.
+void CatchUp::on_damaged_history(Read& read) {
+  constexpr std::string_view kReason = "etcdserver: this member's history is damaged; read the keys again";
+  LagQueue retried;
+  while (!read.watchers.empty()) {
+    Lag& lag = read.watchers.front();
+    Stream& stream = *lag.watcher.stream;
+    dequeue(lag);
+    if (!std::exchange(lag.has_met_damage, true) || stream.is_busy()) {
+      retried.push_back(lag);
+      continue;
+    }
+    const api::WatchResponse response{
+        .watch_id = lag.watcher.id,
+        .canceled = true,
+        .compact_revision = std::max(hub_.store_->revision(), lag.watcher.next + 1),
+        .cancel_reason = kReason};
+    stream.drop_compacted(lag.watcher);
+    stream.respond(response);
+  }
+  if (!retried.empty()) retry_later(retried);
 }
 
 // The waiting watchers whose next revision the read covers. With many groups, it would no longer be kept when
@@ -360,6 +387,7 @@ void CatchUp::deliver(const FinishedRead& read, Watcher& watcher, bool is_its_tu
   watcher.keeps_pending = is_its_turn && !watcher.pending.empty();
   watcher.next = std::max(watcher.next, end);
   lag.needs_pieces = excess != events.end() && watcher.pending.empty();
+  lag.has_met_damage = false;
   lag.is_underestimated = end <= read.current;
   if (end > read.current) lag.since_ns = std::max(lag.since_ns, read.began_ns);
 

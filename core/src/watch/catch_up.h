@@ -46,6 +46,7 @@ struct Lag {
   bool is_paced = false;           // by a limit of its client
   bool is_underestimated = false;  // one read of the first lane was not enough
   bool needs_pieces = false;       // its next revision is a LargeRevision
+  bool has_met_damage = false;     // in its last read
 };
 using LagQueue = LinkedList<Lag, &Lag::in_queue>;
 
@@ -103,6 +104,7 @@ class CatchUp {
   std::vector<Watcher*> find_sharers(const FinishedRead& read);
   void deliver(const FinishedRead& read, Watcher& watcher, bool is_its_turn);
   void pace(StreamQueue& queue);
+  void on_damaged_history(Read& read);
   void retry_later(LagQueue& watchers);
 
   Hub& hub_;

@@ -44,6 +44,7 @@ void Replay::on_read(const mvcc::Changes& result) {
   current_ = result.current;
   if (result.error != mvcc::ReadError::kNone) {
     if (result.error != mvcc::ReadError::kCompacted) error_ = result.text.empty() ? "unknown" : result.text;
+    is_damaged_ = result.error == mvcc::ReadError::kCorrupt;
     return done_();
   }
   for (const mvcc::Change& change : result.changes) {

@@ -50,6 +50,7 @@ class Replay : public std::enable_shared_from_this<Replay> {
   int64_t current() const { return current_; }
   // Why the store could not be read. A compaction is no error: the replay ends early.
   const std::string& error() const { return error_; }
+  bool is_damaged() const { return is_damaged_; }  // the error is a missing or corrupt record
 
  private:
   void read();
@@ -67,6 +68,7 @@ class Replay : public std::enable_shared_from_this<Replay> {
   uint64_t reads_ = 0;
   int64_t current_ = 0;
   std::string error_;
+  bool is_damaged_ = false;
 };
 
 }  // namespace quorate::watch
