@@ -152,16 +152,17 @@ std::string engine_to_migrate_to(const std::string& plugins_file, const std::str
   return {};
 }
 
-Status save_offline(const StoppedPaths& paths, const std::string& scratch, bool is_salvage,
+Status save_offline(const StoppedPaths& paths, const std::string& scratch, Salvage salvage,
                     const std::function<void(std::string_view)>& output, SavedMember* out) {
   Config config;
   if (Status s = find_member(paths, &config); !s.ok()) return s;
   NodeOptions copy;
   copy.data_directory = scratch;
-  if (Status s = copy_member(config.node, copy, is_salvage); !s.ok()) return s;
+  if (Status s = copy_member(config.node, copy, salvage != Salvage::kNo); !s.ok()) return s;
   return run_stopped(config, [&](const MigrateEnvironment& environment) {
-    Status status = save_copied_member(environment, copy, is_salvage, new_sha256, output, out);
+    Status status = save_copied_member(environment, copy, salvage, new_sha256, output, out);
     out->damage = with_original_paths(out->damage, config.node, copy);
+    out->loss.cause = with_original_paths(out->loss.cause, config.node, copy);
     if (status.ok() || status.code() == Code::kIo || status.code() == Code::kNoSpace) return status;
     return Status(status.code(), with_original_paths(status.text(), config.node, copy));
   });

@@ -27,7 +27,7 @@ struct StoppedPaths {
 
 // Copies the member into the empty directory `scratch`, and saves the copy; see save_copied_member(). The
 // member's own directories may be read-only. Otherwise as restore_offline().
-plugin::Status save_offline(const StoppedPaths& paths, const std::string& scratch, bool is_salvage,
+plugin::Status save_offline(const StoppedPaths& paths, const std::string& scratch, Salvage salvage,
                             const std::function<void(std::string_view)>& output, SavedMember* out);
 plugin::Status defragment_offline(const StoppedPaths& paths);
 

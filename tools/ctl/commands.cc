@@ -250,7 +250,9 @@ std::vector<Command> cluster_commands() {
      "for a copy of that directory beside FILE.",
      "quoratectl snapshot save backup.db\nquoratectl snapshot save --data-dir=/var/lib/quorate backup.db",
      {kStoppedData, kStoppedWal, kStoppedPlugins,
-      {"salvage", kBool, "", "If --data-dir is damaged, save its latest state that is intact"}}, snapshot_save},
+      {"salvage", kBool, "", "If --data-dir is damaged, save what is intact; exit with 7 if that has holes"},
+      {"accept-auth-loss", kBool, "", "Salvage even if users and roles may be lost, or authentication off"}},
+     snapshot_save},
     {"snapshot status", "FILE", 1, 1, "Check a snapshot and print its hash, revision and size", "Needs no server.",
      "quoratectl snapshot status backup.db -w table", {kLockTimeout}, snapshot_status},
     {"snapshot restore", "FILE", 1, 1, "Make a data directory for quorate from a snapshot",
@@ -375,7 +377,7 @@ Program make_program() {
       "ETCDCTL_API=2 selects "
       "the commands of the v2 API.\n\n"
       "Exit codes: 0 success, 1 error, 2 login or lease request failed, 3 invalid input, 4 unsupported "
-      "value or format, 5 interrupted, 6 I/O error, 128 wrong arguments.",
+      "value or format, 5 interrupted, 6 I/O error, 7 salvaged with holes, 128 wrong arguments.",
       kGlobalFlags};
   std::vector<Command> standby = standby_commands();
   standby.front() = added(standby.front());

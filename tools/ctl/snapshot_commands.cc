@@ -10,6 +10,7 @@
 #include "host/offline/offline.h"
 #include "server/disk/origin.h"
 #include "tools/ctl/context.h"
+#include "tools/ctl/salvage_report.h"
 #include "tools/ctl/snapshot_file.h"
 #include "tools/ctl/terminal.h"
 
@@ -54,12 +55,15 @@ host::StoppedPaths stopped_paths(const Arguments& arguments, const std::string& 
   return {data, arguments.text("wal-dir"), arguments.text("plugins")};
 }
 
-// Returns a line for the user.
-std::string save_stopped(const host::StoppedPaths& paths, const ScratchDirectory& scratch,
-                         const Append& append, bool is_salvage = false) {
+SavedMember save_stopped(const host::StoppedPaths& paths, const ScratchDirectory& scratch,
+                         const Append& append, Salvage salvage = Salvage::kNo) {
   const ProgressBar bar("Saving");
   SavedMember saved;
-  require_ok(host::save_offline(paths, scratch.path(), is_salvage, append, &saved));
+  require_ok(host::save_offline(paths, scratch.path(), salvage, append, &saved));
+  return saved;
+}
+
+std::string describe_end(const SavedMember& saved) {
   if (!saved.damage.empty())
     return "Salvaged up to revision " + std::to_string(saved.revision) + " (term " +
            std::to_string(saved.last_term) + ", index " + std::to_string(saved.last_index) +
@@ -93,11 +97,16 @@ class Destination {
   std::optional<PartFile> file_;
 };
 
-void save_directory(const Arguments& arguments) {
+int save_directory(const Arguments& arguments) {
   Destination destination(arguments.operands[0]);
   const ScratchDirectory scratch(destination.scratch_parent(), destination.part_path());
-  destination.commit(save_stopped(stopped_paths(arguments, arguments.text("data-dir")), scratch,
-                                  destination.appender(), arguments.boolean("salvage")));
+  const Salvage salvage = arguments.boolean("accept-auth-loss") ? Salvage::kAcceptingAuthLoss
+                          : arguments.boolean("salvage")        ? Salvage::kYes
+                                                                : Salvage::kNo;
+  const SavedMember saved = save_stopped(stopped_paths(arguments, arguments.text("data-dir")), scratch,
+                                         destination.appender(), salvage);
+  destination.commit(describe_end(saved) + salvage_report(saved.loss));
+  return saved.loss.has_holes() ? kSavedWithHoles : 0;
 }
 
 void save_endpoint(const Arguments& arguments) {
@@ -125,8 +134,11 @@ int snapshot_save(const Arguments& arguments) {
     throw Failure(kBadArguments, "a snapshot is not for a terminal; redirect the output, or name a file");
   if (arguments.boolean("salvage") && !arguments.given("data-dir"))
     throw Failure(kBadArguments, "--salvage needs --data-dir");
+  if (arguments.boolean("accept-auth-loss") && !arguments.boolean("salvage"))
+    throw Failure(kBadArguments, "--accept-auth-loss needs --salvage");
   for (const int number : {SIGXFSZ, SIGPIPE}) signal(number, SIG_IGN);  // so that partial files are removed
-  arguments.given("data-dir") ? save_directory(arguments) : save_endpoint(arguments);
+  if (arguments.given("data-dir")) return save_directory(arguments);
+  save_endpoint(arguments);
   return 0;
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "quorate/migrate.h"
+#include "quorate/salvage.h"
 #include "quorate/sha256.h"
 
 namespace quorate {
@@ -45,14 +46,15 @@ struct SavedMember {
   int64_t revision = 0;
   uint64_t last_term = 0, last_index = 0;  // of the last entry that it holds
   std::string damage{};                    // of a salvage: why later writes may be missing; empty: none are
+  SalvageLoss loss{};
 };
 
 // Passes a snapshot file to `output`, which may throw. Only a majority could say which entries of the log are
 // committed, so all are applied, as with --force-new-cluster. REQUIRES: the directories are a copy, which
-// must never be started afterwards. `is_salvage`: damage leaves the latest state that is intact, and is no
-// error.
+// must never be started afterwards. A salvage saves the latest state that is intact, or if there is none,
+// the intact records.
 plugin::Status save_copied_member(const MigrateEnvironment& environment, const NodeOptions& copy,
-                                  bool is_salvage, NewSha256 new_sha256,
+                                  Salvage salvage, NewSha256 new_sha256,
                                   const std::function<void(std::string_view)>& output, SavedMember* out);
 
 plugin::Status defragment_member(const MigrateEnvironment& environment, const NodeOptions& options);

@@ -98,8 +98,8 @@ class DamagedMember : public testing::TestWithParam<std::string> {
   Status save(bool is_salvage) {
     std::string bytes;
     Status status = save_copied_member(
-        OfflineRig(&host::machine().files).environment, options_, is_salvage, host::new_sha256,
-        [&](std::string_view part) { bytes += part; }, &saved_);
+        OfflineRig(&host::machine().files).environment, options_, is_salvage ? Salvage::kYes : Salvage::kNo,
+        host::new_sha256, [&](std::string_view part) { bytes += part; }, &saved_);
     if (!status.ok()) return status;
     write_text(folder_ / "saved.db", bytes);
     found_.emplace();
@@ -139,6 +139,7 @@ class DamagedMember : public testing::TestWithParam<std::string> {
     const Status status = save(true);
     const bool engine_is_intact = with_copy_of(engine_, files) == intact_;
     if (!status.ok()) return [&] { EXPECT_FALSE(engine_is_intact) << status.text(); }();
+    if (saved_.loss.has_holes()) return [&] { EXPECT_FALSE(engine_is_intact); }();  // see salvage_test.cc
     EXPECT_TRUE(found_ == model_.at(saved_.revision));
     EXPECT_TRUE(!saved_.damage.empty() || is_right());
     EXPECT_GE(saved_.revision, engine_is_intact ? static_cast<int64_t>(engine_revision_) : 2);

@@ -6,6 +6,8 @@
 #include "auth/tokens.h"
 #include "backup/save.h"
 #include "server/disk/log_repair.h"
+#include "server/disk/salvage/engine_copy.h"
+#include "server/disk/salvage/replay.h"
 #include "server/disk/stopped_member.h"
 #include "server/state/applier.h"
 #include "server/state/members_record.h"
@@ -22,26 +24,24 @@ class OfflineMember : server::StoppedMember {
   OfflineMember(const MigrateEnvironment& environment, const NodeOptions& options)
       : StoppedMember(environment, options) {}
 
-  Status save(bool is_salvage, NewSha256 new_sha256, const std::function<void(std::string_view)>& output,
+  Status save(Salvage salvage, NewSha256 new_sha256, const std::function<void(std::string_view)>& output,
               SavedMember* out) {
     *out = {};
-    Status status = is_salvage ? load_intact_parts(&out->damage) : load_whole();
+    mvcc::Store::Frozen frozen;
+    Status status = salvage == Salvage::kNo ? load_whole() : load_intact_parts(&out->damage);
+    if (status.ok()) status = freeze(&frozen);
+    // An engine also stops writing when one of its own compactions meets the damage.
+    if ((status.code() == Code::kCorruption || status.code() == Code::kIo) && !suspect_engine_.empty()) {
+      if (loss_.cause.empty()) loss_.cause = status.text();
+      status = load_intact_records(salvage, &out->damage);
+      if (status.ok()) status = freeze(&frozen);
+    }
     if (!status.ok()) return status;
     out->revision = store_->revision();
     out->last_term = log_.last.term.value;
     out->last_index = log_.last.index.value;
+    out->loss = std::move(loss_);
 
-    mvcc::Store::Frozen frozen;
-    bool done = false;
-    store_->freeze(
-        [&](const Status& result, mvcc::Store::Frozen state) {
-          status = result;
-          frozen = std::move(state);
-          done = true;
-        },
-        {});
-    if (Status s = wait_until([&] { return done; }); !s.ok()) return s;
-    if (!status.ok()) return status;
     // Whoever restores the file chooses the members anew.
     backup::Saver saver(std::move(frozen), {}, new_sha256());
     for (std::string_view bytes; !saver.done(); output(bytes))
@@ -74,7 +74,7 @@ class OfflineMember : server::StoppedMember {
               "this member has not received its data from the others yet; use another member's directory. " +
                   std::string(server::kQuarantineHint)};
     const Status status = open_engine();
-    return status.ok() ? apply_log() : status;
+    return status.ok() ? apply_log(nullptr) : status;
   }
 
   // Arrives at a state that the member once had: the engine's, and then as much of the log as continues it.
@@ -89,12 +89,58 @@ class OfflineMember : server::StoppedMember {
       if (!status.ok()) return status;
     }
     if (status = open_intact_engine(has_log); !status.ok()) return status;
-    status = has_log ? server::check_log_continues_state(log_, recovered_)
-                     : Status(Code::kCorruption, "the log holds no data");
-    if (status.ok()) return apply_log();
+    if (status = continue_with_log(damage); !status.ok() || log_.last.index) return status;
+    suspect_engine_.clear();
+    return nothing_to_salvage("the engine is empty, and " + *damage);
+  }
+
+  // Drops the log if it does not continue the engine's state.
+  Status continue_with_log(std::string* damage) {
+    const Status status =
+        loss_.is_end_unknown
+            ? Status(Code::kCorruption, "the engine's state record is lost, so the log cannot be applied")
+        : log_.base.index ? server::check_log_continues_state(log_, recovered_)
+                          : Status(Code::kCorruption, "the log holds no data");
+    if (status.ok()) return apply_log(damage);
     if (damage->empty()) *damage = status.text();
     log_.last = {recovered_.applied, recovered_.applied_term};
-    return recovered_.applied ? Status() : nothing_to_salvage("the engine is empty, and " + *damage);
+    log_.entries.clear();
+    return loss_.has_holes() ? apply_log(damage) : Status();
+  }
+
+  // Arrives at a state that may have holes, which loss_ describes.
+  Status load_intact_records(Salvage salvage, std::string* damage) {
+    retire(std::move(store_));
+    const std::string from = directory_.path(suspect_engine_);
+    std::string name;
+    Status status = directory_.new_engine_directory(server::DataDir::engine_of(suspect_engine_), &name);
+    if (!status.ok()) return status;
+    status = server::salvage::copy_intact_records(engine_, from, directory_.path(name),
+                                                  static_cast<int64_t>(log_.last.index.value), &loss_);
+    if (status.code() == Code::kCorruption || status.code() == Code::kNotFound)
+      return nothing_to_salvage("the engine in " + from + ": " + status.text());
+    if (status.ok() && loss_.is_auth_in_doubt && salvage != Salvage::kAcceptingAuthLoss)
+      return {Code::kCorruption,
+              "the records of users and roles may be damaged, so a snapshot could have authentication turned "
+              "off, or wrong permissions; use another member or a backup, or add --accept-auth-loss"};
+    if (status.ok()) status = directory_.remove_others(name);  // makes space for the snapshot
+    recovered_ = {};
+    if (status.ok()) status = open_store(engine_, name, &recovered_);
+    return status.ok() ? continue_with_log(damage) : status;
+  }
+
+  Status freeze(mvcc::Store::Frozen* frozen) {
+    Status status;
+    bool done = false;
+    store_->freeze(
+        [&](const Status& result, mvcc::Store::Frozen state) {
+          status = result;
+          *frozen = std::move(state);
+          done = true;
+        },
+        {});
+    if (Status s = wait_until([&] { return done; }); !s.ok()) return s;
+    return status;
   }
 
   Status open_intact_engine(bool has_log) {
@@ -110,13 +156,17 @@ class OfflineMember : server::StoppedMember {
     if (name.empty()) return nothing_to_salvage("there is neither an engine nor a log");
     const std::string engine(server::DataDir::engine_of(name));
     if (status = env_.load(engine, &engine_); !status.ok()) return status;
+    if (!names.empty() && (engine_.capabilities & plugin::kCapVolatile) == 0) suspect_engine_ = name;
     status =
         names.empty() ? Status(Code::kNotFound, "it is missing") : open_store(engine_, name, &recovered_);
     if (status.code() != Code::kCorruption && status.code() != Code::kNotFound) return status;
     // A log that reaches back to the beginning needs no engine.
     recovered_ = {};
-    if (!has_log || !server::check_log_continues_state(log_, recovered_).ok())
+    if (!has_log || !server::check_log_continues_state(log_, recovered_).ok()) {
+      loss_.cause = status.text();
       return nothing_to_salvage("the engine in " + directory_.path(name) + ": " + status.text());
+    }
+    suspect_engine_.clear();
     status = directory_.new_engine_directory(engine, &name);
     return status.ok() ? open_store(engine_, name, &recovered_) : status;
   }
@@ -135,7 +185,8 @@ class OfflineMember : server::StoppedMember {
             "the engine cannot write to " + options_.data_directory + "; check the disk and its free space"};
   }
 
-  Status apply_log() {
+  // `damage` is used only if the state has holes.
+  Status apply_log(std::string* damage) {
     constexpr uint64_t kMaxUnsyncedBytes = 64 << 20;
     lease::Lessor lessor(1);
     server::Alarms alarms;
@@ -144,7 +195,7 @@ class OfflineMember : server::StoppedMember {
     auth::TokenTable tokens(options_.auth_token_ttl_ns);
     v2::Store v2;
     server::StandbyState standby;
-    if (!server::decode_members(log_.base.members, &membership))
+    if (log_.base.index && !server::decode_members(log_.base.members, &membership))
       return {Code::kCorruption, "the member list in the write-ahead log is malformed"};
     server::Applier applier({*store_, lessor, alarms, membership, auth, tokens, v2, standby},
                             options_.apply_slice_keys);
@@ -152,10 +203,20 @@ class OfflineMember : server::StoppedMember {
     store_->collect_events(false);
     for (const raft::Entry& entry : log_.entries) {
       if (entry.index <= std::max(recovered_.applied, log_.base.index)) continue;
+      if (loss_.has_holes() && entry.type == raft::EntryType::kNormal &&
+          !server::salvage::note_uncertain_keys(entry.data, *store_, &loss_)) {
+        *damage = "a standby's log cannot be applied to an incomplete state";
+        log_.last = {store_->applied(), store_->state().applied_term};
+        break;
+      }
       if (status.ok()) status = apply(applier, entry);
       while (status.ok() && store_->retained_bytes() > kMaxUnsyncedBytes &&
              store_->engine_state() == mvcc::EngineState::kHealthy)
         env_.turn();
+    }
+    if (status.ok() && loss_.has_holes()) {
+      server::salvage::finish_replay(*store_, lessor, recovered_.revision, &loss_);
+      loss_.is_auth_enabled = auth.enabled();
     }
     return status;
   }
@@ -193,14 +254,17 @@ class OfflineMember : server::StoppedMember {
     wait_for(done);
     return status;
   }
+
+  std::string suspect_engine_;  // the directory whose records a salvage can fall back on
+  SalvageLoss loss_;
 };
 
 }  // namespace
 
-Status save_copied_member(const MigrateEnvironment& environment, const NodeOptions& copy, bool is_salvage,
+Status save_copied_member(const MigrateEnvironment& environment, const NodeOptions& copy, Salvage salvage,
                           NewSha256 new_sha256, const std::function<void(std::string_view)>& output,
                           SavedMember* out) {
-  return OfflineMember(environment, copy).save(is_salvage, new_sha256, output, out);
+  return OfflineMember(environment, copy).save(salvage, new_sha256, output, out);
 }
 
 Status defragment_member(const MigrateEnvironment& environment, const NodeOptions& options) {
