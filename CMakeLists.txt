@@ -21,6 +21,7 @@ endif()
 include(QuorateParts)      # quorate_part()
 include(QuorateCompiler)   # standard, warnings, sanitizers
 include(QuoratePlugin)     # quorate_add_plugin()
+include(QuorateEngines)    # the library versions that the engines accept
 include(QuorateTest)       # quorate_add_tests()
 include(QuorateUnity)      # quorate_unify()
 

@@ -1,5 +1,7 @@
 quorate_part(storage-lmdb)
 quorate_need_header(LMDB_INCLUDE lmdb.h)
 quorate_need_library(LMDB_LIBRARY lmdb)
+quorate_check_lmdb(${LMDB_INCLUDE} needed)
+quorate_need("${needed}" NOT needed)
 quorate_add_plugin(storage-lmdb SOURCES plugin.cc database.cc verify.cc LIBRARIES ${LMDB_LIBRARY})
 target_include_directories(storage-lmdb SYSTEM PRIVATE ${LMDB_INCLUDE})

@@ -14,6 +14,9 @@
 
 #include "store.h"
 
+#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR < 801
+#define QUORATE_REPLACES_OVERLAP
+
 // ColumnFamilyData::RangesOverlapWithMemtables(), whose header is not installed.
 #define QUORATE_OVERLAP_SYMBOL                                \
   "_ZN7rocksdb16ColumnFamilyData26RangesOverlapWithMemtables" \
@@ -55,9 +58,14 @@ rocksdb::Status overlaps_memtables(void* family, const void* ranges, void* versi
   return running_compaction->database.flush();
 }
 
+}  // namespace quorate::rocks
+#endif
+
+namespace quorate::rocks {
+
 rocksdb::Status compact_range(Database& database, const rocksdb::CompactRangeOptions& options,
                               uint32_t keyspace, const rocksdb::Slice& first, const rocksdb::Slice& last) {
-#if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR < 801
+#ifdef QUORATE_REPLACES_OVERLAP
   RunningCompaction compaction(database);
 #endif
   return database.db->CompactRange(options, database.families[keyspace], &first, &last);

@@ -81,6 +81,11 @@ class RocksView final : public plugin::Counted<plugin::ReadView> {
   using Table = Level0Tables::Table;
   static constexpr uint64_t kMultiGet = 128;  // keys at once: bounds the memory of pinned blocks
 
+  // The option's type depends on RocksDB's version.
+  using TableFilter = std::function<bool(const rocksdb::TableProperties&)>;
+  static void set_filter(TableFilter& option, const TableFilter& filter) { option = filter; }
+  static void set_filter(const TableFilter*& option, const TableFilter& filter) { option = &filter; }
+
   ~RocksView() override { database_->drop_snapshot(snapshot_); }
 
   // REQUIRES: the gate is held.
@@ -106,11 +111,12 @@ class RocksView final : public plugin::Counted<plugin::ReadView> {
     read.readahead_size = std::min<uint64_t>(options.read_ahead, 16 << 20);
     read.fill_cache = options.fill_cache != 0;
     read.ignore_range_deletions = !database_->has_deleted_ranges;
-    read.table_filter = [&](const auto& properties) {
+    const TableFilter filter = [&](const auto& properties) {
       return std::none_of(tables.begin(), tables.end(), [&](const Table& table) {
         return table.number == properties.orig_file_number && table.begin >= end;
       });
     };
+    set_filter(read.table_filter, filter);
     std::unique_ptr<rocksdb::Iterator> it(
         database_->db->NewIterator(read, database_->families[options.keyspace]));
     options.reverse != 0 ? it->SeekToLast() : it->SeekToFirst();

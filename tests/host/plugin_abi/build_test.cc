@@ -37,12 +37,15 @@ std::vector<std::string> last_words(const std::string& command) {
 TEST(Build, EveryPluginExportsOneSymbol) {
   for (const std::string& path : plugins_of_the_build()) {
     std::vector<std::string> expected{"quorate_plugin_v1"};
-    // Replaces functions of RocksDB, which the host does not link.
-    if (path.ends_with("/libstorage-rocksdb.so"))
-      expected.insert(expected.begin(), {"_ZN7rocksdb16ColumnFamilyData26RangesOverlapWithMemtables"
-                                         "ERKNS_10autovectorINS_5RangeELm8EEEPNS_12SuperVersionEbPb",
-                                         "_ZN7rocksdb6crc32c6ExtendEjPKcm"});
-    EXPECT_EQ(last_words("LC_ALL=C nm -D --defined-only '" + path + "'"), expected) << path;
+    std::vector<std::string> found = last_words("LC_ALL=C nm -D --defined-only '" + path + "'");
+    // Replaces functions of RocksDB, which the host does not link. The second one only before RocksDB 8.1.
+    if (path.ends_with("/libstorage-rocksdb.so")) {
+      expected.insert(expected.begin(), "_ZN7rocksdb6crc32c6ExtendEjPKcm");
+      std::erase(found,
+                 "_ZN7rocksdb16ColumnFamilyData26RangesOverlapWithMemtables"
+                 "ERKNS_10autovectorINS_5RangeELm8EEEPNS_12SuperVersionEbPb");
+    }
+    EXPECT_EQ(found, expected) << path;
   }
 }
 

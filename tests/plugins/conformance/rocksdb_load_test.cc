@@ -3,6 +3,8 @@
 
 #include "plugins/conformance/engine.h"
 #include "quorate/plugin/storage_load.h"
+#include "server/disk/salvage/writer.h"
+#include "snapshot/loader.h"
 
 namespace quorate::check {
 namespace {
@@ -47,6 +49,29 @@ TEST_F(RocksDbLoad, ANameThatCouldNotBeRemovedDoesNotCostATable) {
   subject_.must_close();
   subject_.must_open();
   require_contents(subject_.view().get(), model_, "after the load");
+}
+
+// Before RocksDB 9.10, a compaction drops loaded entries while a view from before the first write is open
+// (its pull request 13155). The core's loader ends with a write.
+TEST_F(RocksDbLoad, TheFirstViewAfterASnapshotCostsNoRecord) {
+  subject_.must_open();
+  const auto key_at = [](int64_t main) {
+    return std::string(mvcc::chars_of(mvcc::RecordKey({main, 0}, false).view()));
+  };
+  snapshot::ChunkWriter entries(snapshot::ChunkKind::kEntries, 1, 1, snapshot::kMinChunkBytes);
+  for (const int64_t main : {2, 3, 4}) {
+    const std::string key = key_at(main), value = server::salvage::with_checksum(key, "value");
+    snapshot::write_entry({kRecords, bytes(key), value.size(), 0, bytes(value)}, false, &entries);
+  }
+  snapshot::Loader loader(subject_.store());
+  for (const plugin::Buffer& chunk :
+       {snapshot::write_head(1, {}), entries.finish(), snapshot::write_end(1, 2, {{3, 0}})})
+    require_ok(loader.add(chunk.view()), "the loader");
+  const auto first_view = subject_.view();
+  subject_.must_write({{plugin::WriteKind::kDelete, kRecords, key_at(3), ""}}, 10);
+  require_ok(subject_.store()->compact(kRecords, {}, {}), "compact()");
+  require_ok(read_all(subject_.view().get(), &model_), "scan()");
+  EXPECT_EQ(model_.keyspace(kRecords).size(), 2u);
 }
 
 class RocksDbLoadWrite : public RocksDbLoad, public testing::WithParamInterface<uint64_t> {};
