@@ -83,7 +83,7 @@ Server::~Server() {
   standby_.close();
   context_.limits().drop_waiters();
   if (replica_.store) mvcc::Store::retire(std::move(replica_.store))();
-  context_.requests().drop_early_reads();
+  context_.local_reads().drop_waiters();
   compactor_.reset();
   replica_.hub.reset();
   replica_.snapshots.reset();

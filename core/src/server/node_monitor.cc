@@ -37,7 +37,7 @@ void NodeMonitor::probe(Probe probe, ProbeDone done) {
   if (const auto error = context_.admin().standby_error()) return done(error->text);
   // A member that fetches its first snapshot is alive: a restart would only begin the transfer again.
   if (probe == Probe::kSerializableRead)
-    return done(context_.requests().allows_local_reads() ? std::string() : member_is_behind().text);
+    return done(context_.local_reads().are_allowed() ? std::string() : member_is_behind().text);
   if (replica_.member_health->facts().directory_is_lost) return done(directory_is_gone().text);
   if (replica_.member_health->is_leaderless()) return done(api::rpc_error(api::Error::kNoLeader).text);
   if (replica_.member_health->is_unready()) return done(member_is_behind().text);

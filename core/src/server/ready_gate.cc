@@ -15,7 +15,7 @@ constexpr uint64_t kPublishRetryNs = 500'000'000;
 
 void ReadyGate::catch_up() {
   caught_up_ = false;
-  context_.requests().allow_local_reads(false);
+  context_.local_reads().allow(false);
   arm_early_timer();
   first_read(++attempts_);
 }
@@ -39,10 +39,10 @@ void ReadyGate::first_read(uint64_t attempt) {
 void ReadyGate::on_caught_up() {
   caught_up_ = true;
   replica_.auth_replay_pending = false;
-  context_.requests().allow_local_reads(true);
+  context_.local_reads().allow(true);
   if (!root_setup_.is_pending()) admit_clients();
   replica_.runtime.executor->cancel(std::exchange(early_timer_, 0));
-  context_.requests().release_early_reads(std::nullopt);
+  context_.local_reads().release(std::nullopt);
   if (publishing_ == 0) publish_self();
   if (publishing_ == 0 && !replica_.cluster->alone()) mark_start();
   root_setup_.start();
@@ -72,11 +72,11 @@ void ReadyGate::arm_early_timer() {
         (!replica_.raft->leader() && !replica_.cluster->others_may_lead()))
       admit_clients();
     const bool readable = replica_.metadata.config != kRelearns && !may_lack_writes();
-    context_.requests().allow_local_reads(readable);
+    context_.local_reads().allow(readable);
     std::optional<api::RpcError> error;
-    if (!context_.requests().serves_local_reads())
+    if (!context_.local_reads().are_served())
       error = readable ? member_has_no_data() : api::rpc_error(api::Error::kNoLeader);
-    context_.requests().release_early_reads(error);
+    context_.local_reads().release(error);
     if (error || !serving_) arm_early_timer();
   });
 }
@@ -193,7 +193,7 @@ void ReadyGate::on_synced(Index index) {
 void ReadyGate::close() {
   for (const TimerId timer : {publish_timer_, early_timer_}) replica_.runtime.executor->cancel(timer);
   root_setup_.close();
-  context_.requests().drop_early_reads();
+  context_.local_reads().drop_waiters();
 }
 
 }  // namespace quorate::server

@@ -132,57 +132,30 @@ void Requests::admit_next_call(UnaryCall& call) {
 }
 
 void Requests::read_local(plugin::Ref<UnaryCall> call, Read read, int64_t revision) {
-  if (serves_local_reads() && proxied_.empty() && !call->caller().is_forwarded()) return read(*call);
+  if (local_reads_.are_served() && local_reads_.proxied().empty() && !call->caller().is_forwarded())
+    return read(*call);
   const Call& waiting = *call;
   await_serializable(waiting, revision, waiter_for(std::move(call), std::move(read)));
 }
 
 void Requests::await_serializable(const Call& call, int64_t revision, ReadWaiter waiter) {
-  if (replica_.is_learner() || QUORATE_MUTANT(177)) return when_caught_up(std::move(waiter));
-  ProxiedProgress needed;
-  if (api::is_v2(call.method_id()))
-    needed.v2_index = proxied_.v2_index;
-  else
-    needed.revision = revision > 0 ? std::min(revision, proxied_.revision) : proxied_.revision;
+  if (replica_.is_learner() || QUORATE_MUTANT(177)) return local_reads_.wait(std::move(waiter));
   // A member that proxies a read may have passed on more than a new leader has applied.
-  if (has_applied(needed) && !call.caller().is_forwarded() && (serves_local_reads() || !must_proxy()))
-    return when_caught_up(std::move(waiter));
+  if (local_reads_.has_applied_proxied(call.method_id(), revision) && !call.caller().is_forwarded() &&
+      (local_reads_.are_served() || !must_proxy()))
+    return local_reads_.wait(std::move(waiter));
   // A healthy member waits. If it proxied, each response would put it behind again.
   must_proxy() ? waiter(member_is_behind()) : replica_.reads->wait_proxyable(std::move(waiter));
 }
 
-bool Requests::has_applied(const ProxiedProgress& progress) const {
-  return replica_.store->revision() >= progress.revision && replica_.v2.index() >= progress.v2_index;
-}
-
 void Requests::on_proxied_response(api::MethodId method, const plugin::Buffer& response) {
-  if (!replica_.is_learner()) proxied_.advance(method, {response.chars(), response.size()});
+  if (!replica_.is_learner()) local_reads_.on_proxied(method, {response.chars(), response.size()});
 }
 
 void Requests::tick() {
-  if (!must_proxy()) return check_proxied_progress();
+  if (!must_proxy()) return local_reads_.check_proxied();
   replica_.reads->fail_proxyable(member_is_behind());
-  if (!replica_.is_learner()) release_early_reads(member_is_behind());
-}
-
-// After a read barrier the state has all that was committed. What it still lacks then belonged to a history
-// that has been replaced.
-void Requests::check_proxied_progress() {
-  if (has_applied(proxied_)) proxied_ = {};
-  if (proxied_.empty() || std::exchange(is_checking_proxied_, true)) return;
-  replica_.reads->wait([this, checked = proxied_](const std::optional<api::RpcError>& error) {
-    is_checking_proxied_ = false;
-    if (!error && !has_applied(checked)) proxied_ = {};
-  });
-}
-
-bool Requests::serves_local_reads() const {
-  return local_reads_ && (replica_.store->applied() || QUORATE_MUTANT(192));
-}
-
-void Requests::when_caught_up(ReadWaiter waiter) {
-  if (serves_local_reads()) return waiter(std::nullopt);
-  early_reads_.push_back(std::move(waiter));
+  if (!replica_.is_learner()) local_reads_.release(member_is_behind());
 }
 
 void Requests::when_applied(Index index, Task task) {
@@ -207,10 +180,6 @@ uint64_t Requests::timeout_ns() const { return replica_.request_timeout_ns(); }
 
 api::RpcError Requests::timeout_error(uint64_t since_ns) const {
   return replica_.cluster->timeout_error(since_ns);
-}
-
-void Requests::release_early_reads(const std::optional<api::RpcError>& error) {
-  for (ReadWaiter& waiter : std::exchange(early_reads_, {})) waiter(error);
 }
 
 }  // namespace quorate::server

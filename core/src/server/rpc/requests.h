@@ -6,11 +6,10 @@
 
 #include <optional>
 #include <string_view>
-#include <vector>
 
 #include "server/replication/leader_call.h"
 #include "server/rpc/call.h"
-#include "server/rpc/proxied_progress.h"
+#include "server/rpc/local_reads.h"
 #include "server/state/applier.h"
 
 namespace quorate::server {
@@ -42,7 +41,7 @@ class Requests {
   using Read = UniqueFunction<void(UnaryCall&)>;
   using ReadWaiter = Upstream::ReadWaiter;
 
-  explicit Requests(Replica& replica) : replica_(replica) {}
+  Requests(Replica& replica, LocalReads& local_reads) : replica_(replica), local_reads_(local_reads) {}
 
   // Proposes the call's request, or `request` in its place.
   void propose(EntryKind kind, plugin::Ref<UnaryCall> call, OnOutcome answer);
@@ -58,9 +57,6 @@ class Requests {
   void read_local(plugin::Ref<UnaryCall> call, Read read, int64_t revision = 0);
   // Either of those two for a stream. The error member_is_behind() means that the read must be proxied.
   void await_read(const Call& call, bool is_serializable, int64_t revision, ReadWaiter waiter);
-  void when_caught_up(ReadWaiter waiter);
-  // A watch "from now" begins behind this, if this member has not applied it yet.
-  const ProxiedProgress& proxied_progress() const { return proxied_; }
   // The leader's response, or its first part, is about to be passed on.
   void on_proxied_response(api::MethodId method, const plugin::Buffer& response);
   // To be called periodically, after the disks were sampled, and when a snapshot has been installed.
@@ -87,28 +83,14 @@ class Requests {
   Upstream* upstream() const;
   void set_upstream(Upstream* upstream) { upstream_ = upstream; }
 
-  // ---- For ReadyGate, which decides when serializable reads are served.
-  void allow_local_reads(bool allowed) { local_reads_ = allowed; }
-  bool allows_local_reads() const { return local_reads_; }
-  // They are allowed, and the member has the cluster's data.
-  bool serves_local_reads() const;
-  // Runs the reads that wait, or fails them with `error`.
-  void release_early_reads(const std::optional<api::RpcError>& error);
-  void drop_early_reads() { early_reads_.clear(); }
-
  private:
   void admit_next_call(UnaryCall& call);
   void await_linearizable(api::MethodId method, ReadWaiter waiter);
   void await_serializable(const Call& call, int64_t revision, ReadWaiter waiter);
-  bool has_applied(const ProxiedProgress& progress) const;
-  void check_proxied_progress();
 
   Replica& replica_;
+  LocalReads& local_reads_;
   Upstream* upstream_ = nullptr;
-  bool local_reads_ = false;
-  std::vector<ReadWaiter> early_reads_;
-  ProxiedProgress proxied_;  // forgotten once it is applied
-  bool is_checking_proxied_ = false;
 };
 
 }  // namespace quorate::server

@@ -17,7 +17,8 @@ ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby&
       limits_(replica),
       load_(replica),
       quotas_(replica),
-      requests_(replica),
+      local_reads_({replica.store, replica.v2, replica.reads}),
+      requests_(replica, local_reads_),
       admin_(replica),
       authorizer_(replica),
       dispatcher_(replica, *this, handlers) {}

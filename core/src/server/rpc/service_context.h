@@ -40,6 +40,7 @@ class ServiceContext {
   ServiceContext& operator=(const ServiceContext&) = delete;
 
   Requests& requests() { return requests_; }
+  LocalReads& local_reads() { return local_reads_; }
   Limits& limits() { return limits_; }
   ClientLoad& load() { return load_; }
   PrefixQuotas& quotas() { return quotas_; }
@@ -94,6 +95,7 @@ class ServiceContext {
   Limits limits_;
   ClientLoad load_;
   PrefixQuotas quotas_;
+  LocalReads local_reads_;
   Requests requests_;
   Admin admin_;
   Authorizer authorizer_;

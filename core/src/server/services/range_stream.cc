@@ -104,7 +104,7 @@ class RangeStreamCall final : public ServerStreamCall {
   bool can_read_locally() {
     const Requests& requests = context().requests();
     return header_revision_ != 0 && context().store().revision() >= query_.revision &&
-           requests.serves_local_reads() && !requests.must_refuse_streams() &&
+           context().local_reads().are_served() && !requests.must_refuse_streams() &&
            (context().authorizer().allows_read(*this, key_, range_end_) || QUORATE_MUTANT(191));
   }
 

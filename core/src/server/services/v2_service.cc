@@ -59,7 +59,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
     if (!decode(*this, message, &request_)) return;
     charge(sizeof(WatchCall) + 2 * request_.path.size());
     stay_open();
-    context().requests().when_caught_up(
+    context().local_reads().wait(
         [self = Ref<WatchCall>::share(this)](const std::optional<api::RpcError>& error) {
           if (self->ended()) return;
           error ? self->finish(*error) : self->start();
@@ -71,7 +71,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
     if (!context().load().may_watch(*this, request_.path)) return finish(over_limit());
     v2::Store& store = context().v2();
     ++store.counters().watch_requests;
-    const uint64_t present = std::max(store.index(), context().requests().proxied_progress().v2_index);
+    const uint64_t present = std::max(store.index(), context().local_reads().proxied().v2_index);
     const uint64_t since = request_.index != 0 ? request_.index : present + 1;
     if (since < watchers().oldest()) {
       const std::string cause = "the requested history has been cleared [" +

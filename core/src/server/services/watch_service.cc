@@ -32,8 +32,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
       case Case::kCreateRequest:
         if (!context().load().may_watch(*this, request.create_request->key)) {
           stream_->refuse(api::to_string(over_limit()));
-        } else if (!stream_->create(*request.create_request,
-                                    context().requests().proxied_progress().revision)) {
+        } else if (!stream_->create(*request.create_request, context().local_reads().proxied().revision)) {
           return finish(
               {api::GrpcCode::kResourceExhausted, "etcdserver: too many watches on one connection"});
         }
