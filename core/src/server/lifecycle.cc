@@ -60,7 +60,7 @@ Server::Server(NodeEnvironment environment, NodeOptions options, NodeEvents even
                      standby_.update();
                      wake_writers();
                      gate_.catch_up();  // clients may have seen more than the snapshot holds
-                     context_.requests().tick();
+                     context_.router().tick();
                    },
                .on_fatal = [this](const std::string& why) { fatal(why); }}),
       gate_(replica_, context_, repair_,

@@ -53,7 +53,7 @@ void NodeMonitor::await_read_index(ProbeDone done) {
     });
   }
   if (std::exchange(reading_, true)) return;
-  context_.requests().read_keys([this](const std::optional<api::RpcError>& error) {
+  context_.router().wait_for_probe([this](const std::optional<api::RpcError>& error) {
     reading_ = false;
     finish_probes(error ? error->text : std::string());
   });

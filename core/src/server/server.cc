@@ -134,7 +134,7 @@ void Server::housekeeping() {
   const uint64_t now = replica_.now_ns();
   replica_.member_health->sample_disks();
   replica_.proposals->postponed().wake();  // a disk may no longer count as blocked
-  context_.requests().tick();
+  context_.router().tick();
   directory_monitor_.tick();
   repair_.tick();
   end_stalled_calls();

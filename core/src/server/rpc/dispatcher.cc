@@ -10,11 +10,6 @@
 namespace quorate::server {
 namespace {
 
-bool lacks_source(ServiceContext& context) {
-  const Upstream* upstream = context.requests().upstream();
-  return upstream != nullptr && !upstream->outage().empty();
-}
-
 // Whether the method would respond from the empty state of a new member. Other reads wait, or are proxied.
 bool would_read_empty_state(const Replica& replica, api::MethodId id) {
   // A founder's empty store is the cluster's first revision, so a watch can begin there.
@@ -149,7 +144,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     if (name != "hasleader" || value != "true") continue;
     // quoratectl asks for a leader in every login, also in the one that saves a deleted directory.
     if (method->id == api::MethodId::kAuthenticate && context_.authorizer().logs_in_locally()) continue;
-    if (replica_.cluster->lacks_leader() || (api::is_watch(method->id) && lacks_source(context_)))
+    if (replica_.cluster->lacks_leader() || (api::is_watch(method->id) && context_.router().lacks_source()))
       return api::rpc_error(api::Error::kNoLeader);
   }
   if (!from_peer && !replica_.pending_root_hash.empty() && !QUORATE_MUTANT(171)) return member_awaits_root();

@@ -114,7 +114,7 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
     if (call_.ended()) return;
     if (!error.ok() && error.grpc_code != api::GrpcCode::kUnavailable) return call_.finish(error);
     if (part.empty() || part.size() > handle_.bytes - received_) return call_.finish(response_lost());
-    if (received_ == 0) call_.context().requests().on_proxied_response(call_.method_id(), part);
+    if (received_ == 0) call_.context().router().on_proxied_response(call_.method_id(), part);
     received_ += part.size();
     plugin::LongMessage* const message = call_.long_message();
     message != nullptr ? message->piece({&part, 1}) : whole_.append({part.chars(), part.size()});
@@ -137,7 +137,7 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
 void receive_response(const plugin::Ref<UnaryCall>& call, MemberId sender, const plugin::Buffer& message) {
   const std::optional<Part> handle = decode(message);
   if (!handle) {
-    if (!call->ended()) call->context().requests().on_proxied_response(call->method_id(), message);
+    if (!call->ended()) call->context().router().on_proxied_response(call->method_id(), message);
     return call->reply(message);
   }
   const auto receiver = std::make_shared<Receiver>(*call, sender, *handle);

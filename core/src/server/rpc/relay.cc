@@ -164,7 +164,8 @@ void carry_out(ServiceContext& context, ProxiedResponses& responses, const peer:
 
 void request_decision(Call& call, bool with_identity, const plugin::Buffer& request,
                       UniqueFunction<void(std::optional<Decision>)> done) {
-  if (QUORATE_MUTANT(63) && call.context().requests().must_proxy()) return done(std::nullopt);
+  if (QUORATE_MUTANT(63) && call.context().router().route(call, Need::kOtherWrite) == Route::kLeader)
+    return done(std::nullopt);
   Caller caller = call.caller();
   if (!with_identity) caller.identity = nullptr;
   ServiceContext& context = call.context();

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "server/rpc/call.h"
+#include "server/rpc/check_caller.h"
 #include "server/rpc/proxied_response.h"
 
 namespace quorate::peer {
@@ -15,7 +16,6 @@ struct Request;
 namespace quorate::server {
 
 class ServiceContext;
-struct AskCall;
 
 bool can_be_proxied(const api::Method& method);
 // At the member, which is not the leader. Answers the call. `timeout_ns` 0: that of a request.
@@ -38,9 +38,5 @@ void request_decision(Call& call, bool with_identity, const plugin::Buffer& requ
 // At the leader.
 void give_decision(ServiceContext& context, const peer::Request& request,
                    UniqueFunction<void(const api::RpcError&, plugin::Buffer)> answer);
-// At the leader: checks the caller of an Ask as if it had sent `request` here. `done` may run before this
-// returns. An Ask from release 0.2.0 has no caller, and is allowed: that member has checked it.
-void check_caller(ServiceContext& context, const AskCall& ask, api::MethodId method, plugin::Buffer request,
-                  UniqueFunction<void(const std::optional<api::RpcError>&)> done);
 
 }  // namespace quorate::server

@@ -18,9 +18,11 @@ ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby&
       load_(replica),
       quotas_(replica),
       local_reads_({replica.store, replica.v2, replica.reads}),
-      requests_(replica, local_reads_),
-      admin_(replica),
       authorizer_(replica),
+      router_({replica.member_health, replica.reads, replica.raft, replica.membership, replica.standby,
+               local_reads_, authorizer_, [this](UnaryCall& call) { requests_.admit_next_call(call); }}),
+      requests_(replica, router_),
+      admin_(replica),
       dispatcher_(replica, *this, handlers) {}
 
 const Runtime& ServiceContext::runtime() const { return replica_.runtime; }

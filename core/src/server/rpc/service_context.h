@@ -1,5 +1,5 @@
 // Everything that the handler of an RPC may use. Raft, the log and the links to other members stay behind
-// Requests and Admin.
+// CallRouter, Requests and Admin.
 //
 // [loop] Owned by the Server. A callback that may run after the node is gone holds weak().
 #pragma once
@@ -15,6 +15,7 @@
 #include "server/rpc/admin.h"
 #include "server/rpc/authorizer.h"
 #include "server/rpc/call_registry.h"
+#include "server/rpc/call_router.h"
 #include "server/rpc/client_load.h"
 #include "server/rpc/dispatcher.h"
 #include "server/rpc/limits.h"
@@ -40,6 +41,7 @@ class ServiceContext {
   ServiceContext& operator=(const ServiceContext&) = delete;
 
   Requests& requests() { return requests_; }
+  CallRouter& router() { return router_; }
   LocalReads& local_reads() { return local_reads_; }
   Limits& limits() { return limits_; }
   ClientLoad& load() { return load_; }
@@ -96,9 +98,10 @@ class ServiceContext {
   ClientLoad load_;
   PrefixQuotas quotas_;
   LocalReads local_reads_;
+  Authorizer authorizer_;
+  CallRouter router_;
   Requests requests_;
   Admin admin_;
-  Authorizer authorizer_;
   Dispatcher dispatcher_;
   LockCleaner lock_cleaner_{*this};
   StreamRecheck recheck_{replica_, calls_};

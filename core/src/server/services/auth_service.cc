@@ -235,8 +235,9 @@ void read(ServiceContext& context, Ref<UnaryCall> call, Answer answer) {
   wire::Arena arena;
   Request request;  // of views into the call's message, and numbers
   if (!decode_call(*call, arena, &request)) return;
-  context.requests().read_barrier(std::move(call),
-                                  [&context, request, answer](UnaryCall& c) { answer(context, c, request); });
+  const Need need = call->method_id() == api::MethodId::kAuthenticate ? Need::kLogin : Need::kOtherRead;
+  context.router().serve(std::move(call), need,
+                         [&context, request, answer](UnaryCall& c) { answer(context, c, request); });
 }
 
 template <typename Map>

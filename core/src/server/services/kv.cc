@@ -353,8 +353,8 @@ void range(ServiceContext& context, plugin::Ref<UnaryCall> call) {
     c.set_stage(Call::Stage::kReading);
     read_range(context, plugin::Ref<UnaryCall>::share(&c), query);
   };
-  if (request.serializable) return context.requests().read_local(std::move(call), read, query.revision);
-  context.requests().read_barrier(std::move(call), read);
+  context.router().serve(std::move(call), request.serializable ? Need::kSerializableRead : Need::kKeyRead,
+                         read, query.revision);
 }
 
 void put(ServiceContext& context, plugin::Ref<UnaryCall> call) {
@@ -389,8 +389,8 @@ void txn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
       c.set_stage(Call::Stage::kReading);
       std::make_shared<ReadTxn>(context, plugin::Ref<UnaryCall>::share(&c))->start();
     };
-    if (is_serializable(request)) return context.requests().read_local(std::move(call), read);
-    return context.requests().read_barrier(std::move(call), read);
+    return context.router().serve(std::move(call),
+                                  is_serializable(request) ? Need::kSerializableRead : Need::kKeyRead, read);
   }
   if (!context.quotas().admit(*call, request, txn)) return;
   const uint64_t needed = cost(request);

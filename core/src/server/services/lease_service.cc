@@ -3,7 +3,6 @@
 #include <optional>
 
 #include "server/rpc/pieces.h"
-#include "server/rpc/relay.h"
 #include "server/services/services.h"
 
 namespace quorate::server::leases {
@@ -114,13 +113,8 @@ void authorize_and_answer(ServiceContext& context, const plugin::Ref<UnaryCall>&
 }
 
 // What is left of a lease's time only the leader knows; everything else is the same on every member.
-void ask_time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call, flow::Grant grant) {
-  wire::Arena arena;
-  api::LeaseTimeToLiveRequest request;
-  if (!decode_call(*call, arena, &request)) return;
-  if (context.requests().must_proxy()) return relay(std::move(call));
-  if (Upstream* source = context.requests().upstream())
-    return source->forward(call, [&context, call] { time_to_live(context, call); });
+void ask_leader_for_time(ServiceContext& context, const plugin::Ref<UnaryCall>& call, lease::LeaseId id,
+                         flow::Grant grant) {
   auto on_response = [&context, call, grant = std::move(grant)](const LeaderAnswer& answer) mutable {
     if (call->ended()) return;
     if (answer.kind == LeaderAnswer::Kind::kFailed) return call->finish(answer.error);
@@ -129,18 +123,37 @@ void ask_time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call, flow
           authorize_and_answer(context, call, left, std::move(grant));
         });
   };
-  context.requests().ask_leader(*call, {Question::kLeaseTime, static_cast<uint64_t>(request.ID), {}}, true,
+  context.requests().ask_leader(*call, {Question::kLeaseTime, static_cast<uint64_t>(id), {}}, true,
                                 std::move(on_response));
 }
 
+void ask_time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call, flow::Grant grant) {
+  wire::Arena arena;
+  api::LeaseTimeToLiveRequest request;
+  if (!decode_call(*call, arena, &request)) return;
+  context.router().serve(std::move(call), Need::kLeaseQuery,
+                         [&context, id = request.ID, grant = std::move(grant)](UnaryCall& c) mutable {
+                           ask_leader_for_time(context, plugin::Ref<UnaryCall>::share(&c), id,
+                                               std::move(grant));
+                         });
+}
+
+void route_list(ServiceContext& context, plugin::Ref<UnaryCall> call, flow::Grant grant);
+
 void answer_list(ServiceContext& context, const plugin::Ref<UnaryCall>& call, flow::Grant grant) {
-  if (Upstream* source = context.requests().upstream())
-    return source->forward(call, [&context, call] { list(context, call); });
+  if (!context.store().applied()) return call->finish(member_has_no_data());
   plugin::Buffer leases = piece_of(context.lessor().encoded_list(encode_leases));
-  const auto again = [&context, call](flow::Grant next) { answer_list(context, call, std::move(next)); };
+  const auto again = [&context, call](flow::Grant next) { route_list(context, call, std::move(next)); };
   if (comes_later(*call, leases.size(), grant, again)) return;
   const api::ResponseHeader header = context.make_header(context.store().revision());
   call->reply(wire::encode_to_buffer(api::LeaseLeasesResponse{.header = &header}), std::move(leases));
+}
+
+void route_list(ServiceContext& context, plugin::Ref<UnaryCall> call, flow::Grant grant) {
+  context.router().serve(std::move(call), Need::kLeaseQuery,
+                         [&context, grant = std::move(grant)](UnaryCall& c) mutable {
+                           answer_list(context, plugin::Ref<UnaryCall>::share(&c), std::move(grant));
+                         });
 }
 
 }  // namespace
@@ -149,11 +162,7 @@ void time_to_live(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   ask_time_to_live(context, std::move(call), {});
 }
 
-void list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
-  if (context.requests().must_proxy()) return relay(std::move(call));
-  if (!context.store().applied()) return call->finish(member_has_no_data());
-  answer_list(context, call, {});
-}
+void list(ServiceContext& context, plugin::Ref<UnaryCall> call) { route_list(context, std::move(call), {}); }
 
 namespace {
 
@@ -198,14 +207,14 @@ class KeepAliveCall final : public StreamCall {
 
   void renew(std::list<Asked>::iterator asked) {
     const auto keep = plugin::Ref<Call>::share(this);
-    if (Upstream* source = context().requests().upstream()) {
-      return source->renew(asked->id,
-                           [this, asked, keep](const api::RpcError& error, std::optional<int64_t> ttl) {
-                             if (ended()) return;
-                             if (!error.ok()) return finish(error);
-                             asked->ttl = ttl;
-                             ttl ? answer_in_order() : renew(asked);
-                           });
+    if (CallRouter& router = context().router(); router.route(*this, Need::kRenewal) == Route::kSource) {
+      return router.renew_at_source(
+          asked->id, [this, asked, keep](const api::RpcError& error, std::optional<int64_t> ttl) {
+            if (ended()) return;
+            if (!error.ok()) return finish(error);
+            asked->ttl = ttl;
+            ttl ? answer_in_order() : renew(asked);
+          });
     }
     context().requests().ask_leader(*this, {Question::kRenewLease, static_cast<uint64_t>(asked->id), {}},
                                     true, [this, asked, keep](const LeaderAnswer& answer) {

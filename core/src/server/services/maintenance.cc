@@ -59,12 +59,14 @@ void alarm(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   }
   // Needs no entry in the log, for which a full disk has no room.
   if (lists) {
-    return context.requests().read_barrier(std::move(call), [&context, type = request.alarm](UnaryCall& c) {
-      std::vector<Alarms::Alarm> alarms = context.alarms().get(type);
-      for (const Alarms::Alarm& alarm : context.standby().source_alarms())
-        if (type == api::AlarmType::kNone || type == alarm.type) alarms.push_back(alarm);
-      answer_alarms(context, c, context.store().revision(), alarms);
-    });
+    return context.router().serve(std::move(call), Need::kOtherRead,
+                                  [&context, type = request.alarm](UnaryCall& c) {
+                                    std::vector<Alarms::Alarm> alarms = context.alarms().get(type);
+                                    for (const Alarms::Alarm& alarm : context.standby().source_alarms())
+                                      if (type == api::AlarmType::kNone || type == alarm.type)
+                                        alarms.push_back(alarm);
+                                    answer_alarms(context, c, context.store().revision(), alarms);
+                                  });
   }
   if (std::ranges::count(context.standby().source_alarms(), Alarms::Alarm{request.memberID, request.alarm}) !=
       0)

@@ -6,8 +6,7 @@
 #include <set>
 
 #include "api/ids.h"
-#include "base/mutant.h"
-#include "server/rpc/relay.h"
+#include "server/rpc/check_caller.h"
 #include "server/services/services.h"
 
 namespace quorate::server::cluster {
@@ -244,7 +243,8 @@ void member_list(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   api::MemberListRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (!request.linearizable) return answer_members(context, *call);
-  context.requests().read_barrier(std::move(call), [&context](UnaryCall& c) { answer_members(context, c); });
+  context.router().serve(std::move(call), Need::kOtherRead,
+                         [&context](UnaryCall& c) { answer_members(context, c); });
 }
 
 // Without a leader nobody decides. But why the cluster is not fit for a change any member can tell, as in
@@ -260,6 +260,20 @@ std::optional<api::RpcError> unfit(ServiceContext& context, const AskCall& ask) 
   return std::nullopt;  // the list of members may be old
 }
 
+static void ask_for_change(ServiceContext& context, const plugin::Ref<UnaryCall>& call) {
+  AskCall ask{Question::kChangeMembers, static_cast<uint64_t>(call->method().id),
+              std::string(call->message().chars(), call->message().size())};
+  if (auto error = unfit(context, ask)) return call->finish(*error);
+  context.requests().ask_leader(*call, std::move(ask), false, [&context, call](const LeaderAnswer& answer) {
+    if (call->ended()) return;
+    if (answer.kind == LeaderAnswer::Kind::kFailed) return call->finish(answer.error);
+    context.requests().when_applied(answer.index,
+                                    [&context, call, id = static_cast<uint64_t>(answer.number)] {
+                                      if (!call->ended()) answer_change(context, *call, id);
+                                    });
+  });
+}
+
 void change_members(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   // It is copied several times on its way to the leader, so one that cannot be decoded stops here.
   wire::Arena arena;
@@ -271,17 +285,8 @@ void change_members(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   if (call->method().id == MethodId::kClusterMemberUpdate &&
       !decode_call(*call, arena, &update, kMaxDecodedBytes))
     return;
-  if (context.requests().must_proxy() && !QUORATE_MUTANT(63)) return relay(std::move(call));
-  AskCall ask{Question::kChangeMembers, static_cast<uint64_t>(call->method().id),
-              std::string(call->message().chars(), call->message().size())};
-  if (auto error = unfit(context, ask)) return call->finish(*error);
-  context.requests().ask_leader(*call, std::move(ask), false, [&context, call](const LeaderAnswer& answer) {
-    if (call->ended()) return;
-    if (answer.kind == LeaderAnswer::Kind::kFailed) return call->finish(answer.error);
-    context.requests().when_applied(answer.index,
-                                    [&context, call, id = static_cast<uint64_t>(answer.number)] {
-                                      if (!call->ended()) answer_change(context, *call, id);
-                                    });
+  context.router().serve(std::move(call), Need::kMemberChange, [&context](UnaryCall& c) {
+    ask_for_change(context, plugin::Ref<UnaryCall>::share(&c));
   });
 }
 

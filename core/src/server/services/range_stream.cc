@@ -93,7 +93,8 @@ class RangeStreamCall final : public ServerStreamCall {
       context().authorizer().authorize_again(
           keep, message, [this](const Authorizer::Denial& denial) { denial ? finish(*denial) : next(); });
     };
-    context().requests().await_read(*this, is_serializable_, request.revision, std::move(begin));
+    context().router().wait_to_read(*this, is_serializable_ ? Need::kSerializableRead : Need::kKeyRead,
+                                    request.revision, std::move(begin));
   }
 
   void begin_proxied() {
@@ -102,9 +103,8 @@ class RangeStreamCall final : public ServerStreamCall {
   }
   // The first page has fixed the revision. A member that is merely slow applies it soon.
   bool can_read_locally() {
-    const Requests& requests = context().requests();
     return header_revision_ != 0 && context().store().revision() >= query_.revision &&
-           context().local_reads().are_served() && !requests.must_refuse_streams() &&
+           context().router().may_resume_here() &&
            (context().authorizer().allows_read(*this, key_, range_end_) || QUORATE_MUTANT(191));
   }
 

@@ -1,5 +1,4 @@
 // The Standby service. Checks and promotions run on the leader, and last as long as they need.
-#include "server/rpc/relay.h"
 #include "server/services/services.h"
 #include "server/standby/consent.h"
 #include "server/standby/standby.h"
@@ -27,17 +26,6 @@ Standby::Checked answering(ServiceContext& context, Ref<UnaryCall> call) {
   };
 }
 
-// Runs `work` on the leader, once that has applied its log and has checked the caller against it.
-void on_leader(ServiceContext& context, Ref<UnaryCall> call, Requests::Read work) {
-  context.requests().read_barrier(std::move(call), [&context, work = std::move(work)](UnaryCall& c) mutable {
-    c.take_long({});
-    c.writer().request(0);
-    if (context.admin().is_leader()) return work(c);
-    if (c.caller().is_forwarded()) return c.finish(api::rpc_error(api::Error::kLeaderChanged));
-    relay(Ref<UnaryCall>::share(&c), kProxyTimeoutNs);
-  });
-}
-
 }  // namespace
 
 void status(ServiceContext& context, Ref<UnaryCall> call) {
@@ -46,7 +34,7 @@ void status(ServiceContext& context, Ref<UnaryCall> call) {
   if (!decode_call(*call, arena, &request)) return;
   if (!request.check) return answer(context, *call, {});
   if (!context.admin().leader()) return context.standby().check(answering(context, std::move(call)));
-  on_leader(context, std::move(call), [&context](UnaryCall& c) {
+  context.router().on_leader(std::move(call), kProxyTimeoutNs, [&context](UnaryCall& c) {
     context.standby().check(answering(context, Ref<UnaryCall>::share(&c)));
   });
 }
@@ -59,7 +47,7 @@ void promote(ServiceContext& context, Ref<UnaryCall> call) {
     return call->finish({api::GrpcCode::kInvalidArgument, "etcdserver: bump_revision requires force"});
   if (request.bump_revision < 0 || request.bump_revision > mvcc::State::kMaxRevision / 4)
     return call->finish({api::GrpcCode::kInvalidArgument, "etcdserver: bump_revision is out of range"});
-  on_leader(context, std::move(call), [&context, request](UnaryCall& c) {
+  context.router().on_leader(std::move(call), kProxyTimeoutNs, [&context, request](UnaryCall& c) {
     const auto shared = Ref<UnaryCall>::share(&c);
     context.standby().promote(
         request,

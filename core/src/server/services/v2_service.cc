@@ -221,13 +221,12 @@ std::string leader_statistics(ServiceContext& context) {
 void read(ServiceContext& context, Ref<UnaryCall> call) {
   v2::Request request;
   if (!decode(*call, call->message(), &request)) return;
-  const bool quorum = request.quorum;
+  const Need need = request.quorum ? Need::kOtherRead : Need::kSerializableRead;
   auto answer = [&context, request = std::move(request)](UnaryCall& c) {
     if (authorize_directory(c, request))
       c.reply(encode(context, context.v2().get(request, wall_clock_ns(context))));
   };
-  if (quorum) return context.requests().read_barrier(std::move(call), std::move(answer));
-  context.requests().read_local(std::move(call), std::move(answer));
+  context.router().serve(std::move(call), need, std::move(answer));
 }
 
 void write(ServiceContext& context, Ref<UnaryCall> call) {

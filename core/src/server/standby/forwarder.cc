@@ -122,11 +122,11 @@ std::string Forwarder::outage() const {
 // ---- Linearizable reads
 
 // The source's revision covers the writes before a promotion, and the read index those after it.
-void Forwarder::read_barrier(Requests::ReadWaiter done) {
+void Forwarder::read_barrier(ReadWaiter done) {
   if (const Failure error = context_.admin().standby_error()) return done(error);
   if (const auto fence = view_.foreign_fence()) return done(superseded(*fence));
   struct Barrier {
-    Requests::ReadWaiter done;
+    ReadWaiter done;
     int parts = 2;
     void pass(const Failure& failure) {
       if (parts == 0) return;

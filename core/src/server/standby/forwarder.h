@@ -20,7 +20,7 @@ class Forwarder final : public Upstream {
   Forwarder(Replica& replica, ServiceContext& context, RevisionWaiters& revisions, SourceView& view);
 
   void forward(plugin::Ref<UnaryCall> call, Task run_locally) override;
-  void read_barrier(Requests::ReadWaiter done) override;
+  void read_barrier(ReadWaiter done) override;
   void renew(int64_t lease, Renewed done) override;
   std::string outage() const override;
 

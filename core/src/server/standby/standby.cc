@@ -37,7 +37,7 @@ void Standby::update() {
   if (replica_.standby.role == StandbyRole::kNone || is_closed_) return;
   if (!parts_) {
     parts_ = std::make_unique<Parts>(replica_, context_);
-    context_.requests().set_upstream(&parts_->forwarder);
+    context_.router().set_upstream(&parts_->forwarder);
     if (replica_.standby.follows() && !replica_.can_reach_source())
       log_error(replica_.runtime.log, "this member belongs to a standby; start it with --standby-of");
   }
@@ -154,7 +154,7 @@ std::vector<std::string> Standby::problems() const {
 
 void Standby::close() {
   is_closed_ = true;
-  context_.requests().set_upstream(nullptr);
+  context_.router().set_upstream(nullptr);
   parts_.reset();
   // A proxied call has neither a connection nor a deadline to end it.
   context_.calls().finish_if([](const Call& call) { return api::is_standby(call.method().id); },

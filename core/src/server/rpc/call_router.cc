@@ -1,0 +1,117 @@
+#include "server/rpc/call_router.h"
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "server/replication/member_health.h"
+#include "server/replication/pipeline/read_barriers.h"
+#include "server/rpc/relay.h"
+#include "server/rpc/service_context.h"
+
+namespace quorate::server {
+
+route_rules::Facts CallRouter::facts() const {
+  const MemberInfo* self = parts_.membership.find(parts_.membership.self);
+  return {.must_proxy = parts_.health->must_proxy(),
+          .is_standby = upstream_ != nullptr && parts_.standby.is_standby(),
+          .is_learner = self != nullptr && self->is_learner};
+}
+
+Route CallRouter::route(const Call& call, Need need, int64_t revision) const {
+  route_rules::Facts f = facts();
+  if (need == Need::kMemberChange && QUORATE_MUTANT(63)) return Route::kHere;
+  if (need != Need::kSerializableRead) return route_rules::route(need, f);
+  f.is_forwarded = call.caller().is_forwarded();
+  f.serves_local_reads = parts_.local_reads.are_served();
+  f.has_applied_proxied =
+      parts_.local_reads.has_applied_proxied(call.method_id(), revision) || QUORATE_MUTANT(177);
+  const Route chosen = route_rules::route(need, f);
+  QUORATE_ASSERT(
+      f.has_applied_proxied || f.is_learner || chosen == Route::kLeader || chosen == Route::kAfterBarrier,
+      "no read is older than a response that was proxied before it");
+  return chosen;
+}
+
+void CallRouter::follow(Route route, plugin::Ref<UnaryCall> call, Need need, Work here) {
+  if (route == Route::kSource) {
+    return upstream_->forward(call, [this, call, need, here = std::move(here)]() mutable {
+      serve(std::move(call), need, std::move(here));
+    });
+  }
+  if (route == Route::kLeader) return relay(std::move(call));
+  if (route != Route::kRefused && need != Need::kSerializableRead) parts_.on_linearizable_read(*call);
+  wait(route, [this, call = std::move(call), here = std::move(here)](const MaybeError& error) mutable {
+    if (call->ended()) return;
+    if (error) return *error == member_is_behind() ? relay(std::move(call)) : call->finish(*error);
+    if (call->authorized_at(call->context().auth().generation()) || !parts_.authorizer.applies_to(*call))
+      return here(*call);
+    parts_.authorizer.authorize_again(call, call->message(),
+                                      [call, here = std::move(here)](const MaybeError& denial) mutable {
+                                        denial ? call->finish(*denial) : here(*call);
+                                      });
+  });
+}
+
+void CallRouter::wait(Route route, LocalReads::Waiter done) {
+  switch (route) {
+    case Route::kHere:
+      return done({});
+    case Route::kAfterCatchUp:
+      return parts_.local_reads.wait(std::move(done));
+    case Route::kAfterBarrier:
+      return parts_.barriers->wait_proxyable(std::move(done));
+    case Route::kAfterSourceBarrier:
+      return upstream_->read_barrier(std::move(done));
+    case Route::kLeader:
+      return done(member_is_behind());
+    case Route::kRefused:
+      return done({api::rpc_error(api::Error::kNotSupportedForLearner)});
+    case Route::kSource:
+      QUORATE_ASSERT(false, "no read is forwarded to the source");
+  }
+}
+
+void CallRouter::on_leader(plugin::Ref<UnaryCall> call, uint64_t timeout_ns, Work work) {
+  serve(std::move(call), Need::kOtherRead, [this, timeout_ns, work = std::move(work)](UnaryCall& c) mutable {
+    c.take_long({});
+    c.writer().request(0);
+    if (parts_.raft->is_leader()) return work(c);
+    if (c.caller().is_forwarded()) return c.finish(api::rpc_error(api::Error::kLeaderChanged));
+    relay(plugin::Ref<UnaryCall>::share(&c), timeout_ns);
+  });
+}
+
+void CallRouter::wait_to_read(const Call& call, Need need, int64_t revision, LocalReads::Waiter done) {
+  wait(route(call, need, revision), std::move(done));
+}
+
+bool CallRouter::may_resume_here() const {
+  return parts_.local_reads.are_served() && !parts_.health->must_refuse_streams();
+}
+
+void CallRouter::renew_at_source(int64_t lease, Upstream::Renewed done) {
+  QUORATE_ASSERT(facts().is_standby, "only a standby has a source");
+  upstream_->renew(lease, std::move(done));
+}
+
+void CallRouter::wait_for_probe(Upstream::ReadWaiter done) {
+  if (route_rules::route(Need::kProbe, facts()) == Route::kAfterSourceBarrier)
+    return upstream_->read_barrier(std::move(done));
+  parts_.barriers->wait(std::move(done));
+}
+
+bool CallRouter::lacks_source() const { return facts().is_standby && !upstream_->outage().empty(); }
+
+void CallRouter::on_proxied_response(api::MethodId method, const plugin::Buffer& response) {
+  if (!facts().is_learner) parts_.local_reads.on_proxied(method, {response.chars(), response.size()});
+}
+
+void CallRouter::tick() {
+  route_rules::Facts f = facts();
+  if (!f.must_proxy) return parts_.local_reads.check_proxied();
+  parts_.barriers->fail_proxyable(member_is_behind());
+  f.serves_local_reads = false;  // as for the reads that wait
+  if (route_rules::route(Need::kSerializableRead, f) == Route::kLeader)
+    parts_.local_reads.release(member_is_behind());
+}
+
+}  // namespace quorate::server
