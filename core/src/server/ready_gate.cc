@@ -42,7 +42,7 @@ void ReadyGate::on_caught_up() {
   context_.local_reads().allow(true);
   if (!root_setup_.is_pending()) admit_clients();
   replica_.runtime.executor->cancel(std::exchange(early_timer_, 0));
-  context_.local_reads().release(std::nullopt);
+  context_.local_reads().release({});
   if (publishing_ == 0) publish_self();
   if (publishing_ == 0 && !replica_.cluster->alone()) mark_start();
   root_setup_.start();
@@ -76,7 +76,7 @@ void ReadyGate::arm_early_timer() {
     std::optional<api::RpcError> error;
     if (!context_.local_reads().are_served())
       error = readable ? member_has_no_data() : api::rpc_error(api::Error::kNoLeader);
-    context_.local_reads().release(error);
+    context_.local_reads().release({error});
     if (error || !serving_) arm_early_timer();
   });
 }

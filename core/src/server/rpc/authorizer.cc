@@ -69,7 +69,7 @@ api::RpcError v2_denial(const Replica& replica, const auth::Identity& identity, 
 struct Authorizer::Pending {
   plugin::Ref<Call> call;
   plugin::Buffer request;
-  Done done;
+  ProxyableDone done;
   bool is_admission = false;
   bool state_is_current = false;
   bool may_wait = true;
@@ -119,7 +119,7 @@ bool Authorizer::needs_leader(const Call& call, const auth::Access& access) cons
   return !access.leases.empty() && replica_.auth.enabled() && backend != nullptr && backend->authorizes();
 }
 
-void Authorizer::authorize(plugin::Ref<Call> call, plugin::Buffer request, Done done) {
+void Authorizer::authorize(plugin::Ref<Call> call, plugin::Buffer request, ProxyableDone done) {
   auto pending = std::make_unique<Pending>(Pending{std::move(call), std::move(request), std::move(done)});
   pending->is_admission = true;
   pending->audits_allowed = pending->call->caller().origin != Caller::Origin::kChecked;
@@ -127,7 +127,9 @@ void Authorizer::authorize(plugin::Ref<Call> call, plugin::Buffer request, Done 
 }
 
 void Authorizer::authorize_again(plugin::Ref<Call> call, plugin::Buffer request, Done done) {
-  auto pending = std::make_unique<Pending>(Pending{std::move(call), std::move(request), std::move(done)});
+  auto pending = std::make_unique<Pending>(
+      Pending{std::move(call), std::move(request),
+              [done = std::move(done)](const ProxyableResult& result) mutable { done(result.error); }});
   pending->state_is_current = true;
   pending->audits_allowed = false;
   decide(std::move(pending));
@@ -135,8 +137,9 @@ void Authorizer::authorize_again(plugin::Ref<Call> call, plugin::Buffer request,
 
 Authorizer::Denial Authorizer::check_also(Call& call, plugin::Buffer request) {
   Denial result;
-  auto pending = std::make_unique<Pending>(Pending{plugin::Ref<Call>::share(&call), std::move(request),
-                                                   [&result](const Denial& denial) { result = denial; }});
+  auto pending = std::make_unique<Pending>(
+      Pending{plugin::Ref<Call>::share(&call), std::move(request),
+              [&result](const ProxyableResult& decided) { result = decided.error; }});
   pending->state_is_current = true;
   pending->may_wait = false;
   decide(std::move(pending));
@@ -147,7 +150,7 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
   Call& call = *pending->call;
   if (call.ended()) return;
   const Expanded request(replica_, call, pending->request);
-  if (request.access.level == auth::Level::kPublic) return pending->done(std::nullopt);
+  if (request.access.level == auth::Level::kPublic) return pending->done({});
 
   const bool is_behind = replica_.member_health->must_proxy();
   const bool can_catch_up = !pending->state_is_current && !is_behind;
@@ -155,7 +158,7 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
   const bool is_stale = !pending->state_is_current && state_may_be_stale(call);
   if (is_stale && can_catch_up) return after_barrier(std::move(pending), std::nullopt);
   if (can_ask && needs_leader(call, request.access)) return ask_leader(std::move(pending));
-  if (is_stale) return pending->done(member_is_behind());
+  if (is_stale) return pending->done(ProxyableResult::proxy_or(member_is_behind()));
   if (!replica_.auth.enabled()) return conclude(*pending, request.access, std::nullopt);
 
   Denial denial = pending->token_denial;
@@ -178,7 +181,7 @@ void Authorizer::decide(std::unique_ptr<Pending> pending) {
     // The leader has not decided, but may serve the call.
     if (is_behind && pending->is_admission &&
         (can_be_proxied(call.method()) || call.method_id() == api::MethodId::kKVRangeStream))
-      return pending->done(member_is_behind());
+      return pending->done(ProxyableResult::proxy_or(member_is_behind()));
   }
   conclude(*pending, request.access, std::move(denial));
 }
@@ -192,7 +195,7 @@ void Authorizer::conclude(Pending& pending, const auth::Access& access, Denial d
     warn(call, "refused an auth token", "it is unknown or has expired, or its user's password was changed");
   if (denial || pending.audits_allowed) audit(call, text_of(pending.request), access, denial);
   if (!denial && pending.is_admission) call.context().recheck().on_allowed(call);
-  pending.done(denial);
+  pending.done({std::move(denial)});
 }
 
 // The leader gets the identity if this member can establish it, because a simple token lives as long as it is
@@ -214,15 +217,15 @@ void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
 }
 
 void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwise) {
-  replica_.reads->wait_proxyable(
-      [this, pending = std::move(pending), otherwise = std::move(otherwise)](const Denial& failed) mutable {
-        if (pending->call->ended()) return;
-        if (failed == member_is_behind()) return decide(std::move(pending));
-        if (failed && (!otherwise || replica_.halted())) return pending->call->finish(*failed);
-        // If the barrier failed, the earlier denial is found again and becomes final.
-        pending->state_is_current = true;
-        decide(std::move(pending));
-      });
+  replica_.reads->wait_proxyable([this, pending = std::move(pending),
+                                  otherwise = std::move(otherwise)](const ProxyableResult& result) mutable {
+    if (pending->call->ended()) return;
+    if (result.is_for_leader) return decide(std::move(pending));
+    if (result.error && (!otherwise || replica_.halted())) return pending->call->finish(*result.error);
+    // If the barrier failed, the earlier denial is found again and becomes final.
+    pending->state_is_current = true;
+    decide(std::move(pending));
+  });
 }
 
 void Authorizer::verify_token(std::unique_ptr<Pending> pending) {

@@ -18,6 +18,7 @@
 #include <string>
 
 #include "auth/policy.h"
+#include "server/replication/proxyable.h"
 #include "server/rpc/call.h"
 #include "server/state/entry.h"
 
@@ -39,7 +40,7 @@ class Authorizer {
   bool applies_to(const Call& call) const;
   // Admits a unary request, or one message of a stream, whose token is verified anew. `done` may run before
   // this returns, and does not run if the call ends first.
-  void authorize(plugin::Ref<Call> call, plugin::Buffer request, Done done);
+  void authorize(plugin::Ref<Call> call, plugin::Buffer request, ProxyableDone done);
   // The same when the state is known to be current. Only a denial is recorded.
   void authorize_again(plugin::Ref<Call> call, plugin::Buffer request, Done done);
   // For an admitted call that turns out to touch more: those keys that `request` would.

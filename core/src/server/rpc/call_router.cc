@@ -39,9 +39,10 @@ void CallRouter::follow(Route route, plugin::Ref<UnaryCall> call, Need need, Wor
   }
   if (route == Route::kLeader) return relay(std::move(call));
   if (route != Route::kRefused && need != Need::kSerializableRead) parts_.on_linearizable_read(*call);
-  wait(route, [this, call = std::move(call), here = std::move(here)](const MaybeError& error) mutable {
+  wait(route, [this, call = std::move(call), here = std::move(here)](const ProxyableResult& result) mutable {
     if (call->ended()) return;
-    if (error) return *error == member_is_behind() ? relay(std::move(call)) : call->finish(*error);
+    if (result.is_for_leader) return relay(std::move(call));
+    if (result.error) return call->finish(*result.error);
     if (call->authorized_at(call->context().auth().generation()) || !parts_.authorizer.applies_to(*call))
       return here(*call);
     parts_.authorizer.authorize_again(call, call->message(),
@@ -51,7 +52,7 @@ void CallRouter::follow(Route route, plugin::Ref<UnaryCall> call, Need need, Wor
   });
 }
 
-void CallRouter::wait(Route route, LocalReads::Waiter done) {
+void CallRouter::wait(Route route, ProxyableDone done) {
   switch (route) {
     case Route::kHere:
       return done({});
@@ -60,9 +61,10 @@ void CallRouter::wait(Route route, LocalReads::Waiter done) {
     case Route::kAfterBarrier:
       return parts_.barriers->wait_proxyable(std::move(done));
     case Route::kAfterSourceBarrier:
-      return upstream_->read_barrier(std::move(done));
+      return upstream_->read_barrier(
+          [done = std::move(done)](const MaybeError& error) mutable { done({error}); });
     case Route::kLeader:
-      return done(member_is_behind());
+      return done(ProxyableResult::proxy_or(member_is_behind()));
     case Route::kRefused:
       return done({api::rpc_error(api::Error::kNotSupportedForLearner)});
     case Route::kSource:
@@ -80,7 +82,7 @@ void CallRouter::on_leader(plugin::Ref<UnaryCall> call, uint64_t timeout_ns, Wor
   });
 }
 
-void CallRouter::wait_to_read(const Call& call, Need need, int64_t revision, LocalReads::Waiter done) {
+void CallRouter::wait_to_read(const Call& call, Need need, int64_t revision, ProxyableDone done) {
   wait(route(call, need, revision), std::move(done));
 }
 
@@ -111,7 +113,7 @@ void CallRouter::tick() {
   parts_.barriers->fail_proxyable(member_is_behind());
   f.serves_local_reads = false;  // as for the reads that wait
   if (route_rules::route(Need::kSerializableRead, f) == Route::kLeader)
-    parts_.local_reads.release(member_is_behind());
+    parts_.local_reads.release(ProxyableResult::proxy_or(member_is_behind()));
 }
 
 }  // namespace quorate::server

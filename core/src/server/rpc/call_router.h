@@ -75,8 +75,8 @@ class CallRouter {
   void on_leader(plugin::Ref<UnaryCall> call, uint64_t timeout_ns, Work work);
 
   // ---- Streams and probes
-  // REQUIRES: a need to read. The error member_is_behind() means that the read must be proxied.
-  void wait_to_read(const Call& call, Need need, int64_t revision, LocalReads::Waiter done);
+  // `done` may run before this returns. REQUIRES: a need to read.
+  void wait_to_read(const Call& call, Need need, int64_t revision, ProxyableDone done);
   // Whether a stream that was proxied may read the revisions that this member has applied.
   bool may_resume_here() const;
   // REQUIRES: the renewal's route is kSource.
@@ -96,7 +96,7 @@ class CallRouter {
  private:
   route_rules::Facts facts() const;
   void follow(Route route, plugin::Ref<UnaryCall> call, Need need, Work here);
-  void wait(Route route, LocalReads::Waiter done);
+  void wait(Route route, ProxyableDone done);
 
   const Parts parts_;
   Upstream* upstream_ = nullptr;

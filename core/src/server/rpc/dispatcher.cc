@@ -168,15 +168,15 @@ void Dispatcher::dispatch(plugin::Ref<UnaryCall> call) {
   const Handler handler = handlers_.unary(call->method_id());
   if (!context_.authorizer().applies_to(*call)) return serve(std::move(call), handler);
   context_.authorizer().authorize(
-      call, call->message(), [this, call, handler](const Authorizer::Denial& denial) {
-        if (!denial) return serve(call, handler);
+      call, call->message(), [this, call, handler](const ProxyableResult& decided) {
+        if (!decided.error) return serve(call, handler);
         // This member cannot catch up, and its leader is of a release that decides only on calls that it
         // serves.
-        if (*denial == member_is_behind() && can_be_proxied(call->method()) &&
+        if (decided.is_for_leader && can_be_proxied(call->method()) &&
             context_.load().knows_limits_of(*call, call->usage()))
           return serve(call,
                        [](ServiceContext&, plugin::Ref<UnaryCall> passed) { relay(std::move(passed)); });
-        call->finish(*denial);
+        call->finish(*decided.error);
       });
 }
 
@@ -190,25 +190,25 @@ void Dispatcher::serve(plugin::Ref<UnaryCall> call, Handler handler) {
 
 void Dispatcher::dispatch(StreamCall& call, plugin::Buffer message) {
   call.set_auth_generation(replica_.auth.generation());
-  if (!context_.authorizer().applies_to(call)) return serve(call, std::move(message), std::nullopt);
+  if (!context_.authorizer().applies_to(call)) return serve(call, std::move(message), {});
   const auto held = plugin::Ref<StreamCall>::share(&call);
-  context_.authorizer().authorize(held, message, [this, held, message](const Authorizer::Denial& denial) {
-    serve(*held, message, denial);
+  context_.authorizer().authorize(held, message, [this, held, message](const ProxyableResult& decided) {
+    serve(*held, message, decided);
   });
 }
 
-void Dispatcher::serve(StreamCall& call, plugin::Buffer message, const Authorizer::Denial& denial) {
+void Dispatcher::serve(StreamCall& call, plugin::Buffer message, const ProxyableResult& decided) {
   CallUsage usage;
   classify(call.method_id(), {message.chars(), message.size()}, &usage);
   // As for a unary call. Each page is then a call that is authorized by itself.
-  if (denial && *denial == member_is_behind() && call.method_id() == api::MethodId::kKVRangeStream &&
+  if (decided.is_for_leader && call.method_id() == api::MethodId::kKVRangeStream &&
       context_.load().knows_limits_of(call, usage)) {
     call.set_stage(Call::Stage::kProxied);
-    return serve(call, std::move(message), std::nullopt);
+    return serve(call, std::move(message), {});
   }
-  if (denial || !context_.load().has_limits()) {
+  if (decided.error || !context_.load().has_limits()) {
     call.count_request(usage);
-    return call.on_decided(std::move(message), denial);
+    return call.on_decided(std::move(message), decided.error);
   }
   const auto held = plugin::Ref<StreamCall>::share(&call);
   const auto kept = std::make_shared<CallUsage>(usage);

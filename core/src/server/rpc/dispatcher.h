@@ -7,6 +7,7 @@
 
 #include <optional>
 
+#include "server/replication/proxyable.h"
 #include "server/rpc/call.h"
 
 namespace quorate::server {
@@ -54,7 +55,7 @@ class Dispatcher {
                                        bool from_peer) const;
   // Every request that has an effect passes one of these two, and with them the limits.
   void serve(plugin::Ref<UnaryCall> call, Handler handler);
-  void serve(StreamCall& call, plugin::Buffer message, const std::optional<api::RpcError>& denial);
+  void serve(StreamCall& call, plugin::Buffer message, const ProxyableResult& decided);
   void within_limits(plugin::Ref<Call> call, plugin::Buffer request, CallUsage* usage,
                      UniqueFunction<void(const std::optional<api::RpcError>&)> done);
 

@@ -13,14 +13,14 @@ bool LocalReads::are_served() const {
   return is_allowed_ && (parts_.store->applied() || QUORATE_MUTANT(192));
 }
 
-void LocalReads::wait(Waiter waiter) {
+void LocalReads::wait(ProxyableDone waiter) {
   if (are_served()) return waiter({});
   waiters_.push_back(std::move(waiter));
 }
 
-void LocalReads::release(const std::optional<api::RpcError>& error) {
-  QUORATE_ASSERT(error || is_allowed_, "no read is released while reads are held back");
-  for (Waiter& waiter : std::exchange(waiters_, {})) waiter(error);
+void LocalReads::release(const ProxyableResult& result) {
+  QUORATE_ASSERT(result.error || is_allowed_, "no read is released while reads are held back");
+  for (ProxyableDone& waiter : std::exchange(waiters_, {})) waiter(result);
 }
 
 bool LocalReads::has_applied_proxied(api::MethodId method, int64_t revision) const {

@@ -5,11 +5,10 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <vector>
 
-#include "api/errors.h"
 #include "mvcc/store.h"
+#include "server/replication/proxyable.h"
 #include "server/rpc/proxied_progress.h"
 #include "v2/store.h"
 
@@ -19,7 +18,6 @@ class ReadBarriers;
 
 class LocalReads {
  public:
-  using Waiter = UniqueFunction<void(const std::optional<api::RpcError>&)>;
   struct Parts {
     const std::unique_ptr<mvcc::Store>& store;
     const v2::Store& v2;
@@ -33,9 +31,9 @@ class LocalReads {
   // They are allowed, and the member has the cluster's data.
   bool are_served() const;
   // Runs `waiter` once they are served, perhaps within the call.
-  void wait(Waiter waiter);
+  void wait(ProxyableDone waiter);
   // Runs the waiters. REQUIRES: an error, or are_allowed().
-  void release(const std::optional<api::RpcError>& error);
+  void release(const ProxyableResult& result);
   void drop_waiters() { waiters_.clear(); }
 
   // ---- After proxied responses
@@ -52,7 +50,7 @@ class LocalReads {
 
   const Parts parts_;
   bool is_allowed_ = false;
-  std::vector<Waiter> waiters_;
+  std::vector<ProxyableDone> waiters_;
   ProxiedProgress proxied_;  // forgotten once it is applied
   bool is_checking_proxied_ = false;
 };

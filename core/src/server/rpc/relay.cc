@@ -89,9 +89,9 @@ class CheckedCall final : public Call {
     const auto call = plugin::make<CheckedCall>(
         NewCall{context, forwarded.method, plugin::CallInfo(), result.get(), std::move(forwarded.caller)});
     context.authorizer().authorize(call, std::move(forwarded.message),
-                                   [call, result](const Authorizer::Denial& denial) {
+                                   [call, result](const ProxyableResult& decided) {
                                      result->identity = call->caller().identity;
-                                     call->finish(denial.value_or(api::RpcError()));
+                                     call->finish(decided.error.value_or(api::RpcError()));
                                    });
   }
 

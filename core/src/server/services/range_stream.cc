@@ -86,9 +86,9 @@ class RangeStreamCall final : public ServerStreamCall {
     query_.limit = std::min(kFirstChunk, total_);
     is_serializable_ = request.serializable;
     if (is_proxied()) return begin_proxied();  // the Dispatcher has left the authorization to the leader
-    auto begin = [this, keep = plugin::Ref<Call>::share(this), message](const auto& failed) {
-      if (failed == member_is_behind() && !QUORATE_MUTANT(179)) return begin_proxied();
-      if (failed) return finish(*failed);
+    auto begin = [this, keep = plugin::Ref<Call>::share(this), message](const ProxyableResult& result) {
+      if (result.is_for_leader && !QUORATE_MUTANT(179)) return begin_proxied();
+      if (result.error) return finish(*result.error);
       if (authorized_at(context().auth().generation()) || !context().auth().enabled()) return next();
       context().authorizer().authorize_again(
           keep, message, [this](const Authorizer::Denial& denial) { denial ? finish(*denial) : next(); });

@@ -59,11 +59,10 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
     if (!decode(*this, message, &request_)) return;
     charge(sizeof(WatchCall) + 2 * request_.path.size());
     stay_open();
-    context().local_reads().wait(
-        [self = Ref<WatchCall>::share(this)](const std::optional<api::RpcError>& error) {
-          if (self->ended()) return;
-          error ? self->finish(*error) : self->start();
-        });
+    context().local_reads().wait([self = Ref<WatchCall>::share(this)](const ProxyableResult& result) {
+      if (self->ended()) return;
+      result.error ? self->finish(*result.error) : self->start();
+    });
   }
 
   void start() {

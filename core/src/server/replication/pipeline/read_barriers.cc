@@ -9,6 +9,11 @@
 
 namespace quorate::server {
 
+void ReadBarriers::Read::done(const MaybeError& error) {
+  if (auto* proxyable = std::get_if<ProxyableDone>(&callback)) return (*proxyable)({error});
+  std::get<Done>(callback)(error);
+}
+
 void ReadBarriers::enqueue(Read read) {
   if (const MaybeError& error = parts_.scheduler.stop_error()) return read.done(error);
   read.expires_ns = parts_.scheduler.now_ns() + parts_.timeout_ns;
@@ -60,7 +65,7 @@ void ReadBarriers::confirm(Round& round, Index index, Index applied) {
   std::vector<Done> renewals;
   std::erase_if(round.reads, [&](Read& read) {
     if (read.lease == 0 || lease_changes_.affect(read.lease, index)) return false;
-    renewals.push_back(std::move(read.done));
+    renewals.push_back(std::get<Done>(std::move(read.callback)));
     return true;
   });
   for (Done& done : renewals) done(std::nullopt);
@@ -102,15 +107,16 @@ void ReadBarriers::expire() {
 }
 
 void ReadBarriers::fail_proxyable(const api::RpcError& error) {
-  std::vector<Done> failed;
+  std::vector<ProxyableDone> failed;
   for (Round& round : rounds_) {
     if (!round.index) continue;
     std::erase_if(round.reads, [&](Read& read) {
-      if (read.is_proxyable) failed.push_back(std::move(read.done));
-      return read.is_proxyable;
+      auto* done = std::get_if<ProxyableDone>(&read.callback);
+      if (done != nullptr) failed.push_back(std::move(*done));
+      return done != nullptr;
     });
   }
-  for (Done& done : failed) done(error);
+  for (ProxyableDone& done : failed) done(ProxyableResult::proxy_or(error));
 }
 
 void ReadBarriers::fail_all(const api::RpcError& error) {

@@ -8,10 +8,12 @@
 #include <deque>
 #include <optional>
 #include <span>
+#include <variant>
 #include <vector>
 
 #include "raft/raft.h"
 #include "server/replication/lease_changes.h"
+#include "server/replication/proxyable.h"
 #include "server/replication/scheduler.h"
 #include "telemetry/node_metrics.h"
 
@@ -32,9 +34,13 @@ class ReadBarriers {
   void wait(Done done) { wait_for_lease(0, std::move(done)); }
   // The same for the renewal of a lease that this member knows. It waits only for the entries that can affect
   // the renewal, and so usually for no disk.
-  void wait_for_lease(lease::LeaseId lease, Done done) { enqueue({std::move(done), 0, lease, false}); }
+  void wait_for_lease(lease::LeaseId lease, Done done) {
+    enqueue({Callback(std::in_place_type<Done>, std::move(done)), 0, lease});
+  }
   // The same as wait(), for a read that the leader could serve instead; see fail_proxyable().
-  void wait_proxyable(Done done) { enqueue({std::move(done), 0, 0, true}); }
+  void wait_proxyable(ProxyableDone done) {
+    enqueue({Callback(std::in_place_type<ProxyableDone>, std::move(done)), 0, 0});
+  }
   size_t size() const;
   bool is_idle() const { return queued_.empty() && rounds_.empty(); }
 
@@ -48,16 +54,18 @@ class ReadBarriers {
   void release(Index applied);
   // Fails the reads that have found no leader in time.
   void expire();
-  // Fails the reads of wait_proxyable() that wait only for this member to apply their index.
+  // Leaves to the leader the reads of wait_proxyable() that wait only for this member to apply their index.
   void fail_proxyable(const api::RpcError& error);
   void fail_all(const api::RpcError& error);
 
  private:
+  using Callback = std::variant<Done, ProxyableDone>;
   struct Read {
-    Done done;
+    void done(const MaybeError& error);
+
+    Callback callback;
     uint64_t expires_ns;
     lease::LeaseId lease;  // 0: it waits for every entry
-    bool is_proxyable;
   };
   struct Round {
     uint64_t context;
