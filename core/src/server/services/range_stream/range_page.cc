@@ -1,4 +1,4 @@
-#include "server/services/range_page.h"
+#include "server/services/range_stream/range_page.h"
 
 #include <memory>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "server/services/chunk_reader.h"
+#include "server/services/range_stream/chunk_reader.h"
 
 #include "base/assert.h"
 #include "base/mutant.h"
