@@ -43,11 +43,11 @@ CatchUp::CatchUp(Hub& hub) : hub_(hub), kept_(hub.runtime_.executor, hub.options
 
 Position CatchUp::PositionOf::operator()(const Lag& lag) const {
   const Watcher& w = lag.watcher;
-  return {reinterpret_cast<uintptr_t>(w.group), w.options(), w.next};
+  return {reinterpret_cast<uintptr_t>(w.group), w.options(), w.next()};
 }
 
 void CatchUp::add(Watcher& watcher) {
-  QUORATE_ASSERT(watcher.pending.empty() && !watcher.lag->in_queue.is_linked(), "a watcher is queued once");
+  QUORATE_ASSERT(watcher.pending().empty() && !watcher.is_queued(), "a watcher is queued once");
   arrivals_.push_back(*watcher.lag);
   schedule();
 }
@@ -136,8 +136,8 @@ void CatchUp::serve(Lane& lane) {
 // Returns the bytes to read for the watcher. 0: it needed no read, and has left its queue.
 uint64_t CatchUp::settle_or_estimate(Watcher& watcher) {
   const mvcc::Store& store = *hub_.store_;
-  if (watcher.next < store.compacted() && QUORATE_MUTANT(48)) watcher.next = store.compacted();
-  if (watcher.next < store.compacted()) {
+  if (watcher.next() < store.compacted() && QUORATE_MUTANT(48)) watcher.advance_to(store.compacted());
+  if (watcher.next() < store.compacted()) {
     if (watcher.stream->is_busy()) return kMinReadEstimate;
     hub_.cancel_compacted(watcher);
     return 0;
@@ -162,9 +162,9 @@ bool CatchUp::serve_from_recent(Watcher& w) {
     next_looks_ns_ = now + options.recent_looks_ns;
   }
   const int64_t kept_from = hub_.recent_.from() - (QUORATE_MUTANT(43) ? 1 : 0);
-  if (w.next < kept_from || buggify("watch: recent events are forgotten")) return false;
+  if (w.next() < kept_from || buggify("watch: recent events are forgotten")) return false;
   const RecentEvents& recent = hub_.recent_;
-  const auto begin = recent.find(w.next);
+  const auto begin = recent.find(w.next());
   if (static_cast<uint64_t>(recent.end() - begin) > looks_) return false;
 
   const auto is_wanted = [&](const RecentEvents::Entry& entry) {
@@ -192,15 +192,15 @@ bool CatchUp::serve_from_recent(Watcher& w) {
     hub_.sync(w);
   } else {
     dequeue(*w.lag);
-    w.next = end->event->revision;
     w.lag->since_ns = std::max(w.lag->since_ns, end->at_ns);
   }
   for (auto at = begin; at != end; ++at) {
     if (is_wanted(*at)) hub_.owe(w, at->event);
   }
+  if (end != recent.end()) w.advance_to(end->event->revision);
   hub_.packs_.clear();
   w.stream->release_grant_if_idle();
-  if (w.synced() || !w.pending.empty()) return true;
+  if (w.synced() || !w.pending().empty()) return true;
   await_previous_.push_back(*w.lag);
   if (w.stream->dirty_.empty()) sink.release_grant();
   return true;
@@ -240,7 +240,7 @@ bool CatchUp::share_read(Lag& lag, Lane& lane, uint64_t estimate) {
   const uint64_t load = load_of_read(lane, estimate);
   // A compaction at the watcher's revision has taken the previous values. And a short replay is sent as one
   // response, which a read from before the watcher's creation cannot fill.
-  const KeptReads::Ref kept = watcher.next > hub_.store_->compacted() ? kept_.find(position) : nullptr;
+  const KeptReads::Ref kept = watcher.next() > hub_.store_->compacted() ? kept_.find(position) : nullptr;
   if (kept != nullptr &&
       (kept->current >= lag.replays_until || estimate > watcher.stream->response_limit())) {
     lane.load += load;
@@ -264,7 +264,7 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
   dequeue(lag);
   const Watcher& watcher = lag.watcher;
   if (QUORATE_MUTANT(122) && std::any_of(hub_.unsynced_.begin(), hub_.unsynced_.end(), [&](const Lag& other) {
-        return other.watcher.next < watcher.next && !other.watcher.stream->blocked_;
+        return other.watcher.next() < watcher.next() && !other.watcher.stream->blocked_;
       })) {
     LagQueue postponed;
     postponed.push_back(lag);
@@ -339,7 +339,7 @@ void CatchUp::on_damaged_history(Read& read) {
     const api::WatchResponse response{
         .watch_id = lag.watcher.id,
         .canceled = true,
-        .compact_revision = std::max(hub_.store_->revision(), lag.watcher.next + 1),
+        .compact_revision = std::max(hub_.store_->revision(), lag.watcher.next() + 1),
         .cancel_reason = kReason};
     stream.drop_compacted(lag.watcher);
     stream.respond(response);
@@ -366,7 +366,7 @@ void CatchUp::deliver(const FinishedRead& read, Watcher& watcher, bool is_its_tu
   Lag& lag = *watcher.lag;
   const std::span<const EventRef> events = read.events;
   const auto first = std::partition_point(events.begin(), events.end(),
-                                          [&](const EventRef& e) { return e->revision < watcher.next; });
+                                          [&](const EventRef& e) { return e->revision < watcher.next(); });
   const uint64_t limit = stream.response_limit();
   uint64_t bytes = 0;
   const auto excess = std::find_if(first, events.end(), [&](const EventRef& event) {
@@ -382,17 +382,16 @@ void CatchUp::deliver(const FinishedRead& read, Watcher& watcher, bool is_its_tu
   dequeue(lag);
   if (must_wait) return add(watcher);
   const int64_t end = excess == events.end() ? read.end : (*excess)->revision;
-  for (auto at = first; at != events.end() && (*at)->revision < end; ++at)
-    watcher.pending.push_back(*at, (*at)->plain.size());
-  watcher.keeps_pending = is_its_turn && !watcher.pending.empty();
-  watcher.next = std::max(watcher.next, end);
-  lag.needs_pieces = excess != events.end() && watcher.pending.empty();
+  for (auto at = first; at != events.end() && (*at)->revision < end; ++at) watcher.add_event(*at);
+  watcher.keeps_pending = is_its_turn && !watcher.pending().empty();
+  watcher.advance_to(end);
+  lag.needs_pieces = excess != events.end() && watcher.pending().empty();
   lag.has_met_damage = false;
   lag.is_underestimated = end <= read.current;
   if (end > read.current) lag.since_ns = std::max(lag.since_ns, read.began_ns);
 
-  const bool has_response = lag.needs_pieces || !watcher.pending.empty();
-  if (watcher.next >= hub_.next_whole() || QUORATE_MUTANT(42))
+  const bool has_response = lag.needs_pieces || !watcher.pending().empty();
+  if (watcher.next() >= hub_.next_whole() || QUORATE_MUTANT(42))
     hub_.sync(watcher);
   else if (!has_response)
     add(watcher);

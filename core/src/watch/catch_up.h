@@ -16,39 +16,12 @@
 #include <vector>
 
 #include "watch/kept_reads.h"
+#include "watch/watcher.h"
 
 namespace quorate::watch {
 
 class Hub;
 class Replay;
-class Stream;
-struct Group;
-struct Watcher;
-
-using AutoUnlink = boost::intrusive::link_mode<boost::intrusive::auto_unlink>;
-using Link = boost::intrusive::list_member_hook<AutoUnlink>;
-template <typename T, Link T::*kLink>
-using LinkedList = boost::intrusive::list<T, boost::intrusive::member_hook<T, Link, kLink>,
-                                          boost::intrusive::constant_time_size<false>>;
-
-// What only a watcher that is behind needs. Destroying it takes the watcher out of every queue and read.
-struct Lag {
-  using IndexLink = boost::intrusive::set_member_hook<AutoUnlink, boost::intrusive::optimize_size<true>>;
-
-  Lag(Watcher& of, uint64_t now_ns) : watcher(of), since_ns(now_ns) {}
-
-  Watcher& watcher;
-  uint64_t since_ns;  // when it was created, or last had everything
-  Link in_hub;
-  Link in_queue;  // or in a read. Unlinked while its stream has something to send for it
-  IndexLink in_index;
-  int64_t replays_until = 0;       // the revision at its creation, if it has never been synced
-  bool is_paced = false;           // by a limit of its client
-  bool is_underestimated = false;  // one read of the first lane was not enough
-  bool needs_pieces = false;       // its next revision is a LargeRevision
-  bool has_met_damage = false;     // in its last read
-};
-using LagQueue = LinkedList<Lag, &Lag::in_queue>;
 
 // The last lane is for paced replays, so that they hold up no other watcher of their stream.
 inline constexpr size_t kCatchUpLanes = 4;

@@ -30,44 +30,6 @@ uint64_t long_part(uint64_t bytes) {
 
 }  // namespace
 
-// ---- Packs
-// -----------------------------------------------------------------------------------------------------------
-
-EventRef pack(std::span<const EventRef> events, bool previous) {
-  uint64_t size = 0;
-  for (const EventRef& event : events) size += (previous ? event->with_previous : event->plain).size();
-  wire::Writer out(size);
-  for (const EventRef& event : events)
-    out.append(text_of((previous ? event->with_previous : event->plain).view()));
-  auto packed = std::make_shared<EncodedEvent>();
-  packed->revision = events.front()->revision;
-  packed->count = static_cast<uint32_t>(events.size());
-  packed->plain = packed->with_previous = out.take();
-  return packed;
-}
-
-std::span<const EventRef> Pending::to_pack() {
-  constexpr size_t kMany = 512;
-  constexpr uint64_t kSmall = 256;  // bytes, on average: larger ones are sent as they are
-  std::vector<EventRef>& events = owed_->events;
-  size_t& packed = owed_->packed;
-  packed = std::min(packed, events.size());
-  if (events.size() - packed < kMany) return {};
-  while (events[packed]->revision != events.back()->revision) ++packed;
-  const std::span<const EventRef> rest(events.begin() + static_cast<ptrdiff_t>(packed), events.end());
-  if (rest.size() < kMany) return {};
-  uint64_t bytes = 0;
-  for (const EventRef& event : rest) bytes += std::max(event->plain.size(), event->with_previous.size());
-  if (bytes <= rest.size() * kSmall) return rest;
-  packed = events.size();
-  return {};
-}
-
-void Pending::pack(EventRef all) {
-  owed_->events.resize(owed_->packed++);
-  owed_->events.push_back(std::move(all));
-}
-
 Hub::Hub(const Runtime& runtime, mvcc::Store& store, const Options& options, HeaderFn header)
     : runtime_(runtime),
       store_(&store),
@@ -174,8 +136,8 @@ void Hub::unsync(Watcher& watcher) {
     ++unsynced_count_;
     ++watcher.stream->unsynced_;
   }
-  if (follows_recent(watcher)) recent_.hold_from(std::min(recent_.held_from(), watcher.next));
-  if (watcher.pending.empty()) catch_up_.add(watcher);
+  if (follows_recent(watcher)) recent_.hold_from(std::min(recent_.held_from(), watcher.next()));
+  if (watcher.pending().empty()) catch_up_.add(watcher);
 }
 
 void Hub::sync(Watcher& watcher) {
@@ -209,8 +171,7 @@ void Hub::replace_store(mvcc::Store& store) {
       if (w.stream == nullptr) continue;
       if (w.stream->is_busy() && &w.stream->large_->watcher() == &w) w.stream->large_->read();
       if (!w.synced() || QUORATE_MUTANT(20)) continue;
-      w.pending.take_back(published + 1);
-      w.next = std::max(w.next, published + 1);
+      w.fall_behind_at(published + 1);
       unsync(w);
     }
   };
@@ -240,7 +201,7 @@ void Hub::publish(std::span<const mvcc::Event> events) {
       return true;
     };
     match(event.key, [&](Watcher& w) {
-      const bool wanted = event.revision.main >= w.next || QUORATE_MUTANT(44);
+      const bool wanted = event.revision.main >= w.next() || QUORATE_MUTANT(44);
       if (w.stream == nullptr || !wanted || (in_parts && !w.synced())) return;
       if (!encoded) encoded = encode(event);
       if (w.synced()) offer(w, encoded, add_previous);
@@ -272,22 +233,20 @@ void Hub::offer(Watcher& w, const EventRef& event, const std::function<bool(Enco
   if (!w.wants(*event)) return;
   // An event above Options::pending_bytes is only ever sent in pieces, from history. Another member may have
   // accepted a value that exceeds the memory budget of this member's connections.
-  const bool fits = !w.stream->blocked_ && w.pending.bytes() <= w.stream->pending_limit() &&
+  const bool fits = !w.stream->blocked_ && w.pending().bytes() <= w.stream->pending_limit() &&
                     !buggify("watch: a watcher falls behind") &&
                     (!w.previous || !event->with_previous.empty() || add_previous(*event)) &&
                     w.size_of(*event) <= options_.pending_bytes;
   if (fits) return owe(w, event);
   if (QUORATE_MUTANT(49)) return;
-  // A revision goes whole or not at all: what is pending of this one waits for history, too.
-  if (!QUORATE_MUTANT(58)) w.pending.take_back(event->revision);
-  w.next = event->revision;
+  w.fall_behind_at(event->revision);
   unsync(w);
 }
 
 void Hub::owe(Watcher& w, const EventRef& event) {
-  const bool first = w.pending.empty();
-  w.pending.push_back(event, w.size_of(*event));
-  if (const std::span<const EventRef> many = w.pending.to_pack(); !many.empty()) {
+  const bool first = w.pending().empty();
+  w.add_event(event);
+  w.pack_events([&](std::span<const EventRef> many) {
     auto same = std::find_if(packs_.begin(), packs_.end(), [&](const Pack& pack) {
       return pack.previous == w.previous &&
              std::equal(many.begin(), many.end(), pack.events.begin(), pack.events.end());
@@ -296,8 +255,8 @@ void Hub::owe(Watcher& w, const EventRef& event) {
       packs_.push_back({{many.begin(), many.end()}, w.previous, pack(many, w.previous)});
       same = packs_.end() - 1;
     }
-    w.pending.pack(same->all);
-  }
+    return same->all;
+  });
   if (first) mark_dirty(w);
 }
 
@@ -306,8 +265,8 @@ uint64_t Hub::pending_events() const {
   for (const Stream* stream : dirty_) {
     if (stream == nullptr) continue;
     for (const Watcher* w : stream->dirty_) {
-      if (w == nullptr || w->pending.empty()) continue;
-      for (const EventRef& event : w->pending.events()) count += event->count;
+      if (w == nullptr || w->pending().empty()) continue;
+      for (const EventRef& event : w->pending().events()) count += event->count;
     }
   }
   return count;
@@ -315,7 +274,7 @@ uint64_t Hub::pending_events() const {
 
 int64_t Hub::lag() const {
   int64_t lag = 0;
-  for (const Lag& l : unsynced_) lag = std::max(lag, store_->revision() + 1 - l.watcher.next);
+  for (const Lag& l : unsynced_) lag = std::max(lag, store_->revision() + 1 - l.watcher.next());
   return lag;
 }
 
@@ -354,7 +313,7 @@ void Hub::forget_old(uint64_t now) {
     next_hold_check_ns_ = now + kHoldCheckNs;
     int64_t needed = INT64_MAX;
     for (const Lag& lag : unsynced_) {
-      if (follows_recent(lag.watcher)) needed = std::min(needed, lag.watcher.next);
+      if (follows_recent(lag.watcher)) needed = std::min(needed, lag.watcher.next());
     }
     recent_.hold_from(needed);
   }

@@ -72,9 +72,6 @@ struct Options {
   std::shared_ptr<uint64_t> piecewise_responses = std::make_shared<uint64_t>();
 };
 
-// Joins events of one revision, in the form with or without previous values.
-EventRef pack(std::span<const EventRef> events, bool previous);
-
 // Where a stream's responses go: a call.
 class StreamSink {
  public:
@@ -120,96 +117,6 @@ class StreamSink {
 
 class Hub;
 class LargeRevision;
-class Stream;
-struct Group;
-
-using GroupHook = boost::intrusive::list_base_hook<boost::intrusive::tag<struct GroupTag>>;
-using IdHook = boost::intrusive::set_base_hook<boost::intrusive::tag<struct IdTag>,
-                                               boost::intrusive::optimize_size<true>>;
-
-// Events that a watcher is owed. Most are owed none, and cost a pointer.
-class Pending {
- public:
-  bool empty() const { return owed_ == nullptr || owed_->events.empty(); }
-  void push_back(const EventRef& event, uint64_t size) {
-    if (owed_ == nullptr) owed_ = std::make_unique<Owed>();
-    owed_->events.push_back(event);
-    owed_->bytes += size;
-  }
-  // Since it was empty.
-  uint64_t bytes() const { return owed_ == nullptr ? 0 : owed_->bytes; }
-  // REQUIRES: not empty.
-  const std::vector<EventRef>& events() const { return owed_->events; }
-  // Drops those of `revision` and later ones.
-  void take_back(int64_t revision) {
-    while (!empty() && owed_->events.back()->revision >= revision) owed_->events.pop_back();
-    if (empty()) clear();
-  }
-  // A delete of a large range makes very many events, and a message of a million pieces would stop the loop.
-  // The last ones, if they are many small ones of one revision that were not packed yet.
-  std::span<const EventRef> to_pack();
-  void pack(EventRef all);  // puts one in place of them
-  // The memory serves the next events, unless this was a burst.
-  void clear() {
-    constexpr size_t kKept = 16;
-    if (owed_ == nullptr) return;
-    owed_->events.clear();
-    owed_->packed = 0;
-    owed_->bytes = 0;
-    if (owed_->events.capacity() > kKept) owed_.reset();
-  }
-
- private:
-  struct Owed {
-    std::vector<EventRef> events;
-    size_t packed = 0;  // so many of them are not looked at again
-    uint64_t bytes = 0;
-  };
-  std::unique_ptr<Owed> owed_;
-};
-
-// 100,000 of them are a common client: each byte here counts.
-// On its group's list; among those of its stream.
-struct Watcher : GroupHook, IdHook {
-  Stream* stream = nullptr;  // null: it has ended, and the hub is about to remove this
-  const Group* group = nullptr;
-  bool wants_puts = true, wants_deletes = true, previous = false, fragment = false, progress = false;
-  bool quiet = false;          // nothing was sent since the stream's last progress tick
-  bool is_dirty = false;       // in Stream::dirty_
-  bool keeps_pending = false;  // it has waited its turn for them, so a full stream does not drop them
-  int64_t id = 0;
-  int64_t start = 0;  // the revision that it asked for: no progress is told before; 0: none
-  int64_t next = 0;   // the first revision it still needs
-  Pending pending;
-  std::unique_ptr<Lag> lag;  // null: synced
-  bool has_begun(int64_t revision) const { return start <= revision && next <= revision + 1; }
-  int options() const { return (previous ? 4 : 0) + (wants_puts ? 2 : 0) + (wants_deletes ? 1 : 0); }
-  bool synced() const { return lag == nullptr; }
-  bool wants(const EncodedEvent& event) const { return event.is_delete ? wants_deletes : wants_puts; }
-  uint64_t size_of(const EncodedEvent& event) const {
-    return (previous ? event.with_previous : event.plain).size();
-  }
-  // It reads history that it has asked for, and has not merely fallen behind.
-  bool replays() const { return lag != nullptr && next <= lag->replays_until; }
-};
-
-struct IdOf {
-  using type = int64_t;
-  type operator()(const Watcher& w) const { return w.id; }
-};
-// Most clients have a stream with one: a table of its own would cost more than that one.
-using WatchersById =
-    boost::intrusive::set<Watcher, boost::intrusive::base_hook<IdHook>, boost::intrusive::key_of_value<IdOf>,
-                          boost::intrusive::constant_time_size<false>>;
-
-// Watchers of the same keys.
-struct Group {
-  explicit Group(KeyRange of) : keys(std::move(of)) {}
-  const KeyRange keys;
-  mutable boost::intrusive::list<Watcher, boost::intrusive::base_hook<GroupHook>,
-                                 boost::intrusive::constant_time_size<false>>
-      watchers;
-};
 
 // One client's Watch call. Made by Hub::open; destroying it ends its watches.
 class Stream {
@@ -337,7 +244,7 @@ class Hub {
   void mark_dirty(Watcher& watcher);
   void mark_dirty(Stream& stream);
   // Whether previous values are read for it as their events are published.
-  bool follows_recent(const Watcher& w) const { return w.previous && w.next >= recent_.from(); }
+  bool follows_recent(const Watcher& w) const { return w.previous && w.next() >= recent_.from(); }
   void forget_old(uint64_t now_ns);
   void forget_recent();
   // The first revision of which every event is still to come.

@@ -11,7 +11,7 @@ WatchedChanges::WatchedChanges(const Watcher& watcher)
     : key_(watcher.group->keys.begin()),
       range_end_(watcher.group->keys.range_end()),
       query_{.interval = api::Interval::of(key_, range_end_),
-             .from = {watcher.next, 0},
+             .from = {watcher.next(), 0},
              .puts = watcher.wants_puts,
              .deletes = watcher.wants_deletes,
              .with_previous = watcher.previous} {}
@@ -21,7 +21,7 @@ Replay::Replay(Executor& executor, mvcc::Store& store, const Watcher& watcher, L
     : executor_(executor),
       store_(store),
       wanted_(watcher),
-      begin_(watcher.next),
+      begin_(watcher.next()),
       limits_(limits),
       may_continue_(std::move(may_continue)),
       done_(std::move(done)) {}

@@ -38,7 +38,7 @@ constexpr uint64_t kMaxJoinedBytes = (4u << 20) - kHeadBytes;
 // Where the response that begins with events[begin] ends. It has at least one revision, whatever its size; if
 // the watcher asked for fragments, at least one event.
 size_t end_of_response(const Watcher& w, size_t begin, uint64_t fragment_bytes) {
-  const std::vector<EventRef>& events = w.pending.events();
+  const std::vector<EventRef>& events = w.pending().events();
   const uint64_t limit = w.fragment ? std::min(fragment_bytes, kMaxJoinedBytes) : kMaxJoinedBytes;
   uint64_t size = 0;
   size_t cut = begin;  // the last place where the response may end
@@ -68,7 +68,7 @@ Stream::~Stream() {
   for (Watcher& watcher : watchers_) {
     cost += cost_of(*watcher.group);
     hub_.sync(watcher);
-    watcher.pending.clear();
+    watcher.discard_from(0);
     watcher.stream = nullptr;
     ++rest;
   }
@@ -151,7 +151,11 @@ bool Stream::create(const api::WatchCreateRequest& r, int64_t present) {
     return false;
   }
   const int64_t id = r.watch_id != 0 ? r.watch_id : choose_id();
-  Watcher& w = *new (hub_.watcher_memory_.take(sizeof(Watcher))) Watcher;
+  const int64_t current = hub_.store_->revision();
+  if (r.start_revision != 0 || QUORATE_MUTANT(178)) present = 0;
+  int64_t first = r.start_revision == 0 ? std::max(current, present) + 1 : r.start_revision;
+  if (QUORATE_MUTANT(47)) first = std::min(first, current + 1);
+  Watcher& w = *new (hub_.watcher_memory_.take(sizeof(Watcher))) Watcher(first);
   w.stream = this;
   w.id = id;
   const bool is_only = watchers_.empty();
@@ -164,17 +168,13 @@ bool Stream::create(const api::WatchCreateRequest& r, int64_t present) {
     if (filter == api::WatchCreateRequest::FilterType::kNoPut) w.wants_puts = false;
     if (filter == api::WatchCreateRequest::FilterType::kNoDelete) w.wants_deletes = false;
   }
-  const int64_t current = hub_.store_->revision();
   w.start = r.start_revision;
-  if (r.start_revision != 0 || QUORATE_MUTANT(178)) present = 0;
-  w.next = r.start_revision == 0 ? std::max(current, present) + 1 : r.start_revision;
-  if (QUORATE_MUTANT(47)) w.next = std::min(w.next, current + 1);
   hub_.add(w, interval);
-  const bool reads_history = w.next <= current && w.next >= hub_.store_->compacted();
+  const bool reads_history = w.next() <= current && w.next() >= hub_.store_->compacted();
   sink_.on_watch_opened(w.group->keys.begin(), is_only,
-                        reads_history ? static_cast<uint64_t>(current + 1 - w.next) : 0);
+                        reads_history ? static_cast<uint64_t>(current + 1 - w.next()) : 0);
   respond({.watch_id = w.id, .created = true}, present);  // a client resumes from this header
-  if (w.next < hub_.next_whole()) hub_.unsync(w);
+  if (w.next() < hub_.next_whole()) hub_.unsync(w);
   if (!w.synced()) w.lag->replays_until = current;
   if (w.progress) arm_progress();
   return true;
@@ -220,8 +220,7 @@ void Stream::cancel(int64_t id) {
   if (at == watchers_.end()) return;
   // What it was already owed goes first: a client that resumes elsewhere counts on it.
   // But no part of a revision.
-  Pending& pending = at->pending;
-  pending.take_back(hub_.store_->revision() + 1);
+  at->discard_from(hub_.store_->revision() + 1);
   send_events(*at);
   drop(*at);
   respond({.watch_id = id, .canceled = true});
@@ -253,10 +252,10 @@ void Stream::send_dirty() {
     if (w == nullptr) continue;
     if (!w->synced() && std::exchange(w->lag->needs_pieces, false)) {
       start_large(*w);
-    } else if (w->pending.bytes() > kSmallResponseBytes && sink_.takes_only_pieces(w->pending.bytes())) {
+    } else if (w->pending().bytes() > kSmallResponseBytes && sink_.takes_only_pieces(w->pending().bytes())) {
       rewind(*w);
-    } else if (!w->pending.empty()) {
-      has_room = sink_.has_room(w->pending.bytes());
+    } else if (!w->pending().empty()) {
+      has_room = sink_.has_room(w->pending().bytes());
       if (!has_room) break;
       send_events(*w);
     }
@@ -275,7 +274,7 @@ void Stream::put_off(bool also_little) {
   std::erase_if(dirty_, [&](Watcher* w) {
     if (w == nullptr) return true;
     if (w->keeps_pending || (!w->synced() && w->lag->needs_pieces)) return false;
-    if (const Pending& pending = w->pending; !pending.empty()) {
+    if (const Pending& pending = w->pending(); !pending.empty()) {
       if (!also_little && pending.events().size() <= kFewEvents && pending.bytes() <= kLittle) return false;
       rewind(*w);
     }
@@ -286,8 +285,7 @@ void Stream::put_off(bool also_little) {
 
 // Drops the pending events, which the watcher then reads again.
 void Stream::rewind(Watcher& w) {
-  w.next = w.pending.events().front()->revision;
-  w.pending.clear();
+  w.rewind();
   hub_.unsync(w);
 }
 
@@ -300,17 +298,18 @@ plugin::Buffer Stream::head_of_events(const Watcher& w, int64_t revision, bool m
 }
 
 void Stream::send_events(Watcher& w) {
-  if (w.pending.empty()) return;
-  const std::vector<EventRef>& events = w.pending.events();
-  w.next = std::max(w.next, events.back()->revision + 1);
+  if (w.pending().empty()) return;
+  const std::vector<EventRef>& events = w.pending().events();
   uint64_t count = 0;
   for (const EventRef& event : events) count += event->count;
   hub_.sent_events_ += count;
-  sink_.on_events(w.group->keys.begin(), count, w.pending.bytes());
-  count_sent(w.pending.bytes());
+  sink_.on_events(w.group->keys.begin(), count, w.pending().bytes());
+  count_sent(w.pending().bytes());
   w.quiet = false;
   const int64_t current = hub_.store_->revision();
-  const int64_t complete = w.synced() ? current : std::min(current, w.next - 1);
+  const int64_t last = events.back()->revision;
+  QUORATE_ASSERT(last <= current || !hub_.store_->in_parts(), "nothing unpublished is sent");
+  const int64_t complete = w.synced() ? current : std::min(current, std::max(w.next() - 1, last));
   std::vector<plugin::Buffer>& message = hub_.message_;
   size_t at = 0;
   while (at < events.size()) {
@@ -326,7 +325,7 @@ void Stream::send_events(Watcher& w) {
     ++hub_.messages_in_round_;
   }
   message.clear();
-  w.pending.clear();
+  w.mark_sent();
   if (full()) block(true);
   if (!w.synced()) hub_.catch_up_.add(w);
 }
@@ -343,12 +342,12 @@ void Stream::on_writable() {
 
 void Stream::start_large(Watcher& w) {
   block(true);
-  large_ = std::make_shared<LargeRevision>(hub_, *this, w, w.next);
+  large_ = std::make_shared<LargeRevision>(hub_, *this, w, w.next());
   large_->read();
 }
 
 void Stream::begin_long(const Watcher& w, uint64_t size, bool more) {
-  const plugin::Buffer head = head_of_events(w, w.next, more);
+  const plugin::Buffer head = head_of_events(w, w.next(), more);
   count_sent(size);
   sink_.begin(head.size() + size);
   sink_.piece(head);
@@ -356,7 +355,7 @@ void Stream::begin_long(const Watcher& w, uint64_t size, bool more) {
 
 void Stream::end_large(int64_t next) {
   Watcher& w = large_->watcher();
-  w.next = next;
+  w.advance_to(next);
   w.quiet = false;
   hub_.catch_up_.add(w);
   large_ = nullptr;
@@ -393,7 +392,7 @@ void Stream::progress_tick() {
     any = true;
     const bool synced = w.synced() || QUORATE_MUTANT(46);
     const bool begun = w.has_begun(current) || QUORATE_MUTANT(45);
-    if (w.quiet && synced && begun && w.pending.empty() && !blocked_) idle.push_back(w.id);
+    if (w.quiet && synced && begun && w.pending().empty() && !blocked_) idle.push_back(w.id);
     w.quiet = true;
   }
   for (int64_t id : idle) respond({.watch_id = id});

@@ -1,0 +1,67 @@
+#include "watch/watcher.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "wire/writer.h"
+
+namespace quorate::watch {
+
+EventRef pack(std::span<const EventRef> events, bool previous) {
+  uint64_t size = 0;
+  for (const EventRef& event : events) size += (previous ? event->with_previous : event->plain).size();
+  wire::Writer out(size);
+  for (const EventRef& event : events)
+    out.append(text_of((previous ? event->with_previous : event->plain).view()));
+  auto packed = std::make_shared<EncodedEvent>();
+  packed->revision = events.front()->revision;
+  packed->count = static_cast<uint32_t>(events.size());
+  packed->plain = packed->with_previous = out.take();
+  return packed;
+}
+
+std::span<const EventRef> Pending::to_pack() {
+  constexpr size_t kMany = 512;
+  constexpr uint64_t kSmall = 256;  // bytes, on average: larger ones are sent as they are
+  std::vector<EventRef>& events = owed_->events;
+  size_t& packed = owed_->packed;
+  packed = std::min(packed, events.size());
+  if (events.size() - packed < kMany) return {};
+  while (events[packed]->revision != events.back()->revision) ++packed;
+  const std::span<const EventRef> rest(events.begin() + static_cast<ptrdiff_t>(packed), events.end());
+  if (rest.size() < kMany) return {};
+  uint64_t bytes = 0;
+  for (const EventRef& event : rest) bytes += std::max(event->plain.size(), event->with_previous.size());
+  if (bytes <= rest.size() * kSmall) return rest;
+  packed = events.size();
+  return {};
+}
+
+void Pending::pack(EventRef all) {
+  owed_->events.resize(owed_->packed++);
+  owed_->events.push_back(std::move(all));
+}
+
+void Watcher::advance_to(int64_t revision) {
+  QUORATE_ASSERT(!is_queued(), "the position of a queued watcher is fixed");
+  next_ = std::max(next_, revision);
+}
+
+void Watcher::fall_behind_at(int64_t revision) {
+  // A revision is sent whole, so what is pending of this one is read again too.
+  if (!QUORATE_MUTANT(58)) pending_.take_back(revision);
+  advance_to(revision);
+}
+
+void Watcher::rewind() {
+  QUORATE_ASSERT(!is_queued() && !pending_.empty(), "only unsent events are read again");
+  next_ = pending_.events().front()->revision;
+  pending_.clear();
+}
+
+void Watcher::mark_sent() {
+  advance_to(pending_.events().back()->revision + 1);
+  pending_.clear();
+}
+
+}  // namespace quorate::watch
