@@ -169,7 +169,7 @@ void Hub::replace_store(mvcc::Store& store) {
   auto resume = [&](const Group& group) {
     for (Watcher& w : group.watchers) {
       if (w.stream == nullptr) continue;
-      if (w.stream->is_busy() && &w.stream->large_->watcher() == &w) w.stream->large_->read();
+      if (w.stream->is_sending_large(w)) w.stream->large_->read();
       if (!w.synced() || QUORATE_MUTANT(20)) continue;
       w.fall_behind_at(published + 1);
       unsync(w);
@@ -178,6 +178,26 @@ void Hub::replace_store(mvcc::Store& store) {
   for (const Group& group : points_) resume(group);
   ranges_.for_each(resume);
   schedule_round();
+}
+
+std::string_view Hub::broken_invariant() {
+  uint64_t all = 0, behind = 0;
+  std::string_view broken;
+  auto check = [&](const Group& group) {
+    if (group.watchers.empty()) broken = "a group has no watcher";
+    for (const Watcher& w : group.watchers) {
+      ++all;
+      if (!w.pending().empty() && !w.is_dirty) broken = "no round will send a watcher's events";
+      if (w.synced()) continue;
+      ++behind;
+      if (!w.is_queued() && !w.is_dirty && !w.stream->is_sending_large(w))
+        broken = "a watcher is behind, and nothing will serve it";
+    }
+  };
+  for (const Group& group : points_) check(group);
+  ranges_.for_each(check);
+  const bool counts_match = all == watcher_count_ && behind == unsynced_count_ && behind == unsynced_.size();
+  return counts_match ? broken : "the counts of watchers differ from the lists";
 }
 
 // ---- Publishing

@@ -152,6 +152,7 @@ class Stream {
   uint64_t buffer_limit() const;
   uint64_t pending_limit() const;
   uint64_t response_limit() const;
+  bool is_sending_large(const Watcher& watcher) const;
   bool may_read_ahead() const;
   void count_sent(uint64_t bytes);
   bool is_taken(int64_t id) const {
@@ -217,6 +218,9 @@ class Hub {
   uint64_t lag_ns() const;  // the longest time for which a watcher has been behind without catching up
   // Calls StreamSink::on_behind for each watcher that has been behind for a second.
   void report_behind();
+  // For tests, between two tasks of the loop: an invariant that does not hold, or nothing. Visits every
+  // watcher.
+  std::string_view broken_invariant();
 
  private:
   friend class CatchUp;

@@ -340,6 +340,8 @@ void Stream::on_writable() {
 // ---- A revision that is too large to be kept
 // ----------------------------------------------------------------------------------
 
+bool Stream::is_sending_large(const Watcher& w) const { return is_busy() && &large_->watcher() == &w; }
+
 void Stream::start_large(Watcher& w) {
   block(true);
   large_ = std::make_shared<LargeRevision>(hub_, *this, w, w.next());

@@ -8,6 +8,7 @@
 
 #include "core/watch/model.h"
 #include "quorate/plugin/abi.h"
+#include "server/server.h"
 #include "support/cache_misses.h"
 #include "support/fake_connection.h"
 
@@ -308,6 +309,7 @@ void World::step() {
 }
 
 void World::judge() {
+  ASSERT_EQ(static_cast<server::Server&>(rig_.node()).replica().hub->broken_invariant(), "");
   while (!writes_.empty() && writes_.front().call->ended) {
     Write w = std::move(writes_.front());
     writes_.pop_front();

@@ -310,6 +310,7 @@ class Simulation {
         found = "does not trust its own state, and nothing has damaged it";
       if (found.empty()) found = same_state(i, &w);
       if (found.empty()) found = too_much(m);
+      if (found.empty()) found = server(i).hub->broken_invariant();
       if (!found.empty()) return m.name + ": " + found;
       w.before = now;
     }
