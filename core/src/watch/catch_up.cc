@@ -6,8 +6,8 @@
 #include "base/buggify.h"
 #include "base/mutant.h"
 #include "telemetry/log.h"
-#include "watch/hub.h"
 #include "watch/replay.h"
+#include "watch/stream.h"
 
 namespace quorate::watch {
 namespace {
@@ -39,7 +39,12 @@ struct CatchUp::Read {
   std::shared_ptr<Replay> replay;  // null: finished
 };
 
-CatchUp::CatchUp(Hub& hub) : hub_(hub), kept_(hub.runtime_.executor, hub.options_.recent_ns) {}
+CatchUp::CatchUp(const Runtime& runtime, const Options& options, EventSource& source, SendRounds& rounds)
+    : runtime_(runtime),
+      options_(options),
+      source_(source),
+      rounds_(rounds),
+      kept_(runtime.executor, options.recent_ns) {}
 
 Position CatchUp::PositionOf::operator()(const Lag& lag) const {
   const Watcher& w = lag.watcher;
@@ -53,8 +58,8 @@ void CatchUp::add(Watcher& watcher) {
 }
 
 void CatchUp::resume(Stream& stream) {
-  for (size_t i = 0; stream.queues_ != nullptr && i < kCatchUpLanes; ++i) {
-    StreamQueue& queue = (*stream.queues_)[i];
+  for (size_t i = 0; stream.queues() != nullptr && i < kCatchUpLanes; ++i) {
+    StreamQueue& queue = (*stream.queues())[i];
     if (queue.watchers.empty()) continue;
     queue.has_credit = true;
     if (!queue.in_lane.is_linked()) lanes_[i].streams.push_back(queue);
@@ -79,14 +84,12 @@ void CatchUp::restart() {
 
 void CatchUp::schedule() {
   if (std::exchange(is_scheduled_, true)) return;
-  hub_.runtime_.executor->post([this, alive = hub_.alive_] {
-    if (*alive) run();
-  });
+  runtime_.executor->post(scope_.guard([this] { run(); }));
 }
 
 void CatchUp::run() {
   is_scheduled_ = false;
-  if (hub_.held_back()) return;
+  if (source_.hold_back()) return;
   for (size_t step = 0; step < kStepsPerIteration && !arrivals_.empty(); ++step) {
     Lag& lag = arrivals_.front();
     dequeue(lag);
@@ -110,21 +113,21 @@ void CatchUp::serve(Lane& lane) {
     if (queue.watchers.empty()) continue;
     Lag& lag = queue.watchers.front();
     Stream& stream = *lag.watcher.stream;
-    const bool reads_ahead =
-        hub_.blocked_ <= kMaxStreamsAhead && stream.may_read_ahead() && !hub_.follows_recent(lag.watcher);
-    if (stream.blocked_ && !has_credit && !reads_ahead) continue;  // until resume()
+    const bool reads_ahead = rounds_.blocked_streams() <= kMaxStreamsAhead && stream.may_read_ahead() &&
+                             !follows_recent(lag.watcher);
+    if (stream.is_blocked() && !has_credit && !reads_ahead) continue;  // until resume()
     lane.streams.push_back(queue);
 
     const uint64_t estimate = settle_or_estimate(lag.watcher);
     if (estimate == 0) continue;
-    const bool must_wait = lag.watcher.replays() && !stream.sink_.may_replay(0);
+    const bool must_wait = lag.watcher.replays() && !stream.sink().may_replay(0);
     lag.is_paced = lag.is_paced || must_wait;
     if (Lane& other = lane_for(lag, estimate); &other != &lane) {
       enqueue(lag, other);
     } else if (must_wait) {
-      stream.sink_.release_grant();
+      stream.sink().release_grant();
       pace(queue);
-    } else if (stream.sink_.has_room(std::min(estimate, kSmallResponseBytes))) {
+    } else if (stream.sink().has_room(std::min(estimate, kSmallResponseBytes))) {
       start_read(lag, lane, estimate);
     } else {
       stream.block(true);
@@ -135,17 +138,17 @@ void CatchUp::serve(Lane& lane) {
 
 // Returns the bytes to read for the watcher. 0: it needed no read, and has left its queue.
 uint64_t CatchUp::settle_or_estimate(Watcher& watcher) {
-  const mvcc::Store& store = *hub_.store_;
+  const mvcc::Store& store = source_.store();
   if (watcher.next() < store.compacted() && QUORATE_MUTANT(48)) watcher.advance_to(store.compacted());
   if (watcher.next() < store.compacted()) {
     if (watcher.stream->is_busy()) return kMinReadEstimate;
-    hub_.cancel_compacted(watcher);
+    watcher.stream->cancel_compacted(watcher);
     return 0;
   }
-  if (!watcher.stream->blocked_ && serve_from_recent(watcher)) return 0;
+  if (!watcher.stream->is_blocked() && serve_from_recent(watcher)) return 0;
   const uint64_t estimate = store.estimate_changes(WatchedChanges(watcher).query());
   if (estimate != 0) return estimate;
-  hub_.sync(watcher);
+  sync(watcher);
   watcher.stream->release_grant_if_idle();
   return 0;
 }
@@ -156,14 +159,13 @@ uint64_t CatchUp::settle_or_estimate(Watcher& watcher) {
 // Each watcher looks at every event, so thousands of them, as after another member's end, would keep the loop
 // busy for seconds. Beyond some looks the others read from the store, which finds events by their keys.
 bool CatchUp::serve_from_recent(Watcher& w) {
-  const Options& options = hub_.options_;
-  if (const uint64_t now = hub_.now_ns(); now >= next_looks_ns_) {
-    looks_ = options.recent_looks;
-    next_looks_ns_ = now + options.recent_looks_ns;
+  if (const uint64_t now = now_ns(); now >= next_looks_ns_) {
+    looks_ = options_.recent_looks;
+    next_looks_ns_ = now + options_.recent_looks_ns;
   }
-  const int64_t kept_from = hub_.recent_.from() - (QUORATE_MUTANT(43) ? 1 : 0);
+  const int64_t kept_from = source_.recent().from() - (QUORATE_MUTANT(43) ? 1 : 0);
   if (w.next() < kept_from || buggify("watch: recent events are forgotten")) return false;
-  const RecentEvents& recent = hub_.recent_;
+  const RecentEvents& recent = source_.recent();
   const auto begin = recent.find(w.next());
   if (static_cast<uint64_t>(recent.end() - begin) > looks_) return false;
 
@@ -175,7 +177,7 @@ bool CatchUp::serve_from_recent(Watcher& w) {
     --looks_;
     if (!is_wanted(entry)) return false;
     const uint64_t size = w.size_of(*entry.event);
-    return size == 0 || (bytes += size) > options.pending_bytes;
+    return size == 0 || (bytes += size) > options_.pending_bytes;
   });
   auto end = stop;
   if (stop != recent.end()) {
@@ -184,25 +186,25 @@ bool CatchUp::serve_from_recent(Watcher& w) {
     const bool is_too_much = w.size_of(*stop->event) != 0;
     if (is_too_much ? std::none_of(begin, end, is_wanted) : !stop->event->awaits_previous) return false;
   }
-  StreamSink& sink = w.stream->sink_;
+  StreamSink& sink = w.stream->sink();
   if (bytes > kSmallResponseBytes && sink.takes_only_pieces(bytes)) return false;
   if (bytes != 0 && w.replays() && (bytes > sink.max_replay_bytes() || !sink.may_replay(bytes))) return false;
 
   if (end == recent.end()) {
-    hub_.sync(w);
+    sync(w);
   } else {
     dequeue(*w.lag);
     w.lag->since_ns = std::max(w.lag->since_ns, end->at_ns);
   }
   for (auto at = begin; at != end; ++at) {
-    if (is_wanted(*at)) hub_.owe(w, at->event);
+    if (is_wanted(*at)) rounds_.add_event(w, at->event);
   }
   if (end != recent.end()) w.advance_to(end->event->revision);
-  hub_.packs_.clear();
+  rounds_.forget_packs();
   w.stream->release_grant_if_idle();
   if (w.synced() || !w.pending().empty()) return true;
   await_previous_.push_back(*w.lag);
-  if (w.stream->dirty_.empty()) sink.release_grant();
+  if (!w.stream->has_dirty()) sink.release_grant();
   return true;
 }
 
@@ -214,9 +216,7 @@ CatchUp::Lane& CatchUp::lane_for(const Lag& lag, uint64_t estimate) {
 
 void CatchUp::enqueue(Lag& lag, Lane& lane) {
   dequeue(lag);
-  std::unique_ptr<StreamQueues>& queues = lag.watcher.stream->queues_;
-  if (queues == nullptr) queues = std::make_unique<StreamQueues>();
-  StreamQueue& queue = (*queues)[static_cast<size_t>(&lane - lanes_.data())];
+  StreamQueue& queue = lag.watcher.stream->queue(static_cast<size_t>(&lane - lanes_.data()));
   queue.watchers.push_back(lag);
   waiting_.insert(lag);
   if (!queue.in_lane.is_linked()) lane.streams.push_back(queue);
@@ -227,8 +227,7 @@ void CatchUp::enqueue(Lag& lag, Lane& lane) {
 uint64_t CatchUp::load_of_read(const Lane& lane, uint64_t estimate) const {
   constexpr uint64_t kMaxLongReads = 4;
   if (&lane == lanes_.data()) return std::max(estimate, kMinReadEstimate);
-  return kFullLoad /
-             std::clamp<uint64_t>(hub_.options_.held_recent_bytes / (2 * kReadBytes), 1, kMaxLongReads) +
+  return kFullLoad / std::clamp<uint64_t>(options_.held_recent_bytes / (2 * kReadBytes), 1, kMaxLongReads) +
          1;
 }
 
@@ -240,7 +239,7 @@ bool CatchUp::share_read(Lag& lag, Lane& lane, uint64_t estimate) {
   const uint64_t load = load_of_read(lane, estimate);
   // A compaction at the watcher's revision has taken the previous values. And a short replay is sent as one
   // response, which a read from before the watcher's creation cannot fill.
-  const KeptReads::Ref kept = watcher.next() > hub_.store_->compacted() ? kept_.find(position) : nullptr;
+  const KeptReads::Ref kept = watcher.next() > source_.store().compacted() ? kept_.find(position) : nullptr;
   if (kept != nullptr &&
       (kept->current >= lag.replays_until || estimate > watcher.stream->response_limit())) {
     lane.load += load;
@@ -263,21 +262,21 @@ bool CatchUp::share_read(Lag& lag, Lane& lane, uint64_t estimate) {
 void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
   dequeue(lag);
   const Watcher& watcher = lag.watcher;
-  if (QUORATE_MUTANT(122) && std::any_of(hub_.unsynced_.begin(), hub_.unsynced_.end(), [&](const Lag& other) {
-        return other.watcher.next() < watcher.next() && !other.watcher.stream->blocked_;
+  if (QUORATE_MUTANT(122) && std::any_of(unsynced_.begin(), unsynced_.end(), [&](const Lag& other) {
+        return other.watcher.next() < watcher.next() && !other.watcher.stream->is_blocked();
       })) {
     LagQueue postponed;
     postponed.push_back(lag);
     return retry_later(postponed);
   }
-  const uint64_t allowed = watcher.replays() ? watcher.stream->sink_.max_replay_bytes() : UINT64_MAX;
+  const uint64_t allowed = watcher.replays() ? watcher.stream->sink().max_replay_bytes() : UINT64_MAX;
   const bool is_limited = allowed < watcher.stream->response_limit();
   const bool is_near = &lane == lanes_.data(), is_paced = is_limited || &lane == &lanes_.back();
   if (!is_limited && share_read(lag, lane, estimate)) return;
 
   Read& read = *lane.reads.emplace_back(std::make_shared<Read>());
   read.position = PositionOf()(lag);
-  read.began_ns = hub_.now_ns();
+  read.began_ns = now_ns();
   read.load = load_of_read(lane, estimate);
   lane.load += read.load;
   read.watchers.push_back(lag);
@@ -289,7 +288,7 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
     return !is_paced && !read.watchers.empty() &&
            std::none_of(lane.streams.begin(), lane.streams.end(), waits);
   };
-  read.replay = std::make_shared<Replay>(*hub_.runtime_.executor, *hub_.store_, watcher, limits, may_continue,
+  read.replay = std::make_shared<Replay>(*runtime_.executor, source_.store(), watcher, limits, may_continue,
                                          [this, &read] { finish_read(read); });
   read.replay->start();
   if (!is_near && read.replay == nullptr) lane.load = kFullLoad;  // from memory, so the loop did all the work
@@ -300,7 +299,7 @@ void CatchUp::finish_read(Read& read) {
     on_damaged_history(read);
   } else if (!read.replay->error().empty()) {
     if (failed_.empty())
-      log_error(hub_.runtime_.log, "watchers cannot read history", {{"error", read.replay->error()}});
+      log_error(runtime_.log, "watchers cannot read history", {{"error", read.replay->error()}});
     retry_later(read.watchers);
   } else if (!read.watchers.empty()) {
     const std::span<const EventRef> events = read.replay->events();
@@ -310,12 +309,13 @@ void CatchUp::finish_read(Read& read) {
                                                                             read.began_ns,
                                                                             {events.begin(), events.end()}});
     const auto& group = read.watchers.front().watcher.group->watchers;
-    const uint64_t budget = hub_.options_.held_recent_bytes;
-    if (&group.front() != &group.back()) kept_.add(finished, budget - std::min(budget, hub_.recent_.bytes()));
+    const uint64_t budget = options_.held_recent_bytes;
+    if (&group.front() != &group.back())
+      kept_.add(finished, budget - std::min(budget, source_.recent().bytes()));
     const std::vector<Watcher*> sharers = find_sharers(*finished);
     while (!read.watchers.empty()) deliver(*finished, read.watchers.front().watcher, true);
     for (Watcher* sharer : sharers) {
-      if (!sharer->stream->blocked_) deliver(*finished, *sharer, false);
+      if (!sharer->stream->is_blocked()) deliver(*finished, *sharer, false);
     }
   }
   read.replay = nullptr;
@@ -326,7 +326,6 @@ void CatchUp::finish_read(Read& read) {
 // their clients resume elsewhere. Otherwise the watch ends as compacted: clients answer that by listing
 // again, whereas Go's client reports no error for any other cancellation.
 void CatchUp::on_damaged_history(Read& read) {
-  constexpr std::string_view kReason = "etcdserver: this member's history is damaged; read the keys again";
   LagQueue retried;
   while (!read.watchers.empty()) {
     Lag& lag = read.watchers.front();
@@ -334,15 +333,9 @@ void CatchUp::on_damaged_history(Read& read) {
     dequeue(lag);
     if (!std::exchange(lag.has_met_damage, true) || stream.is_busy()) {
       retried.push_back(lag);
-      continue;
+    } else {
+      stream.cancel_damaged(lag.watcher);
     }
-    const api::WatchResponse response{
-        .watch_id = lag.watcher.id,
-        .canceled = true,
-        .compact_revision = std::max(hub_.store_->revision(), lag.watcher.next() + 1),
-        .cancel_reason = kReason};
-    stream.drop_compacted(lag.watcher);
-    stream.respond(response);
   }
   if (!retried.empty()) retry_later(retried);
 }
@@ -354,7 +347,7 @@ std::vector<Watcher*> CatchUp::find_sharers(const FinishedRead& read) {
   const Position end{group, options, read.end};
   const size_t limit = std::min(kMaxSharers, kMaxSharedEvents / (read.events.size() + 1));
   std::vector<Watcher*> sharers;
-  for (auto at = waiting_.lower_bound({group, options, std::max(from, hub_.store_->compacted())});
+  for (auto at = waiting_.lower_bound({group, options, std::max(from, source_.store().compacted())});
        at != waiting_.end() && PositionOf()(*at) < end && sharers.size() < limit; ++at)
     sharers.push_back(&at->watcher);
   return sharers;
@@ -373,10 +366,10 @@ void CatchUp::deliver(const FinishedRead& read, Watcher& watcher, bool is_its_tu
     return (bytes += event->plain.size()) > limit || buggify("watch: a large revision");
   });
   // A sharer keeps its place in the queue unless it is served now.
-  if (!is_its_turn && !stream.sink_.has_room(std::min(bytes, limit))) return stream.block(true);
-  if (!is_its_turn && watcher.replays() && bytes > stream.sink_.max_replay_bytes()) return;
+  if (!is_its_turn && !stream.sink().has_room(std::min(bytes, limit))) return stream.block(true);
+  if (!is_its_turn && watcher.replays() && bytes > stream.sink().max_replay_bytes()) return;
   const bool must_wait = bytes != 0 && watcher.replays() &&
-                         !stream.sink_.may_replay(excess == first ? bytes : std::min(bytes, limit));
+                         !stream.sink().may_replay(excess == first ? bytes : std::min(bytes, limit));
   if (must_wait && !is_its_turn) return;
 
   dequeue(lag);
@@ -391,13 +384,13 @@ void CatchUp::deliver(const FinishedRead& read, Watcher& watcher, bool is_its_tu
   if (end > read.current) lag.since_ns = std::max(lag.since_ns, read.began_ns);
 
   const bool has_response = lag.needs_pieces || !watcher.pending().empty();
-  if (watcher.next() >= hub_.next_whole() || QUORATE_MUTANT(42))
-    hub_.sync(watcher);
+  if (watcher.next() >= source_.next_whole() || QUORATE_MUTANT(42))
+    sync(watcher);
   else if (!has_response)
     add(watcher);
-  if (!has_response) return stream.sink_.release_grant();
-  hub_.mark_dirty(watcher);
-  if (!stream.blocked_) stream.send_dirty();
+  if (!has_response) return stream.sink().release_grant();
+  stream.mark_dirty(watcher);
+  if (!stream.is_blocked()) stream.send_dirty();
 }
 
 void CatchUp::pace(StreamQueue& queue) {
@@ -405,20 +398,18 @@ void CatchUp::pace(StreamQueue& queue) {
   queue.in_lane.unlink();
   paced_.push_back(queue);
   if (has_timer) return;
-  hub_.runtime_.executor->at(hub_.now_ns() + kRetryNs, [this, alive = hub_.alive_] {
-    if (!*alive) return;
+  scope_.after(kRetryNs, [this] {
     lanes_.back().streams.splice(lanes_.back().streams.end(), paced_);
     schedule();
   });
 }
 
 void CatchUp::retry_later(LagQueue& watchers) {
-  for (Lag& lag : watchers) lag.watcher.stream->sink_.release_grant();
+  for (Lag& lag : watchers) lag.watcher.stream->sink().release_grant();
   const bool has_timer = !failed_.empty();
   failed_.splice(failed_.end(), watchers);
   if (has_timer) return;
-  hub_.runtime_.executor->at(hub_.now_ns() + kRetryNs, [this, alive = hub_.alive_] {
-    if (!*alive) return;
+  scope_.after(kRetryNs, [this] {
     arrivals_.splice(arrivals_.end(), failed_);
     schedule();
   });

@@ -4,7 +4,7 @@
 // a short replay never queues behind a long one. Within a lane the streams take turns, and within a stream
 // its watchers do. A turn yields at most one response.
 //
-// [loop] Internal to watch. Owned by the hub, which outlives every stream and watcher.
+// [loop] Internal to watch. Borrows its parts, and outlives every stream.
 #pragma once
 
 #include <array>
@@ -16,11 +16,10 @@
 #include <vector>
 
 #include "watch/kept_reads.h"
-#include "watch/watcher.h"
+#include "watch/send_rounds.h"
 
 namespace quorate::watch {
 
-class Hub;
 class Replay;
 
 // The last lane is for paced replays, so that they hold up no other watcher of their stream.
@@ -38,7 +37,24 @@ using StreamQueues = std::array<StreamQueue, kCatchUpLanes>;
 
 class CatchUp {
  public:
-  explicit CatchUp(Hub& hub);
+  CatchUp(const Runtime& runtime, const Options& options, EventSource& source, SendRounds& rounds);
+
+  // The watcher is behind from now on. It is queued once it has nothing pending.
+  void unsync(Watcher& watcher);
+  // It needs no history any more.
+  void sync(Watcher& watcher);
+  // Whether previous values are read for it as their events are published.
+  bool follows_recent(const Watcher& w) const { return w.previous && w.next() >= source_.recent().from(); }
+  // Trims the recent events, as far as such watchers allow.
+  void forget_old(uint64_t now_ns);
+
+  // ---- See the hub's methods of these names.
+  uint64_t unsynced() const { return unsynced_count_; }
+  int64_t lag() const;
+  uint64_t lag_ns() const;
+  void report_behind();
+  // Whether the count equals the list.
+  bool is_consistent() const { return unsynced_count_ == unsynced_.size(); }
 
   // Queues a watcher that is behind and has nothing pending. Its `next` must not change while it is queued.
   void add(Watcher& watcher);
@@ -64,6 +80,7 @@ class CatchUp {
     Position operator()(const Lag& lag) const;
   };
 
+  uint64_t now_ns() const { return runtime_.executor->clock().monotonic_ns(); }
   void run();
   void serve(Lane& lane);
   uint64_t settle_or_estimate(Watcher& watcher);
@@ -80,7 +97,14 @@ class CatchUp {
   void on_damaged_history(Read& read);
   void retry_later(LagQueue& watchers);
 
-  Hub& hub_;
+  const Runtime& runtime_;
+  const Options& options_;
+  EventSource& source_;
+  SendRounds& rounds_;
+  Scope scope_{runtime_.executor};
+  LinkedList<Lag, &Lag::in_unsynced> unsynced_;
+  uint64_t unsynced_count_ = 0;
+  uint64_t next_hold_check_ns_ = 0;
   KeptReads kept_;
   LagQueue arrivals_;                                     // have no lane yet
   LagQueue await_previous_;                               // wait for on_previous_read()

@@ -3,11 +3,12 @@
 #include <algorithm>
 
 #include "watch/events.h"
-#include "watch/hub.h"
+#include "watch/stream.h"
 
 namespace quorate::watch {
 namespace {
 
+constexpr uint32_t kLargeReads = 2;          // at a time
 constexpr uint64_t kPartBytes = 128u << 10;  // of events that are read at a time; one large event comes alone
 constexpr uint64_t kPieceBytes = 8u << 10;   // given to the transport at a time
 constexpr uint64_t kQueuedBytes = 128u << 10;  // more wait until the client has read
@@ -15,15 +16,23 @@ constexpr uint64_t kKeptBytes = 4u << 20;  // parts that wait for their clients:
 
 }  // namespace
 
-LargeRevision::LargeRevision(Hub& hub, Stream& stream, Watcher& watcher, int64_t revision)
-    : hub_(hub),
+LargeRevision::Shared::Shared(Executor& executor, const Options& options, EventSource& source,
+                              SendRounds& rounds)
+    : executor_(executor),
+      options_(options),
+      source_(source),
+      rounds_(rounds),
+      reads_(std::make_shared<Turns>(&executor, kLargeReads)) {}
+
+LargeRevision::LargeRevision(Shared& shared, Stream& stream, Watcher& watcher, int64_t revision)
+    : shared_(shared),
       stream_(stream),
       watcher_(watcher),
       revision_(revision),
       at_{revision, 0},
-      in_pieces_(hub.options_.piecewise_responses) {}
+      in_pieces_(shared.options_.piecewise_responses) {}
 
-LargeRevision::~LargeRevision() { hub_.runtime_.executor->cancel(release_timer_); }
+LargeRevision::~LargeRevision() { shared_.executor_.cancel(release_timer_); }
 
 template <typename F>
 auto LargeRevision::answer(F f) {
@@ -35,7 +44,7 @@ auto LargeRevision::answer(F f) {
 }
 
 void LargeRevision::read() {
-  if (!waiting_) hub_.runtime_.executor->post(answer([](LargeRevision& self) { self.ask(); }));
+  if (!waiting_) shared_.executor_.post(answer([](LargeRevision& self) { self.ask(); }));
 }
 
 KeptParts::Key LargeRevision::part_key() const {
@@ -43,19 +52,19 @@ KeptParts::Key LargeRevision::part_key() const {
 }
 
 void LargeRevision::ask() {
-  if (const KeptParts::Ref shared = sending_ ? hub_.kept_parts_.find(part_key()) : nullptr) {
+  if (const KeptParts::Ref shared = sending_ ? shared_.kept_parts_.find(part_key()) : nullptr) {
     next_ = shared->next;
     return send_part(shared->bytes);
   }
   if (!seat_.held()) {
-    const std::shared_ptr<Turns>& turns = hub_.large_reads_;
+    const std::shared_ptr<Turns>& turns = shared_.reads_;
     auto seated = answer([](LargeRevision& self, Seat seat) {
       self.seat_ = std::move(seat);
       self.ask();
     });
     return turns->take([turns, seated = std::move(seated)] { seated(Seat(turns)); });
   }
-  hub_.store_->history(
+  shared_.source_.store().history(
       at_, kPartBytes, watcher_.previous,
       answer([](LargeRevision& self, mvcc::Store::History history) { self.on_history(std::move(history)); }));
 }
@@ -75,21 +84,23 @@ void LargeRevision::on_history(mvcc::Store::History history) {
   }
   if (versions.empty()) return encode(history, {});
   auto shared = std::make_shared<mvcc::Store::History>(std::move(history));
-  hub_.store_->fetch(std::move(versions), answer([shared](LargeRevision& self, const mvcc::Fetched& fetched) {
-                       if (fetched.error != mvcc::ReadError::kNone)
-                         return self.fail(fetched.error, fetched.text);
-                       self.encode(*shared, fetched.records);
-                     }));
+  shared_.source_.store().fetch(std::move(versions),
+                                answer([shared](LargeRevision& self, const mvcc::Fetched& fetched) {
+                                  if (fetched.error != mvcc::ReadError::kNone)
+                                    return self.fail(fetched.error, fetched.text);
+                                  self.encode(*shared, fetched.records);
+                                }));
 }
 
 void LargeRevision::measure(const mvcc::Store::History& history) {
   seat_ = Seat();
-  hub_.sent_events_ += history.events.size();  // here, since a part may be read again while it is sent
+  shared_.rounds_.count_events(
+      history.events.size());  // here, since a part may be read again while it is sent
   const uint64_t before = size_;
   for (const mvcc::Event& event : history.events)
     size_ += encoded_event_size(event.is_delete, event.record.size(),
                                 event.previous ? event.previous->record_size : 0);
-  stream_.sink_.on_events(watcher_.group->keys.begin(), history.events.size(), size_ - before);
+  stream_.sink().on_events(watcher_.group->keys.begin(), history.events.size(), size_ - before);
   if (next_.main == revision_) {
     at_ = next_;
     return read();
@@ -98,7 +109,7 @@ void LargeRevision::measure(const mvcc::Store::History& history) {
 }
 
 void LargeRevision::begin() {
-  waiting_ = waits_to_begin_ = size_ != 0 && !watcher_.fragment && !stream_.sink_.may_begin(size_);
+  waiting_ = waits_to_begin_ = size_ != 0 && !watcher_.fragment && !stream_.sink().may_begin(size_);
   if (waiting_) return;
   sending_ = true;
   left_ = size_;
@@ -130,13 +141,13 @@ void LargeRevision::send_part(plugin::Buffer part) {
 }
 
 bool LargeRevision::is_full() const {
-  return stream_.sink_.queued_bytes() > kQueuedBytes || !stream_.sink_.has_room(kPieceBytes);
+  return stream_.sink().queued_bytes() > kQueuedBytes || !stream_.sink().has_room(kPieceBytes);
 }
 
 // A fragment is a message of its own, and one event may be most of it.
 bool LargeRevision::begin_fragment() {
   if (!watcher_.fragment || is_begun_ || part_.empty()) return true;
-  if (is_full() || !stream_.sink_.may_begin(part_.size())) return false;
+  if (is_full() || !stream_.sink().may_begin(part_.size())) return false;
   is_begun_ = true;
   stream_.begin_long(watcher_, part_.size(), part_.size() < left_);
   return true;
@@ -154,7 +165,7 @@ void LargeRevision::offer() {
     // A copy, so that the rest of a large event is not held by its first bytes.
     const uint64_t size = std::min(kPieceBytes, part_.size() - sent_);
     const plugin::Buffer piece = plugin::Buffer::copy_of({part_.data() + sent_, size});
-    stream_.sink_.piece(piece);
+    stream_.sink().piece(piece);
     sent_ += size;
   }
   next_part();
@@ -162,12 +173,12 @@ void LargeRevision::offer() {
 
 void LargeRevision::wait_for_client() {
   waiting_ = true;
-  stream_.sink_.release_grant();
+  stream_.sink().release_grant();
   keep_or_let_go();
   if (kept_ == nullptr) return;
   // Clients that do read need this memory, or they read their parts again for each piece.
   constexpr uint64_t kKeepNs = 500'000'000;
-  release_timer_ = hub_.runtime_.executor->at(hub_.now_ns() + kKeepNs, [this] {
+  release_timer_ = shared_.executor_.at(shared_.executor_.clock().monotonic_ns() + kKeepNs, [this] {
     release_timer_ = 0;
     part_ = plugin::Buffer();
     kept_ = nullptr;
@@ -177,20 +188,20 @@ void LargeRevision::wait_for_client() {
 void LargeRevision::keep_or_let_go() {
   if (part_.size() <= in_pieces_.most_in_turn() || kept_ != nullptr) return;
   // One may be kept in any case: a single event may be that large, and is not to be read for each piece.
-  const uint64_t most = std::max(kKeptBytes, 2 * hub_.options_.max_response_bytes);
-  kept_ = hub_.kept_parts_.keep(part_key(), {part_, next_}, most);
+  const uint64_t most = std::max(kKeptBytes, 2 * shared_.options_.max_response_bytes);
+  kept_ = shared_.kept_parts_.keep(part_key(), {part_, next_}, most);
   part_ = kept_ != nullptr ? kept_->bytes : plugin::Buffer();
 }
 
 void LargeRevision::on_writable() {
-  hub_.runtime_.executor->cancel(std::exchange(release_timer_, 0));
+  shared_.executor_.cancel(std::exchange(release_timer_, 0));
   if (std::exchange(waiting_, false)) go_on();
 }
 
 void LargeRevision::go_on() {
   if (waits_to_begin_) return begin();
   if (part_.empty()) return read();
-  hub_.runtime_.executor->post(answer([](LargeRevision& self) { self.offer(); }));
+  shared_.executor_.post(answer([](LargeRevision& self) { self.offer(); }));
 }
 
 void LargeRevision::next_part() {
@@ -209,9 +220,9 @@ void LargeRevision::fail(mvcc::ReadError error, std::string_view text) {
   // Where nothing of it was sent yet, the hub tells the watcher what it cannot have.
   const bool is_unsent = !sending_ || (watcher_.fragment && left_ == size_ && !is_begun_);
   if (is_unsent && error == mvcc::ReadError::kCompacted) return stream_.end_large(revision_);
-  stream_.sink_.fail(error == mvcc::ReadError::kCompacted
-                         ? "etcdserver: mvcc: required revision has been compacted while it was sent"
-                         : "etcdserver: a large revision cannot be read: " + std::string(text));
+  stream_.sink().fail(error == mvcc::ReadError::kCompacted
+                          ? "etcdserver: mvcc: required revision has been compacted while it was sent"
+                          : "etcdserver: a large revision cannot be read: " + std::string(text));
 }
 
 }  // namespace quorate::watch

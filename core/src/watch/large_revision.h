@@ -14,17 +14,31 @@
 #include "runtime/in_pieces.h"
 #include "runtime/turns.h"
 #include "watch/kept_parts.h"
+#include "watch/send_rounds.h"
 
 namespace quorate::watch {
 
-class Hub;
-class Stream;
-struct Watcher;
-
 class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
  public:
-  // Both outlive it. The watcher needs this revision next.
-  LargeRevision(Hub& hub, Stream& stream, Watcher& watcher, int64_t revision);
+  // What all large revisions of a member share.
+  class Shared {
+   public:
+    Shared(Executor& executor, const Options& options, EventSource& source, SendRounds& rounds);
+    ~Shared() { reads_->forget(); }
+    const Turns& reads() const { return *reads_; }
+
+   private:
+    friend class LargeRevision;
+    Executor& executor_;
+    const Options& options_;
+    EventSource& source_;
+    SendRounds& rounds_;
+    const std::shared_ptr<Turns> reads_;  // a part may have megabytes
+    KeptParts kept_parts_;
+  };
+
+  // All three outlive it. The watcher needs this revision next.
+  LargeRevision(Shared& shared, Stream& stream, Watcher& watcher, int64_t revision);
   ~LargeRevision();
 
   // Begins, or asks again where it was: the hub's store is another one. Goes on in a turn of its own.
@@ -52,7 +66,7 @@ class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
   void next_part();
   void fail(mvcc::ReadError error, std::string_view text);
 
-  Hub& hub_;
+  Shared& shared_;
   Stream& stream_;
   Watcher& watcher_;
   const int64_t revision_;

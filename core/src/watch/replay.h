@@ -9,7 +9,8 @@
 #include <string>
 
 #include "mvcc/store.h"
-#include "watch/hub.h"
+#include "watch/options.h"
+#include "watch/watcher.h"
 
 namespace quorate::watch {
 

@@ -1,11 +1,11 @@
 // One client's Watch call.
+#include "watch/stream.h"
+
 #include <algorithm>
 #include <bit>
 
 #include "api/errors.h"
 #include "base/mutant.h"
-#include "watch/hub.h"
-#include "watch/large_revision.h"
 #include "wire/codec.h"
 
 namespace quorate::watch {
@@ -54,31 +54,27 @@ size_t end_of_response(const Watcher& w, size_t begin, uint64_t fragment_bytes) 
 
 Stream::~Stream() {
   block(false);
-  hub_.runtime_.executor->cancel(progress_timer_);
+  parts_.runtime.executor->cancel(progress_timer_);
   int64_t cost = compacted_ == nullptr ? 0 : kIdBytes * static_cast<int64_t>(compacted_->size());
-  for (uint32_t i = 0; i < Hub::kRemovalsPerTurn && !watchers_.empty(); ++i) {
+  for (uint32_t i = 0; i < WatcherIndex::kRemovalsPerTurn && !watchers_.empty(); ++i) {
     Watcher& watcher = *watchers_.begin();
     watchers_.erase(watchers_.begin());
     cost += cost_of(*watcher.group);
     sink_.on_watch_closed(watcher.group->keys.begin());
-    hub_.remove(watcher);
-    hub_.free(&watcher);
+    parts_.index.remove(watcher);
   }
   uint64_t rest = 0;
   for (Watcher& watcher : watchers_) {
     cost += cost_of(*watcher.group);
-    hub_.sync(watcher);
-    watcher.discard_from(0);
-    watcher.stream = nullptr;
     ++rest;
   }
-  if (rest != 0) hub_.remove_later(std::move(watchers_), sink_.on_watches_closed(rest));
+  if (rest != 0) parts_.index.remove_later(std::move(watchers_), sink_.on_watches_closed(rest));
   sink_.charge(-cost);
-  if (on_dirty_list_) hub_.dirty_[dirty_at_] = nullptr;
+  if (on_dirty_list_) parts_.rounds.remove(dirty_at_);
 }
 
 void Stream::block(bool blocked) {
-  hub_.blocked_ = hub_.blocked_ - std::exchange(blocked_, blocked) + blocked;
+  if (std::exchange(blocked_, blocked) != blocked) parts_.rounds.count_blocked(blocked);
   if (blocked) release_grant_if_idle();
 }
 
@@ -87,13 +83,13 @@ void Stream::release_grant_if_idle() {
   if (large_ == nullptr && (blocked_ || (unsynced_ == 0 && dirty_.empty()))) sink_.release_grant();
 }
 
-uint64_t Stream::buffer_limit() const { return hub_.options_.stream_buffer_bytes; }
+uint64_t Stream::buffer_limit() const { return parts_.options.stream_buffer_bytes; }
 
 // Many clients that do not read could each hold a large response that nobody else needs. So while several
 // streams are full, only a client that has taken more than its socket can buffer gets large ones.
 uint64_t Stream::pending_limit() const {
-  const bool is_trusted = hub_.blocked_ <= 1 || sent_bytes_ > kSocketBytes;
-  return is_trusted ? hub_.options_.pending_bytes : kSmallResponseBytes;
+  const bool is_trusted = parts_.rounds.blocked_streams() <= 1 || sent_bytes_ > kSocketBytes;
+  return is_trusted ? parts_.options.pending_bytes : kSmallResponseBytes;
 }
 
 bool Stream::may_read_ahead() const { return sent_bytes_ > kSocketBytes && dirty_.empty() && !is_busy(); }
@@ -111,7 +107,7 @@ void Stream::count_sent(uint64_t bytes) {
 
 void Stream::respond(const api::WatchResponse& response, int64_t min_revision) {
   wire::Writer out;
-  hub_.header_(out, std::max(hub_.store_->revision(), min_revision));
+  parts_.header(out, std::max(parts_.source.revision(), min_revision));
   wire::encode(response, out);
   plugin::Buffer message = out.take();
   sink_.send({&message, 1});
@@ -141,7 +137,7 @@ bool Stream::create(const api::WatchCreateRequest& r, int64_t present) {
     refuse(kDuplicateId);
     return true;
   }
-  if (!hub_.has_room_for(interval)) {
+  if (!parts_.index.has_room_for(interval)) {
     refuse(kLongKeys);
     return true;
   }
@@ -151,12 +147,11 @@ bool Stream::create(const api::WatchCreateRequest& r, int64_t present) {
     return false;
   }
   const int64_t id = r.watch_id != 0 ? r.watch_id : choose_id();
-  const int64_t current = hub_.store_->revision();
+  const int64_t current = parts_.source.revision();
   if (r.start_revision != 0 || QUORATE_MUTANT(178)) present = 0;
   int64_t first = r.start_revision == 0 ? std::max(current, present) + 1 : r.start_revision;
   if (QUORATE_MUTANT(47)) first = std::min(first, current + 1);
-  Watcher& w = *new (hub_.watcher_memory_.take(sizeof(Watcher))) Watcher(first);
-  w.stream = this;
+  Watcher& w = parts_.index.add(*this, interval, first);
   w.id = id;
   const bool is_only = watchers_.empty();
   watchers_.insert(w);
@@ -169,12 +164,11 @@ bool Stream::create(const api::WatchCreateRequest& r, int64_t present) {
     if (filter == api::WatchCreateRequest::FilterType::kNoDelete) w.wants_deletes = false;
   }
   w.start = r.start_revision;
-  hub_.add(w, interval);
-  const bool reads_history = w.next() <= current && w.next() >= hub_.store_->compacted();
+  const bool reads_history = w.next() <= current && w.next() >= parts_.source.store().compacted();
   sink_.on_watch_opened(w.group->keys.begin(), is_only,
                         reads_history ? static_cast<uint64_t>(current + 1 - w.next()) : 0);
   respond({.watch_id = w.id, .created = true}, present);  // a client resumes from this header
-  if (w.next() < hub_.next_whole()) hub_.unsync(w);
+  if (w.next() < parts_.source.next_whole()) parts_.catch_up.unsync(w);
   if (!w.synced()) w.lag->replays_until = current;
   if (w.progress) arm_progress();
   return true;
@@ -184,8 +178,8 @@ void Stream::drop(Watcher& w) {
   if (w.is_dirty) std::replace(dirty_.begin(), dirty_.end(), &w, static_cast<Watcher*>(nullptr));
   const int64_t cost = cost_of(*w.group);
   sink_.on_watch_closed(w.group->keys.begin());
-  hub_.remove(w);
-  watchers_.erase_and_dispose(watchers_.iterator_to(w), [this](Watcher* gone) { hub_.free(gone); });
+  watchers_.erase(watchers_.iterator_to(w));
+  parts_.index.remove(w);
   sink_.charge(-cost);
   release_grant_if_idle();
 }
@@ -196,6 +190,36 @@ void Stream::drop_compacted(Watcher& w) {
   if (compacted_ == nullptr) compacted_ = std::make_unique<std::unordered_set<int64_t>>();
   compacted_->insert(id);
   sink_.charge(kIdBytes);
+}
+
+void Stream::cancel_compacted(Watcher& w) {
+  wire::Writer out;
+  parts_.header(out, 0);
+  out.varint_field(2, static_cast<uint64_t>(w.id));
+  out.varint_field(4, 1);
+  out.varint_field(5, static_cast<uint64_t>(parts_.source.store().compacted()));
+  drop_compacted(w);
+  plugin::Buffer message = out.take();
+  sink_.send({&message, 1});
+}
+
+void Stream::cancel_damaged(Watcher& w) {
+  constexpr std::string_view kReason = "etcdserver: this member's history is damaged; read the keys again";
+  const api::WatchResponse response{.watch_id = w.id,
+                                    .canceled = true,
+                                    .compact_revision = std::max(parts_.source.revision(), w.next() + 1),
+                                    .cancel_reason = kReason};
+  drop_compacted(w);
+  respond(response);
+}
+
+void Stream::on_synced() {
+  if (--unsynced_ == 0) queues_ = nullptr;
+}
+
+StreamQueue& Stream::queue(size_t lane) {
+  if (queues_ == nullptr) queues_ = std::make_unique<StreamQueues>();
+  return (*queues_)[lane];
 }
 
 std::optional<int64_t> Stream::visit(int64_t first, size_t count, const Visitor& visitor) const {
@@ -220,7 +244,7 @@ void Stream::cancel(int64_t id) {
   if (at == watchers_.end()) return;
   // What it was already owed goes first: a client that resumes elsewhere counts on it.
   // But no part of a revision.
-  at->discard_from(hub_.store_->revision() + 1);
+  at->discard_from(parts_.source.revision() + 1);
   send_events(*at);
   drop(*at);
   respond({.watch_id = id, .canceled = true});
@@ -228,7 +252,7 @@ void Stream::cancel(int64_t id) {
 
 // Answered only when it is true of every watcher of the stream; clients ask again (etcd-surface §1.4).
 void Stream::request_progress() {
-  const int64_t current = hub_.store_->revision();
+  const int64_t current = parts_.source.revision();
   if (watchers_.empty() || unsynced_ != 0 || blocked_) return;
   if (compacted_ != nullptr && !compacted_->empty()) return;  // they are behind until they are cancelled
   for (const Watcher& w : watchers_) {
@@ -241,10 +265,34 @@ void Stream::request_progress() {
 // ---- Events
 // ----------------------------------------------------------------------------------------------------------
 
+void Stream::mark_dirty(Watcher& w) {
+  if (!std::exchange(w.is_dirty, true)) dirty_.push_back(&w);
+  join_round();
+}
+
+void Stream::join_round() {
+  if (!std::exchange(on_dirty_list_, true)) dirty_at_ = parts_.rounds.add(*this);
+  parts_.rounds.schedule();
+}
+
+void Stream::on_round() {
+  on_dirty_list_ = false;
+  send_dirty();
+}
+
+uint64_t Stream::pending_events() const {
+  uint64_t count = 0;
+  for (const Watcher* w : dirty_) {
+    if (w == nullptr || w->pending().empty()) continue;
+    for (const EventRef& event : w->pending().events()) count += event->count;
+  }
+  return count;
+}
+
 // Until the stream is full: the rest is sent when its client has read. However many watchers are behind, no
 // more than one of them goes over the buffer's limit.
 void Stream::send_dirty() {
-  if (hub_.held_back()) return hub_.mark_dirty(*this);
+  if (parts_.source.hold_back()) return join_round();
   size_t sent = 0;
   bool has_room = true;
   for (; sent < dirty_.size() && !blocked_; ++sent) {
@@ -286,12 +334,12 @@ void Stream::put_off(bool also_little) {
 // Drops the pending events, which the watcher then reads again.
 void Stream::rewind(Watcher& w) {
   w.rewind();
-  hub_.unsync(w);
+  parts_.catch_up.unsync(w);
 }
 
 plugin::Buffer Stream::head_of_events(const Watcher& w, int64_t revision, bool more) {
   wire::Writer head(kHeadBytes);
-  hub_.header_(head, revision);
+  parts_.header(head, revision);
   head.varint_field(2, static_cast<uint64_t>(w.id));
   head.varint_field(7, more);
   return head.take();
@@ -302,39 +350,40 @@ void Stream::send_events(Watcher& w) {
   const std::vector<EventRef>& events = w.pending().events();
   uint64_t count = 0;
   for (const EventRef& event : events) count += event->count;
-  hub_.sent_events_ += count;
+  parts_.rounds.count_events(count);
   sink_.on_events(w.group->keys.begin(), count, w.pending().bytes());
   count_sent(w.pending().bytes());
   w.quiet = false;
-  const int64_t current = hub_.store_->revision();
+  const int64_t current = parts_.source.revision();
   const int64_t last = events.back()->revision;
-  QUORATE_ASSERT(last <= current || !hub_.store_->in_parts(), "nothing unpublished is sent");
+  QUORATE_ASSERT(last <= current || !parts_.source.store().in_parts(), "nothing unpublished is sent");
   const int64_t complete = w.synced() ? current : std::min(current, std::max(w.next() - 1, last));
-  std::vector<plugin::Buffer>& message = hub_.message_;
+  std::vector<plugin::Buffer>& message = parts_.rounds.message();
   size_t at = 0;
   while (at < events.size()) {
     message.clear();
     message.emplace_back();  // the head, once it is known whether this is all
-    const size_t end = QUORATE_MUTANT(41) ? at + 1 : end_of_response(w, at, hub_.options_.max_response_bytes);
+    const size_t end =
+        QUORATE_MUTANT(41) ? at + 1 : end_of_response(w, at, parts_.options.max_response_bytes);
     for (; at < end; ++at) message.push_back(w.previous ? events[at]->with_previous : events[at]->plain);
     const bool more = at < events.size();
     // Fragments are one response, with one header.
     const int64_t revision = more && !w.fragment ? events[at - 1]->revision : complete;
     message[0] = head_of_events(w, revision, more && w.fragment);
     sink_.send({message.data(), message.size()});
-    ++hub_.messages_in_round_;
+    parts_.rounds.count_message();
   }
   message.clear();
   w.mark_sent();
   if (full()) block(true);
-  if (!w.synced()) hub_.catch_up_.add(w);
+  if (!w.synced()) parts_.catch_up.add(w);
 }
 
 void Stream::on_writable() {
   if (large_ != nullptr) return large_->on_writable();
   block(false);
   send_dirty();
-  if (dirty_.empty() || !blocked_) hub_.catch_up_.resume(*this);
+  if (dirty_.empty() || !blocked_) parts_.catch_up.resume(*this);
 }
 
 // ---- A revision that is too large to be kept
@@ -344,7 +393,7 @@ bool Stream::is_sending_large(const Watcher& w) const { return is_busy() && &lar
 
 void Stream::start_large(Watcher& w) {
   block(true);
-  large_ = std::make_shared<LargeRevision>(hub_, *this, w, w.next());
+  large_ = std::make_shared<LargeRevision>(parts_.large, *this, w, w.next());
   large_->read();
 }
 
@@ -359,12 +408,12 @@ void Stream::end_large(int64_t next) {
   Watcher& w = large_->watcher();
   w.advance_to(next);
   w.quiet = false;
-  hub_.catch_up_.add(w);
+  parts_.catch_up.add(w);
   large_ = nullptr;
   block(full());
   // Not on_writable(), which could begin the next large revision before a waiting request is served.
-  hub_.mark_dirty(*this);
-  if (!blocked_) hub_.catch_up_.resume(*this);
+  join_round();
+  if (!blocked_) parts_.catch_up.resume(*this);
   sink_.on_idle();
 }
 
@@ -373,11 +422,11 @@ void Stream::end_large(int64_t next) {
 
 void Stream::arm_progress() {
   if (progress_timer_ != 0) return;
-  Executor& executor = *hub_.runtime_.executor;
+  Executor& executor = *parts_.runtime.executor;
   // Up to a tenth of jitter, so that watchers made together do not report together.
   uint64_t random = 0;
-  hub_.runtime_.random->fill(&random, sizeof random);
-  const uint64_t interval = hub_.options_.progress_interval_ns;
+  parts_.runtime.random->fill(&random, sizeof random);
+  const uint64_t interval = parts_.options.progress_interval_ns;
   progress_timer_ =
       executor.at(executor.clock().monotonic_ns() + interval + random % (interval / 10 + 1), [this] {
         progress_timer_ = 0;
@@ -386,7 +435,7 @@ void Stream::arm_progress() {
 }
 
 void Stream::progress_tick() {
-  const int64_t current = hub_.store_->revision();
+  const int64_t current = parts_.source.revision();
   bool any = false;
   std::vector<int64_t> idle;
   for (Watcher& w : watchers_) {

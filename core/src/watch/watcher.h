@@ -34,7 +34,7 @@ struct Lag {
 
   Watcher& watcher;
   uint64_t since_ns;  // when it was created, or last had everything
-  Link in_hub;
+  Link in_unsynced;
   Link in_queue;  // or in a read. Unlinked while its stream has something to send for it
   IndexLink in_index;
   int64_t replays_until = 0;       // the revision at its creation, if it has never been synced
@@ -98,7 +98,7 @@ class Pending {
 struct Watcher : GroupHook, IdHook {
   explicit Watcher(int64_t first_revision) : next_(first_revision) {}
 
-  Stream* stream = nullptr;  // null: it has ended, and the hub is about to remove this
+  Stream* stream = nullptr;  // null: it has ended, and the index is about to remove this
   const Group* group = nullptr;
   bool wants_puts = true, wants_deletes = true, previous = false, fragment = false, progress = false;
   bool quiet = false;          // nothing was sent since the stream's last progress tick

@@ -328,5 +328,12 @@ TEST_F(WatchMemory, AStreamThatIsNeverReadCostsLittleAndHoldsNobodyUp) {
   }
 }
 
+// A client may have 100,000 of each, and is charged for the first two.
+TEST(WatchSizes, StayAsTheyAre) {
+  EXPECT_EQ(sizeof(watch::Watcher), 104u);
+  EXPECT_EQ(sizeof(watch::Group), 40u);
+  EXPECT_EQ(sizeof(watch::Stream), 128u);
+}
+
 }  // namespace
 }  // namespace quorate::test

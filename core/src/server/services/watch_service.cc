@@ -14,7 +14,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   WatchCall(const NewCall& call)
       : StreamCall(call),
         account_(plugin::Ref<flow::Account>::share(flow::account_of(call.info.connection))),
-        stream_(std::make_unique<watch::Stream>(call.context.hub(), *this)) {}
+        stream_(std::make_unique<watch::Stream>(call.context.hub().stream_parts(), *this)) {}
 
   void on_request(plugin::Buffer message) override {
     if (ended()) return;
