@@ -43,12 +43,46 @@ void check_flow(const File& file, Findings* findings) {
   }
 }
 
+// See "Routes" in docs/architecture.md.
+std::string routing_problem(std::string_view path, std::string_view line) {
+  if (line.find("== member_is_behind") != line.npos || line.find("!= member_is_behind") != line.npos)
+    return "use ProxyableResult instead of comparing errors";
+  if (!starts_with(path, "core/src/server/services/")) return {};
+  for (const char* name : {"must_proxy", "relay", "upstream", "Upstream"}) {
+    if (names(line, name)) return std::string("state a need to CallRouter instead of using ") + name;
+  }
+  return {};
+}
+
+std::string watch_problem(std::string_view path, const std::string& code, std::string_view line) {
+  if (names(line, "Hub") && !starts_with(path, "core/src/watch/hub.")) return "a part must not use Hub";
+  if (!names(line, "friend")) return {};
+  const size_t begin = line.find("friend") + std::string_view("friend ").size();
+  const std::string name(line.substr(std::min(begin, line.size()), line.find(';') - begin));
+  const bool is_defined_here = code.find(name + " {") != code.npos || code.find(name + " :") != code.npos;
+  return is_defined_here ? "" : "a friend must be a class of the same file";
+}
+
+void check_owners(const File& file, Findings* findings) {
+  const bool is_watch = starts_with(file.path, "core/src/watch/");
+  if (!is_watch && !starts_with(file.path, "core/src/server/")) return;
+  const std::string code = code_of(file.content);
+  size_t number = 0;
+  for (const std::string_view line : lines_of(code)) {
+    ++number;
+    const std::string problem =
+        is_watch ? watch_problem(file.path, code, line) : routing_problem(file.path, line);
+    if (!problem.empty()) findings->push_back({file.path, number, "components", problem});
+  }
+}
+
 }  // namespace
 
 Findings check_components(const Tree& tree) {
   Findings findings;
   for (const File& file : tree.files) {
     if (is_cpp(file.path) && starts_with(file.path, "core/src/flow/")) check_flow(file, &findings);
+    if (is_cpp(file.path)) check_owners(file, &findings);
     if (!is_component(file.path)) continue;
     const std::string code = code_of(file.content);
     size_t number = 0;

@@ -16,6 +16,7 @@ Findings check_includes_exist(const Tree& tree);
 // The order of the folders of the server and the host, and the size of every folder of core/ and host/.
 Findings check_folders(const Tree& tree);
 // The components of replication do not know the classes that assemble or drive them, and have no friends.
+// Nor do the parts of the watch hub, and handlers choose no route.
 Findings check_components(const Tree& tree);
 
 // Code: what no source of ours says.

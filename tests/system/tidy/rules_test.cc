@@ -87,6 +87,19 @@ TEST(Components, OfFlowControlKnowNeitherCallsNorSockets) {
   EXPECT_TRUE(accepts(check_components, file, "#include \"quorate/runtime.h\"\n#include <array>"));
 }
 
+TEST(Components, HandlersChooseNoRoute) {
+  for (const char* code : {"h.must_proxy();", "relay(call);", "r.upstream();", "e == member_is_behind();"})
+    EXPECT_TRUE(refuses(check_components, "core/src/server/services/a/b.cc", code)) << code;
+  EXPECT_TRUE(accepts(check_components, "core/src/server/rpc/a.cc", "relay(call); e = member_is_behind();"));
+}
+
+TEST(Components, OfWatchesHaveFriendsOnlyInTheirOwnFile) {
+  const char* file = "core/src/watch/a.h";
+  for (const char* code : {"Hub& hub;", "class B;\nfriend class B;", "friend void f();"})
+    EXPECT_TRUE(refuses(check_components, file, code)) << code;
+  EXPECT_TRUE(accepts(check_components, file, "class A {\nclass B {\nfriend class A;\n};\n};"));
+}
+
 TEST(Folders, HoldAnyNumberOfSourceFiles) {
   Tree tree;
   for (int i = 0; i < 100; ++i) tree.add("core/src/raft/" + std::to_string(i) + ".cc", "");
