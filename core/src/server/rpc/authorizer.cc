@@ -91,6 +91,10 @@ bool Authorizer::applies_to(const Call& call) const {
          auth::level_of(call.method().id) != auth::Level::kPublic;
 }
 
+bool Authorizer::is_still_allowed(const Call& call) const {
+  return call.authorized_at(replica_.auth.generation()) || !applies_to(call);
+}
+
 // Whether authentication may have been enabled, or a permission revoked, in entries that are not applied
 // here.
 bool Authorizer::state_may_be_stale(const Call& call) const {

@@ -43,6 +43,12 @@ class Authorizer {
   void authorize(plugin::Ref<Call> call, plugin::Buffer request, ProxyableDone done);
   // The same when the state is known to be current. Only a denial is recorded.
   void authorize_again(plugin::Ref<Call> call, plugin::Buffer request, Done done);
+  // The same after a wait, but only if users or roles have changed since the call was last checked.
+  template <typename Then>
+  void check_after_wait(Call& call, const plugin::Buffer& request, Then done) {
+    if (is_still_allowed(call)) return done(Denial());
+    authorize_again(plugin::Ref<Call>::share(&call), request, std::move(done));
+  }
   // For an admitted call that turns out to touch more: those keys that `request` would.
   Denial check_also(Call& call, plugin::Buffer request);
   // Whether a stream that is reading these keys may go on.
@@ -72,6 +78,7 @@ class Authorizer {
 
  private:
   struct Pending;
+  bool is_still_allowed(const Call& call) const;
   void decide(std::unique_ptr<Pending> pending);
   void conclude(Pending& pending, const auth::Access& access, Denial denial);
   void verify_token(std::unique_ptr<Pending> pending);

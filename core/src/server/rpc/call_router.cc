@@ -43,12 +43,10 @@ void CallRouter::follow(Route route, plugin::Ref<UnaryCall> call, Need need, Wor
     if (call->ended()) return;
     if (result.is_for_leader) return relay(std::move(call));
     if (result.error) return call->finish(*result.error);
-    if (call->authorized_at(call->context().auth().generation()) || !parts_.authorizer.applies_to(*call))
-      return here(*call);
-    parts_.authorizer.authorize_again(call, call->message(),
-                                      [call, here = std::move(here)](const MaybeError& denial) mutable {
-                                        denial ? call->finish(*denial) : here(*call);
-                                      });
+    parts_.authorizer.check_after_wait(*call, call->message(),
+                                       [call, here = std::move(here)](const MaybeError& denial) mutable {
+                                         denial ? call->finish(*denial) : here(*call);
+                                       });
   });
 }
 

@@ -226,9 +226,8 @@ void Dispatcher::within_limits(plugin::Ref<Call> call, plugin::Buffer request, C
     if (refusal || !usage->is_limited) return done(refusal);
     if (replica_.halted()) return call->finish(api::rpc_error(api::Error::kStopped));
     if (!replica_.state_is_good()) return call->finish(member_is_repairing());
-    const bool is_current = call->authorized_at(replica_.auth.generation()) || QUORATE_MUTANT(121);
-    if (is_current || !context_.authorizer().applies_to(*call)) return done(std::nullopt);
-    context_.authorizer().authorize_again(call, request, std::move(done));
+    if (QUORATE_MUTANT(121)) return done(std::nullopt);
+    context_.authorizer().check_after_wait(*call, request, std::move(done));
   };
   context_.load().admit(std::move(call), usage, std::move(admitted));
 }

@@ -54,9 +54,8 @@ class RangeStreamCall final : public ServerStreamCall {
     auto begin = [this, keep = plugin::Ref<Call>::share(this), message](const ProxyableResult& result) {
       if (result.is_for_leader && !QUORATE_MUTANT(179)) return begin_proxied();
       if (result.error) return finish(*result.error);
-      if (authorized_at(context().auth().generation()) || !context().auth().enabled()) return next();
-      context().authorizer().authorize_again(
-          keep, message, [this](const Authorizer::Denial& denial) { denial ? finish(*denial) : next(); });
+      context().authorizer().check_after_wait(
+          *this, message, [this](const Authorizer::Denial& denial) { denial ? finish(*denial) : next(); });
     };
     context().router().wait_to_read(*this, request.serializable ? Need::kSerializableRead : Need::kKeyRead,
                                     request.revision, std::move(begin));
