@@ -30,10 +30,25 @@ void SendQueue::append(plugin::View<plugin::Buffer> pieces) {
   }
 }
 
+uint64_t SendQueue::first_message_bytes() {
+  if (bytes() == 0 || !queued_->has_messages) return bytes();
+  Queued& q = *queued_;
+  if (q.message_left == 0) {
+    const Piece& piece = q.pieces[q.first];
+    uint64_t size = piece.message_size;
+    // A packed piece has the prefixes among its bytes.
+    for (size_t i = 1; piece.prefix_size == 0 && i < 5; ++i)
+      size = size << 8 | piece.buffer.data()[q.offset + i];
+    q.message_left = 5 + size;
+  }
+  return std::min(q.message_left, q.bytes);
+}
+
 void SendQueue::take(uint64_t size, uint64_t share_threshold, plugin::Output* out) {
   if (size == 0) return;
   Queued& q = *queued_;
   q.bytes -= size;
+  q.message_left -= std::min(q.message_left, size);
   while (size > 0) {
     Piece& piece = q.pieces[q.first];
     if (q.offset < piece.prefix_size) {
@@ -91,7 +106,8 @@ void SendQueue::Queued::pop() {
 void SendQueue::clear() {
   if (queued_ == nullptr) return;
   queued_->pieces.clear();
-  queued_->first = queued_->offset = queued_->bytes = queued_->loose = 0;
+  queued_->first = queued_->offset = queued_->bytes = queued_->loose = queued_->message_left = 0;
+  queued_->has_messages = false;
 }
 
 }  // namespace quorate::grpc

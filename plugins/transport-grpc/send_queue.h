@@ -27,7 +27,13 @@ class SendQueue {
   void take(uint64_t size, uint64_t share_threshold, plugin::Output* out);
   uint64_t bytes() const { return queued_ == nullptr ? 0 : queued_->bytes; }
   void clear();  // keeps the memory
-  void release() { queued_.reset(); }
+  // Frees the memory of an empty queue, unless a message is incomplete.
+  void release() {
+    if (queued_ != nullptr && queued_->message_left == 0) queued_.reset();
+  }
+  // Those of bytes() that belong to the first message. All of them, if the body has no messages.
+  // REQUIRES: no take() so far has crossed the end of a message.
+  uint64_t first_message_bytes();
 
  private:
   struct Piece {
@@ -40,12 +46,15 @@ class SendQueue {
     uint64_t first = 0;   // pieces before it are gone
     uint64_t offset = 0;  // into the first piece, its prefix included
     uint64_t bytes = 0;
-    uint64_t loose = 0;  // small pieces at the end, each with a buffer of its own
+    uint64_t loose = 0;         // small pieces at the end, each with a buffer of its own
+    uint64_t message_left = 0;  // of the first message; 0: not looked up yet
+    bool has_messages = false;
     void pop();
     void pack();
   };
   void push(plugin::Buffer buffer, uint64_t message_size, uint32_t prefix_size) {
     if (queued_ == nullptr) queued_ = std::make_unique<Queued>();
+    queued_->has_messages |= prefix_size != 0;
     queued_->bytes += prefix_size + buffer.size();
     queued_->loose = buffer.size() <= kSmall ? queued_->loose + 1 : 0;
     queued_->pieces.push_back({std::move(buffer), static_cast<uint32_t>(message_size), prefix_size});

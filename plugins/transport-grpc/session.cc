@@ -456,7 +456,9 @@ Status SessionCore::pull() {
 }
 
 ssize_t SessionCore::read_body(Call* call, uint64_t room, uint32_t* flags) {
-  uint64_t size = std::min(room, call->out.bytes());
+  // A message that fits into a frame is not split for the sake of those before it.
+  const bool is_cut = server_ && call->out.bytes() > room;
+  uint64_t size = std::min(room, is_cut ? call->out.first_message_bytes() : call->out.bytes());
   if (size == 0 && (!call->finishing || call->wants_shed)) {
     call->deferred = true;
     return NGHTTP2_ERR_DEFERRED;
@@ -479,8 +481,21 @@ int SessionCore::send_body(Call* call, const uint8_t* frame_header, uint64_t siz
   if (output_->bytes() >= pull_room_) return NGHTTP2_ERR_WOULDBLOCK;
   // The queue was dropped while nghttp2 held the frame back: the stream is being reset anyway.
   if (call->out.bytes() < size) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-  output_->copy(frame_header, 9);
-  call->out.take(size, options_.share_threshold, output_);
+  // As in etcd, a frame ends with its message: some clients decode only one for each frame. Cutting here is
+  // cheaper than a frame of nghttp2's for each, and flow control counts the same.
+  do {
+    const uint64_t part = server_ ? std::min(size, call->out.first_message_bytes()) : size;
+    size -= part;
+    uint8_t header[9] = {static_cast<uint8_t>(part >> 16), static_cast<uint8_t>(part >> 8),
+                         static_cast<uint8_t>(part)};
+    std::copy_n(frame_header + 3, 6, header + 3);
+    if (size != 0) {
+      header[4] = NGHTTP2_FLAG_NONE;
+      noise_.give(2);  // see frame_sent()
+    }
+    output_->copy(header, sizeof header);
+    call->out.take(part, options_.share_threshold, output_);
+  } while (size != 0);
   if (call->above_mark && call->out.bytes() <= limits_.send_mark / 2) {
     call->above_mark = false;
     if (call->reader != nullptr) {

@@ -99,21 +99,21 @@ void Exchange::add_framing(uint32_t status, uint64_t body_size, std::string* hea
 }
 
 void Exchange::begin_message(uint64_t size) noexcept {
-  if (!is_open() || framing_ != Framing::kChunked || size == 0) return;
-  if (unsent_body_ != 0) return abort();
+  if (!is_open() || (framing_ != Framing::kChunked && !is_websocket()) || size == 0) return;
+  if (unsent_body_ != 0 || is_inside_message_) return abort();
   unsent_body_ = size;
-  session_->output_.add(chunk_header(size));
+  session_->output_.add(is_websocket() ? frame_header(Opcode::kText, true, size) : chunk_header(size));
 }
 
 void Exchange::write_body(plugin::View<plugin::Buffer> data, bool ends_message) {
   if (!is_open() || framing_ == Framing::kNoBody) return;
   uint64_t size = 0;
   for (const plugin::Buffer& piece : data) size += piece.size();
-  if (unsent_body_ == 0) begin_message(size);
-  const bool is_counted = framing_ == Framing::kLength || framing_ == Framing::kChunked;
+  if (unsent_body_ == 0 && !is_websocket()) begin_message(size);
+  const bool is_counted = framing_ == Framing::kLength || framing_ == Framing::kChunked || is_inside_frame();
   if (!is_started() || (is_counted && size > unsent_body_)) return abort();
   OutputQueue& output = session_->output_;
-  if (is_websocket()) {
+  if (is_websocket() && !is_counted) {
     const bool continues = std::exchange(is_inside_message_, !ends_message);
     output.add(frame_header(continues ? Opcode::kContinuation : Opcode::kText, ends_message, size));
   } else if (size == 0) {

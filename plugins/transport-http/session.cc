@@ -275,6 +275,10 @@ size_t Session::read_frames(std::string_view input) {
 bool Session::on_control(Opcode opcode, std::string_view payload) {
   if (is_closing_) return false;
   if (!exchange_->is_open() || opcode == Opcode::kPong) return true;
+  if (exchange_->is_inside_frame()) {
+    is_blocked_ = true;  // the reply must wait for the frame's end
+    return false;
+  }
   if (opcode == Opcode::kClose) {
     output_.add(close_frame(kCloseNormal, ""));
     end_exchange(EndCause::kCancelled, "context canceled");
@@ -341,7 +345,7 @@ void Session::end_exchange(EndCause cause, std::string_view why) {
 // Tells the client why, as far as the state of the response allows, and closes the connection.
 void Session::refuse(uint32_t status, std::string_view why) {
   if (std::exchange(is_closing_, true)) return;
-  if (exchange_ && exchange_->is_websocket() && exchange_->is_open()) {
+  if (exchange_ && exchange_->is_websocket() && exchange_->is_open() && !exchange_->is_inside_frame()) {
     output_.add(close_frame(status == 413   ? kCloseTooBig
                             : status == 400 ? kCloseProtocolError
                                             : kCloseTryAgain,

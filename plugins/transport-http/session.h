@@ -39,6 +39,7 @@ class Exchange final : public plugin::Counted<plugin::HttpWriter> {
   bool is_open() const { return session_ != nullptr && !is_finished_; }
   bool is_started() const { return framing_ != Framing::kNotStarted; }
   bool is_websocket() const { return framing_ == Framing::kWebSocket; }
+  bool is_inside_frame() const { return is_websocket() && unsent_body_ != 0; }
   bool can_skip_body() const;
   void add_framing(uint32_t status, uint64_t body_size, std::string* head);
   void write_body(plugin::View<plugin::Buffer> data, bool ends_message);
@@ -51,14 +52,14 @@ class Exchange final : public plugin::Counted<plugin::HttpWriter> {
   MessageBuffer message_;
   uint64_t credit_ = 1;
   uint64_t unread_body_;      // bytes; the largest value if the request is chunked
-  uint64_t unsent_body_ = 0;  // bytes of the body (kLength), or of the chunk that has begun (kChunked)
+  uint64_t unsent_body_ = 0;  // bytes of the body (kLength), or of the chunk or frame that has begun
   uint64_t in_work_ = 0;      // bytes of a large message that core is processing
   Framing framing_ = Framing::kNotStarted;
   bool is_head_;
   bool is_http_1_1_;
   bool keep_alive_;
   bool awaits_continue_;
-  bool is_inside_message_ = false;  // of a WebSocket: a part was written
+  bool is_inside_message_ = false;  // of a WebSocket: a fragment was written
   bool is_finished_ = false;
   bool owes_writable_ = false;
 };

@@ -53,8 +53,8 @@ class HttpWriter : public Writer {
   virtual void finish() noexcept = 0;
   // Ends the response so that the client sees that it is incomplete.
   virtual void abort() noexcept = 0;
-  // Optional: the next message, which comes in parts, has `size` bytes. It is then sent as one chunk; some
-  // clients take each chunk for a message.
+  // Optional: the next message, which comes in parts, has `size` bytes. It is then sent as one chunk or
+  // WebSocket frame; some clients take each of those for a message.
   virtual void begin_message(uint64_t size) noexcept = 0;
 
  protected:
