@@ -190,16 +190,16 @@ bool CatchUp::serve_from_recent(Watcher& w) {
   if (bytes > kSmallResponseBytes && sink.takes_only_pieces(bytes)) return false;
   if (bytes != 0 && w.replays() && (bytes > sink.max_replay_bytes() || !sink.may_replay(bytes))) return false;
 
-  if (end == recent.end()) {
-    sync(w);
-  } else {
-    dequeue(*w.lag);
-    w.lag->since_ns = std::max(w.lag->since_ns, end->at_ns);
-  }
+  dequeue(*w.lag);
   for (auto at = begin; at != end; ++at) {
     if (is_wanted(*at)) rounds_.add_event(w, at->event);
   }
-  if (end != recent.end()) w.advance_to(end->event->revision);
+  if (end == recent.end()) {
+    sync(w);
+  } else {
+    w.advance_to(end->event->revision);
+    w.lag->since_ns = std::max(w.lag->since_ns, end->at_ns);
+  }
   rounds_.forget_packs();
   w.stream->release_grant_if_idle();
   if (w.synced() || !w.pending().empty()) return true;

@@ -21,6 +21,7 @@ void CatchUp::unsync(Watcher& watcher) {
 void CatchUp::sync(Watcher& watcher) {
   if (watcher.synced()) return;
   watcher.lag = nullptr;
+  if (watcher.pending().empty()) watcher.joining = Joining::kNever;
   --unsynced_count_;
   watcher.stream->on_synced();
 }

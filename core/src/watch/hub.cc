@@ -111,6 +111,7 @@ void Hub::offer(Watcher& w, const EventRef& event, const std::function<bool(Enco
                     w.size_of(*event) <= options_.pending_bytes;
   if (fits) return rounds_.add_event(w, event);
   if (QUORATE_MUTANT(49)) return;
+  if (w.stream->is_blocked()) w.on_stream_full();
   w.fall_behind_at(event->revision);
   catch_up_.unsync(w);
 }

@@ -1,12 +1,12 @@
 // Watches: who is told of which changes. etcd-surface §1.4.
 //
 // A hash finds the watchers of a single key and an interval tree those of ranges; each event is encoded once
-// and shared by all who get it; a stream gets one response per watcher and round. Every stream's queue is
+// and shared by all who get it; a stream gets its responses in rounds. Every stream's queue is
 // bounded: a watcher whose stream is full, or that starts in the past, is *unsynced*, remembers the next
 // revision it needs and reads history from there when it has its turn (catch_up.h). So a slow client costs
 // bounded memory and never slows a write.
 //
-//   publish ─▶ index ─▶ pending of synced watchers ─▶ (end of round) ─▶ one response each
+//   publish ─▶ index ─▶ pending of synced watchers ─▶ (end of round) ─▶ responses
 //   unsynced ─▶ recent events in memory, else Store::changes ─▶ caught up ─▶ synced
 //
 // What every watcher is promised: its events come ordered by revision, without gaps and without duplicates,
@@ -14,8 +14,9 @@
 // nothing leaves before it is published.
 //
 // The header revision of a response with events is the one up to which the watcher now has everything. So it
-// rises from response to response, and a client may resume after it. It is the store's revision unless the
-// watcher is still behind. A catch-up of up to half a response is sent as one, as etcd sends it.
+// rises from response to response, and a client may resume after it. A watcher that keeps up gets one
+// response for each revision, with that revision in its header. Otherwise revisions are joined (see Joining).
+// A catch-up of up to half a response is sent as one, as etcd sends it.
 //
 // [loop]
 #pragma once

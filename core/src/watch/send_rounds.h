@@ -32,6 +32,7 @@ class SendRounds {
 
   // For putting a message together. It is kept for its memory.
   std::vector<plugin::Buffer>& message() { return message_; }
+  // The responses of one watcher share a packet, and count as one.
   void count_message() { ++messages_in_round_; }
   void count_events(uint64_t count) { sent_events_ += count; }
   uint64_t sent_events() const { return sent_events_; }

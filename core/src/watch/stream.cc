@@ -37,17 +37,28 @@ constexpr uint64_t kMaxJoinedBytes = (4u << 20) - kHeadBytes;
 
 // Where the response that begins with events[begin] ends. It has at least one revision, whatever its size; if
 // the watcher asked for fragments, at least one event.
-size_t end_of_response(const Watcher& w, size_t begin, uint64_t fragment_bytes) {
+size_t end_of_response(const Watcher& w, size_t begin, uint64_t fragment_bytes, bool joins) {
   const std::vector<EventRef>& events = w.pending().events();
   const uint64_t limit = w.fragment ? std::min(fragment_bytes, kMaxJoinedBytes) : kMaxJoinedBytes;
   uint64_t size = 0;
   size_t cut = begin;  // the last place where the response may end
   for (size_t at = begin; at < events.size(); ++at) {
+    if (!joins && events[at]->revision != events[begin]->revision) return at;
     if (w.fragment || (at > begin && events[at]->revision != events[at - 1]->revision)) cut = at;
     size += (w.previous ? events[at]->with_previous : events[at]->plain).size();
     if (size >= limit && cut > begin) return cut;
   }
   return events.size();
+}
+
+// The pending events with the headers of their further responses. Small stays small: the memory that must be
+// free for a small response covers those headers.
+uint64_t bytes_to_send(const Watcher& w) {
+  constexpr uint64_t kHeaderBytes = 40;
+  const Pending& pending = w.pending();
+  const uint64_t all =
+      pending.bytes() + (w.joins_revisions() ? 0 : kHeaderBytes * (pending.events().size() - 1));
+  return pending.bytes() <= kSmallResponseBytes ? std::min(all, kSmallResponseBytes) : all;
 }
 
 }  // namespace
@@ -170,6 +181,7 @@ bool Stream::create(const api::WatchCreateRequest& r, int64_t present) {
   respond({.watch_id = w.id, .created = true}, present);  // a client resumes from this header
   if (w.next() < parts_.source.next_whole()) parts_.catch_up.unsync(w);
   if (!w.synced()) w.lag->replays_until = current;
+  if (w.replays()) w.joining = Joining::kAlways;
   if (w.progress) arm_progress();
   return true;
 }
@@ -303,7 +315,10 @@ void Stream::send_dirty() {
     } else if (w->pending().bytes() > kSmallResponseBytes && sink_.takes_only_pieces(w->pending().bytes())) {
       rewind(*w);
     } else if (!w->pending().empty()) {
-      has_room = sink_.has_room(w->pending().bytes());
+      // The events fit. Waiting until their headers do might never end.
+      if (w->pending().bytes() > kSmallResponseBytes && sink_.takes_only_pieces(bytes_to_send(*w)))
+        w->joining = Joining::kAlways;
+      has_room = sink_.has_room(bytes_to_send(*w));
       if (!has_room) break;
       send_events(*w);
     }
@@ -333,6 +348,7 @@ void Stream::put_off(bool also_little) {
 
 // Drops the pending events, which the watcher then reads again.
 void Stream::rewind(Watcher& w) {
+  w.on_stream_full();
   w.rewind();
   parts_.catch_up.unsync(w);
 }
@@ -359,23 +375,26 @@ void Stream::send_events(Watcher& w) {
   QUORATE_ASSERT(last <= current || !parts_.source.store().in_parts(), "nothing unpublished is sent");
   const int64_t complete = w.synced() ? current : std::min(current, std::max(w.next() - 1, last));
   std::vector<plugin::Buffer>& message = parts_.rounds.message();
+  const bool joins = w.joins_revisions() || QUORATE_MUTANT(194);
   size_t at = 0;
   while (at < events.size()) {
     message.clear();
     message.emplace_back();  // the head, once it is known whether this is all
     const size_t end =
-        QUORATE_MUTANT(41) ? at + 1 : end_of_response(w, at, parts_.options.max_response_bytes);
+        QUORATE_MUTANT(41) ? at + 1 : end_of_response(w, at, parts_.options.max_response_bytes, joins);
     for (; at < end; ++at) message.push_back(w.previous ? events[at]->with_previous : events[at]->plain);
     const bool more = at < events.size();
+    const int64_t own = events[at - 1]->revision;
     // Fragments are one response, with one header.
-    const int64_t revision = more && !w.fragment ? events[at - 1]->revision : complete;
-    message[0] = head_of_events(w, revision, more && w.fragment);
+    const bool continues = more && w.fragment && (joins || events[at]->revision == own);
+    message[0] = head_of_events(w, joins && (continues || !more) ? complete : own, continues);
     sink_.send({message.data(), message.size()});
-    parts_.rounds.count_message();
   }
+  parts_.rounds.count_message();
   message.clear();
   w.mark_sent();
   if (full()) block(true);
+  if (blocked_ && !w.synced()) w.on_stream_full();
   if (!w.synced()) parts_.catch_up.add(w);
 }
 

@@ -62,6 +62,7 @@ void Watcher::rewind() {
 void Watcher::mark_sent() {
   advance_to(pending_.events().back()->revision + 1);
   pending_.clear();
+  if (synced()) joining = Joining::kNever;
 }
 
 }  // namespace quorate::watch

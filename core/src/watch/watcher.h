@@ -3,6 +3,7 @@
 // [loop] Internal to watch.
 #pragma once
 
+#include <algorithm>
 #include <boost/intrusive/list.hpp>
 #include <boost/intrusive/set.hpp>
 #include <cstdint>
@@ -93,6 +94,13 @@ class Pending {
   std::unique_ptr<Owed> owed_;
 };
 
+// Whether one response may have several revisions. Some clients read only the first event of each.
+enum class Joining : uint8_t {
+  kNever,   // the client keeps up
+  kIfMany,  // its stream was full
+  kAlways,  // it has asked for the past
+};
+
 // 100,000 of them are a common client: each byte here counts.
 // On its group's list; among those of its stream.
 struct Watcher : GroupHook, IdHook {
@@ -100,10 +108,12 @@ struct Watcher : GroupHook, IdHook {
 
   Stream* stream = nullptr;  // null: it has ended, and the index is about to remove this
   const Group* group = nullptr;
-  bool wants_puts = true, wants_deletes = true, previous = false, fragment = false, progress = false;
-  bool quiet = false;          // nothing was sent since the stream's last progress tick
-  bool is_dirty = false;       // in Stream::dirty_
-  bool keeps_pending = false;  // it has waited its turn for them, so a full stream does not drop them
+  bool wants_puts = true, wants_deletes = true, previous = false;
+  bool fragment : 1 = false, progress : 1 = false;
+  Joining joining = Joining::kNever;  // until it has been sent all that it lacked
+  bool quiet = false;                 // nothing was sent since the stream's last progress tick
+  bool is_dirty = false;              // in Stream::dirty_
+  bool keeps_pending = false;         // it has waited its turn for them, so a full stream does not drop them
   int64_t id = 0;
   int64_t start = 0;         // the revision that it asked for: no progress is told before; 0: none
   std::unique_ptr<Lag> lag;  // null: synced
@@ -116,6 +126,12 @@ struct Watcher : GroupHook, IdHook {
   }
   // It reads history that it has asked for, and has not merely fallen behind.
   bool replays() const { return lag != nullptr && next_ <= lag->replays_until; }
+  void on_stream_full() { joining = std::max(joining, Joining::kIfMany); }
+  // REQUIRES: it has pending events.
+  bool joins_revisions() const {
+    constexpr size_t kMany = 128;  // etcd queues so many responses for a stream
+    return joining == Joining::kAlways || (joining == Joining::kIfMany && pending_.events().size() > kMany);
+  }
   // CatchUp has it, in a queue or in a read. Its position must not change then.
   bool is_queued() const { return lag != nullptr && lag->in_queue.is_linked(); }
 
