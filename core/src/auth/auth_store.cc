@@ -83,6 +83,16 @@ void AuthStore::note_revocation(std::vector<std::string> users, std::string_view
   revocation_ = {generation_ + 1, revocation_.generation, std::move(users), std::string(role)};
 }
 
+void AuthStore::note_role_edit(std::string_view role) {
+  note_revocation({}, role);
+  revocation_.is_role_edit = true;
+}
+
+AuthStore::Loss AuthStore::latest_loss(const Principal& principal) const {
+  if (!may_have_revoked(generation_ - 1, principal)) return Loss::kNone;
+  return revocation_.is_role_edit ? Loss::kRoleEdit : Loss::kOther;
+}
+
 void AuthStore::clear() {
   grants_.clear();
   note_revocation();
@@ -282,8 +292,7 @@ AuthStore::Result AuthStore::change(const api::AuthRoleGrantPermissionRequest& r
       !role->second.has(wanted.key, wanted.range_end))
     return Error::kRequestTooLarge;
   // It replaces the type of a permission with the same range.
-  if (role->second.has(wanted.key, wanted.range_end) && !QUORATE_MUTANT(130))
-    note_revocation({}, role->first);
+  if (role->second.has(wanted.key, wanted.range_end) && !QUORATE_MUTANT(130)) note_role_edit(role->first);
   role->second.grant(wanted);
   grants_.forget_role(role->first);
   save(role->first, role->second, write);
@@ -296,7 +305,7 @@ AuthStore::Result AuthStore::change(const api::AuthRoleRevokePermissionRequest& 
   if (role == roles_.end()) return Error::kRoleNotFound;
   if (!role->second.revoke(request.key, request.range_end)) return Error::kPermissionNotGranted;
   grants_.forget_role(role->first);
-  note_revocation({}, role->first);
+  note_role_edit(role->first);
   save(role->first, role->second, write);
   return commit(write);
 }

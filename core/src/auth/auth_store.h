@@ -73,6 +73,9 @@ class AuthStore {
   // principal.
   bool may_have_revoked(uint64_t since) const { return revocation_.generation > since; }
   bool may_have_revoked(uint64_t since, const Principal& principal) const;
+  // How the latest change may have taken a permission from the principal.
+  enum class Loss { kNone, kRoleEdit, kOther };
+  Loss latest_loss(const Principal& principal) const;
 
   // Applies a change. After an error nothing has changed.
   std::optional<api::RpcError> apply(Change change, std::string_view request, const WriteRecord& write);
@@ -88,9 +91,11 @@ class AuthStore {
     uint64_t previous = 0;           // the generation of the one before
     std::vector<std::string> users;  // sorted
     std::string role;
+    bool is_role_edit = false;  // only the permissions of `role` have changed
   };
   // Called before the change raises the generation.
   void note_revocation(std::vector<std::string> users = {}, std::string_view role = {});
+  void note_role_edit(std::string_view role);
 
   using Result = std::optional<api::Error>;
   Result enable(const WriteRecord& write);

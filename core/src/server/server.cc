@@ -113,10 +113,13 @@ void Server::on_auth_changed() {
   const uint64_t since = std::exchange(auth_generation_, auth.generation());
   // A plugin may deny for any reason, such as a role that the caller has gained.
   const bool has_plugin = context_.auth_backend() != nullptr && context_.auth_backend()->authorizes();
-  if (!has_plugin && !auth.may_have_revoked(since)) return;
+  const bool may_resume = replica_.now_ns() < context_.limits().watches_suspended_until_ns;
+  const bool may_revoke = has_plugin || auth.may_have_revoked(since);
+  if (!may_resume && !may_revoke) return;
   context_.calls().for_each([&](Call& call) {
     const auth::Identity* identity = call.caller().identity.get();
-    if (has_plugin || identity == nullptr || auth.may_have_revoked(since, identity->principal))
+    if (call.has_suspended_watches() || (may_revoke && (has_plugin || identity == nullptr ||
+                                                        auth.may_have_revoked(since, identity->principal))))
       call.on_auth_change();
   });
 }

@@ -31,7 +31,7 @@ void Hub::replace_store(mvcc::Store& store) {
   catch_up_.restart();
   index_.for_each([&](Watcher& w) {
     if (w.stream->is_sending_large(w)) w.stream->restart_large();
-    if (!w.synced() || QUORATE_MUTANT(20)) return;
+    if (!w.synced() || w.is_suspended || QUORATE_MUTANT(20)) return;
     w.fall_behind_at(published + 1);
     catch_up_.unsync(w);
   });
@@ -43,6 +43,7 @@ std::string_view Hub::broken_invariant() {
   std::string_view broken;
   index_.for_each([&](const Watcher& w) {
     if (!w.pending().empty() && !w.is_dirty) broken = "no round will send a watcher's events";
+    if (w.is_suspended && (!w.synced() || !w.pending().empty())) broken = "a suspended watcher is served";
     if (w.synced()) return;
     ++behind;
     if (!w.is_queued() && !w.is_dirty && !w.stream->is_sending_large(w))
@@ -76,7 +77,7 @@ void Hub::publish(std::span<const mvcc::Event> events) {
     };
     index_.match(event.key, [&](Watcher& w) {
       const bool wanted = event.revision.main >= w.next() || QUORATE_MUTANT(44);
-      if (!wanted || (in_parts && !w.synced())) return;
+      if (!wanted || (w.is_suspended && !QUORATE_MUTANT(195)) || (in_parts && !w.synced())) return;
       if (!encoded) encoded = encode(event);
       if (w.synced()) offer(w, encoded, add_previous);
       needs_previous = needs_previous || (!w.synced() && catch_up_.follows_recent(w) && w.wants(*encoded));

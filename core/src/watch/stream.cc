@@ -247,6 +247,28 @@ void Stream::revoke(int64_t id, std::string_view reason) {
   respond({.watch_id = id, .canceled = true, .cancel_reason = reason});
 }
 
+bool Stream::suspend(int64_t id) {
+  Watcher& w = *watchers_.find(id);
+  if (is_sending_large(w)) return false;
+  if (!w.pending().empty() && !QUORATE_MUTANT(196)) {
+    w.rewind();
+  } else if (w.synced() && !w.is_suspended) {
+    w.advance_to(parts_.source.revision() + 1);
+  }
+  parts_.catch_up.sync(w);
+  w.is_suspended = true;
+  w.keeps_pending = false;
+  release_grant_if_idle();
+  return true;
+}
+
+void Stream::resume(int64_t id) {
+  Watcher& w = *watchers_.find(id);
+  QUORATE_ASSERT(w.is_suspended, "only a suspended watcher is resumed");
+  w.is_suspended = false;
+  if (!QUORATE_MUTANT(197)) parts_.catch_up.unsync(w);
+}
+
 void Stream::cancel(int64_t id) {
   if (compacted_ != nullptr && compacted_->erase(id) != 0) {
     sink_.charge(-kIdBytes);

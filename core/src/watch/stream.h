@@ -55,6 +55,11 @@ class Stream {
   std::optional<int64_t> visit(int64_t first, size_t count, const Visitor& visitor) const;
   // Ends a watcher without sending what is pending for it. REQUIRES: it exists, and !is_busy().
   void revoke(int64_t id, std::string_view reason);
+  // From now on the watcher gets neither events nor progress, and the stream reports no progress. False: it
+  // is in the middle of a response. REQUIRES of both: it exists.
+  bool suspend(int64_t id);
+  // It catches up from where it was suspended.
+  void resume(int64_t id);
   // The sink has room again.
   void on_writable();
 

@@ -110,6 +110,7 @@ struct Watcher : GroupHook, IdHook {
   const Group* group = nullptr;
   bool wants_puts = true, wants_deletes = true, previous = false;
   bool fragment : 1 = false, progress : 1 = false;
+  bool is_suspended : 1 = false;      // it counts as synced, but gets nothing
   Joining joining = Joining::kNever;  // until it has been sent all that it lacked
   bool quiet = false;                 // nothing was sent since the stream's last progress tick
   bool is_dirty = false;              // in Stream::dirty_
@@ -117,7 +118,9 @@ struct Watcher : GroupHook, IdHook {
   int64_t id = 0;
   int64_t start = 0;         // the revision that it asked for: no progress is told before; 0: none
   std::unique_ptr<Lag> lag;  // null: synced
-  bool has_begun(int64_t revision) const { return start <= revision && next_ <= revision + 1; }
+  bool has_begun(int64_t revision) const {
+    return !is_suspended && start <= revision && next_ <= revision + 1;
+  }
   int options() const { return (previous ? 4 : 0) + (wants_puts ? 2 : 0) + (wants_deletes ? 1 : 0); }
   bool synced() const { return lag == nullptr; }
   bool wants(const EncodedEvent& event) const { return event.is_delete ? wants_deletes : wants_puts; }

@@ -355,6 +355,19 @@ bool Authorizer::allows_read(const Call& call, std::string_view key, std::string
          !ask_plugins(call, call.method_id(), access);
 }
 
+bool Authorizer::awaits_role_edit(const Call& call, std::string_view key, std::string_view range_end,
+                                  bool is_suspended) {
+  using Loss = auth::AuthStore::Loss;
+  const auth::Identity* identity = call.caller().identity.get();
+  if (!replica_.auth.enabled() || identity == nullptr) return false;
+  const Loss loss = replica_.auth.latest_loss(identity->principal);
+  if (loss == Loss::kOther || (loss == Loss::kNone && !is_suspended)) return false;
+  const auth::Access access{.level = auth::Level::kUser, .keys = {{key, range_end, false}}};
+  return auth::has_current_password(replica_.auth, identity->principal) &&
+         auth::check(replica_.auth, replica_.lessor, identity, access) &&
+         !ask_plugins(call, call.method_id(), access);
+}
+
 Authorizer::Denial Authorizer::check_lock(UnaryCall& call) {
   wire::Arena arena;
   api::LockRequest request;  // a CampaignRequest begins with the same fields

@@ -56,6 +56,10 @@ class Authorizer {
   // The same at a member whose users and roles may be older than the stream. So false is no denial, and is
   // not audited.
   bool allows_read(const Call& call, std::string_view key, std::string_view range_end);
+  // Whether check_read() would deny only because a role's permissions were edited: by the latest change, or
+  // with `is_suspended` by an earlier one. Not audited.
+  bool awaits_role_edit(const Call& call, std::string_view key, std::string_view range_end,
+                        bool is_suspended);
   // Whether the plugins let a Lock or Campaign call go on waiting.
   Denial check_lock(UnaryCall& call);
   // On the leader: what applying does not check of an entry, whichever member has admitted it.

@@ -140,6 +140,8 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
     on_auth_change();
     return std::nullopt;
   }
+  // It needs on_auth_change() also for a change that only grants.
+  virtual bool has_suspended_watches() const { return false; }
   // Whether StreamRecheck verifies its token.
   bool is_rechecked() const { return is_rechecked_; }
   void set_rechecked() { is_rechecked_ = true; }

@@ -64,6 +64,8 @@ class Limits {
   // A rewrite that waits until the engine has synced.
   const plugin::Ref<flow::RetryQueue> rewrite_waiters;
   flow::WaitStats waits;
+  // No watch waits for a permission beyond this time.
+  uint64_t watches_suspended_until_ns = 0;
 
  private:
   Replica& replica_;

@@ -1,5 +1,6 @@
 // The Watch service: requests of a stream, and its way out. What watches mean: watch/hub.h.
 #include <algorithm>
+#include <map>
 
 #include "base/mutant.h"
 #include "flow/account.h"
@@ -38,6 +39,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
         }
         break;
       case Case::kCancelRequest:
+        end_suspension(request.cancel_request->watch_id);
         stream_->cancel(request.cancel_request->watch_id);
         break;
       case Case::kProgressRequest:
@@ -64,15 +66,17 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   }
   std::optional<int64_t> check_some_watches(int64_t first) override {
     constexpr size_t kWatches = 8;
-    if (!context().auth().enabled()) return std::nullopt;
+    if (!context().auth().enabled() && !has_suspended_watches()) return std::nullopt;
     const api::RpcError denied = api::rpc_error(api::Error::kPermissionDenied);
     std::optional<api::RpcError> ending;
     std::vector<int64_t> ids;
     const auto next =
         stream_->visit(first, kWatches, [&](int64_t id, std::string_view key, std::string_view end) {
+          if (suspend(id, key, end)) return;
           const auto denial = context().authorizer().check_read(*this, key, end);
           if (denial && (*denial != denied || stream_->is_busy())) ending = denial;
           if (denial) ids.push_back(id);
+          if (end_suspension(id) && !denial) stream_->resume(id);
         });
     // A client that has credentials reconnects with them, and resumes its watches.
     if (ending && !ending->text.starts_with(denied.text) && !ending->text.starts_with(kUndecidedText))
@@ -83,6 +87,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     }
     return next;
   }
+  bool has_suspended_watches() const override { return late_ != nullptr && !late_->suspended.empty(); }
   // The client sends no more; its watches go on until it leaves.
   void on_requests_end() override {}
   void on_writable() noexcept override {
@@ -177,6 +182,22 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     release_grant();
     if (late_ != nullptr) late_->whole_memory = {};
   }
+  // Tools edit a role by revoking a permission and then granting another. True: the watch waits for that.
+  bool suspend(int64_t id, std::string_view key, std::string_view end) {
+    constexpr uint64_t kGraceNs = 5'000'000'000;
+    const bool is_suspended = late_ != nullptr && late_->suspended.contains(id);
+    if (!context().authorizer().awaits_role_edit(*this, key, end, is_suspended)) return false;
+    if (is_suspended) return context().now_ns() < late_->suspended[id];
+    if (!stream_->suspend(id)) return false;
+    const uint64_t until_ns = context().now_ns() + kGraceNs;
+    late().suspended[id] = context().limits().watches_suspended_until_ns = until_ns;
+    if (std::exchange(late_->last_check_ns, until_ns) == until_ns) return true;
+    context().runtime().executor->at(until_ns, [call = plugin::Ref<Call>::share(this)] {
+      if (!call->ended() && call->has_suspended_watches()) call->on_auth_change();
+    });
+    return true;
+  }
+  bool end_suspension(int64_t id) { return late_ != nullptr && late_->suspended.erase(id) != 0; }
   // What must be free before events of `bytes` are sent, so that some is left if nobody reads them.
   static uint64_t room_for(uint64_t bytes) {
     if (bytes <= watch::kSmallResponseBytes) return kRoomForSmall;
@@ -231,7 +252,9 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     std::optional<plugin::Buffer> held;  // a request that came in the middle of a response
     wire::Writer whole;                  // such a response, where the transport needs all of it
     flow::Reservation whole_memory;
-    uint64_t left = 0;  // bytes that it lacks
+    uint64_t left = 0;                      // bytes that it lacks
+    std::map<int64_t, uint64_t> suspended;  // by watch ID: when it is cancelled
+    uint64_t last_check_ns = 0;             // of the latest timer for those
   };
   Late& late() {
     if (late_ == nullptr) late_ = std::make_unique<Late>();
