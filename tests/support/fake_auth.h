@@ -23,7 +23,8 @@ class FakeAuth final : public AuthBackend {
   std::function<void(const CallerDetails&, std::string_view method)> sees_caller;  // if `denies` is set
   bool keeps_records = false;
   std::vector<std::string> records;
-  uint64_t checks = 0;  // of passwords against hashes
+  uint64_t delay_ns = 1'000'000;  // of each result
+  uint64_t checks = 0;            // of passwords against hashes
   uint64_t verifications = 0, verdict_seconds = 1, policy = 0;
   plugin::Code refusal = plugin::Code::kInvalid;  // of an unknown token or user, and of `denies`
 
@@ -69,7 +70,7 @@ class FakeAuth final : public AuthBackend {
   static std::string digest(std::string_view password) {
     return std::to_string(std::hash<std::string_view>()(password)).append("$");
   }
-  void later(Task task) { executor_->at(executor_->clock().monotonic_ns() + 1'000'000, std::move(task)); }
+  void later(Task task) { executor_->at(executor_->clock().monotonic_ns() + delay_ns, std::move(task)); }
   void look_up(const std::map<std::string, Principal>& known, const std::string& key, PrincipalDone done) {
     const auto at = known.find(key);
     later([done = std::move(done), code = refusal,

@@ -28,6 +28,7 @@ class LoginLimiter {
   static constexpr uint64_t kBurst = 30;
   static constexpr uint64_t kIntervalNs = 500'000'000;
   static constexpr uint64_t kDelayNs = 200'000'000;
+  static constexpr size_t kMaxWaiters = 4096;  // in one queue_of()
 
   // What is remembered of a login: digests, but for the address.
   struct Attempt {

@@ -32,6 +32,7 @@ class Turns {
   }
   uint32_t all() const { return all_; }
   bool wanted() const { return !waiting_.empty(); }
+  size_t waiters() const { return waiting_.size(); }
   bool is_idle() const { return free_ == all_ && waiting_.empty(); }
   void forget() { waiting_.clear(); }  // those who wait
 

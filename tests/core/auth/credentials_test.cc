@@ -128,6 +128,10 @@ class Logins : public AuthTest {
     start_secured();
     add_user("app");
   }
+  CallRef login_from(VirtualClient& client, const std::string& name) {
+    return client.call(rig.member(member).client_url, api::method(Id::kAuthenticate).path,
+                       api::AuthenticateRequest{.name = name, .password = password_of(name)});
+  }
   CallRef begin_login(const std::string& name, const std::string& password) {
     const CallRef call = open("", Id::kAuthenticate);
     call->send(api::AuthenticateRequest{.name = name, .password = password});
@@ -135,6 +139,44 @@ class Logins : public AuthTest {
     return call;
   }
 };
+
+TEST_F(Logins, AFleetIsServedHoweverLongItWaits) {
+  rig.member(member).auth->delay_ns = kSecond / 10;
+  std::vector<CallRef> calls(1000);
+  for (CallRef& call : calls) call = begin_login("app", password_of("app"));
+  rig.time.run_for(kSecond);
+  const uint64_t began_ns = rig.time.now();
+  EXPECT_EQ(put(root, "a"), "");
+  EXPECT_LT(rig.time.now() - began_ns, kSecond / 10);
+  rig.time.run_for(60 * kSecond);
+  for (const CallRef& call : calls) ASSERT_TRUE(call->ok()) << call->text;
+}
+
+TEST_F(Logins, AFloodIsBoundedAndDelaysNoOtherAddress) {
+  FakeAuth& backend = *rig.member(member).auth;
+  backend.delay_ns = kSecond;
+  std::vector<CallRef> calls(auth::LoginLimiter::kMaxWaiters + 10);
+  for (size_t i = 0; i < calls.size(); ++i) calls[i] = begin_login("guess" + std::to_string(i), "wrong");
+  ASSERT_TRUE(wait([&] { return calls.back()->ended; }));
+  EXPECT_PRED2(has, calls.back()->text, "too many logins from this address are waiting");
+  const CallRef other = login_from(rig.add_client("other", ClusterRig::peer_limits()), "app");
+  EXPECT_TRUE(wait([&] { return other->ok(); }, kSecond + kSecond / 10));
+
+  const uint64_t checks = backend.checks;
+  rig.client().disconnect(rig.member(member).client_url);
+  rig.time.run_for(2 * kSecond);
+  EXPECT_EQ(try_login("app", password_of("app")), "");
+  EXPECT_EQ(backend.checks, checks + 1) << "the clients have left";
+}
+
+TEST_F(Logins, OneThatHasWaitedStillTimesOutWithoutAQuorum) {
+  rig.member(member).auth->delay_ns = kSecond;
+  const CallRef call = begin_login("app", password_of("app"));
+  rig.time.run_for(kSecond / 2);
+  for (size_t i = 1; i < 3; ++i) rig.kill((member + i) % 3);
+  ASSERT_TRUE(wait([&] { return call->ended; }));
+  EXPECT_EQ(call->code, api::GrpcCode::kUnavailable);
+}
 
 TEST_F(Logins, AClientWithAnOldPasswordLocksNobodyOut) {
   for (int i = 0; i < 100; ++i) ASSERT_NE(try_login("app", "old"), "");

@@ -251,6 +251,8 @@ class UnaryCall final : public Call {
   // The answer takes as long as it takes: only the client's own patience limits it from here on. `work` is
   // let go of when the call ends.
   void take_long(std::shared_ptr<void> work);
+  // After that, the server's time limit begins anew.
+  void restart_time_limit() { limit_time(); }
   void on_writable() noexcept override {
     if (more_) more_();
   }

@@ -119,9 +119,21 @@ class Login : public std::enable_shared_from_this<Login> {
     // An unknown user's password is checked against no hash, which takes as long as any other check.
     const bool external = user == nullptr && backend->verifies_passwords();
     if (user != nullptr) password_hash_ = user->password_hash;
-    with_permit(
-        context_.limits().logins.queue_of(attempt_, external), call_,
-        [self = shared_from_this(), external](Seat permit) { self->queue(std::move(permit), external); });
+    const Limits::Semaphore of_address = context_.limits().logins.queue_of(attempt_, external);
+    if (of_address->waiters() >= auth::LoginLimiter::kMaxWaiters)
+      return refuse({api::GrpcCode::kUnavailable,
+                     "etcdserver: too many logins from this address are waiting; try again later"},
+                    false);
+    // It waits as long as its client does, and holds up no other call of the connection.
+    if (!call_->keep_request([self = shared_from_this()] { self->start(); })) return;
+    call_->take_long(shared_from_this());
+    call_->charge(sizeof(Login) + call_->message().size());
+    call_->writer().request(0);
+    // Only the call owns it meanwhile, so it is freed when its client leaves.
+    of_address->take([of_address, weak = weak_from_this(), external] {
+      Seat permit(of_address);
+      if (const auto self = weak.lock(); self && !self->is_over()) self->queue(std::move(permit), external);
+    });
   }
 
  private:
@@ -146,6 +158,7 @@ class Login : public std::enable_shared_from_this<Login> {
   }
 
   void verify(Seat permit, bool external) {
+    call_->restart_time_limit();
     permit_ = std::move(permit);
     AuthBackend& backend = *context_.auth_backend();
     if (external) {
