@@ -25,4 +25,5 @@ export default ts.config(
       ],
     },
   },
+  { files: ["*.mjs"], extends: [ts.configs.disableTypeChecked] },
 );

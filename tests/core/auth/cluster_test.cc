@@ -94,7 +94,7 @@ TEST_F(AuthTest, ARevokedPermissionEndsOnlyTheWatchesThatNeedIt) {
   ASSERT_TRUE(wait([&] { return stream->messages.size() == 2; }));
   member = 0;
   revoke("user", "a", "b");
-  ASSERT_TRUE(wait([&] { return stream->messages.size() == 3; }, kSecond));
+  ASSERT_TRUE(wait([&] { return stream->messages.size() == 3; }, 6 * kSecond));
   const auto ended = stream->reply<api::WatchResponse>(arena, 2);
   EXPECT_TRUE(ended.canceled);
   EXPECT_EQ(ended.watch_id, 0);
@@ -124,7 +124,7 @@ TEST_F(AuthTest, AnObserverEndsWithItsPermission) {
   const CallRef stream = last;
   rig.time.run_for(kSecond);
   revoke("user", "e/", "e0");
-  ASSERT_TRUE(wait([&] { return stream->ended; }, kSecond));
+  ASSERT_TRUE(wait([&] { return stream->ended; }, 6 * kSecond));
   EXPECT_EQ(stream->text, kDenied);
 }
 

@@ -1,4 +1,5 @@
 // When a token ends, and who may log in.
+#include "server/rpc/own_call.h"
 #include "support/auth/auth_rig.h"
 
 namespace quorate::test {
@@ -128,10 +129,6 @@ class Logins : public AuthTest {
     start_secured();
     add_user("app");
   }
-  CallRef login_from(VirtualClient& client, const std::string& name) {
-    return client.call(rig.member(member).client_url, api::method(Id::kAuthenticate).path,
-                       api::AuthenticateRequest{.name = name, .password = password_of(name)});
-  }
   CallRef begin_login(const std::string& name, const std::string& password) {
     const CallRef call = open("", Id::kAuthenticate);
     call->send(api::AuthenticateRequest{.name = name, .password = password});
@@ -159,11 +156,17 @@ TEST_F(Logins, AFloodIsBoundedAndDelaysNoOtherAddress) {
   for (size_t i = 0; i < calls.size(); ++i) calls[i] = begin_login("guess" + std::to_string(i), "wrong");
   ASSERT_TRUE(wait([&] { return calls.back()->ended; }));
   EXPECT_PRED2(has, calls.back()->text, "too many logins from this address are waiting");
-  const CallRef other = login_from(rig.add_client("other", ClusterRig::peer_limits()), "app");
-  EXPECT_TRUE(wait([&] { return other->ok(); }, kSecond + kSecond / 10));
+  server::Caller other(server::Caller::Origin::kClient);
+  other.source = std::make_shared<const server::Source>(server::Source{"192.0.2.1:1"});
+  const auto is_served = std::make_shared<bool>();
+  server::ask<api::AuthenticateResponse>(
+      static_cast<server::Server&>(*rig.member(member).node).context(), other, Id::kAuthenticate,
+      api::AuthenticateRequest{.name = "app", .password = password_of("app")}, nullptr,
+      [is_served](const api::RpcError& error, const auto&) { *is_served = error.ok(); });
+  EXPECT_TRUE(wait([&] { return *is_served; }, kSecond + kSecond / 10));
 
   const uint64_t checks = backend.checks;
-  rig.client().disconnect(rig.member(member).client_url);
+  rig.net.reset("client", rig.member(member).name);
   rig.time.run_for(2 * kSecond);
   EXPECT_EQ(try_login("app", password_of("app")), "");
   EXPECT_EQ(backend.checks, checks + 1) << "the clients have left";

@@ -23,6 +23,8 @@ TEST(Curl, GetsEtcdsResponsesOverHttp1InTls) { expect_success("curl_script.py", 
 TEST(Curl, GetsEtcdsResponsesWithTokens) { expect_success("curl_script.py", {"auth", "http1"}); }
 TEST(Curl, GetsEtcdsResponsesWithTokensOverTls) { expect_success("curl_script.py", {"auth", "tls"}); }
 
+TEST(Wire, HasEtcdsShape) { expect_success("wire_shape.py", {}); }
+
 TEST(Clients, Identity) { expect_success("clients.py", {"Identity"}); }
 TEST(Clients, Etcd3gw) { expect_success("clients.py", {"Etcd3gw"}); }
 TEST(Clients, WebSocket) { expect_success("clients.py", {"WebSocket"}); }

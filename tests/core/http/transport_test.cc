@@ -269,6 +269,19 @@ TEST(WebSocket, CarriesAStream) {
   EXPECT_TRUE(rig.client->close_asked());
 }
 
+TEST(WebSocket, RepliesWaitForTheEndOfAFrame) {
+  const std::string reason(1 << 20, 'r'), json = R"({"result":{"cancel_reason":")" + reason + "\"}}";
+  for (const auto& [first, reply] :
+       {std::pair<uint8_t, std::string>{0x89, "\x8a\x02hi"}, {0x88, "\x88\x02hi"}}) {
+    HttpRig rig;
+    rig.send(get("/v3/watch", kUpgrade));
+    write(rig.server.calls.at(0)->writer.get(), "\x32\x80\x80\x40" + reason);
+    const std::string output = rig.send(websocket_frame(first, "hi"));
+    EXPECT_EQ(output.substr(0, 2), "\x81\x7f");
+    EXPECT_TRUE(output.substr(10) == json + reply);
+  }
+}
+
 TEST(WebSocket, InvalidFramesCloseTheConnection) {
   for (const std::string& input :
        {std::string("\x81\x01x"), websocket_frame(0xc1, "x"), websocket_frame(0x83, "x"),

@@ -220,5 +220,29 @@ TEST(Request, BlocksAfterARefusal) {
   EXPECT_EQ(raw.handler.count, 1u);
 }
 
+// Many small messages are packed in the queue, and a long one leaves it empty in between.
+TEST(Response, AFrameEndsWhereItsMessageEnds) {
+  RawServer raw;
+  raw.send(headers(1, request()));
+  plugin::ServerWriter* writer = raw.handler.calls.at(0)->writer.get();
+  auto* long_message = static_cast<plugin::LongMessage*>(writer->query(plugin::LongMessage::kId));
+  const plugin::Buffer half = buffer("half");
+  long_message->begin(8);
+  long_message->piece({&half, 1});
+  raw.send(frame(kPing, 0, 0, "12345678"));
+  long_message->piece({&half, 1});
+  std::vector<std::string> expected{message("halfhalf").substr(0, 9), "half"}, found;
+  for (size_t i = 0; i < 500; ++i) {
+    write(writer, std::string(i % 100, 'm'));
+    expected.push_back(message(std::string(i % 100, 'm')));
+  }
+  finish(writer);
+  raw.send(frame(kPing, 0, 0, "12345678"));
+  for (const Frame& sent : raw.frames()) {
+    if (sent.type == kData) found.push_back(sent.payload);
+  }
+  EXPECT_EQ(found, expected);
+}
+
 }  // namespace
 }  // namespace quorate::test
