@@ -163,7 +163,8 @@ void ServerCall::set_text(std::string_view text) { percent_encode(text.substr(0,
 
 void ServerCall::add_status(HeaderList* list) const {
   list->add_static("grpc-status", code_text(code_));
-  if (ending_ != nullptr && !ending_->text.empty()) list->add("grpc-message", ending_->text);
+  if (ending_ != nullptr && !ending_->text.empty()) return list->add("grpc-message", ending_->text);
+  list->add_static("grpc-message", "");  // etcd always sends it, and Erlang's client expects that
 }
 
 // The last HEADERS: trailers, or the whole answer when there was no other.

@@ -15,6 +15,8 @@ void add_header(std::string_view name, std::string_view value, std::string* head
     *head += starts_word && c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
     starts_word = c == '-';
   }
+  if (name == "sec-websocket-protocol")
+    head->replace(head->size() - name.size(), name.size(), "Sec-WebSocket-Protocol");
   *head += ": ";
   const size_t start = head->size();
   *head += value;

@@ -280,7 +280,9 @@ bool Session::on_control(Opcode opcode, std::string_view payload) {
     return false;
   }
   if (opcode == Opcode::kClose) {
-    output_.add(close_frame(kCloseNormal, ""));
+    // The reply repeats the client's code.
+    output_.add(payload.size() < 2 ? close_frame(kCloseNormal, "")
+                                   : frame_header(Opcode::kClose, true, 2).append(payload.substr(0, 2)));
     end_exchange(EndCause::kCancelled, "context canceled");
     is_closing_ = true;
   } else if (output_.bytes() > Intake::kLittle) {

@@ -121,7 +121,7 @@ TEST(Server, ContentTypesThatAreGrpc) {
     ASSERT_NE(raw.find(kHeaders, 1), nullptr) << sent;
     EXPECT_EQ(raw.find(kHeaders, 1)->get("content-type"), answered);
     EXPECT_EQ(raw.answer(1)->get("grpc-status"), "0");
-    EXPECT_EQ(raw.answer(1)->get("grpc-message"), "(none)");
+    EXPECT_EQ(raw.answer(1)->get("grpc-message"), "");
     EXPECT_EQ(raw.find(kData, 1)->payload, message("hi"));
   }
 }
