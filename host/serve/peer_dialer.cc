@@ -58,7 +58,9 @@ void PeerDialer::dial(const std::string& url, plugin::Lane lane, plugin::DialEve
   // An unanswered connect earns no more time: after a partition, a new attempt is the first to get through.
   const uint64_t timeout_ns = limits_.dial_timeout_ns;
   const bool is_retry = slow_->erase({url, lane}) != 0;
-  if (is_retry) options.limits.handshake_timeout_ns = 4 * timeout_ns;
+  if (is_retry)
+    options.limits.handshake_timeout_ns =
+        std::max(4 * timeout_ns, options.channel != nullptr ? NetOptions().tls_timeout_ns : 0);
   const auto opened_ns = std::make_shared<uint64_t>(0);
   auto on_connected = [executor = executor_, slow = slow_, url, lane, is_retry, opened_ns,
                        connected = std::move(connected)](const Status& status,

@@ -356,6 +356,23 @@ TEST_F(PeersTest, AMemberThatComesBackIsDialledWhenItCalls) {
   }
 }
 
+TEST_F(PeersTest, AnAttemptThatASilentRelayHoldsEndsWhenTheMemberIsBack) {
+  static struct : plugin::CallHandler {
+    void on_call(const plugin::CallInfo&, plugin::ServerWriter* writer,
+                 plugin::StreamReader** out) noexcept override {
+      *out = new Deaf(writer);
+    }
+  } silent;
+  pair();
+  stop(2);
+  net.listen(url_of(2),
+             {"relay", &executor, &silent, {transport.get()}, plugin::ListenerRole::kPeer, limits});
+  executor.advance(2 * kSecond);
+  start(2).peers->set(MemberId(1), {url_of(1)});
+  EXPECT_LE(until_heard(1, 2, 5 * kSecond), 30 * kMillisecond) << lines();
+  net.kill("relay");
+}
+
 TEST_F(PeersTest, WrongClusterIsRefusedByName) {
   start(1, 0xc), start(2, 0xd);
   meet(1, 2);

@@ -660,7 +660,7 @@ TEST_F(ChannelTest, ASilentRelayGetsTheDialsTimeoutAndThenALongerOne) {
   PeerDialer dialer(&loop, transport.get(), {.budget = 1 << 20, .dial_timeout_ns = 1000 * kMs});
   dialer.use(net.get());
   dialer.secure_with(channel(mutual()));
-  for (const uint64_t timeout_ns : {1000 * kMs, 4000 * kMs}) {
+  for (const uint64_t timeout_ns : {1000 * kMs, 10'000 * kMs}) {
     const auto error = std::make_shared<std::string>();
     const uint64_t began_ns = loop.clock().monotonic_ns();
     dialer.dial(
