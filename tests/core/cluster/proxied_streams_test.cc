@@ -83,6 +83,20 @@ TEST_F(ProxiedStreams, ASlowMemberReadsLocallyOnceItHasTheRevision) {
   EXPECT_LT(rig.net.bytes_carried() - carried, 30'000'000u);
 }
 
+TEST_F(ProxiedStreams, OneThatReadsLocallyGoesBackToPagesWhenTheDiskStalls) {
+  start(1000, 20'000);
+  rig.member(sick_).disk.slow_sync_ns = 1300 * kMs;
+  write_until_it_proxies();
+  rig.net.direction(rig.member(sick_).name, "slow").bytes_per_second = 1'300'000;
+  open_stream(rig.add_client("slow", ClusterRig::peer_limits(), plugin::ListenerRole::kClient));
+  rig.time.run_for(4 * kSecond);
+  rig.member(sick_).disk.slow_sync_ns = 60 * kSecond;
+  ASSERT_TRUE(put(leader_, "other", "v"));
+  ASSERT_TRUE(runs_until([&] { return server(sick_).member_health->must_end_calls(); }));
+  ASSERT_LT(received_, keys_);
+  expect_complete_within(30 * kSecond);
+}
+
 TEST_F(ProxiedStreams, PagesGrowWhereTheRevisionIsNeverApplied) {
   start(1000, 20'000);
   fill_disk();

@@ -17,6 +17,8 @@ class RangeStreamCall final : public ServerStreamCall {
   // The client has read enough of what is queued.
   void on_writable() noexcept override { sender_.on_writable(); }
 
+  void on_health() override { source_.leave_store(); }
+
   void on_auth_change() override {
     if (source_.key().empty()) return;    // its request has not been admitted yet
     if (source_.began_proxied()) return;  // each chunk is authorized, and only the leader denies one
@@ -111,7 +113,7 @@ class RangeStreamCall final : public ServerStreamCall {
   void chunk(const RangeChunk& result, flow::Grant grant) {
     if (ended()) return;
     if (!result.error.ok()) return finish(result.error);
-    if (result.is_too_large) return read_fewer();
+    if (result.must_retry) return read_fewer();
     if (sender_.is_in_pieces()) return give_large(result.records.front(), grant);
     const uint64_t size = encoded_size(result.records);
     const bool is_large = sender_.needs_pieces(result, size), done = source_.is_last(result);

@@ -33,27 +33,31 @@ void ChunkSource::open(const api::RangeRequest& request) {
 void ChunkSource::close() {
   reader_ = nullptr;
   page_ = nullptr;
+  on_cursor_read_ = nullptr;
+}
+
+void ChunkSource::leave_store() {
+  if (!began_proxied()) return;
+  reader_ = nullptr;
+  if (on_cursor_read_) std::exchange(on_cursor_read_, nullptr)({.must_retry = true});
 }
 
 // The first page has fixed the revision. A member that is merely slow applies it soon.
 bool ChunkSource::can_read_locally() {
   ServiceContext& context = stream_.context();
-  return header_revision_ != 0 && context.store().revision() >= query_.revision &&
-         context.router().may_resume_here() &&
+  return sent_ != 0 && context.store().revision() >= query_.revision && context.router().may_resume_here() &&
          (context.authorizer().allows_read(stream_, key_, range_end_) || QUORATE_MUTANT(191));
 }
 
 const std::shared_ptr<Turns>& ChunkSource::choose(bool is_repeat) {
-  if (began_proxied_)
-    stream_.set_stage(can_read_locally() && !QUORATE_MUTANT(190) ? Call::Stage::kWaiting
-                                                                 : Call::Stage::kProxied);
-  size_.set_proxied(is_proxied());
-  if (is_proxied())
+  reads_pages_ = began_proxied() && (!can_read_locally() || QUORATE_MUTANT(190));
+  size_.set_proxied(reads_pages_);
+  if (reads_pages_)
     reader_ = nullptr;
-  else if (reader_ == nullptr && sent_ != 0 && !is_repeat)
+  else if (reader_ == nullptr && sent_ != 0 && (!is_repeat || began_proxied()))
     reader_ = std::make_shared<ChunkReader>(stream_.context());
   const Limits& limits = stream_.context().limits();
-  return is_proxied() && !QUORATE_MUTANT(190) ? limits.pages : limits.parts;
+  return reads_pages_ && !QUORATE_MUTANT(190) ? limits.pages : limits.parts;
 }
 
 void ChunkSource::read(bool is_repeat, Done done) {
@@ -61,7 +65,8 @@ void ChunkSource::read(bool is_repeat, Done done) {
   if (reader_ != nullptr) return read_cursor(is_repeat, std::move(done));
   query_.interval = api::Interval::of(key_, range_end_);
   query_.max_bytes = query_.limit == 1 ? 0 : size_.max_bytes();
-  if (is_proxied()) return read_page(std::move(done));
+  if (reads_pages_) return read_page(std::move(done));
+  if (began_proxied()) return done({.must_retry = true});  // it left the store while it waited for a permit
   stream_.context().store().range(query_,
                                   [this, done = std::move(done)](const mvcc::RangeResult& result) mutable {
                                     if (!stream_.ended()) done(chunk_of(result));
@@ -79,8 +84,10 @@ ChunkReader::Rest ChunkSource::rest(bool is_repeat) {
           sent_bytes_ / static_cast<uint64_t>(sent_) * static_cast<uint64_t>(records)};
 }
 
-void ChunkSource::read_cursor(bool is_repeat, Done done) {
-  auto on_fetched = [this, done = std::move(done)](const mvcc::Fetched& fetched) mutable {
+void ChunkSource::read_cursor(bool is_repeat, Done on_read) {
+  on_cursor_read_ = std::move(on_read);
+  auto on_fetched = [this](const mvcc::Fetched& fetched) {
+    Done done = std::exchange(on_cursor_read_, nullptr);
     if (fetched.error == mvcc::ReadError::kNone && fetched.records.empty())
       return done({.error = api::untranslated("etcdserver: a range changed while it was sent")});
     done({.error = stream_.context().to_error(fetched.error, fetched.text),
@@ -112,7 +119,7 @@ void ChunkSource::read_page(Done done) {
 
 RangeChunk ChunkSource::chunk_of(const mvcc::RangeResult& result) const {
   return {.error = stream_.context().to_error(result.error, result.text),
-          .is_too_large = result.cursor != nullptr,
+          .must_retry = result.cursor != nullptr,
           .records = result.records,
           .count = result.count,
           .more = result.more,
@@ -143,7 +150,7 @@ bool ChunkSource::accept(const RangeChunk& chunk, uint64_t bytes) {
 
 void ChunkSource::advance(const mvcc::Record& last, uint64_t bytes) {
   key_ = key_of(last) + '\0';
-  if (is_proxied()) query_.limit = size_.next_keys(query_.limit, bytes);
+  if (reads_pages_) query_.limit = size_.next_keys(query_.limit, bytes);
   query_.limit = std::min(query_.limit, limit_ - sent_);
 }
 

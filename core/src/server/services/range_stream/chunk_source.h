@@ -19,7 +19,7 @@ namespace quorate::server {
 // Borrowed for one callback.
 struct RangeChunk {
   api::RpcError error{};
-  bool is_too_large = false;  // it has no records then
+  bool must_retry = false;  // with fewer keys; it has no records
   std::span<const mvcc::Record> records{};
   plugin::Buffer encoded{};  // the same as fields of a response; may be empty
   int64_t count = 0;         // of the keys from its first one on
@@ -35,8 +35,11 @@ class ChunkSource {
 
   // REQUIRES: the request is valid.
   void open(const api::RangeRequest& request);
-  void begin_proxied() { began_proxied_ = true; }
-  bool began_proxied() const { return began_proxied_; }
+  // The stream keeps that stage while it reads locally, because it can always go back to pages.
+  void begin_proxied() { stream_.set_stage(Call::Stage::kProxied); }
+  bool began_proxied() const { return stream_.stage() == Call::Stage::kProxied; }
+  // The store may hang or be replaced. Such a stream gives up its local read, and chooses again.
+  void leave_store();
   // Cancels a cursor's read, or a page.
   void close();
 
@@ -64,10 +67,9 @@ class ChunkSource {
   int64_t sent() const { return sent_; }
 
  private:
-  bool is_proxied() const { return stream_.stage() == Call::Stage::kProxied; }
   bool can_read_locally();
   ChunkReader::Rest rest(bool is_repeat);
-  void read_cursor(bool is_repeat, Done done);
+  void read_cursor(bool is_repeat, Done on_read);
   void read_page(Done done);
   RangeChunk chunk_of(const mvcc::RangeResult& result) const;
 
@@ -77,9 +79,11 @@ class ChunkSource {
   std::string key_, range_end_;
   std::shared_ptr<ChunkReader> reader_;  // from the second chunk on, unless it is proxied
   std::shared_ptr<void> page_;           // in flight
+  Done on_cursor_read_;                  // in flight
   uint64_t sent_bytes_ = 0;
   int64_t limit_ = 0, count_ = 0, sent_ = 0, header_revision_ = 0;
-  bool is_serializable_ = false, began_proxied_ = false;
+  bool is_serializable_ = false;
+  bool reads_pages_ = false;
 };
 
 }  // namespace quorate::server
