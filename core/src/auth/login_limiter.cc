@@ -35,15 +35,15 @@ bool LoginLimiter::allows(const Attempt& attempt) const {
          !passwords_.is_used_up(attempt.of_password, now_ns());
 }
 
-std::shared_ptr<Turns> LoginLimiter::queue_of(const Attempt& attempt, bool external) {
+std::shared_ptr<LoginLimiter::Queue> LoginLimiter::queue_of(const Attempt& attempt, bool external) {
   sweep(&queues_, &sweep_queues_at_, [](const auto& entry) { return entry.second.expired(); });
   const bool repeats = passwords_.has_failed(attempt.of_password, now_ns());
-  std::weak_ptr<Turns>& known =
+  std::weak_ptr<Queue>& known =
       queues_[std::string{external ? 'e' : 'l', repeats ? 'r' : 'n'} + attempt.address];
-  std::shared_ptr<Turns> queue = known.lock();
+  std::shared_ptr<Queue> queue = known.lock();
   if (queue == nullptr) {
     const uint32_t permits = external ? kExternalPermits : kLocalPermits;
-    known = queue = std::make_shared<Turns>(executor_, repeats ? 1 : permits);
+    known = queue = std::make_shared<Queue>(executor_, repeats ? 1 : permits);
   }
   return queue;
 }
@@ -58,7 +58,7 @@ void LoginLimiter::on_failure(const Attempt& attempt, Seat permit) {
 
 void LoginLimiter::drop_waiters() {
   for (const auto& [key, known] : queues_) {
-    if (const std::shared_ptr<Turns> queue = known.lock()) queue->forget();
+    if (const std::shared_ptr<Queue> queue = known.lock()) queue->forget();
   }
 }
 

@@ -39,12 +39,18 @@ class LoginLimiter {
     std::string of_password;  // with the address and the name
   };
 
+  struct Queue : Turns {
+    using Turns::Turns;
+    uint64_t last_success_ns = 0;  // when a password that had waited here was right
+  };
+  uint64_t last_plugin_verdict_ns = 0;  // when a plugin last found a password right or wrong
+
   explicit LoginLimiter(Executor* executor) : executor_(executor) {}
 
   bool allows(const Attempt& attempt) const;
   // The semaphore of which the attempt must hold a permit while its password is checked. `external`: by a
   // plugin, which may hang without holding up the cluster's own users.
-  std::shared_ptr<Turns> queue_of(const Attempt& attempt, bool external);
+  std::shared_ptr<Queue> queue_of(const Attempt& attempt, bool external);
   // The password was wrong. `permit` is that of queue_of(), if the attempt holds one.
   void on_failure(const Attempt& attempt, Seat permit);
   void on_success(const Attempt& attempt) { passwords_.forget(attempt.of_password); }
@@ -68,7 +74,7 @@ class LoginLimiter {
 
   Executor* const executor_;
   Budgets addresses_, names_, passwords_;
-  std::map<std::string, std::weak_ptr<Turns>> queues_;
+  std::map<std::string, std::weak_ptr<Queue>> queues_;
   size_t sweep_queues_at_ = 0;
 };
 

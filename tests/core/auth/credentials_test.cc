@@ -172,6 +172,19 @@ TEST_F(Logins, AFloodIsBoundedAndDelaysNoOtherAddress) {
   EXPECT_EQ(backend.checks, checks + 1) << "the clients have left";
 }
 
+TEST_F(Logins, AQueueWithoutASuccessTimesOut) {
+  FakeAuth& backend = *rig.member(member).auth;
+  for (const bool directory_hangs : {false, true}) {
+    if (directory_hangs) backend.passwords["eve:secret"] = {.name = "eve"};
+    backend.refusal = plugin::Code::kRetryable;
+    backend.delay_ns = directory_hangs ? 3 * kSecond : kSecond / 1000;
+    for (int i = 0; i < 400; ++i)
+      last = begin_login("name" + std::to_string(i), std::to_string(backend.delay_ns));
+    ASSERT_TRUE(wait([&] { return last->ended; }));
+    EXPECT_EQ(last->text, "etcdserver: request timed out");
+  }
+}
+
 TEST_F(Logins, OneThatHasWaitedStillTimesOutWithoutAQuorum) {
   rig.member(member).auth->delay_ns = kSecond;
   const CallRef call = begin_login("app", password_of("app"));

@@ -119,7 +119,7 @@ class Login : public std::enable_shared_from_this<Login> {
     // An unknown user's password is checked against no hash, which takes as long as any other check.
     const bool external = user == nullptr && backend->verifies_passwords();
     if (user != nullptr) password_hash_ = user->password_hash;
-    const Limits::Semaphore of_address = context_.limits().logins.queue_of(attempt_, external);
+    const auto of_address = queue_ = context_.limits().logins.queue_of(attempt_, external);
     if (of_address->waiters() >= auth::LoginLimiter::kMaxWaiters)
       return refuse({api::GrpcCode::kUnavailable,
                      "etcdserver: too many logins from this address are waiting; try again later"},
@@ -147,8 +147,18 @@ class Login : public std::enable_shared_from_this<Login> {
     return true;
   }
 
+  // A login waits beyond the request timeout only in a queue that makes progress. Otherwise wrong passwords
+  // or a directory that hangs would hold its client for minutes.
+  bool times_out(uint64_t progress_ns) {
+    if (context_.now_ns() <= std::max(began_ns_, progress_ns) + context_.requests().timeout_ns())
+      return false;
+    call_->finish(api::rpc_error(Error::kTimeout));
+    return true;
+  }
+
   void queue(Seat address_permit, bool external) {
     if (is_limited()) return;  // by the logins that this one has waited for
+    if (times_out(queue_->last_success_ns)) return;
     address_permit_ = std::move(address_permit);
     // Separate permits, so that a directory that hangs does not hold up the cluster's own users.
     const Limits& limits = context_.limits();
@@ -158,6 +168,7 @@ class Login : public std::enable_shared_from_this<Login> {
   }
 
   void verify(Seat permit, bool external) {
+    if (external && times_out(context_.limits().logins.last_plugin_verdict_ns)) return;
     call_->restart_time_limit();
     permit_ = std::move(permit);
     AuthBackend& backend = *context_.auth_backend();
@@ -176,9 +187,12 @@ class Login : public std::enable_shared_from_this<Login> {
   void verified(const Status& status, Principal principal) {
     if (alive_.expired()) return;
     const Seat permit = std::move(permit_);
+    const bool is_wrong = status.code() == Code::kInvalid || status.code() == Code::kNotFound;
+    if (status.ok()) queue_->last_success_ns = context_.now_ns();
+    if (principal.external && (status.ok() || is_wrong))
+      context_.limits().logins.last_plugin_verdict_ns = context_.now_ns();
     // A wrong password counts even if the client has not waited for the response.
-    if (status.code() == Code::kInvalid || status.code() == Code::kNotFound)
-      return refuse(api::rpc_error(Error::kAuthFailed));
+    if (is_wrong) return refuse(api::rpc_error(Error::kAuthFailed));
     address_permit_ = Seat();
     if (!status.ok()) return fail("cannot verify the password", status);
     if (call_->ended()) return;
@@ -235,6 +249,8 @@ class Login : public std::enable_shared_from_this<Login> {
   const Ref<UnaryCall> call_;
   const std::string_view name_, password_;
   const auth::LoginLimiter::Attempt attempt_;
+  const uint64_t began_ns_ = context_.now_ns();
+  std::shared_ptr<auth::LoginLimiter::Queue> queue_;
   std::string password_hash_;  // of a user of the cluster
   Principal principal_;
   Seat address_permit_, permit_;
