@@ -256,7 +256,8 @@ void StateRepair::on_damage(const std::string& why) {
       "the storage engine has lost data: " + why +
       "; there is no other member to recover from at present, so this one serves what is intact. If no other "
       "voter has the data, copy the readable keys before you stop this member, keep its data directory and "
-      "log, and restore a backup into a new directory";
+      "log, and restore a backup into a new directory. `quoratectl snapshot save --salvage` can make one "
+      "from what is intact";
   log_error(replica_.runtime.log, text);
 }
 

@@ -56,6 +56,16 @@ TEST_F(ColdRounds, OneThatFailsFailsItsRequestAndIsNoDamage) {
   EXPECT_TRUE(rig_.damage.empty());
 }
 
+TEST_F(ColdRounds, OutlastManyExpiredViewsButNotEndlessOnes) {
+  rig_.executor.resume(Lane::kRead);
+  for (const int views : {50, 1'000'000}) {
+    rig_.disk->views_to_expire = views;
+    list();
+    rig_.executor.advance(6'000'000'000);
+  }
+  EXPECT_EQ(results_, (std::vector{ReadError::kNone, ReadError::kEngine}));
+}
+
 TEST_F(ColdRounds, ThatOverlapDoNotKeepAFailedEngineFromReopening) {
   for (int i = 0; i < 2; ++i) list();
   rig_.disk->write_error = plugin::Code::kIo;

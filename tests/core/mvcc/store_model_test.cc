@@ -385,7 +385,7 @@ class Scenario {
         disk.open_errors = 1 + static_cast<uint32_t>(draw(3));
         break;
       default:
-        disk.expire_next_view = true;
+        disk.views_to_expire = 1;
         return;
     }
     broken_ = true;

@@ -104,7 +104,8 @@ class Handle final : public plugin::Counted<plugin::Store>, public plugin::Space
   Status new_read_view(plugin::ReadView** out) noexcept override {
     if (generation_ != disk_->generation) return Status(Code::kViewExpired, "closed");
     if (disk_->no_views) return {};
-    bool expired = std::exchange(disk_->expire_next_view, false);
+    bool expired = disk_->views_to_expire > 0;
+    if (expired) --disk_->views_to_expire;
     *out = plugin::make<View>(disk_, generation_, expired).detach();
     return {};
   }

@@ -45,13 +45,14 @@ struct FaultDisk {
   std::vector<uint64_t> reclaim_calls;        // the live bytes of each
   uint32_t reclaim_steps = 0;                 // so many more calls report further work
   plugin::Code reclaim_error = plugin::Code::kOk;
-  bool expire_next_view = false;
+  int views_to_expire = 0;
   bool no_views = false;    // asked for one, the store answers ok and gives none
   uint32_t generation = 0;  // of the handle that may write: older ones are dead
 
   void repair() {
     write_errors = sync_errors = open_errors = 0;
-    expire_next_view = no_views = false;
+    views_to_expire = 0;
+    no_views = false;
   }
   static void apply(Contents& to, const std::vector<Op>& batch);
   // Loses the unsynced batches but for the first `keep`, and kills the open handle.

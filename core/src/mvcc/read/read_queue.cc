@@ -58,9 +58,14 @@ void ReadQueue::run(const std::shared_ptr<Attempt>& attempt) {
 
 void ReadQueue::retry_or_finish(const std::shared_ptr<Attempt>& attempt) {
   constexpr uint64_t kBusyRetryNs = 50'000'000;
-  constexpr uint32_t kMaxExpiredViews = 3;
+  // Beside a damaged block, each write can expire a view of LevelDB. A read between two writes succeeds.
+  constexpr uint64_t kExpiredRetryNs = 5'000'000;
+  constexpr uint32_t kQuickRetries = 2, kMaxExpiredViews = 1000;
   const plugin::Code code = attempt->status.code();
-  if (code == plugin::Code::kViewExpired && ++attempt->expired_views < kMaxExpiredViews) return run(attempt);
+  if (code == plugin::Code::kViewExpired && ++attempt->expired_views < kMaxExpiredViews) {
+    if (attempt->expired_views <= kQuickRetries) return run(attempt);
+    return scope_.after(kExpiredRetryNs, [this, attempt] { run(attempt); });
+  }
   // A table could not be opened for lack of a file descriptor. That passes, whereas a failed read would stop
   // the apply that waits for it.
   if (code == plugin::Code::kBusy) return scope_.after(kBusyRetryNs, [this, attempt] { run(attempt); });

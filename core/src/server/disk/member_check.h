@@ -13,8 +13,7 @@
 namespace quorate::server {
 
 inline constexpr char kSalvageHint[] =
-    "`quoratectl snapshot save --data-dir DIR --salvage FILE` saves what is intact, if that includes the "
-    "engine or the log from its first entry";
+    "`quoratectl snapshot save --data-dir DIR --salvage FILE` saves what is intact";
 
 // Errors: those of Wal::inspect(), and incompatible (another member's log).
 plugin::Status read_checked_log(const Runtime& runtime, const DataDir& directory, const wal::Options& options,
