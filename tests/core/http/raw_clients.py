@@ -57,7 +57,8 @@ class Http2(Connection):
         super().__init__(port)
         self.encoder, self.decoder, self.next_stream = hpack.Encoder(), hpack.Decoder(), 1
         self.settings = {}
-        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + self.frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 1 << 30))
+        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+                            + self.frame(SETTINGS, 0, 0, struct.pack(">HI", 4, 1 << 30))
                             + self.frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
 
     @staticmethod

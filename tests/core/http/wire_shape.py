@@ -157,7 +157,8 @@ class Rest(Json):
     def __init__(self, transcript, name, path, *requests, line="POST {} HTTP/1.1", headers=None):
         body = "".join(map(json.dumps, requests)).encode()
         self.lines = transcript.begin(name)
-        self.http = raw.Http1(transcript.port, line.format(path), {"Content-Length": len(body), **(headers or {})}, body)
+        headers = {"Content-Length": len(body), **(headers or {})}
+        self.http = raw.Http1(transcript.port, line.format(path), headers, body)
         self.add_head(self.http)
 
     def read_piece(self):

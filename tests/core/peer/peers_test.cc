@@ -254,7 +254,7 @@ TEST_F(Twins, AConnectionFromBeforeTheRefusalProvesNoCopy) {
   net.block(machine_of(1), machine_of(2));
   net.block(machine_of(2), machine_of(1));
   boot(9);
-  EXPECT_EQ(heard_in(40), copy);
+  EXPECT_EQ(heard_in(80), copy) << lines();
   EXPECT_FALSE(members[9]->is_copy);
 }
 

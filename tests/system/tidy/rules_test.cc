@@ -95,7 +95,7 @@ TEST(Components, HandlersChooseNoRoute) {
 
 TEST(Components, OfWatchesHaveFriendsOnlyInTheirOwnFile) {
   const char* file = "core/src/watch/a.h";
-  for (const char* code : {"Hub& hub;", "class B;\nfriend class B;", "friend void f();"})
+  for (const char* code : {"Hub& hub;", "friend class B;\nclass B;", "friend void f();"})
     EXPECT_TRUE(refuses(check_components, file, code)) << code;
   EXPECT_TRUE(accepts(check_components, file, "class A {\nclass B {\nfriend class A;\n};\n};"));
 }
