@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <ranges>
 #include <unordered_set>
 
 #include "mvcc/index/index_records.h"
@@ -47,8 +46,10 @@ class RecordCopier {
 
     CopiedRecords copied{last_revision(), {}};
     std::unordered_set<const std::string*> seen;
-    for (const auto& [id, version] : versions_ | std::views::reverse)
+    for (auto at = versions_.rbegin(); at != versions_.rend(); ++at) {
+      const Version& version = at->second;
       if (seen.insert(version.key).second && version.lease != 0) copied.leases.insert(version.lease);
+    }
     return copied;
   }
 
@@ -139,7 +140,8 @@ class RecordCopier {
   void remove_surplus() {
     std::vector<RecordId> unpaired, obsolete, live, all;
     std::unordered_set<const std::string*> seen;
-    for (const auto& [id, version] : versions_ | std::views::reverse) {
+    for (auto at = versions_.rbegin(); at != versions_.rend(); ++at) {
+      const auto& [id, version] = *at;
       if (id.revision.main > state_.compacted) continue;
       if (version.has_record != version.has_index_record) unpaired.push_back(id);
       const bool is_obsolete =
