@@ -117,6 +117,16 @@ class RocksView final : public plugin::Counted<plugin::ReadView> {
       });
     };
     set_filter(read.table_filter, filter);
+    // If a table of level 0 does not open, RocksDB 7 and 8 free the previous table's range deletions twice.
+    // An iterator that ignores those opens the tables first, and keeps them open.
+    std::unique_ptr<rocksdb::Iterator> opener;
+    if (!read.ignore_range_deletions) {
+      rocksdb::ReadOptions plain = read;
+      plain.ignore_range_deletions = true;
+      opener.reset(database_->db->NewIterator(plain, database_->families[options.keyspace]));
+      opener->SeekToFirst();
+      if (!opener->status().ok()) return {to_plugin(opener->status(), "scan"), position, true};
+    }
     std::unique_ptr<rocksdb::Iterator> it(
         database_->db->NewIterator(read, database_->families[options.keyspace]));
     options.reverse != 0 ? it->SeekToLast() : it->SeekToFirst();

@@ -31,5 +31,26 @@ TEST(RocksDbScans, TheTablesAreListedOncePerFlush) {
   }
 }
 
+TEST(RocksDbScan, ReportsATableThatDoesNotOpenBesideRangeDeletions) {
+  Engine engine{"storage-rocksdb", {{"open_files", "16"}}};
+  Subject subject(engine.target);
+  subject.must_open();
+  for (plugin::Mark mark = 1; mark <= 3; ++mark) {
+    subject.must_write({{plugin::WriteKind::kDeleteRange, kRecords, "a", "z"},
+                        {plugin::WriteKind::kPut, kRecords, "k", "v"}},
+                       mark);
+    subject.must_sync(mark);
+  }
+  subject.must_close();
+  subject.must_open();
+  subject.disk().files->fail(
+      {.op = test::FileOp::kOpen, .path_part = ".sst", .repeated = true, .code = plugin::Code::kBusy});
+  Model found;
+  EXPECT_EQ(read_all(subject.view().get(), &found).code(), plugin::Code::kBusy);
+  subject.disk().files->clear_faults();
+  require_ok(read_all(subject.view().get(), &found), "scan()");
+  EXPECT_EQ(found.keyspace(kRecords).size(), 1u);
+}
+
 }  // namespace
 }  // namespace quorate::check
