@@ -1,4 +1,4 @@
-// What a short scan of RocksDB costs beside its records.
+// What a short scan of RocksDB costs beside its records, and how it fails.
 #include "plugins/conformance/engine.h"
 
 namespace quorate::check {
