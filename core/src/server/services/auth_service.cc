@@ -224,8 +224,8 @@ class Login : public std::enable_shared_from_this<Login> {
     const std::string entry = auth::encode_login(token, principal_, password_hash_);
     context_.requests().propose(EntryKind::kLogin, plugin::Buffer::copy_of({entry.data(), entry.size()}),
                                 call_,
-                                [self = shared_from_this(), token = std::move(token)](UnaryCall&, Outcome&) {
-                                  self->succeed(token);
+                                [weak = weak_from_this(), token = std::move(token)](UnaryCall&, Outcome&) {
+                                  if (const auto self = weak.lock()) self->succeed(token);
                                 });
   }
 
