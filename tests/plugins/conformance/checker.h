@@ -38,7 +38,8 @@ inline void expect_pass(std::vector<std::string> arguments, const Names& not_pro
   arguments.emplace_back("--timeout=120");  // the machine may be busy, or the build instrumented
   if (!test::env_or("QUORATE_SOAK", "").empty()) arguments.emplace_back("--long");
   const Ended ended = run_checker(arguments);
-  EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
+  const size_t finding = ended.out.find("BROKEN");
+  EXPECT_EQ(ended.code, 0) << ended.out.substr(finding == std::string::npos ? 0 : finding) << ended.err;
   EXPECT_EQ(with_verdict(ended, "not proved"), not_proved) << ended.out;
   EXPECT_FALSE(with_verdict(ended, "proved").empty());
 }

@@ -287,7 +287,7 @@ void Life::read(uint64_t seed) {
   });
 }
 
-void Life::read_view(const HeldView& held, std::mt19937_64& random) {
+void Life::read_view(HeldView& held, std::mt19937_64& random) {
   const auto keyspace = static_cast<uint32_t>(random() % kKeyspaces);
   const Lookup expected = [&](const std::string& key) { return history_.value(held.batches, keyspace, key); };
   std::vector<std::string> keys(2 + random() % 40);
@@ -301,16 +301,24 @@ void Life::read_view(const HeldView& held, std::mt19937_64& random) {
   plugin::ReadView* view = held.view.get();
   switch (random() % 3) {
     case 0:
-      return void(
-          call(StoreCall::kRead, "get()", [&] { return checked_get(view, keyspace, keys[0], expected); }));
+      return call_view(held, "get()", [&] { return checked_get(view, keyspace, keys[0], expected); });
     case 1:
-      return void(call(StoreCall::kRead, "multi_get()",
-                       [&] { return checked_multi_get(view, keyspace, keys, expected); }));
+      return call_view(held, "multi_get()",
+                       [&] { return checked_multi_get(view, keyspace, keys, expected); });
     default:
-      (void)call(StoreCall::kRead, "scan()", [&] {
+      call_view(held, "scan()", [&] {
         return checked_scan(view, options, 1 + random() % 400, history_.keyspace(held.batches, keyspace));
       });
   }
+}
+
+// A view may expire once a read of it has failed. The core then takes a new one.
+void Life::call_view(HeldView& held, const std::string& text, const std::function<Status()>& body) {
+  const Status status = call(StoreCall::kRead, text, [&] {
+    Status s = body();
+    return held.has_failed && s.code() == Code::kViewExpired ? Status() : s;
+  });
+  if (!status.ok()) held.has_failed = true;
 }
 
 }  // namespace quorate::check

@@ -42,6 +42,7 @@ class Life {
   struct HeldView {
     plugin::Ref<plugin::ReadView> view;
     uint64_t batches = 0;
+    bool has_failed = false;
   };
 
   plugin::Status call(StoreCall kind, const std::string& text, const std::function<plugin::Status()>& body);
@@ -56,7 +57,8 @@ class Life {
   void maintain(bool reclaims, uint64_t seed);
   void read(uint64_t seed);
   bool take_view(HeldView* out);
-  void read_view(const HeldView& held, std::mt19937_64& random);
+  void read_view(HeldView& held, std::mt19937_64& random);
+  void call_view(HeldView& held, const std::string& text, const std::function<plugin::Status()>& body);
   void require_poison();
   void close();
 

@@ -83,10 +83,10 @@ struct ScanOptions {
 };
 
 // A frozen point in time. [serial], may change threads (also for its release), and may outlive its store.
-// Errors: view_expired (the store was closed or reopened: take a new view and resume behind the last key),
-// corruption (that record; the handle stays good), io, busy, invalid (the keyspace). A read that cannot get
-// at its data returns an error: never not_found, and never ok for a part of a scan. Releasing a view frees
-// all that it held.
+// Errors: view_expired (the store was closed or reopened, or an error has made this view unusable: take a new
+// view and resume behind the last key), corruption (that record; the handle stays good), io, busy, invalid
+// (the keyspace). A read that cannot get at its data returns an error: never not_found, and never ok for a
+// part of a scan. Releasing a view frees all that it held.
 class ReadView : public Object {
  public:
   virtual Mark mark() noexcept = 0;  // a lower bound of what the view holds
