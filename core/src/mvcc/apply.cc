@@ -167,7 +167,7 @@ int64_t ApplyImpl::remove(const api::Interval& interval,
                           Walk* walk) {
   check_writable();
   std::vector<KeyEntry*> doomed;
-  store_.index.scan(interval, [&](KeyEntry& entry) {
+  store_.index.scan_since(interval, INT64_MAX, [&](KeyEntry& entry) {
     if (walk != nullptr && !walk->step(entry.key())) return false;
     if (entry.live()) doomed.push_back(&entry);
     return true;
@@ -248,7 +248,7 @@ Apply::Found ApplyImpl::range(const RangeQuery& query) const {
   std::vector<FoundKey> found;
   bool cut = false;
   size_t seen = 0;
-  store_.index.scan(query.interval, [&](KeyEntry& entry) {
+  store_.index.scan_since(query.interval, at, [&](KeyEntry& entry) {
     KeyVersion version;
     out.postponed = query.max_bytes != 0 && ++seen > kMostLookedAt;
     if (out.postponed) return false;

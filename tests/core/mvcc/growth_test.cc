@@ -154,5 +154,16 @@ TEST_F(Growth, TheCacheGrowsForLiveRecordsOnly) {
   EXPECT_LE(rig_.store->cache_bytes(), kMiB);
 }
 
+TEST_F(Growth, ARangeTakesNoTurnsForDeletedKeys) {
+  constexpr int kDeleted = 100'000;
+  ASSERT_TRUE(rig_.open().ok());
+  put(0, kDeleted + 5);
+  const int64_t before = rig_.store->revision();
+  const std::string begin = key(0), head = key(kDeleted);
+  apply([&](mvcc::Apply& apply) { apply.remove(api::Interval::of(begin, head), nullptr); });
+  EXPECT_EQ(count(begin, "l", 0), std::pair(int64_t{5}, 0));
+  EXPECT_EQ(count(begin, "l", before).first, kDeleted + 5);
+}
+
 }  // namespace
 }  // namespace quorate::test

@@ -6,6 +6,7 @@
 #include <ctime>
 #include <map>
 #include <random>
+#include <utility>
 
 namespace quorate::mvcc {
 namespace {
@@ -237,6 +238,64 @@ TEST_F(MillionKeys, CountAtAnOldRevisionSkipsWhatHasNotChanged) {
   EXPECT_EQ(counted, kKeys);
   EXPECT_EQ(walked, kKeys);
   EXPECT_GE(walk / range, 200);
+}
+
+std::string queue_key(int64_t number) { return "queue/" + std::to_string(10'000'000 + number); }
+
+TEST(KeyIndex, TheHeadOfAQueueCostsTheSameAfterAnyNumberOfDeletes) {
+  KeyIndex index;
+  int64_t revision = 2, head = 0;
+  index.put(queue_key(0), version(revision, revision));
+  for (const int64_t deletes : {10'000, 1'000'000}) {
+    for (; head < deletes; ++head) {
+      ++revision;
+      index.put(queue_key(head + 1), version(revision, revision));
+      index.put(queue_key(head), version(++revision, 0, true));
+    }
+    int visits = 0;
+    std::string last;
+    index.scan_since(api::Interval::all(), revision, [&](const KeyEntry& entry) {
+      ++visits;
+      last = entry.key();
+      return !entry.live();
+    });
+    EXPECT_EQ(last, queue_key(head));
+    EXPECT_LE(visits, 32) << "at most one leaf";
+  }
+}
+
+TEST(KeyIndex, SkippingDeletedKeysMissesNoneThatARevisionSees) {
+  constexpr int64_t kKeys = 6000;
+  std::mt19937_64 random(1);
+  const auto below = [&](int64_t end) { return static_cast<int64_t>(random() >> 1) % end; };
+  KeyIndex index;
+  int64_t compacted = 1;
+  for (int64_t revision = 2; revision < 300; ++revision) {
+    const bool deletes = below(3) != 0;
+    for (int64_t i = below(kKeys), end = std::min(kKeys, i + below(2 << below(12))); i < end; ++i) {
+      const KeyEntry* entry = index.find(queue_key(i));
+      if (deletes == (entry != nullptr && entry->live()))
+        index.put(queue_key(i), version(revision, deletes ? 0 : revision, deletes));
+    }
+    if (revision % 50 == 0) {
+      compacted = revision - 20;
+      for (int64_t i = 0; i < kKeys; ++i)
+        if (KeyEntry* entry = index.find(queue_key(i)))
+          index.trim(entry, compacted, [](const KeyVersion&) {});
+    }
+    for (const int64_t at : {revision, revision - 1, compacted + below(revision - compacted)}) {
+      const std::string begin = queue_key(below(kKeys / 2)), end = queue_key(kKeys / 2 + below(kKeys));
+      std::vector<const KeyEntry*> found;
+      const auto collect = [&](const KeyEntry& entry) {
+        if (entry.live_at(at)) found.push_back(&entry);
+        return true;
+      };
+      index.scan(api::Interval::of(begin, end), collect);
+      const auto expected = std::exchange(found, {});
+      index.scan_since(api::Interval::of(begin, end), at, collect);
+      ASSERT_EQ(found, expected) << "at " << at << " of " << revision;
+    }
+  }
 }
 
 }  // namespace

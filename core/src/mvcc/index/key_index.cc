@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "quorate/plugin/prefetch.h"
 
 namespace quorate::mvcc {
@@ -133,6 +134,31 @@ KeyIndex::Position KeyIndex::lower_bound(std::string_view key) const {
   Path path;
   descend(key, &path);
   return {path.leaf, path.slot};
+}
+
+// Moves past the subtrees that have had no live key since `revision`. False: nothing else follows.
+bool KeyIndex::skip_deleted(Position* at, int64_t revision) const {
+  if (height_ == 0) return true;
+  const auto next_needed = [revision](const Inner& node, uint32_t slot) {
+    while (slot < node.size && node.live[slot] == 0 &&
+           (node.changed[slot] <= revision || QUORATE_MUTANT(198)))
+      ++slot;
+    return slot;
+  };
+  Path path;
+  descend(at->leaf->key(0), &path);
+  for (uint32_t height = 0; height < height_; ++height) {
+    auto [node, slot] = path.steps[height];
+    slot = next_needed(*node, height == 0 ? slot : slot + 1);
+    if (slot == node->size) continue;
+    for (uint32_t below = height; below > 0; --below) {
+      node = static_cast<Inner*>(node->child[slot]);
+      slot = std::min(next_needed(*node, 0), node->size - 1);  // `changed` is only an upper bound
+    }
+    if (node->child[slot] != at->leaf) *at = {static_cast<Leaf*>(node->child[slot]), 0};
+    return true;
+  }
+  return false;
 }
 
 void KeyIndex::descend(std::string_view key, Path* path) const {

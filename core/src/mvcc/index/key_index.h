@@ -68,6 +68,12 @@ class KeyIndex {
   // false. REQUIRES of it: leave the index alone (but for refs).
   template <typename F>
   void scan(const api::Interval& interval, F&& visit) const {
+    scan_since(interval, 0, visit);
+  }
+  // The same, but skips long runs of keys that were deleted at or before `revision`, in logarithmic time. It
+  // may still visit some of them.
+  template <typename F>
+  void scan_since(const api::Interval& interval, int64_t revision, F&& visit) const {
     if (interval.is_point()) {
       if (KeyEntry* entry = find(interval.begin())) visit(*entry);
       return;
@@ -75,6 +81,7 @@ class KeyIndex {
     if (interval.empty()) return;
     Position at = lower_bound(interval.begin());
     for (; at.leaf != nullptr; at.leaf = at.leaf->next, at.slot = 0) {
+      if (at.leaf->live == 0 && revision > 0 && !skip_deleted(&at, revision)) return;
       for (; at.slot < at.leaf->size; ++at.slot) {
         KeyEntry& entry = *at.leaf->entries[at.slot];
         if (interval.has_end() && entry.key() >= interval.end()) return;
@@ -205,6 +212,7 @@ class KeyIndex {
   void descend(std::string_view key, Path* path) const;
   KeyEntry* put(Path& path, std::string_view key, const KeyVersion& v);
   Position lower_bound(std::string_view key) const;
+  bool skip_deleted(Position* at, int64_t revision) const;
   static void set_live(Leaf* leaf, uint32_t slot, bool live);
   void membership(Path& path, int delta, int64_t main);
   static Summary summary(const Leaf& leaf);

@@ -27,7 +27,7 @@ void KeyCursor::look() {
 void KeyCursor::gather_rest() {
   size_t seen = 0;
   bool full = false, paused = false;
-  store_.index.scan(rest_, [&](KeyEntry& entry) {
+  store_.index.scan_since(rest_, totals_.read_revision, [&](KeyEntry& entry) {
     FoundKey found{&entry, {}};
     paused = seen++ == kScanSlice;
     full = read_ == totals_.records;

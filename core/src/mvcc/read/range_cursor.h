@@ -68,7 +68,7 @@ class Cursor : public ReadOp, public RangeCursor {
   Looked look_at_slice(IsFull is_full, Take take) {
     size_t left = buggify("mvcc: a look at one key") ? 1 : kLookSlice;
     Looked result = Looked::kAll;
-    store_.index.scan(rest_, [&](KeyEntry& entry) {
+    store_.index.scan_since(rest_, totals_.read_revision, [&](KeyEntry& entry) {
       if (left-- == 0 || is_full()) {
         result = Looked::kPaused;
         resume_ = entry.key();

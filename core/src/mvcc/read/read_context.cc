@@ -33,7 +33,7 @@ std::optional<KeyVersion> ReadContext::get_at(int64_t revision, std::string_view
 void ReadContext::scan_at(int64_t revision, const api::Interval& interval,
                           const std::function<bool(std::string_view key, const KeyVersion&)>& visit,
                           Walk* walk) const {
-  index.scan(interval, [&](const KeyEntry& entry) {
+  index.scan_since(interval, revision, [&](const KeyEntry& entry) {
     if (walk != nullptr && !walk->step(entry.key())) return false;
     KeyVersion version;
     return !entry.at(revision, &version) || visit(entry.key(), version);
