@@ -380,6 +380,7 @@ uint64_t SocketConnection::read_size() const {
 
 void SocketConnection::count_read(uint32_t bytes) {
   received_ += bytes;
+  AsioExecutor::count_input(bytes);
   if (to_loop_) to_loop_->count_received(bytes);
   if (!to_peer()) hub_->pace.took(bytes);
 }

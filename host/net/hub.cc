@@ -60,7 +60,7 @@ void Hub::on_turn_end() noexcept {
   while (!sending_.empty() && !helper_->tell_when_done(sending_.back()->job())) collect_sent();
   const size_t awaited = sending_.size();
   // Sessions may wake each other; two that never stop must not keep the turn from ending.
-  for (int round = 0; round < 8 && !dirty_.empty(); ++round) {
+  for (uint32_t rounds = AsioExecutor::flush_rounds(); rounds > 0 && !dirty_.empty(); --rounds) {
     working_.swap(dirty_);
     // Other members first: what they are told sets their disks to work, while clients are answered here.
     std::partition(working_.begin(), working_.end(), [](SocketConnection* c) { return c->to_peer(); });
@@ -142,6 +142,10 @@ void Hub::post_again() {
 
 // Members; then clients, those that wait longest first, as many as this turn has time for.
 void Hub::run_again(bool all_of_them) {
+  if (!all_of_them && AsioExecutor::is_extra_pass()) {
+    executor->at(now_ns(), [self = shared_from_this()] { self->run_again(false); });
+    return;
+  }
   again_is_posted_ = false;
   std::vector<SocketConnection*> peers;
   peers.swap(peers_again_);

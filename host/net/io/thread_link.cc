@@ -93,7 +93,10 @@ void ThreadLink::forward(UniqueFunction<void(SocketConnection&)> action) {
 
 void ThreadLink::on_output(uint64_t bytes) { loop_half_.hub_->io_threads()->count_output(this, bytes); }
 
-void ThreadLink::on_received(uint64_t bytes) { thread_.received += bytes; }
+void ThreadLink::on_received(uint64_t bytes) {
+  thread_.received += bytes;
+  if (thread_.is_running()) AsioExecutor::count_input(bytes);  // otherwise this thread has read them
+}
 
 // ---- The end
 
