@@ -35,6 +35,7 @@ struct CatchUp::Read {
   Position position;
   uint64_t began_ns = 0;
   uint64_t load = 0;
+  bool is_long = false;            // of a long replay, and not finished within start_read()
   LagQueue watchers;               // whose turn it is
   std::shared_ptr<Replay> replay;  // null: finished
 };
@@ -84,11 +85,13 @@ void CatchUp::restart() {
 
 void CatchUp::schedule() {
   if (std::exchange(is_scheduled_, true)) return;
-  runtime_.executor->post(scope_.guard([this] { run(); }));
+  runtime_.executor->post(scope_.guard([this] {
+    is_scheduled_ = false;
+    run();
+  }));
 }
 
 void CatchUp::run() {
-  is_scheduled_ = false;
   if (source_.hold_back()) return;
   for (size_t step = 0; step < kStepsPerIteration && !arrivals_.empty(); ++step) {
     Lag& lag = arrivals_.front();
@@ -291,6 +294,7 @@ void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
   read.replay = std::make_shared<Replay>(*runtime_.executor, source_.store(), watcher, limits, may_continue,
                                          [this, &read] { finish_read(read); });
   read.replay->start();
+  read.is_long = !is_near;
   if (!is_near && read.replay == nullptr) lane.load = kFullLoad;  // from memory, so the loop did all the work
 }
 
@@ -320,6 +324,8 @@ void CatchUp::finish_read(Read& read) {
   }
   read.replay = nullptr;
   schedule();
+  // The next read then runs beside the rest of this loop iteration, which is long on a busy member.
+  if (read.is_long) run();
 }
 
 // The store has reported the damage. A member that can be repaired ends its streams before the one retry, and
