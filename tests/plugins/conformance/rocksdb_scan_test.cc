@@ -52,5 +52,35 @@ TEST(RocksDbScan, ReportsATableThatDoesNotOpenBesideRangeDeletions) {
   EXPECT_EQ(found.keyspace(kRecords).size(), 1u);
 }
 
+TEST(RocksDbLookups, OnlyListsOfLargeValuesBypassTheBlockCache) {
+  const auto reads_again = [](size_t value_size, size_t keys_per_call) {
+    Engine engine("storage-rocksdb");
+    Subject subject(engine.target);
+    subject.must_open();
+    Batch batch;
+    for (int i = 0; i < 128; ++i)
+      batch.push_back(
+          {plugin::WriteKind::kPut, kRecords, std::to_string(1000 + i), std::string(value_size, 'v')});
+    subject.must_write(batch, 1);
+    subject.must_sync(1);
+    subject.must_close();
+    subject.must_open();
+    std::vector<plugin::ByteView> keys;
+    for (const Change& change : batch) keys.push_back(bytes(change.key));
+    const auto view = subject.view();
+    const auto read_keys = [&] {
+      Answers answers;
+      for (size_t i = 0; i < keys.size(); i += keys_per_call)
+        EXPECT_TRUE(view->multi_get(kRecords, {&keys[i], keys_per_call}, &answers).ok());
+      return subject.disk().files->counters().of(test::FileOp::kRead);
+    };
+    const uint64_t after_first = read_keys();
+    return read_keys() > after_first;
+  };
+  EXPECT_TRUE(reads_again(4000, 32));
+  EXPECT_FALSE(reads_again(4000, 4));
+  EXPECT_FALSE(reads_again(500, 32));
+}
+
 }  // namespace
 }  // namespace quorate::check
