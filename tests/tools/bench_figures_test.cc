@@ -10,6 +10,8 @@
 #include "report/plots.h"
 #include "report/tables.h"
 #include "result.h"
+#include "workloads/data.h"
+#include "workloads/watchers.h"
 #include "workloads/ycsb.h"
 
 namespace quorate::bench {
@@ -169,6 +171,35 @@ TEST(Ycsb, TheLatestDistributionGrowsWithTheInserts) {
     for (uint64_t rank = 1; rank < records; ++rank) zeta += std::pow(rank, -0.99);
     EXPECT_NEAR(shares_of(chooser, records).back(), 1 / zeta, 0.002);
   }
+}
+
+TEST(WatchLag, IsTheLongestTimeFromAResponseToItsEvent) {
+  WatchLag lag;
+  lag.on_event(5, kSecond);  // before its response
+  lag.on_write(5, kSecond);
+  EXPECT_EQ(lag.longest_ns(), 0u);
+  lag.on_write(6, 2 * kSecond);
+  lag.on_write(7, 8 * kSecond);
+  lag.on_event(6, 9 * kSecond);
+  lag.on_event(7, 9 * kSecond);
+  EXPECT_EQ(lag.longest_ns(), 7 * kSecond);
+}
+
+TEST(Dataset, PodValuesAreTextAndTheirOrderIsAPermutation) {
+  Dataset data("", 8, 10, 12'000, 1);
+  std::string plain, pods;
+  data.append_put(plain, 1);
+  data.use_pod_values();
+  data.append_put(pods, 1);
+  EXPECT_EQ(pods.size(), plain.size());
+  EXPECT_EQ(plain.find("kubernetes.io"), std::string::npos);
+  EXPECT_NE(pods.find("kubernetes.io"), std::string::npos);
+
+  Random random(1);
+  std::vector<uint64_t> order = shuffled(100, random);
+  EXPECT_FALSE(std::ranges::is_sorted(order));
+  std::ranges::sort(order);
+  for (uint64_t i = 0; i < 100; ++i) EXPECT_EQ(order.at(i), i);
 }
 
 }  // namespace

@@ -151,6 +151,15 @@ TEST(Load, YcsbMixesHaveTheirProportions) {
   }
 }
 
+TEST(Load, TheSchedulingMixHasThePublishedProportions) {
+  const Member member;
+  const json kinds = member.result(
+      "kubernetes --mix=scheduling --pods=100 --nodes=100 --total=3000 --clients=4")["by_operation"];
+  EXPECT_NEAR(kinds["renew node lease"]["count"].get<double>(), 2600, 100);
+  EXPECT_NEAR(kinds["update pod"]["count"].get<double>(), 200, 70);
+  EXPECT_NEAR(kinds["replace pod"]["count"].get<double>(), 200, 70);
+}
+
 TEST(Load, CompactsTheHistory) {
   const Member member(kQuorate);
   member.result("put --total=100 --compact-every=40 --compact-index-delta=10");
@@ -661,6 +670,16 @@ TEST_F(Compare, ListsAllPodsBesideTheKubernetesMix) {
   ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
   EXPECT_GE(figure("full_lists"), 2);
   EXPECT_GT(figure("longest_streamed_list_s"), 0);
+}
+
+TEST_F(Compare, CountsTheEventsOfALateWatcherDuringTheLoad) {
+  Command compare = command("--engines=rocksdb --restart=false --scale=1 --warmup=0");
+  compare.argv.emplace_back(
+      "--custom=busy=watch-busy --val-size=100 --late=20 --total=3000 --rate=1000 --clients=4");
+  const Ended ended = run(compare, kLimit);
+  ASSERT_EQ(ended.code, 0) << ended.out << ended.err;
+  EXPECT_GT(figure("events_during_load_percent"), 0);
+  EXPECT_LE(figure("events_during_load_percent"), 100);
 }
 
 TEST_F(Compare, ListsByRangeStream) {

@@ -16,6 +16,7 @@ namespace {
 
 constexpr const char* kDefaultWorkloads = "put,get,overwrite-4k,ycsb-a,ycsb-e,kubernetes";
 constexpr const char* kLargeCluster = "kubernetes-large";
+constexpr const char* kPublishedCluster = "kubernetes-130k";
 constexpr uint64_t kStartTimeout = 600 * kSecond;
 constexpr double kMebibyte = 1 << 20;
 
@@ -72,6 +73,11 @@ const std::vector<NamedWorkload>& named_workloads() {
       {"watch-16k", "16 KiB puts, each with an event for one prev_kv watcher",
        "watch-latency --streams=1 --watchers-per-stream=1 --clients=100 --put-rate=0 --val-size=16384 "
        "--prevkv"},
+      {"watch-busy",
+       "8 kB puts from 1,000 clients, and the share of events that a prev_kv watcher gets meanwhile",
+       "watch-busy --conns=16 --clients=1000 --duration=4s"},
+      {"watch-busy-late", "The same with a watcher that begins 3,000 revisions behind",
+       "watch-busy --conns=16 --clients=1000 --duration=4s --late=3000"},
       {"watch-latency", "Events for 100 watchers on 10 connections, at 500 puts a second",
        "watch-latency --conns=10 --streams=100 --watchers-per-stream=1 --clients=100 --put-rate=500 "
        "--val-size=256"},
@@ -92,6 +98,11 @@ const std::vector<NamedWorkload>& named_workloads() {
        "`all`",
        "kubernetes --pods=1000000 --nodes=130000 --watchers=3 --list-interval=5m --list-streams --rate=13000 "
        "--duration=15m --compact-interval=5m --compact-index-delta=3000000 --conns=4 --clients=1000"},
+      {kPublishedCluster,
+       "That cluster with the writes that Google published for it, for 10 minutes. Not in `all`",
+       "kubernetes --pods=1000000 --nodes=130000 --mix=scheduling --watchers=3 --list-interval=10m "
+       "--list-limit=10000 --rate=15000 --duration=10m --compact-interval=5m --compact-index-delta=2000000 "
+       "--conns=4 --clients=1000"},
       ycsb('a', "50 % reads, 50 % updates"),
       ycsb('b', "95 % reads, 5 % updates"),
       ycsb('c', "reads"),
@@ -129,7 +140,8 @@ const std::vector<NamedWorkload>& named_workloads() {
 
 // The name that selects a workload together with others. The slow ones are not in `all`.
 std::string_view group_of(const NamedWorkload& workload) {
-  if (workload.name == kLargeStore || workload.name == kLargeCluster) return workload.name;
+  if (workload.name == kLargeStore || workload.name == kLargeCluster || workload.name == kPublishedCluster)
+    return workload.name;
   if (workload.name.starts_with(kSnapshotGroup)) return kSnapshotGroup;
   return workload.name.starts_with("replay-") ? "watch-replay" : "all";
 }

@@ -2,6 +2,7 @@
 
 #include <cstring>
 #include "tools/common/hex.h"
+#include "workloads/kubernetes_objects.h"
 
 namespace quorate::bench {
 namespace {
@@ -42,6 +43,15 @@ class PreloadWorkload final : public Workload {
 
 }  // namespace
 
+std::vector<uint64_t> shuffled(uint64_t count, Random& random) {
+  std::vector<uint64_t> numbers(count);
+  for (uint64_t i = 0; i < count; ++i) {
+    numbers[i] = i;
+    std::swap(numbers[i], numbers[random.below(i + 1)]);
+  }
+  return numbers;
+}
+
 void Preload::run(Session& session, bool show_progress) const {
   PreloadWorkload workload(*this);
   if (count == 0) return;
@@ -66,6 +76,12 @@ Dataset::Dataset(std::string prefix, size_t key_size, uint64_t keys, size_t valu
     const uint64_t bytes = random_.next();
     memcpy(pool_.data() + i, &bytes, 8);
   }
+}
+
+void Dataset::use_pod_values() {
+  constexpr uint64_t kPodSize = 4000;
+  for (pool_.clear(); pool_.size() < kPoolSize + value_size_;)
+    pod_template("default", application_name(random_), kPodSize, random_).append_to(pool_, random_);
 }
 
 std::string_view Dataset::key(uint64_t number) {

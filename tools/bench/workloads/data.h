@@ -4,18 +4,22 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "client/proto.h"
 #include "driver.h"
 
 namespace quorate::bench {
 
-// A key is a prefix and its number in hexadecimal, so keys sort by number. A value is incompressible and
+// A key is a prefix and its number in hexadecimal, so keys sort by number. A value
 // starts with a hash of the key's number.
 class Dataset {
  public:
   // `key_size` does not include the prefix. Throws UsageError if it cannot hold `keys` numbers.
   Dataset(std::string prefix, size_t key_size, uint64_t keys, size_t value_size, uint64_t seed);
+
+  // Values are incompressible until this call, and then are cut from the text of pods.
+  void use_pod_values();
 
   const std::string& prefix() const { return prefix_; }
   const std::string& end() const { return end_; }
@@ -42,6 +46,9 @@ class Dataset {
   std::string key_, pool_;
   Random random_;
 };
+
+// The numbers below `count`, in random order.
+std::vector<uint64_t> shuffled(uint64_t count, Random& random);
 
 // Writes `count` entries of about `entry_size` bytes in large transactions. `make` appends the PutRequest of
 // an entry; `written` learns the revision of the entries from `first` on.

@@ -217,21 +217,26 @@ class Read final : public Workload {
         serializable_(is_serializable(arguments)),
         preload_(arguments.on("preload")),
         stream_(arguments.has("stream") && arguments.on("stream")),
-        filler_size_(arguments.has("filler-size") ? arguments.number("filler-size") : 0) {}
+        shuffles_(limit_ != 0 && !arguments.on("sequential-keys")),
+        filler_size_(arguments.has("filler-size") ? arguments.number("filler-size") : 0) {
+    if (limit_ != 0 && arguments.on("compressible")) data_.use_pod_values();
+  }
 
   std::vector<std::string> kinds() const override { return {limit_ == 0 ? "get" : "page"}; }
 
   void preload(Session& session, bool show_progress) override {
     if (!preload_) return;
-    if (filler_size_ == 0) return data_.preload(session, *this, show_progress);
+    const std::vector<uint64_t> order = shuffled(shuffles_ ? data_.keys() : 0, random_);
+    const uint64_t puts_per_key = filler_size_ == 0 ? 1 : 2;
     Dataset filler(data_.prefix() + "-", 16, data_.keys(), filler_size_, 0);  // sorts before the pages
     const auto make = [&](std::string& put, uint64_t number) {
-      Dataset& data = number % 2 == 0 ? data_ : filler;
-      data.append_put(put, number / 2);
+      Dataset& data = number % puts_per_key == 0 ? data_ : filler;
+      const uint64_t index = number / puts_per_key;
+      data.append_put(put, shuffles_ ? order[index] : index);
       count_put(data.entry_size());
     };
-    Preload{2 * data_.keys(), std::max(data_.entry_size(), filler.entry_size()), make, {}}.run(session,
-                                                                                               show_progress);
+    Preload{puts_per_key * data_.keys(), std::max(data_.entry_size(), filler.entry_size()), make, {}}.run(
+        session, show_progress);
   }
 
   void next(Operation& operation) override {
@@ -260,7 +265,7 @@ class Read final : public Workload {
   Dataset data_;
   Random random_;
   const uint64_t limit_;
-  const bool serializable_, preload_, stream_;
+  const bool serializable_, preload_, stream_, shuffles_;
   const uint64_t filler_size_;
 };
 
@@ -321,11 +326,15 @@ std::vector<Command> kv_commands() {
        with_pace({keys, key_size, value_size_flag("256"), prefix_flag("get"), consistency, preload}),
        make<Read>},
       {"list", "", "Write keys, then read pages that start at random ones", 0, 0,
-       with_pace({keys, key_size, value_size_flag("4096"), prefix_flag("list"), consistency, preload,
-                  Flag{"limit", Flag::kPositive, "500", "Keys per page"},
-                  Flag{"stream", Flag::kSwitch, "false", "Read each page by RangeStream"},
-                  Flag{"filler-size", Flag::kSize, "0",
-                       "After each key, write a value of this size that is not read"}}),
+       with_pace(
+           {keys, key_size, value_size_flag("4096"), prefix_flag("list"), consistency, preload,
+            Flag{"limit", Flag::kPositive, "500", "Keys per page"},
+            Flag{"stream", Flag::kSwitch, "false", "Read each page by RangeStream"},
+            Flag{"compressible", Flag::kSwitch, "true",
+                 "With =false: random values, instead of the text of pods"},
+            Flag{"sequential-keys", Flag::kSwitch, "false", "Write the keys in order instead of at random"},
+            Flag{"filler-size", Flag::kSize, "0",
+                 "After each key, write a value of this size that is not read"}}),
        make<Read>},
       {"ycsb", "A|B|C|D|E|F", "Write keys, then run a core mix of YCSB", 1, 1,
        with_compaction(with_pace(

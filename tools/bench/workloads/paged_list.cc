@@ -7,12 +7,13 @@
 namespace quorate::bench {
 
 PagedList::PagedList(Session& session, Recorder& recorder, std::string prefix, uint64_t interval_ns,
-                     bool streams)
+                     uint64_t page_keys, bool streams)
     : session_(session),
       connection_(session.connect()),
       recorder_(recorder),
       prefix_(std::move(prefix)),
       interval_ns_(interval_ns),
+      page_keys_(page_keys),
       streams_(streams),
       due_ns_(now_ns() + interval_ns / 2) {}
 
@@ -29,8 +30,10 @@ void PagedList::start_if_due(uint64_t now) {
 
 void PagedList::request_page() {
   std::string request;
-  RangeRequest{
-      .key = next_key_, .end = prefix_end(prefix_), .limit = is_stream() ? 0U : 500U, .revision = revision_}
+  RangeRequest{.key = next_key_,
+               .end = prefix_end(prefix_),
+               .limit = is_stream() ? 0 : page_keys_,
+               .revision = revision_}
       .append_to(request);
   connection_.start(*this, {&request, 1});
 }

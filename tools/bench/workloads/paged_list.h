@@ -12,7 +12,8 @@ class PagedList final : Call {
  public:
   // The first list begins after half an interval. With `streams`, every second one is a RangeStream. Both
   // references must outlive the run.
-  PagedList(Session& session, Recorder& recorder, std::string prefix, uint64_t interval_ns, bool streams);
+  PagedList(Session& session, Recorder& recorder, std::string prefix, uint64_t interval_ns,
+            uint64_t page_keys, bool streams);
 
   void start_if_due(uint64_t now);
   // Adds the number of lists and the longest one. An unfinished list counts with its time so far.
@@ -29,7 +30,7 @@ class PagedList final : Call {
   Connection& connection_;
   Recorder& recorder_;
   const std::string prefix_;
-  const uint64_t interval_ns_;
+  const uint64_t interval_ns_, page_keys_;
   const bool streams_;
   uint64_t due_ns_, began_ns_ = 0;  // 0: no list is running
   std::string next_key_;

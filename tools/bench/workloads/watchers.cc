@@ -1,6 +1,7 @@
 // Watchers, and the commands watch and watch-latency.
 #include "workloads/watchers.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "workloads/data.h"
@@ -64,6 +65,17 @@ void Watchers::WatchStream::on_message(std::string_view message, uint64_t now) {
 
 void Watchers::WatchStream::on_end(const std::string& error, uint64_t) {
   throw Failure("a watch stream ended: " + error);
+}
+
+void WatchLag::on_write(uint64_t revision, uint64_t now) {
+  if (samples_.empty() ||
+      (revision > samples_.back().revision && now >= samples_.back().time + kSecond / 100))
+    samples_.push_back({revision, now});
+}
+
+void WatchLag::on_event(uint64_t revision, uint64_t now) {
+  const auto write = std::ranges::lower_bound(samples_, revision, {}, &Write::revision);
+  if (write != samples_.end() && now > write->time) longest_ns_ = std::max(longest_ns_, now - write->time);
 }
 
 namespace {
@@ -190,6 +202,7 @@ std::vector<Command> watch_commands() {
                                                           a.number("val-size"), true, a.on("prevkv")});
        }},
       watch_replay_command(),
+      watch_busy_command(),
   };
 }
 

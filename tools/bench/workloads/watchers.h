@@ -46,4 +46,19 @@ class Watchers {
   uint64_t requested_ = 0, created_ = 0, events_ = 0;
 };
 
+// The longest time from the response to a write until its event. It is up to 10 ms too low.
+class WatchLag {
+ public:
+  void on_write(uint64_t revision, uint64_t now);
+  void on_event(uint64_t revision, uint64_t now);
+  uint64_t longest_ns() const { return longest_ns_; }
+
+ private:
+  struct Write {
+    uint64_t revision, time;
+  };
+  std::vector<Write> samples_;  // ascending
+  uint64_t longest_ns_ = 0;
+};
+
 }  // namespace quorate::bench

@@ -10,6 +10,7 @@ namespace quorate::bench {
 std::vector<Command> kv_commands();
 std::vector<Command> watch_commands();
 Command watch_replay_command();  // one of watch_commands()
+Command watch_busy_command();    // likewise
 std::vector<Command> lease_commands();
 Command kubernetes_command();
 std::vector<Command> load_commands();  // all of the above
