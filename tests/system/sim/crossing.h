@@ -79,10 +79,11 @@ class Scene {
   uint64_t value_bytes = 150;             // the least; up to eight times as much
   size_t large_values = 0;                // so many of the keys have values that need several parts
   uint64_t slow_read_ns = 0;              // of the sick member
+  uint64_t slow_reads_since_ns = 0;       // for the operation
   bool may_pause = false;                 // a condition can hold up any call for seconds
   std::array<uint64_t, 3> up_since_ns{};  // UINT64_MAX: it is down, or admits no clients yet
   uint64_t slow_sync_ns = 0;              // of the sick member
-  bool has_slow_log = false, has_full_disk = false, had_full_disk = false;
+  bool has_slow_log = false, has_full_disk = false, had_full_disk = false, had_full_log = false;
   test::VirtualClient* bystander_client = nullptr;  // the one at the sick member
   test::ClusterRig rig;                             // last: calls end with it
 };

@@ -67,12 +67,25 @@ void Bystander::judge(const std::string& method, const RemoteCall& call, uint64_
   if (is_sick && method == "KV/Put" && has_large_entry_ && s_.slow_sync_ns != 0 &&
       (call.ok() || call.text.starts_with("etcdserver: request timed out")))
     return;
+  // A leader refuses the writes that its log could not take, and then hands over.
+  if (method == "KV/Put" && s_.had_full_log && call.text.ends_with("database space exceeded") &&
+      !std::exchange(was_refused_space_, true))
+    return;
+  // A snapshot ends the reads of the state that it replaces, with an error that clients retry.
+  if (method.starts_with("KV/Range") && call.text.ends_with("leader changed") &&
+      s_.rig.logs().find(s_.rig.member(member_).name + ": a snapshot has arrived") != std::string::npos &&
+      !std::exchange(was_ended_by_snapshot_, true))
+    return;
   const std::string what = method + " through " + s_.rig.member(member_).name;
   if (!call.ok()) return s_.fail(what + " failed: " + call.text);
   const uint64_t took_ns = s_.rig.time.now() - began_ns;
-  // A few clients take turns with it. Behind more than the permits and budgets admit, it waits in a queue.
-  const uint64_t reads =
-      s_.clients.size() > kFewClients ? s_.clients.size() * kDataKeys / 4 : 2 * kListedKeys;
+  // A few clients share two threads with it. Behind more than the permits and budgets admit, it waits in a
+  // queue.
+  uint64_t reads = s_.clients.size() > kFewClients ? s_.clients.size() * kDataKeys / 4
+                                                   : (kFewClients + 1) * kListedKeys / 2;
+  // Until the first slow read has returned, the member queues calls of 32 keys on few threads.
+  constexpr uint64_t kKeysPerCall = 32;
+  if (began_ns < s_.slow_reads_since_ns + kKeysPerCall * s_.slow_read_ns) reads += kFewClients * kKeysPerCall;
   const uint64_t reads_ns = is_sick ? reads * s_.slow_read_ns : 0;
   const bool only_reads_are_slow = reads_ns != 0 && !s_.may_pause && s_.clients.size() > 1;
   const uint64_t pause_ns = 3 * kSec + (s_.has_slow_log ? 2 * s_.slow_sync_ns : 0);

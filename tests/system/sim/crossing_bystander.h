@@ -47,7 +47,7 @@ class Bystander {
   int64_t revision_ = 0;  // of the last put that this process of the member has acknowledged
   uint64_t revision_starts_ = 0;
   uint64_t open_calls_ = 0, rounds_ = 0;
-  bool is_stopped_ = false;
+  bool is_stopped_ = false, was_refused_space_ = false, was_ended_by_snapshot_ = false;
 };
 
 }  // namespace quorate::sim::crossing

@@ -16,6 +16,7 @@ void slow_syncs(Scene& s, Part part) {
 // Some devices are slow only at look-ups, and read ahead for scans.
 void slow_reads(Scene& s) {
   s.slow_read_ns = s.dice.between(kMs, 10 * kMs);
+  s.slow_reads_since_ns = s.rig.time.now();
   auto& hook = s.dice.chance(500'000) ? s.sick().lies.on_read : s.sick().lies.on_lookup;
   hook = [&machine = *s.sick().machine, ns = s.slow_read_ns] { machine.spend(ns); };
 }
@@ -26,7 +27,8 @@ void without_cache(Scene& s) { s.sick().options.cache_bytes = 0; }
 void fill_disk(Scene& s) {
   test::FaultFiles& files = *s.sick().files;
   const uint64_t left = s.dice.below(24 << 10);
-  if (s.heals_early && s.dice.chance(700'000))  // as with copy-on-write, even allocated space is of no use
+  s.had_full_log = s.heals_early && s.dice.chance(700'000);
+  if (s.had_full_log)  // as with copy-on-write, even allocated space is of no use
     files.fail(
         {.op = test::FileOp::kWrite, .path_part = "/wal/", .repeated = true, .code = plugin::Code::kNoSpace});
   else if (s.dice.chance(700'000))

@@ -129,6 +129,7 @@ class Crossing {
     }
     if (s_.heals_early) run_until([&] { return proxies(); }, 5 * kSec);
     s_.rig.timeline.add("client", operation_.name);
+    s_.slow_reads_since_ns = s_.rig.time.now();
     for (size_t i = 0; i < clients_; ++i) operation_.start(s_, i);
     for (const Condition* condition : later) {
       run_some_events();
@@ -136,9 +137,10 @@ class Crossing {
     }
     if (s_.heals_early) heal_early();
     run_for(5 * kSec);
-    // With these budgets, the engine syncs for every few keys.
+    // With these budgets, the engine syncs for every few keys. A hash also reads what the bystanders write
+    // meanwhile.
     const uint64_t limit_ns =
-        120 * kSec + 200 * s_.slow_sync_ns + (clients_ - 1) * 2 * kDataKeys * s_.slow_read_ns;
+        120 * kSec + 200 * s_.slow_sync_ns + (clients_ - 1) * 8 * kDataKeys * s_.slow_read_ns;
     if (!run_until([&] { return s_.ended_operations == clients_; }, limit_ns))
       s_.fail("the operation does not end");
     await_rounds();
