@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "quorate/plugin/base64.h"
+#include "tools/ctl/unicode.h"
 #include "wire/go_json.h"
 
 namespace quorate::ctl {
@@ -14,44 +15,6 @@ namespace {
 constexpr std::string_view kBlanks = " \t\r\n";
 // Control characters, and the letters that stand for them after a backslash.
 constexpr std::string_view kEscaped = "\a\b\f\n\r\t\v\\\"", kEscapes = "abfnrtv\\\"";
-
-struct Rune {
-  uint32_t value = 0;
-  size_t size = 0;  // 0: the text does not start with valid UTF-8
-};
-
-Rune first_rune(std::string_view text) {
-  const auto lead = static_cast<unsigned char>(text[0]);
-  if (lead < 0x80) return {lead, 1};
-  const size_t size = lead >= 0xf0 ? 4 : lead >= 0xe0 ? 3 : 2;
-  if (lead < 0xc2 || lead > 0xf4 || text.size() < size) return {};
-  uint32_t value = lead & (0x7fu >> size);
-  for (size_t i = 1; i < size; ++i) {
-    const auto next = static_cast<unsigned char>(text[i]);
-    if ((next & 0xc0) != 0x80) return {};
-    value = value << 6 | (next & 0x3fu);
-  }
-  constexpr uint32_t kMin[] = {0, 0, 0x80, 0x800, 0x10000};
-  if (value < kMin[size] || value > 0x10ffff || (value >= 0xd800 && value <= 0xdfff)) return {};
-  return {value, size};
-}
-
-void append_rune(std::string* out, uint32_t value) {
-  const int more = value < 0x80 ? 0 : value < 0x800 ? 1 : value < 0x10000 ? 2 : 3;
-  constexpr uint32_t kLead[] = {0, 0xc0, 0xe0, 0xf0};
-  out->push_back(static_cast<char>(kLead[more] | value >> (6 * more)));
-  for (int i = more - 1; i >= 0; --i) out->push_back(static_cast<char>(0x80 | (value >> (6 * i) & 0x3f)));
-}
-
-// False for controls, invisible characters and private use. Unlike in Go, unassigned code points print.
-bool is_printable(uint32_t value) {
-  constexpr std::pair<uint32_t, uint32_t> kHidden[] = {
-      {0, 0x1f},        {0x7f, 0xa0},     {0xad, 0xad},     {0x61c, 0x61c},     {0x1680, 0x1680},
-      {0x2000, 0x200f}, {0x2028, 0x202f}, {0x205f, 0x206f}, {0x3000, 0x3000},   {0xe000, 0xf8ff},
-      {0xfeff, 0xfeff}, {0xfff0, 0xfffb}, {0xfffe, 0xffff}, {0xe0000, 0x10ffff}};
-  return std::none_of(std::begin(kHidden), std::end(kHidden),
-                      [&](const auto& range) { return value >= range.first && value <= range.second; });
-}
 
 // Removes what follows a backslash from `text`, and appends its value.
 bool take_escape(std::string_view* text, std::string* out) {
