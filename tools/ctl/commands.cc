@@ -108,6 +108,7 @@ std::vector<Command> key_commands() {
      "quoratectl put /app/config < config.json\n"
      "quoratectl put --lease=694d77aa9e38260f /services/web/1 10.0.0.7:80",
      {{"lease", kString, "0", "Delete the key when the lease with this hexadecimal ID ends"},
+      {"ttl", kInt, "", "Delete the key after this many seconds, with a new lease"},
       {"prev-kv", kBool, "", "Print the replaced key and value"},
       {"ignore-value", kBool, "", "Keep the key's value"},
       {"ignore-lease", kBool, "", "Keep the key's lease"}}, put}),

@@ -129,6 +129,8 @@ pb::RequestOp parse_operation(std::string_view line) {
   const Arguments arguments = parse(program, *words);
   if (arguments.command == nullptr || arguments.boolean("help"))
     throw Failure(kInvalidInput, "expected get, put or del");
+  if (arguments.command->name == "put" && arguments.given("ttl"))
+    throw Failure(kInvalidInput, "a transaction cannot grant a lease; run `lease grant`, and use --lease");
   pb::RequestOp operation;
   if (arguments.command->name == "get") *operation.mutable_request_range() = range_request(arguments);
   if (arguments.command->name == "put") *operation.mutable_request_put() = put_request(arguments, false);
@@ -175,6 +177,30 @@ pb::LeaseKeepAliveResponse renew(const Context& context, int64_t id, Clock::time
   }
 }
 
+pb::PutResponse put_with_ttl(const Context& context, const Arguments& arguments) {
+  if (arguments.integer("ttl") < 1) throw Failure(kBadArguments, "--ttl must be at least 1 second");
+  if (arguments.given("lease") || arguments.boolean("ignore-lease"))
+    throw Failure(kBadArguments, "--ttl grants a new lease; leave out --lease and --ignore-lease");
+  pb::PutRequest request = put_request(arguments, true);
+  pb::LeaseGrantRequest grant;
+  grant.set_ttl(arguments.integer("ttl"));
+  request.set_lease(context.call<pb::LeaseGrantResponse>("Lease/LeaseGrant", grant).id());
+  pb::PutResponse response;
+  const client::Status status = context.try_call("KV/Put", request, response);
+  // If the put may have been applied, revoking its lease would delete the key.
+  if (!status.ok() && !status.outcome_unknown) {
+    pb::LeaseRevokeRequest revoke;
+    revoke.set_id(request.lease());
+    pb::LeaseRevokeResponse revoked;
+    const client::Status result = context.try_call("Lease/LeaseRevoke", revoke, revoked);
+    if (!result.ok() && result.code != client::Code::kNotFound)
+      print_error("Warning: the unused lease " + format_lease(revoke.id()) +
+                  " stays until it expires: " + describe(result) + "\n");
+  }
+  check(status);
+  return response;
+}
+
 }  // namespace
 
 int get(const Arguments& arguments) {
@@ -202,7 +228,9 @@ int get(const Arguments& arguments) {
 
 int put(const Arguments& arguments) {
   const Context context(arguments);  // a password comes before the value on standard input
-  context.printer().put(context.call<pb::PutResponse>("KV/Put", put_request(arguments, true)));
+  context.printer().put(arguments.given("ttl")
+                            ? put_with_ttl(context, arguments)
+                            : context.call<pb::PutResponse>("KV/Put", put_request(arguments, true)));
   return 0;
 }
 
