@@ -35,6 +35,7 @@ std::string Pattern::for_prefix(std::string_view prefix) {
 // Follows all ways to match at once, so that no pattern takes exponential time.
 bool Pattern::matches(std::string_view key) const {
   if (!key.starts_with(prefix_)) return false;
+  if (rest_.size() == 1 && rest_[0] == kAnything) return true;
   key.remove_prefix(prefix_.size());
   std::vector<char> reached(key.size() + 1);  // whether the tokens so far can match that many bytes
   reached[0] = 1;

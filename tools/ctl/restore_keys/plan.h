@@ -1,4 +1,4 @@
-// Compares old keys with the cluster's, and spools the writes that would bring them back, so that no
+// Compares a source's keys with the cluster's, and spools the writes that would make them equal, so that no
 // compaction can interrupt the writing. [serial] Errors are thrown as Failure.
 #pragma once
 
@@ -8,32 +8,44 @@
 
 #include "quorate/runtime.h"
 #include "tools/ctl/restore_keys/cluster.h"
+#include "tools/ctl/restore_keys/key_list.h"
+#include "tools/ctl/restore_keys/pattern.h"
 
 namespace quorate::ctl::restore_keys {
 
-// Some keys, of which only the first are kept.
-struct KeyList {
-  void add(const std::string& key, size_t limit) {
-    if (count++ < limit) keys.push_back(key);
-  }
-  uint64_t count = 0;
-  std::vector<std::string> keys;
-};
+// A temporary file in --spool-dir.
+plugin::Ref<File> open_spool(const Arguments& arguments);
+// What --limit says.
+size_t list_limit(const Arguments& arguments);
 
 class Plan {
  public:
-  enum Action { kRestore, kOverwrite, kKeepChanged, kSkipLeased, kUnchanged, kActions };
+  enum Action { kCreate, kOverwrite, kDelete, kKeepChanged, kSkipLeased, kUnchanged, kActions };
 
-  // Borrows `cluster`. `limit`: of the keys that each list keeps.
-  Plan(Cluster& cluster, plugin::Ref<File> spool, bool overwrites, size_t limit)
-      : cluster_(cluster), spool_(std::move(spool)), overwrites_(overwrites), limit_(limit) {}
+  struct Options {
+    size_t limit = SIZE_MAX;  // of the keys that each list keeps
+    bool overwrites = false;
+    bool lists_values = false;
+    std::vector<Pattern> pruned{};  // matching keys that the source lacks are deleted
+    int64_t unchanged_since = 0;    // a revision, for conflicts()
+  };
 
+  // Borrows `cluster`.
+  Plan(Cluster& cluster, plugin::Ref<File> spool, Options options)
+      : cluster_(cluster), spool_(std::move(spool)), options_(std::move(options)) {}
+
+  // Each key of the source, once.
   void add(KeyValue old);
-  // After the last add().
-  void flush();
+  // After the last add(). Deletions come last, so that an interrupted run has lost nothing.
+  void finish();
 
-  const KeyList& list(Action action) const { return lists_[action]; }
-  uint64_t writes() const { return lists_[kRestore].count + lists_[kOverwrite].count; }
+  // Keys to write that were created, changed or deleted after Options::unchanged_since.
+  const KeyList& conflicts() const { return conflicts_; }
+  size_t limit() const { return options_.limit; }
+  // The lists. `create` and `overwrite` are the verbs for those actions.
+  void print_lists(const std::string& create, const std::string& overwrite) const;
+  uint64_t puts() const { return lists_[kCreate].count + lists_[kOverwrite].count; }
+  uint64_t writes() const { return puts() + lists_[kDelete].count; }
   uint64_t request_bytes() const { return request_bytes_; }  // about, of one transaction for all
   // Kubernetes would delete the restored objects again.
   std::vector<std::string> warnings() const;
@@ -44,13 +56,17 @@ class Plan {
   std::vector<KeyValue> take(uint64_t max_request_bytes);
 
  private:
+  void enqueue(KeyValue wanted);
+  void flush();
+  void find_conflicts(const pb::RangeResponse& batch);
   pb::RangeResponse read_batch(uint64_t offset, uint64_t size) const;
   Action decide(const KeyValue& old, const KeyValue& current) const;
 
   Cluster& cluster_;
   const plugin::Ref<File> spool_;
-  const bool overwrites_;
-  const size_t limit_;
+  const Options options_;
+  std::deque<size_t> source_hashes_;  // of the keys, for pruning; a collision keeps a key
+  KeyList conflicts_;
   std::vector<KeyValue> pending_;
   uint64_t pending_bytes_ = 0, request_bytes_ = 0;
   std::array<KeyList, kActions> lists_;

@@ -80,7 +80,8 @@ status::Cluster read_quotas(const Context& context) {
   return cluster;
 }
 
-void check_member_quota(const status::Member& member, const Demand& demand, uint64_t keys_per_txn) {
+void check_member_quota(const status::Member& member, const Demand& demand, uint64_t keys_per_txn,
+                        const Advice& advice) {
   const status::Report& report = *member.report;
   if (report.quota == 0) return;
   const uint64_t needed =
@@ -91,24 +92,25 @@ void check_member_quota(const status::Member& member, const Demand& demand, uint
   throw Failure(kError, "this needs up to " + format_bytes(needed) + ", plus " + format_bytes(reserve) +
                             " for other clients, and the quota has " + format_bytes(left) + " left on " +
                             status::label_of(member) + "; " + (report.is_etcd ? "defragment, " : "") +
-                            kQuotaAdvice);
+                            advice.if_full);
 }
 
-void check_prefix_quota(const Context& context, const std::string& prefix, const Demand& demand) {
+void check_prefix_quota(const Cluster& target, const std::string& prefix, const Demand& demand) {
   const std::string subject = "the prefix " + go_quote(prefix);
   quoratepb::UsageRequest request;
   request.set_prefix(prefix + "\xff\xff");  // returns the quota without a scan of its keys
   quoratepb::UsageResponse response;
-  if (const auto called = context.connection()->call("/quoratepb.Inspect/Usage", request, response);
+  if (const auto called = target.context().connection()->call("/quoratepb.Inspect/Usage", request, response);
       !called.ok())
     return warn_unchecked(subject, describe(called));
   for (const quoratepb::QuotaUsage& quota : response.quotas()) {
     if (!quota.is_enforced()) continue;
     if (quota.is_counting()) warn_unchecked(subject, "the member is still counting its keys");
     const auto refuse = [&](const std::string& result, const std::string& limit) {
-      throw Failure(kError, join({subject, " would have ", result, ", which uses up its quota of ", limit,
-                                  ". Raise the quota in --limits-file, or restore fewer keys"},
-                                 ""));
+      throw Failure(kError,
+                    join({subject, " would have ", result, ", which uses up its quota of ", limit,
+                          ". Raise the quota in --limits-file, or ", target.advice().verb, " fewer keys"},
+                         ""));
     };
     const uint64_t keys = quota.keys() + demand.new_keys,
                    used = quota.current_bytes() + quota.history_bytes();
@@ -124,11 +126,12 @@ void check_prefix_quota(const Context& context, const std::string& prefix, const
 
 }  // namespace
 
-void check_quotas(const Context& context, const Plan& plan, uint64_t max_keys_per_txn) {
-  const status::Cluster cluster = read_quotas(context);
+void check_quotas(const Cluster& target, const Plan& plan, uint64_t max_keys_per_txn) {
+  if (plan.puts() == 0) return;
+  const status::Cluster cluster = read_quotas(target.context());
   for (const status::Alarm& alarm : status::alarms_of(cluster)) {
     if (alarm.type == "NOSPACE")
-      throw Failure(kError, std::string("the alarm NOSPACE is active; ") + kQuotaAdvice + kAlarmAdvice);
+      throw Failure(kError, "the alarm NOSPACE is active; " + target.advice().if_full + kAlarmAdvice);
   }
   Demand total;
   std::map<std::string, Demand> by_prefix;
@@ -137,14 +140,15 @@ void check_quotas(const Context& context, const Plan& plan, uint64_t max_keys_pe
       if (use.second) by_prefix.try_emplace(prefix);
   }
   plan.for_each_write([&](const KeyValue& kv) {
+    if (is_deletion(kv)) return;
     total.add(kv);
     for (auto& [prefix, demand] : by_prefix)
       if (kv.key().starts_with(prefix)) demand.add(kv);
   });
   for (const status::Member& member : cluster.members)
-    check_member_quota(member, total, std::min(plan.writes(), max_keys_per_txn));
+    check_member_quota(member, total, std::min(plan.puts(), max_keys_per_txn), target.advice());
   for (const auto& [prefix, demand] : by_prefix)
-    if (demand.bytes != 0) check_prefix_quota(context, prefix, demand);
+    if (demand.bytes != 0) check_prefix_quota(target, prefix, demand);
 }
 
 }  // namespace quorate::ctl::restore_keys

@@ -6,6 +6,6 @@
 namespace quorate::ctl::restore_keys {
 
 // Throws Failure unless it fits. Prints a warning for each quota that cannot be read. Writes nothing.
-void check_quotas(const Context& context, const Plan& plan, uint64_t max_keys_per_txn);
+void check_quotas(const Cluster& target, const Plan& plan, uint64_t max_keys_per_txn);
 
 }  // namespace quorate::ctl::restore_keys

@@ -71,10 +71,11 @@ plugin::Status find_last_versions(const backup::Database& database, const std::v
 }  // namespace
 
 void read_history(const Cluster& cluster, int64_t revision, const std::vector<Pattern>& patterns,
-                  const Visit& visit) {
+                  const Visit& visit, bool shows_progress) {
   constexpr int64_t kPageBytes = 4 << 20, kMaxPageKeys = 1000;
   for (const client::KeyRange& range : ranges_of(patterns)) {
-    ProgressBar bar("Reading");
+    std::optional<ProgressBar> bar;
+    if (shows_progress) bar.emplace("Reading");
     pb::RangeRequest request;
     request.set_key(range.key);
     request.set_range_end(range.end);
@@ -83,7 +84,7 @@ void read_history(const Cluster& cluster, int64_t revision, const std::vector<Pa
     for (uint64_t done = 0;;) {
       pb::RangeResponse page = cluster.range(request);
       if (page.kvs().empty()) break;
-      bar.set(done, done + page.count());
+      if (bar) bar->set(done, done + page.count());
       done += page.kvs_size();
       request.set_key(page.kvs().rbegin()->key() + '\0');
       const int64_t fitting = page.kvs_size() * kPageBytes / static_cast<int64_t>(page.ByteSizeLong());
@@ -96,8 +97,8 @@ void read_history(const Cluster& cluster, int64_t revision, const std::vector<Pa
   }
 }
 
-void read_file(const std::string& path, bool checks_hash, const std::vector<Pattern>& patterns,
-               const Visit& visit) {
+int64_t read_file(const std::string& path, bool checks_hash, const std::vector<Pattern>& patterns,
+                  const Visit& visit) {
   const auto require = [&](const plugin::Status& status) {
     if (!status.ok()) throw Failure(kError, "cannot read " + go_quote(path) + ": " + status.text());
   };
@@ -123,6 +124,7 @@ void read_file(const std::string& path, bool checks_hash, const std::vector<Patt
     kv.set_lease(version.lease);
     visit(std::move(kv));
   }));
+  return database.summary().revision;
 }
 
 }  // namespace quorate::ctl::restore_keys
