@@ -30,4 +30,5 @@ dependencies:
   - libmicrohttpd
   - libprotobuf
   - nlohmann_json
+  - yaml
   - zstd

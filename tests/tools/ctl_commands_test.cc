@@ -32,11 +32,11 @@ TEST(Mistakes, GetOneLineWithTheNearestMatch) {
   const std::pair<const char*, const char*> cases[] = {
       {"gte a", R"(1 Error: unknown command "gte" for "quoratectl"; did you mean "get"?)"},
       {"delete a", R"(1 Error: unknown command "delete" for "quoratectl"; did you mean "del"?)"},
-      {"l",
-       R"(1 Error: unknown command "l" for "quoratectl"; did you mean "lease" or "lock" or "local-cluster"?)"},
+      {"l", R"(1 Error: unknown command "l" for "quoratectl"; did you mean "ls" or "lease" or "lock"?)"},
       {"xyzzy", R"(1 Error: unknown command "xyzzy" for "quoratectl"; see "quoratectl --help")"},
       {"set a b", R"(1 Error: "set" is a v2 command; set ETCDCTL_API=2, or see "quoratectl --help" for v3)"},
-      {"ls -r /", R"(1 Error: "ls" is a v2 command; set ETCDCTL_API=2, or see "quoratectl --help" for v3)"},
+      {"ls -r /", R"(1 Error: unknown flag "-r"; set ETCDCTL_API=2 for the v2 command, )"
+                  R"(or see "quoratectl ls --help" for v3)"},
       {"member lsit", R"(1 Error: unknown command "lsit" for "quoratectl member"; did you mean "list"?)"},
       {"alarm clear",
        R"(1 Error: unknown command "clear" for "quoratectl alarm"; choose one of list, disarm)"},

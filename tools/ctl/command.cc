@@ -75,6 +75,13 @@ Failure unknown_command(const Program& program, const Command* group, const std:
   return {1, "unknown command " + go_quote(word) + " for " + go_quote(invocation_of(program, group)) + hint};
 }
 
+bool is_flag_of_v2_ls(std::string_view name) {
+  while (name.starts_with('-')) name.remove_prefix(1);
+  return std::ranges::any_of(find_subcommand(v2::program(), nullptr, "ls")->flags, [name](const Flag& flag) {
+    return name == flag.name || name == std::string_view(&flag.letter, 1);
+  });
+}
+
 void check_operands(const Program& program, Arguments* arguments) {
   const Command& command = *arguments->command;
   std::vector<std::string>& operands = arguments->operands;
@@ -239,6 +246,9 @@ class Parser {
     std::string hint = suggestion(name.starts_with("--") ? name : "-" + name, names);
     if (const std::string apart = separate_letters(name); !apart.empty())
       hint = "; did you mean " + go_quote(apart) + "?";
+    if (&program_ == &v3_program() && result_.command != nullptr && result_.command->name == "ls" &&
+        is_flag_of_v2_ls(name))
+      hint = R"(; set ETCDCTL_API=2 for the v2 command, or see "quoratectl ls --help" for v3)";
     if (hint.empty() && !name.starts_with("--")) hint = "; put -- before an argument that starts with a dash";
     if (hint.empty()) hint = "; see \"" + invocation_of(program_, result_.command) + " --help\"";
     return {1, "unknown flag " + go_quote(name) + hint};

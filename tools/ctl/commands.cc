@@ -9,6 +9,7 @@
 #include "tools/ctl/console/command.h"
 #include "tools/ctl/du_command.h"
 #include "tools/ctl/help.h"
+#include "tools/ctl/keys/commands.h"
 #include "tools/ctl/local_cluster/command.h"
 #include "tools/ctl/restore_keys/command.h"
 #include "tools/ctl/setup/command.h"
@@ -46,8 +47,8 @@ Command lenient(Command command) {
   return command;
 }
 
-// For a command that release 0.2.0 lacks (generation 1), 0.3.0 too (2), 0.4.0 too (3) or 0.6.0 too (4), so
-// that the abbreviations in scripts keep their meaning.
+// For a command that release 0.2.0 lacks (generation 1), 0.3.0 too (2), 0.4.0 too (3), 0.6.0 too (4) or
+// 0.7.0 too (5), so that the abbreviations in scripts keep their meaning.
 Command added(Command command, int generation = 1) {
   command.generation = generation;
   return command;
@@ -137,6 +138,9 @@ std::vector<Command> key_commands() {
      {kPrefix, kFromKey,
       {"prev-kv", kBool, "", "Print the deleted keys and values"},
       {"range", kBool, "", "On a terminal, delete up to RANGE_END without a warning and a delay"}}, del},
+    added(keys::ls_command(), 5),
+    added(keys::export_command(), 5),
+    added(keys::import_command(), 5),
     {"watch", "[KEY [RANGE_END]] [-- COMMAND...]", 0, kAnyNumber, "Print changes of keys as they happen",
      "If its member fails, the watch resumes on another endpoint. ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END may "
      "stand for the arguments.\n\n"
@@ -378,7 +382,8 @@ Program make_program() {
       "ETCDCTL_API=2 selects "
       "the commands of the v2 API.\n\n"
       "Exit codes: 0 success, 1 error, 2 login or lease request failed, 3 invalid input, 4 unsupported "
-      "value or format, 5 interrupted, 6 I/O error, 7 salvaged with holes, 128 wrong arguments.",
+      "value or format, 5 interrupted, 6 I/O error, 7 salvaged with holes, 8 import found a difference, 128 "
+      "wrong arguments.",
       kGlobalFlags};
   std::vector<Command> standby = standby_commands();
   standby.front() = added(standby.front());
