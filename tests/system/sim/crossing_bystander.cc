@@ -84,8 +84,8 @@ void Bystander::judge(const std::string& method, const RemoteCall& call, uint64_
   uint64_t reads = s_.clients.size() > kFewClients ? s_.clients.size() * kDataKeys / 4
                                                    : (kFewClients + 1) * kListedKeys / 2;
   // Until the first slow read has returned, the member queues calls of 32 keys on few threads.
-  constexpr uint64_t kKeysPerCall = 32;
-  if (began_ns < s_.slow_reads_since_ns + kKeysPerCall * s_.slow_read_ns) reads += kFewClients * kKeysPerCall;
+  constexpr uint64_t kFirstReads = kFewClients * 32;
+  if (began_ns < s_.slow_reads_since_ns + kFirstReads * s_.slow_read_ns) reads += kFirstReads;
   const uint64_t reads_ns = is_sick ? reads * s_.slow_read_ns : 0;
   const bool only_reads_are_slow = reads_ns != 0 && !s_.may_pause && s_.clients.size() > 1;
   const uint64_t pause_ns = 3 * kSec + (s_.has_slow_log ? 2 * s_.slow_sync_ns : 0);
