@@ -49,7 +49,7 @@ std::string salvage_report(const SalvageLoss& loss) {
   if (loss.compacted > 0) out += "The history is compacted at revision " + to_string(loss.compacted) + ".\n";
   return out +
          "Restore it with --bump-revision=1000000000 --mark-compacted, so that clients discard their "
-         "caches.\n";
+         "caches.\nDo not use it with --prune, which would delete the lost keys.\n";
 }
 
 }  // namespace quorate::ctl

@@ -63,6 +63,14 @@ class Commands(Case):
         self.assertEqual(json.loads(path.read_text()), numbered(50, "old"))
         self.assertEqual([file.stat().st_mode & 0o777 for file in self.folder.glob("keys.*")], [0o600])
 
+    def test_export_follows_a_link_and_the_name_of_its_file(self):
+        self.put({"/app/a": "b"})
+        target, link = self.file({}), self.folder / "link.yaml"
+        link.symlink_to(target)
+        self.ctl("export", "/app/", "-wjson", "--output", link)
+        self.assertTrue(link.is_symlink())
+        self.assertIn("# quoratectl export: end", target.read_text())
+
     def test_export_shows_progress_in_a_terminal(self):
         self.put(numbered(50, ""))
         screen, terminal = os.openpty()
@@ -185,6 +193,7 @@ class Commands(Case):
             self.call("auth/role/add", name=name)
             self.call("auth/user/grant", user=name, role=name)
         self.call("auth/role/grant", name="app", perm={"permType": 2, "key": b64("/app/"), "range_end": b64("/app0")})
+        self.call("auth/role/grant", name="app", perm={"permType": 0, "key": b64("/read/"), "range_end": b64("/read0")})
         user, earlier, leases = "--user=app:pw", self.revision(), self.leases()
         self.call("auth/enable")
         try:
@@ -194,6 +203,8 @@ class Commands(Case):
             for words in (["ls", "/"], ["export", "/"], ["put", "/x", "x", "--ttl=900"], ["import", "-", "--apply"]):
                 self.ctl(*words, user, stdin={"/app/0000": "x", "/secret": "x"}, code=1)
                 self.assertIn("permission denied", self.err)
+            self.ctl("import", "-", "--apply", user, stdin={f"/read/{n}": "" for n in range(200)}, code=1)
+            self.assertIn("permission denied", self.err)
             self.assertEqual(json.loads(self.ctl("export", "/app/", "-wjson", user)), numbered(200, "2"))
             self.assertRegex(self.ctl("ls", "/app", "--long", user), r"/app/0199\n.*\ds  /app/lock\n")
             self.ctl("restore-keys", "/app/**", f"--revision={earlier}", "--overwrite", "--prune", "--apply", user)

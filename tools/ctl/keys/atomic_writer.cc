@@ -60,7 +60,9 @@ std::optional<pb::TxnResponse> AtomicWriter::send(Writes writes, pb::TxnRequest*
   std::optional<pb::TxnResponse> response = cluster_.txn(*request);
   if (response || in_parts_) return response;
   *request = pb::TxnRequest();
-  add_operation_tree(writes, request);
+  // etcd 3.4 checks no rights in nested transactions. With one write outside, it refuses a read-only user.
+  restore_keys::add_operation(writes.front(), request);
+  add_operation_tree(writes.subspan(1), request);
   for (size_t count = kDefaultMaxTxnOps / 2; count > 0 && !response; count /= 4) {
     request->clear_compare();
     for (const client::KeyRange& range : covering_ranges(writes, count, busy_keys_)) {

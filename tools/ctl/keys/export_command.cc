@@ -21,7 +21,9 @@ using restore_keys::Pattern;
 Encoder::Syntax output_syntax(const Arguments& arguments) {
   if (arguments.given("format"))
     return static_cast<Encoder::Syntax>(choose("--format", arguments.text("format"), {"yaml", "json"}));
-  if (upper(arguments.text("output")).ends_with(".JSON")) return Encoder::kJson;
+  const std::string name = upper(arguments.text("output"));
+  if (name.ends_with(".JSON")) return Encoder::kJson;
+  if (name.ends_with(".YAML") || name.ends_with(".YML")) return Encoder::kYaml;
   return static_cast<Encoder::Syntax>(choose("--write-out", arguments.text("write-out"), {"simple", "json"}));
 }
 
@@ -88,7 +90,9 @@ int run_export(const Arguments& arguments) {
   std::optional<SignalHandler> signals;
   if (arguments.given("output") && arguments.text("output") != "-") {
     signal(SIGXFSZ, SIG_IGN);  // so that a write fails with a message
-    file.emplace(arguments.text("output"));
+    std::error_code error;
+    const std::string target = std::filesystem::canonical(arguments.text("output"), error);  // keeps a link
+    file.emplace(error ? arguments.text("output") : target);
     signals.emplace([&](int) {
       unlink(file->part_path().c_str());
       print_error("\nError: interrupted\n");
