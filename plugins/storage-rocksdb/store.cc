@@ -260,6 +260,7 @@ Status RocksStore::open(const plugin::OpenInfo& info, const Settings& settings, 
   for (uint32_t i = 0; i < info.keyspaces; ++i)
     families.emplace_back(family_name(i), family_options(settings, i, cache));
   Database& database = *store->database_;
+  database.has_small_cache = settings.block_cache <= Settings().block_cache;
 #if ROCKSDB_MAJOR >= 10
   std::unique_ptr<rocksdb::DB> db;
 #else

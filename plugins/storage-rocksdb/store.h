@@ -44,6 +44,7 @@ struct Database : plugin::SharedDatabase<rocksdb::DB, rocksdb::Snapshot> {
   // Whether anything may lie under a deleted range. Where nothing does, scans are told so: an iterator that
   // looks for such ranges ends with "ok" at a table whose first block cannot be read (RocksDB 7.8).
   std::atomic<bool> has_deleted_ranges{false};
+  bool has_small_cache = false;
   std::atomic<bool> lists_large_values = false;  // in the last look-up of many keys
   Level0Tables level0;
   std::mutex write_mutex;  // held while a batch is written; see compact_range.cc

@@ -159,13 +159,14 @@ class RocksView final : public plugin::Counted<plugin::ReadView> {
     }
     std::vector<rocksdb::PinnableSlice> values(keys.size);
     std::vector<rocksdb::Status> statuses(keys.size);
-    // A list of large values uses each block once, and would only displace those of small reads.
-    constexpr uint64_t kManyKeys = 16, kLargeValue = 2u << 10;
+    // A list of large values does not fit into a small cache, and would displace the blocks of other reads.
+    constexpr uint64_t kManyKeys = 32, kLargeValue = 2u << 10;
     rocksdb::ReadOptions read = read_options();
     read.fill_cache = keys.size < kManyKeys || !database_->lists_large_values;
     database_->db->MultiGet(read, database_->families[keyspace], keys.size, slices.data(), values.data(),
                             statuses.data());
-    if (keys.size >= kManyKeys) database_->lists_large_values = values.back().size() >= kLargeValue;
+    if (keys.size >= kManyKeys && database_->has_small_cache)
+      database_->lists_large_values = values.back().size() >= kLargeValue;
     Status first;
     for (uint64_t i = 0; i < keys.size; ++i) {
       bool found = statuses[i].ok();

@@ -53,8 +53,8 @@ TEST(RocksDbScan, ReportsATableThatDoesNotOpenBesideRangeDeletions) {
 }
 
 TEST(RocksDbLookups, OnlyListsOfLargeValuesBypassTheBlockCache) {
-  const auto reads_again = [](size_t value_size, size_t keys_per_call) {
-    Engine engine("storage-rocksdb");
+  const auto reads_again = [](size_t value_size, size_t keys_per_call, const char* cache = "8MiB") {
+    Engine engine{"storage-rocksdb", {{"block_cache", cache}}};
     Subject subject(engine.target);
     subject.must_open();
     Batch batch;
@@ -78,7 +78,8 @@ TEST(RocksDbLookups, OnlyListsOfLargeValuesBypassTheBlockCache) {
     return read_keys() > after_first;
   };
   EXPECT_TRUE(reads_again(4000, 32));
-  EXPECT_FALSE(reads_again(4000, 4));
+  EXPECT_FALSE(reads_again(4000, 16));
+  EXPECT_FALSE(reads_again(4000, 32, "64MiB"));
   EXPECT_FALSE(reads_again(500, 32));
 }
 
