@@ -102,6 +102,7 @@ void expect_commands_work(const Member& member, const std::string& protocol) {
             30);
   EXPECT_EQ(result("watch-latency --streams=2 --watchers-per-stream=2 --prevkv --put-total=5")["operations"],
             20);
+  EXPECT_EQ(result("watch-busy --key-space-size=5 --total=20")["operations"], 20);
   EXPECT_EQ(result("lease-keepalive --total=50")["operations"], 50);
   EXPECT_EQ(result("get --keys=300 --total=100")["operations"], 100);
   // Enough to use up the flow control windows in both directions.
@@ -387,6 +388,7 @@ TEST(Usage, ErrorsNameTheCause) {
       {"stm --keys=1", "stm of etcd's benchmark is not supported"},
       {"watch-get", "not supported"},
       {"mvcc put", "not supported"},
+      {"list --keys=2000000000", "needs --sequential-keys"},
       {"put --limit=1", "put has no flag --limit"},
       {"put --total=-1", "--total must be a whole number"},
       {"put --clients", "--clients needs a value"},

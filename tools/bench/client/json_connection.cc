@@ -35,7 +35,8 @@ const Schema kRequestOp = {{1, "request_range", kMessage, &kRange},
                            {3, "request_delete_range", kMessage, &kRange}};
 const Schema kTxn = {{1, "compare", kMessages, &kCompare}, {2, "success", kMessages, &kRequestOp}};
 const Schema kRevision = {{1, "revision"}};
-const Schema kWatchCreate = {{1, "key", kBytes}, {2, "range_end", kBytes}, {6, "prev_kv", kBool}};
+const Schema kWatchCreate = {
+    {1, "key", kBytes}, {2, "range_end", kBytes}, {3, "start_revision"}, {6, "prev_kv", kBool}};
 const Schema kWatch = {{1, "create_request", kMessage, &kWatchCreate}};
 const Schema kGrant = {{1, "TTL"}};
 const Schema kLease = {{1, "ID"}};

@@ -219,6 +219,8 @@ class Read final : public Workload {
         stream_(arguments.has("stream") && arguments.on("stream")),
         shuffles_(limit_ != 0 && !arguments.on("sequential-keys")),
         filler_size_(arguments.has("filler-size") ? arguments.number("filler-size") : 0) {
+    if (preload_ && shuffles_ && data_.keys() > 1'000'000'000)
+      throw UsageError("--keys above 1000000000 needs --sequential-keys");
     if (limit_ != 0 && arguments.on("compressible")) data_.use_pod_values();
   }
 
