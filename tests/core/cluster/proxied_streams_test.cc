@@ -14,6 +14,7 @@ class ProxiedStreams : public RigTest {
     for (size_t i = 0; i < rig.size(); ++i) {
       rig.member(i).options.max_request_bytes = NodeOptions().max_request_bytes;
       rig.member(i).options.wal_segment_bytes = 4 << 20;
+      rig.member(i).client_limits.keepalive_interval_ns = 0;
     }
     start_all();
     leader_ = rig.leader();
@@ -88,11 +89,18 @@ TEST_F(ProxiedStreams, OneThatReadsLocallyGoesBackToPagesWhenTheDiskStalls) {
   rig.member(sick_).disk.slow_sync_ns = 1300 * kMs;
   write_until_it_proxies();
   rig.net.direction(rig.member(sick_).name, "slow").bytes_per_second = 1'300'000;
-  open_stream(rig.add_client("slow", ClusterRig::peer_limits(), plugin::ListenerRole::kClient));
+  plugin::TransportLimits patient = ClusterRig::peer_limits();
+  patient.keepalive_interval_ns = patient.keepalive_timeout_ns = 60 * kSecond;
+  open_stream(rig.add_client("slow", patient, plugin::ListenerRole::kClient));
   rig.time.run_for(4 * kSecond);
+  // While it waits for its client, the stream does not choose its source anew.
+  rig.net.block(rig.member(sick_).name, "slow");
+  rig.time.run_for(kSecond);
   rig.member(sick_).disk.slow_sync_ns = 60 * kSecond;
   ASSERT_TRUE(put(leader_, "other", "v"));
   ASSERT_TRUE(runs_until([&] { return server(sick_).member_health->must_end_calls(); }));
+  rig.time.run_for(kSecond);
+  rig.net.unblock_all();
   ASSERT_LT(received_, keys_);
   expect_complete_within(30 * kSecond);
 }
