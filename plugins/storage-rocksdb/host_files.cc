@@ -378,7 +378,9 @@ std::shared_ptr<rocksdb::Logger> make_host_logger(plugin::Log* log) {
 plugin::Status to_plugin(const rocksdb::Status& s, const char* doing) {
   if (s.ok()) return plugin::Status();
   Code code = Code::kInternal;
-  if (s.IsNoSpace())
+  // From RocksDB 10.2 on, a failure to write the options file is an error, with its cause only as text.
+  constexpr char kNoSpaceForOptions[] = "Unable to persist options.: IO error: No space left on device";
+  if (s.IsNoSpace() || s.ToString().find(kNoSpaceForOptions) != std::string::npos)
     code = Code::kNoSpace;
   else if (s.IsCorruption())
     code = Code::kCorruption;
