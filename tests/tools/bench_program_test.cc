@@ -153,7 +153,7 @@ TEST(Load, YcsbMixesHaveTheirProportions) {
 }
 
 TEST(Load, TheSchedulingMixHasThePublishedProportions) {
-  const Member member;
+  const Member member(kQuorate);
   const json kinds = member.result(
       "kubernetes --mix=scheduling --pods=100 --nodes=100 --total=3000 --clients=4")["by_operation"];
   EXPECT_NEAR(kinds["renew node lease"]["count"].get<double>(), 2600, 100);
