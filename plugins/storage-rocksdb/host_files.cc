@@ -378,13 +378,16 @@ std::shared_ptr<rocksdb::Logger> make_host_logger(plugin::Log* log) {
 plugin::Status to_plugin(const rocksdb::Status& s, const char* doing) {
   if (s.ok()) return plugin::Status();
   Code code = Code::kInternal;
-  // From RocksDB 10.2 on, a failure to write the options file is an error, with its cause only as text.
-  constexpr char kNoSpaceForOptions[] = "Unable to persist options.: IO error: No space left on device";
-  if (s.IsNoSpace() || s.ToString().find(kNoSpaceForOptions) != std::string::npos)
+  // From RocksDB 10.2 on, an open fails if it cannot write the options file, with the cause only as text.
+  const auto options_failed_with = [&s](const std::string& cause) {
+    return s.ToString().find("Unable to persist options.: " + cause) != std::string::npos;
+  };
+  if (s.IsNoSpace() || options_failed_with("IO error: No space left on device"))
     code = Code::kNoSpace;
   else if (s.IsCorruption())
     code = Code::kCorruption;
-  else if (s.IsBusy() || (s.IsIOError() && s.ToString().find(kBusyText) != std::string::npos))
+  else if (s.IsBusy() || options_failed_with("Resource busy") ||
+           (s.IsIOError() && s.ToString().find(kBusyText) != std::string::npos))
     code = Code::kBusy;
   else if (s.IsIOError())
     code = Code::kIo;

@@ -331,7 +331,9 @@ Status RocksStore::write(plugin::View<plugin::WriteOp> batch, Mark mark) noexcep
 void RocksStore::start_compactions() {
   if (std::exchange(compactions_started_, true)) return;
   rocksdb::Status s = database_->db->EnableAutoCompaction(database_->families);
-  if (!s.ok()) (void)poison_.set(to_plugin(s, "start compactions"));
+  // Nothing reads the options file, but from RocksDB 10.2 on, no setting ignores a failure to write it.
+  if (s.ok() || s.ToString().find("Unable to persist options") != std::string::npos) return;
+  (void)poison_.set(to_plugin(s, "start compactions"));
 }
 
 Status RocksStore::fill(plugin::View<plugin::WriteOp> batch) {
