@@ -10,9 +10,3 @@ target_link_libraries(quorate_core PUBLIC quorate_sdk Threads::Threads)
 if(QUORATE_PCH)
   target_precompile_headers(quorate_core PRIVATE ${QUORATE_PCH_HEADERS})
 endif()
-
-# See src/base/mutant.h.
-option(QUORATE_MUTANTS "Compile planted bugs into the core, for ./dev mutants" OFF)
-if(QUORATE_MUTANTS)
-  target_compile_definitions(quorate_core PRIVATE QUORATE_MUTANTS)
-endif()

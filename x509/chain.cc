@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "base/mutant.h"
 #include "quorate/plugin/system_cas.h"
 #include "x509/names.h"
 #include "x509/profile.h"
@@ -42,7 +41,7 @@ Verdict check_member(const X509* certificate, int64_t now_s) {
   if (now_s < unix_seconds(begin))
     return reject(X509_V_ERR_CERT_NOT_YET_VALID, certificate,
                   "is not valid before " + time_text(begin) + "; check the clocks");
-  if (now_s > unix_seconds(end) && !QUORATE_MUTANT(99))
+  if (now_s > unix_seconds(end))
     return reject(X509_V_ERR_CERT_HAS_EXPIRED, certificate, "expired at " + time_text(end));
   if (Verdict v = reject(X509_V_ERR_CERT_REJECTED, certificate, find_unknown_critical_extension(certificate)))
     return v;
@@ -73,12 +72,12 @@ bool has_valid_policies(const Chain& chain) {
 Verdict check_complete(const Chain& chain, Usage usage) {
   const bool is_client = usage == Usage::kClient;
   for (size_t i = 0; i < chain.size(); ++i) {
-    if (!allows_usage(chain[QUORATE_MUTANT(103) ? 0 : i], is_client ? NID_client_auth : NID_server_auth))
+    if (!allows_usage(chain[i], is_client ? NID_client_auth : NID_server_auth))
       return reject(
           X509_V_ERR_INVALID_PURPOSE, chain[i],
           std::string("has the wrong key usage: it needs ") + (is_client ? "clientAuth" : "serverAuth"));
     const NameConstraints constraints = name_constraints(chain[i]);
-    for (size_t below = 0; constraints.is_present && below < i && !QUORATE_MUTANT(102); ++below)
+    for (size_t below = 0; constraints.is_present && below < i; ++below)
       if (const std::string name = find_violation(constraints, alternative_names(chain[below]));
           !name.empty())
         return reject(X509_V_ERR_CERT_REJECTED, chain[i], "has name constraints that do not allow " + name);
@@ -114,7 +113,7 @@ class Verifier::Search {
     if (Verdict v = check_member(leaf, now_s_)) return v;
     chain_ = {leaf};
     for (const Certificate& authority : verifier_.find_authorities(X509_get_subject_name(leaf)))
-      if (X509_cmp(authority.get(), leaf) == 0 || QUORATE_MUTANT(104)) return complete();
+      if (X509_cmp(authority.get(), leaf) == 0) return complete();
     if (extend()) return std::nullopt;
     if (checks_ > kMaxSignatureChecks)
       return reject(X509_V_ERR_CERT_CHAIN_TOO_LONG, leaf, "has more than 100 possible issuers in its chain");
@@ -161,11 +160,10 @@ class Verifier::Search {
     // Algorithm and key come first, so that the other side cannot choose an expensive signature.
     if (!passes(reject(X509_V_ERR_CERT_REJECTED, child, find_signature_problem(child))) ||
         !passes(reject(X509_V_ERR_CERT_REJECTED, issuer, find_key_problem(issuer))) ||
-        (X509_verify(child, X509_get0_pubkey(issuer)) != 1 && !QUORATE_MUTANT(100)) ||
+        X509_verify(child, X509_get0_pubkey(issuer)) != 1 ||
         !passes(reject(X509_V_ERR_INVALID_CA, issuer, find_malformation(issuer))) ||
-        !passes(
-            reject(X509_V_ERR_INVALID_CA, issuer,
-                   find_issuer_problem(issuer, is_anchor, QUORATE_MUTANT(101) ? 0 : chain_.size() - 1))) ||
+        !passes(reject(X509_V_ERR_INVALID_CA, issuer,
+                       find_issuer_problem(issuer, is_anchor, chain_.size() - 1))) ||
         !passes(check_member(issuer, now_s_)))
       return false;
     chain_.push_back(issuer);

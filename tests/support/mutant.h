@@ -1,4 +1,4 @@
-// Switches planted bugs on (core/src/base/mutant.h), in the builds that have them.
+// Switches planted bugs on (tests/mutants), in the builds that have them.
 #pragma once
 
 #include <cstdint>

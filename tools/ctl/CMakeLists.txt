@@ -19,9 +19,6 @@ quorate_optimise_less(quorate_ctl)
 if(QUORATE_PCH)
   target_precompile_headers(quorate_ctl PRIVATE ${QUORATE_PCH_HEADERS} <chrono> <filesystem> <thread> <rpc.pb.h>)
 endif()
-if(QUORATE_MUTANTS)
-  target_compile_definitions(quorate_ctl PRIVATE QUORATE_MUTANTS)
-endif()
 # The host's static OpenSSL must not replace parts of the shared one that gRPC and curl use.
 target_link_options(quorate_ctl INTERFACE -Wl,--exclude-libs,libcrypto.a)
 

@@ -4,7 +4,6 @@
 #include <charconv>
 
 #include "auth/identity.h"
-#include "base/mutant.h"
 #include "wire/base64.h"
 #include "wire/codec.h"
 
@@ -274,7 +273,7 @@ AuthStore::Result AuthStore::change(const api::AuthRoleDeleteRequest& request, c
     if (!has_role(user, request.role)) continue;
     std::erase(user.roles, request.role);
     holders.push_back(name);
-    if (!QUORATE_MUTANT(66)) save(name, user, write);
+    save(name, user, write);
   }
   note_revocation(std::move(holders), request.role);
   return commit(write);
@@ -292,7 +291,7 @@ AuthStore::Result AuthStore::change(const api::AuthRoleGrantPermissionRequest& r
       !role->second.has(wanted.key, wanted.range_end))
     return Error::kRequestTooLarge;
   // It replaces the type of a permission with the same range.
-  if (role->second.has(wanted.key, wanted.range_end) && !QUORATE_MUTANT(130)) note_role_edit(role->first);
+  if (role->second.has(wanted.key, wanted.range_end)) note_role_edit(role->first);
   role->second.grant(wanted);
   grants_.forget_role(role->first);
   save(role->first, role->second, write);

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/mutant.h"
-
 namespace quorate::auth {
 namespace {
 
@@ -78,7 +76,7 @@ Grants GrantCache::uncached(const Names& names) const {
 
 void GrantCache::forget_user(std::string_view user) {
   const auto at = users_.find(user);
-  if (at == users_.end() || QUORATE_MUTANT(129)) return;
+  if (at == users_.end()) return;
   bytes_ -= at->second.bytes;
   users_.erase(at);
 }

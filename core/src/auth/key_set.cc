@@ -1,7 +1,5 @@
 #include "auth/key_set.h"
 
-#include "base/mutant.h"
-
 namespace quorate::auth {
 
 void KeySet::add(const api::Interval& interval) {
@@ -10,7 +8,6 @@ void KeySet::add(const api::Interval& interval) {
   End end;
   if (interval.is_point()) end = begin + '\0';
   if (interval.has_end()) end = std::string(interval.end());
-  if (QUORATE_MUTANT(64) && interval.has_end()) *end += '\0';
   // Absorbs every interval that overlaps or touches the new one.
   auto at = intervals_.upper_bound(begin);
   if (at != intervals_.begin()) {

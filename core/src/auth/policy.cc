@@ -4,7 +4,6 @@
 #include <iterator>
 #include <set>
 
-#include "base/mutant.h"
 #include "v2/request.h"
 
 namespace quorate::auth {
@@ -23,7 +22,7 @@ void add(const api::PutRequest& r, Access* out) {
 
 void add(const api::DeleteRangeRequest& r, Access* out) {
   out->keys.push_back({.key = r.key, .range_end = r.range_end, .write = true, .deletes = true});
-  if (r.prev_kv && !QUORATE_MUTANT(67)) out->keys.push_back({r.key, r.range_end, false});
+  if (r.prev_kv) out->keys.push_back({r.key, r.range_end, false});
 }
 
 // Both branches, at every depth. The decoder limits the depth.
@@ -242,7 +241,7 @@ std::string system_identity(const AuthStore& store) {
 bool has_current_password(const AuthStore& store, const Principal& principal) {
   if (principal.password_id == 0) return true;
   const User* user = store.find_user(principal.name);
-  return user != nullptr && (user->password_id == principal.password_id || QUORATE_MUTANT(69));
+  return user != nullptr && user->password_id == principal.password_id;
 }
 
 void add_lease_keys(const lease::Lessor& lessor, Access* access) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/mutant.h"
 #include "wire/codec.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -97,7 +96,7 @@ void Role::erase(size_t i) {
   record_.erase(offset_of(i), bytes);
   offsets_.erase(offsets_.begin() + static_cast<ptrdiff_t>(i));
   for (size_t later = i; later < size(); ++later) offsets_[later] -= bytes;
-  if (!QUORATE_MUTANT(65)) keys_.reset();
+  keys_.reset();
 }
 
 }  // namespace quorate::auth

@@ -5,7 +5,6 @@
 #include <charconv>
 
 #include "auth/digest.h"
-#include "base/mutant.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -110,8 +109,7 @@ bool TokenTable::needs_confirmation(uint64_t now_ns) const {
 void TokenTable::add(const std::string& digest, Identity identity, uint64_t now_ns) {
   if (!current_at_ns_ || by_digest_.contains(digest)) return;
   // Confirmations take some time, which must not shorten a new token's life.
-  const uint64_t since_ns =
-      QUORATE_MUTANT(71) ? now_ns : std::min(now_ns, *current_at_ns_ + 2 * confirm_interval_ns());
+  const uint64_t since_ns = std::min(now_ns, *current_at_ns_ + 2 * confirm_interval_ns());
   insert({digest, std::make_shared<const Identity>(std::move(identity)), since_ns}, now_ns);
 }
 

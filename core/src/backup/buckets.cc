@@ -5,7 +5,6 @@
 
 #include "api/ids.h"
 #include "auth/auth_store.h"
-#include "base/mutant.h"
 #include "lease/checkpoint.h"
 #include "mvcc/records.h"
 #include "quorate/plugin/json_string.h"
@@ -217,8 +216,7 @@ Status read_summary(const BoltReader& database, Summary* out) {
     if (key == kStorageVersion) out->storage_version = value.substr(0, 32);
     if (key == kConsistentIndex) out->applied = from_big_endian(value);
     // A compaction that was scheduled counts: etcd finishes it at its next start.
-    const bool compaction =
-        (key == kScheduledCompaction && !QUORATE_MUTANT(77)) || key == kFinishedCompaction;
+    const bool compaction = key == kScheduledCompaction || key == kFinishedCompaction;
     return !compaction || revision_of(value, &out->compacted) ? Status() : malformed(kMetaBucket);
   });
   if (!status.ok()) return status;
@@ -278,7 +276,7 @@ Status StateWriter::add(std::string_view name, std::string_view value) {
     buckets_[kAuthBucket][kAuthEnabled] = std::string(1, value == "1" ? '\1' : '\0');
   } else if (name == auth::kRevisionRecord) {
     ok = parse_number(value, &number);
-    if (!QUORATE_MUTANT(78)) buckets_[kAuthBucket][kAuthRevision] = big_endian(number);
+    buckets_[kAuthBucket][kAuthRevision] = big_endian(number);
   }
   return ok ? Status()
             : Status(Code::kCorruption, "the state record '" + std::string(name) + "' is malformed");

@@ -4,7 +4,6 @@
 
 #include "auth/auth_store.h"
 #include "base/crc32c.h"
-#include "base/mutant.h"
 #include "mvcc/records.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -205,7 +204,7 @@ void ChangeAssembler::begin_watch(int64_t start) {
 Status ChangeAssembler::add(int64_t revision, Event event, int64_t time_ns) {
   if (revision != open_.revision) {
     if (Status s = end_response(); !s.ok()) return s;
-    if (revision != next_ && !QUORATE_MUTANT(84))
+    if (revision != next_)
       return {Code::kCorruption, "the source sent revision " + std::to_string(revision) + " in place of " +
                                      std::to_string(next_)};
     open_.revision = revision;
@@ -225,8 +224,7 @@ Status ChangeAssembler::end_response() {
   if (revision.revision <= position_.revision) {
     if (digests_.empty()) digests_ = digest;
     const size_t back = (position_.revision - revision.revision + 1) * kDigestBytes;
-    if (QUORATE_MUTANT(85) ||
-        (back <= digests_.size() && digests_.compare(digests_.size() - back, kDigestBytes, digest) == 0))
+    if (back <= digests_.size() && digests_.compare(digests_.size() - back, kDigestBytes, digest) == 0)
       return {};
     return {Code::kCorruption, "the source has other events in revision " +
                                    std::to_string(revision.revision) + ", so it was restored or replaced"};

@@ -6,7 +6,6 @@
 #include <unordered_set>
 
 #include "base/crc32c.h"
-#include "base/mutant.h"
 #include "snapshot/chunk.h"
 
 namespace quorate::backup {
@@ -226,7 +225,6 @@ Status Database::load(const Load& load, const std::function<Status(plugin::ByteV
   Status status = bolt_.for_each(kKeyBucket, [&](std::string_view key, std::string_view value) {
     Record record;
     if (Status s = parse_record(key, value, &record); !s.ok()) return s;
-    if (QUORATE_MUTANT(79) && !value.empty() && record.revision.main - 2 == last) ++last;
     if (!load.allow_gaps &&
         (record.revision.main - 1 > last || (value.empty() && record.revision.main > last))) {
       return Status(Code::kCorruption,

@@ -9,7 +9,6 @@
 #include "api/messages.h"
 #include "auth/auth_store.h"
 #include "base/crc32c.h"
-#include "base/mutant.h"
 #include "wire/codec.h"
 #include "wire/reader.h"
 
@@ -325,7 +324,7 @@ class Evaluation {
         return false;
       }
       case 9:  // revoke {1 id}
-        if (!QUORATE_MUTANT(80)) leases_[Fields(message).number[1]] = false;
+        leases_[Fields(message).number[1]] = false;
         return false;
       case 1000:  // enable authentication
         return !records_.contains(std::string(auth::kEnabledRecord));

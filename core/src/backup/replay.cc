@@ -4,8 +4,6 @@
 #include <charconv>
 #include <limits>
 
-#include "base/mutant.h"
-
 namespace quorate::backup {
 namespace {
 
@@ -154,7 +152,7 @@ Status Replay::finish(std::string* header) {
 
   // A poll can see a lease end before the watch has shown the deletion of its keys.
   for (const auto& [name, key] : live_)
-    if (key.lease != 0 && !QUORATE_MUTANT(86)) leases_[key.lease].has_ended = false;
+    if (key.lease != 0) leases_[key.lease].has_ended = false;
   for (const auto& [id, lease] : leases_)
     if (!lease.has_ended && lease.ttl_seconds != 0)
       records_[lease_record_name(id)] = std::to_string(lease.ttl_seconds);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/mutant.h"
-
 namespace quorate::backup {
 namespace {
 
@@ -72,7 +70,7 @@ Status Saver::end_records() {
   // An engine that has lost a record must not yield a backup that looks whole.
   const std::string difference =
       state_.contents ? mvcc::describe_difference(*state_.contents, pass_->found) : "";
-  if (!difference.empty() && !QUORATE_MUTANT(76)) return {Code::kCorruption, difference};
+  if (!difference.empty()) return {Code::kCorruption, difference};
   pass_->writer.end_bucket(kKeyBucket);
   is_padding_ = true;
   return {};

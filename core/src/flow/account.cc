@@ -1,6 +1,5 @@
 #include "flow/account.h"
 
-#include "base/mutant.h"
 #include "flow/buffer_pool.h"
 
 namespace quorate::flow {
@@ -63,7 +62,7 @@ void Account::on_change() {
     pool_->adjust({.unread = unread - std::exchange(unread_, unread)});
   }
   if (sent_at_raise_ && usage_.sent >= *sent_at_raise_ + rules::kLargeResponse && usage_.granted == 0 &&
-      !has_large_waiters() && !QUORATE_MUTANT(180)) {
+      !has_large_waiters()) {
     sent_at_raise_.reset();
     pool_->on_allowance_used();
   }
@@ -79,7 +78,7 @@ bool Account::adjust(Use use, int64_t bytes) {
   const auto change = static_cast<uint64_t>(bytes);
   QUORATE_ASSERT(bytes >= 0 || -change <= reserved_, "nothing is released twice");
   reserved_ += change;
-  if (pool_ == nullptr || (use == Use::kKept && bytes < 0 && QUORATE_MUTANT(163))) return true;
+  if (pool_ == nullptr) return true;
   if (use == Use::kKept) usage_.kept += change;
   if (use == Use::kKept || use == Use::kCharged) return add_charge(change);
   if (use == Use::kPlanned) {
@@ -247,14 +246,13 @@ Account::Review Account::review() {
     is_starved = is_starved || (refusal == Refusal::kTotal && is_within_share);
     is_throttled = is_throttled || (refusal == Refusal::kUnread && usage_.blocked == 0);
   }
-  const bool has_progressed = std::exchange(reader_.has_progressed, false) && !QUORATE_MUTANT(164);
+  const bool has_progressed = std::exchange(reader_.has_progressed, false);
   const bool is_stalled =
       is_serving() && rules::is_stalled(limits, usage_, unread_, has_progressed, is_starved);
   reader_.stalled_reviews = is_stalled ? reader_.stalled_reviews + 1 : 0;
   reader_.throttled_reviews = is_throttled ? reader_.throttled_reviews + 1 : 0;
   // Small responses that come and go are progress of the client, but bring no large one closer.
-  const bool is_draining =
-      has_progressed && (rules::is_well_below(unread_, reader_.lowest_unread) || QUORATE_MUTANT(175));
+  const bool is_draining = has_progressed && rules::is_well_below(unread_, reader_.lowest_unread);
   reader_.lowest_unread = has_large_waiters() ? std::min(reader_.lowest_unread, unread_) : UINT64_MAX;
   // While both queues wait for a client that reads, one would take all that it frees.
   if (is_draining && !queues_[kLarge].empty() && !queues_[kEvents].empty()) is_stuck_ = false;

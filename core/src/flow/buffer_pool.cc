@@ -1,7 +1,5 @@
 #include "flow/buffer_pool.h"
 
-#include "base/mutant.h"
-
 namespace quorate::flow {
 
 BufferPool::~BufferPool() {
@@ -35,7 +33,6 @@ void BufferPool::recheck(Account& account) {
 
 // Those that were refused have waited longer than those whose own usage has just changed.
 void BufferPool::recheck_all() {
-  if (QUORATE_MUTANT(160)) return;
   marks_ = {};
   for (Account& account : refused_) account.is_ready = true;
   ready_.splice(ready_.begin(), refused_);

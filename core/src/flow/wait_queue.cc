@@ -1,7 +1,5 @@
 #include "flow/wait_queue.h"
 
-#include "base/mutant.h"
-
 namespace quorate::flow {
 
 Waiter::Waiter(Executor& executor, Demand demand, uint64_t deadline_ns, Done done)
@@ -36,7 +34,7 @@ void Waiter::finish(std::optional<Reservation> result) {
 void WaitQueue::push(Resource* resource, Waiter& waiter, Place place) {
   QUORATE_ASSERT(!waiter.is_linked(), "a waiter is in one queue");
   waiter.set_resource(resource);
-  place == Place::kFront || QUORATE_MUTANT(161) ? waiters_.push_front(waiter) : waiters_.push_back(waiter);
+  place == Place::kFront ? waiters_.push_front(waiter) : waiters_.push_back(waiter);
 }
 
 void QueuedResource::post() {

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 
 namespace quorate::lease {
 namespace {
@@ -64,7 +63,7 @@ void Lessor::move_key(std::string_view key, LeaseId from, LeaseId to) {
   keys_change(to);
   if (auto at = leases_.find(from); from != 0 && at != leases_.end()) {
     auto found = at->second.keys.find(key);
-    if (found != at->second.keys.end() && !(to != 0 && QUORATE_MUTANT(52))) at->second.keys.erase(found);
+    if (found != at->second.keys.end()) at->second.keys.erase(found);
   }
   if (auto at = leases_.find(to); to != 0 && at != leases_.end()) at->second.keys.emplace(key);
 }
@@ -83,7 +82,7 @@ bool Lessor::apply_checkpoint(const Checkpoint& proposed, uint64_t index, uint64
   // The lease may have been renewed, or revoked and granted again, since the leader measured its time. That
   // time is therefore trusted only if the lease has had the same checkpoint throughout.
   if (lease.checkpoint_since == 0) {
-    const int64_t seconds = QUORATE_MUTANT(82) ? proposed.remaining_seconds : lease.ttl_seconds;
+    const int64_t seconds = lease.ttl_seconds;
     restore_checkpoint({proposed.id, seconds, index}, now_ns);
     return true;
   }
@@ -126,7 +125,7 @@ void Lessor::lead(uint64_t now_ns) {
     if (lease.checkpoint_since != 0) {
       due_.push({lease.deadline_ns, id});
     } else {
-      schedule(id, lease, QUORATE_MUTANT(50) ? lease.deadline_ns : now_ns);
+      schedule(id, lease, now_ns);
     }
   }
 }
@@ -139,7 +138,7 @@ void Lessor::follow() {
 
 int64_t Lessor::renew(LeaseId id, uint64_t now_ns) {
   auto at = leases_.find(id);
-  if (!leading_ || at == leases_.end() || (at->second.revoking && !QUORATE_MUTANT(51))) return 0;
+  if (!leading_ || at == leases_.end() || at->second.revoking) return 0;
   list_in_use_.reset();
   at->second.deadline_ns =
       deadline(now_ns, at->second.ttl_seconds);  // its entry in the heap is looked at again

@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/mutant.h"
 #include "load/names.h"
 
 namespace quorate::load {
@@ -44,7 +43,7 @@ uint64_t wait_for(int64_t paid_at_ns, uint64_t now_ns, const std::optional<doubl
 }
 
 bool has_share(int64_t due_ns, uint64_t now_ns, const CallerLimit& limit) {
-  return wait_for(due_ns, now_ns, limit.bytes) == 0 && !QUORATE_MUTANT(157);
+  return wait_for(due_ns, now_ns, limit.bytes) == 0;
 }
 
 // Call it before the bytes are charged to `paid_at_ns`. Without a debt a stream may use the whole rate, so
@@ -54,7 +53,7 @@ void charge_share(int64_t* due_ns, int64_t paid_at_ns, uint64_t now_ns, const Ca
   constexpr int64_t kShares = 3;
   constexpr int64_t kSavedNs = 200'000'000;  // more than the time between two attempts of a stream
   const double rate = limit.bytes.value_or(0);
-  if (!limit.enforce || rate <= 0 || bytes == 0 || QUORATE_MUTANT(158)) return;
+  if (!limit.enforce || rate <= 0 || bytes == 0) return;
   const auto now = static_cast<int64_t>(now_ns);
   *due_ns = (paid_at_ns > now ? std::max(*due_ns, now - kSavedNs) : now) + kShares * cost_ns(bytes, rate);
 }
@@ -160,7 +159,7 @@ Verdict Limiter::acquire(uint64_t now_ns, const Client& client, const Demand& de
     }
   }
   verdict.is_allowed = verdict.wait_ns <= max_wait_ns;
-  if (!verdict.is_allowed && !QUORATE_MUTANT(117)) return verdict;
+  if (!verdict.is_allowed) return verdict;
 
   for (size_t i = 0; i < matches.size(); ++i) {
     const auto [limit, bucket] = matches[i];
@@ -240,7 +239,7 @@ void Limiter::settle(uint64_t now_ns, const Client& client, const Demand& demand
     if (limit == nullptr) continue;
     // Also from a call that began before the limit, so that a flood's first calls under it are estimated.
     if (response_bytes != 0) bucket->response_bytes[demand.is_list ? 1 : 0] = response_bytes;
-    if (estimates[i] < 0 || QUORATE_MUTANT(118)) continue;
+    if (estimates[i] < 0) continue;
     charge(&bucket->paid_at_ns[kBytes], now_ns, *limit, kBytes,
            static_cast<int64_t>(response_bytes) - estimates[i]);
   }

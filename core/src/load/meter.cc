@@ -5,8 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/mutant.h"
-
 namespace quorate::load {
 namespace {
 
@@ -110,7 +108,7 @@ Meter::Rows Meter::rows_for(uint64_t now_ns, CallerName caller, std::string_view
 
 Meter::Rows Meter::add_rows(CallerName caller, std::string_view prefix, uint64_t load) {
   for (Table* table : {&callers_, &prefixes_, &pairs_}) {
-    if (table->rows.size() >= kMaxRows && !QUORATE_MUTANT(116)) prune(*table, kExactRows, false);
+    if (table->rows.size() >= kMaxRows) prune(*table, kExactRows, false);
   }
   Rows rows{find_or_sample(callers_, RowName(caller, {}).of_caller(), load), nullptr, nullptr};
   if (!prefix.empty()) {

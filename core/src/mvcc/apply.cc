@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
-#include "base/mutant.h"
 #include "base/owned_buffer.h"
 
 namespace quorate::mvcc {
@@ -133,7 +132,7 @@ std::optional<KeyVersion> ApplyImpl::put(std::string_view key, std::string_view 
   KeyVersion v;
   plugin::ByteView record;
   KeyEntry* entry = store_.index.put_after(key, [&](const KeyEntry* found) {
-    if (found != nullptr && (found->live() || QUORATE_MUTANT(36))) previous = found->newest();
+    if (found != nullptr && found->live()) previous = found->newest();
     v.mod = next_revision();
     v.create_main = previous ? previous->create_main : v.mod.main;
     v.version = previous ? previous->version + 1 : 1;

@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "telemetry/log.h"
 
 namespace quorate::mvcc {
@@ -36,8 +35,7 @@ void HistoryCompaction::load(const std::function<void()>& add) {
 }
 
 void HistoryCompaction::found_compacted(const KeyVersion& v) {
-  doomed_.insert(QUORATE_MUTANT(29) ? doomed_.begin() : doomed_.end(),
-                 {RecordKey(v.mod, v.tombstone), logical_record_size(v)});
+  doomed_.insert(doomed_.end(), {RecordKey(v.mod, v.tombstone), logical_record_size(v)});
 }
 
 void HistoryCompaction::resume() {
@@ -82,8 +80,8 @@ void HistoryCompaction::compaction_slice() {
   const uint64_t began_ns = writer_.stopwatch().monotonic_ns();
   const uint32_t most = buggify("mvcc: a compaction of one record") ? 1 : options_.compaction_batch;
   uint32_t dropped = remove_records(&doomed_, most);
-  const int64_t due = state_.compacted + (QUORATE_MUTANT(32) ? 1 : 0);
-  const int64_t limit = QUORATE_MUTANT(35) ? due : std::min(due, pins_.oldest());
+  const int64_t due = state_.compacted;
+  const int64_t limit = std::min(due, pins_.oldest());
   writer_.ledger().forget_before(limit);
   bool more = !doomed_.empty();
   while (!more && dropped < most && compact_one(limit, &dropped)) {
@@ -142,7 +140,7 @@ uint32_t HistoryCompaction::remove_records(std::deque<Doomed>* records, uint32_t
 // may take the entry away.
 bool HistoryCompaction::compact_one(int64_t limit, uint32_t* dropped) {
   bool has_superseded = !superseded_.empty() && superseded_.front().due <= limit;
-  bool has_buried = !buried_.empty() && buried_.front().due <= limit + (QUORATE_MUTANT(33) ? 1 : 0);
+  bool has_buried = !buried_.empty() && buried_.front().due <= limit;
   if (!has_superseded && !has_buried) return false;
   bool first = has_superseded && (!has_buried || superseded_.front().due <= buried_.front().due);
   std::deque<Superseded>& queue = first ? superseded_ : buried_;

@@ -4,7 +4,6 @@
 #include <charconv>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "mvcc/index/index_records.h"
 #include "mvcc/partial_entry.h"
 #include "runtime/posix_pins.h"
@@ -99,8 +98,7 @@ plugin::Status EngineSession::open_engine(plugin::Ref<plugin::Store>* store, boo
 
 plugin::Status EngineSession::open(State* state, bool rebuild_index_records) {
   using plugin::Code;
-  if (!options_.accept || options_.is_volatile || QUORATE_MUTANT(139))
-    return open_for_writing(state, rebuild_index_records);
+  if (!options_.accept || options_.is_volatile) return open_for_writing(state, rebuild_index_records);
   plugin::Status status = open_engine(&store_, /*read_only=*/true);
   // A new directory looks like that too, and so does one whose creation was interrupted.
   if ((status.code() == Code::kCorruption || status.code() == Code::kNotFound) && !options_.accept({}).ok())
@@ -127,7 +125,7 @@ plugin::Status EngineSession::open_for_writing(State* state, bool rebuild_index_
   plugin::Status status = options_.before_writing ? options_.before_writing() : plugin::Status();
   bool fresh = false;
   if (status.ok()) status = open_without_partial_entry(&store_, state, &fresh);
-  if (status.code() == plugin::Code::kNoSpace && store_ && !QUORATE_MUTANT(174)) {
+  if (status.code() == plugin::Code::kNoSpace && store_) {
     batch_at_full_start_ = state->batch;
     is_poisoned_ = true;
     if (rebuild_index_records) state->index_records = IndexRecords::kUnusable;
@@ -224,8 +222,7 @@ void EngineSession::await_readers(const std::shared_ptr<Reopening>& job) {
   if (is_closed_) return;
   if (handles_ != 0) {
     job->waited_ns += kPollNs;
-    if (job->waited_ns <= kMaxWaitNs && !QUORATE_MUTANT(182))
-      return scope_.after(kPollNs, [this, job] { await_readers(job); });
+    if (job->waited_ns <= kMaxWaitNs) return scope_.after(kPollNs, [this, job] { await_readers(job); });
     job->status = {plugin::Code::kRetryable, "the engine is being read"};
     return end_reopening(*job);
   }

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "mvcc/index/index_records.h"
 #include "mvcc/partial_entry.h"
 #include "runtime/posix_pins.h"
@@ -122,8 +121,7 @@ void EngineWriter::seal_batch() {
   runtime_.executor->cancel(std::exchange(seal_timer_, 0));
   State state = entry_state_;
   state.batch = kept_.open_number();
-  if (QUORATE_MUTANT(27)) state.applied = state.applied - 1;
-  state.has_partial_entry = kept_.in_parts() && !QUORATE_MUTANT(165);
+  state.has_partial_entry = kept_.in_parts();
   ledger_.add(batch(), state.revision);
   state.contents = ledger_.contents();
   state.index_records = index_records_;
@@ -164,7 +162,6 @@ void EngineWriter::start_write() {
         const uint64_t began = clock->monotonic_ns();
         for (const WriteBatch* batch : job->batches) {
           const plugin::View<plugin::WriteOp> all = batch->operations();  // the state record is the last
-          if (QUORATE_MUTANT(26)) (void)job->store->write({&all.data[all.size - 1], 1}, batch->number());
           job->status = buggify("mvcc: the engine is busy") ? plugin::Status(plugin::Code::kRetryable, "busy")
                                                             : write_batch(job->store.get(), *batch);
           if (!job->status.ok()) return;
@@ -191,7 +188,7 @@ void EngineWriter::on_written(Job& job) {
       set_state(EngineState::kHealthy, "");
     if (buggify("mvcc: the engine is reopened", 2'000)) fail(plugin::Status(plugin::Code::kIo, "for a test"));
   }
-  if (limits_.is_volatile || QUORATE_MUTANT(25))
+  if (limits_.is_volatile)
     on_durable(written_number_);
   else
     arm_sync();
@@ -305,7 +302,6 @@ void EngineWriter::on_durable(uint64_t number) {
   if (number <= synced_number_) return;
   synced_number_ = number;
   Index index = kept_.sealed(number).last_index;
-  if (QUORATE_MUTANT(57) && number + 1 < kept_.open_number()) index = kept_.sealed(number + 1).last_index;
   const bool was_paused = must_pause_parts();
   kept_.release(number);
   if (was_paused && !must_pause_parts() && events_.on_parts_may_go_on) events_.on_parts_may_go_on();

@@ -3,7 +3,6 @@
 
 #include "base/buggify.h"
 #include "base/crc32c.h"
-#include "base/mutant.h"
 #include "mvcc/partial_entry.h"
 #include "mvcc/read/parallel_hash.h"
 #include "mvcc/read/revision_set.h"
@@ -120,7 +119,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
 
   bool counts(Revision revision, bool tombstone) {
     if (revision.main > result_.compacted) return true;
-    if (tombstone) return QUORATE_MUTANT(38);
+    if (tombstone) return false;
     return keep_.contains(revision);
   }
 

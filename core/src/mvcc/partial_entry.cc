@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/mutant.h"
 #include "mvcc/engine_views.h"
 #include "mvcc/index/index_records.h"
 #include "telemetry/log.h"
@@ -65,7 +64,7 @@ class KeysToRemove final : public plugin::ReadSink {
 }  // namespace
 
 plugin::Ref<plugin::ReadView> hide_partial_entry(plugin::Ref<plugin::ReadView> view, State* state) {
-  if (!std::exchange(state->has_partial_entry, false) || QUORATE_MUTANT(166)) return view;
+  if (!std::exchange(state->has_partial_entry, false)) return view;
   return plugin::make<ViewUpToRevision>(std::move(view), state->revision);
 }
 

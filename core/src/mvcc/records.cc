@@ -4,7 +4,6 @@
 #include <cstring>
 
 #include "base/crc32c.h"
-#include "base/mutant.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -213,7 +212,7 @@ bool open_record(plugin::ByteView key, plugin::ByteView stored, plugin::ByteView
   *record = {stored.data, stored.size - kChecksumSize};
   uint32_t checksum = 0;
   std::memcpy(&checksum, stored.data + record->size, kChecksumSize);
-  return checksum == record_checksum(key, *record) || QUORATE_MUTANT(28);
+  return checksum == record_checksum(key, *record);
 }
 
 std::string State::encode() const {

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstring>
 
-#include "base/mutant.h"
 #include "mvcc/index/index_records.h"
 #include "mvcc/store_parts.h"
 
@@ -425,7 +424,7 @@ void Recovery::load(KeyIndex::Ascent& ascent, std::string_view key, const KeyVer
 // What the compacted revision supersedes does not come back: it is removed from the engine. True: the entry
 // is gone.
 bool Recovery::drop_compacted(KeyIndex::Ascent& ascent, KeyEntry* entry) {
-  const int64_t compacted = store_.state.compacted + (QUORATE_MUTANT(34) ? 1 : 0);
+  const int64_t compacted = store_.state.compacted;
   const bool gone = store_.index.trim(entry, compacted,
                                       [this](const KeyVersion& v) { store_.compaction.found_compacted(v); });
   if (gone) ascent.start_over();

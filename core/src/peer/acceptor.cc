@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/mutant.h"
 #include "peer/frame.h"
 #include "peer/methods.h"
 #include "peer/sealed.h"
@@ -36,7 +35,7 @@ std::string_view principal_of(plugin::Connection* connection) {
 
 std::string_view sender_of(const plugin::CallInfo& info) {
   for (const plugin::Header& header : info.metadata) {
-    if (std::string_view(header.name.chars(), header.name.size) == kSenderHeader && !QUORATE_MUTANT(105))
+    if (std::string_view(header.name.chars(), header.name.size) == kSenderHeader)
       return {header.value.chars(), header.value.size};
   }
   return {};
@@ -101,8 +100,7 @@ class Acceptor::HelloStream final : public Stream {
       return finish_with({GrpcCode::kInvalidArgument, "the handshake is malformed"});
     }
     if (owner_->abort_if_ambiguous(connection_.get())) return leave();
-    key_ =
-        hello.handshake != 0 && !QUORATE_MUTANT(105) ? sender_name(hello) : connection_key(connection_.get());
+    key_ = hello.handshake != 0 ? sender_name(hello) : connection_key(connection_.get());
     if (owner_->admitted_.contains(key_))
       return finish_with({GrpcCode::kFailedPrecondition, "this handshake is open already"});
     const plugin::ByteView remote = connection_->info().remote_address;

@@ -1,7 +1,5 @@
 #include "peer/twin_guard.h"
 
-#include "base/mutant.h"
-
 namespace quorate::peer {
 namespace {
 
@@ -15,7 +13,7 @@ TwinGuard::Verdict TwinGuard::judge(const Hello& hello, const std::vector<std::s
                                     bool has_rival) {
   if (!has_rival && !hello.is_copy && !keeps_out(hello.from, hello.boot)) return Verdict::kAlone;
   Dispute& dispute = dispute_of(hello.from, urls);
-  if (hello.boot != 0 && hello.boot == dispute.probe->boot() && !QUORATE_MUTANT(185)) {
+  if (hello.boot != 0 && hello.boot == dispute.probe->boot()) {
     dispute.refused.erase(hello.boot);
     return Verdict::kAtPeerUrl;
   }
@@ -30,7 +28,7 @@ TwinGuard::Verdict TwinGuard::judge(const Hello& hello, const std::vector<std::s
   if (is_new) probe(hello.from, dispute);
   Refused& refused = entry->second;
   refused.last_ns = now_ns();
-  const bool another_answers = (hello.boot != 0 && dispute.probe->boot() != 0) || QUORATE_MUTANT(186);
+  const bool another_answers = hello.boot != 0 && dispute.probe->boot() != 0;
   refused.is_copy = refused.is_copy || hello.is_copy || another_answers;
   return refused.is_copy ? Verdict::kCopy : Verdict::kSecond;
 }

@@ -1,7 +1,6 @@
 #include "raft/config.h"
 
 #include "base/assert.h"
-#include "base/mutant.h"
 
 namespace quorate::raft {
 namespace {
@@ -46,10 +45,10 @@ const char* apply_items(Config& c, const std::vector<ChangeItem>& items) {
         make_voter(c, item.member);
         break;
       case ChangeItem::Kind::kAddLearner:
-        QUORATE_MUTANT(15) ? make_voter(c, item.member) : make_learner(c, item.member);
+        make_learner(c, item.member);
         break;
       case ChangeItem::Kind::kRemove:
-        if (!QUORATE_MUTANT(16)) remove_member(c, item.member);
+        remove_member(c, item.member);
         break;
       case ChangeItem::Kind::kUpdate:
         break;

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "raft/raft.h"
 
 namespace quorate::raft {
@@ -44,7 +43,7 @@ void RaftCore::set_timer(uint32_t base_ticks) {
 // Votes keep splitting if a message takes longer than the ranks are apart, so the ranks move apart.
 void RaftCore::set_vote_timer(uint32_t base_ticks) {
   set_timer(base_ticks);
-  if (votes_cast_ < 2 || QUORATE_MUTANT(151)) return;
+  if (votes_cast_ < 2) return;
   const uint32_t step = options_.election_ticks / (votes_cast_ == 2 ? 4 : 2);
   timer_ += rank() * step + static_cast<uint32_t>(random(step / 2 + 1));
 }
@@ -67,7 +66,7 @@ void RaftCore::tick_election() {
   if (since_leader_ < UINT32_MAX) ++since_leader_;
   // A vote or its requests leave only after the sync, so no response can be late yet. The other members'
   // syncs probably take as long, so the timer grows by that time.
-  if (is_syncing_vote() && !leader() && !QUORATE_MUTANT(148)) {
+  if (is_syncing_vote() && !leader()) {
     constexpr uint32_t kMaxTimeouts = 4;
     if (timer_ < kMaxTimeouts * options_.election_ticks) ++timer_;
     return;
@@ -134,7 +133,7 @@ bool RaftCore::in_lease() const {
 
 bool RaftCore::log_is_current(Index last_index, Term last_term) const {
   const RaftLog::Position last = log_.last();
-  return last_term > last.term || (last_term == last.term && last_index >= last.index) || QUORATE_MUTANT(4);
+  return last_term > last.term || (last_term == last.term && last_index >= last.index);
 }
 
 void RaftCore::campaign() {
@@ -255,7 +254,7 @@ void RaftCore::receive(MemberId from, PreVoteRequest& m) {
   else
     answer.granted = (may_vote_ || from == trusted_) && m.term > term_ && current;
   // A new term would void the election that this member's disk is still working for.
-  if (is_syncing_vote() && !QUORATE_MUTANT(149)) answer.granted = false;
+  if (is_syncing_vote()) answer.granted = false;
   // There is no leader, and the sender cannot win against this log: it is this member's turn.
   if (!in_lease() && !current && role() == RoleKind::kFollower) {
     timer_ = std::min(timer_, 1u);
@@ -298,7 +297,7 @@ void RaftCore::receive(MemberId from, VoteRequest& m) {
     send(from, VoteResponse{term_, false, commit_, *log_.term_at(commit_)});
     return;
   }
-  const bool free = vote_ == from || (!vote_ && !leader()) || QUORATE_MUTANT(3);
+  const bool free = vote_ == from || (!vote_ && !leader());
   if (!(may_vote_ || from == trusted_) || !free || is_leader() ||
       !log_is_current(m.last_index, m.last_term)) {
     send(from, VoteResponse{term_, false, commit_, *log_.term_at(commit_)});
@@ -309,7 +308,6 @@ void RaftCore::receive(MemberId from, VoteRequest& m) {
   if (std::exchange(vote_, from) != from) ++votes_cast_;
   set_vote_timer(options_.election_ticks);
   const VoteResponse granted{term_, true, commit_, *log_.term_at(commit_)};
-  if (QUORATE_MUTANT(1)) return send(from, granted);
   send_durable(from, granted);
 }
 
@@ -324,7 +322,7 @@ void RaftCore::receive(MemberId from, VoteResponse& m) {
     return;
   }
   // A pre-vote changes neither term, vote nor log, so this is as if the candidate had waited longer.
-  if (m.term == term_ && m.granted && timed_out_ && promotable() && !QUORATE_MUTANT(150)) {
+  if (m.term == term_ && m.granted && timed_out_ && promotable()) {
     role_ = std::move(*timed_out_);
     timed_out_.reset();
     set_vote_timer(options_.election_ticks / 4);
@@ -333,7 +331,7 @@ void RaftCore::receive(MemberId from, VoteResponse& m) {
     ++counters_.wrong_role;
     return;
   }
-  count_vote(from, m.granted || QUORATE_MUTANT(5));
+  count_vote(from, m.granted);
 }
 
 void RaftCore::receive(MemberId from, TimeoutNow& m) {

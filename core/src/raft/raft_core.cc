@@ -1,6 +1,5 @@
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "raft/raft.h"
 
 namespace quorate::raft {
@@ -48,7 +47,7 @@ RaftCore::RaftCore(const Options& options, Restored restored)
       log_(restored.base, std::move(restored.entries)),
       config_(std::move(restored.config)),
       term_(restored.hard_state.term),
-      vote_(QUORATE_MUTANT(2) ? MemberId(0) : restored.hard_state.vote),
+      vote_(restored.hard_state.vote),
       role_(Follower{}),
       commit_(restored.applied),
       durable_(log_.last().index),

@@ -2,7 +2,6 @@
 // the read came, and the leader has since been confirmed by a majority. One heartbeat round confirms any
 // number of reads.
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "raft/raft.h"
 
 namespace quorate::raft {
@@ -25,7 +24,7 @@ bool RaftCore::read_index(uint64_t context) {
 
 void RaftCore::start_read_round(Leader& leader) {
   // Until an entry of its own term is committed a leader does not know what is (thesis 6.4, step 1).
-  if (leader.waiting_reads.empty() || (leader.first_own > commit_ && !QUORATE_MUTANT(12))) return;
+  if (leader.waiting_reads.empty() || leader.first_own > commit_) return;
   ++leader.read_sequence;
   for (Leader::Read& read : leader.waiting_reads) {
     read.sequence = leader.read_sequence;
@@ -45,7 +44,6 @@ void RaftCore::resolve_reads(Leader& leader) {
     return at->second.acked_read;
   };
   uint64_t confirmed = joint_reached(config_.voters, config_.voters_outgoing, answered);
-  if (QUORATE_MUTANT(13)) confirmed = leader.read_sequence;
   while (!leader.reads.empty() && leader.reads.front().sequence <= confirmed) {
     answer_read(leader, leader.reads.front());
     leader.reads.pop_front();

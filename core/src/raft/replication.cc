@@ -2,7 +2,6 @@
 // check-quorum.
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "raft/raft.h"
 
 namespace quorate::raft {
@@ -37,7 +36,7 @@ bool RaftCore::check_quorum(Leader& leader) {
   };
   const bool alive = joint_vote(config_.voters, config_.voters_outgoing, active) == VoteResult::kWon;
   for (auto& [id, progress] : leader.members) progress.recent_active = false;
-  return alive || QUORATE_MUTANT(6);
+  return alive;
 }
 
 void RaftCore::broadcast_heartbeat(Leader& leader) {
@@ -45,7 +44,7 @@ void RaftCore::broadcast_heartbeat(Leader& leader) {
   held_by_all_ = durable_;
   for (const auto& [id, progress] : leader.members) held_by_all_ = std::min(held_by_all_, progress.match);
   for (auto& [id, progress] : leader.members) {
-    const Index known = QUORATE_MUTANT(10) ? commit_ : std::min(commit_, progress.match);
+    const Index known = std::min(commit_, progress.match);
     send(id, Heartbeat{term_, known, leader.read_sequence, held_by_all_});
     // An offer may have been lost; the receiver knows one that it has.
     if (progress.snapshot) send(id, InstallSnapshot{term_, *progress.snapshot});
@@ -200,7 +199,7 @@ void RaftCore::receive(MemberId from, AppendEntries& m) {
   if (!accept_leader(from, m.term)) return;
   std::optional<Term> prev_term = log_.term_at(m.prev_index);
   const bool below_base = m.prev_index < log_.base().index;  // committed long ago: nothing to compare
-  const bool fits = below_base || prev_term == m.prev_term || (prev_term && QUORATE_MUTANT(9));
+  const bool fits = below_base || prev_term == m.prev_term;
   if (!fits) {
     if (m.prev_index <= commit_) {
       ++counters_.conflict_committed;
@@ -220,7 +219,6 @@ void RaftCore::receive(MemberId from, AppendEntries& m) {
   commit_to(std::min(commit, matched));
   // What is committed here is the leader's too: no need to walk up to it.
   const AppendResponse accepted{term_, false, below_base ? std::max(matched, commit_) : matched, {}, {}};
-  if (QUORATE_MUTANT(8)) return send(from, accepted);
   send_durable(from, accepted);
 }
 
@@ -266,7 +264,7 @@ void RaftCore::receive(MemberId from, Heartbeat& m) {
   if (m.commit > log_.last().index)
     ++counters_.beyond_log;
   else
-    commit_to(QUORATE_MUTANT(10) ? m.commit : std::min(m.commit, agrees_up_to()));
+    commit_to(std::min(m.commit, agrees_up_to()));
   // Needs no fsync: a vote in any newer term needs one, and that is what a read must not miss. Who may have
   // forgotten such a vote cannot say that there is no newer leader.
   send(from, HeartbeatResponse{term_, may_vote_ ? m.read_sequence : 0, declines()});
@@ -355,7 +353,7 @@ void RaftCore::receive(MemberId from, HeartbeatResponse& m) {
 void RaftCore::maybe_commit() {
   while (auto* leader = std::get_if<Leader>(&role_)) {
     auto held_by = [&](MemberId id) -> std::optional<uint64_t> {
-      if (id == options_.id) return QUORATE_MUTANT(7) ? log_.last().index.value : durable_.value;
+      if (id == options_.id) return durable_.value;
       auto at = leader->members.find(id);
       if (at == leader->members.end()) return std::nullopt;
       return at->second.match.value;
@@ -363,7 +361,7 @@ void RaftCore::maybe_commit() {
     const uint64_t reached = joint_reached(config_.voters, config_.voters_outgoing, held_by);
     Index to = std::min(Index(reached), log_.last().index);
     // Never by counting copies of an earlier term's entries (thesis 3.6.2, figure 3.7).
-    if (to <= commit_ || (log_.term_at(to) != term_ && !QUORATE_MUTANT(11))) return;
+    if (to <= commit_ || log_.term_at(to) != term_) return;
     // What follows a membership change is decided by the configuration that it makes.
     if (leader->pending_change > commit_)
       for (Index i = commit_ + 1; i < to; ++i)
@@ -400,7 +398,7 @@ bool RaftCore::transfer_leadership(MemberId target) {
 void RaftCore::tick_transfer(Leader& leader) {
   constexpr uint32_t kMaxTimeouts = 8;
   ++leader.transfer_ticks;
-  if (commit_ < log_.last().index && !QUORATE_MUTANT(152)) ++leader.transfer_commit_ticks;
+  if (commit_ < log_.last().index) ++leader.transfer_commit_ticks;
   if (leader.transfer_ticks - leader.transfer_commit_ticks >= options_.election_ticks ||
       leader.transfer_ticks >= kMaxTimeouts * options_.election_ticks)
     leader.transfer_to = MemberId(0);

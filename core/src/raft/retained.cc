@@ -1,6 +1,5 @@
 // Sending entries that have left memory. The caller reads them from its disk; the core still knows their
 // terms, and an index and a term identify an entry (thesis 3.5), so it never sends one that was overwritten.
-#include "base/mutant.h"
 #include "raft/raft.h"
 
 namespace quorate::raft {
@@ -42,7 +41,7 @@ bool RaftCore::on_entries_read(const EntriesWanted& wanted, std::vector<Entry> e
   if (at == leader->members.end()) return valid;
   Progress& p = at->second;
   dirty_ = true;
-  if (!QUORATE_MUTANT(62)) p.reading = false;
+  p.reading = false;
   if (!valid) p.retained_after.reset();
   const std::optional<Term> prev_term = retained_term(p, wanted.first - 1);
   // The member may have been probed or sent a snapshot during the read.

@@ -1,7 +1,6 @@
 // Snapshots as the core sees them: which member needs one, what is on offer, and the log restarting behind
 // it. The bytes travel elsewhere.
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "raft/raft.h"
 
 namespace quorate::raft {
@@ -83,7 +82,7 @@ void RaftCore::receive(MemberId from, InstallSnapshot& m) {
 }
 
 bool RaftCore::wanted(const SnapshotMeta& snapshot) const {
-  if (snapshot.index > commit_ || QUORATE_MUTANT(18)) return true;
+  if (snapshot.index > commit_) return true;
   return rebuilding_ && log_.term_at(snapshot.index) == snapshot.term;
 }
 
@@ -99,11 +98,11 @@ bool RaftCore::install_snapshot(const SnapshotMeta& snapshot) {
   if (!wanted(snapshot) || is_leader()) return false;
   dirty_ = true;
   rebuilding_ = false;
-  if (snapshot.index <= commit_ && !QUORATE_MUTANT(19)) {
+  if (snapshot.index <= commit_) {
     hand_out_again(snapshot);
     return true;
   }
-  if (log_.term_at(snapshot.index) == snapshot.term && !QUORATE_MUTANT(19))
+  if (log_.term_at(snapshot.index) == snapshot.term)
     log_.compact(snapshot.index);
   else
     restart_log(snapshot);
@@ -111,7 +110,7 @@ bool RaftCore::install_snapshot(const SnapshotMeta& snapshot) {
   handed_ = std::max(handed_, snapshot.index);
   commit_ = released_ = applied_ = snapshot.index;
   new_base_ = snapshot;
-  if (!QUORATE_MUTANT(17)) adopt(snapshot.config);
+  adopt(snapshot.config);
   pending_.config_changes.push_back({snapshot.index, config_, nullptr});
   // Held until the task that carries the new base is durable.
   if (leader()) send_durable(leader(), SnapshotStatus{term_, snapshot.index, SnapshotOutcome::kInstalled});

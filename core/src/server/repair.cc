@@ -3,7 +3,6 @@
 #include <charconv>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "peer/methods.h"
 #include "server/disk/log_repair.h"
 #include "server/rpc/dispatcher.h"
@@ -232,7 +231,6 @@ void StateRepair::on_contradicted() {
 // A connected voter that has had the data: a joining member publishes its name only after its snapshot.
 bool StateRepair::has_source() const {
   if (!replica_.cluster) return false;
-  if (QUORATE_MUTANT(155)) return !replica_.cluster->alone();
   if (replica_.raft->leader() && !replica_.raft->is_leader()) return true;
   for (const auto& [id, info] : replica_.membership.members()) {
     if (id == replica_.membership.self || info.is_learner || info.name.empty()) continue;

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/mutant.h"
 #include "server/rpc/admin.h"
 #include "telemetry/log.h"
 #include "wire/base64.h"
@@ -93,13 +92,13 @@ std::optional<std::string> RootSetup::next_change() const {
   const auth::AuthStore& state = replica_.auth;
   const bool is_empty = replica_.store->revision() == 1 && replica_.lessor.size() == 0 &&
                         !replica_.v2.was_written() && replica_.standby.role == StandbyRole::kNone;
-  if (state.enabled() || (!is_empty && !QUORATE_MUTANT(169))) return std::nullopt;
+  if (state.enabled() || !is_empty) return std::nullopt;
   const auth::User* root = state.find_user(auth::kRoot);
   const bool has_role = state.roles().contains(auth::kRoot);
   const bool is_granted = root != nullptr && !root->roles.empty();
   // Every change raises the revision, so any other change shows here, such as `auth disable`.
   const uint64_t steps = (root != nullptr ? 1 : 0) + (has_role ? 1 : 0) + (is_granted ? 1 : 0);
-  if (state.revision() != 1 + steps && !QUORATE_MUTANT(170)) return std::nullopt;
+  if (state.revision() != 1 + steps) return std::nullopt;
 
   if (root == nullptr) {
     std::string hash;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <charconv>
 
-#include "base/mutant.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -86,7 +85,6 @@ std::string mismatch(const Request& request, const Node& node) {
   std::string cause;
   if (!request.previous_value.empty() && request.previous_value != node.value)
     cause.append("[").append(request.previous_value).append(" != ").append(node.value).append("]");
-  if (QUORATE_MUTANT(73) && !request.previous_value.empty()) return cause;
   if (request.index != 0 && request.index != node.modified) {
     cause.append(cause.empty() ? "[" : " [").append(std::to_string(request.index));
     cause.append(" != ").append(std::to_string(node.modified)).append("]");
@@ -101,7 +99,7 @@ bool decode_node(std::string_view record, Node* out) {
     if (!fields.is_varint()) continue;
     if (fields.number() == kCreated) out->created = fields.varint();
     if (fields.number() == kModified) out->modified = fields.varint();
-    if (fields.number() == kExpires && !QUORATE_MUTANT(72)) out->expires_ns = fields.varint();
+    if (fields.number() == kExpires) out->expires_ns = fields.varint();
     if (fields.number() == kIsDirectory) out->is_directory = fields.varint() != 0;
   }
   return fields.ok() && out->created != 0 && out->created <= out->modified;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/mutant.h"
 #include "v2/request.h"
 
 namespace quorate::v2 {
@@ -11,7 +10,7 @@ namespace {
 
 bool is_below(std::string_view path, std::string_view directory) {
   return path.size() > directory.size() && path.starts_with(directory) &&
-         (directory == "/" || path[directory.size()] == '/' || QUORATE_MUTANT(74));
+         (directory == "/" || path[directory.size()] == '/');
 }
 
 }  // namespace

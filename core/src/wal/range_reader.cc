@@ -1,7 +1,6 @@
 #include "wal/range_reader.h"
 
 #include "base/crc32c.h"
-#include "base/mutant.h"
 #include "wal/segment_reader.h"
 
 namespace quorate::wal {
@@ -90,7 +89,6 @@ class RangeReader {
       raft::Entry entry;
       ByteView data;
       if (decode_entry(record, &entry, &data) != nullptr) return false;
-      if (QUORATE_MUTANT(60)) entry.term = range_.term;
       if (entry.index != at_.next || entry.term != range_.term) continue;
       if (!data.empty()) {
         if (shared.empty()) shared = Buffer::copy_of(records);

@@ -4,7 +4,6 @@
 #include <cstring>
 
 #include "base/crc32c.h"
-#include "base/mutant.h"
 #include "wal/segment_reader.h"
 
 namespace quorate::wal {
@@ -163,7 +162,7 @@ class LogReader {
     if (Status s = reader->at(at, batch.padded_bytes(), &raw); !s) return unreadable(path, at, s);
     if (raw.size < batch.padded_bytes()) return {};
     const bool whole = crc32c(raw.data + kBatchFixed, raw.size - kBatchFixed) == batch.payload_crc;
-    if (!whole && !QUORATE_MUTANT(23)) return {};
+    if (!whole) return {};
     return take_batch(raw, batch, path, bytes);
   }
 
@@ -224,7 +223,7 @@ class LogReader {
       if (Status s = reader->at(later, kSector, &raw); !s) return unreadable(path, later, s);
       if (later == at && was_batch_header(raw, header.salt, number)) recovered_->torn_tail = Place{path, at};
       if (!decode_batch_header(raw, header.salt, &batch) || batch.offset != later) continue;
-      if (batch.number > number && !QUORATE_MUTANT(24))
+      if (batch.number > number)
         return wrong(path, at,
                      "batch " + std::to_string(number) + " is damaged, but batch " +
                          std::to_string(batch.number) + " follows it");

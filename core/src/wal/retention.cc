@@ -1,7 +1,6 @@
 // The part of Writer that keeps released segments for reading, and finds entries in them.
 #include <algorithm>
 
-#include "base/mutant.h"
 #include "telemetry/log.h"
 #include "wal/range_reader.h"
 #include "wal/writer.h"
@@ -68,7 +67,7 @@ void Writer::prune_retained(bool all) {
     retained_bytes_ -= front.bytes;
     retained_.pop_front();
   }
-  if (up_to == 0 || QUORATE_MUTANT(61)) return;
+  if (up_to == 0) return;
   offload_retrying(
       Lane::kBulk, [d = directory_, up_to] { return d.remove_retained(up_to); },
       [this](const Status& s) {

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "telemetry/log.h"
 #include "telemetry/node_metrics.h"
 
@@ -457,7 +456,7 @@ void Writer::perform(Write* write) {
   const uint64_t write_began = now();
   write->status = write->file->write_at(write->header.offset, {write->bytes.data(), write->bytes.size()});
   write->no_space = write->status.code() == Code::kNoSpace;
-  if (!write->status || QUORATE_MUTANT(22)) return;
+  if (!write->status) return;
   uint64_t began = now();
   write->write_ns = began - write_began;
   write->status = directory_.sync(write->file.get());

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "telemetry/log.h"
 #include "watch/replay.h"
 #include "watch/stream.h"
@@ -112,7 +111,7 @@ void CatchUp::serve(Lane& lane) {
     if (step == kStepsPerIteration) return schedule();
     StreamQueue& queue = lane.streams.front();
     queue.in_lane.unlink();
-    const bool has_credit = std::exchange(queue.has_credit, false) && !QUORATE_MUTANT(126);
+    const bool has_credit = std::exchange(queue.has_credit, false);
     if (queue.watchers.empty()) continue;
     Lag& lag = queue.watchers.front();
     Stream& stream = *lag.watcher.stream;
@@ -142,7 +141,6 @@ void CatchUp::serve(Lane& lane) {
 // Returns the bytes to read for the watcher. 0: it needed no read, and has left its queue.
 uint64_t CatchUp::settle_or_estimate(Watcher& watcher) {
   const mvcc::Store& store = source_.store();
-  if (watcher.next() < store.compacted() && QUORATE_MUTANT(48)) watcher.advance_to(store.compacted());
   if (watcher.next() < store.compacted()) {
     if (watcher.stream->is_busy()) return kMinReadEstimate;
     watcher.stream->cancel_compacted(watcher);
@@ -166,7 +164,7 @@ bool CatchUp::serve_from_recent(Watcher& w) {
     looks_ = options_.recent_looks;
     next_looks_ns_ = now + options_.recent_looks_ns;
   }
-  const int64_t kept_from = source_.recent().from() - (QUORATE_MUTANT(43) ? 1 : 0);
+  const int64_t kept_from = source_.recent().from();
   if (w.next() < kept_from || buggify("watch: recent events are forgotten")) return false;
   const RecentEvents& recent = source_.recent();
   const auto begin = recent.find(w.next());
@@ -185,7 +183,7 @@ bool CatchUp::serve_from_recent(Watcher& w) {
   auto end = stop;
   if (stop != recent.end()) {
     if (w.replays()) return false;  // it expects one response
-    if (!QUORATE_MUTANT(168)) end = recent.find(stop->event->revision);
+    end = recent.find(stop->event->revision);
     const bool is_too_much = w.size_of(*stop->event) != 0;
     if (is_too_much ? std::none_of(begin, end, is_wanted) : !stop->event->awaits_previous) return false;
   }
@@ -213,7 +211,7 @@ bool CatchUp::serve_from_recent(Watcher& w) {
 
 CatchUp::Lane& CatchUp::lane_for(const Lag& lag, uint64_t estimate) {
   if (lag.is_paced && lag.watcher.replays()) return lanes_.back();
-  if (estimate > kMiddleBytes || QUORATE_MUTANT(123)) return lanes_[2];
+  if (estimate > kMiddleBytes) return lanes_[2];
   return lanes_[estimate > kNearBytes || lag.is_underestimated ? 1 : 0];
 }
 
@@ -265,13 +263,6 @@ bool CatchUp::share_read(Lag& lag, Lane& lane, uint64_t estimate) {
 void CatchUp::start_read(Lag& lag, Lane& lane, uint64_t estimate) {
   dequeue(lag);
   const Watcher& watcher = lag.watcher;
-  if (QUORATE_MUTANT(122) && std::any_of(unsynced_.begin(), unsynced_.end(), [&](const Lag& other) {
-        return other.watcher.next() < watcher.next() && !other.watcher.stream->is_blocked();
-      })) {
-    LagQueue postponed;
-    postponed.push_back(lag);
-    return retry_later(postponed);
-  }
   const uint64_t allowed = watcher.replays() ? watcher.stream->sink().max_replay_bytes() : UINT64_MAX;
   const bool is_limited = allowed < watcher.stream->response_limit();
   const bool is_near = &lane == lanes_.data(), is_paced = is_limited || &lane == &lanes_.back();
@@ -390,7 +381,7 @@ void CatchUp::deliver(const FinishedRead& read, Watcher& watcher, bool is_its_tu
   if (end > read.current) lag.since_ns = std::max(lag.since_ns, read.began_ns);
 
   const bool has_response = lag.needs_pieces || !watcher.pending().empty();
-  if (watcher.next() >= source_.next_whole() || QUORATE_MUTANT(42))
+  if (watcher.next() >= source_.next_whole())
     sync(watcher);
   else if (!has_response)
     add(watcher);

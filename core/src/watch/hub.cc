@@ -2,7 +2,6 @@
 #include "watch/hub.h"
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "watch/events.h"
 
 namespace quorate::watch {
@@ -31,7 +30,7 @@ void Hub::replace_store(mvcc::Store& store) {
   catch_up_.restart();
   index_.for_each([&](Watcher& w) {
     if (w.stream->is_sending_large(w)) w.stream->restart_large();
-    if (!w.synced() || w.is_suspended || QUORATE_MUTANT(20)) return;
+    if (!w.synced() || w.is_suspended) return;
     w.fall_behind_at(published + 1);
     catch_up_.unsync(w);
   });
@@ -76,8 +75,8 @@ void Hub::publish(std::span<const mvcc::Event> events) {
       return true;
     };
     index_.match(event.key, [&](Watcher& w) {
-      const bool wanted = event.revision.main >= w.next() || QUORATE_MUTANT(44);
-      if (!wanted || (w.is_suspended && !QUORATE_MUTANT(195)) || (in_parts && !w.synced())) return;
+      const bool wanted = event.revision.main >= w.next();
+      if (!wanted || w.is_suspended || (in_parts && !w.synced())) return;
       if (!encoded) encoded = encode(event);
       if (w.synced()) offer(w, encoded, add_previous);
       needs_previous = needs_previous || (!w.synced() && catch_up_.follows_recent(w) && w.wants(*encoded));
@@ -111,7 +110,6 @@ void Hub::offer(Watcher& w, const EventRef& event, const std::function<bool(Enco
                     (!w.previous || !event->with_previous.empty() || add_previous(*event)) &&
                     w.size_of(*event) <= options_.pending_bytes;
   if (fits) return rounds_.add_event(w, event);
-  if (QUORATE_MUTANT(49)) return;
   if (w.stream->is_blocked()) w.on_stream_full();
   w.fall_behind_at(event->revision);
   catch_up_.unsync(w);

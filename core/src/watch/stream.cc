@@ -5,7 +5,6 @@
 #include <bit>
 
 #include "api/errors.h"
-#include "base/mutant.h"
 #include "wire/codec.h"
 
 namespace quorate::watch {
@@ -159,9 +158,8 @@ bool Stream::create(const api::WatchCreateRequest& r, int64_t present) {
   }
   const int64_t id = r.watch_id != 0 ? r.watch_id : choose_id();
   const int64_t current = parts_.source.revision();
-  if (r.start_revision != 0 || QUORATE_MUTANT(178)) present = 0;
+  if (r.start_revision != 0) present = 0;
   int64_t first = r.start_revision == 0 ? std::max(current, present) + 1 : r.start_revision;
-  if (QUORATE_MUTANT(47)) first = std::min(first, current + 1);
   Watcher& w = parts_.index.add(*this, interval, first);
   w.id = id;
   const bool is_only = watchers_.empty();
@@ -250,7 +248,7 @@ void Stream::revoke(int64_t id, std::string_view reason) {
 bool Stream::suspend(int64_t id) {
   Watcher& w = *watchers_.find(id);
   if (is_sending_large(w)) return false;
-  if (!w.pending().empty() && !QUORATE_MUTANT(196)) {
+  if (!w.pending().empty()) {
     w.rewind();
   } else if (w.synced() && !w.is_suspended) {
     w.advance_to(parts_.source.revision() + 1);
@@ -266,7 +264,7 @@ void Stream::resume(int64_t id) {
   Watcher& w = *watchers_.find(id);
   QUORATE_ASSERT(w.is_suspended, "only a suspended watcher is resumed");
   w.is_suspended = false;
-  if (!QUORATE_MUTANT(197)) parts_.catch_up.unsync(w);
+  parts_.catch_up.unsync(w);
 }
 
 void Stream::cancel(int64_t id) {
@@ -397,13 +395,12 @@ void Stream::send_events(Watcher& w) {
   QUORATE_ASSERT(last <= current || !parts_.source.store().in_parts(), "nothing unpublished is sent");
   const int64_t complete = w.synced() ? current : std::min(current, std::max(w.next() - 1, last));
   std::vector<plugin::Buffer>& message = parts_.rounds.message();
-  const bool joins = w.joins_revisions() || QUORATE_MUTANT(194);
+  const bool joins = w.joins_revisions();
   size_t at = 0;
   while (at < events.size()) {
     message.clear();
     message.emplace_back();  // the head, once it is known whether this is all
-    const size_t end =
-        QUORATE_MUTANT(41) ? at + 1 : end_of_response(w, at, parts_.options.max_response_bytes, joins);
+    const size_t end = end_of_response(w, at, parts_.options.max_response_bytes, joins);
     for (; at < end; ++at) message.push_back(w.previous ? events[at]->with_previous : events[at]->plain);
     const bool more = at < events.size();
     const int64_t own = events[at - 1]->revision;
@@ -482,8 +479,8 @@ void Stream::progress_tick() {
   for (Watcher& w : watchers_) {
     if (!w.progress) continue;
     any = true;
-    const bool synced = w.synced() || QUORATE_MUTANT(46);
-    const bool begun = w.has_begun(current) || QUORATE_MUTANT(45);
+    const bool synced = w.synced();
+    const bool begun = w.has_begun(current);
     if (w.quiet && synced && begun && w.pending().empty() && !blocked_) idle.push_back(w.id);
     w.quiet = true;
   }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/mutant.h"
 #include "wire/writer.h"
 
 namespace quorate::watch {
@@ -49,7 +48,7 @@ void Watcher::advance_to(int64_t revision) {
 
 void Watcher::fall_behind_at(int64_t revision) {
   // A revision is sent whole, so what is pending of this one is read again too.
-  if (!QUORATE_MUTANT(58)) pending_.take_back(revision);
+  pending_.take_back(revision);
   advance_to(revision);
 }
 

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/mutant.h"
-
 namespace quorate::watch {
 namespace {
 
@@ -55,7 +53,7 @@ void WatcherIndex::remove(Watcher& watcher) {
   catch_up_.sync(watcher);
   free(&watcher);
   if (!group.watchers.empty()) return;
-  if (!QUORATE_MUTANT(183)) catch_up_.on_group_ended(group);
+  catch_up_.on_group_ended(group);
   long_keys_bytes_ -= long_part(group.keys.bytes());
   if (!group.keys.is_point()) return ranges_.erase(group.keys);
   points_.erase(points_.find(group));

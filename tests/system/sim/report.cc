@@ -22,7 +22,8 @@ void write(const std::string& path, const std::string& text) { std::ofstream(pat
 // A planted bug is only in the build that has them.
 std::string command() {
   if (test::planted_mutant() == 0) return "./dev sim";
-  return "QUORATE_MUTANT=" + std::to_string(test::planted_mutant()) + " build/mutants/bin/test_sim";
+  return "QUORATE_MUTANT=" + std::to_string(test::planted_mutant()) +
+         " build/mutants/build/release/bin/test_sim";
 }
 
 }  // namespace

@@ -196,7 +196,7 @@ Verdict judge_client(std::string_view path, const Include& inc) {
 
 // The certificate rules that the server's TLS plugin and the client library share depend on neither.
 Verdict judge_x509(const Include& inc) {
-  if (inc.name == "base/mutant.h" || inc.name == "quorate/plugin/system_cas.h") return {};  // need no library
+  if (inc.name == "quorate/plugin/system_cas.h") return {};  // needs no library
   if (inc.angled ? is_std(inc.name) || starts_with(inc.name, "openssl/") : starts_with(inc.name, "x509/"))
     return {};
   return "x509/ includes only itself, OpenSSL and the standard library";

@@ -40,8 +40,6 @@ Findings check_runbooks(const Tree& tree);
 Findings check_plugins(const Tree& tree);
 // docs/develop/plugin-guide.md lists every text of the loader's table of refusals, in its order.
 Findings check_refusals(const Tree& tree);
-// tests/mutants.md lists the planted bugs that the core has, and no others.
-Findings check_mutants(const Tree& tree);
 // Runs `bash -n` on every script; `root` is where the tree lies on the disk.
 Findings check_scripts(const Tree& tree, const std::string& root);
 

@@ -354,25 +354,6 @@ TEST(Refusals, TheGuideListsThemInOrder) {
   EXPECT_EQ(judge(check_refusals, "host/loader/loader_refusals.cc", table).size(), 1u) << "no guide";
 }
 
-TEST(Mutants, AreListedAndPlanted) {
-  auto judge_tree = [](const std::string& rows, const std::string& path, const std::string& code) {
-    Tree tree;
-    tree.add("tests/mutants.md", "| 9 | another table |\n## Mutants\n" + rows + "## Next\n| 7 | also |\n");
-    tree.add(path, code);
-    return check_mutants(tree).size();
-  };
-  const std::string two = "| | what |\n|---|---|\n| 1 | a |\n| 2 | b |\n";
-  const std::string sites = "if (QUORATE_MUTANT(1)) return;\nx = QUORATE_MUTANT(2) || QUORATE_MUTANT(1);\n";
-  EXPECT_EQ(judge_tree(two, "core/src/a.cc", sites), 0u);
-  EXPECT_EQ(judge_tree(two + "| 3 | c |\n", "core/src/a.cc", sites), 1u) << "planted nowhere";
-  EXPECT_EQ(judge_tree("| 1 | a |\n", "core/src/a.cc", sites), 1u) << "not listed";
-  EXPECT_EQ(judge_tree("| 1 | a |\n| 3 | b |\n", "core/src/a.cc", "QUORATE_MUTANT(1); QUORATE_MUTANT(3);"),
-            1u)
-      << "a gap";
-  EXPECT_EQ(judge_tree(two, "core/src/a.h", sites), 3u) << "in a header, three times";
-  EXPECT_EQ(judge_tree(two, "core/src/a.cc", "// QUORATE_MUTANT(1) QUORATE_MUTANT(2)\n"), 2u) << "a comment";
-}
-
 TEST(Scripts, BashReadsThem) {
   std::string root = ::testing::TempDir() + "quorate-tidy-" + "XXXX" + "XX";
   ASSERT_NE(mkdtemp(root.data()), nullptr);

@@ -3,8 +3,6 @@
 
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
-#include <sstream>
 
 #include "system/tidy/rules.h"
 
@@ -46,7 +44,6 @@ TEST(Tree, Index) { expect_none(check_index(tree())); }
 TEST(Tree, Runbooks) { expect_none(check_runbooks(tree())); }
 TEST(Tree, Plugins) { expect_none(check_plugins(tree())); }
 TEST(Tree, Refusals) { expect_none(check_refusals(tree())); }
-TEST(Tree, Mutants) { expect_none(check_mutants(tree())); }
 TEST(Tree, Scripts) { expect_none(check_scripts(tree(), QUORATE_SOURCE_DIR)); }
 
 // LOCAL_ONLY runs just the rules of cmake/QuorateInstall.cmake, which need no program to be built.
@@ -61,27 +58,6 @@ TEST(InstalledDocs, HaveNoDeadLink) {
   EXPECT_TRUE(installed.has("docs/operate/runbooks.md"));
   expect_none(check_links(installed));
   expect_none(check_named_files(installed));
-}
-
-std::string content_of(const std::filesystem::path& path) {
-  std::ostringstream text;
-  text << std::ifstream(path, std::ios::binary).rdbuf();
-  return text.str();
-}
-
-// What ships has no planted bugs; a build with the option has them, which shows that this would find them.
-TEST(Build, HasPlantedBugsOnlyWhereItShall) {
-  const std::filesystem::path build = QUORATE_BINARY_DIR;
-  std::vector<std::filesystem::path> binaries = {build / "bin/quorate"};
-  if (!std::filesystem::exists(binaries[0])) GTEST_SKIP() << "the program is not built";
-  for (const auto& plugin : std::filesystem::directory_iterator(build / "lib/quorate/plugins"))
-    binaries.push_back(plugin.path());
-  const bool wanted =
-      content_of(build / "CMakeCache.txt").find("QUORATE_MUTANTS:BOOL=ON") != std::string::npos;
-  for (const auto& binary : binaries) {
-    const bool found = content_of(binary).find("quorate_planted_mutant") != std::string::npos;
-    EXPECT_EQ(found, wanted && binary == binaries[0]) << binary;
-  }
 }
 
 }  // namespace

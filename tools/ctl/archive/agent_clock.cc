@@ -3,8 +3,6 @@
 #include <cstdlib>
 #include <ctime>
 
-#include "base/mutant.h"
-
 namespace quorate::ctl::archive {
 namespace {
 
@@ -24,7 +22,7 @@ AgentClock::AgentClock(Reader wall, Reader steady) : wall_(std::move(wall)), ste
 int64_t AgentClock::now_ns() const {
   const std::lock_guard lock(mutex_);
   const int64_t expected = steady_() + offset_, wall = wall_();
-  return std::abs(wall - expected) <= kMaxDrift || QUORATE_MUTANT(112) ? wall : expected;
+  return std::abs(wall - expected) <= kMaxDrift ? wall : expected;
 }
 
 bool AgentClock::has_stepped() {

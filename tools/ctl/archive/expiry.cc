@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/mutant.h"
-
 namespace quorate::ctl::archive {
 namespace {
 
@@ -28,7 +26,7 @@ class Expiry {
       }
       // Two clusters can have one ID. If they were recorded side by side, neither succeeds the other.
       if (successor_ && last->time_ns > successor_->time_ns && !last->clock_stepped) continue;
-      if (successor_ && (age_ns_ >= retain_ns_ || QUORATE_MUTANT(109))) {
+      if (successor_ && age_ns_ >= retain_ns_) {
         if (is_intact(successor_->name)) remove_all(*timeline);
         continue;
       }

@@ -2,12 +2,9 @@
 
 #include <algorithm>
 
-#include "base/mutant.h"
-
 namespace quorate::ctl::archive {
 
 void LeaseTracker::note_uses(const std::vector<Follower::LeaseUse>& uses) {
-  if (QUORATE_MUTANT(110)) return;
   // A client that chooses its IDs may have granted the same one again, with another TTL.
   for (const auto& [id, by_new_key] : uses)
     if (by_new_key || !ttls_.contains(id)) used_.insert(id);

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "backup/replay.h"
-#include "base/mutant.h"
 #include "host/base/sha256.h"
 #include "tools/ctl/archive/start.h"
 #include "tools/ctl/archive/times.h"
@@ -235,7 +234,7 @@ class Restorer {
     const auto report = [&](bool is_accepted, const std::string& problem, const char* cure) {
       is_accepted ? result_.warnings.push_back(problem) : refusals.push_back(problem + cure);
     };
-    const int64_t ttl = QUORATE_MUTANT(110) ? 60 : target_.unknown_ttl_seconds;
+    const int64_t ttl = target_.unknown_ttl_seconds;
     for (const auto& [id, key] : leases) replay_->set_ttl({id, ttl});
     if (!leases.empty())
       report(ttl != 0,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/mutant.h"
 #include "tools/ctl/archive/times.h"
 #include "tools/ctl/text.h"
 
@@ -83,7 +82,7 @@ Failure gap_after(const Extent& extent, const Extents& extents) {
 void require_one_cluster(const Extent& chosen, const Extents& extents, int64_t time_ns) {
   for (const Extent& other : extents) {
     if (other.last.cluster_id != chosen.last.cluster_id && other.begin_ns() <= time_ns &&
-        time_ns - other.last.time_ns < kDay && !QUORATE_MUTANT(111))
+        time_ns - other.last.time_ns < kDay)
       throw ambiguity("the timelines of that day are of several clusters", extents);
   }
 }
@@ -91,7 +90,7 @@ void require_one_cluster(const Extent& chosen, const Extents& extents, int64_t t
 // A cluster that has lost its data soon has a few keys again, because its clients go on.
 void require_not_emptied(const Extent& chosen, const Extents& extents, int64_t time_ns) {
   for (const Extent& other : extents) {
-    if (other.timeline == chosen.timeline || QUORATE_MUTANT(111)) break;
+    if (other.timeline == chosen.timeline) break;
     const bool is_replaced = other.last.cluster_id != chosen.last.cluster_id ||
                              other.last.end.revision > chosen.timeline->snapshots.begin()->second;
     const bool has_few_keys = 2 * chosen.last.end.keys < other.last.end.keys;
@@ -148,8 +147,7 @@ Start start_for_time(const Extents& extents, int64_t time_ns) {
     for (const auto& [first, taken_ns] : extent.snapshot_times)
       if (taken_ns <= time_ns) start = {extent.timeline, first};
   }
-  if (found.size() > 1 && !QUORATE_MUTANT(111))
-    throw ambiguity("several timelines cover " + format_time(time_ns), found);
+  if (found.size() > 1) throw ambiguity("several timelines cover " + format_time(time_ns), found);
   if (!found.empty()) {
     require_one_cluster(found[0], extents, time_ns);
     require_not_emptied(found[0], extents, time_ns);
@@ -173,7 +171,7 @@ Start latest_start(const Archive& archive, const Extents& extents) {
   require_one_cluster(latest, extents, latest.last.time_ns);
   Start start{latest.timeline, latest.timeline->snapshots.rbegin()->first};
   for (const Extent& other : extents) {
-    if (&other == &latest || other.last.time_ns == 0 || QUORATE_MUTANT(111)) continue;
+    if (&other == &latest || other.last.time_ns == 0) continue;
     const bool is_foreign = other.last.cluster_id != latest.last.cluster_id;
     const bool overlaps = other.last.time_ns > latest.begin_ns() && !other.last.clock_stepped;
     const bool went_back = other.last.end.revision > latest.timeline->snapshots.begin()->second;

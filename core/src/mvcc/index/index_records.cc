@@ -3,7 +3,6 @@
 #include <cstring>
 #include <vector>
 
-#include "base/mutant.h"
 #include "mvcc/engine_views.h"
 #include "telemetry/progress.h"
 
@@ -44,7 +43,7 @@ class IndexChanges {
     for (const WriteOp& op : batch) {
       if (op.keyspace != kRecordsKeyspace) continue;
       if (op.kind != WriteKind::kPut) {
-        if (!QUORATE_MUTANT(98)) remove(op.key);
+        remove(op.key);
       } else if (Status s = put(op.key, {op.value.data, op.value.size - kChecksumSize}); !s.ok()) {
         return s;
       }
@@ -88,7 +87,7 @@ class Conversion final : private plugin::ReadSink {
 
   // The engine keeps a prefix of these batches, so the first one covers every crash.
   Status run(bool rebuild) {
-    Status status = set_state(QUORATE_MUTANT(96) ? IndexRecords::kComplete : IndexRecords::kUnusable);
+    Status status = set_state(IndexRecords::kUnusable);
     if (status.ok()) status = convert(kMetaKeyspace, kIndexPrefix, kIndexEnd, "removing the index records");
     if (status.ok() && rebuild) status = convert(kRecordsKeyspace, {}, {}, "writing the index records");
     if (status.ok()) status = set_state(rebuild ? IndexRecords::kComplete : IndexRecords::kNone);
@@ -173,7 +172,6 @@ bool append_index_record(ByteView record_key, ByteView record, std::string* out)
     return false;
   kv.value = {};
   kv.mod = 0;
-  if (QUORATE_MUTANT(97)) kv.lease = 0;
   const auto record_size = static_cast<uint32_t>(record.size);
   const size_t at = out->size(), size = sizeof record_size + encoded_size(kv);
   out->resize(at + size + kChecksumSize);

@@ -5,7 +5,6 @@
 #include <cstring>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "quorate/plugin/prefetch.h"
 
 namespace quorate::mvcc {
@@ -140,9 +139,7 @@ KeyIndex::Position KeyIndex::lower_bound(std::string_view key) const {
 bool KeyIndex::skip_deleted(Position* at, int64_t revision) const {
   if (height_ == 0) return true;
   const auto next_needed = [revision](const Inner& node, uint32_t slot) {
-    while (slot < node.size && node.live[slot] == 0 &&
-           (node.changed[slot] <= revision || QUORATE_MUTANT(198)))
-      ++slot;
+    while (slot < node.size && node.live[slot] == 0 && node.changed[slot] <= revision) ++slot;
     return slot;
   };
   Path path;

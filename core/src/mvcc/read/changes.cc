@@ -6,7 +6,6 @@
 #include <algorithm>
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "mvcc/read/read_op.h"
 #include "mvcc/store_impl.h"
 
@@ -67,7 +66,7 @@ class ChangesOp final : public ReadOp {
         walk_from_(begin_),
         heads_end_{current_ + 1, 0} {
     query_.interval = api::Interval::of(begin_, end_);
-    if (!QUORATE_MUTANT(124)) pin_ = store->pins.pin(std::max(query.from.main - 1, compacted_));
+    pin_ = store->pins.pin(std::max(query.from.main - 1, compacted_));
   }
 
   void start() {
@@ -152,7 +151,7 @@ class ChangesOp final : public ReadOp {
     const auto first_dropped = heads_.begin() + static_cast<ptrdiff_t>(max_changes());
     std::nth_element(heads_.begin(), first_dropped, heads_.end(),
                      [](const Head& a, const Head& b) { return a.revision < b.revision; });
-    if (!QUORATE_MUTANT(125)) heads_end_ = first_dropped->revision;
+    heads_end_ = first_dropped->revision;
     heads_.erase(first_dropped, heads_.end());
   }
 

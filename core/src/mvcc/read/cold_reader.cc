@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -109,7 +108,7 @@ class ColdReader::Round final : public ReadQueue::Read {
       at += wants.size();
       for (const Want& want : wants) bytes += want.size;
       took_ns = clock_.monotonic_ns() - began_ns;
-    } while (at < end && (took_ns < ReadQueue::kSliceNs || QUORATE_MUTANT(131)));
+    } while (at < end && took_ns < ReadQueue::kSliceNs);
     return {};
   }
   void on_read(const plugin::Status& status) override { reader_.on_round(*this, status); }
@@ -135,7 +134,7 @@ void ColdReader::read(std::vector<Want> wants, Done done, UniqueFunction<bool()>
   QUORATE_ASSERT(!wants.empty(), "a request has a key");
   uint64_t bytes = 0;  // a destination has its memory already
   for (const Want& want : wants) bytes += want.into == nullptr ? want.size : 0;
-  if (!QUORATE_MUTANT(193)) bytes = std::min(bytes, max_charge_);
+  bytes = std::min(bytes, max_charge_);
   if (next_ != nullptr &&
       (wanted || next_->wanted || next_->bytes + bytes > kMostBytes ||
        next_->wants.size() + wants.size() > kFewKeys || buggify("mvcc: a cold read goes alone", 300'000)))
@@ -205,7 +204,7 @@ void ColdReader::on_round(Round& round, const plugin::Status& status) {
     pace_.observe(round.at - round.begin, round.bytes, round.took_ns);
     QUORATE_ASSERT(round.at == round.end || round.end == batch.next, "only the last round ends early");
     batch.next -= round.end - round.at;
-  } else if (!QUORATE_MUTANT(181)) {
+  } else {
     batch.status = status;
   }
   const bool is_wanted = !batch.wanted || batch.wanted();

@@ -1,7 +1,6 @@
 // The past, for watchers that are behind.
 #include <algorithm>
 
-#include "base/mutant.h"
 #include "mvcc/read/read_context.h"
 
 namespace quorate::mvcc {
@@ -29,7 +28,6 @@ class HistoryOp final : public plugin::ReadSink,
 
   void start() {
     Revision kept = store_.unsynced.first_revision();
-    if (QUORATE_MUTANT(167)) kept.sub = 0;
     if (resume_ < kept) {
       if (resume_.main < kept.main) to_ = std::min(to_, kept.main - 1);
       engine_end_ = kept;

@@ -4,7 +4,6 @@
 
 #include "base/buggify.h"
 #include "base/crc32c.h"
-#include "base/mutant.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -72,7 +71,7 @@ class HashSegment final : public plugin::ReadSink {
     found += tally_of(revision, tombstone);
     if (revision.main <= compacted_ && (tombstone || !kept_.contains(revision))) return 1;
     crc = crc32c(record.data, record.size, crc32c(key.data, key.size, crc));
-    bytes += record.size + (QUORATE_MUTANT(142) ? 0 : key.size);
+    bytes += record.size + key.size;
     return 1;
   }
 

@@ -3,7 +3,6 @@
 #include <cstring>
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "wire/primitive.h"
 
 namespace quorate::mvcc {
@@ -33,7 +32,7 @@ void PartBuilder::start(UniqueFunction<bool()> wanted) {
     } else if (store_.options.worker_threads == 0 || data != store_.cache.find(ref)) {
       write(i, {data, places_[i].size});
     } else {
-      if (!RecordCache::in_same_slab(std::exchange(last, ref), ref) && !QUORATE_MUTANT(141))
+      if (!RecordCache::in_same_slab(std::exchange(last, ref), ref))
         slabs_.push_back(store_.cache.share_slab(ref));
       places_[i].cached = data;
       cached_bytes += places_[i].size;

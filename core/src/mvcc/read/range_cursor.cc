@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "mvcc/read/key_cursor.h"
 #include "mvcc/read/part_builder.h"
 #include "mvcc/read/sorted_cursor.h"
@@ -77,7 +76,7 @@ void Cursor::begin_count() {
   rest_ = query_.interval;
   // A backward range needs no permission, and the keys between it and a remembered count are not the
   // caller's.
-  if (rest_.empty() && !QUORATE_MUTANT(172)) return looked();
+  if (rest_.empty()) return looked();
   const RecentCounts::Count* known = store_.recent_counts().find(totals_.read_revision, query_.interval);
   if (known == nullptr) return count(1);
   totals_.count = known->keys;

@@ -1,7 +1,6 @@
 #include "mvcc/read/read_context.h"
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 
 namespace quorate::mvcc {
 
@@ -19,7 +18,7 @@ void ReadContext::end_callbacks() {
 ReadError ReadContext::check_revision(int64_t* revision) const {
   if (*revision <= 0) *revision = state.revision;
   if (*revision > state.revision) return ReadError::kFuture;
-  if (*revision < state.compacted && !QUORATE_MUTANT(37)) return ReadError::kCompacted;
+  if (*revision < state.compacted) return ReadError::kCompacted;
   return ReadError::kNone;
 }
 

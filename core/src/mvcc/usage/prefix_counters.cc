@@ -1,7 +1,6 @@
 #include "mvcc/usage/prefix_counters.h"
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "mvcc/read/read_context.h"
 
 namespace quorate::mvcc {
@@ -29,7 +28,7 @@ void PrefixCounters::set_prefixes(std::shared_ptr<const PrefixSet> prefixes) {
   if (!prefixes_) return;
   for (const std::string& prefix : prefixes_->prefixes()) {
     const uint32_t at = before ? before->find(prefix) : PrefixSet::kNone;
-    const bool stays = at != PrefixSet::kNone && (before->prefixes()[at] == prefix || QUORATE_MUTANT(146));
+    const bool stays = at != PrefixSet::kNone && before->prefixes()[at] == prefix;
     counters_.push_back(stays ? counted[at] : Counter{{}, prefix});
   }
 }
@@ -58,8 +57,7 @@ UsageSums* PrefixCounters::sums_with(std::string_view key) {
   const uint32_t at = prefixes_->find(key);
   if (at == PrefixSet::kNone) return nullptr;
   Counter& counter = counters_[at];
-  return !counter.uncounted_from || key < *counter.uncounted_from || QUORATE_MUTANT(144) ? &counter.sums
-                                                                                         : nullptr;
+  return !counter.uncounted_from || key < *counter.uncounted_from ? &counter.sums : nullptr;
 }
 
 void PrefixCounters::on_added(std::string_view key, const KeyVersion& version, const KeyVersion* replaced) {
@@ -73,7 +71,6 @@ void PrefixCounters::on_added(std::string_view key, const KeyVersion& version, c
 }
 
 void PrefixCounters::on_compacted(std::string_view key, const KeyVersion& version) {
-  if (version.tombstone && QUORATE_MUTANT(145)) return;
   if (UsageSums* const sums = sums_with(key)) sums->history_bytes -= logical_record_size(version);
 }
 

@@ -6,7 +6,6 @@
 #include <sstream>
 
 #include "base/crc32c.h"
-#include "base/mutant.h"
 #include "server/state/members_record.h"
 
 namespace quorate::server {
@@ -97,7 +96,7 @@ plugin::Status ForceMarker::decide(const wal::Recovered& log, const Membership& 
   std::set<uint64_t> known;
   for (uint64_t id = 0; fields >> id;) known.insert(id);
   bool has_changed = false;
-  for (const auto& [id, info] : members.members()) has_changed |= !known.contains(id) && !QUORATE_MUTANT(153);
+  for (const auto& [id, info] : members.members()) has_changed |= !known.contains(id);
   // The list lags behind the entries.
   for (const raft::Entry& entry : log.entries)
     has_changed |= entry.index > last && entry.type == raft::EntryType::kConfChange;

@@ -1,6 +1,5 @@
 #include "server/disk/member_check.h"
 
-#include "base/mutant.h"
 #include "server/disk/log_repair.h"
 #include "snapshot/receiver.h"
 #include "telemetry/log.h"
@@ -93,7 +92,6 @@ Status check_log_continues_state(const wal::Recovered& log, const mvcc::Recovere
   };
   const Index applied = starts_from_snapshot(log) ? state.applied : std::max(state.applied, log.base.index);
   const Index first = std::max(log.start.index, log.base.index);
-  if (!state.applied && QUORATE_MUTANT(140)) return {};
   if (applied < first) return refusal("begins after index " + std::to_string(first.value));
   if (applied > log.last.index)
     return refusal("ends at index " + std::to_string(log.last.index.value) +

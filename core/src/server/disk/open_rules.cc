@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "api/ids.h"
-#include "base/mutant.h"
 #include "server/disk/member_check.h"
 #include "server/state/members_record.h"
 #include "telemetry/log.h"
@@ -86,8 +85,7 @@ bool OpenRules::has_other_voters(const LogNote& note) const {
   Membership known;
   return can_dial_ && !options_.force_new_cluster && decode_members(note.members, &known) &&
          std::ranges::any_of(known.members(), [&](const auto& member) {
-           return member.first != note.metadata.member.value &&
-                  (!member.second.is_learner || QUORATE_MUTANT(156));
+           return member.first != note.metadata.member.value && !member.second.is_learner;
          });
 }
 

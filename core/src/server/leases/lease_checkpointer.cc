@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "server/state/applier.h"
 #include "telemetry/log.h"
 
@@ -17,7 +16,7 @@ constexpr uint64_t kSecond = 1'000'000'000;
 void LeaseCheckpointer::on_leading() {
   pending_ = {};
   warned_ = false;
-  is_first_round_ = !QUORATE_MUTANT(83);
+  is_first_round_ = true;
   next_round_ns_ = 0;
   tick();
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "auth/policy.h"
-#include "base/mutant.h"
 #include "wire/codec.h"
 
 namespace quorate::server {
@@ -27,7 +26,7 @@ void LeaseKeeper::tick() {
   last_tick_ns_ = now_ns();
   // A late tick means that the process was paused, and received no renewals.
   const uint64_t paused_ns = elapsed_ns > 2 * kTickNs ? elapsed_ns - kTickNs : 0;
-  parts_.lessor.add_stall(parts_.health.must_pause_leases() && !QUORATE_MUTANT(106) ? elapsed_ns : paused_ns);
+  parts_.lessor.add_stall(parts_.health.must_pause_leases() ? elapsed_ns : paused_ns);
   revoke_expired();
   checkpointer_.tick();
 }
@@ -77,7 +76,7 @@ void LeaseKeeper::serve(const AskCall& call, LeaderClient::Done done) {
     done({.number = remaining, .index = applied()});
   };
   // The member that asks for the time checks its caller again once it has caught up.
-  if (!is_renewal || QUORATE_MUTANT(106) || QUORATE_MUTANT(107)) return parts_.reads.wait(std::move(respond));
+  if (!is_renewal) return parts_.reads.wait(std::move(respond));
   confirm_renewal(call, std::move(respond));
 }
 
@@ -104,7 +103,7 @@ void LeaseKeeper::renew(lease::LeaseId id, LeaderClient::Done done) {
   const LeaderAnswer renewed{.number = parts_.lessor.renew(id, now_ns()), .index = applied()};
   if (renewed.number <= 0) return done(renewed);
   ++parts_.metrics.renewed_leases;
-  if (!parts_.lessor.checkpoint(id) || QUORATE_MUTANT(81)) return done(renewed);
+  if (!parts_.lessor.checkpoint(id)) return done(renewed);
   // Other members count a checkpointed lease down, so its renewal holds only once the reset is committed.
   // That does not depend on whether this member proposes checkpoints.
   const auto finish =

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/mutant.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {
@@ -30,7 +29,7 @@ DiskHealth::DiskHealth(plugin::Log* log, uint64_t election_ns, const std::string
                        const std::string& data_directory)
     : log_(log),
       election_ns_(election_ns),
-      blocked_ns_(QUORATE_MUTANT(107) ? election_ns / 2 : std::min(election_ns / 2, kSlowDiskNs)),
+      blocked_ns_(std::min(election_ns / 2, kSlowDiskNs)),
       stalled_ns_(std::max(election_ns, kMinStallNs)),
       wal_{{}, "wal", "the disk of the write-ahead log (" + wal_directory + ")"},
       engine_{{}, "engine", "the disk of the storage engine (" + data_directory + ")"} {}
@@ -46,7 +45,7 @@ void DiskHealth::update(const Sample& sample) {
   log_change(wal_);
   log_change(engine_);
   is_sick_ = slowest().wait_ns > election_ns_ || entry_wait_ns_ > kSlowDiskNs ||
-             (is_blocked() && (is_persistently_slow_ || QUORATE_MUTANT(132)));
+             (is_blocked() && is_persistently_slow_);
   // Long enough for the next operation to show whether it is slow too.
   if (is_sick_ && is_waiting_long()) lagging_until_ns_ = now_ns_ + kSlowDiskNs * 3 / 2;
 }

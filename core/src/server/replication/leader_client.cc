@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "peer/methods.h"
 
 namespace quorate::server {
@@ -85,7 +84,7 @@ void LeaderClient::attempt(const std::shared_ptr<Request>& request) {
     on_response(request->is_idempotent ? LeaderAnswer::not_leader()
                                        : failed_with(api::Error::kTimeoutDueToConnectionLost));
   };
-  const uint64_t deadline_ns = QUORATE_MUTANT(107) ? now_ns() + kRetryAfterSilenceNs : request->deadline_ns;
+  const uint64_t deadline_ns = request->deadline_ns;
   parts_.call_member(lane, member, peer::kAskMethod, encode(request->call), deadline_ns, on_reply);
 }
 

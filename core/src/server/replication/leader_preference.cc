@@ -4,8 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "base/mutant.h"
-
 namespace quorate::server {
 
 const char* LeaderPreference::name_of(Obstacle obstacle) {
@@ -29,7 +27,7 @@ void LeaderPreference::on_leader(MemberId leader, uint64_t now_ns) {
 void LeaderPreference::observe(MemberId id, Obstacle obstacle, uint64_t now_ns) {
   Member& member = members_[id];
   member.obstacle = obstacle;
-  if (obstacle != Obstacle::kNone && !QUORATE_MUTANT(138))
+  if (obstacle != Obstacle::kNone)
     member.fit_since_ns.reset();
   else if (!member.fit_since_ns)
     member.fit_since_ns = now_ns;
@@ -51,8 +49,7 @@ std::vector<LeaderPreference::Verdict> LeaderPreference::preferred(uint64_t now_
   if (!raft_.is_leader()) return verdicts;
   for (const auto& [id, member] : members_) {
     if (raft_.priority(id) <= raft_.priority(raft_.id()) || !raft_.config().voters.contains(id)) continue;
-    const uint64_t pause_ns =
-        QUORATE_MUTANT(137) ? TransferBackoff::kMinPauseNs : member.hand_overs.pause_ns();
+    const uint64_t pause_ns = member.hand_overs.pause_ns();
     const uint64_t due_ns =
         std::max({now_ns, suspended_until_ns_, member.fit_since_ns.value_or(now_ns) + pause_ns});
     Obstacle obstacle = is_busy_ ? Obstacle::kBusy : Obstacle::kNone;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "server/replication/single_member.h"
 #include "telemetry/log.h"
 
@@ -110,8 +109,7 @@ void LogRetention::retain_for_absent() {
 bool LogRetention::waits_for_absent(MemberId id, const Member& member) {
   absent_[id] = raft_.term();
   const char* reason = space_limit(member);
-  if (now_ns() - member.progress_ns > kAbsenceNs && !QUORATE_MUTANT(143))
-    reason = "it was away for 10 minutes";
+  if (now_ns() - member.progress_ns > kAbsenceNs) reason = "it was away for 10 minutes";
   // The member writes entries twice, and a snapshot once.
   if (member.missed_bytes != 0 && member.missed_bytes + raft_.log().bytes() > hooks_.store_bytes() / 2)
     reason = "it has missed more than half of the size of the store";

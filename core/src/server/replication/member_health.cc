@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "server/replication/snapshots.h"
 
 namespace quorate::server {
@@ -45,7 +44,7 @@ void MemberHealth::sample_disks() {
   QUORATE_ASSERT(disks_.is_waiting_long() || !disks_.is_stalled(), "a stalled disk counts as slow");
 }
 
-bool MemberHealth::is_in_large_entry() const { return parts_.store->in_parts() && !QUORATE_MUTANT(173); }
+bool MemberHealth::is_in_large_entry() const { return parts_.store->in_parts(); }
 
 // A write that is forwarded during a large entry waits for its end, so a slow engine must not be sampled
 // first.
@@ -118,7 +117,7 @@ void MemberHealth::sample_members() {
   needed_.clear();
   if (const raft::Leader* leader = raft.as_leader()) {
     for (const auto& [id, progress] : leader->members) {
-      if (!is_replaceable(id) && !QUORATE_MUTANT(134)) needed_.push_back(id);
+      if (!is_replaceable(id)) needed_.push_back(id);
       preference_.observe(id, obstacle_of(id, progress), now_ns());
     }
     others_can_serve_ = is_replaceable(raft.id());
@@ -171,7 +170,7 @@ void MemberHealth::on_leader(MemberId leader) {
 
 // A disk that hangs must not keep the leadership for the whole pause.
 bool MemberHealth::must_endure_slowness() const {
-  if (slow_transfers_.count() == 0 || QUORATE_MUTANT(135)) return false;
+  if (slow_transfers_.count() == 0) return false;
   const uint64_t hung_ns = std::min(election_ns_ << slow_transfers_.count(), election_ns_ + 30 * kSecond);
   return now_ns() < slow_transfer_ns_ + slow_transfers_.pause_ns() && disks_.slowest().wait_ns < hung_ns;
 }
@@ -181,7 +180,7 @@ bool MemberHealth::take_log_probe() {
   probed_ns_ = now_ns();
   const uint64_t syncs = parts_.wal.stats().syncs;
   return std::exchange(syncs_at_probe_, syncs) == syncs && disks_.is_compared() && parts_.wal.idle() &&
-         !is_out_of_space() && !QUORATE_MUTANT(136);
+         !is_out_of_space();
 }
 
 bool MemberHealth::sample_leader() {
@@ -259,13 +258,13 @@ rules::LeaderFacts MemberHealth::leader_facts() const {
     return at != leader->members.end() && at->second.recent_active && !at->second.declines;
   };
   // Raft normally gives a transfer up after one election timeout.
-  const uint64_t pause_ns = QUORATE_MUTANT(106) ? 30'000'000'000 : 2 * election_ns_;
+  const uint64_t pause_ns = 2 * election_ns_;
   const bool has_successor = static_cast<bool>(successor());
   const Index commit = raft.commit_index(), last = raft.log().last().index;
   return {.hears_majority = holds_for_majority(raft.config(), was_heard),
           .has_successor = has_successor,
           .has_faster_successor = static_cast<bool>(successor(true)),
-          .has_faster_majority = holds_for_majority(raft.config(), is_fast) || QUORATE_MUTANT(106),
+          .has_faster_majority = holds_for_majority(raft.config(), is_fast),
           .others_can_elect = has_successor && holds_for_majority(raft.config(), would_vote),
           .has_just_transferred = last_transfer_ns_ != 0 && now - last_transfer_ns_ < pause_ns,
           .must_endure_slowness = must_endure_slowness(),
@@ -282,7 +281,7 @@ MemberId MemberHealth::successor(bool must_be_faster) const {
   MemberId best;
   std::pair<uint32_t, Index> best_merit;
   for (const auto& [id, progress] : leader->members) {
-    if (must_be_faster && !disks_.is_healthier(id) && !QUORATE_MUTANT(106)) continue;
+    if (must_be_faster && !disks_.is_healthier(id)) continue;
     const std::pair merit(preference_.is_fit(id) ? 1 + parts_.raft.priority(id) : 0, progress.match);
     if (best && merit <= best_merit) continue;
     if (!parts_.raft.config().voters.contains(id) || progress.declines || !parts_.is_connected(id)) continue;

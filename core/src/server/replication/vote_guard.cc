@@ -4,7 +4,6 @@
 #include <variant>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {
@@ -20,7 +19,7 @@ void VoteGuard::start() {
   }
   own_.expect(peers, now_ns());
   own_.recall(note_);
-  if (parts_.log_is_copy && !QUORATE_MUTANT(59)) own_.doubt();
+  if (parts_.log_is_copy) own_.doubt();
   has_persisted_target_ = is_recovering();
 }
 
@@ -74,7 +73,7 @@ void VoteGuard::on_welcome(MemberId from, const peer::Welcome& welcome) {
   const bool was_recovering = is_recovering();
   if (own_.compare({welcome.known_term, welcome.known_index}, parts_.raft)) {
     QUORATE_ASSERT(is_recovering(), "a rollback sets a recovery target");
-    if (!was_recovering && !QUORATE_MUTANT(189)) own_.forget_logs_if_heard(from);
+    if (!was_recovering) own_.forget_logs_if_heard(from);
     log_error(
         parts_.log,
         "this member's disk was rolled back: it lacks entries that it acknowledged; not voting until "

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/mutant.h"
 #include "quorate/plugin/prefetch.h"
 
 namespace quorate::server {
@@ -43,8 +42,7 @@ std::optional<Waiters::Marked> Waiters::again(uint64_t request) {
 }
 
 std::optional<Waiter> Waiters::take(const raft::Entry& entry) {
-  if (!own_.empty() && own_.front().index == entry.index &&
-      (own_.front().term == entry.term || QUORATE_MUTANT(55))) {
+  if (!own_.empty() && own_.front().index == entry.index && own_.front().term == entry.term) {
     Waiter waiter = std::move(own_.front().pending.waiter);
     own_.pop_front();
     prefetch_next();
@@ -70,7 +68,7 @@ void Waiters::prefetch_next() const {
 
 std::vector<Pending> Waiters::lost(Term applied) {
   std::vector<Pending> gone;
-  const auto is_lost = [&](Term term) { return term < applied || (term == applied && QUORATE_MUTANT(56)); };
+  const auto is_lost = [&](Term term) { return term < applied; };
   while (!own_.empty() && is_lost(own_.front().term)) {
     gone.push_back(std::move(own_.front().pending));
     own_.pop_front();

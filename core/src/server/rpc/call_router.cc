@@ -1,7 +1,6 @@
 #include "server/rpc/call_router.h"
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "server/replication/member_health.h"
 #include "server/replication/pipeline/read_barriers.h"
 #include "server/rpc/relay.h"
@@ -18,12 +17,10 @@ route_rules::Facts CallRouter::facts() const {
 
 Route CallRouter::route(const Call& call, Need need, int64_t revision) const {
   route_rules::Facts f = facts();
-  if (need == Need::kMemberChange && QUORATE_MUTANT(63)) return Route::kHere;
   if (need != Need::kSerializableRead) return route_rules::route(need, f);
   f.is_forwarded = call.caller().is_forwarded();
   f.serves_local_reads = parts_.local_reads.are_served();
-  f.has_applied_proxied =
-      parts_.local_reads.has_applied_proxied(call.method_id(), revision) || QUORATE_MUTANT(177);
+  f.has_applied_proxied = parts_.local_reads.has_applied_proxied(call.method_id(), revision);
   const Route chosen = route_rules::route(need, f);
   QUORATE_ASSERT(
       f.has_applied_proxied || f.is_learner || chosen == Route::kLeader || chosen == Route::kAfterBarrier,

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "auth/policy.h"
-#include "base/mutant.h"
 #include "quorate/auth.h"
 #include "quorate/plugin/transport_intake.h"
 #include "server/replication/replica.h"
@@ -20,9 +19,7 @@ constexpr uint64_t kLoadSecondNs = 1'000'000'000;
 constexpr uint64_t kRetryNs = 100'000'000;
 constexpr uint64_t kMaxWaitingBytes = 16u << 20, kWaitingCallBytes = 4096;
 
-bool is_own_client(const Call& call) {
-  return call.caller().origin == Caller::Origin::kClient || QUORATE_MUTANT(119);
-}
+bool is_own_client(const Call& call) { return call.caller().origin == Caller::Origin::kClient; }
 
 load::CallerName caller_name(std::string_view user, std::string_view address) {
   return {(user.empty() ? address : user).substr(0, load::kMaxCallerBytes), user.empty()};
@@ -262,7 +259,7 @@ ClientLoad::WatchOwner ClientLoad::open_watch(const Call& call, std::string_view
 }
 
 void ClientLoad::close_watch(std::string_view key, WatchOwner owner) {
-  if (owner == nullptr || QUORATE_MUTANT(120)) return;
+  if (owner == nullptr) return;
   meter_.close_watch(caller_name(owner->first.first, owner->first.second), key);
   count_down_watches(1, owner);
 }

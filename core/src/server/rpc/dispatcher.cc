@@ -1,6 +1,5 @@
 #include "server/rpc/dispatcher.h"
 
-#include "base/mutant.h"
 #include "peer/methods.h"
 #include "server/replication/replica.h"
 #include "server/rpc/relay.h"
@@ -147,7 +146,7 @@ std::optional<api::RpcError> Dispatcher::refusal(const plugin::CallInfo& info, c
     if (replica_.cluster->lacks_leader() || (api::is_watch(method->id) && context_.router().lacks_source()))
       return api::rpc_error(api::Error::kNoLeader);
   }
-  if (!from_peer && !replica_.pending_root_hash.empty() && !QUORATE_MUTANT(171)) return member_awaits_root();
+  if (!from_peer && !replica_.pending_root_hash.empty()) return member_awaits_root();
   if (!from_peer && !replica_.state_is_good() && !served_with_invalid_state(method->id))
     return member_is_repairing();
   if (replica_.standby.role == StandbyRole::kBroken && !served_by_broken_standby(method->id))
@@ -226,7 +225,6 @@ void Dispatcher::within_limits(plugin::Ref<Call> call, plugin::Buffer request, C
     if (refusal || !usage->is_limited) return done(refusal);
     if (replica_.halted()) return call->finish(api::rpc_error(api::Error::kStopped));
     if (!replica_.state_is_good()) return call->finish(member_is_repairing());
-    if (QUORATE_MUTANT(121)) return done(std::nullopt);
     context_.authorizer().check_after_wait(*call, request, std::move(done));
   };
   context_.load().admit(std::move(call), usage, std::move(admitted));

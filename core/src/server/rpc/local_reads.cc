@@ -4,14 +4,11 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "server/replication/pipeline/read_barriers.h"
 
 namespace quorate::server {
 
-bool LocalReads::are_served() const {
-  return is_allowed_ && (parts_.store->applied() || QUORATE_MUTANT(192));
-}
+bool LocalReads::are_served() const { return is_allowed_ && parts_.store->applied(); }
 
 void LocalReads::wait(ProxyableDone waiter) {
   if (are_served()) return waiter({});

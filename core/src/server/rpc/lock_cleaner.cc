@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "api/ranges.h"
-#include "base/mutant.h"
 #include "server/rpc/own_call.h"
 #include "server/rpc/service_context.h"
 #include "telemetry/log.h"
@@ -95,10 +94,9 @@ void LockCleaner::remove(Claim claim) {
   api::RequestOp erase_unless_oldest;
   erase_unless_oldest.set_request_txn(&unless_oldest);
 
-  const bool keeps_oldest = claim.met_old_member && !QUORATE_MUTANT(159);
+  const bool keeps_oldest = claim.met_old_member;
   api::TxnRequest txn{.compare = {conditions, 1}, .success = {&erase, 1}};
   if (keeps_oldest) txn = {.compare = {conditions, 2}, .success = {&erase_unless_oldest, 1}};
-  if (QUORATE_MUTANT(127)) txn.compare = {};
   const Caller caller = with_system_rights(claim.caller, context_.auth());
   ++in_flight_;
   ask<api::TxnResponse>(context_, caller, api::MethodId::kKVTxn, txn, nullptr,
@@ -123,7 +121,7 @@ void LockCleaner::log_kept_key() {
 void LockCleaner::on_removal_ended(Claim claim, bool succeeded) {
   --in_flight_;
   is_failing_ = !succeeded;
-  if (!succeeded && !QUORATE_MUTANT(128)) queue_.push_back(std::move(claim));
+  if (!succeeded) queue_.push_back(std::move(claim));
   schedule();
 }
 

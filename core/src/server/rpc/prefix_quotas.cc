@@ -4,7 +4,6 @@
 #include <boost/container/small_vector.hpp>
 
 #include "api/quota_error.h"
-#include "base/mutant.h"
 #include "server/replication/replica.h"
 #include "server/state/txn.h"
 #include "telemetry/log.h"
@@ -68,7 +67,7 @@ const mvcc::PrefixCounters& PrefixQuotas::counters() { return replica_.store->co
 bool PrefixQuotas::admit_puts(UnaryCall& call, const api::PutRequest& request, Retry retry) {
   Put put;
   if (!check(call, request, retry, &put)) return false;
-  if (put.state != nullptr && !QUORATE_MUTANT(147)) call.quota_hold().add(put.state->in_flight, put.demand);
+  if (put.state != nullptr) call.quota_hold().add(put.state->in_flight, put.demand);
   return true;
 }
 

@@ -1,6 +1,5 @@
 #include "server/rpc/relay.h"
 
-#include "base/mutant.h"
 #include "peer/acceptor.h"
 #include "peer/methods.h"
 #include "server/rpc/own_call.h"
@@ -21,7 +20,7 @@ plugin::Buffer encode(const Call& call, const Caller& caller, const plugin::Buff
   out.bytes_field(kPath, call.method().path);
   out.bytes_field(kMessage, {message.chars(), message.size()});
   out.append(who);
-  out.varint_field(kAcceptsParts, !QUORATE_MUTANT(133));
+  out.varint_field(kAcceptsParts, true);
   return out.take();
 }
 
@@ -164,8 +163,6 @@ void carry_out(ServiceContext& context, ProxiedResponses& responses, const peer:
 
 void request_decision(Call& call, bool with_identity, const plugin::Buffer& request,
                       UniqueFunction<void(std::optional<Decision>)> done) {
-  if (QUORATE_MUTANT(63) && call.context().router().route(call, Need::kOtherWrite) == Route::kLeader)
-    return done(std::nullopt);
   Caller caller = call.caller();
   if (!with_identity) caller.identity = nullptr;
   ServiceContext& context = call.context();

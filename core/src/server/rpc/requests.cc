@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/mutant.h"
 #include "server/replication/replica.h"
 #include "server/rpc/own_call.h"
 #include "server/rpc/request_limits.h"
@@ -94,8 +93,7 @@ bool Requests::must_refuse_streams() const { return replica_.member_health->must
 
 void Requests::ask_leader(const Call& call, AskCall ask, bool repeatable,
                           UniqueFunction<void(const LeaderAnswer&)> done) {
-  if (!QUORATE_MUTANT(63) || !replica_.member_health->must_proxy())
-    ask.caller = encode_caller(call.caller(), call.remote());
+  ask.caller = encode_caller(call.caller(), call.remote());
   replica_.leader_client->ask(std::move(ask), replica_.now_ns() + timeout_ns(), repeatable, std::move(done));
 }
 

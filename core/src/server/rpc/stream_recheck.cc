@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "quorate/plugin/auth_revocation.h"
 #include "server/replication/replica.h"
 #include "server/rpc/service_context.h"
@@ -86,7 +85,7 @@ void StreamRecheck::check_token(Tokens::iterator entry) {
     token.is_pending = true;
     due_.push_back(entry);
   }
-  if (now >= token.give_up_ns && !QUORATE_MUTANT(188))
+  if (now >= token.give_up_ns)
     end_calls(token,
               {api::GrpcCode::kUnavailable, "etcdserver: cannot verify the token again; call again later"});
 }
@@ -106,7 +105,7 @@ void StreamRecheck::verify_due() {
       const bool is_refused =
           status.code() == plugin::Code::kInvalid || status.code() == plugin::Code::kNotFound;
       if (status.ok()) accept(token, principal);
-      if (is_refused && !QUORATE_MUTANT(187)) end_calls(token, api::rpc_error(api::Error::kInvalidAuthToken));
+      if (is_refused) end_calls(token, api::rpc_error(api::Error::kInvalidAuthToken));
       verify_due();
     };
     replica_.environment.auth->verify_token(entry->first, scope_.guard(std::move(verified)));

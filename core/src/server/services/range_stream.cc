@@ -1,7 +1,6 @@
 // KV.RangeStream (3.7): a Range in chunks, at the revision of the first one. etcd-surface §1.3 "RangeStream".
 #include <memory>
 
-#include "base/mutant.h"
 #include "server/rpc/pieces.h"
 #include "server/services/range_stream/chunk_sender.h"
 #include "server/services/services.h"
@@ -54,7 +53,7 @@ class RangeStreamCall final : public ServerStreamCall {
     // The Dispatcher has left the authorization to the leader.
     if (stage() == Stage::kProxied) return begin_proxied();
     auto begin = [this, keep = plugin::Ref<Call>::share(this), message](const ProxyableResult& result) {
-      if (result.is_for_leader && !QUORATE_MUTANT(179)) return begin_proxied();
+      if (result.is_for_leader) return begin_proxied();
       if (result.error) return finish(*result.error);
       context().authorizer().check_after_wait(
           *this, message, [this](const Authorizer::Denial& denial) { denial ? finish(*denial) : next(); });

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <map>
 
-#include "base/mutant.h"
 #include "flow/account.h"
 #include "server/services/services.h"
 #include "watch/hub.h"
@@ -201,7 +200,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   // What must be free before events of `bytes` are sent, so that some is left if nobody reads them.
   static uint64_t room_for(uint64_t bytes) {
     if (bytes <= watch::kSmallResponseBytes) return kRoomForSmall;
-    return QUORATE_MUTANT(176) ? kRoomForLarge : std::clamp(bytes + kRoomForSmall, kRoomForLarge, kMaxRoom);
+    return std::clamp(bytes + kRoomForSmall, kRoomForLarge, kMaxRoom);
   }
   // Where events can go out in pieces, they wait only for the first ones. Those too must leave some memory.
   flow::Demand turn_for(uint64_t bytes) {
@@ -213,7 +212,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     late().waits_for_room = true;
     const auto again = [this](flow::Grant granted) {
       late_->waits_for_room = false;
-      if (!QUORATE_MUTANT(162)) late_->grant = std::move(granted);
+      late_->grant = std::move(granted);
       stream_->on_writable();
     };
     reserve(demand, {}, again, flow::give_up(late_->grant));

@@ -1,7 +1,6 @@
 #include "server/standby/comparison.h"
 
 #include "api/ids.h"
-#include "base/mutant.h"
 #include "server/standby/queries.h"
 
 namespace quorate::server::standby {
@@ -153,7 +152,7 @@ void Comparison::judge(const Hash& source, const mvcc::Store::Hash& own) {
 
 void Comparison::conclude(const Hash& source, const mvcc::Store::Hash& own, bool is_equal) {
   const uint64_t earlier = std::exchange(differing_member_, 0);
-  if (!is_equal && !QUORATE_MUTANT(93)) {
+  if (!is_equal) {
     const std::string cause = "at revision " + std::to_string(source.revision) + " the source's hash is " +
                               std::to_string(source.hash) + " and the standby's " + std::to_string(own.hash);
     if (earlier != 0) {

@@ -1,6 +1,5 @@
 #include "server/standby/consent.h"
 
-#include "base/mutant.h"
 #include "peer/methods.h"
 #include "server/standby/source_view.h"
 #include "server/standby/standby.h"
@@ -45,10 +44,9 @@ struct Consent {
 void ask_consent(ServiceContext& context, const plugin::Ref<UnaryCall>& call,
                  const api::StandbyPromoteRequest& request, UniqueFunction<void(const std::string&)> done) {
   const Membership& membership = context.membership();
-  const auto consent =
-      std::make_shared<Consent>(Consent{call, std::move(done), request.force && !request.ignore_fence,
-                                        !call->caller().is_forwarded() || QUORATE_MUTANT(115),
-                                        context.standby().foreign_fence(), membership.members().size() - 1});
+  const auto consent = std::make_shared<Consent>(
+      Consent{call, std::move(done), request.force && !request.ignore_fence, !call->caller().is_forwarded(),
+              context.standby().foreign_fence(), membership.members().size() - 1});
   consent->decide();
   for (const auto& [id, info] : membership.members()) {
     if (id == membership.self || !consent->done) continue;

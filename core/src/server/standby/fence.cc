@@ -1,7 +1,6 @@
 #include "server/standby/fence.h"
 
 #include "api/ids.h"
-#include "base/mutant.h"
 #include "server/standby/source_view.h"
 #include "telemetry/log.h"
 
@@ -19,7 +18,7 @@ constexpr uint64_t kCheckAgainNs = 2 * kSecond;
 
 std::string describe_foreign_fence(const StandbyState& state, const std::vector<uint64_t>& fences) {
   for (const uint64_t fence : fences) {
-    if (state.owns_fence(fence) || QUORATE_MUTANT(94)) continue;
+    if (state.owns_fence(fence)) continue;
     return describe_foreign_fence(fence);
   }
   return {};
@@ -36,7 +35,6 @@ void Fence::on_role(Poller* poller) {
 }
 
 void Fence::raise() {
-  if (QUORATE_MUTANT(95)) return read_last_state();
   set_fence(session_.source, session_.state().fence(), true, scope_.guard([this](const api::RpcError& error) {
     if (error.grpc_code == api::GrpcCode::kFailedPrecondition)
       return abort("the source refuses the fence: " + error.text);
@@ -47,21 +45,21 @@ void Fence::raise() {
 // The alarms come last: this fence must have been the only one while the rest was read. Of two standbys that
 // are promoted at once, at least one then sees the other's.
 void Fence::read_last_state() {
-  poller_->read(
-      false, SourceClient::kTimeoutNs,
-      scope_.guard([this](const api::RpcError& error, const Poller::Reading& reading) {
-        if (!error.ok()) return retry(error);
-        if (reading.auth_differs) return abort("the source's users or roles changed meanwhile");
-        list_fences(session_.source, scope_.guard([this, reading](const api::RpcError& failure,
-                                                                  const std::vector<uint64_t>& fences) {
-          if (!failure.ok()) return retry(failure);
-          const std::string foreign = describe_foreign_fence(session_.state(), fences);
-          if (!foreign.empty()) return abort(foreign);
-          if (std::count(fences.begin(), fences.end(), session_.state().fence()) == 0 && !QUORATE_MUTANT(95))
-            return abort("the fence was lifted by `alarm disarm` on the source");
-          promote(reading);
-        }));
-      }));
+  poller_->read(false, SourceClient::kTimeoutNs,
+                scope_.guard([this](const api::RpcError& error, const Poller::Reading& reading) {
+                  if (!error.ok()) return retry(error);
+                  if (reading.auth_differs) return abort("the source's users or roles changed meanwhile");
+                  list_fences(session_.source,
+                              scope_.guard([this, reading](const api::RpcError& failure,
+                                                           const std::vector<uint64_t>& fences) {
+                                if (!failure.ok()) return retry(failure);
+                                const std::string foreign = describe_foreign_fence(session_.state(), fences);
+                                if (!foreign.empty()) return abort(foreign);
+                                if (std::count(fences.begin(), fences.end(), session_.state().fence()) == 0)
+                                  return abort("the fence was lifted by `alarm disarm` on the source");
+                                promote(reading);
+                              }));
+                }));
 }
 
 void Fence::promote(const Poller::Reading& reading) {

@@ -3,7 +3,6 @@
 #include <set>
 
 #include "base/limits.h"
-#include "base/mutant.h"
 #include "server/standby/queries.h"
 
 namespace quorate::server::standby {
@@ -82,7 +81,7 @@ void Follower::suspect(const std::string& cause) {
   const uint64_t cluster = session_.state().source_cluster;
   // Until the history has matched once, the URL may simply be wrong.
   const bool is_repeated = std::exchange(suspected_revision_, session_.revision()) == session_.revision();
-  if ((cluster != 0 && is_repeated) || QUORATE_MUTANT(114)) return fail(cause);
+  if (cluster != 0 && is_repeated) return fail(cause);
   session_.source.move_on(cluster, cause);
   is_costly_ = true;
   ++costly_attempts_;

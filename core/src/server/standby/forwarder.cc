@@ -1,6 +1,5 @@
 #include "server/standby/forwarder.h"
 
-#include "base/mutant.h"
 #include "server/rpc/request_limits.h"
 #include "server/standby/queries.h"
 #include "wire/reader.h"
@@ -139,7 +138,6 @@ void Forwarder::read_barrier(ReadWaiter done) {
                              barrier->pass(error.ok() ? Failure() : error);
                            }});
   ask_revision();
-  if (QUORATE_MUTANT(90)) return barrier->pass({});
   replica_.reads->wait([barrier](const Failure& failure) { barrier->pass(failure); });
 }
 
@@ -166,8 +164,7 @@ void Forwarder::ask_revision() {
                }
                source_revision_ = revision;
                for (Read& read : std::exchange(asked_reads_, {}))
-                 revisions_.wait(QUORATE_MUTANT(91) || !read.needs_revision ? 0 : revision, read.deadline_ns,
-                                 std::move(read.done));
+                 revisions_.wait(!read.needs_revision ? 0 : revision, read.deadline_ns, std::move(read.done));
                is_asking_ = false;
                ask_revision();
              });
@@ -315,7 +312,7 @@ void Forwarder::renew(int64_t lease, Renewed done) {
       renewal->pass(error);
     });
   };
-  QUORATE_MUTANT(92) ? at_source({}) : replica_.reads->wait(scope_.guard(at_source));
+  replica_.reads->wait(scope_.guard(at_source));
 }
 
 // Each has a stream of its own, because a fenced etcd never answers for a lease that has expired.

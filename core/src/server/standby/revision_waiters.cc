@@ -1,7 +1,5 @@
 #include "server/standby/revision_waiters.h"
 
-#include "base/mutant.h"
-
 namespace quorate::server::standby {
 
 std::optional<api::RpcError> RevisionWaiters::outcome(int64_t revision) const {
@@ -12,7 +10,7 @@ std::optional<api::RpcError> RevisionWaiters::outcome(int64_t revision) const {
     return is_applied ? std::optional(api::RpcError()) : std::nullopt;
   }
   // Later revisions are this cluster's own, whatever the source has under those numbers.
-  if (revision <= state.promoted_revision || QUORATE_MUTANT(89)) return api::RpcError();
+  if (revision <= state.promoted_revision) return api::RpcError();
   return api::RpcError{api::GrpcCode::kUnavailable,
                        "etcdserver: the standby was promoted without the source's latest revisions"};
 }

@@ -1,7 +1,6 @@
 #include "server/standby/source_view.h"
 
 #include "api/ids.h"
-#include "base/mutant.h"
 #include "telemetry/log.h"
 
 namespace quorate::server::standby {
@@ -48,7 +47,7 @@ void SourceView::note(const StandbyState& before, const std::vector<Alarms::Alar
       no_space_.push_back(alarm);
     else if (is_own)
       has_own_fence = true;
-    else if (!QUORATE_MUTANT(113))
+    else
       foreign_fence_ = alarm.member;
   }
   if (before.role != StandbyRole::kFencing) lifted_attempts_ = has_own_fence ? 0 : before.attempts;

@@ -7,7 +7,6 @@
 #include "auth/policy.h"
 #include "auth/tokens.h"
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "server/state/members_record.h"
 #include "server/state/standby_applier.h"
 #include "v2/store.h"
@@ -93,7 +92,6 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
   for (const auto& [key, value] : recovered.meta) {
     std::string_view name = key;
     if (name.starts_with(kLeasePrefix)) {
-      if (QUORATE_MUTANT(30)) continue;
       uint64_t id = 0;
       int64_t ttl = 0;
       if (!parse_hex(name.substr(kLeasePrefix.size()), &id) || !parse_decimal(value, &ttl))
@@ -108,7 +106,7 @@ plugin::Status Applier::restore(const mvcc::Recovered& recovered, uint64_t now_n
           !parse_decimal(name.substr(slash + 1), &type))
         return damaged(key);
       alarm.type = static_cast<AlarmType>(type);
-      if (!QUORATE_MUTANT(31)) state_.alarms.activate(alarm);
+      state_.alarms.activate(alarm);
     } else if (name.starts_with(auth::kRecordPrefix)) {
       if (!state_.auth.restore(name, value)) return damaged(key);
     } else if (name.starts_with(v2::kRecordPrefix)) {
@@ -266,7 +264,7 @@ bool Applier::denied(const EntryView& entry, Outcome* out) const {
     method = api::MethodId::kV2Write;
     if (v2::Request r;
         v2::decode(request, &r) && r.reaches_into_directory() && state_.v2.is_directory(r.path)) {
-      if (!QUORATE_MUTANT(75)) r.recursive = true;
+      r.recursive = true;
       request = recursive = v2::encode(r);
     }
   } else if (entry.kind == EntryKind::kPut) {
@@ -298,7 +296,7 @@ void Applier::change_auth(mvcc::Apply& apply, std::string_view request, Outcome*
   out->error = state_.auth.apply(
       change, request.substr(request.empty() ? 0 : 1),
       [&apply](std::string_view key, std::string_view value) { apply.set_meta(key, value); });
-  if (!state_.auth.enabled() && !QUORATE_MUTANT(70)) state_.tokens.clear();
+  if (!state_.auth.enabled()) state_.tokens.clear();
 }
 
 void Applier::log_in(std::string_view request, uint64_t now_ns, Outcome* out) {
@@ -478,7 +476,7 @@ bool Applier::revoke(mvcc::Apply& apply, std::string_view bytes, uint64_t keys, 
   }
   for (; keys != 0 && !attached->empty(); --keys) {
     const std::string key = *attached->begin();
-    if (attached->size() > 1 || !QUORATE_MUTANT(53)) apply.remove(api::Interval::point(key), nullptr);
+    apply.remove(api::Interval::point(key), nullptr);
     state_.lessor.move_key(key, r.ID, 0);
   }
   if (!attached->empty()) return false;
@@ -582,8 +580,7 @@ Applier::Progress Applier::apply_slice(Index index, Term term, const plugin::Buf
 std::vector<mvcc::KeyVersion> Applier::wanted() const { return sliced_->execution->wanted(); }
 
 Applier::Progress Applier::slice(mvcc::Apply& apply, const EntryView& entry, bool answer, Outcome* out) {
-  if (!std::exchange(sliced_->authorized, true) && !QUORATE_MUTANT(68) && denied(entry, out))
-    return Progress::kDone;
+  if (!std::exchange(sliced_->authorized, true) && denied(entry, out)) return Progress::kDone;
   if (entry.kind == EntryKind::kLeaseRevoke)
     return revoke(apply, entry.request, slice_keys_, out) ? Progress::kDone : Progress::kMore;
   Sliced& s = *sliced_;

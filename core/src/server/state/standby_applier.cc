@@ -4,7 +4,6 @@
 
 #include "auth/auth_store.h"
 #include "auth/tokens.h"
-#include "base/mutant.h"
 #include "wire/reader.h"
 
 namespace quorate::server {
@@ -45,7 +44,7 @@ bool StandbyApplier::apply_changes(mvcc::Apply& apply, std::string_view changes,
       batch_->revisions.empty() ? std::span<const backup::Event>() : batch_->revisions[0].events;
   for (; checked_ < all.size(); ++checked_, --events) {
     if (events == 0) return false;
-    if (fits(apply, all[checked_]) || QUORATE_MUTANT(88)) continue;
+    if (fits(apply, all[checked_])) continue;
     run(apply, {.kind = StandbyCommand::Kind::kBreak,
                 .cause = "revision " + std::to_string(batch_->end.revision) +
                          " of the source does not fit the standby's keys, so an earlier event was lost"});

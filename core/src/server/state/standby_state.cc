@@ -2,7 +2,6 @@
 
 #include <array>
 
-#include "base/mutant.h"
 #include "mvcc/records.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -110,7 +109,6 @@ bool advance(const StandbyCommand& command, int64_t revision, StandbyState* stat
         return false;
       state->role = StandbyRole::kFencing;
       state->cause.clear();
-      if (QUORATE_MUTANT(87) && state->attempts != 0) return true;
       ++state->attempts;
       return true;
     case Kind::kAbort:

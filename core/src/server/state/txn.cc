@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "wire/reader.h"
 
 namespace quorate::server {
@@ -70,7 +69,6 @@ void collect_deciding(const api::TxnRequest& txn, const mvcc::Store& store,
 // ------------------------------------------------------------------------------------------------
 
 std::optional<Error> Effects::check(const api::PutRequest& r) const {
-  if (!answer_ && QUORATE_MUTANT(39)) return std::nullopt;
   if (r.lease != 0 && !lessor_.exists(r.lease)) return Error::kLeaseNotFound;
   if ((r.ignore_value || r.ignore_lease) && !apply_.get(r.key)) return Error::kKeyNotFound;
   return std::nullopt;
@@ -183,8 +181,7 @@ bool Execution::holds(const api::Compare& c, const mvcc::KeyVersion& v) const {
     case Target::kCreate:
       return satisfies(c.result, order_of(v.create_main, operand(Union::kCreateRevision, c.create_revision)));
     case Target::kMod:
-      return satisfies(c.result, order_of(QUORATE_MUTANT(40) ? v.create_main : v.mod.main,
-                                          operand(Union::kModRevision, c.mod_revision)));
+      return satisfies(c.result, order_of(v.mod.main, operand(Union::kModRevision, c.mod_revision)));
     case Target::kLease:
       return satisfies(c.result, order_of(v.lease, operand(Union::kLease, c.lease)));
     case Target::kValue: {

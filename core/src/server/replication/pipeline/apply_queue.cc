@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "quorate/plugin/prefetch.h"
 #include "server/replication/single_member.h"
 #include "server/state/change_log.h"
@@ -227,7 +226,7 @@ void ApplyQueue::on_snapshot(Term term) {
   if (const auto interrupted = std::move(sliced_))
     fail_waiter(interrupted->waiter, api::rpc_error(api::Error::kTimeoutDueToLeaderFail));
   // Raft delivers again what follows the snapshot.
-  if (!QUORATE_MUTANT(21)) committed_.clear();
+  committed_.clear();
   committed_bytes_ = 0;
   config_changes_.clear();
   parts_.proposals.on_snapshot(term);

@@ -1,7 +1,5 @@
 #include "server/replication/pipeline/forwarded_proposals.h"
 
-#include "base/mutant.h"
-
 namespace quorate::server {
 namespace {
 
@@ -31,7 +29,7 @@ LeaderAnswer ForwardedProposals::accept(MemberId from, const plugin::Buffer& mes
     }
     const Receipts::Verdict verdict = seen_.add(origin.member, call.first_request, origin.request);
     if (verdict == Receipts::Verdict::kNonsense) return malformed_entries();
-    if (verdict == Receipts::Verdict::kNew || QUORATE_MUTANT(54)) fresh.push_back(std::move(entry));
+    if (verdict == Receipts::Verdict::kNew) fresh.push_back(std::move(entry));
   }
   return fresh.empty() ? LeaderAnswer() : append(from, std::move(fresh));
 }

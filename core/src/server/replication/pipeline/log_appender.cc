@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/mutant.h"
 #include "server/disk/rollback_guard.h"
 #include "server/replication/single_member.h"
 #include "telemetry/log.h"
@@ -21,7 +20,7 @@ void LogAppender::append(raft::AppendTask task) {
   }
   unsynced_.push_back({task.id, std::move(batch)});
   // A single member refuses writes when they are proposed. A held entry would only block its reads.
-  if (!directory_error_.empty() && !is_single_member(parts_.raft) && !QUORATE_MUTANT(154)) is_held_ = true;
+  if (!directory_error_.empty() && !is_single_member(parts_.raft)) is_held_ = true;
   if (!awaits_retry_ && !is_held_) write(unsynced_.back());
 }
 

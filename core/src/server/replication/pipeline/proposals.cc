@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/buggify.h"
-#include "base/mutant.h"
 #include "peer/methods.h"
 #include "server/replication/single_member.h"
 #include "server/state/applier.h"
@@ -225,7 +224,7 @@ void Proposals::requeue(std::vector<Pending> proposals) {
 }
 
 std::optional<Waiter> Proposals::take_waiter(const raft::Entry& entry) {
-  if (entry.term > applied_term_ && !QUORATE_MUTANT(55)) {
+  if (entry.term > applied_term_) {
     applied_term_ = entry.term;
     if (waiters_.size() != 0 || waiters_.has_overdue()) requeue(waiters_.lost(entry.term));
   }

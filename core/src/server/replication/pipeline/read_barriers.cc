@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "api/messages.h"
-#include "base/mutant.h"
 #include "server/state/entry.h"
 #include "wire/codec.h"
 
@@ -79,7 +78,7 @@ void ReadBarriers::on_append(std::span<const raft::Entry> entries) {
     if (!view) continue;
     if (view->kind == EntryKind::kAuthChange || view->kind == EntryKind::kLeaseCheckpoint)
       lease_changes_.add(entry.index, LeaseChanges::kAllLeases);
-    if (view->kind != EntryKind::kLeaseRevoke || QUORATE_MUTANT(108)) continue;
+    if (view->kind != EntryKind::kLeaseRevoke) continue;
     wire::Arena arena;
     api::LeaseRevokeRequest request;
     if (wire::decode(&request, view->request, arena) == wire::DecodeError::kNone)
@@ -88,8 +87,7 @@ void ReadBarriers::on_append(std::span<const raft::Entry> entries) {
 }
 
 void ReadBarriers::release(Index applied) {
-  while (!rounds_.empty() && rounds_.front().index &&
-         (*rounds_.front().index <= applied || QUORATE_MUTANT(14))) {
+  while (!rounds_.empty() && rounds_.front().index && *rounds_.front().index <= applied) {
     Round round = std::move(rounds_.front());
     rounds_.pop_front();
     for (Read& read : round.reads) read.done(std::nullopt);

@@ -1,7 +1,6 @@
 #include "server/services/range_stream/chunk_reader.h"
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "server/rpc/service_context.h"
 #include "wire/reader.h"
 
@@ -40,7 +39,7 @@ void ChunkReader::fetch(const Rest& rest, uint64_t max_bytes) {
     scope_.after(kIdleCursorNs, [this] { release_if_idle(); });
   }
   // The cursor is past a chunk that could not be sent. The totals spare the new one a walk over all keys.
-  if (is_new || (cursor_records_ != rest.records && !QUORATE_MUTANT(184))) {
+  if (is_new || cursor_records_ != rest.records) {
     const mvcc::RangeTotals totals{.records = rest.records, .bytes = rest.stream_bytes};
     cursor_ = cursor_->beside(rest.query, &totals);
     if (cursor_ == nullptr) return on_fetched({mvcc::ReadError::kStopped});

@@ -1,7 +1,6 @@
 #include "server/services/range_stream/chunk_source.h"
 
 #include "base/assert.h"
-#include "base/mutant.h"
 #include "server/rpc/service_context.h"
 #include "server/services/range_stream/range_page.h"
 #include "server/state/txn.h"
@@ -46,18 +45,18 @@ void ChunkSource::leave_store() {
 bool ChunkSource::can_read_locally() {
   ServiceContext& context = stream_.context();
   return sent_ != 0 && context.store().revision() >= query_.revision && context.router().may_resume_here() &&
-         (context.authorizer().allows_read(stream_, key_, range_end_) || QUORATE_MUTANT(191));
+         context.authorizer().allows_read(stream_, key_, range_end_);
 }
 
 const std::shared_ptr<Turns>& ChunkSource::choose(bool is_repeat) {
-  reads_pages_ = began_proxied() && (!can_read_locally() || QUORATE_MUTANT(190));
+  reads_pages_ = began_proxied() && !can_read_locally();
   size_.set_proxied(reads_pages_);
   if (reads_pages_)
     reader_ = nullptr;
   else if (reader_ == nullptr && sent_ != 0 && (!is_repeat || began_proxied()))
     reader_ = std::make_shared<ChunkReader>(stream_.context());
   const Limits& limits = stream_.context().limits();
-  return reads_pages_ && !QUORATE_MUTANT(190) ? limits.pages : limits.parts;
+  return reads_pages_ ? limits.pages : limits.parts;
 }
 
 void ChunkSource::read(bool is_repeat, Done done) {
