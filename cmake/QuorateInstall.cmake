@@ -8,7 +8,7 @@ install(FILES ${PROJECT_SOURCE_DIR}/packaging/helm/prometheus-alerts.yml
   ${PROJECT_SOURCE_DIR}/packaging/grafana-dashboard.json DESTINATION share/quorate/monitoring)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/packaging/helm DESTINATION share/quorate)
 # The documents lie to each other as in the tree: their links lead on, to the plugins' options among others.
-foreach(document README.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE Procfile plugins.toml)
+foreach(document README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE NOTICE Procfile plugins.toml)
   install(FILES ${PROJECT_SOURCE_DIR}/${document} DESTINATION share/doc/quorate)
 endforeach()
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION share/doc/quorate COMPONENT sdk)

@@ -128,40 +128,33 @@ void append_wrapped(const std::string& word, std::string* text) {
   text->append(column + word.size() > kWidth ? "\n  " : " ").append(word);
 }
 
-std::string honoured_flags() {
-  std::string text;
-  std::string_view section;
+std::string own_flags() {
+  std::string text = "\n## Quorate's own flags\n\n| Flag | Default | Meaning |\n|---|---|---|\n";
   for (const FlagRow& row : kFlags) {
-    if (row.verdict != Verdict::kHonoured) continue;
-    if (section != row.section) {
-      section = row.section;
-      text.append("\n## ").append(section).append("\n\n| Flag | Default | Meaning |\n|---|---|---|\n");
-    }
+    if (row.verdict != Verdict::kHonoured || row.section != std::string_view("Quorate")) continue;
     text.append("| `--").append(row.name).append("` | ").append(code(row.default_text));
-    text.append(" | ").append(row.help);
-    if (row.yaml != nullptr && *row.yaml != 0) text.append(" YAML: ").append(code(row.yaml)).append(".");
-    if (row.yaml != nullptr && *row.yaml == 0) text.append(" No YAML key.");
-    text += " |\n";
+    text.append(" | ").append(row.help).append(" |\n");
   }
   return text;
 }
 
-// One list item for each reason, with the flags that share it.
-std::string flags_by_reason(Verdict verdict) {
-  std::string text = "\n";
-  std::vector<std::string_view> reasons;
-  for (const FlagRow& first : kFlags) {
-    if (first.verdict != verdict || std::count(reasons.begin(), reasons.end(), first.why) != 0) continue;
-    reasons.emplace_back(first.why);
-    text += "-";
-    for (const FlagRow& row : kFlags)
-      if (row.verdict == verdict && reasons.back() == row.why)
-        append_wrapped(code("--" + std::string(row.name)) + ",", &text);
-    text.back() = ':';
-    append_wrapped(std::string(first.why) + ".", &text);
-    text += "\n";
-  }
+std::string list_flags(std::string_view introduction, bool (*is_listed)(const FlagRow&)) {
+  std::string text = "\n- " + std::string(introduction);
+  for (const FlagRow& row : kFlags)
+    if (is_listed(row)) append_wrapped(code("--" + std::string(row.name)) + ",", &text);
+  text.back() = '.';
   return text;
+}
+
+std::string yaml_keys() {
+  std::string text = "\n## YAML keys\n\n- These are nested, with a dot for each level:";
+  for (const FlagRow& row : kFlags)
+    if (row.verdict == Verdict::kHonoured && row.yaml != nullptr && *row.yaml != 0)
+      append_wrapped(code(row.yaml) + ",", &text);
+  text.back() = '.';
+  return text + list_flags("These flags have no key:", [](const FlagRow& row) {
+           return row.verdict == Verdict::kHonoured && yaml_key(row).empty();
+         });
 }
 
 std::string former_flags() {
@@ -181,37 +174,34 @@ std::string former_flags() {
 
 constexpr char kIntroduction[] = R"(# Flags
 
-Quorate takes the flags, environment variables and YAML file of etcd 3.7.1. This page is generated from
-`host/config/flags_table.cc`; `quorate --help` describes every flag.
+Quorate takes the flags, environment variables and YAML file of etcd 3.7.1. `quorate --help`
+describes every flag. This page is generated from `host/config/flags_table.cc`.
 
 - **Command line:** `--flag=value` or `--flag value`; a boolean takes its value only after `=`. Durations look
   like `300ms` or `1h30m`. Lists are separated by commas.
 - **Sizes** are bytes, or a number and a unit, such as `8GiB` or `1.5 MB`. `kB`, `MB`, `GB` and `TB` are powers of 1000,
   and `KiB`, `MiB`, `GiB` and `TiB` of 1024. The limits file and the options of the bundled plugins take the same.
-- **Environment:** `--data-dir` is `ETCD_DATA_DIR`, and so on. The flags in the section Quorate use the prefix
+- **Environment:** `--data-dir` is `ETCD_DATA_DIR`, and so on. Quorate's own flags use the prefix
   `QUORATE_`. Setting both a flag and its variable is an error. `ETCD_ROOT_PASSWORD` and
   `ETCD_ROOT_PASSWORD_FILE` have no flag; see [the root password](../start/containers.md#the-root-password).
-- **YAML** (`--config-file`): the key is the flag's name, in any case. Merge keys (`<<`) work. A duration is a text
-  such as `5s`, or a number of nanoseconds. If a key is repeated, the last one wins, with a warning. An unknown key
-  is a warning; it stops the start only if it looks like a security setting and has a value.
+- **YAML** (`--config-file`): most keys are the flag's name, in any case. Merge keys (`<<`) work. A duration is
+  a text such as `5s`, or a number of nanoseconds. If a key is repeated, the last one wins, with a warning. An
+  unknown key is a warning; it stops the start only if it looks like a security setting and has a value.
 )";
 
 }  // namespace
 
 std::string flags_document() {
-  std::string text = kIntroduction + honoured_flags();
-  text += "\n## Without effect\n\nThese flags are accepted, and a warning names each one that is set.\n";
-  text += flags_by_reason(Verdict::kNoEffect);
-  text += "\n## Refused\n\nAny value but the default stops the start.\n";
-  text += flags_by_reason(Verdict::kRefused);
-  text += former_flags();
-  text += "\n## Removed from etcd\n\n";
-  text += "Like etcd 3.7.1, Quorate refuses these on the command line. The error names the replacement.\n\n-";
-  for (const RemovedFlag& flag : kRemovedFlags)
-    append_wrapped(code("--" + std::string(flag.name)) + ",", &text);
-  return text +
-         "\n  and all other `--experimental-*` flags.\n\n"
-         "As an exception, `--proxy=off` and the `--proxy-*` timeouts are ignored with a warning.\n";
+  std::string text = kIntroduction + own_flags() + yaml_keys() + "\n\n## Unsupported flags of etcd\n";
+  text += list_flags("These have no effect, and a warning says why:", [](const FlagRow& row) {
+    return row.verdict == Verdict::kNoEffect && row.type != FlagType::kIgnored;
+  });
+  text += list_flags("These accept only their default:",
+                     [](const FlagRow& row) { return row.verdict == Verdict::kRefused; });
+  text +=
+      "\n- A flag that etcd 3.7.1 has removed is refused, and the error names its replacement.\n"
+      "  The exceptions are `--proxy=off`, the `--proxy-*` timeouts, and those below.\n";
+  return text + former_flags();
 }
 
 }  // namespace quorate::host
