@@ -161,7 +161,6 @@ void EngineWriter::start_write() {
       [job, clock = limits_.stopwatch] {
         const uint64_t began = clock->monotonic_ns();
         for (const WriteBatch* batch : job->batches) {
-          const plugin::View<plugin::WriteOp> all = batch->operations();  // the state record is the last
           job->status = buggify("mvcc: the engine is busy") ? plugin::Status(plugin::Code::kRetryable, "busy")
                                                             : write_batch(job->store.get(), *batch);
           if (!job->status.ok()) return;
