@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "identity_warnings.h"
 #include "quorate/plugin/json_string.h"
 
 #include "x509/issue.h"
@@ -153,6 +154,7 @@ Status Endpoint::install(Credentials credentials) {
     return s;
   if (options_.is_peer && has_files())
     if (Status s = policy->context(plugin::Side::kClient, &context); !s.ok()) return s;
+  warn_of_trust_domains(policy_->get().get(), *policy, services_.log);
   policy_->set(std::move(policy));
   next_expiry_check_s_ = 0;
   return {};

@@ -283,8 +283,10 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
     const EndpointOptions& options = policy_->options();
     std::string principal;
     if (!options.is_peer && setup_.side == Side::kServer && !handshake_.chain.empty()) {
-      if (options.client_cert_auth) principal = user_of(handshake_.chain[0].get(), options.user_from);
-      certificate_ = make_client_certificate(std::move(handshake_.chain));
+      const TrustedNames trusted = policy_->trust_domains().trusted_names(handshake_.chain);
+      if (options.client_cert_auth)
+        principal = user_of(handshake_.chain[0].get(), trusted, options.user_from);
+      certificate_ = make_client_certificate(std::move(handshake_.chain), trusted);
     }
     sink->secured({alpn, alpn_size}, view_of(principal));
     const std::string early = std::string(wire_.in.chars(), wire_.in.size) + waiting_;

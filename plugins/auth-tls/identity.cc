@@ -12,7 +12,8 @@ using Texts = plugin::View<plugin::ByteView>;
 
 class VerifiedCertificate final : public plugin::Counted<plugin::ClientCertificate> {
  public:
-  explicit VerifiedCertificate(std::vector<x509::Certificate> chain) : chain_(std::move(chain)) {}
+  VerifiedCertificate(std::vector<x509::Certificate> chain, TrustedNames trusted)
+      : chain_(std::move(chain)), trusted_(trusted) {}
 
   const plugin::ClientCertificateInfo& info() noexcept override {
     if (!kept_.empty()) return info_;
@@ -33,6 +34,8 @@ class VerifiedCertificate final : public plugin::Counted<plugin::ClientCertifica
              .emails = keep(std::move(names.emails)),
              .ip_addresses = keep(std::move(names.ips)),
              .chain = keep(std::move(encoded))};
+    if (!trusted_.uris) info_.uris = {};
+    if (!trusted_.others) info_ = {.subject = info_.subject, .uris = info_.uris, .chain = info_.chain};
     return info_;
   }
 
@@ -45,6 +48,7 @@ class VerifiedCertificate final : public plugin::Counted<plugin::ClientCertifica
   }
 
   const std::vector<x509::Certificate> chain_;
+  const TrustedNames trusted_;
   std::list<std::pair<std::vector<std::string>, std::vector<plugin::ByteView>>> kept_;
   plugin::ClientCertificateInfo info_;
 };
@@ -68,12 +72,14 @@ Texts values_of(const plugin::ClientCertificateInfo& certificate, const std::str
 
 }  // namespace
 
-plugin::Ref<plugin::ClientCertificate> make_client_certificate(std::vector<x509::Certificate> chain) {
-  return plugin::make<VerifiedCertificate>(std::move(chain));
+plugin::Ref<plugin::ClientCertificate> make_client_certificate(std::vector<x509::Certificate> chain,
+                                                               TrustedNames trusted) {
+  return plugin::make<VerifiedCertificate>(std::move(chain), trusted);
 }
 
-std::string user_of(const X509* certificate, const std::vector<std::string>& sources) {
+std::string user_of(const X509* certificate, TrustedNames trusted, const std::vector<std::string>& sources) {
   for (const std::string& source : sources) {
+    if (source != "uri" && !trusted.others) continue;
     if (source == "cn") {
       if (std::string name = x509::common_name(certificate); !name.empty()) return name;
       continue;
@@ -81,6 +87,7 @@ std::string user_of(const X509* certificate, const std::vector<std::string>& sou
     const x509::Names names = x509::alternative_names(certificate);
     const std::vector<std::string>& listed = source == "uri" ? names.uris : names.dns;
     if (listed.empty()) continue;
+    if (source == "uri" && !trusted.uris) return {};
     // SPIFFE allows one URI. Of several, the issuer may have checked only one.
     const bool is_ambiguous = (source == "uri" && (listed.size() > 1 || !is_plain_uri(listed[0]))) ||
                               listed[0].find('\0') != std::string::npos;

@@ -1,6 +1,7 @@
 // The options of auth-tls. They have the names of etcd's flags, so that an error names the flag.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <vector>
@@ -30,6 +31,7 @@ struct EndpointOptions {
 
   // As in etcd, a CA file alone requires client certificates, too.
   bool requires_client_cert() const { return client_cert_auth || !ca.path.empty(); }
+  bool has_uri_users() const { return std::ranges::count(user_from, "uri") != 0; }
   bool is_self_signed() const { return auto_tls && cert.path.empty(); }
   const char* prefix() const { return is_peer ? "peer-" : ""; }
 };

@@ -2,6 +2,7 @@
 #include "endpoint.h"
 #include "filter.h"
 #include "identity.h"
+#include "identity_warnings.h"
 
 namespace quorate::tls {
 namespace {
@@ -68,6 +69,7 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
 
   Status load(bool check_only) noexcept override {
     return plugin::guarded([&] {
+      warn_of_uri_rules(options_, log_);
       for (const std::string& suite : options_.protocol.dropped_ciphers)
         write_log(log_, plugin::LogLevel::kWarn, "an insecure cipher suite is ignored",
                   {{"cipher-suite", suite}});

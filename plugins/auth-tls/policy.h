@@ -8,6 +8,7 @@
 
 #include "options.h"
 #include "quorate/plugin/auth_channel.h"
+#include "trust_domains.h"
 #include "x509/chain.h"
 #include "x509/pem.h"
 
@@ -50,6 +51,7 @@ class Policy {
 
   const EndpointOptions& options() const { return options_; }
   const Credentials& credentials() const { return credentials_; }
+  const TrustDomains& trust_domains() const { return trust_domains_; }
   bool can_serve() const { return !credentials_.serving.chain.empty(); }
 
   // OpenSSL's context for that side, owned by this. It is made on first use, which may block, so that a
@@ -73,6 +75,7 @@ class Policy {
   const EndpointOptions options_;
   const ProtocolOptions protocol_;
   const Credentials credentials_;
+  const TrustDomains trust_domains_{credentials_.authorities, options_.has_uri_users()};
   const x509::Verifier verifier_;
   std::mutex mutex_;  // guards the contexts
   Owned<SSL_CTX, SSL_CTX_free> server_, client_;
