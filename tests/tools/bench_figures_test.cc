@@ -7,6 +7,7 @@
 #include "compare/machine.h"
 #include "growth/growth.h"
 #include "json_output.h"
+#include "report/drawing.h"
 #include "report/plots.h"
 #include "report/tables.h"
 #include "result.h"
@@ -144,6 +145,60 @@ TEST(Comparison, WarnsOnlyOfReadsThatMissTheEngine) {
     comparison.check_engine_reads();
     EXPECT_EQ(comparison.workloads[0].warnings.size(), percent == 0 ? 1u : 0u);
   }
+}
+
+TEST(Plots, ShowAbsoluteFiguresBesideRatios) {
+  const std::string svg = to_svg(plots_of(two_servers("other")).at(0));
+  for (const char* text :
+       {">Throughput (ratio to base)<", ">1.00× (200 ops/s)<", ">2.00× (400 ops/s)<", "url(#hatching-1)"})
+    EXPECT_NE(svg.find(text), std::string::npos) << text;
+  EXPECT_EQ(svg.find("Warning"), std::string::npos);
+}
+
+TEST(Plots, HaveNoBarsOnALogarithmicAxis) {
+  Comparison comparison = two_servers("other");
+  comparison.samples[1].figures[0].value = 1;
+  const std::string svg = to_svg(plots_of(comparison).at(0));
+  EXPECT_NE(svg.find(">Throughput (ratio to base), log scale<"), std::string::npos);
+  EXPECT_EQ(svg.find("<rect x="), std::string::npos);
+}
+
+TEST(Plots, EightSeriesDifferWithoutColour) {
+  const auto last_path = [](const std::string& svg) {
+    return split(svg.substr(svg.rfind(" d=")), '\'').at(1);
+  };
+  std::set<std::string> hatchings;
+  std::set<std::pair<std::string, bool>> markers;
+  for (size_t series = 0; series < 8; ++series) {
+    hatchings.insert(last_path(svg_hatching(series)));
+    const std::string marker = svg_marker(series, 0, 0);
+    markers.emplace(last_path(marker), marker.find("fill='#fff'") != std::string::npos);
+  }
+  EXPECT_EQ(hatchings.size(), 8u);
+  EXPECT_EQ(markers.size(), 8u);
+}
+
+TEST(Plots, CarryTheWarningsThatConcernThem) {
+  Comparison comparison = two_servers("other");
+  comparison.workloads.push_back({"get"});
+  comparison.samples.push_back({1, 0, 0, {{"memory_mib", "Memory", 1}}});
+  comparison.samples.push_back({0, 0, 3, {}, {}, {}, "it crashed"});
+  comparison.samples[0].figures.push_back({"disk_mib", "Disk", 1});
+  comparison.samples[0].warnings = {"<busy> 30 %"};
+  comparison.samples[1].warnings = {"<busy> 45 %"};
+  comparison.workloads[0].disk_warnings = {"too little data"};
+  const std::vector<Plot> plots = plots_of(comparison);
+  const Plot &throughput = plots.at(0), &memory = plots.at(1), &disk = plots.at(2);
+  EXPECT_EQ(throughput.warnings,
+            (std::vector<std::string>{"Warning: put, base, round 1: <busy> 30 %. Likewise in 1 more run.",
+                                      "Warning: put, base, round 4: the run failed."}));
+  EXPECT_TRUE(memory.warnings.empty());
+  EXPECT_EQ(disk.warnings.at(0), "Warning: put: too little data.");
+  EXPECT_NE(to_svg(throughput).find("&#60;busy&#62; 30 %"), std::string::npos);
+  const NamedTable put = tables_of(comparison).at(0);
+  EXPECT_EQ(put.warnings, disk.warnings);
+  EXPECT_NE(to_markdown(put.table, put.warnings).find(R"(\<busy\> 30 %)"), std::string::npos);
+  EXPECT_NE(to_latex(put.table, put.warnings).find(R"(busy\textgreater{} 30 \%)"), std::string::npos);
 }
 
 std::vector<double> shares_of(RecordChooser& chooser, uint64_t records) {

@@ -60,7 +60,7 @@ Json manifest(const Comparison& comparison) {
   json["rounds"] = comparison.rounds;
   json["finished_rounds"] = comparison.rounds_text();
   json["members"] = comparison.members;
-  json["warnings"] = comparison.warnings;
+  json["warnings"] = comparison.warnings_and_differences();
   json["data_profile"] = Json::array();
   for (const Figure& figure : comparison.user_data.profile)
     json["data_profile"].push_back({{"id", figure.id}, {"label", figure.label}, {"value", figure.value}});
@@ -98,7 +98,7 @@ Json manifest(const Comparison& comparison) {
     entry["name"] = comparison.workloads[i].name;
     entry["description"] = comparison.workloads[i].description;
     entry["command"] = comparison.workloads[i].command;
-    entry["warnings"] = comparison.workloads[i].warnings;
+    entry["warnings"] = comparison.workloads[i].all_warnings();
     entry["finished_rounds"] = comparison.finished_rounds(i);
     entry["figures"] = figures;
     entry["runs"] = runs;

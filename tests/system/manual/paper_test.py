@@ -5,6 +5,7 @@ usage: paper_test.py BUILD_FOLDER [TEST...]
 import csv
 import hashlib
 import json
+import os
 import shutil
 import sys
 import unittest
@@ -32,13 +33,55 @@ class Paper(unittest.TestCase):
     def rows(self, name):
         return list(csv.DictReader((self.out / name).read_text().splitlines()))
 
+    def figures(self):
+        return {row["figure"]: float(row["value"]) for row in self.rows("results.csv")}
+
+    def texts(self, plot):
+        return [element.text for element in ElementTree.parse(self.out / plot).findall(".//{*}text")]
+
+    def test_a_batch_has_the_size_of_a_members(self):
+        for flag, puts in (("--val-size=100", 2260), ("--val-size=300000", 1), ("--batch=7", 7)):
+            output = self.bench("engine", "--engines=lmdb", "--workloads=fillseq", "--keys=10", flag)
+            self.assertIn(f"--batch={puts} ", (self.out / "manifest.json").read_text())
+            self.assertRegex(output, f"Puts in a batch +{puts}")
+            self.assertIn(f"batches of {puts}.", " ".join(self.texts("plots/throughput.svg")))
+
+    def test_written_bytes_are_the_devices(self):
+        device = self.site.folder.stat().st_dev
+        stat = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+        if not stat.exists():
+            self.skipTest("the test's folder has no block device")
+        before = int(stat.read_text().split()[6])
+        self.bench("engine", "--engines=lmdb", "--workloads=overwrite", "--keys=20000", "--batch=100")
+        written = 512 * (int(stat.read_text().split()[6]) - before)
+        self.assertTrue(0 < self.figures()["write_amplification"] <= written / (20000 * 116), self.figures())
+        self.assertIn("process_write_amplification", self.figures())
+
+    def test_direct_writes_are_read_from_a_warm_page_cache(self):
+        self.bench("engine", "--engines=rocksdb:compression=none:direct_writes=true", "--workloads=readseq",
+                   "--keys=20000", "--val-size=1024")
+        self.assertLess(self.figures()["device_read_kib"], 0.5)
+
+    def test_a_renamed_library_is_compared_with_its_original(self):
+        library = shutil.copy(BUILD / "lib/quorate/plugins/libstorage-lmdb.so", self.site.folder / "libstorage-old.so")
+        for words in (["engine", "--workloads=readseq", "--keys=10"],
+                      ["compare", "--custom=a=put --total=10", "--settle=0", "--restart=false"]):
+            self.bench(*words, f"--engines=lmdb,{library}")
+            self.assertEqual({row["server"] for row in self.rows("results.csv")}, {"lmdb", "old"})
+
+    def test_a_warning_reaches_the_plots_and_tables(self):
+        self.bench("compare", "--engines=lmdb", "--custom=a=put --total=20", "--scale=0.5", "--settle=0",
+                   "--restart=false")
+        for name in ("plots/throughput.svg", "tables/a.md", "tables/a.tex"):
+            self.assertIn("0.5 times the stated sizes", (self.out / name).read_text())
+
     def test_an_outside_engine_alone_and_its_repetition(self):
         library = Path(shutil.copy(BUILD / "lib/quorate/plugins/libstorage-lmdb.so", self.site.folder))
         self.assertRaisesRegex(Failed, "unknown option", self.bench, "engine", f"--engines={library}:a=1")
         self.assertFalse(self.out.exists())
         self.bench("engine", f"--engines={library},rocksdb:compression=none", "--keys=1234", "--reads=1234")
         self.assertEqual(sum(int(row["operations"]) for row in self.rows("timeline.csv")), 2 * 7 * 1234)
-        self.assertEqual(len(ElementTree.parse(self.out / "plots/throughput.svg").findall("{*}g/{*}rect")), 14)
+        self.assertEqual(len(ElementTree.parse(self.out / "plots/throughput.svg").findall("{*}g/{*}title")), 14)
         self.assertIn("Writes/s meanwhile &", (self.out / "tables/readwhilewriting.tex").read_text())
         manifest = self.out / "manifest.json"
         digest = hashlib.sha256(library.read_bytes()).hexdigest()
@@ -66,7 +109,10 @@ class Paper(unittest.TestCase):
                             "--sweep=clients=1,4", "--restart=false")
         self.assertIn("0 % of the look-ups reached the engine", output)
         [curve] = self.out.glob("plots/*a--curve-p99.svg")
-        self.assertEqual(len(ElementTree.parse(curve).findall(".//{*}circle")), 2)
+        self.assertEqual(len(ElementTree.parse(curve).findall("{*}g/{*}title")), 2)
+        texts = self.texts(curve)
+        self.assertLess({"Throughput (ops/s)", "1", "4"}, set(texts))
+        self.assertRegex(" ".join(texts), r"Latency p99 \(ms\).*number of clients.*look-ups reached the engine")
         self.assertLess({"p99_ms.read", "p99_ms.update"}, {row["figure"] for row in self.rows("results.csv")})
         hashes = json.loads((self.out / "manifest.json").read_text())["servers"][0]["sha256"]
         self.assertEqual([len(digest) for digest in hashes.values()], [64] * 5)

@@ -7,7 +7,6 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -18,6 +17,7 @@
 #include <set>
 
 #include "client/proto.h"
+#include "compare/disk.h"
 #include "json_output.h"
 
 namespace quorate::bench {
@@ -409,16 +409,7 @@ uint64_t Cluster::written_bytes() const {
 }
 
 std::optional<uint64_t> Cluster::device_written_bytes() const {
-  const int fd = open(directory_.path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return {};
-  struct stat status {};
-  fstat(fd, &status);
-  const std::string path = format("/sys/dev/block/%u:%u/stat", major(status.st_dev), minor(status.st_dev));
-  if (access(path.c_str(), R_OK) == 0) syncfs(fd);
-  close(fd);
-  const std::vector<std::string> fields = split(read_file(path), ' ');
-  if (fields.size() < 7) return {};
-  return std::strtoull(fields[6].c_str(), nullptr, 10) * 512;
+  return written_by_device_of(directory_.path());
 }
 
 bool Cluster::maps_data() const {
@@ -428,16 +419,7 @@ bool Cluster::maps_data() const {
 
 uint64_t Cluster::disk_bytes(bool with_wal) const {
   uint64_t sum = 0;
-  for (const Member& member : members_) {
-    std::error_code error;  // the server deletes files meanwhile
-    for (fs::recursive_directory_iterator entry(member.data, error), end; entry != end;
-         entry.increment(error)) {
-      if (!with_wal && entry.depth() == 1 && entry->path().filename() == "wal")
-        entry.disable_recursion_pending();
-      struct stat status {};
-      if (lstat(entry->path().c_str(), &status) == 0) sum += status.st_blocks * 512;
-    }
-  }
+  for (const Member& member : members_) sum += allocated_bytes(member.data, with_wal);
   return sum;
 }
 

@@ -2,6 +2,7 @@
 
 #include "client/proto.h"
 #include "compare/backup.h"
+#include "compare/disk.h"
 #include "compare/engine_figures.h"
 #include "compare/large_store.h"
 #include "compare/machine.h"
@@ -320,8 +321,8 @@ class Trial {
       cluster_.settle(settle_);
     }
 
-    const std::optional<uint64_t> device_before = cluster_.device_written_bytes();
-    const uint64_t written_before = cluster_.written_bytes(), put_before = workload_->put_bytes;
+    const WrittenBytes before{cluster_.device_written_bytes(), cluster_.written_bytes()};
+    const uint64_t put_before = workload_->put_bytes;
     const EngineFigures engine(cluster_);
     Result result = plan_.arguments.on("cold") ? load_from_device() : load();
     add_load_figures(result);
@@ -329,15 +330,11 @@ class Trial {
     add("memory_mib", "Memory, MiB", cluster_.memory_bytes("RssAnon") / kMebibyte / members_);
     add("peak_rss_mib", "Peak RSS, MiB", cluster_.memory_bytes("VmHWM") / kMebibyte / members_);
     cluster_.settle(settle_);
-    const double written = cluster_.written_bytes() - written_before, disk = cluster_.disk_bytes();
+    const uint64_t written = cluster_.written_bytes();
+    const double disk = cluster_.disk_bytes();
     const uint64_t put = sample.put_bytes = workload_->put_bytes - put_before;
-    if (put > 0 && written > 0) {
-      // The device's count includes other programs. The process's count rounds up to whole cached folios.
-      const double device =
-          device_before ? cluster_.device_written_bytes().value_or(0) - *device_before : written;
-      add("write_amplification", "Write amplification", device / members_ / put);
-      add("process_write_amplification", "Write amplification, by process", written / members_ / put);
-    }
+    if (put > 0 && written > before.by_process)
+      add_write_amplification(before, {cluster_.device_written_bytes(), written}, members_ * put, figures_);
     add("disk_mib", "Disk, MiB", disk / kMebibyte / members_);
     engine.add_state(sample);
     const uint64_t live = workload_->live_bytes(count_keys());

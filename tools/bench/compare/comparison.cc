@@ -40,12 +40,28 @@ std::string csv_text(std::string_view text) {
   return out + '"';
 }
 
+std::vector<std::string> concatenated(std::vector<std::string> first,
+                                      const std::vector<std::string>& second) {
+  first.insert(first.end(), second.begin(), second.end());
+  return first;
+}
+
 }  // namespace
 
 std::string rounded(double value) {
   if (value == 0) return "0";
   return format("%.*f", std::clamp(2 - static_cast<int>(std::floor(std::log10(std::abs(value)))), 0, 5),
                 value);
+}
+
+bool is_disk_space(std::string_view figure_id) {
+  return figure_id == "disk_mib" || figure_id == "engine_disk_mib" || figure_id == "space_amplification";
+}
+
+std::vector<std::string> NamedWorkload::all_warnings() const { return concatenated(warnings, disk_warnings); }
+
+std::vector<std::string> Comparison::warnings_and_differences() const {
+  return concatenated(warnings, differences);
 }
 
 void Comparison::check_engine_reads() {
@@ -73,7 +89,7 @@ void Comparison::check_data_sizes() {
     if (least >= kEnoughMib) continue;
     const bool omitted = least < 1;
     const bool has_fixed_size = !user_data.snapshot.empty();
-    workloads[workload].warnings.push_back(format(
+    workloads[workload].disk_warnings.push_back(format(
         "%s MiB of data is too little to judge disk use beside preallocated logs%s; %s",
         rounded(least).c_str(), omitted ? ", so space amplification is left out" : "",
         has_fixed_size ? "see the disk without the WAL" : "raise --scale or --duration to reach 256 MiB"));
@@ -94,7 +110,7 @@ void Comparison::check_equal_work() {
     }
     if (most - most / 20 <= least) continue;
     workloads[workload].has_equal_work = false;
-    workloads[workload].warnings.push_back(format(
+    workloads[workload].disk_warnings.push_back(format(
         "the runs put from %s to %s MiB, so disk space has no ratios; for those, use %s",
         rounded(least / 1048576.0).c_str(), rounded(most / 1048576.0).c_str(),
         user_data.snapshot.empty() ? "--relative-rate, or a workload with a fixed total" : "snapshot-space"));
@@ -143,9 +159,7 @@ std::vector<Row> Comparison::rows(size_t workload) const {
     }
   }
   for (Row& row : rows) {
-    row.is_comparable =
-        workloads[workload].has_equal_work ||
-        (row.id != "disk_mib" && row.id != "engine_disk_mib" && row.id != "space_amplification");
+    row.is_comparable = workloads[workload].has_equal_work || !is_disk_space(row.id);
     const std::map<size_t, double>& baseline = values[row.id][0];
     for (const std::map<size_t, double>& by_round : values[row.id]) {
       std::vector<double> own, ratios;
@@ -204,11 +218,12 @@ std::string Comparison::text() const {
     if (const std::string options = options_of(server); !options.empty())
       out += format("  %s\n", options.c_str());
   }
+  for (const std::string& warning : warnings) out += format("warning: %s\n", warning.c_str());
   if (!user_data.profile.empty()) out += "\n" + aligned(profile_table());
   for (size_t workload = 0; workload < workloads.size(); ++workload) {
     out += format("\n%s: %s\n", workloads[workload].name.c_str(), workloads[workload].description.c_str());
     out += aligned(table(workload));
-    for (const std::string& warning : workloads[workload].warnings)
+    for (const std::string& warning : workloads[workload].all_warnings())
       out += format("  warning: %s\n", warning.c_str());
     for (const Sample& sample : samples) {
       if (sample.workload != workload) continue;

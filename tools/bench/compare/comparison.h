@@ -17,8 +17,11 @@ struct NamedWorkload {
   std::string name, description;
   std::string command;  // a load command with its flags, separated by spaces
   std::vector<std::string> warnings;
-  bool has_equal_work = true;  // false: the servers were given different amounts of data
-  std::string curve, point;    // of a sweep: the workload's own name, and the swept value
+  bool has_equal_work = true;              // false: the servers were given different amounts of data
+  std::string curve, point;                // of a sweep: the workload's own name, and the swept value
+  std::vector<std::string> disk_warnings;  // these concern only the figures of disk space
+
+  std::vector<std::string> all_warnings() const;
 };
 
 // One workload on one server in one round.
@@ -50,11 +53,13 @@ using Table = std::vector<std::vector<std::string>>;  // the heads first
 
 // Three significant digits, without an exponent.
 std::string rounded(double value);
+bool is_disk_space(std::string_view figure_id);
 
 struct Comparison {
   std::vector<std::string> arguments;
   std::vector<std::pair<std::string, std::string>> environment;  // versions and hardware
   std::vector<std::string> warnings;
+  std::vector<std::string> differences;  // from the set-up of --against
   std::vector<Server> servers;
   std::vector<NamedWorkload> workloads;
   size_t rounds = 0, members = 0;  // no members: engines without a server
@@ -69,6 +74,7 @@ struct Comparison {
   // Likewise: warns of workloads whose reads say nothing of the engine.
   void check_engine_reads();
 
+  std::vector<std::string> warnings_and_differences() const;
   // The options that a server's engine has reported, separated by spaces.
   std::string options_of(size_t server) const;
 

@@ -69,11 +69,11 @@ Rounds::Rounds(Comparison& comparison, const Arguments& arguments,
 
 void Rounds::print_warnings() {
   if (arguments_.given("against")) {
-    const std::vector<std::string> differences = differences_from(arguments_.text("against"), comparison_);
-    if (differences.empty()) fprintf(stderr, "the set-up is that of the earlier run\n");
-    comparison_.warnings.insert(comparison_.warnings.end(), differences.begin(), differences.end());
+    comparison_.differences = differences_from(arguments_.text("against"), comparison_);
+    if (comparison_.differences.empty()) fprintf(stderr, "the set-up is that of the earlier run\n");
   }
-  for (const std::string& warning : comparison_.warnings) fprintf(stderr, "warning: %s\n", warning.c_str());
+  for (const std::string& warning : comparison_.warnings_and_differences())
+    fprintf(stderr, "warning: %s\n", warning.c_str());
 }
 
 void Rounds::run(const std::function<void(Sample&)>& measure) try {
@@ -114,10 +114,10 @@ int Rounds::report() const {
   std::set<std::string> used;
   for (const Plot& plot : plots_of(comparison_))
     write_file(new_stem(out_ + "/plots", plot.id, &used) + ".svg", to_svg(plot));
-  for (const auto& [name, table] : tables_of(comparison_)) {
+  for (const auto& [name, table, warnings] : tables_of(comparison_)) {
     const std::string stem = new_stem(out_ + "/tables", name, &used);
-    write_file(stem + ".md", to_markdown(table));
-    write_file(stem + ".tex", to_latex(table));
+    write_file(stem + ".md", to_markdown(table, warnings));
+    write_file(stem + ".tex", to_latex(table, warnings));
   }
   printf(
       "\nWrote report.html, results.csv and manifest.json to %s\nBeside them are timeline.csv, plots/ and "

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <set>
 
+#include "engine/library.h"
 #include "host/base/sha256.h"
 #include "tools/common/hex.h"
 
@@ -79,7 +80,8 @@ struct PluginChoice {
           format("the file '%s' must be named %sNAME.so", parts[0].c_str(), before_name.c_str()));
     const std::string name = is_file ? stem.substr(before_name.size()) : parts[0];
     label.replace(0, parts[0].size(), name);
-    plugin = kind + name;
+    if (is_file) path = fs::absolute(text.substr(0, text.find(':')));
+    plugin = kind + (is_file ? name_in_library(path).value_or(name) : name);
     std::string options;
     for (size_t i = 1; i < parts.size(); ++i) {
       const size_t equals = parts[i].find('=');
@@ -90,7 +92,6 @@ struct PluginChoice {
     }
     toml = format("plugin = %s\n", toml_string(plugin).c_str());
     settings.assign(parts.begin() + 1, parts.end());
-    if (is_file) path = fs::absolute(text.substr(0, text.find(':')));
     if (is_file) toml += format("path = %s\n", toml_string(path).c_str());
     if (!options.empty()) toml += format("options = { %s }\n", options.c_str());
   }

@@ -37,15 +37,18 @@ Command engine_command() {
 }
 
 int run_engines(const Arguments& arguments, const std::vector<std::string>& command_line) {
-  if (arguments.number("batch") > (1 << 30) / (64 + arguments.number("val-size")))
+  const uint64_t batch = puts_per_batch(arguments);
+  if (batch > (1 << 30) / (64 + arguments.number("val-size")))
     throw UsageError("a batch would exceed 1 GiB; lower --batch");
   Comparison comparison;
   for (const std::string& name : split(arguments.text("workloads"), ',')) {
     const auto load = std::ranges::find(engine_loads(), name, &NamedWorkload::name);
     if (load == engine_loads().end()) throw UsageError(format("unknown workload '%s'", name.c_str()));
     std::string& command = comparison.workloads.emplace_back(*load).command = name;
-    for (const Flag& flag : engine_load_flags())
-      command += format(" --%s=%s", flag.name.c_str(), arguments.text(flag.name).c_str());
+    for (const Flag& flag : engine_load_flags()) {
+      const uint64_t value = flag.name == "batch" ? batch : arguments.number(flag.name);
+      command += format(" --%s=%lu", flag.name.c_str(), value);
+    }
   }
   if (comparison.workloads.empty()) throw UsageError("--workloads is empty");
   const ScratchDirectory scratch(arguments.text("work-dir"));

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <future>
 
+#include "compare/disk.h"
 #include "compare/engine_figures.h"
 #include "compare/machine.h"
 #include "host/base/machine.h"
@@ -17,7 +18,7 @@ namespace {
 using plugin::ByteView;
 using plugin::Ref;
 
-constexpr uint64_t kSyncBytes = 32 << 20;  // as in a member
+constexpr uint64_t kBatchBytes = 256 << 10, kSyncBytes = 32 << 20;  // as in a member
 constexpr uint64_t kReadsPerView = 100;
 
 void must(const plugin::Status& status, const char* doing) {
@@ -225,7 +226,7 @@ class EngineReader final : plugin::ReadSink {
 
 Result run_engine_load(plugin::Store& store, EngineWriter& writer, const Arguments& arguments) {
   const std::string& load = arguments.operands[0];
-  const uint64_t batch = arguments.number("batch"), reads = arguments.number("reads");
+  const uint64_t batch = puts_per_batch(arguments), reads = arguments.number("reads");
   if (load.starts_with("fill") || load == "overwrite")
     return writer.run(arguments.number("keys"), batch, load != "fillseq");
   EngineReader reader(store, arguments);
@@ -255,6 +256,17 @@ double own_figure(const char* file, const char* name) {
   return std::strtod(field_of(read_file(file), name).c_str(), nullptr);
 }
 
+WrittenBytes written_so_far(const std::string& directory) {
+  return {written_by_device_of(directory), static_cast<uint64_t>(own_figure("/proc/self/io", "write_bytes"))};
+}
+
+uint64_t entry_bytes(const Arguments& arguments) { return sizeof(EngineKey) + arguments.number("val-size"); }
+
+// A member ends a batch with the put that fills it.
+uint64_t puts_per_member_batch(const Arguments& arguments) {
+  return 1 + (kBatchBytes - 1) / entry_bytes(arguments);
+}
+
 }  // namespace
 
 const std::vector<NamedWorkload>& engine_loads() {
@@ -272,27 +284,36 @@ const std::vector<NamedWorkload>& engine_loads() {
 Flags engine_load_flags() {
   return {{"keys", Flag::kPositive, "1000000", "Keys of 16 bytes, and puts"},
           {"val-size", Flag::kSize, "100", "Size of a value"},
-          {"batch", Flag::kPositive, "100", "Puts in a batch; a latency is that of a batch"},
+          {"batch", Flag::kPositive, "",
+           "Puts in a batch, by default 256 KiB of them as in a member; a latency is that of a batch"},
           {"reads", Flag::kPositive, "200000", "Random reads or seeks"},
           {"seed", Flag::kCount, "1", "Seed of the first round"}};
+}
+
+uint64_t puts_per_batch(const Arguments& arguments) {
+  return arguments.given("batch") ? arguments.number("batch") : puts_per_member_batch(arguments);
 }
 
 Sample measure_engine(const Arguments& arguments) {
   static auto* const host = new EngineHost(arguments.operands);
   const std::string& load = arguments.operands[0];
-  const uint64_t keys = arguments.number("keys"), entry = sizeof(EngineKey) + arguments.number("val-size");
+  const std::string& directory = arguments.operands[1];
+  const uint64_t keys = arguments.number("keys");
+  const bool only_writes = load.starts_with("fill") || load == "overwrite";
   EngineWriter writer(*host->store, arguments);
   if (!load.starts_with("fill")) {
-    writer.run(keys, 1 + (256 << 10) / entry, false);
+    writer.run(keys, puts_per_member_batch(arguments), false);
     wait_for_background_work();
+    warm_page_cache(directory);  // direct writes have left nothing there
   }
+  const WrittenBytes written_before = only_writes ? written_so_far(directory) : WrittenBytes();
+  const double read_before = own_figure("/proc/self/io", "read_bytes");
   const CpuTimes machine_before = CpuTimes::now();
   const uint64_t cpu_before = clock_ns(CLOCK_PROCESS_CPUTIME_ID);
-  const double written_before = own_figure("/proc/self/io", "write_bytes");
   const Result result = run_engine_load(*host->store, writer, arguments);
-  const bool only_writes = load.starts_with("fill") || load == "overwrite";
   if (only_writes) wait_for_background_work();
   const uint64_t cpu = clock_ns(CLOCK_PROCESS_CPUTIME_ID) - cpu_before;
+  const double read_kib = (own_figure("/proc/self/io", "read_bytes") - read_before) / 1024;
 
   Sample sample = host->describe();
   if (std::string busy = busy_warning(machine_before, CpuTimes::now(), cpu); !busy.empty())
@@ -304,11 +325,16 @@ Sample measure_engine(const Arguments& arguments) {
                         {{"server_cpu_us", "CPU, us/op", result.per_operation_us(cpu)},
                          {"memory_mib", "Memory, MiB", own_figure("/proc/self/status", "RssAnon") / 1024}});
   if (only_writes) {
-    sample.figures.insert(sample.figures.end(),
-                          {{"disk_mib", "Disk, MiB", host->store->approximate_size() / 1048576.0},
-                           {"write_amplification", "Write amplification, by process",
-                            (own_figure("/proc/self/io", "write_bytes") - written_before) / keys / entry}});
+    add_write_amplification(written_before, written_so_far(directory), keys * entry_bytes(arguments),
+                            sample.figures);
+    sample.figures.push_back({"disk_mib", "Disk, MiB", allocated_bytes(directory) / 1048576.0});
+  } else {
+    sample.figures.push_back(
+        {"device_read_kib", "Read from the device, KiB/op", read_kib / result.operations});
   }
+  if (only_writes || load == "readwhilewriting")
+    sample.figures.push_back(
+        {"batch_puts", "Puts in a batch", static_cast<double>(puts_per_batch(arguments))});
   EngineReader(*host->store, arguments).verify(writer.some_keys);
   must(host->store->close(), "close");
   return sample;

@@ -1,9 +1,40 @@
 #include "report/plots.h"
 
+#include "report/warnings.h"
+
 namespace quorate::bench {
 namespace {
 
-using Spreads = std::vector<std::optional<Spread>>;  // by server
+// One figure of all workloads.
+struct Overview {
+  const char *id, *figure, *title, *quantity, *unit;
+  bool prefers_ratios = false;
+};
+
+constexpr Overview kOverviews[] = {
+    {"throughput", "ops_per_s", "Throughput (more is better)", "Throughput", "ops/s", true},
+    {"cpu", "server_cpu_us", "CPU time per operation (less is better)", "CPU time", "µs/op", true},
+    {"p50", "p50_ms", "Median latency", "Latency p50", "ms"},
+    {"p99", "p99_ms", "99th percentile of latency", "Latency p99", "ms"},
+    {"memory", "memory_mib", "Memory", "Anonymous memory", "MiB"},
+    {"disk", "disk_mib", "Disk", "Disk space", "MiB"},
+    {"engine-disk", "engine_disk_mib", "Disk without the WAL", "Disk space", "MiB"},
+    {"lookups", "engine_lookups_percent", "Look-ups that reached the engine", "Share of look-ups", "%"},
+    {"compaction", "compaction_s", "Compaction of the history", "Time", "s"},
+    {"write", "write_amplification", "Write amplification", "Written", "bytes per byte put"},
+    {"space", "space_amplification", "Space amplification", "Disk space", "bytes per live byte"},
+    {"stall", "longest_stall_ms", "Longest stall", "Time", "ms"},
+    {"restore", "restore_s", "Restore until the first read", "Time", "s"},
+    {"restart", "restart_s", "Restart until the first read", "Time", "s"}};
+
+constexpr const char* kThroughputLabel = "Throughput (ops/s)";
+
+// Rounded, with commas between the thousands.
+std::string grouped(double value) {
+  std::string text = rounded(value);
+  for (size_t at = std::min(text.find('.'), text.size()); at > 3; at -= 3) text.insert(at - 3, ",");
+  return text;
+}
 
 class PlotList {
  public:
@@ -11,44 +42,65 @@ class PlotList {
     for (size_t i = 0; i < comparison.workloads.size(); ++i) rows_.push_back(comparison.rows(i));
   }
 
-  void add_overview(const char* id, const char* figure, const std::string& title, bool is_relative = false) {
-    Plot& plot = add(Plot::kBars, id, title);
+  void add_overview(const Overview& overview) {
+    Plot& plot = add(Plot::kBars, overview.id, overview.title);
+    plot.is_relative = overview.prefers_ratios && plot.servers.size() > 1;
+    plot.value_label = format("%s (%s)", overview.quantity,
+                              plot.is_relative ? ("ratio to " + plot.servers[0]).c_str() : overview.unit);
+    if (plot.is_relative && comparison_.rounds > 1) plot.caption += " Ratios are taken within each round.";
+    std::set<size_t> workloads;
     for (size_t i = 0; i < rows_.size(); ++i) {
-      const Row* row = find(i, figure);
-      if (row == nullptr || !row->is_comparable) continue;
-      Spreads spreads = is_relative ? row->ratios : row->values;
-      if (is_relative && row->values[0]) spreads[0] = {1, 1, 1};
-      add_bars(plot, comparison_.workloads[i].name, spreads);
+      const Row* row = find(i, overview.figure);
+      if (row != nullptr || rows_[i].empty()) workloads.insert(i);  // a warning says why one is missing
+      if (row != nullptr && row->is_comparable)
+        add_bars(plot, comparison_.workloads[i].name, *row, overview.unit);
     }
+    plot.warnings = warnings_about(comparison_, workloads, is_disk_space(overview.figure));
+    explain_batches(plot, workloads);
   }
 
   void add_curve(const std::string& name, const std::string& quantile) {
-    Plot& plot = add(Plot::kCurves, name + "-curve-" + quantile, name + ": latency " + quantile + ", ms");
-    plot.x_label = "operations per second";
+    Plot& plot = add(Plot::kCurves, name + "-curve-" + quantile, name + ": latency against throughput");
+    plot.value_label = "Latency " + quantile + " (ms)";
+    plot.x_label = kThroughputLabel;
+    std::set<size_t> workloads;
     for (size_t i = 0; i < rows_.size(); ++i) {
+      if (comparison_.workloads[i].curve != name) continue;
+      workloads.insert(i);
       const Row *rate = find(i, "ops_per_s"), *latency = find(i, quantile + "_ms");
-      if (comparison_.workloads[i].curve != name || rate == nullptr || latency == nullptr) continue;
+      if (rate == nullptr || latency == nullptr) continue;
+      const std::string& setting = comparison_.workloads[i].point;
+      const std::string load = setting.ends_with("=0") ? "no limit" : setting.substr(setting.find('=') + 1);
       for (Plot::Series& series : plot.series) {
         const std::optional<Spread>&x = rate->values[series.server], &y = latency->values[series.server];
-        if (x && y) series.points.push_back({x->median, *y, comparison_.workloads[i].point});
+        if (x && y) series.points.push_back({x->median, *y, setting, load});
       }
     }
+    const bool sweeps_clients = comparison_.workloads[*workloads.begin()].point.starts_with("clients");
+    plot.caption += format(" Beside each point: %s.",
+                           sweeps_clients ? "the number of clients" : "the offered requests/s");
+    plot.warnings = warnings_about(comparison_, workloads, false);
   }
 
   void add_kinds(size_t workload) {
     constexpr std::string_view kStart = "p99_ms.";
-    Plot& plot = add_of(workload, Plot::kBars, "-operations", ": latency p99 by operation, ms");
+    Plot& plot = add_of(workload, Plot::kBars, "-operations", ": latency by operation");
+    plot.value_label = "Latency p99 (ms)";
     for (const Row& row : rows_[workload])
-      if (row.id.starts_with(kStart)) add_bars(plot, row.id.substr(kStart.size()), row.values);
+      if (row.id.starts_with(kStart)) add_bars(plot, row.id.substr(kStart.size()), row, "ms");
+    explain_batches(plot, {workload});
   }
 
   // One line for each round. The last interval is incomplete and left out.
   void add_timeline(size_t workload, bool shows_rate) {
     constexpr double kSeconds = Result::kInterval / 1e9;
-    Plot& plot = add_of(
-        workload, Plot::kTimelines, shows_rate ? "-rate" : "-stalls",
-        shows_rate ? ": operations per second over time" : ": slowest operation of each 100 ms, in ms");
-    plot.x_label = comparison_.rounds > 1 ? "seconds; later rounds are faint" : "seconds";
+    Plot& plot = add_of(workload, Plot::kTimelines, shows_rate ? "-rate" : "-stalls",
+                        shows_rate ? ": throughput over time" : ": slowest operation over time");
+    plot.value_label = shows_rate ? kThroughputLabel : "Highest latency (ms)";
+    plot.x_label = "Time (s)";
+    plot.caption = "Intervals of 100 ms.";
+    if (comparison_.rounds > 1) plot.caption += " Rounds after the first have thin lines.";
+    explain_batches(plot, {workload});
     plot.series.clear();
     for (const Sample& sample : comparison_.samples) {
       if (sample.workload != workload || !sample.error.empty() || sample.timeline.size() < 3) continue;
@@ -56,7 +108,9 @@ class PlotList {
       for (size_t i = 0; i + 1 < sample.timeline.size(); ++i) {
         const Result::Interval& part = sample.timeline[i];
         const double y = shows_rate ? part.operations / kSeconds : part.max_latency / 1e6;
-        if (shows_rate || part.operations != 0) series.points.push_back({(i + 1) * kSeconds, {y, y, y}, {}});
+        const double end = (i + 1) * kSeconds;
+        if (shows_rate || part.operations != 0)
+          series.points.push_back({end, {y, y, y}, format("%.1f s", end)});
       }
     }
   }
@@ -72,6 +126,9 @@ class PlotList {
  private:
   Plot& add(Plot::Kind kind, const std::string& id, const std::string& title) {
     Plot& plot = plots_.emplace_back(Plot{kind, id, title});
+    plot.caption = comparison_.rounds == 1 ? "One round."
+                                           : format("Medians of %s rounds; whiskers span the rounds.",
+                                                    comparison_.rounds_text().c_str());
     for (const Server& server : comparison_.servers) {
       plot.series.push_back({plot.servers.size()});
       plot.servers.push_back(server.name);
@@ -82,12 +139,27 @@ class PlotList {
     const std::string& name = comparison_.workloads[workload].name;
     Plot& plot = add(kind, name + id, name + title);
     plot.workload = static_cast<int>(workload);
+    plot.warnings = warnings_about(comparison_, {workload}, false);
     return plot;
   }
-  static void add_bars(Plot& plot, const std::string& group, const Spreads& spreads) {
+  // The batch size decides how engines rank.
+  void explain_batches(Plot& plot, const std::set<size_t>& workloads) const {
+    double puts = 0;
+    for (const size_t workload : workloads)
+      if (const Row* row = find(workload, "batch_puts"))
+        for (const std::optional<Spread>& spread : row->values) puts = spread ? spread->median : puts;
+    if (puts > 0) plot.caption += format(" Puts are written and timed in batches of %.0f.", puts);
+  }
+  static void add_bars(Plot& plot, const std::string& group, const Row& row, const char* unit) {
     for (Plot::Series& series : plot.series) {
-      if (const auto& spread = spreads[series.server]; spread && std::isfinite(spread->max))
-        series.points.push_back({static_cast<double>(plot.groups.size()), *spread, group});
+      const std::optional<Spread>& value = row.values[series.server];
+      const std::optional<Spread> ratio = series.server == 0 ? Spread{1, 1, 1} : row.ratios[series.server];
+      const std::optional<Spread>& shown = plot.is_relative ? ratio : value;
+      if (!value || !shown || !std::isfinite(shown->max)) continue;
+      std::string label = grouped(value->median);
+      if (plot.is_relative)
+        label = format("%s× (%s %s)", rounded(shown->median).c_str(), label.c_str(), unit);
+      series.points.push_back({static_cast<double>(plot.groups.size()), *shown, group, label});
     }
     plot.groups.push_back(group);
   }
@@ -110,25 +182,7 @@ std::vector<Plot> plots_of(const Comparison& comparison) {
     if (!curves.insert(workload.curve).second) continue;
     for (const char* quantile : {"p50", "p99"}) list.add_curve(workload.curve, quantile);
   }
-  const bool is_relative = comparison.servers.size() > 1;
-  const std::string to = is_relative ? ", relative to " + comparison.servers[0].name : "";
-  list.add_overview("throughput", "ops_per_s", "Operations per second" + to + " (more is better)",
-                    is_relative);
-  list.add_overview("cpu", "server_cpu_us",
-                    "CPU time per operation" + (is_relative ? to : ", us") + " (less is better)",
-                    is_relative);
-  list.add_overview("p50", "p50_ms", "Median latency, ms");
-  list.add_overview("p99", "p99_ms", "99th percentile of latency, ms");
-  list.add_overview("memory", "memory_mib", "Memory, MiB");
-  list.add_overview("disk", "disk_mib", "Disk, MiB");
-  list.add_overview("engine-disk", "engine_disk_mib", "Disk without the WAL, MiB");
-  list.add_overview("lookups", "engine_lookups_percent", "Look-ups that reached the engine, %");
-  list.add_overview("compaction", "compaction_s", "Compaction of the history, s");
-  list.add_overview("write", "write_amplification", "Write amplification: bytes written per byte put");
-  list.add_overview("space", "space_amplification", "Space amplification: bytes on disk per live byte");
-  list.add_overview("stall", "longest_stall_ms", "Longest stall, ms");
-  list.add_overview("restore", "restore_s", "Restore until the first read, s");
-  list.add_overview("restart", "restart_s", "Restart until the first read, s");
+  for (const Overview& overview : kOverviews) list.add_overview(overview);
   for (size_t i = 0; i < comparison.workloads.size(); ++i) {
     list.add_timeline(i, true);
     list.add_timeline(i, false);

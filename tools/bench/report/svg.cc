@@ -1,148 +1,187 @@
 #include "report/svg.h"
 
-#include <numeric>
-
-#include "json_output.h"
+#include "report/drawing.h"
+#include "report/warnings.h"
 
 namespace quorate::bench {
 namespace {
 
-constexpr double kWidth = 560, kLeft = 76, kRight = kWidth - 24, kTop = 36, kBottom = 260, kLetter = 7;
+constexpr double kWidth = 560, kMargin = 10, kTop = 40, kSmallFont = 10;
+constexpr const char *kInk = "#000", *kGridColour = "#ddd";
 
-// Okabe and Ito's, which the colour-blind can tell apart.
-const char* colour_of(size_t server) {
-  constexpr const char* kColours[] = {"#0072b2", "#e69f00", "#009e73", "#cc79a7",
-                                      "#56b4e9", "#d55e00", "#000000", "#f0e442"};
-  return kColours[server % std::size(kColours)];
-}
-
-std::string xml_text(const std::string& text) {
-  std::string out;
-  for (const char c : valid_utf8(printable(text)))
-    out += c == '<' || c == '>' || c == '&' ? format("&#%d;", c) : std::string(1, c);
-  return out;
-}
-
-// Shrinks a text that is longer than `room`.
-std::string svg_label(double x, double y, const std::string& text, const char* anchor,
-                      double room = kWidth - 20, int angle = 0) {
-  return format(
-      "<text transform='translate(%.1f %.1f) rotate(%d)' text-anchor='%s' font-size='%.1f'>%s</text>\n", x, y,
-      angle, anchor, 12 * std::min(1.0, room / (kLetter * text.size() + 1)), xml_text(text).c_str());
-}
-
-class Axis {
+// Draws from the top down.
+class PlotDrawing {
  public:
-  // Values that span decades get a logarithmic scale, unless `low` is 0.
-  Axis(double low, double high, double from, double to)
-      : is_logarithmic(low > 0 && high > 30 * low), from_(from), to_(to) {
-    if (high <= 0) high = 1;
-    double step = std::pow(10, std::floor(std::log10(is_logarithmic ? low / 1.5 : high / 6)));
-    for (const double factor : {2.0, 2.5, 2.0})
-      if (!is_logarithmic && high > 6 * step) step *= factor;
-    ticks = {is_logarithmic ? step : 0};
-    while (ticks.back() < high) ticks.push_back(is_logarithmic ? ticks.back() * 10 : step * ticks.size());
-  }
-  double operator()(double value) const {
-    return std::lerp(from_, to_,
-                     is_logarithmic ? std::log(value / ticks[0]) / std::log(ticks.back() / ticks[0])
-                                    : value / ticks.back());
+  explicit PlotDrawing(const Plot& plot) : plot_(plot) {
+    for (const Plot::Series& series : plot.series) {
+      for (const Plot::Point& point : series.points) {
+        low_ = std::min(low_, point.y.min);
+        high_ = std::max(high_, point.y.max);
+        highest_x_ = std::max(highest_x_, point.x);
+        label_width_ = std::max(label_width_, text_width(point.label, kSmallFont));
+      }
+    }
   }
 
-  const bool is_logarithmic;
-  std::vector<double> ticks;
+  std::string draw() {
+    out_ = "<g font-weight='bold'>" + svg_text(kWidth / 2, 18, plot_.title, {"middle"}) + "</g>\n";
+    if (plot_.kind == Plot::kBars)
+      draw_bars();
+    else
+      draw_lines();
+    draw_legend();
+    draw_paragraph(plot_.caption);
+    for (const std::string& warning : plot_.warnings) draw_paragraph(warning);
+    const double height = y_ + kMargin;
+    return format(
+        "<svg xmlns='http://www.w3.org/2000/svg' width='%g' height='%.0f' viewBox='0 0 %g %.0f' role='img' "
+        "font-family='Helvetica, Arial, sans-serif'><title>%s</title>\n"
+        "<rect width='100%%' height='100%%' fill='#fff'/>\n%s</svg>\n",
+        kWidth, height, kWidth, height, xml_text(plot_.title).c_str(), out_.c_str());
+  }
 
  private:
-  const double from_, to_;
+  static constexpr double kRow = 14, kGroupGap = 10;
+
+  // The bars are horizontal, so that each has room for its figures.
+  void draw_bars() {
+    const double names = std::min(170.0, text_width(std::ranges::max(plot_.groups, {}, &std::string::size)));
+    const Axis axis(low_, high_, kMargin + names + 8, kWidth - kMargin - label_width_ - 12);
+    // A logarithmic axis has no zero, so the length of a bar would mean nothing.
+    has_bars_ = !axis.is_logarithmic;
+    const double group_height = kRow * plot_.servers.size() + kGroupGap;
+    const double bottom = kTop + group_height * plot_.groups.size();
+    draw_x_axis(axis, bottom, plot_.value_label);
+    if (plot_.is_relative) stroke(format("M%.1f %gV%.1f", axis(1), kTop, bottom), "#666");
+    for (size_t i = 0; i < plot_.groups.size(); ++i) {
+      const double top = kTop + group_height * i;
+      stroke(format("M%.1f %.1fH%g", axis.from, top, kWidth - kMargin), kGridColour);
+      out_ += svg_text(axis.from - 8, top + group_height / 2 + 4, plot_.groups[i], {"end", names + 1});
+    }
+    for (const Plot::Series& series : plot_.series) {
+      if (has_bars_) out_ += svg_hatching(series.server);
+      const double offset = kTop + kGroupGap / 2 + kRow * (series.server + 0.5);
+      for (const Plot::Point& point : series.points)
+        draw_bar(series.server, point, axis, offset + group_height * point.x);
+    }
+  }
+
+  void draw_bar(size_t server, const Plot::Point& point, const Axis& axis, double y) {
+    const double x = axis(point.y.median);
+    if (has_bars_) draw_mark(server, point, svg_bar(server, {axis.from, y - 5.5, x - axis.from, 11}));
+    if (point.y.min != point.y.max) {
+      const std::string whisker =
+          format("M%.1f %.1fv6v-3H%.1fv3v-6", axis(point.y.min), y - 3, axis(point.y.max));
+      stroke(whisker, "#fff", 2.5);  // shows it on a dark bar
+      stroke(whisker, kInk);
+    }
+    if (!has_bars_) draw_mark(server, point, svg_marker(server, x, y));
+    out_ += svg_text(axis.to + 12, y + 3.5, point.label, {.size = kSmallFont});
+  }
+
+  void draw_lines() {
+    constexpr double kBottom = 270;
+    const Axis x_of(0, highest_x_, 70, kWidth - 40);
+    const Axis y_of(plot_.kind == Plot::kTimelines ? 0 : low_, high_, kBottom, kTop);
+    for (const double tick : y_of.ticks) {
+      stroke(format("M%g %.1fH%g", x_of.from, y_of(tick), x_of.to), kGridColour);
+      out_ += svg_text(x_of.from - 6, y_of(tick) + 4, y_of.tick_text(tick), {"end"});
+    }
+    out_ += svg_text(18, (kTop + kBottom) / 2, y_of.label(plot_.value_label),
+                     {.anchor = "middle", .room = kBottom, .angle = -90});
+    draw_x_axis(x_of, kBottom, plot_.x_label);
+    for (const Plot::Series& series : plot_.series) draw_line(series, x_of, y_of);
+    for (const Plot::Series& series : plot_.series)
+      for (const Plot::Point& point : series.points)
+        if (!point.label.empty()) draw_point_label(point.label, x_of(point.x), y_of(point.y.median));
+  }
+
+  void draw_line(const Plot::Series& series, const Axis& x_of, const Axis& y_of) {
+    std::string points;
+    for (const Plot::Point& point : series.points)
+      points += format("%.1f,%.1f ", x_of(point.x), y_of(point.y.median));
+    out_ += svg_line(series.server, points, series.is_faint);
+    if (series.is_faint) return;
+    // A timeline has too many points to mark each.
+    const size_t step = plot_.kind == Plot::kTimelines ? 1 + series.points.size() / 8 : 1;
+    for (size_t i = series.server % step; i < series.points.size(); i += step) {
+      const Plot::Point& point = series.points[i];
+      const double x = x_of(point.x), y = y_of(point.y.median);
+      if (point.y.min != point.y.max)
+        stroke(format("M%.1f %.1fh6h-3V%.1fh3h-6", x - 3, y_of(point.y.min), y_of(point.y.max)), kInk);
+      draw_mark(series.server, point, svg_marker(series.server, x, y));
+      taken_.push_back({x - 4, y - 4, 8, 8});
+    }
+  }
+
+  // At the corner of the point where it covers the fewest markers and labels.
+  void draw_point_label(const std::string& text, double x, double y) {
+    const double width = text_width(text, kSmallFont), left = x - 5 - width, height = kSmallFont;
+    const Box corners[] = {{left, y - 4 - height, width, height},
+                           {x + 5, y + 3, width, height},
+                           {x + 5, y - 4 - height, width, height},
+                           {left, y + 3, width, height}};
+    const Box best = std::ranges::min(corners, {}, [&](const Box& box) {
+      return std::ranges::count_if(taken_, [&](const Box& other) { return box.overlaps(other); });
+    });
+    taken_.push_back(best);
+    out_ += svg_text(best.x, best.y + height - 1, text, {.size = kSmallFont});
+  }
+
+  void draw_x_axis(const Axis& axis, double bottom, const std::string& quantity) {
+    const double room = (axis.to - axis.from) / axis.ticks.size(), middle = (axis.from + axis.to) / 2;
+    for (const double tick : axis.ticks) {
+      stroke(format("M%.1f %gV%.1f", axis(tick), kTop, bottom + 4), kGridColour);
+      out_ += svg_text(axis(tick), bottom + 16, axis.tick_text(tick), {"middle", room});
+    }
+    stroke(format("M%.1f %gV%.1fH%.1f", axis.from, kTop, bottom, axis.to), kInk);
+    taken_.insert(taken_.end(), {{0, 0, axis.from, bottom}, {0, bottom, kWidth, 20}});
+    out_ += svg_text(middle, bottom + 34, axis.label(quantity),
+                     {"middle", 2 * std::min(middle, kWidth - middle)});
+    y_ = bottom + 38;
+  }
+
+  void draw_legend() {
+    const double key = plot_.kind == Plot::kBars ? 20 : 44;
+    double x = kWidth;
+    for (size_t server = 0; server < plot_.servers.size(); ++server) {
+      const double width = key + text_width(plot_.servers[server]) + 20;
+      if (x + width > kWidth) x = kMargin, y_ += 18;
+      if (plot_.kind != Plot::kBars)
+        out_ += svg_line(server, format("%g,%g %g,%g", x, y_ - 4, x + key, y_ - 4));
+      out_ += has_bars_ ? svg_bar(server, {x, y_ - 10, key, 11}) : svg_marker(server, x + key / 2, y_ - 4);
+      out_ += svg_text(x + key + 5, y_, plot_.servers[server], {.room = kWidth - key - 3 * kMargin});
+      x += width;
+    }
+    y_ += 4;
+  }
+
+  void draw_paragraph(const std::string& text) {
+    y_ += 3;
+    for (const std::string& line : wrapped(text, 90))
+      out_ += svg_text(kMargin, y_ += 12, line, {.size = kSmallFont});
+  }
+
+  // With a tooltip.
+  void draw_mark(size_t server, const Plot::Point& point, const std::string& shape) {
+    out_ += format("<g><title>%s, %s: %s</title>%s</g>\n", xml_text(plot_.servers[server]).c_str(),
+                   xml_text(point.note).c_str(), rounded(point.y.median).c_str(), shape.c_str());
+  }
+
+  void stroke(const std::string& path, const char* colour, double width = 1) {
+    out_ += format("<path d='%s' fill='none' stroke='%s' stroke-width='%g'/>\n", path.c_str(), colour, width);
+  }
+
+  const Plot& plot_;
+  double low_ = HUGE_VAL, high_ = 0, highest_x_ = 0, label_width_ = 0;
+  bool has_bars_ = false;
+  double y_ = 0;            // the lower edge of what is drawn
+  std::vector<Box> taken_;  // what the label of a point should not cover
+  std::string out_;
 };
-
-std::string draw_series(const Plot& plot, const Plot::Series& series, const Axis& x_of, const Axis& y_of) {
-  const char* colour = colour_of(series.server);
-  const double slot = (kRight - kLeft) / std::max<size_t>(1, plot.groups.size()), count = plot.servers.size();
-  const double bar = std::min(60.0, 0.8 * slot / count);
-  std::string line, marks;
-  for (const Plot::Point& point : series.points) {
-    const double x = plot.kind == Plot::kBars
-                         ? kLeft + slot * (point.x + 0.5) + bar * (series.server + 0.5 - count / 2)
-                         : x_of(point.x);
-    const double y = y_of(point.y.median);
-    line += format("%.1f,%.1f ", x, y);
-    if (plot.kind == Plot::kTimelines) continue;
-    marks += format("<g fill='%s'><title>%s, %s: %s</title>", colour,
-                    xml_text(plot.servers[series.server]).c_str(), xml_text(point.note).c_str(),
-                    rounded(point.y.median).c_str());
-    marks += plot.kind == Plot::kBars ? format("<rect x='%.1f' y='%.1f' width='%.1f' height='%.1f'/></g>\n",
-                                               x - 0.45 * bar, y, 0.9 * bar, kBottom - y)
-                                      : format("<circle cx='%.1f' cy='%.1f' r='3.5'/></g>\n", x, y);
-    if (point.y.min != point.y.max)
-      marks += format("<path d='M%.1f %.1fh4h-2V%.1fh2h-4' fill='none' stroke='%s'/>\n", x - 2,
-                      y_of(point.y.min), y_of(point.y.max), plot.kind == Plot::kBars ? "#1c2430" : colour);
-  }
-  if (plot.kind == Plot::kBars) return marks;
-  return format("<polyline points='%s' fill='none' stroke='%s' %s/>\n", line.c_str(), colour,
-                series.is_faint ? "opacity='0.35'" : "stroke-width='2'") +
-         marks;
-}
-
-// Both move *y below what they draw.
-std::string draw_x_labels(const Plot& plot, const Axis& x_of, double* y) {
-  std::string out;
-  if (plot.kind != Plot::kBars) {
-    for (const double tick : x_of.ticks) out += svg_label(x_of(tick), *y, format("%.10g", tick), "middle");
-    return out + svg_label((kLeft + kRight) / 2, *y += 18, plot.x_label, "middle");
-  }
-  const double slot = (kRight - kLeft) / plot.groups.size();
-  const double longest = kLetter * std::ranges::max(plot.groups, {}, &std::string::size).size();
-  const bool is_slanted = longest > slot;
-  for (size_t i = 0; i < plot.groups.size(); ++i)
-    out += svg_label(kLeft + slot * (i + 0.5), *y, plot.groups[i], is_slanted ? "end" : "middle",
-                     is_slanted ? 120 : slot + 1, is_slanted ? -45 : 0);
-  if (is_slanted) *y += 0.7 * std::min(longest, 120.0);
-  return out;
-}
-
-std::string draw_legend(const Plot& plot, double* y) {
-  std::string out;
-  double x = kWidth;
-  for (size_t server = 0; server < plot.servers.size(); ++server) {
-    const double width = 32 + kLetter * plot.servers[server].size();
-    if (x + width > kWidth) x = kLeft, *y += 20;
-    out +=
-        format("<rect x='%.1f' y='%.1f' width='12' height='12' fill='%s'/>", x, *y - 10, colour_of(server));
-    out += svg_label(x + 16, *y, plot.servers[server], "start", kRight - kLeft);
-    x += width;
-  }
-  return out;
-}
 
 }  // namespace
 
-std::string to_svg(const Plot& plot) {
-  double low = plot.kind == Plot::kTimelines ? 0 : HUGE_VAL, high = 0, right = 0;
-  for (const Plot::Series& series : plot.series) {
-    for (const Plot::Point& point : series.points) {
-      low = std::min(low, point.y.min);
-      high = std::max(high, point.y.max);
-      right = std::max(right, point.x);
-    }
-  }
-  const Axis x_of(0, right, kLeft, kRight), y_of(low, high, kBottom, kTop);
-  std::string body = "<g font-weight='bold'>" + svg_label(kWidth / 2, 18, plot.title, "middle") + "</g>\n";
-  for (const double tick : y_of.ticks) {
-    body += format("<path d='M%g %.1fH%g' stroke='#d8dee6'/>", kLeft, y_of(tick), kRight);
-    body += svg_label(kLeft - 6, y_of(tick) + 4, format("%.10g", tick), "end");
-  }
-  if (y_of.is_logarithmic)
-    body += svg_label(12, (kTop + kBottom) / 2, "logarithmic scale", "middle", kWidth, -90);
-  for (const Plot::Series& series : plot.series) body += draw_series(plot, series, x_of, y_of);
-  double y = kBottom + 16;
-  body += draw_x_labels(plot, x_of, &y);
-  body += draw_legend(plot, &y);
-  return format(
-      "<svg xmlns='http://www.w3.org/2000/svg' width='%g' height='%.0f' viewBox='0 0 %g %.0f' role='img' "
-      "font-family='Helvetica, Arial, sans-serif' fill='#1c2430'><title>%s</title>\n"
-      "<rect width='100%%' height='100%%' fill='#fff'/>\n%s</svg>\n",
-      kWidth, y + 12, kWidth, y + 12, xml_text(plot.title).c_str(), body.c_str());
-}
+std::string to_svg(const Plot& plot) { return PlotDrawing(plot).draw(); }
 
 }  // namespace quorate::bench

@@ -10,7 +10,8 @@ struct Plot {
   struct Point {
     double x;  // of a bar: the number of its group
     Spread y;
-    std::string note;
+    std::string note;   // in its tooltip
+    std::string label;  // printed beside it
   };
   struct Series {
     size_t server;
@@ -19,7 +20,11 @@ struct Plot {
   };
 
   Kind kind;
-  std::string id, title, x_label;
+  std::string id, title;
+  std::string value_label, x_label;  // of the axes, with their units; bars have only the first
+  bool is_relative = false;          // the values are ratios
+  std::string caption;
+  std::vector<std::string> warnings;
   std::vector<std::string> servers, groups;
   std::vector<Series> series;
   int workload = -1;  // in whose section it stands; -1: the overview

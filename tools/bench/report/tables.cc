@@ -1,5 +1,7 @@
 #include "report/tables.h"
 
+#include "report/warnings.h"
+
 namespace quorate::bench {
 namespace {
 
@@ -23,14 +25,22 @@ std::string latex_text(const std::string& text) {
   return out;
 }
 
+std::string markdown_text(const std::string& text) {
+  std::string out;
+  for (const char c : printable(text))
+    out.append(std::string_view("\\`*_[]<>|&~$:@").find(c) != text.npos ? "\\" : "") += c;
+  return out;
+}
+
 }  // namespace
 
-std::vector<std::pair<std::string, Table>> tables_of(const Comparison& comparison) {
-  std::vector<std::pair<std::string, Table>> tables;
+std::vector<NamedTable> tables_of(const Comparison& comparison) {
+  std::vector<NamedTable> tables;
   tables.reserve(comparison.workloads.size() + 3);
   for (size_t i = 0; i < comparison.workloads.size(); ++i)
-    tables.emplace_back(comparison.workloads[i].name, comparison.table(i));
-  if (!comparison.user_data.profile.empty()) tables.emplace_back("snapshot", comparison.profile_table());
+    tables.push_back(
+        {comparison.workloads[i].name, comparison.table(i), warnings_about(comparison, {i}, true)});
+  if (!comparison.user_data.profile.empty()) tables.push_back({"snapshot", comparison.profile_table()});
   Table servers = {{"Server", "Version", "Options in effect"}},
         machine(1, std::vector<std::string>{"Machine", ""});
   for (size_t i = 0; i < comparison.servers.size(); ++i)
@@ -40,31 +50,32 @@ std::vector<std::pair<std::string, Table>> tables_of(const Comparison& compariso
   return tables;
 }
 
-std::string to_markdown(const Table& table) {
+std::string to_markdown(const Table& table, const std::vector<std::string>& warnings) {
   std::string out;
   for (const auto& cells : table) {
-    for (const std::string& cell : cells) {
-      out += "| ";
-      for (const char c : printable(cell))
-        out.append(std::string_view("\\`*_[]<>|&~$:@").find(c) != cell.npos ? "\\" : "") += c;
-      out += ' ';
-    }
+    for (const std::string& cell : cells) out += format("| %s ", markdown_text(cell).c_str());
     out += "|\n";
     if (&cells != &table[0]) continue;
     for (size_t i = 0; i < cells.size(); ++i) out += i == 0 ? "|---" : "|--:";
     out += "|\n";
   }
+  for (const std::string& warning : warnings) out += format("\n%s\n", markdown_text(warning).c_str());
   return out;
 }
 
-std::string to_latex(const Table& table) {
+std::string to_latex(const Table& table, const std::vector<std::string>& warnings) {
   std::string out = "\\begin{tabular}{l" + std::string(table[0].size() - 1, 'r') + "}\n\\hline\n";
   for (const auto& cells : table) {
     for (const std::string& cell : cells)
       out.append(&cell == &cells[0] ? "" : " & ").append(latex_text(cell));
     out += &cells == &table[0] ? " \\\\\n\\hline\n" : " \\\\\n";
   }
-  return out + "\\hline\n\\end{tabular}\n";
+  out += "\\hline\n";
+  for (const std::string& warning : warnings)
+    for (const std::string& line : wrapped(warning, 70))
+      out += format("\\multicolumn{%zu}{l}{\\footnotesize %s} \\\\\n", table[0].size(),
+                    latex_text(line).c_str());
+  return out + "\\end{tabular}\n";
 }
 
 }  // namespace quorate::bench

@@ -5,10 +5,17 @@
 
 namespace quorate::bench {
 
-// With their names.
-std::vector<std::pair<std::string, Table>> tables_of(const Comparison& comparison);
+struct NamedTable {
+  std::string name;
+  Table table;
+  std::vector<std::string> warnings;
+};
 
-std::string to_markdown(const Table& table);
-std::string to_latex(const Table& table);  // a tabular that needs no package
+std::vector<NamedTable> tables_of(const Comparison& comparison);
+
+// The warnings stand below the table.
+std::string to_markdown(const Table& table, const std::vector<std::string>& warnings = {});
+// A tabular that needs no package.
+std::string to_latex(const Table& table, const std::vector<std::string>& warnings = {});
 
 }  // namespace quorate::bench
