@@ -6,7 +6,8 @@
 
 namespace quorate::plugin {
 
-// The names are as the certificate has them, and may hold any bytes.
+// The names are as the certificate has them, and may hold any bytes. A Filter may leave out names for which
+// the trust anchor may not vouch. `subject` and `chain` are always complete.
 struct ClientCertificateInfo {
   uint64_t struct_size = sizeof(ClientCertificateInfo);
   ByteView subject;  // as in RFC 2253: "CN=ann,O=Example"
