@@ -49,7 +49,8 @@ TEST(AuthCheck, ProvesAuthTls) {
   Words options = {"peer-cert-file=" + dir / "crt", "peer-key-file=" + dir / "key",
                    "peer-trusted-ca-file=" + dir / "crt"};
   EXPECT_EQ(proved(shipped("auth-tls"), options),
-            "interfaces options channel tampering plaintext-clients channel-life channel-files");
+            "interfaces options channel tampering plaintext-clients channel-life channel-files "
+            "stalled-backend memory");
   EXPECT_EQ(proved(shipped("auth-tls"), {}), "interfaces options");
   options.emplace_back("--server-name=other");
   EXPECT_PRED2(has, proved(shipped("auth-tls"), options), "must be valid for --server-name");
@@ -59,7 +60,7 @@ TEST(AuthCheck, ProvesAuthJwt) {
   const TempDir dir;
   write_text(dir / "secret", "a shared secret of thirty-two bytes");
   EXPECT_EQ(proved(shipped("auth-jwt"), {"sign-method=HS256", "priv-key=" + dir / "secret"}),
-            "interfaces options unknown-tokens issuer valid-token concurrency");
+            "interfaces options unknown-tokens issuer valid-token concurrency memory");
 }
 
 TEST(AuthCheck, ProvesTheTemplate) {
@@ -68,13 +69,13 @@ TEST(AuthCheck, ProvesTheTemplate) {
   Words arguments = {"file=" QUORATE_SOURCE_DIR "/docs/examples/auth-plugin/users.txt",
                      "roles.app=developers,robots"};
   EXPECT_EQ(proved(built_here("auth-file"), arguments),
-            "interfaces options logins-complete unknown-users unknown-tokens");
+            "interfaces options logins-complete unknown-users unknown-tokens memory");
   arguments.insert(arguments.end(), {"--user=alice", "--password-file=" + dir / "password",
                                      "--token=example-token-do-not-use"});
   EXPECT_EQ(proved(built_here("auth-file"), arguments),
             "interfaces options logins-complete valid-login unknown-users wrong-passwords unknown-tokens "
             "valid-token "
-            "concurrency backend-errors");
+            "concurrency backend-errors memory");
   arguments.emplace_back("--user=bob");
   EXPECT_PRED2(has, proved(built_here("auth-file"), arguments),
                "auth-file breaks the contract \"valid-login\"");
@@ -92,7 +93,7 @@ TEST(AuthCheck, ProvesTheMutantWithoutAFault) {
   EXPECT_EQ(proved(built_here("auth-sound"), credentials_of_ann()),
             "interfaces options logins-complete valid-login unknown-users wrong-passwords unknown-tokens "
             "valid-token "
-            "concurrency identity valid-identity authorizer decisions");
+            "concurrency identity valid-identity authorizer decisions memory");
 }
 
 TEST(AuthCheck, FailsAPluginThatNeverCompletesALogin) {

@@ -497,7 +497,7 @@ TEST(LdapCheck, PassesQuoratePluginCheck) {
     std::vector<std::string> arguments = {"--user=ann", "--password=pw-ann"};
     for (const auto& [key, value] : settings) arguments.push_back(std::string(key).append("=").append(value));
     const Ended ended = run_auth_check(plugin_file(), arguments);
-    EXPECT_PRED2(has, ended.out + ended.err, "auth-ldap passes: 8 proved");
+    EXPECT_PRED2(has, ended.out + ended.err, "auth-ldap passes: 9 proved");
   }
 }
 

@@ -386,7 +386,7 @@ TEST_F(Oidc, PassesQuoratePluginCheck) {
                                    "p.roles.team=sub=ann", "p.ca-file=" + issuer_.dir / "ca.crt",
                                    "--token=" + token, "--user=oidc", "--password=" + token});
   EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
-  EXPECT_PRED2(has, ended.out, "auth-oidc passes: 9 proved");
+  EXPECT_PRED2(has, ended.out, "auth-oidc passes: 10 proved");
 }
 
 TEST_F(Oidc, WithRecheckStreamsAWatchEndsWithItsToken) {

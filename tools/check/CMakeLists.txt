@@ -3,7 +3,7 @@ quorate_part(plugin-check)
 quorate_need_part(server)
 
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
-list(FILTER sources EXCLUDE REGEX "/(main|runner|fault_files)\\.cc$")
+list(FILTER sources EXCLUDE REGEX "/(main|runner|libc_wrappers|fault_files)\\.cc$")
 add_library(quorate_check STATIC ${sources})
 target_link_libraries(quorate_check PUBLIC quorate_fault_files quorate_host_address quorate_host_auth
   quorate_host_loader quorate_host_command_line)
@@ -14,10 +14,10 @@ add_library(quorate_fault_files STATIC storage/fault_files.cc)
 target_include_directories(quorate_fault_files PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(quorate_fault_files PUBLIC quorate_core)
 
-add_executable(quorate-plugin-check main.cc runner.cc)
+add_executable(quorate-plugin-check main.cc runner.cc watch/libc_wrappers.cc)
 add_executable(QuorateSDK::plugin-check ALIAS quorate-plugin-check)
 target_compile_definitions(quorate-plugin-check PRIVATE QUORATE_VERSION="${PROJECT_VERSION}")
-target_link_libraries(quorate-plugin-check PRIVATE quorate_check)
+target_link_libraries(quorate-plugin-check PRIVATE quorate_check ${CMAKE_DL_LIBS})
 # A plugin gets the allocator and the libraries that it gets in the server.
 target_link_libraries(quorate-plugin-check PRIVATE quorate_allocator)
 target_link_options(quorate-plugin-check PRIVATE -Wl,--disable-new-dtags)

@@ -2,6 +2,7 @@
 #include "tools/check/storage/fault_files.h"
 #include "tools/check/suite.h"
 #include "tools/check/usage.h"
+#include "tools/check/watch/secrets.h"
 
 namespace quorate::check {
 namespace {
@@ -75,7 +76,14 @@ void check_creation(const Target& target) {
 
   step("create() in a host that offers no services, where it may fail, but not crash");
   host.services->offer_nothing();
-  (void)descriptor.create(&host, Lender()(target.options), root.out());
+  (void)screened(descriptor.create(&host, Lender()(target.options), root.out()));
+
+  // Only now are the secret options known.
+  if (descriptor.check_options == nullptr) return;
+  step("check_options() with an unknown option");
+  Options options = target.options;
+  options.emplace_back("no_such_option", "1");
+  (void)screened(descriptor.check_options(Lender()(options)));
 }
 
 }  // namespace quorate::check

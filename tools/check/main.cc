@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <set>
 #include <stdexcept>
 
 #include "host/command_line/command_line.h"
@@ -261,13 +262,44 @@ void identify(Invocation* in) {
   std::printf("%s\n", host::describe_plugin(info, sha256).c_str());
 }
 
+// What a passing run has left open.
+class OpenPoints {
+ public:
+  void add(const Check& check, const Outcome& outcome) {
+    for (const std::string& warning : outcome.warnings) warnings_.emplace(warning, check.name);
+    unchecked_.insert(outcome.unchecked.begin(), outcome.unchecked.end());
+    if (outcome.verdict == Outcome::kNotProved)
+      skipped_.append(skipped_.empty() ? "" : ", ").append(check.name);
+  }
+
+  void print(const Invocation& in) const {
+    const auto unchecked = [](const std::string& what) { std::printf("unchecked   %s\n", what.c_str()); };
+    std::puts("");
+    for (const auto& [text, check] : warnings_)
+      std::printf("warning     %s: %s\n", check.c_str(), text.c_str());
+    if (!in.only.empty()) unchecked("the checks that --only leaves out");
+    if (!skipped_.empty()) unchecked("for the reasons above: " + skipped_);
+    std::ranges::for_each(unchecked_, unchecked);
+    std::ranges::for_each(in.suite.unchecked, unchecked);
+    unchecked("memory and brief I/O that bypass libc, such as Go's");
+    unchecked("data races, and the duties that docs/reference/plugin-duties.md lists as unchecked");
+  }
+
+ private:
+  std::map<std::string, std::string> warnings_;  // each with the first check that gave it
+  std::set<std::string> unchecked_;
+  std::string skipped_;
+};
+
 int run_suite(const Invocation& in) {
   const std::string plugin_name = host::full_plugin_name(in.request.kind, in.request.name);
   int proved = 0, not_proved = 0;
   const char* caveat = "";
+  OpenPoints open_points;
   for (const Check& check : in.suite.checks) {
     if (!in.only.empty() && std::ranges::find(in.only, check.name) == in.only.end()) continue;
     const Outcome outcome = run_check(in, check.run);
+    open_points.add(check, outcome);
     const char* name = check.name.c_str();
     if (outcome.verdict == Outcome::kProved) {
       ++proved;
@@ -292,6 +324,7 @@ int run_suite(const Invocation& in) {
       return kBroken;
     }
   }
+  open_points.print(in);
   std::printf("\n%s passes: %d proved, %d not proved.%s\n", plugin_name.c_str(), proved, not_proved, caveat);
   return 0;
 }

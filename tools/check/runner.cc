@@ -1,5 +1,6 @@
 #include "tools/check/runner.h"
 
+#include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/mman.h>
@@ -18,17 +19,45 @@
 #include <system_error>
 
 #include "tools/check/suite.h"
+#include "tools/check/watch/secrets.h"
+#include "tools/check/watch/watchdog.h"
 
 namespace quorate::check {
 namespace {
 
 constexpr uint64_t kTracedCalls = 16;
+constexpr size_t kScreenedBytes = 1 << 20;  // of stderr, in each check
 
 // What one process has done last.
 struct Lane {
   char step[512] = {};
   uint64_t traced = 0;
   char calls[kTracedCalls][160] = {};
+};
+
+// Lines for the end of the report. Several processes may add some.
+class Notes {
+ public:
+  void add(const std::string& text) {
+    const size_t hash = std::hash<std::string>()(text) | 1;
+    for (Note& note : notes_) {
+      size_t found = 0;
+      if (note.hash.compare_exchange_strong(found, hash)) text.copy(note.text, sizeof note.text - 1);
+      if (found == 0 || found == hash) return;
+    }
+  }
+  std::vector<std::string> lines() const {
+    std::vector<std::string> all;
+    for (const Note& note : notes_)
+      if (note.text[0] != 0) all.emplace_back(note.text);
+    return all;
+  }
+
+ private:
+  struct Note {
+    std::atomic<size_t> hash{0};
+    char text[256] = {};
+  } notes_[16];
 };
 
 // Memory that the child shares with its parent, so that what it wrote survives a crash.
@@ -40,12 +69,41 @@ struct Report {
   Outcome::Verdict verdict = Outcome::kBroken;
   Lane lanes[kLanes], lane_of_verdict;
   char why[4096] = {};
+  Notes warnings, unchecked;
 };
 
 Report* report = nullptr;
 size_t own_lane = 0;
 std::mutex report_mutex;
 thread_local std::string step_of_thread;
+
+// A member's stderr is its log. So the child's goes through a file in memory, which it searches for secrets
+// and the parent prints. -1: the system has no such files.
+int stderr_file = -1;
+off_t stderr_printed = 0;
+
+std::string read_stderr(off_t offset) {
+  std::string text;
+  char buffer[4096];
+  for (ssize_t got = 0; (got = pread(stderr_file, buffer, sizeof buffer, offset)) > 0; offset += got)
+    text.append(buffer, got);
+  return text;
+}
+
+void print_stderr() {
+  const std::string text = read_stderr(stderr_printed);
+  stderr_printed += static_cast<off_t>(text.size());
+  std::fwrite(text.data(), 1, text.size(), stderr);
+}
+
+void redirect_stderr() {
+  if (fcntl(stderr_file, F_SETFL, O_APPEND) != 0 || dup2(stderr_file, STDERR_FILENO) < 0)
+    note_unchecked("secrets on stderr: the system forbids memfd_create()");
+}
+
+void screen_stderr() {
+  require_no_secret(read_stderr(0).substr(0, kScreenedBytes), "the plugin's output on stderr");
+}
 
 [[noreturn]] void finish(Outcome::Verdict verdict, const std::string& why) {
   if (!report->claimed.exchange(true)) {
@@ -78,7 +136,10 @@ thread_local std::string step_of_thread;
   signal(SIGPIPE, SIG_IGN);  // as in the server
   signal(SIGTTOU, SIG_IGN);  // its process group is not the terminal's
   std::set_terminate(on_terminate);
+  redirect_stderr();
+  enable_watchdog();
   [&]() noexcept { check(); }();
+  screen_stderr();
   step("the exit of the process");
   report->verdict = Outcome::kProved;
   std::exit(0);  // with destructors, as the server does, and a sanitizer's search for leaks
@@ -91,6 +152,7 @@ bool await(pid_t child, const sigset_t& signals, int timeout_seconds, Outcome* o
   for (Clock::time_point since = Clock::now();;) {
     siginfo_t info{};
     if (waitid(P_PID, child, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid != 0) return true;
+    print_stderr();
     const timespec pause = {0, 200'000'000};
     const int got = sigtimedwait(&signals, nullptr, &pause);
     if (got > 0 && got != SIGCHLD) {
@@ -124,9 +186,15 @@ void interpret(int status, Outcome* outcome) {
 }  // namespace
 
 void fail(const std::string& why) { finish(Outcome::kBroken, why); }
-void skip(const std::string& why) { finish(Outcome::kNotProved, why); }
+void skip(const std::string& why) {
+  screen_stderr();
+  finish(Outcome::kNotProved, why);
+}
 
 void refuse(const std::string& why) { finish(Outcome::kRefused, why); }
+
+void warn(const std::string& what) { report->warnings.add(what); }
+void note_unchecked(const std::string& what) { report->unchecked.add(what); }
 
 void step(const std::string& what) {
   step_of_thread = what;
@@ -152,6 +220,8 @@ Outcome run_in_child(const std::function<void()>& check, int timeout_seconds) {
   void* shared = mmap(nullptr, sizeof(Report), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (shared == MAP_FAILED) throw std::system_error(errno, std::generic_category(), "mmap");
   report = new (shared) Report;
+  stderr_file = memfd_create("stderr", MFD_CLOEXEC);
+  stderr_printed = 0;
   sigset_t signals, before;
   sigemptyset(&signals);
   for (const int number : {SIGCHLD, SIGINT, SIGTERM, SIGHUP}) sigaddset(&signals, number);
@@ -171,6 +241,10 @@ Outcome run_in_child(const std::function<void()>& check, int timeout_seconds) {
   waitpid(child, &status, 0);
   // A killed worker may still be creating a file in the directory that the caller removes next.
   while (waitpid(-child, nullptr, 0) > 0) continue;
+  print_stderr();
+  close(stderr_file);
+  outcome.warnings = report->warnings.lines();
+  outcome.unchecked = report->unchecked.lines();
   if (ended) interpret(status, &outcome);
   const Lane& lane = report->has_verdict ? report->lane_of_verdict : report->lanes[report->last_lane];
   outcome.step = lane.step;

@@ -13,6 +13,7 @@ struct Outcome {
   std::string why;
   std::string step;                // the last one that the check named
   std::vector<std::string> calls;  // the last ones that it traced, oldest first
+  std::vector<std::string> warnings, unchecked;
 };
 
 // The caller has one thread. The child and its own children are killed when one step takes longer than

@@ -2,12 +2,12 @@
 
 #include <chrono>
 #include <cstdio>
-#include <mutex>
-#include <set>
 #include <thread>
 
 #include "gateway/json_syntax.h"
 #include "host/base/machine.h"
+#include "quorate/plugin/secret.h"
+#include "tools/check/watch/secrets.h"
 #include "tools/common/hex.h"
 
 namespace quorate::check {
@@ -22,17 +22,21 @@ class StderrLog final : public plugin::Counted<plugin::Log> {
     std::string line = "log: ";
     line.append(message.chars(), message.size).append(" ").append(json).append("\n");
     if (printing) std::fputs(line.c_str(), stderr);
+    screen_log_line(line);
     if (!json.empty() && (json.front() != '{' || !gateway::syntax_error(json).empty()))
       fail("the fields of a log line are no JSON object: " + quote(json) + "; use json_string.h for texts");
-    const std::lock_guard lock(mutex);
-    for (const std::string& secret : secrets)
-      require(line.find(secret) == std::string::npos,
-              "a line of the plugin's log contains a password or token");
   }
   bool printing = false;
-  std::mutex mutex;
-  std::set<std::string> secrets;
 };
+
+// The options of the create() that this thread is in.
+thread_local const Options* options_in_use = nullptr;
+
+struct SecretMarks final : plugin::SecretOptions {
+  void mark_secret(plugin::ByteView name) noexcept override {
+    if (options_in_use != nullptr) add_secret_option(*options_in_use, {name.chars(), name.size});
+  }
+} secret_marks;
 
 StderrLog& plugin_log() {
   static auto* const made = new StderrLog;  // never destroyed: a plugin's threads may outlive a check
@@ -43,7 +47,9 @@ StderrLog& plugin_log() {
 
 plugin::Ref<plugin::Object> Target::create(plugin::HostServices* host) const {
   plugin::Ref<plugin::Object> root;
+  options_in_use = &options;
   const plugin::Status created = descriptor()->create(host, Lender()(options), root.out());
+  options_in_use = nullptr;
   if (created.code() == plugin::Code::kInvalid) refuse(created.text());
   require_ok(created, "create()");
   require(root.get() != nullptr, "create() returned ok without an object");
@@ -56,6 +62,7 @@ Host::Host() {
   offer<plugin::Clock>(&host::machine().clock);
   offer<plugin::Random>(&host::machine().random);
   offer<plugin::Log>(&plugin_log());
+  offer<plugin::SecretOptions>(&secret_marks);
 }
 
 void* Host::query(const char* id) noexcept {
@@ -81,7 +88,7 @@ plugin::View<plugin::Option> Lender::operator()(const Options& options) {
 }
 
 void require_code(const plugin::Status& status, plugin::Code expected, std::string_view call) {
-  if (status.code() == expected) return;
+  if (screened(status).code() == expected) return;
   fail(std::string(call) + " returned " + describe(status) + "; it must return " +
        plugin::code_name(expected));
 }
@@ -96,7 +103,7 @@ bool eventually(const std::function<bool()>& condition, int seconds) {
 }
 
 std::string describe(const plugin::Status& status) {
-  std::string text = plugin::code_name(status.code());
+  std::string text = plugin::code_name(screened(status).code());
   if (status.text_size() != 0) text.append(" (\"").append(status.text()).append("\")");
   return text;
 }
@@ -125,10 +132,5 @@ std::vector<plugin::Option> view_of(const Options& options) {
 }
 
 void print_plugin_log() { plugin_log().printing = true; }
-
-void forbid_in_log(const std::string& secret) {
-  const std::lock_guard lock(plugin_log().mutex);
-  plugin_log().secrets.insert(secret);
-}
 
 }  // namespace quorate::check

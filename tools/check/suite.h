@@ -88,7 +88,8 @@ struct Setting {
 
 struct Suite {
   std::vector<Setting> settings;
-  std::vector<Check> checks;  // in the order of running: the simplest first
+  std::vector<Check> checks;           // in the order of running: the simplest first
+  std::vector<std::string> unchecked;  // what no run can show; the report ends with it
 };
 
 // The suite of each kind. main.cc lists them.
@@ -106,6 +107,9 @@ Suite auth_suite();
 inline constexpr std::string_view kNeedsRoot = "it needs root, a loop device and mkfs.ext4";
 // Ends the run: the plugin cannot be checked with the options that the user gave.
 [[noreturn]] void refuse(const std::string& why);
+// Each adds a line to the end of the report, and changes no verdict: a doubt, or what could not be checked.
+void warn(const std::string& what);
+void note_unchecked(const std::string& what);
 // Names what the check does next, for the report of a failure, crash or hang. Restarts the time limit.
 void step(const std::string& what);
 // Notes a call of a random sequence. The report of a failure, crash or hang lists the last ones.
@@ -138,7 +142,5 @@ std::string quote(std::string_view bytes);
 std::vector<plugin::Option> view_of(const Options& options);
 // Makes every Host print the plugin's log to stderr. Call it before the first check.
 void print_plugin_log();
-// From now on, a line of the plugin's log that contains `secret` fails the check.
-void forbid_in_log(const std::string& secret);
 
 }  // namespace quorate::check

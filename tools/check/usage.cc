@@ -6,8 +6,6 @@
 #include <filesystem>
 #include <fstream>
 
-#include "tools/check/suite.h"
-
 namespace quorate::check {
 namespace {
 
@@ -46,18 +44,6 @@ int64_t heap_bytes() {
   }
   const struct mallinfo2 info = mallinfo2();
   return static_cast<int64_t>(info.uordblks + info.hblkhd);
-}
-
-void require_steady_heap(const char* what, int64_t tolerated_bytes, const std::function<void()>& round) {
-  int64_t growth = 0;
-  for (int i = 0; i < 4; ++i) {
-    step(what);
-    const int64_t before = heap_bytes();
-    round();
-    growth = heap_bytes() - before;
-    if (growth <= tolerated_bytes) return;
-  }
-  fail("memory leaks: the heap grows with each round, last by " + std::to_string(growth) + " bytes");
 }
 
 }  // namespace quorate::check

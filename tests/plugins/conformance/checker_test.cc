@@ -10,6 +10,8 @@ void fail(const std::string& why) { throw std::runtime_error(why); }
 void skip(const std::string& why) { throw std::runtime_error(why); }
 void refuse(const std::string& why) { fail(why); }
 void step(const std::string&) {}
+void warn(const std::string&) {}
+void note_unchecked(const std::string&) {}
 void trace(const std::string&) {}
 void use_lane(size_t) {}
 
@@ -43,12 +45,13 @@ TEST_P(ShippedStorage, PassesTheChecker) {
   if (!target.declares(plugin::kCapPinnedReads)) not_proved.insert("pinned-reads");
   if (!target.declares(plugin::kCapDeleteRange)) not_proved.insert("delete-range");
   if (target.declares(plugin::kCapVolatile | plugin::kCapOwnIo)) {
-    not_proved.insert({"io-errors", "bit-flips", "stalled-disk", "reclaim"});
+    not_proved.insert({"io-errors", "bit-flips", "reclaim"});
     if (target.declares(plugin::kCapVolatile) || !can_mount())
       not_proved.insert(
           {"synced-writes", "atomic-batches", "durable-open", "power-cuts", "disk-full", "fault-sequences"});
   }
-  if (target.declares(plugin::kCapVolatile)) not_proved.insert({"reopen", "lock", "kills", "space"});
+  if (target.declares(plugin::kCapVolatile))
+    not_proved.insert({"reopen", "lock", "kills", "space", "stalled-disk", "figures"});
   if (target.declares(plugin::kCapOwnIo)) not_proved.insert("host-files");
   if (GetParam() != "storage-rocksdb") not_proved.insert({"bulk-load", "bulk-load-cuts"});
   expect_pass({"storage", shipped(GetParam())}, not_proved);

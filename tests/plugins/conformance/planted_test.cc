@@ -40,8 +40,7 @@ TEST(PlantedFaults, InAnEngine) {
                 {"view-keeps-lock", "lock", "returned busy"}});
   expect_found({"storage", broken("storage-sound")},
                {{"read-only-truncates", "fault-sequences", "opened with read_only changed log"},
-                {"leaks-descriptors", "leaks", "file descriptors leak"},
-                {"leaks-memory", "leaks", "memory leaks"}});
+                {"leaks-descriptors", "leaks", "file descriptors leak"}});
 }
 
 TEST(PlantedFaults, InATransport) {

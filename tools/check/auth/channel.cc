@@ -39,7 +39,8 @@ class End final : public plugin::FilterSink {
   ~End() { close(); }
 
   void close() {
-    if (const Ref<plugin::Filter> filter = std::move(filter_)) (void)filter->close(this);
+    if (const Ref<plugin::Filter> filter = std::move(filter_))
+      (void)screened(no_block("close()", [&] { return filter->close(this); }));
   }
   template <typename Interface>
   Interface* find() const {
@@ -56,7 +57,7 @@ class End final : public plugin::FilterSink {
     Status status = channel->secure(info, side, Lender()(server_name), Lender()(alpn), filter_.out());
     if (!status.ok()) return status;
     if (!filter_) return Status(plugin::Code::kUnsupported, "it is configured for plaintext");
-    if (side == Side::kClient) finish(filter_->resume(this));
+    if (side == Side::kClient) finish(no_block("resume()", [&] { return filter_->resume(this); }));
     return {};
   }
 
@@ -64,14 +65,15 @@ class End final : public plugin::FilterSink {
     const size_t half = text.size() / 2;
     const Buffer parts[] = {
         Buffer::copy_of(bytes_of(text.substr(0, half))), {}, Buffer::copy_of(bytes_of(text.substr(half)))};
-    finish(filter_->to_wire({parts, std::size(parts)}, this));
+    finish(no_block("to_wire()", [&] { return filter_->to_wire({parts, std::size(parts)}, this); }));
     require_ok(error, "to_wire()");
   }
 
   // Stops at the first error, as the host does.
   void receive(std::string_view bytes, size_t piece_size) {
     for (size_t at = 0; at < bytes.size() && error.ok(); at += piece_size)
-      finish(filter_->from_wire(Lender()(bytes.substr(at, piece_size)), this));
+      finish(no_block("from_wire()",
+                      [&] { return filter_->from_wire(Lender()(bytes.substr(at, piece_size)), this); }));
   }
 
   Ref<plugin::ClientCertificate> certificate() const {
@@ -114,9 +116,9 @@ class End final : public plugin::FilterSink {
       }
       job->done();
       if (!filter_) status = Status(plugin::Code::kIo, "closed");
-      if (status.ok()) status = filter_->resume(this);
+      if (status.ok()) status = no_block("resume()", [&] { return filter_->resume(this); });
     }
-    if (error.ok()) error = status;
+    if (error.ok()) error = screened(status);
   }
 
   JobQueue* const queue_;
@@ -126,7 +128,9 @@ class End final : public plugin::FilterSink {
 };
 
 struct ChannelSetup {
-  explicit ChannelSetup(const Target& target) : instance(target, queue.get()) {}
+  explicit ChannelSetup(const Target& target) : instance(target, queue.get()) {
+    add_secret(kMessage, "the plaintext of a connection");
+  }
 
   const Ref<JobQueue> queue = plugin::make<JobQueue>();
   const Instance instance;
@@ -214,7 +218,7 @@ void check_channel(const Target& target) {
     if (const auto certificate = connection.server.certificate()) {
       step("the client's certificate, after its filter was released");
       connection.server.close();
-      const plugin::View<ByteView> chain = certificate->info().chain;
+      const plugin::View<ByteView> chain = no_block("info()", [&] { return certificate->info().chain; });
       require(!chain.empty() && !chain[0].empty() && chain[0].data[0] == 0x30,
               "its chain is empty or not in DER");
     }
@@ -325,24 +329,24 @@ void check_channel_life(const Target& target) {
     require(first.server.received == message && end->has_ended(),
             "the message must arrive, and has_ended() be true");
   }
+  require_bounded_memory(
+      {"connections, of which every second fails its handshake", kSameInput, [&](uint64_t number) {
+         Connection connection(target, setup);
+         if (number % 2 != 0) return connection.server.receive(std::string(100, '\xff'), 100);
+         connection.shake_hands(1000);
+         transfer(&connection.client, &connection.server, message, 1000);
+       }});
 }
 
 void check_channel_files(const Target& target) {
-  struct Expiries final : plugin::CertificateSink {
-    void certificate(const plugin::CertificateInfo& info) noexcept override {
-      require(!info.path.empty() && !info.option.empty(), "a certificate lacks its path or its option");
-      require(info.not_after_unix_s > 946'684'800 && info.not_after_unix_s < 1'000'000'000'000,
-              "not_after_unix_s is before the year 2000, or 30,000 years away; it counts seconds since 1970");
-    }
-  } expiries;
   const ChannelSetup setup(target);
   auto* files = setup.instance.need<plugin::ChannelFiles>();
-  auto* certificates = setup.instance.find<plugin::Certificates>();
   const uint64_t interval = files->reload_interval_ns();
   require(interval == 0 || interval >= 1'000'000,
           "reload_interval_ns() is below 1 ms; it counts nanoseconds");
   Connection before(target, setup);
   before.shake_hands(1000);
+  setup.instance.observe();
   for (const plugin::Code code : {plugin::Code::kOk, plugin::Code::kIo}) {
     setup.instance.fail_files(code);
     const auto reload = [&] {
@@ -353,8 +357,9 @@ void check_channel_files(const Target& target) {
     {
       const std::jthread reloader(reload);
       Connection(target, setup).shake_hands(1000);
-      if (certificates != nullptr) certificates->list(&expiries);
+      setup.instance.observe();
     }
+    setup.instance.observe();
     Connection(target, setup).shake_hands(1000);
     transfer(&before.client, &before.server, std::string(kMessage), 1000);
   }

@@ -334,6 +334,43 @@ void check_unreadable_files(const Target& target) {
 
 }  // namespace
 
+Workloads credential_workloads(const Target& target, const Instance& instance) {
+  auto* passwords = instance.find<PasswordVerifier>();
+  auto* tokens = instance.find<TokenVerifier>();
+  auto* issuer = instance.find<TokenIssuer>();
+  const std::string user = setting(target, "user"), password = secret(target, "password");
+  const std::string token = tokens != nullptr ? valid_token(target, instance) : "";
+  const bool has_login = passwords != nullptr && !user.empty() && !password.empty();
+  Workloads all;
+  const auto add = [&](bool applies, const char* what, GrowthLimit limit,
+                       std::function<void(uint64_t)> call) {
+    if (applies) all.push_back({what, limit, std::move(call)});
+  };
+  add(has_login, "valid logins", kSameInput, [=](uint64_t) { log_in(passwords, user, password); });
+  add(tokens != nullptr, "verifications of the same tokens", kSameInput, [=](uint64_t) {
+    verify(tokens, kUnknownToken);
+    if (!token.empty()) verify(tokens, token);
+  });
+  add(tokens != nullptr, "verifications of distinct wrong tokens", kDistinctInputs, [=](uint64_t number) {
+    // Every second one begins like a valid one, so that the plugin takes it for its own.
+    const std::string start =
+        number % 2 == 0 ? "" : token.substr(0, token.size() - std::min<size_t>(token.size() / 2, 16));
+    verify(tokens, start + distinct_text(number).substr(0, start.empty() ? 64 : 16));
+  });
+  // The valid login keeps the account from being locked.
+  add(has_login, "logins with distinct wrong passwords", kDistinctInputs, [=](uint64_t number) {
+    log_in(passwords, user, distinct_text(number));
+    log_in(passwords, user, password);
+  });
+  add(passwords != nullptr, "logins of distinct unknown users", kDistinctInputs,
+      [=](uint64_t number) { log_in(passwords, distinct_name(number), kWrongPassword); });
+  add(issuer != nullptr, "tokens issued for distinct users", kDistinctInputs, [=](uint64_t number) {
+    const AuthAnswer issued = issue(issuer, {distinct_name(number), number % 2 == 0, {}, 7});
+    if (issued.status.ok() && tokens != nullptr) verify(tokens, issued.text);
+  });
+  return all;
+}
+
 std::string credential_verdicts(const Target& target, const Instance& instance) {
   const auto verdict = [](const AuthAnswer& answer) {
     return (answer.status.ok() ? show(answer.principal) : plugin::code_name(answer.status.code())) + "; ";

@@ -1,12 +1,9 @@
 #include "tools/check/auth/instance.h"
 
-#include <sys/resource.h>
-
-#include <thread>
-
 #include "host/address/host_names.h"
 #include "host/base/machine.h"
 #include "quorate/plugin/auth_channel.h"
+#include "tools/check/auth/requests.h"
 
 namespace quorate::check::auth {
 namespace {
@@ -15,10 +12,15 @@ using plugin::Code;
 using plugin::Status;
 
 std::atomic<bool> is_hesitating{false};
+std::atomic<uint64_t> monotonic_offset_ns{0}, unix_offset_ns{0};
 
 struct HesitantClock final : plugin::Counted<plugin::Clock> {
-  uint64_t monotonic_ns() noexcept override { return hesitate(), host::machine().clock.monotonic_ns(); }
-  uint64_t unix_ns() noexcept override { return hesitate(), host::machine().clock.unix_ns(); }
+  uint64_t monotonic_ns() noexcept override {
+    return hesitate(), host::machine().clock.monotonic_ns() + monotonic_offset_ns;
+  }
+  uint64_t unix_ns() noexcept override {
+    return hesitate(), host::machine().clock.unix_ns() + unix_offset_ns;
+  }
 };
 
 }  // namespace
@@ -52,6 +54,7 @@ class WatchedFiles final : public plugin::Counted<plugin::Files> {
     return pass(true, [&] { return files_.lock(path, out); });
   }
   Status free_space(const char* path, uint64_t* bytes) noexcept override {
+    before_blocking("the host's Files");
     return files_.free_space(path, bytes);
   }
 
@@ -62,6 +65,7 @@ class WatchedFiles final : public plugin::Counted<plugin::Files> {
  private:
   Status pass(bool writes, const std::function<Status()>& call) const {
     require(!writes || !forbids_writes, "load() wrote a file although check_only was set");
+    before_blocking("the host's Files");
     hesitate();
     if (failure != Code::kOk) has_failed = true;
     return failure == Code::kOk ? call() : Status(failure, "a fault that the checker has injected");
@@ -74,35 +78,30 @@ void start_hesitating() { is_hesitating = true; }
 
 void hesitate() {
   thread_local uint64_t calls = 0;
-  if (is_hesitating && ++calls % 3 == 0) std::this_thread::sleep_for(std::chrono::microseconds(10));
+  if (is_hesitating && ++calls % 3 == 0) sleep_unwatched(10);
 }
 
 void Instance::fail_files(Code code) const { files_->failure = code; }
 
 bool Instance::has_met_failure() const { return files_->has_failed; }
 
-// A busy machine delays a few calls, but does not make a thread sleep.
-void require_no_blocking(const std::string& method, const std::function<void(int)>& call) {
-  constexpr int kCalls = 40;
-  const auto sleeps = [] {
-    rusage usage{};
-    getrusage(RUSAGE_THREAD, &usage);
-    return usage.ru_nvcsw;
-  };
-  int blocked = 0;
-  for (int i = 0; i < kCalls; ++i) {
-    const auto before = sleeps();
-    const auto begin = std::chrono::steady_clock::now();
-    call(i);
-    blocked += sleeps() != before || std::chrono::steady_clock::now() - begin > std::chrono::milliseconds(1);
-    require(blocked < kCalls * 3 / 4,
-            "most calls of " + method +
-                " waited, or took over 1 ms; it runs on the member's loop and must not block");
-  }
+void advance_clock(bool also_wall_clock) {
+  constexpr uint64_t kHourNs = 3'600'000'000'000;
+  monotonic_offset_ns += kHourNs;
+  if (also_wall_clock) unix_offset_ns += kHourNs;
+}
+
+const Figures& Instance::observe() const {
+  figures_.observe(root_.get());
+  return figures_;
+}
+
+Instance::~Instance() {
+  if (is_in_service) observe();
 }
 
 Instance::Instance(const Target& target, plugin::Offload* offload, bool check_only)
-    : files_(new WatchedFiles) {
+    : is_in_service(!check_only), files_(new WatchedFiles) {
   // Never destroyed, since a plugin's threads may use the services until the process ends.
   static auto* const hosts = new std::vector<plugin::Ref<Host>>;
   static auto* const names = new host::SystemHostNames;
@@ -114,6 +113,7 @@ Instance::Instance(const Target& target, plugin::Offload* offload, bool check_on
   services->offer<plugin::Files>(files_);
   files_->forbids_writes = check_only;
   if (offload != nullptr) services->offer(offload);
+  add_credentials_as_secrets(target);
   step("create()");
   root_ = target.create(services);
   step("load()");

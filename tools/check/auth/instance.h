@@ -2,7 +2,11 @@
 #pragma once
 
 #include "quorate/plugin/auth.h"
+#include "tools/check/auth/figures.h"
 #include "tools/check/suite.h"
+#include "tools/check/watch/blocking.h"
+#include "tools/check/watch/memory.h"
+#include "tools/check/watch/secrets.h"
 
 namespace quorate::check::auth {
 
@@ -12,6 +16,8 @@ inline plugin::ByteView bytes_of(std::string_view text) { return {text.data(), t
 // that their requests overlap. [thread-safe]
 void hesitate();
 void start_hesitating();
+// Puts the host's Clock forward by an hour. [thread-safe]
+void advance_clock(bool also_wall_clock);
 
 class WatchedFiles;
 
@@ -20,6 +26,12 @@ class Instance {
  public:
   // `offload` is borrowed, and may be null. `check_only`: as for --check-config.
   explicit Instance(const Target& target, plugin::Offload* offload = nullptr, bool check_only = false);
+  ~Instance();
+
+  // [loop] Compares the plugin's figures with its earlier ones. The destructor does so too, unless
+  // `is_in_service` is false.
+  const Figures& observe() const;
+  bool is_in_service;
 
   // Makes the host's Files return that code; kOk makes them work again.
   void fail_files(plugin::Code code) const;
@@ -42,13 +54,20 @@ class Instance {
  private:
   WatchedFiles* const files_;
   plugin::Ref<plugin::Object> root_;
+  mutable Figures figures_;
 };
 
 // The value of --NAME, or `fallback`.
 std::string setting(const Target& target, const std::string& name, const std::string& fallback = "");
 
-// Fails the check if most of many calls sleep, or take a millisecond. `call` is given their number.
-void require_no_blocking(const std::string& method, const std::function<void(int)>& call);
+// A user or a key, which a plugin may log. It is none of the passwords and tokens that distinct_text() makes.
+inline std::string distinct_name(uint64_t number) { return distinct_text(number + (uint64_t{1} << 40)); }
+
+// Every kind of request that the plugin takes, on a worker thread and on the loop. They accept any verdict,
+// and borrow the instance.
+using Workloads = std::vector<Workload>;
+Workloads credential_workloads(const Target& target, const Instance& instance);
+Workloads policy_workloads(const Target& target, const Instance& instance);
 // What the plugin says to the credentials and keys of the settings. Empty: there are none.
 std::string credential_verdicts(const Target& target, const Instance& instance);
 std::string policy_verdicts(const Target& target, const Instance& instance);
@@ -58,5 +77,6 @@ void add_credential_checks(Suite* suite);
 void add_policy_checks(Suite* suite);
 void add_lifecycle_checks(Suite* suite);
 void add_channel_checks(Suite* suite);
+void add_resource_checks(Suite* suite);
 
 }  // namespace quorate::check::auth

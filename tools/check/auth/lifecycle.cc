@@ -10,7 +10,19 @@ namespace quorate::check::auth {
 namespace {
 
 std::string all_verdicts(const Target& target, const Instance& instance) {
-  return credential_verdicts(target, instance) + policy_verdicts(target, instance);
+  instance.observe();
+  std::string verdicts = credential_verdicts(target, instance) + policy_verdicts(target, instance);
+  instance.observe();
+  return verdicts;
+}
+
+// True: it could not read a file, and has said so.
+bool reload_without_files(const Instance& instance, plugin::AuthReload* reloader) {
+  step("reload() while the host's Files fail");
+  instance.fail_files(plugin::Code::kIo);
+  const plugin::Status status = screened(reloader->reload());
+  instance.fail_files(plugin::Code::kOk);
+  return !status.ok();
 }
 
 void check_reload(const Target& target) {
@@ -21,11 +33,7 @@ void check_reload(const Target& target) {
     const std::string now = all_verdicts(target, instance);
     require(now == before, when + " the verdicts are: " + now + "before, they were: " + before);
   };
-  step("reload() while the host's Files fail");
-  instance.fail_files(plugin::Code::kIo);
-  const plugin::Status status = reloader->reload();
-  instance.fail_files(plugin::Code::kOk);
-  require(!status.ok() || !instance.has_met_failure(),
+  require(reload_without_files(instance, reloader) || !instance.has_met_failure(),
           "reload() returned ok although it could not read its file");
   require_same("after a failed reload()");
   start_hesitating();
@@ -43,38 +51,53 @@ void check_reload(const Target& target) {
 }
 
 void check_stop(const Target& target) {
-  const Instance instance(target);
+  Instance instance(target);
   auto* stopper = instance.need<plugin::AuthStop>();
   all_verdicts(target, instance);
   step("stop()");
+  instance.is_in_service = false;
   const auto stopped = std::async(std::launch::async, [&] { stopper->stop(); });
   require(stopped.wait_for(std::chrono::seconds(plugin::kStopSeconds)) == std::future_status::ready,
           "stop() takes longer than the 2 s for which the host waits");
 }
 
+// A counter may count reloads or their work, which adds about the same each time.
+void require_no_recounting(const Instance& instance, plugin::AuthReload* reloader) {
+  step("the counters after reload()");
+  Figures::Counters doubling = instance.observe().counters();
+  for (int i = 0; i < 8 && !doubling.empty(); ++i) {
+    require_ok(reloader->reload(), "reload()");
+    const Figures::Counters& now = instance.observe().counters();
+    for (auto& [name, value] : doubling) value *= 2;
+    std::erase_if(doubling, [&](const auto& counter) {
+      return counter.second == 0 || now.at(counter.first) < counter.second;
+    });
+  }
+  if (!doubling.empty()) fail("the counter " + doubling.begin()->first + " doubles with each reload()");
+}
+
 void check_counters(const Target& target) {
-  struct Values final : plugin::CounterSink {
-    void counter(plugin::ByteView bytes, uint64_t value) noexcept override {
-      const std::string name(bytes.chars(), bytes.size);
-      require(plugin::is_counter_name(bytes),
-              "the name " + quote(name) + " is not 1 to 64 of a-z, 0-9 and _");
-      require(by_name.emplace(name, value).second, "the counter " + name + " comes twice");
-      require(by_name.size() <= plugin::kMaxCounters, "there are more than 64 counters");
-    }
-    std::map<std::string, uint64_t> by_name;
-  };
   const Instance instance(target);
-  auto* source = instance.need<plugin::AuthCounters>();
-  all_verdicts(target, instance);
-  step("counters()");
-  std::map<std::string, uint64_t> last;
-  require_no_blocking("counters()", [&](int) {
-    Values values;
-    source->counters(&values);
-    for (const auto& [name, value] : values.by_name)
-      require(std::exchange(last[name], value) <= value, "the counter " + name + " has fallen");
-  });
-  if (last.empty()) skip("the plugin reports no counter");
+  (void)instance.need<plugin::AuthCounters>();
+  const auto make_requests = [&](uint64_t number) {
+    for (const Workloads& workloads :
+         {credential_workloads(target, instance), policy_workloads(target, instance)}) {
+      for (const Workload& workload : workloads) {
+        workload.call(number);
+        step("the counters after " + workload.what);
+        instance.observe();
+      }
+    }
+  };
+  make_requests(0);
+  make_requests(1);
+  require_prompt_calls("counters()", [&](int) { instance.observe(); });
+  if (auto* reloader = instance.find<plugin::AuthReload>()) {
+    reload_without_files(instance, reloader);
+    require_no_recounting(instance, reloader);
+    make_requests(0);  // brings back a counter that the reload has dropped
+  }
+  if (instance.observe().counters().empty()) skip("the plugin reports no counter");
 }
 
 void check_policy_version(const Target& target) {
@@ -83,11 +106,21 @@ void check_policy_version(const Target& target) {
   step("policy_version()");
   int changes = 0;
   uint64_t last = 0;
-  require_no_blocking("policy_version()", [&](int) {
-    const uint64_t version = policy->policy_version();
-    changes += std::exchange(last, version) != version;
-  });
+  const auto has_changed = [&] {
+    const uint64_t version = no_block("policy_version()", [&] { return policy->policy_version(); });
+    return std::exchange(last, version) != version;
+  };
+  require_prompt_calls("policy_version()", [&](int) { changes += has_changed(); });
   require(changes < 10, "the version changes all the time, and each change has all watches authorized again");
+  auto* reloader = instance.find<plugin::AuthReload>();
+  if (reloader == nullptr) return;
+  // Several times, because the policy may also change by itself.
+  for (int i = 0; i < 8; ++i) {
+    require_ok(reloader->reload(), "reload()");
+    has_changed();
+    if (!reload_without_files(instance, reloader) || !has_changed()) return;
+  }
+  fail("the version changes with each failed reload(), which must leave the policy as it is");
 }
 
 }  // namespace

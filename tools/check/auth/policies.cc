@@ -14,12 +14,12 @@ namespace {
 using plugin::Status;
 
 // Takes the best of three calls, so that a busy machine does not fail a plugin.
-Status call_on_loop(const std::string& what, const std::function<Status()>& call) {
+Status call_on_loop(const char* method, const std::string& what, const std::function<Status()>& call) {
   using Clock = std::chrono::steady_clock;
   for (int attempt = 0; attempt < 3; ++attempt) {
     step(what);
     const Clock::time_point begin = Clock::now();
-    Status status = call();
+    Status status = screened(no_block(method, call));
     if (Clock::now() - begin < std::chrono::milliseconds(200)) return status;
   }
   fail("three calls took over 200 ms each; the method runs on the member's loop and must not block");
@@ -50,7 +50,7 @@ AuthAnswer identify(plugin::Identity* identity, const std::string& certificate_n
   const std::string what =
       "identify() for the certificate name " + quote(certificate_name) + " and uid " + std::to_string(uid);
   AuthAnswer answer;
-  const Status outcome = call_on_loop(what, [&] {
+  const Status outcome = call_on_loop("identify()", what, [&] {
     Sink sink;
     Status status = identity->identify(connection, &sink);
     if (!status.ok()) return status;
@@ -70,9 +70,9 @@ void check_identity(const Target& target) {
   for (const std::string& name : {std::string(), std::string("stranger"), std::string("a\0\xff\n", 4)})
     for (const int64_t uid : {int64_t{-1}, int64_t{0}, int64_t{4'000'000'000}})
       (void)identify(identity, name, uid);
-  require_no_blocking("identify()",
-                      [&](int i) { (void)identify(identity, "client" + std::to_string(i), -1); });
-  require_no_blocking("identify()", [&](int i) { (void)identify(identity, "", 1000 + i); });
+  require_prompt_calls("identify()",
+                       [&](int i) { (void)identify(identity, "client" + std::to_string(i), -1); });
+  require_prompt_calls("identify()", [&](int i) { (void)identify(identity, "", 1000 + i); });
 }
 
 AuthAnswer identify_by_uris(plugin::CertificateIdentity* identity, const std::vector<std::string>& uris) {
@@ -90,8 +90,9 @@ AuthAnswer identify_by_uris(plugin::CertificateIdentity* identity, const std::ve
                                           .principal = views.size() == 1 ? views[0] : plugin::ByteView(),
                                           .limits = &limits};
   Sink sink;
-  const Status status =
-      identity->identify(connection, {.uris = {views.data(), views.size()}, .chain = {&der, 1}}, &sink);
+  const Status status = screened(no_block("identify()", [&] {
+    return identity->identify(connection, {.uris = {views.data(), views.size()}, .chain = {&der, 1}}, &sink);
+  }));
   if (!status.ok()) return AuthAnswer::of(status);
   if (!sink.answer) fail("identify() returned ok without giving the sink a principal");
   require(sink.answer->status.ok(), std::string("the plugin ") + sink.answer->status.text());
@@ -104,8 +105,8 @@ void check_certificates(const Target& target) {
   (void)identify_by_uris(identity, {});
   (void)identify_by_uris(identity, {"", std::string("a\0\xff", 3)});
   const std::string uri = setting(target, "certificate-uri"), foreign = "spiffe://other.test/workload";
-  require_no_blocking("identify()",
-                      [&](int i) { (void)identify_by_uris(identity, {uri + std::to_string(i)}); });
+  require_prompt_calls("identify()",
+                       [&](int i) { (void)identify_by_uris(identity, {uri + std::to_string(i)}); });
   if (uri.find("://") == uri.npos) skip("give --certificate-uri of a client that the plugin knows");
   require_accepted(identify_by_uris(identity, {uri}));
   const size_t domain = uri.find("://") + 3, path = std::min(uri.size(), uri.find('/', domain));
@@ -150,7 +151,8 @@ void check_valid_identity(const Target& target) {
 
 // Skips the check if the plugin has no authorizer.
 Status authorize(const Instance& instance, const std::string& user, const std::string& group,
-                 const char* method, const std::vector<plugin::KeyUse>& keys) {
+                 const char* method, const std::vector<plugin::KeyUse>& keys,
+                 std::string_view address = "127.0.0.1:40000") {
   Lender lend;
   const plugin::ByteView groups = lend(group);
   plugin::PrincipalInfo principal;
@@ -158,11 +160,12 @@ Status authorize(const Instance& instance, const std::string& user, const std::s
   principal.external = group.empty() ? 0 : 1;
   principal.groups = {&groups, principal.external};
   const plugin::CallerInfo caller{
-      .principal = &principal, .roles = principal.groups, .address = bytes_of("127.0.0.1:40000")};
+      .principal = &principal, .roles = principal.groups, .address = bytes_of(address)};
   auto* with_caller = instance.find<plugin::CallerAuthorizer>();
   auto* plain = with_caller == nullptr ? instance.need<plugin::Authorizer>() : nullptr;
   const plugin::View<plugin::KeyUse> uses(keys.data(), keys.size());
-  return call_on_loop("authorize() of " + std::string(method) + " with " + std::to_string(keys.size()) +
+  return call_on_loop("authorize()",
+                      "authorize() of " + std::string(method) + " with " + std::to_string(keys.size()) +
                           " keys for " + quote(user),
                       [&] {
                         return with_caller != nullptr ? with_caller->authorize(caller, lend(method), uses)
@@ -186,7 +189,7 @@ void check_authorizer(const Target& target) {
   // Each request is new, so that a cache does not hide a slow path.
   for (const uint64_t write : {0, 1}) {
     for (const bool is_new_user : {false, true}) {
-      require_no_blocking("authorize()", [&](int i) {
+      require_prompt_calls("authorize()", [&](int i) {
         const std::string number = std::to_string(i), key = setting(target, "allowed-key") + number;
         (void)authorize(
             instance, setting(target, "user", "ann") + (is_new_user ? number : ""), setting(target, "group"),
@@ -273,7 +276,50 @@ void check_decisions(const Target& target) {
     require(reversed.at(what) == is_allowed, "the verdict depends on earlier requests: " + what);
 }
 
+void add_identity_workloads(const Target& target, const Instance& instance, Workloads* all) {
+  if (auto* identity = instance.find<plugin::Identity>()) {
+    const auto call = [identity, name = setting(target, "certificate-name")](uint64_t number) {
+      (void)identify(identity, distinct_name(number), -1);
+      (void)identify(identity, number % 2 == 0 ? name : "",
+                     number % 2 == 0 ? -1 : static_cast<int64_t>(number));
+    };
+    all->push_back({"identifications of distinct clients", kDistinctInputs, call});
+  }
+  if (auto* identity = instance.find<plugin::CertificateIdentity>()) {
+    const auto call = [identity,
+                       uri = setting(target, "certificate-uri", "spiffe://check.test/")](uint64_t number) {
+      (void)identify_by_uris(identity, {number % 16 == 0 ? uri : uri + distinct_name(number)});
+    };
+    all->push_back({"identifications of distinct certificates", kDistinctInputs, call});
+  }
+}
+
 }  // namespace
+
+Workloads policy_workloads(const Target& target, const Instance& instance) {
+  Workloads all;
+  add_identity_workloads(target, instance, &all);
+  if (instance.find<plugin::CallerAuthorizer>() == nullptr && instance.find<plugin::Authorizer>() == nullptr)
+    return all;
+  const std::string user = setting(target, "user", "ann"), group = setting(target, "group");
+  const std::string allowed = setting(target, "allowed-key", "/a"),
+                    denied = setting(target, "denied-key", "/d");
+  const auto same = [=, &instance](uint64_t) {
+    for (const std::string& key : {allowed, denied})
+      (void)authorize(instance, user, group, "/etcdserverpb.KV/Put", {{bytes_of(key), {}, 1}});
+  };
+  const auto distinct = [=, &instance](uint64_t number) {
+    const std::string name = distinct_name(number), key = (number % 2 == 0 ? allowed : denied) + name;
+    const bool is_stranger = number % 3 != 0, reads = number % 5 == 0;
+    (void)authorize(instance, is_stranger ? name : user, is_stranger ? name : group,
+                    reads ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put",
+                    {{bytes_of(key), {}, reads ? 0u : 1u}},
+                    is_stranger ? distinct_address(number) : "127.0.0.1:40000");
+  };
+  all.push_back({"decisions on the same keys", kSameInput, same, {}, 128, 128});
+  all.push_back({"decisions on distinct keys and callers", kDistinctInputs, distinct, {}, 128, 512});
+  return all;
+}
 
 std::string policy_verdicts(const Target& target, const Instance& instance) {
   std::string text;

@@ -20,6 +20,7 @@ using plugin::TokenVerifier;
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::seconds kAnswerTimeout(5);  // the host's
+constexpr char kCredential[] = "the password or token";
 std::atomic<int> held_completions{0};
 
 // Shared by the check and the completion, which the plugin may keep for as long as it likes.
@@ -85,7 +86,7 @@ class Recorder : public plugin::Counted<Interface>,
 
   void reject(const Status& why) noexcept final {
     has_answer_ = true;
-    outcome_->answer(AuthAnswer::of(why), why.ok() ? "rejected with the status ok" : "");
+    outcome_->answer(AuthAnswer::of(screened(why)), why.ok() ? "rejected with the status ok" : "");
   }
 
  protected:
@@ -115,30 +116,20 @@ struct TokenRecorder final : Recorder<plugin::TokenCompletion> {
   using Recorder::Recorder;
   void issue(ByteView token) noexcept override {
     hesitate();
+    add_secret({token.chars(), token.size}, kCredential);
+    rescreen_log();
     record(AuthAnswer::of_token(token));
   }
 };
-
-// A short one, or "password", may be a word of a text.
-bool is_recognizable(const std::string& secret) {
-  return secret.size() >= 12 || (secret.size() >= 9 && secret.find("password") == std::string::npos);
-}
-
-void require_secret_kept(const AuthAnswer& answer, const std::string& secret) {
-  require(
-      !is_recognizable(secret) || std::string_view(answer.status.text()).find(secret) == std::string::npos,
-      "the error's text contains the password or token; it reaches the log");
-}
 
 }  // namespace
 
 AuthAnswer log_in(PasswordVerifier* verifier, const std::string& name, const std::string& password) {
   const auto outcome = std::make_shared<Outcome>();
-  if (is_recognizable(password) && password != name) forbid_in_log(password);
+  if (name.find(password) == std::string::npos) add_secret(password, kCredential);
   verifier->verify_password(Lender()(name), Lender()(password),
                             plugin::make<PrincipalRecorder>(outcome, 0).get());
   AuthAnswer answer = outcome->wait();
-  require_secret_kept(answer, password);
   require(!answer.status.ok() || answer.principal.external,
           "the plugin answered a login with a user of the cluster; the principal must be external");
   return answer;
@@ -146,11 +137,9 @@ AuthAnswer log_in(PasswordVerifier* verifier, const std::string& name, const std
 
 AuthAnswer verify(TokenVerifier* verifier, const std::string& token) {
   const auto outcome = std::make_shared<Outcome>();
-  if (is_recognizable(token)) forbid_in_log(token);
+  add_secret(token, kCredential);
   verifier->verify_token(Lender()(token), plugin::make<PrincipalRecorder>(outcome, 0).get());
-  AuthAnswer answer = outcome->wait();
-  require_secret_kept(answer, token);
-  return answer;
+  return outcome->wait();
 }
 
 AuthAnswer issue(TokenIssuer* issuer, const Principal& principal) {
@@ -209,6 +198,20 @@ std::string secret(const Target& target, const std::string& name) {
   if (line.starts_with("\xef\xbb\xbf")) line.erase(0, 3);
   if (line.ends_with('\r')) line.pop_back();
   return line;
+}
+
+void add_credentials_as_secrets(const Target& target) {
+  add_random_secret(kWrongPassword, kCredential);
+  add_random_secret(kUnknownToken, kCredential);
+  add_private_keys(target.options);
+  for (const std::string name : {"password", "token"}) {
+    const std::string text = secret(target, name);
+    if (is_recognizable(text) && setting(target, "user").find(text) == std::string::npos)
+      add_secret(text, kCredential);
+    else if (!text.empty())
+      note_unchecked("leaks of the valid " + name +
+                     ": give one of 12 bytes or more that is not in the user's name");
+  }
 }
 
 const Principal& sample_principal(bool external) {

@@ -27,6 +27,8 @@ void require_accepted(const AuthAnswer& answer);
 
 // --NAME, or the first line of --NAME-file, which keeps a secret out of the process list.
 std::string secret(const Target& target, const std::string& name);
+// Those of the command line, the checker's wrong ones, and the private keys that the options name.
+void add_credentials_as_secrets(const Target& target);
 // --token, or else one from the plugin's issuer. Empty: there is none.
 std::string valid_token(const Target& target, const Instance& instance);
 const Principal& sample_principal(bool external);

@@ -37,6 +37,9 @@ Suite auth_suite() {
   auth::add_policy_checks(&suite);
   auth::add_lifecycle_checks(&suite);
   auth::add_channel_checks(&suite);
+  auth::add_resource_checks(&suite);
+  suite.unchecked = {"expired tokens, changed files, and the failure of a remote backend",
+                     "leaks of secret options that the plugin does not mark"};
   return suite;
 }
 

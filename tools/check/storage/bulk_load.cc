@@ -115,7 +115,7 @@ void check_bulk_load(const Target& target) {
   Subject subject(target);
   require_ok(load_all(open_loader(&subject), batches), "load() or finish_load()");
   require_contents(subject.view().get(), model, "after finish_load()");
-  require(subject.store()->durable_mark() == 0, "finish_load() changed durable_mark()");
+  require(subject.durable_mark() == 0, "finish_load() changed durable_mark()");
 
   step("writing to the loaded store");
   for (plugin::Mark mark = 1; mark <= 20; ++mark) {

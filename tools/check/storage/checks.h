@@ -49,6 +49,10 @@ void check_reclaim(const Target& target);
 void check_stalled_disk(const Target& target);
 void check_pinned_reads(const Target& target);
 
+// reports.cc
+void check_figures(const Target& target);
+void check_stored_secrets(const Target& target);
+
 // bulk_load.cc
 void check_bulk_load(const Target& target);
 void check_bulk_load_faults(const Target& target);

@@ -44,7 +44,7 @@ void run_machine(const Target& target, uint64_t seed, int cuts) {
         if (random() % 8 == 0 && subject.store()->sync(written).ok()) acknowledged = written;
         if (random() % 64 == 0) (void)subject.store()->compact(kRandom, {}, {});
       }
-      acknowledged = std::max(acknowledged, subject.store()->durable_mark());
+      acknowledged = std::max(acknowledged, subject.durable_mark());
       (void)subject.close();
       acknowledged = std::max(acknowledged, subject.events().durable());
     }

@@ -70,7 +70,7 @@ bool run_scenario(const FaultScenario& scenario, Subject& subject, const std::fu
   if (!refusal.ok() && refusal.code() != Code::kRetryable) {
     require_code(refusal, code, "write() or sync()");
     require_code(writer.write_next(), code, "the next write(), which must repeat the first error,");
-    if (subject.store()->durable_mark() < writer.last)
+    if (subject.durable_mark() < writer.last)
       require_code(subject.store()->sync(writer.last), code, "the next sync()");
     require_contents(older.get(), older_model, "in a view from before the error");
     writer.check_contents(writer.last);
@@ -110,7 +110,7 @@ void compact_on_full_disk(const Target& target, uint64_t free_kib, uint64_t batc
   writer.check_contents(writer.last);
   files.set_quota(uint64_t{1} << 40);
   (void)writer.write_until_refused(4);
-  const uint64_t confirmed = std::max(writer.synced, subject.store()->durable_mark());
+  const uint64_t confirmed = std::max(writer.synced, subject.durable_mark());
   files.fail_power_at(1);
   (void)subject.close();
   files.power_cut(PowerCut::random(5));

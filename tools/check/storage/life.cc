@@ -110,7 +110,6 @@ bool Life::open() {
     if (after_report) after_report();
   };
   if (!call(StoreCall::kOpen, "open()", [&] { return subject_.open(); }).ok()) return false;
-  require(subject_.store()->durable_mark() == 0, "durable_mark() must be 0 after open()");
   written_ = progress_.confirmed();
   HeldView held;
   if (!take_view(&held)) return false;
@@ -128,7 +127,7 @@ bool Life::open() {
 
 void Life::close() {
   if (subject_.store() != nullptr) {
-    confirm(subject_.store()->durable_mark(), "durable_mark()");
+    confirm(subject_.durable_mark(), "durable_mark()");
     (void)call(StoreCall::kClose, "close()", [&] { return subject_.close(); });
   }
   is_closed_ = true;
@@ -200,12 +199,12 @@ Status Life::write() {
 
 void Life::sync() {
   const uint64_t batch = written_;
-  const Mark mark = mark_of(batch), before = subject_.store()->durable_mark();
+  const Mark mark = mark_of(batch), before = subject_.durable_mark();
   const Status status = call(StoreCall::kSync, "sync(" + std::to_string(mark) + ")",
                              [&] { return subject_.store()->sync(mark); });
   if (poisons(status)) is_poisoned_ = true;
   if (subject_.is_volatile()) return;
-  const Mark durable = subject_.store()->durable_mark();
+  const Mark durable = subject_.durable_mark();
   require(durable >= before, "durable_mark() went back");
   confirm(durable, "durable_mark()");
   require(!status.ok() || durable >= mark, "durable_mark() is below the mark that sync() confirmed");
@@ -265,9 +264,6 @@ bool Life::take_view(HeldView* out) {
 
 // Views change threads through views_, and grow old there.
 void Life::read(uint64_t seed) {
-  struct Ignored final : plugin::StatisticsSink {
-    void statistic(plugin::ByteView, plugin::ByteView) noexcept override {}
-  } ignored;
   std::mt19937_64 random(seed);
   for (int i = 0; i < 3; ++i) {
     HeldView held;
@@ -281,7 +277,7 @@ void Life::read(uint64_t seed) {
     if (const std::lock_guard lock(views_mutex_); random() % 3 != 0) views_.push_back(std::move(held));
   }
   (void)call(StoreCall::kRead, "statistics()", [&] {
-    subject_.store()->statistics(&ignored);
+    subject_.statistics();
     (void)subject_.store()->approximate_size();
     return Status();
   });

@@ -1,10 +1,11 @@
 // What an engine holds and gives back: memory, descriptors, threads and disk space.
-#include <future>
+#include <filesystem>
 
 #include "quorate/plugin/storage_space.h"
 #include "tools/check/storage/checks.h"
 #include "tools/check/storage/reads.h"
 #include "tools/check/usage.h"
+#include "tools/check/watch/memory.h"
 
 namespace quorate::check {
 namespace {
@@ -48,11 +49,14 @@ void use_views(Subject* subject, const Model& model, int count) {
   }
 }
 
-uint64_t bytes_on_disk(const Subject& subject) {
-  uint64_t sum = 0;
-  for (const auto& [path, file] : list_files(subject.disk(), false))
-    sum += std::min(file.size, file.allocated);
-  return sum;
+void read_absent_key(Subject* subject, uint64_t number) {
+  const std::string key = distinct_text(number), end = key + "x";
+  const plugin::ByteView wanted = bytes(key);
+  const Ref<plugin::ReadView> view = subject->view();
+  Answers answers;
+  require_code(view->get(kRecords, wanted, &answers), plugin::Code::kNotFound, "get() of an absent key");
+  require_ok(view->multi_get(kRecords, {&wanted, 1}, &answers), "multi_get()");
+  require_ok(view->scan({.begin = wanted, .end = bytes(end)}, &answers), "scan()");
 }
 
 // Fills keyspace 0 with values that do not compress, and deletes them all. Returns the bytes on the disk in
@@ -84,6 +88,72 @@ void require_only_kept(Subject* subject, const char* when) {
   require_contents(subject->view().get(), model, when);
 }
 
+void check_memory_of_stores(const Target& target) {
+  const auto use_store = [&](uint64_t) {
+    Subject subject(target);
+    subject.must_open();
+    subject.must_write({{WriteKind::kPut, kRecords, "k", std::string(1 << 20, 'v')}}, 1);
+    subject.must_sync(1);
+    subject.view();
+    subject.must_close();
+    std::filesystem::remove_all(subject.disk().directory);
+  };
+  require_bounded_memory({"stores of 1 MiB that were released", kRestarts, use_store, {}, 512 << 10, 1});
+}
+
+// On the real disk, because the simulated one is on the heap.
+void check_memory_of_calls(const Target& target) {
+  const int64_t threads = count_threads();
+  Subject subject(target, new_real_disk(target));
+  subject.must_open();
+  // The allocator's caches of other threads count as memory in use.
+  const int64_t noise =
+      target.declares(plugin::kCapOwnsThreads) || count_threads() > threads ? 128 << 10 : 1024;
+  plugin::Mark mark = 0;
+  Batch pending;
+  const auto write_and_delete = [&] {
+    subject.must_write(pending, ++mark);
+    for (Change& change : pending) change = {WriteKind::kDelete, kRecords, change.key, ""};
+    subject.must_write(std::exchange(pending, {}), ++mark);
+  };
+  const auto churn = [&](uint64_t number) {
+    pending.push_back({WriteKind::kPut, kRecords, distinct_text(number), "v"});
+    if (pending.size() == 256) write_and_delete();
+  };
+  const auto overwrite = [&](uint64_t) {
+    subject.must_write({{WriteKind::kPut, kRecords, "k", std::string(2000, 'v')}}, ++mark);
+  };
+  const auto compact = [&] {
+    write_and_delete();
+    subject.must_sync(mark);
+    require_ok(subject.store()->compact(kRecords, {}, {}), "compact()");
+  };
+  const auto reopen = [&](uint64_t number) {
+    subject.must_close();
+    subject.must_open();
+    overwrite(number);
+  };
+  require_bounded_memory(
+      {"distinct keys that were written and deleted", kDistinctInputs, churn, compact, noise, 2048});
+  require_bounded_memory({"writes of the same key", kDistinctInputs, overwrite, compact, noise, 64});
+  require_bounded_memory({"writes that were synced", kDistinctInputs,
+                          [&](uint64_t number) { overwrite(number), subject.must_sync(mark); }, compact,
+                          noise, 4});
+  require_bounded_memory({"reads of distinct absent keys",
+                          kDistinctInputs,
+                          [&](uint64_t number) { read_absent_key(&subject, number); },
+                          {},
+                          1024,
+                          256});
+  require_bounded_memory({"calls of sync() and statistics()",
+                          kSameInput,
+                          [&](uint64_t) { subject.must_sync(mark), subject.statistics(); },
+                          {},
+                          1024,
+                          16});
+  require_bounded_memory({"reopenings", kRestarts, reopen, compact, noise});
+}
+
 }  // namespace
 
 void check_leaks(const Target& target) {
@@ -100,8 +170,12 @@ void check_leaks(const Target& target) {
   };
   fill();
   require_no_growth(subject, "taking, reading and releasing views", [&] { use_views(&subject, model, 5); });
-  require_steady_heap("taking, reading and releasing 1000 views", 16'000,
-                      [&] { use_views(&subject, model, 1000); });
+  require_bounded_memory({"views that were read and released",
+                          kSameInput,
+                          [&](uint64_t) { use_views(&subject, model, 1); },
+                          {},
+                          4000,
+                          500});
   plugin::Mark mark = 3;
   require_no_growth(subject, "write(), sync() and compact()", [&] {
     subject.must_write(make_batch(5, 3, false), ++mark);
@@ -122,13 +196,8 @@ void check_leaks(const Target& target) {
     subject.must_close();
   };
   require_no_growth(subject, "open(), a second open() that is refused, and close()", reopen);
-  require_steady_heap("a store with 1 MiB in it, from open() to its release", 512 << 10, [&] {
-    Subject other(target);
-    other.must_open();
-    other.must_write({{WriteKind::kPut, kRecords, "k", std::string(1 << 20, 'v')}}, 1);
-    other.must_sync(1);
-    other.view();
-  });
+  check_memory_of_stores(target);
+  check_memory_of_calls(target);
 }
 
 void check_space(const Target& target) {
@@ -174,20 +243,30 @@ void check_reclaim(const Target& target) {
 
 // The core asks for the durable mark on its loop.
 void check_stalled_disk(const Target& target) {
-  needs_simulated_disk(target);
+  needs_durability(target);
   Subject subject(target);
   subject.must_open();
-  std::atomic<int> stalls{0};
-  subject.disk().files->set_hook([&](test::FileOp op, const std::string&) {
-    if (op == test::FileOp::kRead || ++stalls > 20) return;
-    auto mark = std::async(std::launch::async, [&] { return subject.store()->durable_mark(); });
-    require(mark.wait_for(std::chrono::seconds(10)) == std::future_status::ready,
-            "durable_mark() waits for the disk; it must not take a lock that is held over I/O");
-  });
-  subject.must_write(make_batch(1, 1, false), 1);
-  subject.must_sync(1);
-  subject.disk().files->set_hook(nullptr);
-  stalls = 20;
+  require_prompt_calls("durable_mark()", [&](int) { subject.durable_mark(); });
+  const auto stall = [&](const std::string& what, const std::function<void()>& work) {
+    step("durable_mark() while the disk stalls under " + what);
+    return probe_during_io(work, [&] { subject.durable_mark(); });
+  };
+  int stalls = 0;
+  for (plugin::Mark mark = 1; mark <= 3; ++mark) {
+    stalls += stall("write()", [&] { subject.must_write(make_batch(1, mark, false), mark); });
+    stalls += stall("sync()", [&] { subject.must_sync(mark); });
+  }
+  stall("reads", [&] { use_views(&subject, model_after(1, 3, false), 1); });
+  stall("statistics() and approximate_size()",
+        [&] { subject.statistics(), subject.store()->approximate_size(); });
+  if (auto* reclaimer =
+          static_cast<plugin::SpaceReclaimer*>(subject.store()->query(plugin::SpaceReclaimer::kId))) {
+    uint32_t more = 0;
+    stall("reclaim()", [&] { require_ok(reclaimer->reclaim(0, &more), "reclaim()"); });
+  }
+  stall("compact()", [&] { require_ok(subject.store()->compact(kRecords, {}, {}), "compact()"); });
+  if (stalls == 0)
+    skip("the plugin writes through neither the host's Files nor libc, so it could not be stalled");
 }
 
 void check_pinned_reads(const Target& target) {

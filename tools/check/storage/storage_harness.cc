@@ -156,7 +156,10 @@ void Events::on_durable(Mark mark) noexcept {
   while (before < mark && !durable_.compare_exchange_weak(before, mark)) {
   }
 }
-void Events::on_background_error(const Status&) noexcept { errors_.fetch_add(1); }
+void Events::on_background_error(const Status& status) noexcept {
+  (void)screened(status);
+  errors_.fetch_add(1);
+}
 uint64_t Events::errors_after_a_refusal() const {
   eventually([this] { return errors() != 0; });
   return errors();
@@ -181,6 +184,7 @@ Disk new_disk(const Target& target) {
   if (target.declares(plugin::kCapOwnIo)) return disk;
   disk.files = plugin::make<FaultFiles>();
   disk.files->make_dirs(disk.directory);
+  disk.files->set_hook([](test::FileOp, const std::string&) { before_blocking("the host's Files"); });
   return disk;
 }
 
@@ -253,12 +257,13 @@ Status Subject::open(uint32_t keyspaces, bool read_only) {
   info.options = lend(options_);  // again, as the server does
   Status s = engine_->open(info, events_.get(), store_.out());
   require(!s.ok() || store_, "open() returned ok without a store");
-  return s;
+  require(!s.ok() || durable_mark() == 0, "durable_mark() must be 0 after open()");
+  return screened(s);
 }
 
 Status Subject::close() {
   if (!store_) return Status();
-  Status s = store_->close();
+  Status s = screened(store_->close());
   store_.reset();
   return s;
 }
@@ -266,7 +271,7 @@ Status Subject::close() {
 Status Subject::write(const Batch& batch, Mark mark) {
   Lender lend;
   std::vector<plugin::WriteOp> ops = view_of(batch, lend);
-  return store_->write({ops.data(), ops.size()}, mark);
+  return screened(store_->write({ops.data(), ops.size()}, mark));
 }
 
 Ref<plugin::ReadView> Subject::view() {
@@ -274,6 +279,29 @@ Ref<plugin::ReadView> Subject::view() {
   require_ok(store_->new_read_view(view.out()), "new_read_view()");
   require(view.get() != nullptr, "new_read_view() returned ok without a view");
   return view;
+}
+
+Mark Subject::durable_mark() {
+  return no_block("durable_mark()", [this] { return store_->durable_mark(); });
+}
+
+Statistics Subject::statistics() {
+  struct Sink final : plugin::StatisticsSink {
+    void statistic(ByteView name, ByteView value) noexcept override {
+      for (const ByteView part : {name, value}) require_no_secret(part, "a statistic");
+      all.emplace(text(name), text(value));
+    }
+    Statistics all;
+  } sink;
+  store_->statistics(&sink);
+  return sink.all;
+}
+
+uint64_t bytes_on_disk(const Subject& subject) {
+  uint64_t sum = 0;
+  for (const auto& [path, file] : list_files(subject.disk(), false))
+    sum += std::min(file.size, file.allocated);
+  return sum;
 }
 
 Status read_all(plugin::ReadView* view, Model* out) {

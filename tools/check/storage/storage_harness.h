@@ -12,6 +12,8 @@
 #include "quorate/plugin/storage.h"
 #include "tools/check/storage/fault_files.h"
 #include "tools/check/suite.h"
+#include "tools/check/watch/blocking.h"
+#include "tools/check/watch/secrets.h"
 
 namespace quorate::check {
 
@@ -116,6 +118,8 @@ void require_unchanged(const Listing& before, const Listing& after, const std::s
 void needs_durability(const Target& target);
 void needs_simulated_disk(const Target& target);
 
+using Statistics = std::multimap<std::string, std::string>;
+
 // An engine with a host around one disk. The target outlives it.
 class Subject {
  public:
@@ -136,6 +140,8 @@ class Subject {
   plugin::Status close();
   void release_engine() { engine_ = nullptr, root_.reset(); }  // the store stays
   plugin::Status write(const Batch& batch, plugin::Mark mark);
+  plugin::Mark durable_mark();
+  Statistics statistics();
 
   // These fail the check on an error.
   plugin::Ref<plugin::ReadView> view();
@@ -157,6 +163,8 @@ class Subject {
   std::unique_ptr<Events> events_;
   plugin::Ref<plugin::Store> store_;
 };
+
+uint64_t bytes_on_disk(const Subject& subject);
 
 // Everything a view holds, by scans; not ok: the first error.
 plugin::Status read_all(plugin::ReadView* view, Model* out);

@@ -205,9 +205,9 @@ void check_marks(const Target& target) {
   require_ok(subject.store()->sync(1000), "sync() with a mark above the last batch");
   subject.must_sync(7);
   if (subject.is_volatile()) return;
-  require(subject.store()->durable_mark() <= 7 && subject.events().durable() <= 7,
+  require(subject.durable_mark() <= 7 && subject.events().durable() <= 7,
           "a mark that no write() has had yet is reported as durable");
-  require(subject.store()->durable_mark() >= 7, "durable_mark() is below the mark that sync() confirmed");
+  require(subject.durable_mark() >= 7, "durable_mark() is below the mark that sync() confirmed");
   require(subject.events().becomes_durable(7),
           "on_durable() was not called for the mark that sync() confirmed");
 }
@@ -249,22 +249,16 @@ void check_close(const Target& target) {
 }
 
 void check_statistics(const Target& target) {
-  struct Sink final : plugin::StatisticsSink {
-    void statistic(plugin::ByteView name, plugin::ByteView) noexcept override {
-      names.emplace_back(name.chars(), name.size);
-    }
-    std::vector<std::string> names;
-  } sink;
   Subject subject(target);
   subject.must_open();
   for (uint64_t i = 1; i <= 50; ++i) subject.must_write(make_batch(1, i, false), i);
   subject.must_sync(50);
   require((subject.store()->approximate_size() == 0) == subject.is_volatile(),
           "approximate_size() must be the bytes on the disk: 0 with kCapVolatile, and otherwise more");
-  subject.store()->statistics(&sink);
-  if (sink.names.empty()) skip("statistics() reports nothing");
+  const Statistics statistics = subject.statistics();
+  if (statistics.empty()) skip("statistics() reports nothing");
   const std::string prefix = std::string(target.descriptor()->name) + ".";
-  for (const std::string& name : sink.names)
+  for (const auto& [name, value] : statistics)
     require(name.starts_with(prefix), "the statistic " + quote(name) + " must begin with " + quote(prefix));
 }
 
@@ -376,6 +370,8 @@ Suite storage_suite() {
       {"sequences", "concurrent calls of all kinds agree with a model", check_sequences},
       {"leaks", "views and stores give back their memory, descriptors and threads", check_leaks},
       {"space", "approximate_size() counts bytes, and compact() frees those of deleted entries", check_space},
+      {"figures", "sizes and statistics agree before and after a reopen", check_figures},
+      {"secrets", "no log line, error or statistic holds a stored value", check_stored_secrets},
       {"reclaim", "reclaim() comes to an end, and changes no contents", check_reclaim},
       {"stalled-disk", "durable_mark() does not wait for the disk", check_stalled_disk},
       {"kills", "after SIGKILL on a real disk, synced batches are there and none is torn", check_kills},
@@ -391,6 +387,7 @@ Suite storage_suite() {
       {"bulk-load-cuts", "a bulk load that meets a fault fails, or survives a power cut",
        check_bulk_load_faults},
   };
+  suite.unchecked = {"statistics other than options, sizes and the number of entries"};
   return suite;
 }
 

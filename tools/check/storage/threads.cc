@@ -88,7 +88,7 @@ void check_concurrent_views(const Target& target) {
   threads.emplace_back([&] {
     for (uint64_t mark = 1; mark < rounds; mark = written) {
       subject.must_sync(mark);
-      require(subject.is_volatile() || subject.store()->durable_mark() >= mark,
+      require(subject.is_volatile() || subject.durable_mark() >= mark,
               "durable_mark() is below the mark that sync() confirmed");
       std::this_thread::yield();
     }

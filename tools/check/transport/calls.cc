@@ -223,7 +223,7 @@ void check_drain(const Target& target) {
   Call& call = net.client.open();
   net.run();
   net.server.only_call();
-  net.server.socket->session()->drain();
+  net.server.socket->drain();
   net.run();
   require(net.client.drainings == 1, "the client must get on_draining() once after the server's drain()");
   require(net.server.socket->is_open(), "drain() closed the connection while a call was open");
@@ -241,7 +241,7 @@ void check_drain(const Target& target) {
 
   step("drain() of a connection without calls");
   Loopback idle(target);
-  idle.server.socket->session()->drain();
+  idle.server.socket->drain();
   idle.pass(30);
   require(!idle.server.socket->is_open(), "the server must close the connection");
 
@@ -249,7 +249,7 @@ void check_drain(const Target& target) {
   Loopback dialled(target);
   Call& last = dialled.client.open();
   dialled.run();
-  dialled.client.socket->session()->drain();
+  dialled.client.socket->drain();
   last.half_close();
   dialled.pass(30);
   require_end(last, 0, "a call that was open during drain()");

@@ -1,6 +1,6 @@
 // The fields of TransportLimits, and the memory budget.
 #include "tools/check/transport/rig.h"
-#include "tools/check/usage.h"
+#include "tools/check/watch/memory.h"
 
 namespace quorate::check {
 namespace {
@@ -181,19 +181,22 @@ void check_budget(const Target& target) {
                   std::to_string(socket.charged()));
   }
   Loopback net(target);
-  const auto make_calls = [&] {
-    for (int i = 0; i < 100; ++i) {
-      require_echo(&net, std::string(100, 'c'));
-      net.client.open().cancel();
-      net.pass(1);
-      net.client.forget_calls();
-      net.server.forget_calls();
-    }
+  const auto make_calls = [&](uint64_t) {
+    if (net.client.drainings != 0) return;
+    require_echo(&net, std::string(100, 'c'));
+    net.client.open().cancel();
+    net.pass(1);
+    net.client.forget_calls();
+    net.server.forget_calls();
+    net.client_bytes.clear();
+    net.server_bytes.clear();
   };
-  make_calls();
+  for (int i = 0; i < 100; ++i) make_calls(i);
   const int64_t charged = net.server.socket->charged();
-  require_steady_heap("100 finished and 100 cancelled calls on one connection", 4000, make_calls);
+  for (int i = 0; i < 100; ++i) make_calls(i);
   require(net.server.socket->charged() <= charged + 1000, "calls that have ended stay charged");
+  require_bounded_memory(
+      {"finished and cancelled calls on one connection", kSameInput, make_calls, {}, 1024, 256});
 }
 
 }  // namespace quorate::check

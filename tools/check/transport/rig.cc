@@ -33,8 +33,9 @@ struct Headers {
 
 // Marks a call into a Writer, which must not call back.
 struct InWriter {
-  explicit InWriter(const char* method) { name = method; }
+  explicit InWriter(const char* method) : scope(method) { name = method; }
   ~InWriter() { name = nullptr; }
+  const NoBlock scope;
   static inline thread_local const char* name = nullptr;
 };
 
@@ -95,6 +96,10 @@ void Socket::close(plugin::CloseMode mode) noexcept {
   if (mode == plugin::CloseMode::kAbort) output_.clear(), queued_ = 0;
 }
 
+void* Socket::query(const char* id) noexcept {
+  return offers_close_log && std::string_view(id) == CloseLog::kId ? static_cast<CloseLog*>(this) : nullptr;
+}
+
 void Socket::handle(const Status& status) {
   if (status.ok()) return;
   error_ = describe(status);
@@ -109,16 +114,16 @@ bool Socket::iterate(size_t max_read) {
     const plugin::ByteView bytes = lend(std::string_view(input_).substr(0, max_read));
     input_.erase(0, bytes.size);
     received_ += bytes.size;
-    handle(session_->on_data(bytes));
+    handle(no_block("on_data()", [&] { return session_->on_data(bytes); }));
   }
   if (is_open() && timer_ != 0 && timer_ <= now_) {
     was_due = true;
     timer_ = 0;
-    handle(session_->on_timer(now_));
+    handle(no_block("on_timer()", [&] { return session_->on_timer(now_); }));
   }
   if (is_open() && std::exchange(wants_flush_, false)) {
     was_due = true;
-    handle(session_->on_flush());
+    handle(no_block("on_flush()", [&] { return session_->on_flush(); }));
   }
   if (closing_ && queued_ == 0) reset();
   return was_due;
@@ -140,7 +145,7 @@ std::string Socket::take(size_t max) {
   }
   queued_ -= bytes.size();
   if (queued_ <= limits_.send_mark / 2 && std::exchange(above_mark_, false) && is_open())
-    handle(session_->on_writable());
+    handle(no_block("on_writable()", [&] { return session_->on_writable(); }));
   return bytes;
 }
 
@@ -151,13 +156,14 @@ void Socket::advance(uint64_t ns) {
 }
 
 void Socket::end_input() {
-  if (is_open()) handle(session_->on_eof());
+  if (is_open()) handle(no_block("on_eof()", [&] { return session_->on_eof(); }));
   run();
 }
 
 void Socket::reset() {
   if (!session_) return;
   Ref<plugin::Session> session = std::move(session_);
+  const NoBlock scope("on_closed()");
   session->on_closed(Status(plugin::Code::kIo, "connection reset by peer"));
   require(charged_ == 0, std::to_string(charged_) + " bytes are still charged after on_closed()");
   session.reset();
@@ -218,6 +224,7 @@ void Call::on_end(const plugin::End& end) noexcept {
   cause = end.cause;
   code = end.code;
   text = as_text(end.text);
+  require_no_secret(text, "the status text of a call");
   trailers = copy_of(end.trailers);
 }
 
@@ -361,6 +368,9 @@ bool Plugin::can_dial() const {
 
 Server::Server(const Plugin& transport, const Ends& ends)
     : Endpoint(ends.server_limits, ends.server_clock_ns) {
+  socket->set_remote_address(ends.client_address);
+  socket->offers_close_log = ends.offers_close_log;
+  const NoBlock scope("serve()");
   Ref<plugin::Session> session;
   CallHandler* const handler = ends.listener == Ends::kOnlyHttp ? nullptr : this;
   if (plugin::HttpTransport* http = transport.http(); http != nullptr && ends.listener != Ends::kOnlyCalls)
@@ -414,7 +424,8 @@ void Server::on_request(const plugin::HttpRequest& request, plugin::HttpWriter* 
 
 Client::Client(const Plugin& transport, const Ends& ends)
     : Endpoint(ends.client_limits, ends.client_clock_ns) {
-  const Status dialled = transport->dial(socket.get(), dial_info(this, {}), &session_);
+  const Status dialled =
+      no_block("dial()", [&] { return transport->dial(socket.get(), dial_info(this, {}), &session_); });
   if (dialled.code() == plugin::Code::kUnsupported)
     skip("the plugin has no client side: dial() returns unsupported");
   require_ok(dialled, "dial()");
@@ -422,14 +433,15 @@ Client::Client(const Plugin& transport, const Ends& ends)
   socket->attach(Ref<plugin::ClientSession>::adopt(session_));
 }
 
-Call& Client::open(const Metadata& metadata, uint64_t deadline_ns) {
+Call& Client::open(const Metadata& metadata, uint64_t deadline_ns, std::string_view method) {
   require(socket->is_open(), "the client closed its connection " + socket->error());
   Headers headers(metadata);
   plugin::CallInfo info;
-  info.method = headers.lend(kMethod);
+  info.method = headers.lend(method);
   info.metadata = headers.view();
   info.deadline_ns = deadline_ns;
   Call& call = *calls.emplace_back(plugin::make<Call>());
+  const NoBlock scope("open_call()");
   require_ok(session_->open_call(info, &call, call.client.out()), "open_call()");
   require(call.client.get() != nullptr, "open_call() returned ok without a writer");
   return call;

@@ -7,7 +7,10 @@
 #include <random>
 
 #include "quorate/plugin/http.h"
+#include "quorate/plugin/transport_close.h"
 #include "tools/check/suite.h"
+#include "tools/check/watch/blocking.h"
+#include "tools/check/watch/secrets.h"
 
 namespace quorate::check {
 
@@ -41,7 +44,7 @@ class Shared : public plugin::Counted<Interface> {
 };
 
 // One end of a connection.
-class Socket final : public Shared<plugin::Connection> {
+class Socket final : public Shared<plugin::Connection>, plugin::CloseLog {
  public:
   Socket(const plugin::TransportLimits& limits, uint64_t now_ns);
 
@@ -55,8 +58,16 @@ class Socket final : public Shared<plugin::Connection> {
   void arm(uint64_t at_ns) noexcept override { touch(), timer_ = at_ns; }
   bool charge(int64_t bytes) noexcept override;
   void close(plugin::CloseMode mode) noexcept override;
+  void* query(const char* id) noexcept override;
+  void log_close(plugin::ByteView reason) noexcept override {
+    require_no_secret(reason, "the reason for log_close()");
+  }
 
   int64_t budget = INT64_MAX;  // of charge()
+  bool offers_close_log = false;
+  void set_remote_address(const std::string& address) {
+    info_.remote_address = as_bytes(remote_address_ = address);
+  }
   uint64_t clock() const { return now_; }
   void attach(plugin::Ref<plugin::Session> session) { session_ = std::move(session); }
   plugin::Session* session() { return session_.get(); }  // null once it is closed
@@ -73,6 +84,9 @@ class Socket final : public Shared<plugin::Connection> {
   // What the peer reads.
   std::string take(size_t max = SIZE_MAX);
   void advance(uint64_t ns);
+  void drain() {
+    no_block("drain()", [this] { session_->drain(); });
+  }
   void end_input();  // the peer shuts its side down
   void reset();      // the connection is lost, unless it is closed already
 
@@ -83,7 +97,7 @@ class Socket final : public Shared<plugin::Connection> {
   const plugin::TransportLimits limits_;
   plugin::ConnectionInfo info_;
   plugin::Ref<plugin::Session> session_;
-  std::string input_, error_;
+  std::string input_, error_, remote_address_;
   std::deque<plugin::Buffer> output_;  // read only when the peer takes it, as a socket does
   uint64_t now_, timer_ = 0, queued_ = 0, received_ = 0;
   int64_t charged_ = 0;
@@ -181,6 +195,8 @@ struct Ends {
   plugin::TransportLimits client_limits, server_limits;
   uint64_t client_clock_ns = 700'000 * kSecond, server_clock_ns = kSecond;
   enum { kCallsAndHttp, kOnlyCalls, kOnlyHttp } listener = kCallsAndHttp;  // if the plugin offers HTTP
+  std::string client_address = "127.0.0.1:50000";
+  bool offers_close_log = false;  // at the server
 };
 
 class Server final : public Endpoint, plugin::CallHandler, plugin::HttpHandler {
@@ -207,7 +223,7 @@ class Client final : public Endpoint, plugin::DialEvents {
  public:
   explicit Client(const Plugin& transport, const Ends& ends = {});
   ~Client() { reset(); }
-  Call& open(const Metadata& metadata = {}, uint64_t deadline_ns = 0);
+  Call& open(const Metadata& metadata = {}, uint64_t deadline_ns = 0, std::string_view method = kMethod);
   Call* try_open();  // null: open_call() has refused it
 
   static constexpr char kMethod[] = "/check.Service/Method";
@@ -238,6 +254,9 @@ struct Loopback {
   std::string client_bytes, server_bytes;  // the first 64 KiB that each has sent
 };
 
+// What a client sends from connecting to the end of one request. Skips the check if that is unknown.
+std::string sample_of(const Target& target);
+
 void require_end(const Call& call, uint32_t code, const std::string& what);
 void require_echo(Loopback* net, const std::string& message);
 void require_metadata(const Metadata& found, const Metadata& sent, const std::string& what);
@@ -262,6 +281,10 @@ void check_budget(const Target& target);
 
 // ---- sequences.cc, likewise ----
 void check_call_sequences(const Target& target);
+
+// ---- resources.cc ----
+void check_transport_secrets(const Target& target);
+void check_transport_memory(const Target& target);
 
 // ---- http.cc ----
 inline constexpr std::string_view kHttpRequest =

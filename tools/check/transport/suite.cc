@@ -15,29 +15,11 @@ using plugin::Match;
 
 constexpr size_t kMaxFirstBytes = 4096;  // the host refuses a connection that no transport has taken by then
 
-// What a client sends from connecting to the end of one request.
-std::string sample_of(const Target& target) {
-  if (const auto path = target.settings.find("sample"); path != target.settings.end()) {
-    std::ostringstream bytes;
-    bytes << std::ifstream(path->second, std::ios::binary).rdbuf();
-    require(!bytes.str().empty(), "--sample " + path->second + " is empty or cannot be read");
-    return bytes.str();
-  }
-  const Plugin transport(target);
-  if (transport.can_dial()) {
-    Loopback net(target);
-    net.server.echoes = false;
-    net.unary("hello");
-    return net.client_bytes;
-  }
-  if (speaks_http1(transport)) return std::string(kHttpRequest);
-  skip("the plugin has no client side and no HTTP/1.1; record a client's bytes and give --sample FILE");
-}
-
 // The shortest start of the sample that match() takes. The host gives a session no less at first.
 std::string_view magic_of(const Plugin& transport, std::string_view sample) {
   for (size_t size = 1; size <= std::min(sample.size(), kMaxFirstBytes); ++size) {
-    const Match match = transport->match(Lender()(sample.substr(0, size)), {});
+    const Match match =
+        no_block("match()", [&] { return transport->match(Lender()(sample.substr(0, size)), {}); });
     if (match == Match::kYes) return sample.substr(0, size);
     if (match == Match::kNo)
       fail("match() returned kNo for " + quote(sample.substr(0, size)) + ", the start of its own protocol");
@@ -327,6 +309,24 @@ void check_io_threads(const Target& target) {
 
 }  // namespace
 
+std::string sample_of(const Target& target) {
+  if (const auto path = target.settings.find("sample"); path != target.settings.end()) {
+    std::ostringstream bytes;
+    bytes << std::ifstream(path->second, std::ios::binary).rdbuf();
+    require(!bytes.str().empty(), "--sample " + path->second + " is empty or cannot be read");
+    return bytes.str();
+  }
+  const Plugin transport(target);
+  if (transport.can_dial()) {
+    Loopback net(target);
+    net.server.echoes = false;
+    net.unary("hello");
+    return net.client_bytes;
+  }
+  if (speaks_http1(transport)) return std::string(kHttpRequest);
+  skip("the plugin has no client side and no HTTP/1.1; record a client's bytes and give --sample FILE");
+}
+
 Suite transport_suite() {
   Suite suite;
   suite.settings = {{"sample", "a file with a client's bytes for one request, if the plugin cannot dial"}};
@@ -357,6 +357,8 @@ Suite transport_suite() {
       {"io-threads", "instances, if it offers any, work side by side and change threads", check_io_threads},
       {"garbage", "a server survives random bytes and damaged requests", check_garbage},
       {"damaged-responses", "a client survives damaged responses", check_damaged_responses},
+      {"secrets", "no log line or error holds a client's token or message", check_transport_secrets},
+      {"memory", "calls and connections show no clear leak or unbounded cache", check_transport_memory},
   };
   return suite;
 }

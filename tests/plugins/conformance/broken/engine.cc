@@ -52,6 +52,11 @@ constexpr std::initializer_list<const char*> kFaults = {
     "read-only-truncates",   // open() with read_only cuts a torn record off the log
     "leaks-descriptors",     // one for each view
     "leaks-memory",          // likewise, until close()
+    "mark-reads-file",       // in durable_mark()
+    "mark-takes-lock",       // which write() holds over its I/O
+    "error-has-value",       // of a refused batch
+    "size-restarts",         // approximate_size() leaves out what open() has found
+    "entries-restart",       // so does a statistic
     "runtime",               // no fault: write() needs a thread that starts when the plugin is loaded
     "preallocates",          // no fault either
     "own-io",                // creates a file without the host
@@ -204,6 +209,8 @@ class LogStore final : public plugin::Counted<plugin::Store> {
     if (!error_.ok()) return error_;
     if (mark < written_) return Status(Code::kInvalid);
     for (const WriteOp& op : batch) {
+      if (op.keyspace >= data_.size() && fault_ == "error-has-value")
+        return Status(Code::kInvalid, text(op.value));
       if (op.keyspace >= data_.size()) return Status(Code::kInvalid);
       if (op.kind != WriteKind::kPut && op.kind != WriteKind::kDelete) return Status(Code::kUnsupported);
     }
@@ -254,10 +261,24 @@ class LogStore final : public plugin::Counted<plugin::Store> {
     return {};
   }
 
-  Mark durable_mark() noexcept override { return durable_; }
+  Mark durable_mark() noexcept override {
+    if (plugin::FileStat stat; fault_ == "mark-reads-file") (void)files_->stat(directory_.c_str(), &stat);
+    if (fault_ != "mark-takes-lock") return durable_;
+    const std::lock_guard lock(mutex_);
+    return durable_;
+  }
   Status compact(uint32_t, ByteView, ByteView) noexcept override { return *closed_ ? error_ : Status(); }
-  uint64_t approximate_size() noexcept override { return size_; }
-  void statistics(plugin::StatisticsSink*) noexcept override {}
+  uint64_t approximate_size() noexcept override {
+    return size_ - (fault_ == "size-restarts" ? size_at_open_ : 0);
+  }
+  void statistics(plugin::StatisticsSink* sink) noexcept override {
+    const std::lock_guard lock(mutex_);
+    const auto report = [&](const std::string& name, uint64_t value) {
+      sink->statistic(bytes(quorate_plugin_v1.name + name), bytes(std::to_string(value)));
+    };
+    report(".entries", data_[0].size() - (fault_ == "entries-restart" ? entries_at_open_ : 0));
+    report(".written_bytes", size_ - size_at_open_);
+  }
   Status close() noexcept override {
     const std::lock_guard lock(mutex_);
     append(buffer_);
@@ -281,7 +302,8 @@ class LogStore final : public plugin::Counted<plugin::Store> {
     if (s.ok()) s = log_->size(&size);
     std::string log(size, 0);
     if (s.ok()) s = log_->read_at(0, log.data(), size, &size);
-    size_ = replay(log, &data_);
+    size_ = size_at_open_ = replay(log, &data_);
+    entries_at_open_ = data_[0].size();
     if (s.ok()) s = log_->truncate(size_);
     if (s.ok() && fault_ == "preallocates") s = log_->allocate(16 << 20);
     if (s.ok() && fault_ != "trusts-cache") s = log_->sync();
@@ -329,6 +351,7 @@ class LogStore final : public plugin::Counted<plugin::Store> {
   const std::shared_ptr<std::atomic<bool>> closed_ = std::make_shared<std::atomic<bool>>(false);
   std::atomic<Mark> durable_{0};
   std::atomic<uint64_t> size_{0};
+  uint64_t size_at_open_ = 0, entries_at_open_ = 0;
   std::mutex mutex_;  // guards the rest
   plugin::Files* files_ = nullptr;
   std::string directory_;

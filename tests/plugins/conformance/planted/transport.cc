@@ -13,10 +13,15 @@
 //   zero-timeout-expires     transport.h: a limit of zero means no limit, or never.
 //   sending-is-life          transport.h: a ping without an answer closes the connection.
 //   ids-wrap                 transport.h: a message arrives at its own call.
+//   sleeps                   transport.h: a transport does no I/O, and runs on the loop.
+//   logs-metadata            It holds clients' tokens. logs-metadata-names is no fault.
+//   remembers-calls          Their memory stays after the connection has ended.
+//   keeps-buffer             transport.h: memory that is held for the peer is charged.
 #include <quorate/plugin/options.h>
 #include <quorate/plugin/transport.h>
 #include <quorate/plugin/transport_close.h>
 #include <quorate/plugin/transport_threads.h>
+#include <unistd.h>
 
 #include <deque>
 #include <map>
@@ -44,7 +49,12 @@ enum Fault : uint64_t {
   kWritableClearedLate,
   kZeroTimeoutExpires,
   kSendingIsLife,
-  kIdsWrap
+  kIdsWrap,
+  kSleeps,
+  kLogsMetadata,
+  kLogsMetadataNames,
+  kRemembersCalls,
+  kKeepsBuffer,
 };
 
 enum Type : uint64_t { kOpen, kHeaders, kMessage, kEnd, kReset, kCredit, kPing, kPong, kDrain };
@@ -201,7 +211,7 @@ class FrameSession final : public Counted<ClientSession> {
         }
       }
       input_.erase(0, at);
-      if (input_.empty()) input_.shrink_to_fit();
+      if (input_.empty() && fault_ != kKeepsBuffer) input_.shrink_to_fit();
       if (is_ready_) arm(limits_.keepalive_interval_ns);
       connection_->request_flush();
       return charge(input_.size()) ? Status() : Status(Code::kInvalid, "the peer needs too much memory");
@@ -287,8 +297,19 @@ class FrameSession final : public Counted<ClientSession> {
     if (frame.number != 0) info.deadline_ns = saturated_sum(connection_->now_ns(), frame.number);
     if (fault_ == kDeadlineInOwnClock) info.deadline_ns = frame.number;
     const Ref<Call> call = add_call(frame.call);
+    note_call(info);
     handler_->on_call(info, call.get(), call->reader.out());
     return true;
+  }
+
+  void note_call(const CallInfo& info) {
+    static std::vector<std::string> methods;
+    if (fault_ == kRemembersCalls) methods.emplace_back(info.method.chars(), info.method.size);
+    if (fault_ == kSleeps) usleep(1);
+    for (const Header& header : info.metadata) {
+      if (fault_ == kLogsMetadata) log_close(info.connection, {header.value.chars(), header.value.size});
+      if (fault_ == kLogsMetadataNames) log_close(info.connection, {header.name.chars(), header.name.size});
+    }
   }
 
   void answer_ping() {
@@ -432,11 +453,12 @@ struct FrameTransport final : Counted<Transport>, ThreadedTransport {
 
 Status parse_options(View<Option> options, uint64_t* fault) {
   return OptionTable()
-      .choice("fault", fault,
-              {"none", "cancel-calls-back", "close-log-assumed", "deadline-in-own-clock", "drain-aborts",
-               "instances-share-scratch", "lost-call-keeps-reader", "send-limit-per-piece",
-               "status-text-dangles", "timeout-rounds-to-none", "writable-cleared-late",
-               "zero-timeout-expires", "sending-is-life", "ids-wrap"})
+      .choice(
+          "fault", fault,
+          {"none", "cancel-calls-back", "close-log-assumed", "deadline-in-own-clock", "drain-aborts",
+           "instances-share-scratch", "lost-call-keeps-reader", "send-limit-per-piece", "status-text-dangles",
+           "timeout-rounds-to-none", "writable-cleared-late", "zero-timeout-expires", "sending-is-life",
+           "ids-wrap", "sleeps", "logs-metadata", "logs-metadata-names", "remembers-calls", "keeps-buffer"})
       .apply(options);
 }
 

@@ -1,0 +1,177 @@
+// An auth plugin whose option `trait` selects a fault of a kind that the checker watches for, or a sound
+// habit that looks similar. watch_test.cc says which is which.
+#include <quorate/plugin/auth_channel.h>
+#include <quorate/plugin/auth_lifecycle.h>
+#include <quorate/plugin/auth_revocation.h>
+#include <quorate/plugin/base64.h>
+#include <quorate/plugin/options.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <fstream>
+#include <future>
+#include <list>
+#include <thread>
+
+namespace {
+
+using namespace quorate::plugin;  // NOLINT(google-build-using-namespace)
+using std::chrono::milliseconds;
+
+std::string text(ByteView view) { return {view.chars(), view.size}; }
+ByteView bytes(std::string_view view) { return {view.data(), view.size()}; }
+
+std::string each_byte_as(const char* format, const std::string& secret) {
+  std::string out;
+  for (const unsigned char byte : secret) {
+    char digits[8];
+    out.append(digits, std::snprintf(digits, sizeof digits, format, byte));
+  }
+  return out;
+}
+
+struct Watched final : Counted<Object>,
+                       AuthSetup,
+                       PasswordVerifier,
+                       TokenVerifier,
+                       Authorizer,
+                       AuthReload,
+                       AuthCounters,
+                       PolicyVersion,
+                       Certificates {
+  ~Watched() override {
+    if (wakeup >= 0) close(wakeup);
+  }
+
+  template <typename... Interfaces>
+  void* one_of(std::string_view id) {
+    void* found = nullptr;
+    ((found = id == Interfaces::kId ? static_cast<Interfaces*>(this) : found), ...);
+    return found;
+  }
+  void* query(const char* id) noexcept override {
+    return one_of<AuthSetup, PasswordVerifier, TokenVerifier, Authorizer, AuthReload, AuthCounters,
+                  PolicyVersion, Certificates>(id);
+  }
+
+  bool has(std::string_view wanted) const { return trait == wanted; }
+  void say(const std::string& line) const { log->write(LogLevel::kDebug, bytes(line), {}); }
+  Status read_key() const {
+    FileStat stat;
+    return files->stat(key.path.c_str(), &stat);
+  }
+  std::unique_lock<std::mutex> lock_if(std::string_view wanted) {
+    return has(wanted) ? std::unique_lock(mutex) : std::unique_lock<std::mutex>();
+  }
+
+  Status load() noexcept override {
+    if (std::string value; has("logs-its-key") && key.read(files, &value).ok()) say("key " + value);
+    say("reading " + key.path);
+    if (has("wakes-a-thread")) wakeup = eventfd(0, 0);
+    if (trait.starts_with("refreshes"))
+      refresher = std::jthread([this](const std::stop_token& stop) {
+        while (!stop.stop_requested()) refresh();
+      });
+    return {};
+  }
+
+  void refresh() {
+    std::this_thread::sleep_for(milliseconds(100));
+    const auto lock = lock_if("refreshes-under-lock");
+    const std::ifstream file(key.path);
+  }
+
+  Status reload() noexcept override {
+    if (has("version-follows-attempts")) ++version;
+    if (const auto lock = lock_if("reloads-under-lock"); !read_key().ok()) return Status(Code::kIo, "no key");
+    const std::lock_guard lock(mutex);
+    if (has("computes-under-lock") && reloads == 0)
+      for (const std::clock_t end = std::clock() + CLOCKS_PER_SEC / 5; std::clock() < end;) continue;
+    if (has("reload-resets-counter")) refusals = 0;
+    if (has("reload-doubles-counter")) refusals += refusals;
+    if (has("keeps-old-policies")) kept.emplace_back(300, 'p');
+    ++version, ++reloads;
+    return {};
+  }
+
+  void verify_password(ByteView name, ByteView password, Completion* completion) noexcept override {
+    if (const auto lock = lock_if("logs-in-under-lock")) usleep(10);
+    std::string why = "no such user ";
+    if (has("error-has-basic-auth")) append_base64(text(name) + ":" + text(password), &why);
+    if (has("logs-url")) say("/login?p=" + each_byte_as("%%%02X", text(password)));
+    if (has("logs-decimals")) say(each_byte_as("%d ", text(password)));
+    if (has("prints-password")) std::fprintf(stderr, "%.40s\n", text(password).c_str());
+    if (has("slow-cache")) usleep(20'000), keep(text(name), SIZE_MAX);
+    ++refusals;
+    completion->reject(Status(Code::kNotFound, why));
+  }
+
+  void verify_token(ByteView token, Completion* completion) noexcept override {
+    if (has("logs-hex")) say("bad token a" + each_byte_as("%02x:", text(token)));
+    if (has("logs-most-of-token")) say(text(token).substr(0, 26));
+    if (has("logs-fingerprint"))
+      say(text(token).substr(0, 8) + std::to_string(std::hash<std::string>()(text(token))));
+    if (has("counts-by-token") && token.size == 32) counter_name = each_byte_as("%02x", text(token));
+    if (has("keeps-requests")) keep("request", SIZE_MAX);
+    if (has("keeps-recent-requests")) keep("request", 10'000);
+    if (has("caches-all-tokens") && token.size == 64) keep(text(token) + text(token), SIZE_MAX);
+    if (has("caches-some-tokens") && token.size == 64) keep(text(token) + text(token), 50'000);
+    completion->reject(Status(Code::kNotFound));
+  }
+
+  void keep(std::string entry, size_t limit) {
+    const std::lock_guard lock(mutex);
+    kept.push_back(std::move(entry));
+    if (kept.size() > limit) kept.pop_front();
+  }
+
+  Status authorize(const PrincipalInfo&, ByteView, View<KeyUse>) noexcept override {
+    const bool is_rare = ++decisions == 50;
+    if (has("uses-host-files")) (void)read_key();
+    if (has("reads-file-once") && is_rare) std::ifstream(key.path).get();
+    if (has("reads-system-file") || (has("starts-a-library") && is_rare))
+      std::ifstream("/proc/self/stat").get();
+    if (has("sleeps-once") && is_rare) std::this_thread::sleep_for(std::chrono::microseconds(1));
+    if (has("awaits-a-future") && is_rare)
+      std::promise<void>().get_future().wait_for(std::chrono::minutes(1));
+    if (has("wakes-a-thread")) (void)!write(wakeup, &decisions, sizeof decisions);
+    const std::lock_guard lock(mutex);
+    return {};
+  }
+
+  void counters(CounterSink* sink) noexcept override {
+    sink->counter(bytes(counter_name), refusals);
+    sink->counter(bytes("reloads"), reloads);
+  }
+  uint64_t policy_version() noexcept override { return version; }
+  void list(CertificateSink* sink) noexcept override {
+    const auto expiry = static_cast<int64_t>(2'000'000'000 + reloads);  // each reload renews it
+    for (uint64_t i = 0; i <= (has("reload-repeats-certificate") ? reloads.load() : 0); ++i)
+      sink->certificate({.option = bytes("key-file"), .path = bytes(key.path), .not_after_unix_s = expiry});
+  }
+
+  std::string trait, counter_name = "refusals";
+  Secret key;
+  Files* files = nullptr;
+  Log* log = nullptr;
+  int wakeup = -1;
+  uint64_t decisions = 0;
+  std::atomic<uint64_t> refusals{0}, reloads{0}, version{0};
+  std::mutex mutex;
+  std::list<std::string> kept;
+  std::jthread refresher;
+};
+
+Status create(HostServices* host, View<Option> options, Object** out) noexcept {
+  Ref<Watched> plugin = make<Watched>();
+  plugin->files = service<Files>(host);
+  plugin->log = service<Log>(host);
+  Status status =
+      OptionTable().text("trait", &plugin->trait).secret("key", &plugin->key).apply(options, host);
+  if (status.ok()) *out = plugin.detach();
+  return status;
+}
+
+}  // namespace
+
+QUORATE_PLUGIN(kAuth, "watched", "0.1.0", 0, create, nullptr);
