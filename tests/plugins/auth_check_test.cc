@@ -51,7 +51,7 @@ TEST(AuthCheck, ProvesAuthTls) {
   EXPECT_EQ(proved(shipped("auth-tls"), options),
             "interfaces options channel tampering plaintext-clients channel-life channel-files "
             "stalled-backend memory");
-  EXPECT_EQ(proved(shipped("auth-tls"), {}), "interfaces options");
+  EXPECT_EQ(proved(shipped("auth-tls"), {}), "interfaces options memory");
   options.emplace_back("--server-name=other");
   EXPECT_PRED2(has, proved(shipped("auth-tls"), options), "must be valid for --server-name");
 }
