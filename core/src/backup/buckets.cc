@@ -114,12 +114,6 @@ std::string json_list(const std::vector<std::string>& texts) {
   return "[" + out + "]";
 }
 
-std::string json_of(const Member& member) {
-  return "{\"id\":" + std::to_string(member.id) + ",\"peerURLs\":" + json_list(member.peer_urls) +
-         (member.is_learner ? ",\"isLearner\":true" : "") + ",\"name\":" + json_string(member.name) +
-         ",\"clientURLs\":" + json_list(member.client_urls) + "}";
-}
-
 bool parse_list(wire::JsonLexer& json, std::vector<std::string>* out) {
   if (json.peek() == 'n') return json.literal("null");
   if (!json.expect('[')) return false;
@@ -183,6 +177,22 @@ bool to_state_record(std::string_view bucket, std::string_view key, std::string_
 }
 
 }  // namespace
+
+std::string json_of(const Member& member) {
+  return "{\"id\":" + std::to_string(member.id) + ",\"peerURLs\":" + json_list(member.peer_urls) +
+         (member.is_learner ? ",\"isLearner\":true" : "") + ",\"name\":" + json_string(member.name) +
+         ",\"clientURLs\":" + json_list(member.client_urls) + "}";
+}
+
+std::vector<Member> read_members(const BoltReader& database) {
+  std::vector<Member> members;
+  (void)database.for_each(kMembersBucket, [&](std::string_view, std::string_view json) {
+    if (Member member; parse_member(json, &member) && !member.peer_urls.empty())
+      members.push_back(std::move(member));
+    return Status();
+  });
+  return members;
+}
 
 bool parse_member(std::string_view text, Member* out) {
   constexpr size_t kMaxBytes = 64u << 10;

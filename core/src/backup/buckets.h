@@ -22,10 +22,14 @@ struct Member {
   std::string name;
   std::vector<std::string> peer_urls, client_urls;
   bool is_learner = false;
+  bool operator==(const Member&) const = default;
 };
 
 // etcd's JSON form of a member, in its database and its log. False: malformed.
 bool parse_member(std::string_view json, Member* out);
+std::string json_of(const Member& member);
+// Without those that are malformed or cannot be read.
+std::vector<Member> read_members(const BoltReader& database);
 
 // What a database says beside its keys and state records.
 struct Summary {

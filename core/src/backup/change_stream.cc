@@ -117,6 +117,9 @@ bool parse_field(const FieldReader& field, ChangeBatch* out) {
   if (field.number() == 9) return parse(bytes_of(field), &(out->ended = {}));
   if (field.number() == 10) return parse(bytes_of(field), &out->all_leases.emplace());
   if (field.number() == 11) return parse(bytes_of(field), &out->auth.emplace());
+  // The list serves only a warning, so a member that cannot be read must not prevent a restore.
+  if (Member member; field.number() == 12 && parse_member(bytes_of(field), &member))
+    out->members.push_back(std::move(member));
   return true;
 }
 
@@ -170,6 +173,7 @@ std::string encode(const ChangeBatch& batch) {
     }
     out.message_field(11, records.view());
   }
+  for (const Member& member : batch.members) out.message_field(12, json_of(member));
   return std::string(out.view());
 }
 

@@ -50,6 +50,7 @@ struct ChangeBatch {
   std::vector<int64_t> ended{};
   std::optional<std::vector<int64_t>> all_leases{};  // set: every other lease has ended
   std::optional<StateRecords> auth{};                // set: all records of users, roles and their state
+  std::vector<Member> members{};                     // not empty: all members of the cluster
   bool operator==(const ChangeBatch&) const = default;
 };
 

@@ -19,6 +19,7 @@ constexpr std::string_view kLeaseRecord = "lease/";
 
 Status Replay::scan_base() {
   if (Status s = read_state_records(base_.bolt(), &records_); !s.ok()) return s;
+  members_ = read_members(base_.bolt());
   for (auto record = records_.lower_bound(std::string(kLeaseRecord));
        record != records_.end() && record->first.starts_with(kLeaseRecord); record = records_.erase(record)) {
     const auto& [name, ttl] = *record;
@@ -86,6 +87,7 @@ void Replay::take_state(const ChangeBatch& batch) {
   for (const LeaseGrant& grant : batch.granted) set_ttl(grant);
   for (const int64_t id : batch.ended) leases_[id].has_ended = true;
   if (batch.auth) set_auth(*batch.auth);
+  if (!batch.members.empty()) members_ = batch.members;
 }
 
 void Replay::set_auth(const StateRecords& auth) {
@@ -159,8 +161,8 @@ Status Replay::finish(std::string* header) {
   StateWriter state(&writer_);
   for (const auto& [name, record] : records_)
     if (Status s = state.add(name, record); !s.ok()) return s;
-  // Whoever restores the file chooses the members anew.
-  state.finish({revision_, compacted_, base_.summary().applied, {}}, {});
+  // Whoever restores the file chooses the members anew, and is told of those that are left out.
+  state.finish({revision_, compacted_, base_.summary().applied, {}}, members_);
   *header = BoltWriter::header(writer_.finish());
   return flush(0);
 }

@@ -66,6 +66,7 @@ class Replay {
   std::deque<int64_t> obsolete_at_;  // for each record: a compaction at this revision removes it
   std::unordered_map<int64_t, Lease> leases_;
   StateRecords records_;  // without the leases
+  std::vector<Member> members_;
 
   Output output_;
   std::string buffer_;

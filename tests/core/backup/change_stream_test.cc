@@ -72,6 +72,7 @@ TEST(ChangeStream, EveryFieldSurvivesEncoding) {
   batch.revisions[0].after_ns = 5;
   batch.compacted = 3;
   batch.granted = {{-7, 30}};
+  batch.members = {{~uint64_t{0}, "a\"", {"http://a:1"}, {"http://a:2"}}, {2, "", {"http://b:1"}, {}, true}};
   batch.ended = {4, 5};
   batch.all_leases.emplace();
   batch.auth = StateRecords{{"auth/revision", "4"}};

@@ -92,7 +92,8 @@ void Recorder::tick() {
   const bool wants_snapshot = may_download && is_snapshot_due();
   const bool has_news = !batch.revisions.empty() || batch.compacted != last_.compacted ||
                         !batch.granted.empty() || !batch.ended.empty() || batch.all_leases || batch.auth ||
-                        last_.source_auth != known_auth;
+                        last_.source_auth != known_auth ||
+                        (!queued_members_.empty() && members_ != queued_members_);
   // An empty file shows a restore that nothing has changed, and another agent that this one lives.
   const bool is_due = is_last ? has_matched_ : polled && (must_write_ || steady_ns() >= heartbeat_at_);
   // A snapshot is named after the next change file, so each gets a new one before it.
@@ -117,6 +118,7 @@ std::optional<Recorder::Poll> Recorder::poll() {
     poll.compacted = source_->compacted(last_.compacted);
     poll.auth = source_->auth_version();
     leases_.note_list(source_->leases());
+    if (auto members = source_->members(); !members.empty()) members_ = std::move(members);
   });
   if (did_poll_fail_) return std::nullopt;
   if (poll.auth.revision == 0 || poll.auth.revision >= last_.auth.revision) return poll;
@@ -177,6 +179,7 @@ void Recorder::enqueue(backup::ChangeBatch batch) {
   for (backup::ChangedRevision& revision : batch.revisions)
     revision.time_ns = time = std::max(time, revision.time_ns);
   batch.time_ns = std::max(time, batch.time_ns);
+  if (members_ != queued_members_) batch.members = queued_members_ = members_;
   const std::string body = backup::encode(batch);
   last_.name = timeline_.changes_name(next_sequence_++);
   last_.previous = last_.id;

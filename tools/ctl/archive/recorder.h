@@ -86,6 +86,7 @@ class Recorder {
   std::optional<Poll> incomplete_;  // the oldest of those whose users or leases are missing
   std::optional<int64_t> was_current_at_;
   std::optional<backup::StateRecords> new_auth_;
+  std::vector<backup::Member> members_, queued_members_;  // empty: not known
 
   const std::unique_ptr<Follower> follower_;
   LeaseTracker leases_{env_, *source_};

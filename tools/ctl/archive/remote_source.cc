@@ -41,6 +41,7 @@ class RemoteSource final : public Source {
   int64_t compacted(int64_t known) const override;
   backup::AuthVersion auth_version() const override;
   std::vector<int64_t> leases() const override;
+  std::vector<backup::Member> members() const override;
   std::vector<int64_t> granted_ttls(std::span<const int64_t> leases) const override;
   void download_snapshot(const std::function<void(std::string_view)>& append) const override;
   std::unique_ptr<Follower> follow(uint64_t cluster_id, backup::ChangeAssembler assembler) const override;
@@ -177,6 +178,22 @@ std::vector<int64_t> RemoteSource::leases() const {
   std::vector<int64_t> ids;
   for (const pb::LeaseStatus& lease : response.leases()) ids.push_back(lease.id());
   return ids;
+}
+
+std::vector<backup::Member> RemoteSource::members() const {
+  pb::MemberListRequest request;
+  request.set_linearizable(true);
+  pb::MemberListResponse list;
+  std::vector<backup::Member> members;
+  if (!context_.try_call("Cluster/MemberList", request, list, {.stop = stop_}).ok()) return members;
+  for (const pb::Member& one : list.members())
+    members.push_back({one.id(),
+                       one.name(),
+                       {one.peerurls().begin(), one.peerurls().end()},
+                       {one.clienturls().begin(), one.clienturls().end()},
+                       one.islearner()});
+  std::ranges::sort(members, {}, &backup::Member::id);
+  return members;
 }
 
 // The API tells one TTL in a call, so many calls are in flight at once.

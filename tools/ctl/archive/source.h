@@ -61,6 +61,8 @@ class Source {
   virtual int64_t compacted(int64_t known) const = 0;
   virtual backup::AuthVersion auth_version() const = 0;
   virtual std::vector<int64_t> leases() const = 0;
+  // Sorted by ID. Empty after a failure, which must not hold back the keys.
+  virtual std::vector<backup::Member> members() const { return {}; }
   // In the order of `leases`. 0 if a lease has ended, and -1 if the source did not answer.
   virtual std::vector<int64_t> granted_ttls(std::span<const int64_t> leases) const = 0;
   // Checks its SHA-256.

@@ -160,16 +160,12 @@ void warn_of_members_left_out(Log* log, const backup::Database& database,
   std::vector<std::string> urls, left_out;
   for (const auto& [id, info] : restored.members())
     urls.insert(urls.end(), info.peer_urls.begin(), info.peer_urls.end());
-  size_t saved = 0;
-  (void)database.bolt().for_each(backup::kMembersBucket, [&](std::string_view, std::string_view json) {
-    backup::Member member;
-    if (!backup::parse_member(json, &member) || member.peer_urls.empty()) return Status();
-    ++saved;
+  const std::vector<backup::Member> saved = backup::read_members(database.bolt());
+  for (const backup::Member& member : saved) {
     if (std::ranges::find_first_of(urls, member.peer_urls) == urls.end())
       left_out.push_back(member.name + "=" + member.peer_urls[0]);
-    return Status();
-  });
-  if (left_out.empty() || saved == 1) return;  // a single member has merely moved
+  }
+  if (left_out.empty() || saved.size() == 1) return;  // a single member has merely moved
   log_warn(log, "the snapshot has members that --initial-cluster leaves out",
            {{"left-out", left_out},
             {"restored-peer-urls", urls},
