@@ -27,8 +27,8 @@ inline constexpr std::string_view kRelearns = "relearns";  // wal::Metadata::con
 
 // What is left to do where a member cannot help itself.
 inline constexpr std::string_view kReplaceMember =
-    "if `quoratectl status` shows a healthy majority of other members, replace this one: etcdctl member "
-    "remove, etcdctl member add, move --data-dir aside, and start with --initial-cluster-state existing";
+    "if `quoratectl status` shows a healthy majority of other members, replace this one: move "
+    "--data-dir aside, run `quoratectl member replace`, and start with the settings that it prints";
 inline constexpr std::string_view kQuarantineHint =
     "If this member has *.damaged files, `quoratectl snapshot save --data-dir DIR --salvage FILE` reads them";
 inline constexpr std::string_view kAside = ".damaged";  // the suffix of quarantined files

@@ -79,10 +79,9 @@ peer::Peers::Hooks Cluster::peer_hooks() {
         " refuses this one: " + std::string(peer::kOtherDirectoryText) +
         ". Check --data-dir, and that its disk is mounted. If you are restoring a backup, that member still "
         "has its old data: stop it, move its data aside and restore it, too. If this member's data is lost "
-        "and `quoratectl status` shows a healthy majority, it must be removed and added again: etcdctl "
-        "member remove " +
-        self +
-        ", etcdctl member add, move this --data-dir aside, and start with --initial-cluster-state existing. "
+        "and `quoratectl status` shows a healthy majority, it must be removed and added again: move "
+        "this --data-dir aside, run `quoratectl member replace` with this member's name, and start with the "
+        "settings that it prints. "
         "If a majority has lost its data, stop all members, and start only the most up-to-date one with "
         "--force-new-cluster (docs/operate/recovery.md)");
   };
