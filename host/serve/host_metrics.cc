@@ -11,6 +11,7 @@
 
 #include "flow/buffer_pool.h"
 #include "host/net/net.h"
+#include "host/serve/channel_metrics.h"
 #include "host/serve/limits_file.h"
 #include "quorate/plugin/auth_channel.h"
 
@@ -124,7 +125,10 @@ void HostMetrics::write(MetricsWriter* out) {
     CertificateWriter writer(out);
     static_cast<plugin::Certificates*>(certificates)->list(&writer);
   }
+  write_channel_health(channel_, out);
 }
+
+void HostMetrics::write_for_root(MetricsWriter* out) const { write_certificate_users(channel_, out); }
 
 void HostMetrics::write_process(MetricsWriter* out) {
   out->counter("process_cpu_seconds_total", "User and system CPU time.",

@@ -18,6 +18,8 @@ class HostMetrics {
   HostMetrics(const Plugins* plugins, const HostAuthBackend* auth, plugin::Channel* channel, const Net* net,
               const LimitsFile* limits);
   void write(telemetry::MetricsWriter* out);
+  // The samples of telemetry/root_samples.h.
+  void write_for_root(telemetry::MetricsWriter* out) const;
 
  private:
   void write_process(telemetry::MetricsWriter* out);

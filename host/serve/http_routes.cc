@@ -66,7 +66,10 @@ void add_http_routes(gateway::Router* router, const Config& config, Node* node, 
     host_metrics.write(out);
   };
   gateway::add_monitoring_routes(router, &node->monitor(), write_host_metrics, gzip_page);
-  node->monitor().share_metrics(write_host_metrics);
+  node->monitor().share_metrics([host_metrics](telemetry::MetricsWriter* out) mutable {
+    host_metrics.write(out);
+    host_metrics.write_for_root(out);
+  });
 }
 
 }  // namespace quorate::host

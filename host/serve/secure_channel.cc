@@ -4,6 +4,7 @@
 
 #include "host/loop/lanes.h"
 #include "host/net/net.h"
+#include "quorate/plugin/auth_channel_health.h"
 
 namespace quorate::host {
 
@@ -11,9 +12,26 @@ using plugin::Code;
 using plugin::ListenerRole;
 using plugin::Status;
 
+namespace {
+
+void add_advertised_hosts(plugin::Channel* channel, ListenerRole role, const std::vector<std::string>& urls) {
+  void* health = channel != nullptr ? channel->query(plugin::ChannelHealth::kId) : nullptr;
+  if (health == nullptr) return;
+  for (const std::string& text : urls) {
+    Url url;
+    if (!parse_url(text, &url).ok() || !url.is_secure()) continue;
+    const std::string host = url.server_name();
+    static_cast<plugin::ChannelHealth*>(health)->add_host(role, {host.data(), host.size()});
+  }
+}
+
+}  // namespace
+
 Status SecureChannel::open(const Plugins& plugins, const Config& config, bool check_only) {
   plugin::ChannelFiles* files = nullptr;
   Status status = choose(plugins, &files);
+  add_advertised_hosts(channel_, ListenerRole::kClient, config.node.client_urls);
+  add_advertised_hosts(channel_, ListenerRole::kPeer, config.node.peer_urls);
   if (status.ok() && files != nullptr) status = files->load(check_only);
   if (status.ok()) status = check("--listen-client-urls", config.listen_client, ListenerRole::kClient);
   if (status.ok())

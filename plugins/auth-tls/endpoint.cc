@@ -87,6 +87,14 @@ bool Endpoint::has_files() const {
   return false;
 }
 
+std::set<std::string> Endpoint::broken_options() const {
+  std::set<std::string> broken;
+  for (const Part part : {kServing, kDialling, kAuthorities, kRevocations})
+    if (!watches_[part].error.empty() && !(part == kServing && options_.auto_tls))
+      broken.insert(file_of(part).option);
+  return broken;
+}
+
 std::string Endpoint::fingerprint(Part part) const {
   const auto of = [this](const NamedFile& file) {
     plugin::FileStat stat;

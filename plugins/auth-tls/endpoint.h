@@ -30,6 +30,8 @@ class Endpoint {
   // keeps its old contents and does not hold back the others.
   void reload(bool force);
   bool has_files() const;
+  // Of the files that the last reload could not use, and that a start would not make anew.
+  std::set<std::string> broken_options() const;
 
   // Holds null before load().
   const std::shared_ptr<CurrentPolicy>& policy() const { return policy_; }

@@ -155,6 +155,7 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
 
   Status close(FilterSink* sink) noexcept override {
     is_cancelled_ = true;
+    seen_.reset();
     if (std::exchange(state_, State::kClosed) == State::kOpen) {
       SSL_shutdown(ssl_.get());
       ERR_clear_error();
@@ -286,6 +287,7 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
       const TrustedNames trusted = policy_->trust_domains().trusted_names(handshake_.chain);
       if (options.client_cert_auth)
         principal = user_of(handshake_.chain[0].get(), trusted, options.user_from);
+      seen_ = setup_.seen_clients->add(principal, handshake_, *policy_);
       certificate_ = make_client_certificate(std::move(handshake_.chain), trusted);
     }
     sink->secured({alpn, alpn_size}, view_of(principal));
@@ -364,6 +366,7 @@ class TlsFilter final : public plugin::Counted<plugin::Filter>,
   Status result_;        // of the current step
   Handshake handshake_;
   Ref<plugin::ClientCertificate> certificate_;
+  SeenClients::Hold seen_;
   Wire wire_;
   Owned<SSL, SSL_free> ssl_;
 };

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "policy.h"
+#include "seen_clients.h"
 
 namespace quorate::tls {
 
@@ -14,6 +15,7 @@ struct FilterSetup {
   std::string remote_address;
   std::string server_name;
   std::string alpn;  // comma-separated
+  std::shared_ptr<SeenClients> seen_clients;
 };
 
 plugin::Ref<plugin::Filter> make_filter(FilterSetup setup);

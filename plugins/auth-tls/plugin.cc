@@ -1,5 +1,6 @@
 // auth-tls: TLS 1.2 and 1.3 on OpenSSL, under every transport. See README.md.
 #include "endpoint.h"
+#include "file_health.h"
 #include "filter.h"
 #include "identity.h"
 #include "identity_warnings.h"
@@ -17,12 +18,14 @@ std::string text_of(ByteView bytes) { return {bytes.chars(), bytes.size}; }
 
 class TlsChannel final : public plugin::Counted<plugin::Channel>,
                          public plugin::ChannelFiles,
+                         public plugin::ChannelHealth,
                          public plugin::Certificates,
                          public plugin::CertificateIdentity {
  public:
   TlsChannel(plugin::HostServices* host, const Services& services, const Options& options)
       : options_(options),
         log_(services.log),
+        clock_(services.clock),
         offload_(plugin::service<plugin::Offload>(host)),
         names_(plugin::service<plugin::HostNameCheck>(host)),
         client_(services, options.client, options.protocol),
@@ -32,6 +35,7 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
     const std::string_view wanted = id;
     if (wanted == Channel::kId) return static_cast<Channel*>(this);
     if (wanted == ChannelFiles::kId) return static_cast<ChannelFiles*>(this);
+    if (wanted == ChannelHealth::kId) return static_cast<ChannelHealth*>(this);
     if (wanted == Certificates::kId) return static_cast<Certificates*>(this);
     if (wanted == CertificateIdentity::kId && !options_.roles.empty())
       return static_cast<CertificateIdentity*>(this);
@@ -50,7 +54,7 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
                                           prefix + "auto-tls");
       }
       *out = make_filter({endpoint.policy(), offload_, names_, side, text_of(info.remote_address),
-                          text_of(server_name), text_of(alpn)})
+                          text_of(server_name), text_of(alpn), seen_clients_})
                  .detach();
       return Status();
     });
@@ -73,8 +77,10 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
       for (const std::string& suite : options_.protocol.dropped_ciphers)
         write_log(log_, plugin::LogLevel::kWarn, "an insecure cipher suite is ignored",
                   {{"cipher-suite", suite}});
-      const Status status = client_.load(options_.auto_tls_dir, options_.auto_tls_years, check_only);
-      return status.ok() ? peer_.load(options_.auto_tls_dir, options_.auto_tls_years, check_only) : status;
+      Status status = client_.load(options_.auto_tls_dir, options_.auto_tls_years, check_only);
+      if (status.ok()) status = peer_.load(options_.auto_tls_dir, options_.auto_tls_years, check_only);
+      if (status.ok()) update_health();
+      return status;
     });
   }
 
@@ -86,6 +92,7 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
     const Status status = plugin::guarded([&] {
       client_.reload(force);
       peer_.reload(force);
+      update_health();
       return Status();
     });
     if (!status.ok())
@@ -97,12 +104,32 @@ class TlsChannel final : public plugin::Counted<plugin::Channel>,
     peer_.list(sink);
   }
 
+  void add_host(plugin::ListenerRole role, ByteView host) noexcept override {
+    (role == plugin::ListenerRole::kPeer ? peer_health_ : client_health_).add_host(text_of(host));
+  }
+
+  void report(plugin::ChannelHealthSink* sink) noexcept override {
+    client_health_.report(sink);
+    peer_health_.report(sink);
+    seen_clients_->report(sink);
+  }
+
  private:
+  void update_health() {
+    const auto now_s = static_cast<int64_t>(clock_->unix_ns() / 1'000'000'000);
+    client_health_.update(now_s);
+    peer_health_.update(now_s);
+    seen_clients_->update(client_.policy()->get(), now_s);
+  }
+
   const Options options_;
   plugin::Log* const log_;
+  plugin::Clock* const clock_;
   plugin::Offload* const offload_;
   plugin::HostNameCheck* const names_;
   Endpoint client_, peer_;
+  FileHealth client_health_{&client_, log_}, peer_health_{&peer_, log_};
+  const std::shared_ptr<SeenClients> seen_clients_ = std::make_shared<SeenClients>();
 };
 
 Status create(plugin::HostServices* host, plugin::View<plugin::Option> given, plugin::Object** out) noexcept {

@@ -59,6 +59,9 @@ class Policy {
   // accept.
   plugin::Status context(plugin::Side side, SSL_CTX** out);
 
+  const x509::Verifier& verifier() const { return verifier_; }
+  // By the lists of allowed names.
+  bool is_allowed(X509* certificate) const;
   // The first of `serials` that is revoked, or null.
   const std::string* find_revoked(const std::vector<std::string>& serials) const;
 
@@ -70,7 +73,6 @@ class Policy {
   plugin::Status configure(plugin::Side side, SSL_CTX* context);
   static int verify(X509_STORE_CTX* store, void* policy) noexcept;
   int verdict(X509_STORE_CTX* store, Handshake* handshake, std::string* why) const;
-  bool is_allowed(X509* certificate) const;
 
   const EndpointOptions options_;
   const ProtocolOptions protocol_;

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <set>
 
+#include "api/messages_inspect.h"
+#include "telemetry/root_samples.h"
 #include "v2/request.h"
 
 namespace quorate::auth {
@@ -13,6 +15,11 @@ using api::Error;
 using Id = api::MethodId;
 
 void add(const api::RangeRequest& r, Access* out) { out->keys.push_back({r.key, r.range_end, false}); }
+
+void add(const api::MemberRequest& r, Access* out) {
+  for (const std::string_view name : r.metrics)
+    if (name == telemetry::kCertificateUserMetric) out->level = Level::kRoot;
+}
 
 void add(const api::PutRequest& r, Access* out) {
   out->keys.push_back({r.key, {}, true});
@@ -207,7 +214,7 @@ constexpr Policy kPolicies[] = {
     {Id::kStandbyStatus, Level::kRoot},
     {Id::kStandbyPromote, Level::kRoot},
     {Id::kInspectUsage, Level::kRoot, reads_all_keys},
-    {Id::kInspectMember, Level::kUser},
+    {Id::kInspectMember, Level::kUser, by<api::MemberRequest>},
     {Id::kInspectLoad, Level::kRoot, reads_all_keys},
 };
 

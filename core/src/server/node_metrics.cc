@@ -66,6 +66,10 @@ void write_identity(const Replica& replica, MetricsWriter* out) {
                  {{"member", api::to_hex(id.value)}, {"reason", LeaderPreference::name_of(obstacle)}});
   }
   out->gauge("etcd_server_is_learner", "1 if this member is a learner.", replica.is_learner());
+  size_t learners = 0;
+  for (const auto& [id, member] : membership.members()) learners += member.is_learner ? 1 : 0;
+  out->gauge("quorate_learners", "Members without a vote, started or not.", learners);
+  out->gauge("quorate_voters", "Members with a vote.", membership.members().size() - learners);
   for (const auto& [id, member] : membership.members())
     out->gauge("etcd_network_known_peers", "1 for each member.", 1,
                {{"Local", self}, {"Remote", api::to_hex(id)}});

@@ -2,14 +2,19 @@
 
 #include <algorithm>
 
+#include "telemetry/root_samples.h"
+
 namespace quorate::telemetry {
 
 std::string select_samples(std::string_view page, std::span<const std::string_view> prefixes) {
   std::string selected;
   while (!page.empty()) {
     const std::string_view line = page.substr(0, std::min(page.find('\n'), page.size() - 1) + 1);
-    if (std::ranges::any_of(prefixes, [&](std::string_view prefix) { return line.starts_with(prefix); }))
-      selected += line;
+    const auto selects = [&](std::string_view prefix) {
+      return line.starts_with(kCertificateUserMetric) ? prefix == kCertificateUserMetric
+                                                      : line.starts_with(prefix);
+    };
+    if (std::ranges::any_of(prefixes, selects)) selected += line;
     page.remove_prefix(line.size());
   }
   return selected;

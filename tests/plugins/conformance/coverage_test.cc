@@ -10,6 +10,7 @@
 #include "plugins/conformance/checker.h"
 #include "quorate/plugin/auth_certificate.h"
 #include "quorate/plugin/auth_channel.h"
+#include "quorate/plugin/auth_channel_health.h"
 #include "quorate/plugin/auth_lifecycle.h"
 #include "quorate/plugin/auth_policy.h"
 #include "quorate/plugin/auth_revocation.h"
@@ -265,7 +266,7 @@ struct HostSpy final : Counted<HostServices> {
   const Ref<OffloadSpy> offload = make<OffloadSpy>();
 };
 
-struct ChannelSpy final : Spy<Channel, ChannelFiles, Certificates> {
+struct ChannelSpy final : Spy<Channel, ChannelFiles, Certificates, ChannelHealth> {
   using Spy::Spy;
   Status secure(const ConnectionInfo& info, Side side, ByteView name, ByteView alpn,
                 Filter** out) noexcept override {
@@ -275,6 +276,10 @@ struct ChannelSpy final : Spy<Channel, ChannelFiles, Certificates> {
   uint64_t reload_interval_ns() noexcept override { return CALL(ChannelFiles, reload_interval_ns)(); }
   void reload(bool force) noexcept override { CALL(ChannelFiles, reload)(force); }
   void list(CertificateSink* sink) noexcept override { CALL(Certificates, list)(sink); }
+  void add_host(ListenerRole role, ByteView host) noexcept override {
+    CALL(ChannelHealth, add_host)(role, host);
+  }
+  void report(ChannelHealthSink* sink) noexcept override { CALL(ChannelHealth, report)(sink); }
 };
 
 struct AuthSpy final
@@ -370,6 +375,7 @@ Names methods_of_plugins() {
                              "TokenCompletion",
                              "PasswordBinding",
                              "CertificateSink",
+                             "ChannelHealthSink",
                              "HostNames",
                              "HostNameCheck",
                              "VerdictOptions",

@@ -6,6 +6,7 @@
 
 #include "quorate/plugin/auth_certificate.h"
 #include "quorate/plugin/auth_channel.h"
+#include "quorate/plugin/auth_channel_health.h"
 #include "tools/check/auth/instance.h"
 
 namespace quorate::check::auth {
@@ -338,9 +339,25 @@ void check_channel_life(const Target& target) {
        }});
 }
 
+struct HealthChecker final : plugin::ChannelHealthSink {
+  using Text = plugin::ByteView;
+  void file(Text option, Text path, plugin::FileProblem) noexcept override {
+    require(!path.empty() && !option.empty(), "a file lacks its path or its option");
+  }
+  void expiry(Text, Text, int64_t due_unix_s, int64_t end_unix_s) noexcept override {
+    require(due_unix_s <= end_unix_s, "a file is due for renewal after its end");
+  }
+  void revocations(Text, uint64_t, Text) noexcept override {}
+  void peer_authority(Text) noexcept override {}
+  void peer_issuer(Text, Text) noexcept override {}
+  void due_client(Text, Text, int64_t, bool) noexcept override {}
+  void renewed_client(Text) noexcept override {}
+};
+
 void check_channel_files(const Target& target) {
   const ChannelSetup setup(target);
   auto* files = setup.instance.need<plugin::ChannelFiles>();
+  auto* health = setup.instance.find<plugin::ChannelHealth>();
   const uint64_t interval = files->reload_interval_ns();
   require(interval == 0 || interval >= 1'000'000,
           "reload_interval_ns() is below 1 ms; it counts nanoseconds");
@@ -358,6 +375,7 @@ void check_channel_files(const Target& target) {
       const std::jthread reloader(reload);
       Connection(target, setup).shake_hands(1000);
       setup.instance.observe();
+      if (HealthChecker checker; health != nullptr) health->report(&checker);
     }
     setup.instance.observe();
     Connection(target, setup).shake_hands(1000);

@@ -3,6 +3,7 @@
 #include "host/address/host_names.h"
 #include "host/base/machine.h"
 #include "quorate/plugin/auth_channel.h"
+#include "quorate/plugin/auth_channel_health.h"
 #include "tools/check/auth/requests.h"
 
 namespace quorate::check::auth {
@@ -119,6 +120,10 @@ Instance::Instance(const Target& target, plugin::Offload* offload, bool check_on
   step("load()");
   if (auto* setup = find<plugin::AuthSetup>()) {
     if (const plugin::Status s = setup->load(); !s.ok()) refuse(s.text());
+  }
+  if (auto* health = find<plugin::ChannelHealth>()) {
+    const std::string host = setting(target, "server-name", "localhost");
+    health->add_host(plugin::ListenerRole::kPeer, {host.data(), host.size()});
   }
   if (auto* files = find<plugin::ChannelFiles>()) require_ok(files->load(check_only), "ChannelFiles::load()");
 }

@@ -3,6 +3,7 @@
 #include "mvcc/usage/tree.h"
 #include "peer/methods.h"
 #include "server/services/services.h"
+#include "telemetry/root_samples.h"
 #include "telemetry/select_samples.h"
 
 namespace quorate::server::inspect {
@@ -106,6 +107,9 @@ void describe_to_peer(ServiceContext& context, const plugin::Buffer& message,
   wire::Arena arena;
   api::MemberRequest request;
   if (const auto error = decode(message, arena, &request)) return respond(*error, {});
+  // A member of an earlier release forwards this request for any user.
+  if (std::count(request.metrics.begin(), request.metrics.end(), telemetry::kCertificateUserMetric) != 0)
+    return respond(invalid("call that member itself for the names of users"), {});
   respond({}, describe_self(context, request));
 }
 

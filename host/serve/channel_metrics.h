@@ -1,0 +1,14 @@
+// The metrics of a channel's ChannelHealth. Nothing is written if `channel` is null or lacks it.
+// [thread-safe]
+#pragma once
+
+#include "quorate/plugin/auth.h"
+#include "telemetry/metrics.h"
+
+namespace quorate::host {
+
+void write_channel_health(plugin::Channel* channel, telemetry::MetricsWriter* out);
+// The samples of telemetry/root_samples.h.
+void write_certificate_users(plugin::Channel* channel, telemetry::MetricsWriter* out);
+
+}  // namespace quorate::host
