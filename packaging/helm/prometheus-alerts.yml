@@ -80,14 +80,67 @@ groups:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its client connections."
           description: At the limit, new clients wait. Raise the hard limit on open files.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateconnectionsnearlimit
+      - alert: QuorateLearnerNotPromoted
+        expr: max by (job) (quorate_learners{job=~".*quorate.*"} > 0 and quorate_voters % 2 == 0)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has a learner beside an even number of voters."
+          description: A replacement may be unfinished. Start the learner, and promote it.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratelearnernotpromoted
+      # Members and plugins before 0.8.0 report only the expiry.
       - alert: QuorateCertificateExpiresSoon
-        expr: quorate_certificate_expiry_timestamp_seconds{job=~".*quorate.*"} - time() < 14 * 86400
+        expr: >-
+          quorate_certificate_expiry_timestamp_seconds{job=~".*quorate.*"} - time() < 14 * 86400
+          unless on (job, instance, option) quorate_tls_file_due_timestamp_seconds >= time()
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A certificate in {{ $labels.path }} on {{ $labels.instance }} expires within 14 days."
+          summary: "A certificate in {{ $labels.path }} on {{ $labels.instance }} is near its end."
           description: Replace the file; the member reloads it without a restart.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratecertificateexpiressoon
+      # A member that a client has left does not see its renewal, but another does.
+      - alert: QuorateClientCertificateExpiresSoon
+        expr: >-
+          min by (job) (quorate_client_certificate_expiry_timestamp_seconds{job=~".*quorate.*", connected="true"}
+            or (quorate_client_certificate_expiry_timestamp_seconds{job=~".*quorate.*"}
+              unless on (job, key) quorate_client_certificate_renewed_info))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of a client of {{ $labels.job }} is near its end."
+          description: Run quoratectl status as root to see whose. Renew it, and make the client reconnect.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quorateclientcertificateexpiressoon
+      - alert: QuorateTlsFileUnusable
+        expr: quorate_tls_file_problem{job=~".*quorate.*"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.path }} on {{ $labels.instance }} would fail a restart."
+          description: Restart no member until you have corrected what this member's log names.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratetlsfileunusable
+      # Fewer members trust one of its issuers than list their CAs.
+      - alert: QuoratePeerCaMissing
+        expr: >-
+          sum by (job, instance, option) (quorate_tls_peer_issuer_info{job=~".*quorate.*"}
+            * on (job, key) group_left count by (job, key) (quorate_tls_peer_authority_info))
+          < on (job) group_left count by (job) (count by (job, instance) (quorate_tls_peer_authority_info))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Some members do not trust the CA of {{ $labels.instance }}."
+          description: Restart no member until all have it in --peer-trusted-ca-file. quoratectl status names them.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratepeercamissing
+      - alert: QuorateRevocationListsDiffer
+        expr: >-
+          count by (job, option) (
+            count by (job, option, digest) (quorate_tls_revoked_certificates{job=~".*quorate.*"})) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The members of {{ $labels.job }} revoke different certificates in --{{ $labels.option }}."
+          description: Some still accept a revoked one. Install the newest list on all.
+          runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoraterevocationlistsdiffer
 
   - name: quorate-storage
     rules:

@@ -183,7 +183,7 @@ quorate_certificate_expiry_timestamp_seconds{use="x",path="/b,\"}"} 5
   EXPECT_EQ(report.id, 0x1fu);
   EXPECT_EQ(report.quota, 1u << 31);
   EXPECT_EQ(report.used, 0u);
-  EXPECT_EQ(report.expiry.value_or(status::Expiry()).file, "/b,\"}");
+  EXPECT_EQ(status::earliest_of(report.tls.expiries).value_or(status::Expiry()).file, "/b,\"}");
 }
 
 TEST(MemberNames, AnIdComesBeforeAName) {
@@ -367,7 +367,7 @@ TEST(Status, ShowsTheCertificateThatExpiresFirst) {
   const Credential ca = Credential::authority("ca");
   const std::string trusted = ca.write(dir / "ca") + ".crt", client = ca.issue().write(dir / "client");
   const int64_t earliest = std::time(nullptr) + int64_t{3} * 86400;
-  const std::string own = ca.issue({.until_days = 3}).write(dir / "own"),
+  const std::string own = ca.issue({.from_days = -300, .until_days = 3}).write(dir / "own"),
                     url = "https://" + unused_endpoint();
   Server server(quorate(), {{"--listen-client-urls=" + url, "--advertise-client-urls=" + url,
                              "--cert-file=" + own + ".crt", "--key-file=" + own + ".key",

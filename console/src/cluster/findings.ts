@@ -1,8 +1,10 @@
 // What needs attention. tools/ctl/status/findings.cc has the same rules, and the reasons for their limits.
 // tests/tools/testdata/findings.json tests both.
 import { formatCount, formatDate, formatId, formatPercent, formatQuota, plural } from "../lib/format";
+import { error, type Finding, warning } from "./finding";
 import { named, type Sample, total } from "./metrics";
 import { claimantsOf, type Cluster, labelOf, lagOf, type Member, pluginsOf, type Report, reportsOf } from "./model";
+import { checkTls } from "./tls_findings";
 
 export const QUOTA_WARNING = 0.85;
 export const MAX_LAG = 5000;
@@ -18,25 +20,8 @@ const PLUGIN_CALL_SECONDS = 10;
 const CLOCK_SECONDS = 2;
 const RIVAL_MS = 3000;
 const DAY_MS = 86_400_000;
-const EXPIRY_WARNING_MS = 14 * DAY_MS;
 const MAX_OLD_VERSIONS = 100_000;
 const [FIRST_COMPACTION_WAIT_MS, NEXT_COMPACTION_WAIT_MS] = [DAY_MS + 7_200_000, 8 * DAY_MS];
-
-export interface Finding {
-  /** Something does not work now. Otherwise it is a warning. */
-  isError: boolean;
-  /** As `quoratectl status` names it. */
-  kind: string;
-  /** The ID, if it concerns a single member. */
-  member?: string;
-  problem: string;
-  advice: string;
-  /** The page that helps with it. */
-  page?: "space" | "clients";
-}
-
-const error = (kind: string, problem: string, advice = ""): Finding => ({ isError: true, kind, problem, advice });
-const warning = (kind: string, problem: string, advice = ""): Finding => ({ isError: false, kind, problem, advice });
 
 const isLeaderless = ({ leader, members }: Cluster) =>
   leader === undefined && members.some(({ isLearner, report }) => !isLearner && report);
@@ -276,7 +261,7 @@ function* checkCopies(cluster: Cluster, member: Member): Generator<Finding> {
   }
 }
 
-function* checkMember(cluster: Cluster, member: Member, report: Report, now: number): Generator<Finding> {
+function* checkMember(cluster: Cluster, member: Member, report: Report): Generator<Finding> {
   const label = labelOf(member);
   yield* checkRaft(cluster, member, report);
   for (const text of report.errors) yield error("member-error", `${label} reports: ${text}.`);
@@ -285,11 +270,6 @@ function* checkMember(cluster: Cluster, member: Member, report: Report, now: num
     const compact = report.isEtcd ? "Compact and defragment" : "Compact";
     const advice = `${compact}, delete unneeded keys, or raise --quota-backend-bytes.`;
     yield { ...warning("quota", `${label} uses ${share}.`, advice), page: "space" };
-  }
-  const expiry = report.certificateExpiryMs;
-  if (expiry !== undefined && expiry < now + EXPIRY_WARNING_MS) {
-    const when = `${expiry <= now ? "expired" : "expires"} on ${formatDate(expiry)}`;
-    yield { ...warning("certificate", `A certificate of ${label} ${when}.`, "Replace it."), isError: expiry <= now };
   }
   yield* checkClock(label, report.metrics);
   yield* checkClients(label, report.metrics);
@@ -323,14 +303,14 @@ export function findProblems(cluster: Cluster, now: number): Finding[] {
   const findings = [...checkSplit(cluster), ...checkQuorum(cluster), ...checkAlarms(cluster), ...checkPlugins(cluster)];
   for (const member of cluster.members) {
     const { id, report } = member;
-    const own = report ? [...checkMember(cluster, member, report, now)] : [explainAbsence(member)];
+    const own = report ? [...checkMember(cluster, member, report)] : [explainAbsence(member)];
     own.push(...checkCopies(cluster, member));
     findings.push(...own.map((finding) => ({ ...finding, member: id })));
     if (report && id === cluster.leader) {
       findings.push(...checkHistory(report.metrics, now), ...checkPreferred(cluster, report.metrics));
     }
   }
-  findings.push(...checkPrefixQuotas(cluster));
+  findings.push(...checkTls(cluster, now), ...checkPrefixQuotas(cluster));
   const versions = new Set(reportsOf(cluster).flatMap(({ version, metrics }) => (metrics.length > 0 ? version : [])));
   if (versions.size > 1) {
     const problem = `The members run different versions: ${[...versions].join(", ")}.`;

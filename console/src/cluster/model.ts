@@ -24,6 +24,7 @@ export const METRICS = [
   "quorate_auto_compaction",
   "quorate_build_info",
   "quorate_certificate_expiry_timestamp_seconds",
+  "quorate_client_certificate_",
   "quorate_client_connections",
   "quorate_leader_priority",
   "quorate_limited_callers",
@@ -37,6 +38,7 @@ export const METRICS = [
   "quorate_plugin_info",
   "quorate_preferred_leader_wait_seconds",
   "quorate_quota_used_bytes",
+  "quorate_tls_",
   "quorate_watch_lag_seconds",
 ];
 
@@ -56,7 +58,8 @@ export interface Report {
   /** Of all members. */
   alarms: { member: string; type: string }[];
   errors: string[];
-  certificateExpiryMs?: number;
+  /** When each file of certificates needs renewal, and when it expires. */
+  expiries: { dueMs: number; endMs: number }[];
   metrics: Sample[];
   /** performance.now() at its arrival. */
   receivedMs: number;
@@ -106,10 +109,22 @@ export interface WireInspection {
 
 const textOf = (base64?: string) => decodeUtf8(fromBase64(base64)) ?? fromBase64(base64);
 
+const LONGEST_NOTICE_SECONDS = 14 * 86_400;
+
+/** Members and plugins before 0.8.0 report only the earliest expiry in each file. */
+function expiriesOf(metrics: Sample[]): Report["expiries"] {
+  const due = named(metrics, "quorate_tls_file_due_timestamp_seconds");
+  const ends =
+    due.length > 0 ? "quorate_tls_file_expiry_timestamp_seconds" : "quorate_certificate_expiry_timestamp_seconds";
+  return named(metrics, ends).map(({ labels, value }) => ({
+    dueMs: 1000 * (due.find((one) => one.labels.option === labels.option)?.value ?? value - LONGEST_NOTICE_SECONDS),
+    endMs: 1000 * value,
+  }));
+}
+
 function toReport(status: WireStatus, metrics: Sample[]): Report {
   const isEtcd = named(metrics, "etcd_server_go_version").length > 0;
   const plugins = named(metrics, "quorate_plugin_info").map(({ labels }) => labels.plugin ?? "");
-  const expiries = named(metrics, "quorate_certificate_expiry_timestamp_seconds").map(({ value }) => value * 1000);
   // An alarm is among the errors, in protobuf's text form.
   const errors = (status.errors ?? []).map((text) => ({ text, alarm: /^(?:memberID:(\d+) +)?alarm:(\w+)/.exec(text) }));
   return {
@@ -128,7 +143,7 @@ function toReport(status: WireStatus, metrics: Sample[]): Report {
     onDisk: Number(status.dbSize ?? 0),
     alarms: errors.flatMap(({ alarm }) => (alarm ? [{ member: alarm[1] ?? "0", type: alarm[2] ?? "" }] : [])),
     errors: errors.flatMap(({ text, alarm }) => (alarm || text === "etcdserver: no leader" ? [] : [text])),
-    certificateExpiryMs: expiries.length > 0 ? Math.min(...expiries) : undefined,
+    expiries: expiriesOf(metrics),
     metrics,
     receivedMs: performance.now(),
   };

@@ -64,7 +64,7 @@ function Summary({ cluster }: { cluster: Cluster }) {
     (sum, one) => sum + total(one.metrics, "etcd_debugging_mvcc_watcher_total"),
     0,
   );
-  const expiry = Math.min(...reportsOf(cluster).map((one) => one.certificateExpiryMs ?? Infinity));
+  const expiry = Math.min(...reportsOf(cluster).flatMap(({ expiries }) => expiries.map(({ endMs }) => endMs)));
   const known = (value: number) => (metrics.length > 0 ? formatCount(value) : "–");
   return (
     <div className="stats">

@@ -267,8 +267,10 @@ class Kubeadm(unittest.TestCase):
             for member in cluster.members[1:]:
                 member.kill()
             self.assertEqual([survivor.status_of(path) for path in ("/health", "/readyz", "/livez")], [503, 503, 200])
-            for alert in ("MemberDown", "NoLeader", "QuorumLost", "PeerDisconnected", "CertificateExpiresSoon"):
+            for alert in ("MemberDown", "NoLeader", "QuorumLost", "PeerDisconnected"):
                 wait_until(lambda: prometheus.query(f'ALERTS{{alertname="Quorate{alert}"}}'), alert)
+            # The certificates last two days, and are new.
+            self.assertFalse(prometheus.query('ALERTS{alertname=~".*(Certificate|Tls|PeerCa|Revocation).*"}'))
             self.expect_colour(prometheus, "red", "Leader", "Members with a leader")
             groups = json.loads(fetch(f"{prometheus.url}/api/v1/rules")[2])["data"]["groups"]
             self.assertEqual({rule["health"] for group in groups for rule in group["rules"]}, {"ok"})
@@ -309,9 +311,9 @@ class Kubeadm(unittest.TestCase):
         self.assertIn("SUCCESS", run(["promtool", "check", "rules", RULES]))
         with open(RULES) as rules:
             for name in re.findall(r"\b(?:etcd|quorate|grpc_server)_\w+", rules.read()):
-                # There is no alarm or split, the backup agent has its own port, and this is no standby.
+                # There is no alarm, split or renewal, the backup agent has its own port, and this is no standby.
                 elsewhere = ("etcd_debugging_server_alarms", "quorate_backup_", "quorate_standby_",
-                             "quorate_membership_conflict")
+                             "quorate_membership_conflict", "quorate_client_certificate_")
                 if not name.startswith(elsewhere):
                     self.assertTrue(scrape.select(name), name)
         # Exit code 3: advice on style. etcd's own names get it, and must stay as they are.

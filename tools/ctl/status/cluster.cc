@@ -46,7 +46,13 @@ void add_reports(const std::vector<Report>& reports, Cluster* cluster) {
   if (!cluster->list_error.empty()) add_unlisted_members(reports, cluster);
   std::vector<Member>& members = cluster->members;
   for (const Report& report : reports) {
-    if (report.id == 0) continue;
+    if (report.id == 0) {
+      const auto has_url = [&](const Member& m) {
+        return std::ranges::count(m.client_urls, report.endpoint) != 0;
+      };
+      if (std::ranges::none_of(members, has_url)) cluster->dead_endpoints.push_back(report);
+      continue;
+    }
     const auto member =
         std::ranges::find_if(members, [&](const Member& m) { return belongs_to(report, m, *cluster); });
     if (member == members.end())
@@ -124,6 +130,11 @@ std::string version_of(const Report& report) {
 std::map<std::string, std::string> plugins_of(const Member& member) {
   if (!member.report) return {};
   return member.report->plugins;
+}
+
+std::optional<Expiry> earliest_of(const std::vector<Expiry>& expiries) {
+  if (expiries.empty()) return std::nullopt;
+  return std::ranges::min(expiries, {}, &Expiry::unix_s);
 }
 
 int percent_of_quota(const Report& report) {

@@ -20,7 +20,31 @@ struct Alarm {
 
 struct Expiry {
   int64_t unix_s = 0;
-  std::string file;  // empty: the certificate of the TLS handshake
+  std::string file;        // empty: the certificate of the TLS handshake
+  int64_t due_unix_s = 0;  // it needs renewal from then on
+};
+
+// A client's certificate that needs renewal.
+struct DueClient {
+  std::string key;
+  int64_t unix_s = 0;  // of its expiry
+  bool is_connected = false;
+};
+
+// Keys are digests of public keys. etcd, and members before 0.8.0, give only `expiries`.
+struct TlsReport {
+  struct Revocations {
+    std::string digest;
+    uint64_t count = 0;
+  };
+  std::vector<Expiry> expiries;
+  std::map<std::string, uint64_t> file_problems;              // a plugin::FileProblem, by path
+  std::map<std::string, Revocations> revocations;             // by option
+  std::set<std::string> peer_authorities;                     // keys
+  std::map<std::string, std::set<std::string>> peer_issuers;  // by option: peers must trust one of these keys
+  std::vector<DueClient> due_clients;
+  std::set<std::string> renewed_keys;
+  std::map<std::string, std::string> users;  // by key; only root gets them
 };
 
 struct History {
@@ -43,7 +67,7 @@ struct Report {
   uint64_t used = 0, quota = 0;                      // bytes; a quota of 0 is unknown or off
   std::set<Alarm> alarms;                            // of all members
   std::vector<std::string> errors;                   // other than alarms and a missing leader
-  std::optional<Expiry> expiry;                      // the earliest
+  TlsReport tls;
   std::string read_error;  // why a linearizable read failed; empty also if none was made
   History history;
   uint64_t limited_callers = 0, unenforced_callers = 0;  // over a limit of --limits-file
@@ -83,8 +107,9 @@ struct Cluster {
   uint64_t id = 0;
   std::string list_error;  // not empty: `members` has only those behind the given endpoints
   std::vector<Member> members;
-  std::vector<Report> strangers;    // endpoints that belong to none of the members
-  bool has_lasting_rivals = false;  // rival_leaders() has stayed the same for kRivalSeconds
+  std::vector<Report> strangers;       // endpoints that belong to none of the members
+  std::vector<Report> dead_endpoints;  // that do not answer, and are no member's client URL
+  bool has_lasting_rivals = false;     // rival_leaders() has stayed the same for kRivalSeconds
 };
 
 // Files each report under the member whose ID it has, whichever URL it came from. Sorts the members by name.
@@ -107,6 +132,7 @@ std::set<Alarm> alarms_of(const Cluster& cluster);
 std::string version_of(const Report& report);
 // Report::plugins; empty without a report.
 std::map<std::string, std::string> plugins_of(const Member& member);
+std::optional<Expiry> earliest_of(const std::vector<Expiry>& expiries);
 int percent_of_quota(const Report& report);  // REQUIRES: it has a quota
 
 // `text` itself, or quoted if it has characters that a terminal would not show as they are.

@@ -8,6 +8,8 @@
 #include "client/internal/address.h"
 #include "client/internal/reason.h"
 #include "host/config/config_file.h"
+#include "inspect.pb.h"
+#include "telemetry/root_samples.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/status/metrics.h"
 #include "tools/ctl/status/output.h"
@@ -110,6 +112,7 @@ class Probe {
       status = call_status(&response);
       report = metrics.get();
       if (status.ok()) add_status(response, &report);
+      if (status.ok() && !report.tls.due_clients.empty()) report.tls.users = ask_certificate_users();
     }
     if (!status.ok())
       report.status_error = connection_ ? describe(status) : without_resolver_details(status.message);
@@ -142,6 +145,16 @@ class Probe {
   }
 
  private:
+  // Empty unless the caller is root.
+  std::map<std::string, std::string> ask_certificate_users() const {
+    quoratepb::MemberRequest request;
+    request.add_metrics(std::string(telemetry::kCertificateUserMetric));
+    quoratepb::MemberResponse response;
+    if (!connection_->call("/quoratepb.Inspect/Member", request, response, {.require_leader = false}).ok())
+      return {};
+    return parse_metrics(response.metrics()).tls.users;
+  }
+
   client::Status call_status(pb::StatusResponse* response) const {
     return connection_->call("/etcdserverpb.Maintenance/Status", pb::StatusRequest(), *response);
   }

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <map>
 
+#include "tools/ctl/status/tls_findings.h"
 #include "tools/ctl/text.h"
 
 namespace quorate::ctl::status {
@@ -12,9 +13,8 @@ namespace {
 
 using std::to_string;
 
-// The first five are those of the alert rules in packaging/.
+// The first four are those of the alert rules in packaging/.
 constexpr int kQuotaPercent = 85;
-constexpr int64_t kExpiryDays = 14;
 constexpr uint64_t kConnectionPercent = 80;
 constexpr uint64_t kWatchLagSeconds = 10;
 constexpr uint64_t kPluginCallSeconds = 10;
@@ -53,7 +53,6 @@ class Inspection {
       if (member.id == leader_) check_preferred(*member.report);
       check_clients(member, *member.report);
       check_access(member, *member.report);
-      check_certificate(member, *member.report);
       check_clock(member, *member.report);
       check_sources(member, *member.report);
     }
@@ -63,6 +62,8 @@ class Inspection {
                   " is not in this cluster: it leads to the member ", hex(report.id),
                   report.cluster_id == 0 ? "" : " of the cluster " + hex(report.cluster_id), "."},
                  ""));
+    check_dead_endpoints();
+    std::ranges::move(find_tls_problems(cluster_, now_), std::back_inserter(findings_));
     check_prefix_quotas();
     check_versions();
     check_auth_plugins();
@@ -356,15 +357,15 @@ class Inspection {
            "The members have different quotas for prefixes. Give all the same --limits-file.");
   }
 
-  void check_certificate(const Member& member, const Report& report) {
-    if (!report.expiry || report.expiry->unix_s >= now_ + kExpiryDays * kDay) return;
-    const Expiry& expiry = *report.expiry;
-    const bool has_expired = expiry.unix_s <= now_;
-    findings_.push_back({has_expired, "certificate", member.id,
-                         "A certificate of " + label_of(member) +
-                             (has_expired ? " expired at " : " expires at ") + format_time(expiry.unix_s) +
-                             ". Replace it" + (expiry.file.empty() ? "" : " in " + printable(expiry.file)) +
-                             "."});
+  // While a member is absent, such an endpoint may be another address of that member.
+  void check_dead_endpoints() {
+    if (std::ranges::any_of(cluster_.members, [](const Member& member) { return !member.report; })) return;
+    for (const Report& report : cluster_.dead_endpoints)
+      warn("dead-endpoint", 0,
+           join({"The endpoint ", printable(report.endpoint),
+                 " does not answer, and no member has that URL: ", printable(report.status_error),
+                 ". Correct --endpoints, or add the member if it is missing."},
+                ""));
   }
 
   // Only the member that differs from most others is at fault.

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "client/internal/address.h"
+#include "telemetry/root_samples.h"
 #include "tools/common/curl.h"
 #include "tools/ctl/text.h"
 
@@ -12,6 +13,7 @@ namespace quorate::ctl::status {
 namespace {
 
 constexpr size_t kMaxPageBytes = 16 << 20;
+constexpr int64_t kLongestNotice = int64_t{14} * 86400;
 
 struct Sample {
   std::string_view name;
@@ -43,8 +45,46 @@ std::optional<Sample> parse_sample(std::string_view line) {
   return sample;
 }
 
-void keep_earliest(const Expiry& expiry, std::optional<Expiry>* earliest) {
-  if (!*earliest || expiry.unix_s < (*earliest)->unix_s) *earliest = expiry;
+// The expiries in a member's metrics.
+class ExpiryReader {
+ public:
+  void add(Sample& sample) {
+    const auto time = static_cast<int64_t>(sample.value);
+    if (sample.name == "quorate_certificate_expiry_timestamp_seconds")
+      earliest_.push_back({time, sample.labels["path"], time - kLongestNotice});
+    if (sample.name == "quorate_tls_file_expiry_timestamp_seconds") file_of(sample).unix_s = time;
+    if (sample.name == "quorate_tls_file_due_timestamp_seconds") file_of(sample).due_unix_s = time;
+  }
+  std::vector<Expiry> result() const {
+    std::vector<Expiry> expiries;
+    expiries.reserve(by_option_.size());
+    for (const auto& [option, expiry] : by_option_) expiries.push_back(expiry);
+    return expiries.empty() ? earliest_ : expiries;
+  }
+
+ private:
+  Expiry& file_of(Sample& sample) {
+    return by_option_.try_emplace(sample.labels["option"], Expiry{0, sample.labels["path"]}).first->second;
+  }
+
+  std::map<std::string, Expiry> by_option_;
+  std::vector<Expiry> earliest_;  // all that members and plugins before 0.8.0 report
+};
+
+void add_tls_sample(Sample& sample, TlsReport* tls) {
+  const std::string_view name = sample.name;
+  auto& labels = sample.labels;
+  if (name == "quorate_tls_file_problem" && sample.value != 0)
+    tls->file_problems[labels["path"]] = sample.value;
+  if (name == "quorate_tls_revoked_certificates")
+    tls->revocations[labels["option"]] = {labels["digest"], sample.value};
+  if (name == "quorate_tls_peer_authority_info") tls->peer_authorities.insert(labels["key"]);
+  if (name == "quorate_tls_peer_issuer_info") tls->peer_issuers[labels["option"]].insert(labels["key"]);
+  if (name == "quorate_client_certificate_expiry_timestamp_seconds")
+    tls->due_clients.push_back(
+        {labels["key"], static_cast<int64_t>(sample.value), labels["connected"] == "true"});
+  if (name == "quorate_client_certificate_renewed_info") tls->renewed_keys.insert(labels["key"]);
+  if (name == telemetry::kCertificateUserMetric) tls->users[labels["key"]] = labels["user"];
 }
 
 struct Page {
@@ -53,19 +93,25 @@ struct Page {
   bool timed_out = false;
 };
 
-std::optional<Expiry> expiry_of_chain(CURL* curl) {
-  constexpr std::string_view kField = "Expire date:";
-  std::optional<Expiry> earliest;
-  curl_certinfo* chain = nullptr;
-  if (curl_easy_getinfo(curl, CURLINFO_CERTINFO, &chain) != CURLE_OK || chain == nullptr) return earliest;
-  for (int i = 0; i < chain->num_of_certs; ++i) {
-    for (const curl_slist* field = chain->certinfo[i]; field != nullptr; field = field->next) {
-      if (!std::string_view(field->data).starts_with(kField)) continue;
-      if (const time_t end = curl_getdate(field->data + kField.size(), nullptr); end > 0)
-        keep_earliest({end, ""}, &earliest);
-    }
+// 0 if the certificate's fields lack it.
+int64_t date_of(const curl_slist* fields, std::string_view name) {
+  for (const curl_slist* field = fields; field != nullptr; field = field->next) {
+    if (std::string_view(field->data).starts_with(name))
+      return std::max<int64_t>(curl_getdate(field->data + name.size(), nullptr), 0);
   }
-  return earliest;
+  return 0;
+}
+
+std::optional<Expiry> expiry_of_chain(CURL* curl) {
+  curl_certinfo* chain = nullptr;
+  if (curl_easy_getinfo(curl, CURLINFO_CERTINFO, &chain) != CURLE_OK || chain == nullptr) return std::nullopt;
+  std::vector<Expiry> expiries;
+  for (int i = 0; i < chain->num_of_certs; ++i) {
+    const int64_t begin = date_of(chain->certinfo[i], "Start date:");
+    if (const int64_t end = date_of(chain->certinfo[i], "Expire date:"); end != 0)
+      expiries.push_back({end, "", end - std::min(kLongestNotice, (end - begin) / 4)});
+  }
+  return earliest_of(expiries);
 }
 
 void set_tls(tools::Curl& curl, const client::TlsOptions& tls) {
@@ -129,6 +175,7 @@ Report parse_metrics(std::string_view text) {
   constexpr std::string_view kStorage = "storage-";
   Report report;
   std::map<std::string, uint64_t, std::less<>> values;
+  ExpiryReader expiries;
   for (const std::string& line : split(text, '\n')) {
     std::optional<Sample> sample = parse_sample(line);
     if (!sample) continue;
@@ -157,9 +204,10 @@ Report parse_metrics(std::string_view text) {
     if (name == "quorate_preferred_leader_wait_seconds")
       report.preferred.push_back(
           {to_uint(labels["member"], 16).value_or(0), labels["reason"], sample->value});
-    if (name == "quorate_certificate_expiry_timestamp_seconds")
-      keep_earliest({static_cast<int64_t>(sample->value), labels["path"]}, &report.expiry);
+    expiries.add(*sample);
+    add_tls_sample(*sample, &report.tls);
   }
+  report.tls.expiries = expiries.result();
   report.has_leader = values["etcd_server_has_leader"] != 0;
   report.is_leader = values["etcd_server_is_leader"] != 0;
   report.is_learner = values["etcd_server_is_learner"] != 0;
@@ -192,7 +240,7 @@ Report fetch_metrics(const std::string& endpoint, const client::Options& options
   const Page page = fetch_page(endpoint, options);
   Report report = parse_metrics(page.error.empty() ? page.body : "");
   if (report.id == 0) report.metrics_error = page.error.empty() ? "the page names no member" : page.error;
-  if (page.expiry) keep_earliest(*page.expiry, &report.expiry);
+  if (page.expiry) report.tls.expiries.push_back(*page.expiry);
   return report;
 }
 

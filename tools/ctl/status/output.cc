@@ -50,7 +50,7 @@ Row row_of(const Cluster& cluster, const Member& member) {
     size = format_bytes(report->used);
     if (report->quota != 0)
       size += " / " + format_quota(report->quota) + " (" + to_string(percent_of_quota(*report)) + "%)";
-    if (report->expiry) expiry = format_date(report->expiry->unix_s);
+    if (const auto first = earliest_of(report->tls.expiries)) expiry = format_date(first->unix_s);
   }
   Row row = {member.has_started() ? label_of(member) : "",
              member.id == 0 ? "" : hex(member.id),
@@ -108,23 +108,23 @@ std::string member_json(const Cluster& cluster, const Member& member) {
   const auto number = [&](uint64_t value) { return member.report ? to_string(value) : kNull; };
   Fields plugins;
   for (const auto& [name, version] : report.plugins) plugins.emplace_back(name.c_str(), json_quote(version));
-  return object(
-      {{"id", id_or_null(member.id)},
-       {"name", text_or_null(member.name)},
-       {"state", json_quote(state_of(member))},
-       {"role", json_quote(role_of(cluster, member))},
-       {"leaderPriority", report.leader_priority ? to_string(*report.leader_priority) : kNull},
-       {"peerURLs", strings(member.peer_urls)},
-       {"clientURLs", strings(member.client_urls)},
-       {"quorateVersion", text_or_null(report.quorate_version)},
-       {"apiVersion", text_or_null(report.api_version)},
-       {"engine", text_or_null(report.engine)},
-       {"plugins", plugins.empty() ? kNull : object(plugins)},
-       {"lag", number(lag_of(cluster, report))},
-       {"usedBytes", number(report.used)},
-       {"quotaBytes", report.quota == 0 ? kNull : to_string(report.quota)},
-       {"alarms", strings(alarm_types(cluster, member))},
-       {"certificateExpiry", text_or_null(report.expiry ? format_time(report.expiry->unix_s) : "")}});
+  const std::optional<Expiry> expiry = earliest_of(report.tls.expiries);
+  return object({{"id", id_or_null(member.id)},
+                 {"name", text_or_null(member.name)},
+                 {"state", json_quote(state_of(member))},
+                 {"role", json_quote(role_of(cluster, member))},
+                 {"leaderPriority", report.leader_priority ? to_string(*report.leader_priority) : kNull},
+                 {"peerURLs", strings(member.peer_urls)},
+                 {"clientURLs", strings(member.client_urls)},
+                 {"quorateVersion", text_or_null(report.quorate_version)},
+                 {"apiVersion", text_or_null(report.api_version)},
+                 {"engine", text_or_null(report.engine)},
+                 {"plugins", plugins.empty() ? kNull : object(plugins)},
+                 {"lag", number(lag_of(cluster, report))},
+                 {"usedBytes", number(report.used)},
+                 {"quotaBytes", report.quota == 0 ? kNull : to_string(report.quota)},
+                 {"alarms", strings(alarm_types(cluster, member))},
+                 {"certificateExpiry", text_or_null(expiry ? format_time(expiry->unix_s) : "")}});
 }
 
 }  // namespace
