@@ -7,6 +7,7 @@
 #include "host/config/config_urls.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/member_names.h"
+#include "tools/ctl/members/journal.h"
 #include "tools/ctl/members/replace.h"
 #include "tools/ctl/terminal.h"
 
@@ -165,6 +166,7 @@ int member_add(const Arguments& arguments) {
   const Context context(arguments);
   const auto response = context.call<pb::MemberAddResponse>("Cluster/MemberAdd", request);
   const pb::Member& added = response.member();
+  if (added.islearner()) members::LearnerName(added.id()).write(name);
   context.printer().member_change(
       response,
       member_line(added.id(), added.islearner() ? "added as learner to" : "added to", response.header()) +
@@ -313,13 +315,13 @@ int move_leader(const Arguments& arguments) {
     const client::Status status = single.try_call("Maintenance/Status", pb::StatusRequest(), member);
     if (!status.ok()) failed = status;
     if (!status.ok() || member.leader() != member.header().member_id()) continue;
-    // The standard output stays etcdctl's, and so does all that a script with IDs sees.
+    std::string text =
+        join({"Leadership transferred from", hex(member.leader()), "to", hex(request.targetid())}, " ");
+    // A script that gives an ID sees etcdctl's words.
     if (member.leader() == request.targetid() &&
         (terminal_lines() != 0 || to_uint(arguments.operands[0], 16) != member.leader()))
-      print_error("Warning: that member is the leader already; nothing changes\n");
-    context.printer().text(
-        single.call<pb::MoveLeaderResponse>("Maintenance/MoveLeader", request),
-        join({"Leadership transferred from", hex(member.leader()), "to", hex(request.targetid())}, " "));
+      text = "Member " + hex(member.leader()) + " is the leader already";
+    context.printer().text(single.call<pb::MoveLeaderResponse>("Maintenance/MoveLeader", request), text);
     return 0;
   }
   check(failed);

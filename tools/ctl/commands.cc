@@ -249,7 +249,8 @@ std::vector<Command> cluster_commands() {
      "quoratectl --endpoints=10.0.0.1:2379,10.0.0.2:2379 move-leader node2", {}, move_leader},
 
     {"snapshot", "", 0, 0, "Save, inspect and restore backups"},
-    {"snapshot save", "FILE", 1, 1, "Save a snapshot of one endpoint",
+    {"snapshot save", "FILE", 1, 1, "Save a snapshot of one member",
+     "Of several endpoints, it takes the first that is healthy. "
      "Writes FILE.part, checks its SHA-256, and renames it when it is on disk. Has no time limit unless "
      "--command-timeout is given. The FILE - is standard output. --data-dir needs no quorum and no login, and room "
      "for a copy of that directory beside FILE.",

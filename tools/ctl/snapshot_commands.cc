@@ -10,6 +10,7 @@
 #include "host/offline/offline.h"
 #include "server/disk/origin.h"
 #include "tools/ctl/context.h"
+#include "tools/ctl/healthy_member.h"
 #include "tools/ctl/salvage_report.h"
 #include "tools/ctl/snapshot_file.h"
 #include "tools/ctl/terminal.h"
@@ -109,11 +110,15 @@ int save_directory(const Arguments& arguments) {
   return saved.loss.has_holes() ? kSavedWithHoles : 0;
 }
 
+Context snapshot_source(const Context& given) {
+  if (given.endpoints().size() == 1) return given;
+  const std::string endpoint = choose_healthy_endpoint(given, kInterrupted);
+  print_error("Saving from the member at " + endpoint + "\n");
+  return given.at(endpoint);
+}
+
 void save_endpoint(const Arguments& arguments) {
-  const Context context(arguments);
-  if (context.endpoints().size() != 1)
-    throw Failure(kInterrupted,
-                  "a snapshot comes from one member; choose one of " + join(context.endpoints(), ", "));
+  const Context context = snapshot_source(Context(arguments));
   std::stop_source stop;
   const SignalHandler signals([&](int) { stop.request_stop(); });
   // After the handler, so that no signal leaves a partial file.

@@ -11,7 +11,7 @@
 namespace quorate::ctl::members {
 
 struct Replacement {
-  uint64_t old_id = 0;
+  uint64_t old_id = 0;                 // 0: the command has promoted the new member, and has yet to say so
   std::vector<std::string> peer_urls;  // of the new member
 };
 
@@ -21,6 +21,20 @@ class Journal {
 
   std::optional<Replacement> read() const;
   void write(const Replacement& replacement) const;  // throws Failure
+  void remove() const;
+
+ private:
+  const std::filesystem::path path_;
+};
+
+// The name under which this user has added a learner, which the cluster learns only when the learner starts.
+// It is a file in the same directory. It serves only to notice a mistyped name, so failures are ignored.
+class LearnerName {
+ public:
+  explicit LearnerName(uint64_t id);
+
+  std::string read() const;  // empty: unknown
+  void write(const std::string& name) const;
   void remove() const;
 
  private:

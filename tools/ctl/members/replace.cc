@@ -179,21 +179,34 @@ std::string try_promotion(const Context& context, const Cluster& cluster, const 
   }
 }
 
+// The learner that may turn out to have this name when it starts. Throws if there is none.
+const pb::Member& unstarted_learner(const List& list, const std::string& name) {
+  std::string others;
+  for (const pb::Member& member : list.members()) {
+    if (!member.islearner() || !member.name().empty()) continue;
+    const std::string added_as = LearnerName(member.id()).read();
+    if (added_as.empty() || added_as == name) return member;
+    others += join({"; the learner ", hex(member.id()), " was added as ", go_quote(added_as)}, "");
+  }
+  if (others.empty()) throw_unknown(list, name);
+  throw Failure(kBadArguments, "no member is named " + go_quote(name) + others);
+}
+
 List await_promotion(const Context& context, const Cluster& cluster, const std::string& text, uint64_t* id) {
   List list;
   repeat([&]() -> std::string {
     list = cluster.members();
     const pb::Member* member = named(list, text);
-    // Whose name it has shows when it starts.
     if (member == nullptr)
-      member = find_where(list, [](const pb::Member& one) { return one.islearner() && one.name().empty(); });
-    if (member == nullptr) throw_unknown(list, text);
+      return "no member is named " + go_quote(text) + " yet; the learner " +
+             hex(unstarted_learner(list, text).id()) + " has not started, or is fetching its snapshot";
     *id = member->id();
     if (!member->islearner()) return "";
     std::string reason = try_promotion(context, cluster, *member);
     if (reason.empty()) list = cluster.members();
     return reason;
   });
+  LearnerName(*id).remove();
   return list;
 }
 
@@ -211,8 +224,9 @@ Replacement plan(const Context& context, const List& list, const std::string& na
     throw Failure(kBadArguments,
                   "give the member's name, which the new one takes. If it has none, use `member remove`");
   const Statuses statuses = ask_voters(context, list);
-  if (has_removed && statuses.contains(old->id()) && at_new_urls(list, *begun) == old)
-    return *begun;  // promoted
+  const bool is_promoted = has_removed && statuses.contains(old->id()) && at_new_urls(list, *begun) == old;
+  // After a promotion by hand the journal is left over, and --force asks for another replacement.
+  if (is_promoted && (!force || begun->old_id == 0)) return *begun;
   check_removal(list, *old, statuses, force);
   return {old->id(), {old->peerurls().begin(), old->peerurls().end()}};
 }
@@ -248,12 +262,14 @@ void replace(const Context& context, const std::string& name, const std::vector<
   if (learner == nullptr)
     throw Failure(kError, "the learner has other URLs than requested; see `member list`");
   uint64_t id = learner->id();
+  LearnerName(id).write(name);
   if (learner->islearner() && learner->name().empty())
     print("Added the learner " + hex(id) +
           ". Start it with an empty data directory, and with these lines at the end of "
           "/etc/default/quorate:\n\n" +
           join_settings(list.members(), id, name, join(replacement.peer_urls, ",")) + "\n\n");
   await_promotion(context, cluster, hex(id), &id);
+  journal.write({0, replacement.peer_urls});
   print("Promoted the member " + hex(id) + ". The replacement is complete.\n");
   journal.remove();
 }

@@ -1,0 +1,52 @@
+#include "tools/ctl/healthy_member.h"
+
+#include <future>
+
+#include "tools/ctl/status/read.h"
+#include "tools/ctl/status/response.h"
+
+namespace quorate::ctl {
+namespace {
+
+// Why the member is not healthy, or nothing.
+std::string examine_member(const Context& member, status::Report* report) {
+  pb::StatusResponse response;
+  client::Status result = member.try_call("Maintenance/Status", pb::StatusRequest(), response);
+  check_login(result);
+  if (!result.ok()) return describe(result);
+  status::add_status(response, report);
+  if (report->is_learner) return "it is a learner";
+  if (!report->has_leader) return "it has no leader";
+  if (!report->errors.empty()) return status::printable(report->errors[0]);
+  if (report->alarms.contains({report->id, "CORRUPT"})) return "it has the alarm CORRUPT";
+  result = status::try_read([&](const char* path, const Message& request, Message& answer) {
+    return member.connection()->call(path, request, answer);
+  });
+  return result.ok() ? "" : describe(result);
+}
+
+}  // namespace
+
+std::string choose_healthy_endpoint(const Context& context, int exit_code) {
+  const std::vector<std::string>& endpoints = context.endpoints();
+  std::vector<status::Report> reports(endpoints.size());
+  std::vector<std::future<std::string>> problems(endpoints.size());
+  for (size_t i = 0; i < endpoints.size(); ++i)
+    problems[i] = std::async(std::launch::async, examine_member, context.at(endpoints[i]), &reports[i]);
+  std::map<uint64_t, std::string> clusters;
+  std::string chosen, causes;
+  for (size_t i = 0; i < endpoints.size(); ++i) {
+    const std::string problem = problems[i].get();
+    if (reports[i].id != 0) clusters.emplace(reports[i].cluster_id, endpoints[i]);
+    if (problem.empty() && chosen.empty()) chosen = endpoints[i];
+    causes += join({"\n  ", endpoints[i], ": ", problem}, "");
+  }
+  if (clusters.size() > 1)
+    throw Failure(exit_code, clusters.begin()->second + " and " + clusters.rbegin()->second +
+                                 " are members of two clusters; correct --endpoints");
+  if (chosen.empty())
+    throw Failure(exit_code, "no member is healthy; to save one anyway, give only its endpoint" + causes);
+  return chosen;
+}
+
+}  // namespace quorate::ctl

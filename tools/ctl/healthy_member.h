@@ -1,0 +1,14 @@
+// Chooses the member from which a snapshot is saved.
+#pragma once
+
+#include <string>
+
+#include "tools/ctl/context.h"
+
+namespace quorate::ctl {
+
+// The first of the endpoints whose member is a voter that serves a linearizable read, and reports no error
+// but a full quota. Throws Failure with `exit_code` if there is none, or if they belong to several clusters.
+std::string choose_healthy_endpoint(const Context& context, int exit_code);
+
+}  // namespace quorate::ctl
