@@ -1,0 +1,112 @@
+"""quoratectl on a cluster whose members change."""
+import shutil
+import unittest
+
+from fixture import BUILD, SECONDS, Cluster, ClusterTest, wait_until
+
+JOIN = "--initial-cluster-state=existing"
+
+
+class Members(ClusterTest):
+    def start(self, size):
+        members = self.plan(size)
+        self.cluster.__enter__()
+        return members
+
+    def read_until(self, process, text):
+        lines = []
+        for line in process.stdout:
+            if text in line:
+                return
+            lines.append(line)
+        self.fail(f"{text!r} is not in {lines}")
+
+    def promote(self, name):
+        wait_until(lambda: "promoted in" in self.ctl(f"member promote {name}", code=None), "a promotion", pause=0.2)
+
+    def restore_alone(self, founder, backup):
+        (self.folder / "x.db").unlink(missing_ok=True)
+        shutil.rmtree(self.folder / "restored", ignore_errors=True)
+        self.ctl(f"backup restore --from={backup} --output=x.db")
+        url = founder.urls["peer"]
+        return self.ctl(f"snapshot restore x.db --data-dir=restored --name=m0 --initial-cluster=m0={url} "
+                        f"--initial-advertise-peer-urls={url}")
+
+    def test_a_continuous_backup_keeps_the_members(self):
+        [m0] = self.start(1)
+        self.read_until(self.spawn("backup run --to=early --interval=200ms"), "stored the snapshot")
+        wait_until(lambda: self.spawn("backup verify --from=early").wait() == 0, "a change file", pause=0.2)
+        self.assertNotIn("leaves out", self.restore_alone(m0, "early"))
+        m1 = self.cluster.add_learner()
+        m1.start(JOIN)
+        self.promote("m1")
+        left_out = f"m1={m1.urls['peer']}"
+        wait_until(lambda: left_out in self.restore_alone(m0, "early"), "the list in a change file", SECONDS, 0.3)
+        self.read_until(self.spawn("backup run --to=late --interval=200ms"), "stored the snapshot")
+        self.assertIn(left_out, self.restore_alone(m0, "late"))
+
+    def test_status_names_a_dead_endpoint_that_is_no_member(self):
+        m0, m1 = self.plan(2)
+        self.cluster.members.remove(m1)
+        self.cluster.__enter__()
+        self.environment["ETCDCTL_COMMAND_TIMEOUT"] = "2s"
+        self.assertIn(m1.urls["client"], self.await_findings("dead-endpoint", at=[m0, m1]))
+        self.await_findings(at=[m0])
+
+    def test_snapshot_save_chooses_a_healthy_member(self):
+        [m0] = self.start(1)
+        learner = self.cluster.add_learner()
+        learner.start(JOIN)
+        learner.wait_for_log()
+        with Cluster(f"{BUILD}/bin/quorate", 1) as other:
+            [stranger] = other.members
+            self.assertIn("two clusters", self.ctl("snapshot save x.db", [m0, stranger], code=5))
+        del self.environment["ETCDCTL_COMMAND_TIMEOUT"]
+        refused = self.spawn("snapshot save y.db", [stranger, learner])
+        self.assertIn(f"member at {m0.urls['client']}", self.ctl("snapshot save x.db", [stranger, learner, m0]))
+        self.ctl("snapshot status x.db")
+        self.read_until(refused, "no member is healthy")
+
+    def test_a_replacement_that_was_finished_by_hand_does_not_stop_the_next(self):
+        m0, _, m2 = self.start(3)
+        m2.kill()
+        shutil.rmtree(m2.data)
+        m2.start()
+        m2.process.wait(SECONDS)
+        with self.subTest("the log of a wiped member"):
+            self.assertIn("quoratectl member replace", m2.log())
+        shutil.rmtree(m2.data)
+        wait_until(lambda: m0.status_of("/health") == 200, "a leader")
+        self.environment["ETCDCTL_COMMAND_TIMEOUT"] = "8s"
+        replace = self.spawn("member replace m2")
+        self.read_until(replace, "has not started")
+        replace.kill()
+        with self.subTest("the metrics of the alert"):
+            self.assertRegex(m0.get("/metrics")[2], r"(?s)\nquorate_learners 1\n.*\nquorate_voters 2\n")
+        m2.start(JOIN)
+        self.promote("m2")
+        self.read_until(self.spawn("member replace m2 --force"), "Added the learner")
+
+    def test_promote_does_not_wait_for_a_mistyped_name(self):
+        _, m1 = self.plan(2)
+        self.cluster.members.remove(m1)
+        self.cluster.__enter__()
+        self.ctl(f"member add m1 --learner --peer-urls={m1.urls['peer']}")
+        self.assertIn('was added as "m1"', self.ctl("member promote typo --wait", code=128))
+        right = self.spawn("member promote m1 --wait")
+        self.environment["XDG_STATE_HOME"] += "-of-another-user"
+        wrong = self.spawn("member promote typo --wait")
+        for process in (right, wrong):
+            self.read_until(process, "has not started")
+        self.cluster.members.append(m1)
+        m1.start(JOIN)
+        self.assertEqual((right.wait(SECONDS), wrong.wait(SECONDS)), (0, 128))
+        self.assertEqual(list((self.folder / "state/quoratectl").iterdir()), [])
+
+    def test_move_leader_to_the_leader_claims_no_transfer(self):
+        self.start(1)
+        self.assertRegex(self.ctl("move-leader m0"), r"^Member \w+ is the leader already\n$")
+
+
+if __name__ == "__main__":
+    unittest.main()
