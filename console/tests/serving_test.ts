@@ -113,7 +113,7 @@ export function servingTests() {
         withPage(`${url}#/keys`, async (page) => {
           await hasTexts(treeItems(page), ["/ 1", "app/ 1", "mine"]);
           await click(page, "Cluster");
-          await shows(page, /A certificate of member-1 expires on/);
+          await shows(page, "Nothing needs attention"); // its certificate is short-lived, and new
           await shows(page, /Next certificate expiry\s*\d{4}-/);
         }),
       );
