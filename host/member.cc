@@ -238,6 +238,8 @@ class Member {
                       "check with `quoratectl status` that the remaining members are healthy and have the "
                       "data; then move the data directory aside, add the member again, and start it with "
                       "--initial-cluster-state=existing"}}));
+    // To systemd, any exit before READY is a failure, after which it would restart the member for ever.
+    notify_systemd("READY=1\nSTATUS=This member was removed from its cluster");
     shutdown_->begin(/*can_serve=*/false);
   }
 
