@@ -94,7 +94,7 @@ class Restore(Procedure):
     CURES = {"to replace it, move it away": "restore_again", "backup.db.*No such file": "restore_again"}
     HARMLESS = ["omit-remove_flag", "omit-remove_flag:n1", "twice-start_with_flag"]
     PAGE = "docs/operate/restore.md"
-    UNSAFE = {"omit-start_with_flag": "form an empty cluster without users"}
+    UNSAFE = {"omit-start_with_flag": "form an empty cluster"}
 
     def set_up(self):
         self.begin_with(3)

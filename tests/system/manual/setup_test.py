@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -15,14 +16,14 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from deployment import ROOT, TIMEOUT, Deployment, Failed, free_ports, wait_for
+from pages import block, join_settings, printed
 
 BUILD = sys.argv.pop(1)
 
 
 def commands(page, beginning):
     """The page's block that begins so, with loopback addresses for its machines."""
-    blocks = re.findall(r"```sh\n\s*(.*?)\s*```", (ROOT / "docs/operate" / page).read_text(), re.S)
-    return next(block for block in blocks if block.startswith(beginning)).replace("10.0.0.", "127.0.0.")
+    return block(page, beginning).replace("10.0.0.", "127.0.0.").replace("10.0.1.", "127.0.1.")
 
 
 class ShellTest(unittest.TestCase):
@@ -50,14 +51,6 @@ class ShellTest(unittest.TestCase):
     def fails(self, script, error):
         self.assertRaisesRegex(Failed, error, self.sh, script)
 
-    def read_settings(self, process):
-        text = ""
-        for line in process.stdout:
-            text += line if line.startswith("ETCD_") else ""
-            if "CLUSTER_STATE" in line:
-                return text
-        return self.fail(process.stderr.read())
-
 
 class Files(ShellTest):
     def contents(self):
@@ -82,14 +75,105 @@ class Files(ShellTest):
         self.sh("quoratectl setup x=h; rm -r quorate-cluster/members")
         text = (ROOT / "tests/system/manual/testdata/setup-1.json").read_text()
         record, member = self.files / "ca/setup.json", self.files / "members/b"
-        record.write_text(text.replace('"version": 1', '"version": 2'))
-        self.fails("quoratectl setup b=h", "setup.json.*a later release")
+        record.write_text(text.replace('"version": 1', '"version": 3'))
+        self.fails("quoratectl setup b=h", "setup.json.*a later release.*use that release")
         record.write_text(text)
-        self.sh("quoratectl setup b=h")
+        self.sh("quoratectl setup b=h --client-port=12379 --peer-port=12380")
         old, new = json.loads(text), json.loads(record.read_text())
         self.assertEqual({**new, "holders": new["holders"][:-1]}, old)
         self.assertIn("a=https://db.example:12380", (member / "quorate.env").read_text())
         self.assertIn(old["holders"][2]["serials"]["ca"][0], self.sh(f"openssl crl -text -in {member}/revoked.crl"))
+
+    def text(self, name):
+        return (self.files / name).read_text()
+
+    def verifies(self, bundle, certificate, options=""):
+        return ": OK" in self.sh(f"cd quorate-cluster; openssl verify {options} -CAfile {bundle} {certificate} || :")
+
+    def test_a_directory_of_0_7_0_gains_the_new_files_on_request(self):
+        self.sh("quoratectl setup n1=a n2=b n3=c --metrics-port=0")  # the fixture has no keys or certificates
+        self.sh(f"tar xf '{ROOT}/tests/system/manual/testdata/setup-0.7.0.tar.gz' --no-same-owner")
+        self.sh("quoratectl setup --renew-all; quoratectl setup --client=web")
+        self.assertIn("n3=", self.text("members/n1/quorate.env"))  # 0.7.0 added it later
+        self.assertIn("--metrics-port adds one", self.sh("quoratectl setup n4=10.0.0.4"))
+        self.assertRegex(self.text("admin/quoratectl.env"), "0.3:2379.*0.4:2379")
+        self.assertIn('"version": 1', self.text("ca/setup.json"))
+        self.assertFalse((self.files / "prometheus").exists())
+        output = self.sh("quoratectl setup --metrics-port=2381")
+        self.assertIn("need no login", output)
+        self.assertEqual(printed(output, "On n2,"), "ETCD_LISTEN_METRICS_URLS=http://10.0.0.2:2381\n")
+        self.assertIn(printed(output, "On n2,"), self.text("members/n2/quorate.env"))
+        self.assertIn("10.0.0.2:2381", self.text("prometheus/quorate-etcd.json"))
+        self.assertIn('"version": 2', self.text("ca/setup.json"))
+        self.sh("quoratectl setup --backup=h --standby=dr s1=h; promtool check config --syntax-only */prometheus/*.yml")
+        [app] = (one for one in json.loads(self.text("ca/setup.json"))["holders"] if one["revoked_at"])
+        self.assertIn(app["serials"]["ca"][0], self.sh("openssl crl -text -in */members/s1/revoked.crl"))
+
+    def test_a_record_of_version_2_is_read(self):
+        self.sh("quoratectl setup x=h; quoratectl setup --standby=dr y=i; quoratectl setup --change-ca=trust")
+        text = (ROOT / "tests/system/manual/testdata/setup-2.json").read_text()
+        (self.files / "ca/setup.json").write_text(text)
+        self.sh("quoratectl setup s2=j")
+        new = json.loads(self.text("ca/setup.json"))
+        self.assertEqual(set(new["holders"].pop()["serials"]), {"ca.2", "peer-ca-dr.2"})
+        self.assertEqual(new, json.loads(text))
+
+    def test_lists_stay_current_and_edits_are_kept(self):
+        self.assertNotIn("member add", self.sh("quoratectl setup a=h1 b=h2 --client=app"))
+        self.assertIn("member add b", self.sh("quoratectl setup b=h2"))
+        self.sh(r"cd quorate-cluster; sed -i 's/8GiB/9GiB/; s/$/\r/' members/a/*.env; sed -i s/h1/lb/ clients/*/*.env")
+        edited = self.text("clients/app/quoratectl.env")
+        for words, members in {"c=h3": "a=h1,b=h2,c=h3", "--revoke=b": "a=h1,c=h3", "--move c=h4": "a=h1,c=h4"}.items():
+            line = "ETCD_INITIAL_CLUSTER=" + re.sub(r"h\d", r"https://\g<0>:2380", members) + "\n"
+            self.assertEqual(printed(self.sh("quoratectl setup " + words), "On a,"), line)
+            self.assertEqual(re.findall("ETCD_INITIAL_CLUSTER=.*\n", self.text("members/a/quorate.env")), [line])
+        self.assertIn("'https://h1:2379,https://h4:2379'", self.text("admin/quoratectl.env"))
+        self.assertEqual(json.loads(self.text("prometheus/quorate-etcd.json")), [{"targets": ["h1:2381", "h4:2381"]}])
+        self.assertTrue(self.verifies("ca/peer-ca.crt", "members/c/peer.crt", "-verify_hostname h4"))
+        self.assertIn("9GiB", self.text("members/a/quorate.env"))
+        self.assertEqual(self.text("clients/app/quoratectl.env"), edited)
+
+    def test_further_names_reach_later_members(self):
+        def covered(host):
+            return [self.verifies("ca/ca.crt", f"members/{m}/server.crt", "-verify_hostname " + host) for m in "ab"]
+        self.sh("quoratectl setup a=h1 --san=lb.example; quoratectl setup --san=a=a.example; quoratectl setup b=h2")
+        self.assertEqual((covered("lb.example"), covered("a.example")), ([True, True], [True, False]))
+        self.sh("quoratectl setup --san=")
+        self.assertEqual(covered("lb.example"), [False, False])
+
+    def test_the_backup_keeps_its_encryption_key(self):
+        self.sh("quoratectl setup a=h --backup=h")
+        key = self.text("backup/backup.key")
+        self.sh("quoratectl setup --revoke=quorate-backup; quoratectl setup --backup=i")
+        self.assertEqual(self.text("backup/backup.key"), key)
+
+    def test_each_stage_of_a_ca_change_works_with_the_one_before(self):
+        self.sh("""quoratectl setup a=h --client=app,away; quoratectl setup --revoke=app; quoratectl setup --dir=own x=h
+                cd quorate-cluster; rm -r clients/away; cp -r members/a first; cat ../own/ca/ca.crt >>admin/ca.crt""")
+        pairs = {"ca.crt": "server.crt", "peer-ca.crt": "peer.crt"}
+        for stage, wrong in {"trust": "retire", "issue": "trust", "retire": "issue"}.items():
+            self.sh("cd quorate-cluster; rm -rf last; cp -r members/a last")
+            output = self.sh(f"quoratectl setup --change-ca={stage};" * 2)
+            self.assertIn("cannot see", output)
+            self.assertEqual("bundles/clients/away" in output, stage == "trust")
+            self.fails(f"quoratectl setup --change-ca={wrong}", "--change-ca=")
+            for bundle, certificate in pairs.items():
+                self.assertTrue(self.verifies(f"last/{bundle}", f"members/a/{certificate}"))
+                self.assertTrue(self.verifies(f"members/a/{bundle}", f"last/{certificate}"))
+                self.assertEqual(self.verifies(f"members/a/{bundle}", f"first/{certificate}"), stage != "retire")
+        self.assertTrue(self.verifies("admin/ca.crt", "../own/admin/client.crt"))
+        self.sh("quoratectl setup --revoke=away")
+        self.fails("cd quorate-cluster; openssl verify -crl_check -CRLfile revoked.crl -CAfile ca/ca.crt "
+                   "revoked/app.*/client.crt", "certificate revoked")
+        self.assertNotIn("admin", self.sh("quoratectl setup --change-ca=trust --only=peer"))
+        self.assertEqual({path.stem for path in self.files.glob("ca/*.key")},
+                         {"ca", "ca.2", "peer-ca", "peer-ca.2", "peer-ca.3"})
+
+    def test_a_renewal_warns_of_a_ca_near_its_end(self):
+        self.sh("quoratectl setup a=h; cd quorate-cluster/ca; openssl x509 -in ca.crt -key ca.key -days 10 -out new; "
+                "mv new ca.crt")
+        self.assertRegex(self.sh("quoratectl setup --renew-all"), "Warning.*only until.*ca/ca.crt.*--change-ca")
+        self.assertNotIn("Warning", self.sh("quoratectl setup --renew-all --days=5"))
 
     def test_compose_gives_a_member_time_to_start(self):
         self.assertRegex((ROOT / "packaging/compose/compose.yaml").read_text(), r"start_period: \d+m")
@@ -103,7 +187,13 @@ class Files(ShellTest):
         self.assertIn("unchanged", self.sh("quoratectl setup a=h1 b=h2"))
         for words, error in {"c=h3 a=h4": "is taken", "root=h5": "is taken", "--client=../x": "must begin",
                              "'c=$(id)'": "not of the form", "c=h:2380": "--peer-port", "--revoke=a,x": "unknown",
-                             "--renew=a --days=0": "--days", "--dir=. c=h3": "is not empty"}.items():
+                             "--renew=a --days=0": "--days", "--dir=. c=h3": "is not empty",
+                             "--metrics-port=2380": "has the address", "--san=x,'$y'": "not an IP address",
+                             "--san=c=x": "unknown", "--move a=h2": "has the address", "--move root=h": "is a client",
+                             "--standby=../x s=h": "no name", "--standby=dr a=h1": "is taken",
+                             "--standby=dr s=h --client=standby-dr": "share the user", "--primary=x": "no members",
+                             "--backup=h:1": "not an IP address", "--change-ca=retire": "begin with",
+                             "--change-ca=x": "stages", "--change-ca=trust --renew-all": "one thing"}.items():
             self.fails("quoratectl setup " + words, error)
         self.assertEqual(self.contents(), before)
         self.sh("cd quorate-cluster; mv members/b members/.b.part; rm -r admin; quoratectl setup --dir=. a=h1 b=h2")
@@ -127,6 +217,37 @@ class SecuredCluster(ShellTest):
         self.site.run(*machine.command(), "--check-config")
         machine.start()
         return machine
+
+    def test_metrics_and_a_standby(self):
+        port, peer_port, metrics_port = free_ports(3)
+        ports = f"--client-port={port} --peer-port={peer_port}"
+        self.sh(f"quoratectl setup n1=127.0.0.1 --client=former {ports} --metrics-port={metrics_port}")
+        source = self.boot("n1")
+        wait_for(lambda: "ready to serve" in source.log(), "the start")
+        admin, app = (f"source quorate-cluster/{folder}/quoratectl.env; " for folder in ("admin", "clients/app"))
+        self.sh(admin + commands("clusters.md", "quoratectl setup --client") + "; quoratectl setup --revoke=former")
+        self.sh(admin + re.sub("s2=.*", ports, commands("standby.md", "quoratectl setup")))
+        standby = self.boot("s1", f"QUORATE_RESTORE_FROM={self.folder}/backup.db")
+        wait_for(lambda: "ready to serve" in standby.log(), "the standby")
+        for job in ("quorate-etcd", "quorate-etcd-dr"):
+            [target] = json.loads((self.files / f"prometheus/{job}.json").read_text())[0]["targets"]
+            self.assertIn("etcd_server_has_leader 1", self.sh(f"curl -s --noproxy '*' {target}/metrics"))
+        self.fails("cd quorate-cluster/members; openssl verify -CAfile n1/peer-ca.crt s1/peer.crt", "issuer")
+        self.sh(f"quoratectl setup --primary=dr; {admin} quoratectl standby promote --ignore-clients")
+        source.lose()
+        self.sh(app + "quoratectl put /app/a 1")
+        self.spawn("source quorate-cluster/revoked/former.*/quoratectl.env; "
+                   f"ETCDCTL_ENDPOINTS=https://127.0.1.1:{port} exec quoratectl get /app/a")
+        wait_for(lambda: "'CN=former' is revoked" in standby.log(), "the refusal")
+
+    def test_members_that_were_added_before_the_first_start(self):
+        ports = "--client-port={} --peer-port={}".format(*free_ports(2))
+        self.sh(f"quoratectl setup n1=127.0.0.1 n2=127.0.0.2 {ports}")
+        self.assertNotIn("never started", self.sh(f"quoratectl setup n3=127.0.0.3 {ports}"))
+        for names in (["n1", "n2"], ["n3"]):
+            machines = [self.boot(name) for name in names]
+            wait_for(lambda: all("ready to serve" in one.log() for one in machines), "the start")
+        self.assertIn("never started", self.sh(f"quoratectl setup n4=127.0.0.4 {ports}"))
 
     def test_the_manual(self):
         port, peer_port = free_ports(2)
@@ -168,7 +289,7 @@ class SecuredCluster(ShellTest):
         machines["n3"].lose()
         command = admin + "ETCDCTL_COMMAND_TIMEOUT=10s exec " + commands("members.md", "quoratectl member replace")
         replace = self.spawn(command)
-        self.boot("n3", self.read_settings(replace))
+        self.boot("n3", join_settings(replace))
         self.assertIn("complete", "".join(replace.communicate(timeout=TIMEOUT)))
         done.set()
         count = writes.result()
@@ -218,7 +339,7 @@ class PlainCluster(ShellTest):
             self.assertEqual(len(self.ids(n1)), members_after)
         ids = self.ids(n1)
         replace = self.spawn(command)
-        settings = self.read_settings(replace)
+        settings = join_settings(replace)
         self.assertIn("has not started", replace.stderr.readline())
         replace.stdout.close()
         self.join(new, settings)
@@ -310,6 +431,18 @@ class PlainCluster(ShellTest):
         wait_for(lambda: "n3" in self.site.ctl([n3], "member", "list", "--consistency=s", check=False), "the old list")
         for _ in range(6):
             self.assertNotRegex(self.site.ctl([n3, n1], "status", check=False), r"\bn3\b")
+
+    def test_systemd_does_not_take_a_removed_member_for_a_failed_start(self):
+        n1, _, n3 = self.start(3)
+        n3.stop()
+        wait_for(n1.is_healthy, "a leader")
+        self.sh("quoratectl member remove n3")
+        systemd = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK))
+        systemd.bind(str(self.folder / "notify"))
+        self.site.run("env", f"NOTIFY_SOCKET={self.folder}/notify", *n3.command())
+        while b"READY=1" not in (message := systemd.recv(1000)):
+            pass
+        self.assertIn(b"removed", message)
 
     def test_a_wrong_clock_is_named(self):
         n1, _, n3 = self.start(3)

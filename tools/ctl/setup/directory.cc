@@ -4,33 +4,24 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstring>
 #include <ctime>
-#include <fstream>
-#include <sstream>
 
 #include "tools/ctl/commands.h"
 #include "tools/ctl/private_files.h"
+#include "tools/ctl/setup/files.h"
 #include "tools/ctl/text.h"
-#include "x509/pem.h"
 
 namespace quorate::ctl::setup {
 namespace {
 
 namespace fs = std::filesystem;
 
-constexpr char kClientCa[] = "ca", kPeerCa[] = "peer-ca", kRecordFile[] = "ca/setup.json";
-constexpr char kAdvice[] = "correct that, and repeat the command";
-constexpr int kAuthorityDays = 20 * 365;
+constexpr char kRecordFile[] = "ca/setup.json";
 constexpr char kLimits[] =
     "# Limits for callers, and quotas for prefixes: docs/operate/load.md. The member reloads this file.\n"
     "# [[limit]]\n# user = \"app\"\n# writes = 1000\n";
-
-template <typename T>
-T made(T result) {
-  if (result == T()) throw Failure(kError, "cannot make a certificate: " + x509::openssl_error());
-  return result;
-}
 
 std::string random_text(size_t words) {
   std::string text;
@@ -40,160 +31,155 @@ std::string random_text(size_t words) {
   return text;
 }
 
-// `parse` returns an error, or throws one.
-void read_file(const fs::path& path, const std::function<std::string(const std::string&)>& parse) {
-  const std::ifstream file(path);
-  std::string error = file ? "" : strerror(errno);
-  std::ostringstream text;
-  text << file.rdbuf();
-  try {
-    if (error.empty()) error = parse(text.str());
-  } catch (const std::exception& thrown) {
-    error = thrown.what();
+// Those of `record.further_names` that are for the member `name` alone, or with "", for all members.
+void add_further_names(const Record& record, const std::string& name, std::vector<std::string>* hosts) {
+  for (const std::string& entry : record.further_names) {
+    const std::vector<std::string> parts = split(entry, '=');
+    if (!parts.empty() && (parts.size() == 1 ? "" : parts[0]) == name) hosts->push_back(parts.back());
   }
-  if (!error.empty())
-    throw Failure(kError,
-                  "cannot read " + go_quote(path.string()) + ": " + error + "; restore it from a copy");
-}
-
-x509::Key read_key(const fs::path& path) {
-  x509::Key key;
-  read_file(path, [&](const std::string& pem) { return x509::parse_key(pem, &key); });
-  return key;
-}
-
-fs::path staging_of(const fs::path& folder) {
-  return folder.parent_path() / ("." + folder.filename().string() + ".part");
-}
-
-void write_whole_folder(const fs::path& folder, const std::map<std::string, std::string>& files) {
-  make_private_directory(staging_of(folder), kAdvice);
-  for (const auto& [name, text] : files) write_private_file(staging_of(folder) / name, text, kAdvice);
-  fs::rename(staging_of(folder), folder);
 }
 
 }  // namespace
 
 bool Directory::has_cluster(const fs::path& path) { return fs::exists(path / kRecordFile); }
 
-Directory::Directory(fs::path path, const std::vector<Holder>& founders, int days)
-    : path_(std::move(path)), days_(days), now_s_(std::time(nullptr)) {
+Directory::Directory(fs::path path, const Record& first, int days)
+    : path_(std::move(path)), days_(days), authorities_(path_ / "ca", record_, std::time(nullptr)) {
   make_private_directory(path_, "choose another --dir");
   lock_ = host::OpenFile(open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (lock_.get() < 0 || flock(lock_.get(), LOCK_EX) != 0) {
     const std::string cause = strerror(errno);
     throw Failure(kError, "cannot use " + go_quote(path_.string()) + ": " + cause + "; choose another --dir");
   }
-  if (!has_cluster(path_)) create(founders);
-  load();
+  if (!has_cluster(path_)) create(first);
+  read_file(path_ / kRecordFile,
+            [this](const std::string& text) { return record_ = parse_record(text), ""; });
+  loaded_ = record_;
+  authorities_.load();
 }
 
-void Directory::create(const std::vector<Holder>& founders) {
+void Directory::create(Record record) const {
   for (const fs::directory_entry& entry : fs::directory_iterator(path_)) {
     if (entry.path().filename() != staging_of("ca"))
       throw Failure(kError, go_quote(path_.string()) + " is not empty, and has no " + kRecordFile +
                                 "; put its folder ca back, or choose a new --dir");
   }
-  const Record record{.token = random_text(1), .root_password = random_text(2), .holders = founders};
-  Files files = {{fs::path(kRecordFile).filename(), format_record(record)}};
-  for (const std::string name : {kClientCa, kPeerCa}) {
-    const x509::Key key = x509::new_key();
-    const x509::Subject subject{name + " " + record.token, {}, "", kAuthorityDays};
-    files[name + ".crt"] = made(x509::to_pem(made(x509::issue(subject, key, nullptr, now_s_)).get()));
-    files[name + ".key"] = made(x509::to_pem(key.get()));
-  }
-  write_whole_folder(path_ / "ca", files);
+  record.token = random_text(1);
+  record.root_password = random_text(2);
+  const fs::path staging = staging_of(path_ / "ca");
+  fs::remove_all(staging);
+  Authorities(staging, record, std::time(nullptr)).make_missing();
+  write_files(staging, {{fs::path(kRecordFile).filename(), format_record(record)}});
+  fs::rename(staging, path_ / "ca");
 }
 
-void Directory::load() {
-  read_file(path_ / kRecordFile,
-            [this](const std::string& text) { return record_ = parse_record(text), ""; });
-  for (const std::string name : {kClientCa, kPeerCa}) {
-    const x509::Key key = read_key(path_ / "ca" / (name + ".key"));
-    std::vector<x509::Certificate> chain;
-    read_file(path_ / "ca" / (name + ".crt"), [&](const std::string& pem) {
-      const std::string error = x509::parse_certificates(pem, x509::FileKind::kChain, &chain);
-      return !error.empty() || x509::is_key_of(chain[0].get(), key.get()) ? error
-                                                                          : "it does not match its key";
-    });
-    authorities_[name] = {chain[0], key};
-  }
+void Directory::save() {
+  authorities_.make_missing();
+  write_files(path_, {{kRecordFile, format_record(record_)}});
 }
 
-void Directory::save() const { write_private_file(path_ / kRecordFile, format_record(record_), kAdvice); }
-
-Directory::Files Directory::issue(Holder& holder, bool keeps_keys) {
+Files Directory::issue(Holder& holder, bool keeps_keys) {
   Files files;
-  const auto add = [&](const std::string& file, const char* authority, const char* usages,
-                       const std::vector<std::string>& hosts) {
+  const auto add = [&](const std::string& file, const std::string& ca, const x509::Subject& subject) {
     const x509::Key key = keeps_keys ? read_key(path_ / holder.folder() / (file + ".key")) : x509::new_key();
-    const x509::Certificate certificate =
-        made(x509::issue({holder.name, hosts, usages, days_}, key, &authorities_.at(authority), now_s_));
-    holder.serials[authority].push_back(made(x509::serial_of(certificate.get())));
-    files[file + ".crt"] = made(x509::to_pem(certificate.get()));
-    if (!keeps_keys) files[file + ".key"] = made(x509::to_pem(key.get()));
+    files[file + ".crt"] = authorities_.issue(ca, subject, key, holder);
+    if (!keeps_keys) files[file + ".key"] = pem_of(key);
   };
   if (holder.is_member()) {
-    // Without clientAuth, or it would name a user. The loopback names are for clients behind a gateway.
-    add("server", kClientCa, "serverAuth", {holder.host, "127.0.0.1", "localhost"});
-    add("peer", kPeerCa, "serverAuth,clientAuth", {holder.host});
+    std::vector<std::string> hosts = {holder.host};
+    add_further_names(record_, holder.name, &hosts);
+    add("peer", peer_ca_of(holder.cluster), {holder.name, hosts, "serverAuth,clientAuth", days_});
+    add_further_names(record_, "", &hosts);
+    hosts.insert(hosts.end(), {"127.0.0.1", "localhost"});  // for clients behind a gateway
+    // Without clientAuth, or it would name a user.
+    add("server", kClientCa, {holder.name, hosts, "serverAuth", days_});
+    if (record_.standbys.contains(holder.cluster))
+      add("standby", kClientCa, {standby_user_of(holder.cluster), {}, "clientAuth", days_});
   } else {
-    add("client", kClientCa, "clientAuth", {});
+    add("client", kClientCa, {holder.name, {}, "clientAuth", days_});
   }
   save();
   return files;
 }
 
+Files Directory::bundles(const Holder& holder, const fs::path& folder) const {
+  Files files = {{"ca.crt", authorities_.bundle(kClientCa, read_if_present(folder / "ca.crt"))}};
+  if (holder.is_member())
+    files["peer-ca.crt"] =
+        authorities_.bundle(peer_ca_of(holder.cluster), read_if_present(folder / "peer-ca.crt"));
+  return files;
+}
+
+// It outlasts the service's folder, because a new key could not read the backup.
+std::string Directory::backup_key() const {
+  if (!fs::exists(path_ / "ca/backup.key"))
+    write_files(path_ / "ca", {{"backup.key", random_text(4) + "\n"}});
+  return read_if_present(path_ / "ca/backup.key");
+}
+
 bool Directory::write_folder(Holder& holder) {
-  if (fs::exists(folder_of(holder))) return false;
+  const fs::path folder = folder_of(holder);
+  if (fs::exists(folder)) return false;
   Files files = issue(holder, false);
-  files["ca.crt"] = made(x509::to_pem(authorities_.at(kClientCa).certificate.get()));
+  files.merge(bundles(holder, folder));
+  files[environment_name(holder)] = environment(record_, holder);
   if (holder.is_member() || holder.name == kAdministrator)
     files["root-password"] = record_.root_password + "\n";
   if (holder.is_member()) {
-    files["peer-ca.crt"] = made(x509::to_pem(authorities_.at(kPeerCa).certificate.get()));
-    files["revoked.crl"] = revocation_lists();
+    files["revoked.crl"] = authorities_.revocation_lists();
     files["limits.toml"] = kLimits;
-    files["quorate.env"] = member_environment(record_, holder);
-  } else {
-    files["quoratectl.env"] = client_environment(record_);
   }
-  write_whole_folder(folder_of(holder), files);
+  if (holder.is_backup()) files["backup.key"] = backup_key();
+  write_files(staging_of(folder), files);
+  fs::rename(staging_of(folder), folder);
   return true;
 }
 
-void Directory::renew(Holder& holder) {
-  for (const auto& [name, text] : issue(holder, true))
-    write_private_file(path_ / holder.folder() / name, text, kAdvice);
+void Directory::renew(Holder& holder) { write_files(folder_of(holder), issue(holder, true)); }
+
+std::string Directory::write_bundles(const Holder& holder) {
+  const fs::path folder = (fs::exists(folder_of(holder)) ? path_ : path_ / "bundles") / holder.folder();
+  write_files(folder, bundles(holder, folder));
+  return folder;
 }
 
 // The record is saved last, so that an interrupted revocation can be repeated.
-void Directory::revoke(Holder& holder) {
-  holder.revoked_at = now_s_;
-  const std::string lists = revocation_lists();
-  write_private_file(path_ / "revoked.crl", lists, kAdvice);
-  for (const Holder* other : record_.active()) {
-    if (other->is_member() && fs::exists(folder_of(*other)))
-      write_private_file(path_ / other->folder() / "revoked.crl", lists, kAdvice);
+void Directory::revoke(const std::vector<Holder*>& holders) {
+  const Files lists = {{"revoked.crl", authorities_.revocation_lists()}};
+  write_files(path_, lists);
+  for (const Holder* other : record_.active())
+    if (other->is_member() && fs::exists(folder_of(*other))) write_files(folder_of(*other), lists);
+  write_files(path_ / "revoked", {});
+  for (const Holder* holder : holders) {
+    if (fs::exists(folder_of(*holder)))
+      fs::rename(folder_of(*holder), path_ / "revoked" / (holder->name + "." + random_text(1)));
   }
-  make_private_directory(path_ / "revoked", kAdvice);
-  if (fs::exists(folder_of(holder)))
-    fs::rename(folder_of(holder), path_ / "revoked" / (holder.name + "." + random_text(1)));
   save();
 }
 
-// One file serves both ports.
-std::string Directory::revocation_lists() const {
-  std::string text;
-  for (const auto& [name, authority] : authorities_) {
-    std::map<std::string, int64_t> revoked;
-    for (const Holder& holder : record_.holders) {
-      if (holder.revoked_at == 0 || !holder.serials.contains(name)) continue;
-      for (const std::string& serial : holder.serials.at(name)) revoked[serial] = holder.revoked_at;
-    }
-    text += made(x509::make_revocation_list(authority, revoked, now_s_));
+Changes Directory::update_settings() {
+  Changes changes;
+  for (size_t i = 0; i < loaded_.holders.size(); ++i) {
+    const Holder& holder = record_.holders[i];
+    if (holder.revoked_at != 0) continue;
+    const std::string old_text = read_if_present(path_ / holder.folder() / environment_name(holder));
+    std::string text = old_text;
+    const std::vector<std::string> lines = update_environment(loaded_, record_, i, &text);
+    if (!lines.empty()) changes.lines[lines].push_back(holder);
+    if (!old_text.empty() && text != old_text)
+      write_files(folder_of(holder), {{environment_name(holder), text}});
   }
-  return text;
+  const auto has_metrics = [](const Holder& one) { return one.metrics_port != 0 || one.is_backup(); };
+  if (std::ranges::none_of(record_.holders, has_metrics) &&
+      std::ranges::none_of(loaded_.holders, has_metrics))
+    return changes;
+  Files old_files = prometheus_files(loaded_);
+  for (const auto& [name, text] : prometheus_files(record_)) {
+    if (text == old_files[name] && fs::exists(path_ / "prometheus" / name)) continue;
+    write_files(path_ / "prometheus", {{name, text}});
+    (name.ends_with(".json") ? changes.has_new_targets : changes.has_new_jobs) = true;
+  }
+  return changes;
 }
 
 }  // namespace quorate::ctl::setup

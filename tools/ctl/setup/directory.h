@@ -7,43 +7,55 @@
 #include <filesystem>
 
 #include "host/loader/loader_file.h"
-#include "tools/ctl/setup/record.h"
-#include "x509/issue.h"
+#include "tools/ctl/setup/authorities.h"
+#include "tools/ctl/setup/settings.h"
 
 namespace quorate::ctl::setup {
+
+// What the operator must carry to machines that have their folders already.
+struct Changes {
+  std::map<std::vector<std::string>, std::vector<Holder>> lines;  // of environment files, and whose they are
+  bool has_new_targets = false, has_new_jobs = false;             // for Prometheus
+};
 
 class Directory {
  public:
   static bool has_cluster(const std::filesystem::path& path);
-  // Locks it for the life of the object. A missing or empty one gets new authorities, and the `founders`.
+  // Locks it for the life of the object. A missing or empty one gets new authorities, and the record `first`.
   // Certificates are issued for `days`.
-  Directory(std::filesystem::path path, const std::vector<Holder>& founders, int days);
+  Directory(std::filesystem::path path, const Record& first, int days);
 
   Record& record() { return record_; }
+  const Authorities& authorities() const { return authorities_; }
+  std::string path() const { return path_; }
   std::string folder_of(const Holder& holder) const { return path_ / holder.folder(); }
+
+  // Carries the changes of record() into the existing folders. Call it once, before anything saves the
+  // record.
+  Changes update_settings();
+  // Also makes the CAs that the record has gained.
+  void save();
 
   // The holders are those of record(). False: the folder exists, and is left alone.
   bool write_folder(Holder& holder);
   // With the same keys, so that each file can be replaced on its own.
   void renew(Holder& holder);
-  // Moves its folder aside, and rewrites the members' revocation lists.
-  void revoke(Holder& holder);
+  // Returns where they are: in its folder, or apart if that was given away.
+  std::string write_bundles(const Holder& holder);
+  // Moves their folders aside, and rewrites the members' revocation lists. REQUIRES: `revoked_at` is set.
+  void revoke(const std::vector<Holder*>& holders);
 
  private:
-  using Files = std::map<std::string, std::string>;  // contents by name
-
-  void create(const std::vector<Holder>& founders);
-  void load();
-  void save() const;
+  void create(Record record) const;
   Files issue(Holder& holder, bool keeps_keys);
-  std::string revocation_lists() const;
+  Files bundles(const Holder& holder, const std::filesystem::path& folder) const;
+  std::string backup_key() const;
 
   const std::filesystem::path path_;
   const int days_;
-  const int64_t now_s_;
   host::OpenFile lock_;
-  Record record_;
-  std::map<std::string, x509::Authority> authorities_;  // by the name of their files
+  Record record_, loaded_;
+  Authorities authorities_;
 };
 
 }  // namespace quorate::ctl::setup

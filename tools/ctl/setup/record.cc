@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
-#include <sstream>
 
 #include "tools/ctl/commands.h"
 #include "tools/ctl/text.h"
@@ -12,15 +11,12 @@
 namespace quorate::ctl::setup {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Holder, name, host, client_port, peer_port, is_founder, serials,
-                                   revoked_at)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Record, version, token, root_password, holders)
+                                   revoked_at, metrics_port, cluster, backup_host)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Generations, oldest, issuing, newest)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Record, token, root_password, holders, further_names, standbys, primary,
+                                   changed_cas)
 
 namespace {
-
-bool is_ip_address(const std::string& host) {
-  in6_addr address{};
-  return inet_pton(AF_INET, host.c_str(), &address) == 1 || inet_pton(AF_INET6, host.c_str(), &address) == 1;
-}
 
 bool is_word(const std::string& text, std::string_view signs, size_t max_size) {
   const auto is_alphanumeric = [](char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0; };
@@ -34,15 +30,63 @@ bool is_host(const std::string& host) {
          host.find_first_not_of("0123456789.") != host.npos;
 }
 
+std::string without_brackets(const std::string& host) {
+  return host.starts_with('[') && host.ends_with(']') ? host.substr(1, host.size() - 2) : host;
+}
+
+bool is_name(const std::string& text) { return is_word(text, "-._@:+", 64); }
+bool is_cluster_name(const std::string& text) { return is_word(text, "-", 24); }
+
+// Calls `visit(object, key, default value)` for the fields that version 1 lacks.
+template <typename Visit>
+void for_each_optional_field(nlohmann::json& json, Visit visit) {
+  const nlohmann::json record = Record(), holder = Holder();
+  for (const char* key : {"further_names", "standbys", "primary", "changed_cas"})
+    visit(json, key, record.at(key));
+  for (nlohmann::json& one : json.at("holders"))
+    for (const char* key : {"metrics_port", "cluster", "backup_host"}) visit(one, key, holder.at(key));
+}
+
+void validate(const Record& record) {
+  const auto require = [](bool is_valid, const std::string& name) {
+    if (!is_valid) throw std::runtime_error("the entry " + go_quote(name) + " is invalid");
+  };
+  require(record.has_cluster(record.primary), "primary");
+  for (const Holder& one : record.holders)
+    require(is_name(one.name) && record.has_cluster(one.cluster), one.name);
+  for (const auto& [name, source] : record.standbys)
+    require(is_cluster_name(name) && record.has_cluster(source), name);
+  for (const auto& [name, ca] : record.changed_cas)
+    require(1 <= ca.oldest && ca.oldest <= ca.issuing && ca.issuing <= ca.newest, name);
+}
+
 }  // namespace
 
+bool is_ip_address(const std::string& host) {
+  in6_addr address{};
+  return inet_pton(AF_INET, host.c_str(), &address) == 1 || inet_pton(AF_INET6, host.c_str(), &address) == 1;
+}
+
+std::string host_and_port(const std::string& host, int64_t port) {
+  return (host.find(':') == host.npos ? host : "[" + host + "]") + ":" + std::to_string(port);
+}
+
+std::string peer_ca_of(const std::string& cluster) {
+  return cluster == kFirstCluster ? "peer-ca" : "peer-ca-" + cluster;
+}
+
+std::string standby_user_of(const std::string& cluster) { return "standby-" + cluster; }
+
+std::string generation_name(const std::string& ca, int generation) {
+  return generation == 1 ? ca : ca + "." + std::to_string(generation);
+}
+
 std::string Holder::folder() const {
+  if (is_backup()) return "backup";
   return is_member() ? "members/" + name : name == kAdministrator ? "admin" : "clients/" + name;
 }
 
-std::string Holder::url(int64_t port) const {
-  return "https://" + (host.find(':') == host.npos ? host : "[" + host + "]") + ":" + std::to_string(port);
-}
+std::string Holder::url(int64_t port) const { return "https://" + host_and_port(host, port); }
 
 std::vector<Holder*> Record::active() {
   std::vector<Holder*> found;
@@ -57,32 +101,71 @@ Holder* Record::find(const std::string& name) {
   return nullptr;
 }
 
-std::string Record::initial_cluster() const {
-  std::vector<std::string> entries;
+std::vector<Holder> Record::members(const std::string& cluster) const {
+  std::vector<Holder> found;
   for (const Holder& one : holders)
-    if (one.is_member() && one.revoked_at == 0) entries.push_back(one.name + "=" + one.url(one.peer_port));
+    if (one.is_member() && one.revoked_at == 0 && one.cluster == cluster) found.push_back(one);
+  return found;
+}
+
+std::vector<std::string> Record::clusters() const {
+  std::vector<std::string> names = {kFirstCluster};
+  for (const auto& [name, source] : standbys) names.push_back(name);
+  return names;
+}
+
+std::string Record::initial_cluster(const std::string& cluster) const {
+  std::vector<std::string> entries;
+  for (const Holder& one : members(cluster)) entries.push_back(one.name + "=" + one.url(one.peer_port));
   return join(entries, ",");
 }
 
-std::string Record::endpoints() const {
+std::string Record::endpoints(const std::string& cluster) const {
   std::vector<std::string> urls;
-  for (const Holder& one : holders)
-    if (one.is_member() && one.revoked_at == 0) urls.push_back(one.url(one.client_port));
+  for (const Holder& one : members(cluster)) urls.push_back(one.url(one.client_port));
   return join(urls, ",");
 }
 
-std::string format_record(const Record& record) { return nlohmann::json(record).dump(2) + "\n"; }
+std::vector<std::string> Record::cas() const {
+  std::vector<std::string> names = {kClientCa};
+  for (const std::string& cluster : clusters()) names.push_back(peer_ca_of(cluster));
+  return names;
+}
+
+Generations Record::generations(const std::string& ca) const {
+  return changed_cas.contains(ca) ? changed_cas.at(ca) : Generations();
+}
+
+std::string format_record(const Record& record) {
+  nlohmann::json json = record;
+  int version = 1;
+  for_each_optional_field(json, [&](nlohmann::json& object, const char* key, const nlohmann::json& usual) {
+    if (object.at(key) == usual)
+      object.erase(key);
+    else
+      version = 2;
+  });
+  json["version"] = version;
+  return json.dump(2) + "\n";
+}
 
 Record parse_record(const std::string& text) {
-  const auto json = nlohmann::json::parse(text);
-  if (json.at("version") != Record().version) throw std::runtime_error("a later release has written it");
+  auto json = nlohmann::json::parse(text);
+  const auto version = json.at("version").get<int64_t>();
+  if (version < 1) throw std::runtime_error("its version is invalid");
+  if (version > 2)
+    throw Failure(kError, "ca/setup.json has version " + std::to_string(version) +
+                              ", which a later release has written; use that release's quoratectl");
+  for_each_optional_field(json, [](nlohmann::json& object, const char* key, const nlohmann::json& usual) {
+    object.emplace(key, usual);
+  });
   auto record = json.get<Record>();
-  for (const Holder& holder : record.holders) parse_client(holder.name);
+  validate(record);
   return record;
 }
 
 Holder parse_client(const std::string& name) {
-  if (is_word(name, "-._@:+", 64)) return {name};
+  if (is_name(name)) return {name};
   throw Failure(kBadArguments,
                 "the name " + go_quote(name) +
                     " must begin with a letter or digit, and have at most 64 of these and of -._@:+");
@@ -90,8 +173,8 @@ Holder parse_client(const std::string& name) {
 
 Holder parse_member(const std::string& name_and_host, int64_t client_port, int64_t peer_port) {
   const size_t equals = name_and_host.find('=');
-  std::string host = equals == std::string::npos ? "" : name_and_host.substr(equals + 1);
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  const std::string host =
+      equals == std::string::npos ? "" : without_brackets(name_and_host.substr(equals + 1));
   if (!is_host(host))
     throw Failure(kBadArguments,
                   go_quote(name_and_host) +
@@ -100,47 +183,16 @@ Holder parse_member(const std::string& name_and_host, int64_t client_port, int64
   return {parse_client(name_and_host.substr(0, equals)).name, host, client_port, peer_port};
 }
 
-std::string member_environment(const Record& record, const Holder& member) {
-  const bool has_address = is_ip_address(member.host);
-  const Holder listener{.host = has_address ? member.host : "0.0.0.0"};
-  std::ostringstream text;
-  text << "# /etc/default/quorate. If a variable is set twice, the later line wins.\n"
-       << "ETCD_NAME=" << member.name << "\nETCD_INITIAL_CLUSTER=" << record.initial_cluster()
-       << "\nETCD_INITIAL_CLUSTER_STATE=" << (member.is_founder ? "new" : "existing")
-       << "\nETCD_INITIAL_CLUSTER_TOKEN=" << record.token
-       << "\nETCD_LISTEN_CLIENT_URLS=" << listener.url(member.client_port)
-       << "\nETCD_ADVERTISE_CLIENT_URLS=" << member.url(member.client_port)
-       << "\nETCD_LISTEN_PEER_URLS=" << listener.url(member.peer_port)
-       << "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" << member.url(member.peer_port) << "\n";
-  if (has_address)
-    text << "# Connect to the others from the address in the "
-            "certificate.\nETCD_FEATURE_GATES=SetMemberLocalAddr=true\n";
-  text << "\n# Size these two for your data: docs/operate/sizing.md.\n"
-          "ETCD_AUTO_COMPACTION_RETENTION=1h\nETCD_QUOTA_BACKEND_BYTES=8GiB\n\n"
-          "ETCD_CLIENT_CERT_AUTH=true\nETCD_PEER_CLIENT_CERT_AUTH=true\n";
-  constexpr std::pair<const char*, const char*> kFiles[] = {{"ETCD_CERT_FILE", "server.crt"},
-                                                            {"ETCD_KEY_FILE", "server.key"},
-                                                            {"ETCD_TRUSTED_CA_FILE", "ca.crt"},
-                                                            {"ETCD_CLIENT_CRL_FILE", "revoked.crl"},
-                                                            {"ETCD_PEER_CERT_FILE", "peer.crt"},
-                                                            {"ETCD_PEER_KEY_FILE", "peer.key"},
-                                                            {"ETCD_PEER_TRUSTED_CA_FILE", "peer-ca.crt"},
-                                                            {"ETCD_PEER_CRL_FILE", "revoked.crl"},
-                                                            {"ETCD_ROOT_PASSWORD_FILE", "root-password"},
-                                                            {"QUORATE_LIMITS_FILE", "limits.toml"}};
-  for (const auto& [variable, file] : kFiles)
-    text << variable << "=" << kInstalledFolder << "/" << file << "\n";
-  return text.str();
+std::string parse_host(const std::string& flag, const std::string& text) {
+  if (is_host(without_brackets(text))) return without_brackets(text);
+  throw Failure(kBadArguments, "--" + flag + ": " + go_quote(text) + " is not an IP address or a host name");
 }
 
-std::string client_environment(const Record& record) {
-  return "# Read this file with `source`, in bash or zsh.\nexport ETCDCTL_ENDPOINTS='" + record.endpoints() +
-         R"sh('
-quorate_folder=$(dirname -- "$(realpath -- "${BASH_SOURCE:-$0}")")
-export ETCDCTL_CACERT="$quorate_folder/ca.crt"
-export ETCDCTL_CERT="$quorate_folder/client.crt"
-export ETCDCTL_KEY="$quorate_folder/client.key"
-)sh";
+std::string parse_cluster_name(const std::string& name) {
+  if (is_cluster_name(name)) return name;
+  throw Failure(kBadArguments,
+                go_quote(name) +
+                    " is no name for a cluster; use up to 24 letters, digits and dashes, as in --standby=dr");
 }
 
 }  // namespace quorate::ctl::setup

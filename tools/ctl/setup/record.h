@@ -1,4 +1,4 @@
-// What `quoratectl setup` remembers between its calls, and the settings that follow from it. No I/O.
+// What `quoratectl setup` remembers between its calls. No I/O.
 #pragma once
 
 #include <cstdint>
@@ -9,8 +9,9 @@
 namespace quorate::ctl::setup {
 
 inline constexpr char kAdministrator[] = "root";
-// Where a member's machine has the files of its folder.
-inline constexpr char kInstalledFolder[] = "/etc/quorate/member";
+inline constexpr char kBackupUser[] = "quorate-backup";
+inline constexpr char kFirstCluster[] = "main";
+inline constexpr char kClientCa[] = "ca";
 
 // A member or a client.
 struct Holder {
@@ -18,36 +19,60 @@ struct Holder {
   std::string host{};  // empty: a client
   int64_t client_port = 0, peer_port = 0;
   bool is_founder = false;
-  // The serial numbers of all certificates that it was ever given, by authority.
+  // The serial numbers of all certificates that it was ever given, by generation_name().
   std::map<std::string, std::vector<std::string>> serials{};
-  int64_t revoked_at = 0;  // Unix time; 0: it is not
+  int64_t revoked_at = 0;    // Unix time; 0: it is not
+  int64_t metrics_port = 0;  // 0: none
+  std::string cluster = kFirstCluster;
+  std::string backup_host{};  // set for the client that is the backup service
 
   bool is_member() const { return !host.empty(); }
+  bool is_backup() const { return !backup_host.empty(); }
   std::string folder() const;  // relative to --dir
   std::string url(int64_t port) const;
 };
 
+// Each change of a CA makes a new generation. Those from `oldest` to `newest` are trusted.
+struct Generations {
+  int oldest = 1, issuing = 1, newest = 1;
+};
+
 struct Record {
-  int version = 1;
   std::string token, root_password;
   std::vector<Holder> holders;
+  std::vector<std::string> further_names{};       // HOST for all members, or NAME=HOST for one
+  std::map<std::string, std::string> standbys{};  // the source of each cluster but the first
+  std::string primary = kFirstCluster;            // the cluster that clients use
+  std::map<std::string, Generations> changed_cas{};
 
   // Of those that are not revoked. The pointers are valid until one is added.
   std::vector<Holder*> active();
   Holder* find(const std::string& name);
-  std::string initial_cluster() const;
-  std::string endpoints() const;
+  std::vector<Holder> members(const std::string& cluster) const;
+
+  std::vector<std::string> clusters() const;
+  bool has_cluster(const std::string& name) const { return name == kFirstCluster || standbys.contains(name); }
+  std::string initial_cluster(const std::string& cluster) const;
+  std::string endpoints(const std::string& cluster) const;
+  std::vector<std::string> cas() const;
+  Generations generations(const std::string& ca) const;
 };
 
+std::string peer_ca_of(const std::string& cluster);
+std::string standby_user_of(const std::string& cluster);             // as whom it logs in to its source
+std::string generation_name(const std::string& ca, int generation);  // "ca", "ca.2"
+bool is_ip_address(const std::string& host);
+std::string host_and_port(const std::string& host, int64_t port);
+
+// In the oldest version that can hold it.
 std::string format_record(const Record& record);
-// Throws std::exception if it is malformed, or of a later version.
+// Throws Failure if it is of a later version, and another std::exception if it is malformed.
 Record parse_record(const std::string& text);
 
 // These throw Failure for what could not stand unquoted in a path, a URL and an environment file.
 Holder parse_member(const std::string& name_and_host, int64_t client_port, int64_t peer_port);
 Holder parse_client(const std::string& name);
-
-std::string member_environment(const Record& record, const Holder& member);  // for systemd
-std::string client_environment(const Record& record);                        // for a shell
+std::string parse_host(const std::string& flag, const std::string& text);
+std::string parse_cluster_name(const std::string& name);
 
 }  // namespace quorate::ctl::setup

@@ -1,0 +1,160 @@
+#include "tools/ctl/setup/instructions.h"
+
+#include <algorithm>
+
+#include "tools/ctl/terminal.h"
+#include "tools/ctl/text.h"
+
+namespace quorate::ctl::setup {
+namespace {
+
+std::string shell_word(const std::string& text) { return "'" + join(split(text, '\''), R"('\'')") + "'"; }
+
+void print_member_install(const std::string& files) {
+  print_line({"  install -D -m 640 -g quorate -t ", kMemberFolder, " ", files});
+}
+
+void print_backup_install(const std::string& files) {
+  print_line({"  install -D -m 640 -g quorate-backup -t ", kBackupFolder, " ", files});
+}
+
+void print_user(const std::string& name, const std::string& role) {
+  print_line(
+      {"  quoratectl user add ", name, " --no-password\n  quoratectl user grant-role ", name, " ", role});
+}
+
+void explain_seed(const std::string& cluster) {
+  print("A new standby needs a user on its source, and then a snapshot of it:\n");
+  print_user(standby_user_of(cluster), "root");
+  print(
+      "  quoratectl snapshot save backup.db\n"
+      "Copy the snapshot to each member, and run there:\n"
+      "  install -D -m 640 -g quorate backup.db /var/backups/quorate.db\n"
+      "  echo QUORATE_RESTORE_FROM=/var/backups/quorate.db >>/etc/default/quorate\n");
+}
+
+void explain_join(const Holder& member) {
+  const std::string operands = member.name + " --peer-urls=" + member.url(member.peer_port);
+  print_line(
+      {"If the cluster has started already, run one of these, and append the variables that it prints to "
+       "/etc/default/quorate:\n",
+       "  quoratectl member add ", operands, " --learner\n  quoratectl member replace ", operands});
+}
+
+// Not with LoadCredential=, whose copies of the files would miss a renewal.
+void explain_backup(const std::string& folder, const Holder& service) {
+  print("The backup service needs a user:\n");
+  print_user(service.name, "root");
+  print_line({"Copy ", folder, " to ", service.backup_host, ". There, run as root in that folder:\n",
+              "  systemd-sysusers --inline 'u quorate-backup -'"});
+  print_backup_install("*");
+  print_line(
+      {"  mv -b ", kBackupFolder, "/quorate-backup.env /etc/default/quorate-backup\n",
+       "  systemctl enable --now quorate-backup\nKeep a copy of backup.key: no restore works without it."});
+}
+
+void explain_lines(const std::vector<std::string>& lines, const std::vector<Holder>& holders) {
+  if (holders[0].is_member()) {
+    const bool is_only_list = lines.size() == 1 && lines[0].starts_with(kMemberList);
+    print_line(
+        {"On ", names_of(holders), ", append to /etc/default/quorate",
+         is_only_list ? ". A restore needs this; do not restart:" : ", and restart, one member at a time:"});
+  } else if (holders[0].is_backup()) {
+    print_line({"On ", holders[0].backup_host,
+                ", append to /etc/default/quorate-backup, and restart that service:"});
+  } else {
+    print_line({"Give these endpoints to the clients (", names_of(holders), "):"});
+  }
+  for (const std::string& line : lines) print_line({"  ", line});
+}
+
+}  // namespace
+
+void print_line(const std::vector<std::string>& parts) { print(join(parts, "") + "\n"); }
+
+std::string names_of(const std::vector<Holder>& holders) {
+  std::vector<std::string> names(holders.size());
+  std::ranges::transform(holders, names.begin(), &Holder::name);
+  return join(names, ", ");
+}
+
+std::string machine_of(const Holder& holder) {
+  return holder.is_member() ? holder.host : holder.is_backup() ? holder.backup_host : "the client";
+}
+
+void explain_members(Directory& directory, const std::vector<Holder>& members, bool founds_cluster) {
+  const Record& record = directory.record();
+  const std::string& cluster = members[0].cluster;
+  for (const Holder& member : members)
+    print_line({"Copy ", directory.folder_of(member), " to ", member.host, "."});
+  print("There, run as root in that folder:\n");
+  print_member_install("*");
+  print_line({"  mv ", kMemberFolder, "/quorate.env /etc/default/quorate"});
+  const bool needs_seed = members[0].is_founder && cluster != record.primary && cluster != kFirstCluster;
+  if (needs_seed) explain_seed(cluster);
+  if (cluster != record.primary) {
+    print_line(
+        {"To administer ", cluster, ":\n  export ETCDCTL_ENDPOINTS=", shell_word(record.endpoints(cluster))});
+  }
+  if (!founds_cluster) std::ranges::for_each(members, explain_join);
+  print("Start it, with an empty data directory:\n  systemctl enable --now --no-block quorate\n");
+  if (needs_seed) print("When it serves:\n  sed -i /^QUORATE_RESTORE_FROM=/d /etc/default/quorate\n");
+  if (!founds_cluster) {
+    print("After `member add`:\n");
+    for (const Holder& member : members) print_line({"  quoratectl member promote ", member.name, " --wait"});
+  }
+  const std::vector<Holder> all = record.members(cluster);
+  if (2 * std::ranges::count_if(all, &Holder::is_founder) <= std::ssize(all))
+    print(
+        "If the cluster has never started, its first members are now too few to start it. Then name all "
+        "members in one call, with a new --dir.\n");
+  if (members[0].metrics_port == 0)
+    print("It has no port for metrics and probes; --metrics-port adds one.\n");
+}
+
+void explain_client(const Directory& directory, const Holder& client) {
+  const std::string folder = directory.folder_of(client);
+  if (client.is_backup()) return explain_backup(folder, client);
+  if (client.name == kAdministrator)
+    return print_line({"To administer the cluster:\n  source ", shell_word(folder + "/quoratectl.env"),
+                       "\n  quoratectl status"});
+  print_line({"Give ", folder, " to the client. It needs a user with a role:"});
+  print_user(client.name, "ROLE");
+}
+
+void explain_install(const std::vector<Holder*>& holders, const std::string& files) {
+  if (std::ranges::any_of(holders, &Holder::is_member)) {
+    print("A member reloads these files. There, run as root:\n");
+    print_member_install(files);
+  }
+  if (std::ranges::any_of(holders, &Holder::is_backup)) {
+    print("The backup service reloads these files. There, run as root:\n");
+    print_backup_install(files);
+  }
+}
+
+void explain_changes(const Directory& directory, const Changes& changes) {
+  for (const auto& [lines, holders] : changes.lines) explain_lines(lines, holders);
+  if (changes.has_new_targets)
+    print_line({"The ports for metrics and probes need no login, and have no TLS. To scrape them, copy ",
+                directory.path(), "/prometheus to Prometheus, and run there:\n  install -D -m 644 -t ",
+                kPrometheusFolder, " *.json"});
+  if (changes.has_new_jobs)
+    print_line({"Add what is new in ", directory.path(),
+                "/prometheus/prometheus.yml to Prometheus's configuration."});
+}
+
+void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders) {
+  print_line({"The revocation takes effect when every member, also of a standby, has ", directory.path(),
+              "/revoked.crl. There, run as root:"});
+  print_member_install("revoked.crl");
+  if (std::ranges::any_of(holders, &Holder::is_member))
+    print(
+        "Clients read no revocation list. Stop the revoked member, and `member remove` or `member replace` "
+        "it.\n");
+  if (std::ranges::any_of(holders,
+                          [](const Holder* one) { return one->is_member() || one->name == kAdministrator; }))
+    print("That folder also held root's password. If it may have leaked:\n  quoratectl user passwd root\n");
+}
+
+}  // namespace quorate::ctl::setup

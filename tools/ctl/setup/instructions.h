@@ -1,0 +1,21 @@
+// Prints what the operator must do with the files. Commands and lines to append are indented.
+#pragma once
+
+#include "tools/ctl/setup/directory.h"
+
+namespace quorate::ctl::setup {
+
+void print_line(const std::vector<std::string>& parts);
+std::string names_of(const std::vector<Holder>& holders);
+std::string machine_of(const Holder& holder);
+
+// For folders that are yet to be installed.
+void explain_members(Directory& directory, const std::vector<Holder>& members, bool founds_cluster);
+void explain_client(const Directory& directory, const Holder& client);
+
+// For those that are installed.
+void explain_install(const std::vector<Holder*>& holders, const std::string& files);
+void explain_changes(const Directory& directory, const Changes& changes);
+void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders);
+
+}  // namespace quorate::ctl::setup

@@ -1,0 +1,27 @@
+// The settings that follow from the record: environment files, and the jobs for Prometheus. No I/O.
+#pragma once
+
+#include "tools/ctl/setup/record.h"
+
+namespace quorate::ctl::setup {
+
+using Files = std::map<std::string, std::string>;  // contents by name
+
+// Where the machine of a member or of the backup service has the files of its folder.
+inline constexpr char kMemberFolder[] = "/etc/quorate/member", kBackupFolder[] = "/etc/quorate/backup";
+inline constexpr char kPrometheusFolder[] = "/etc/prometheus/quorate";
+inline constexpr char kMemberList[] = "ETCD_INITIAL_CLUSTER=";
+inline constexpr int64_t kBackupMetricsPort = 2382;
+
+std::string environment_name(const Holder& holder);
+std::string environment(const Record& record, const Holder& holder);
+
+// Returns the lines of a holder's environment that differ between two records, and puts them into `file`,
+// except in place of a line that the operator has edited. A variable that is gone gets an empty value.
+std::vector<std::string> update_environment(const Record& before, const Record& after, size_t holder,
+                                            std::string* file);
+
+// prometheus.yml, and a list of targets for each of its jobs.
+Files prometheus_files(const Record& record);
+
+}  // namespace quorate::ctl::setup
