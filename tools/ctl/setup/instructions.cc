@@ -36,9 +36,9 @@ void explain_seed(const std::string& cluster) {
 void explain_join(const Holder& member) {
   const std::string operands = member.name + " --peer-urls=" + member.url(member.peer_port);
   print_line(
-      {"If the cluster has started already, run one of these, and append the variables that it prints to "
-       "/etc/default/quorate:\n",
-       "  quoratectl member add ", operands, " --learner\n  quoratectl member replace ", operands});
+      {"If the cluster has started already, run one of these, and append the variables that it prints to ",
+       "/etc/default/quorate:\n", "  quoratectl member add ", operands,
+       " --learner\n  quoratectl member replace ", operands});
 }
 
 // Not with LoadCredential=, whose copies of the files would miss a renewal.
