@@ -84,11 +84,10 @@ class Operator:
             self.backup.sh("systemctl restart quorate-backup")
         self.install_targets()
 
-    def start_prometheus(self):
+    def configure_prometheus(self):
         self.install_targets()
         self.monitor.sh("""cp prometheus.yml /etc/prometheus
-            echo 'global: {scrape_interval: 2s, evaluation_interval: 2s}' >>/etc/prometheus/prometheus.yml
-            systemd-run --unit=prometheus prometheus --config.file=/etc/prometheus/prometheus.yml""")
+            echo 'global: {scrape_interval: 2s, evaluation_interval: 2s}' >>/etc/prometheus/prometheus.yml""")
 
     def query(self, expression, label):
         output = self.monitor.sh(f"curl -fsS 127.0.0.1:9090/api/v1/query --data-urlencode 'query={expression}'")
@@ -139,7 +138,8 @@ class Operator:
         eventually(self.check_status)
         self.admin(block("clusters.md", "quoratectl setup --client"))
         self.writer.start()
-        self.start_prometheus()
+        self.configure_prometheus()
+        self.monitor.sh("systemd-run --unit=prometheus prometheus --config.file=/etc/prometheus/prometheus.yml")
         self.admin(block("continuous-backup.md", "quoratectl setup"))
         self.backup.receive(self.files / "backup")
         self.backup.sh(block("continuous-backup.md", "systemd-sysusers"))
@@ -267,8 +267,8 @@ class Operator:
             wait_for(lambda: machine.unit_property("ActiveState") == "active", "the standby")
             machine.sh(printed(output, "When it serves"))
         assert "following" in self.admin(printed(output, "To administer dr") + "quoratectl standby status")
-        self.monitor.sh("systemctl stop prometheus")
-        self.start_prometheus()
+        self.configure_prometheus()
+        self.monitor.sh("systemctl kill -s HUP prometheus")  # after a restart, ended series linger for five minutes
         self.revoke("late")
 
     def promote(self):
