@@ -175,10 +175,6 @@ void SocketConnection::connect(const DialOptions& options, std::optional<uint64_
   // On an offered connection the other side chooses the transport, after the handshake.
   begin_handshake(options.channel, options.server_name, offer_as ? "" : alpn_of({options.transport}),
                   std::move(begin));
-  // A relay accepts the connection even while nobody is behind it. An offer gets no longer retry.
-  const uint64_t timeout_ns = options.limits.handshake_timeout_ns;
-  if (state_ == State::kSecuring && timeout_ns != 0 && !offer_as)
-    set_deadline(std::min(deadline_, now_ns() + timeout_ns));
 }
 
 Status SocketConnection::call_on(const DialOptions& options, Net::Closed closed,
@@ -704,7 +700,7 @@ void SocketConnection::on_timer() {
       accept_status(session_->on_timer(now));  // calls may begin then, too
       return look_for_many_calls();
     case State::kSecuring:
-      return fail_handshake(Status(Code::kIo, kTlsTimeoutText));
+      return fail_handshake(Status(Code::kIo, "the TLS handshake timed out"));
     case State::kSniffing:
       if (is_offer_) return abort(Status(Code::kRetryable, "the offered connection was not used"));
       hub_->log.write(CauseLog::Cause::kHandshake, now, "closed a connection after the handshake timeout",

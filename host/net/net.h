@@ -30,9 +30,6 @@ namespace quorate::host {
 
 class AuthOffload;
 
-// Ends the error of a dial whose TLS handshake took too long.
-inline constexpr char kTlsTimeoutText[] = "the TLS handshake timed out";
-
 struct NetOptions {
   // Accepted connections at a time. More wait in the kernel's queue, as etcd lets them wait, so that
   // descriptors stay for files. The first 64 of peer listeners and the first 8 of metrics listeners do not
@@ -79,7 +76,7 @@ struct DialOptions {
   std::string transport_name;  // for errors: "transport-grpc"
   plugin::Lane lane = plugin::Lane::kControl;
   plugin::DialEvents* events = nullptr;  // borrowed until `closed` has run
-  plugin::TransportLimits limits;        // handshake_timeout_ns also limits the connecting, and TLS
+  plugin::TransportLimits limits;        // handshake_timeout_ns also limits the connecting
   uint64_t budget = 0;                   // as above
   plugin::Channel* channel = nullptr;    // as above
   std::string server_name;               // that the other side's certificate must be valid for

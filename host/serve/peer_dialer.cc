@@ -57,16 +57,11 @@ void PeerDialer::dial(const std::string& url, plugin::Lane lane, plugin::DialEve
         [connected = std::move(connected), status]() mutable { connected(status, nullptr); });
   // An unanswered connect earns no more time: after a partition, a new attempt is the first to get through.
   const uint64_t timeout_ns = limits_.dial_timeout_ns;
-  const bool is_retry = slow_->erase({url, lane}) != 0;
-  if (is_retry)
-    options.limits.handshake_timeout_ns =
-        std::max(4 * timeout_ns, options.channel != nullptr ? NetOptions().tls_timeout_ns : 0);
+  if (slow_->erase({url, lane}) != 0) options.limits.handshake_timeout_ns = 4 * timeout_ns;
   const auto opened_ns = std::make_shared<uint64_t>(0);
-  auto on_connected = [executor = executor_, slow = slow_, url, lane, is_retry, opened_ns,
-                       connected = std::move(connected)](const Status& status,
-                                                         plugin::ClientSession* session) mutable {
+  auto on_connected = [executor = executor_, opened_ns, connected = std::move(connected)](
+                          const Status& status, plugin::ClientSession* session) mutable {
     *opened_ns = executor->clock().monotonic_ns();
-    if (!is_retry && std::string_view(status.text()).ends_with(kTlsTimeoutText)) slow->emplace(url, lane);
     connected(status, session);
   };
   auto on_closed = [executor = executor_, slow = slow_, url, lane, timeout_ns, opened_ns,

@@ -651,8 +651,9 @@ TEST_F(ChannelTest, StoppingDuringAHandshakeEndsTheDial) {
   EXPECT_CONTAINS(error, "shutting down");
 }
 
-TEST_F(ChannelTest, ASilentRelayGetsTheDialsTimeoutAndThenALongerOne) {
-  net_options.tls_timeout_ns = 600'000 * kMs;
+// A member that joins, or that checks for silence before it forces a new cluster, has few attempts.
+TEST_F(ChannelTest, ASlowHandshakeWithAPeerMayOutlastTheDialsTimeout) {
+  net_options.tls_timeout_ns = 2000 * kMs;
   start(net_options);
   ListenOptions held;
   held.held = true;
@@ -660,16 +661,14 @@ TEST_F(ChannelTest, ASilentRelayGetsTheDialsTimeoutAndThenALongerOne) {
   PeerDialer dialer(&loop, transport.get(), {.budget = 1 << 20, .dial_timeout_ns = 1000 * kMs});
   dialer.use(net.get());
   dialer.secure_with(channel(mutual()));
-  for (const uint64_t timeout_ns : {1000 * kMs, 10'000 * kMs}) {
-    const auto error = std::make_shared<std::string>();
-    const uint64_t began_ns = loop.clock().monotonic_ns();
-    dialer.dial(
-        url, plugin::Lane::kControl, nullptr,
-        [error](const Status& s, plugin::ClientSession*) { *error = s.text(); }, nullptr);
-    ASSERT_TRUE(until([&] { return !error->empty(); }, 30'000));
-    EXPECT_CONTAINS(*error, "the TLS handshake timed out");
-    EXPECT_GE(loop.clock().monotonic_ns() - began_ns, timeout_ns);
-  }
+  const auto error = std::make_shared<std::string>();
+  const uint64_t began_ns = loop.clock().monotonic_ns();
+  dialer.dial(
+      url, plugin::Lane::kControl, nullptr,
+      [error](const Status& s, plugin::ClientSession*) { *error = s.text(); }, nullptr);
+  ASSERT_TRUE(until([&] { return !error->empty(); }, 30'000));
+  EXPECT_CONTAINS(*error, "the TLS handshake timed out");
+  EXPECT_GE(loop.clock().monotonic_ns() - began_ns, net_options.tls_timeout_ns);
 }
 
 TEST_F(ChannelTest, ABrokenFileKeepsItsOldContentsAndHoldsBackNoOther) {
