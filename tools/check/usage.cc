@@ -2,6 +2,7 @@
 
 #include <dlfcn.h>
 #include <malloc.h>
+#include <sys/resource.h>
 
 #include <filesystem>
 #include <fstream>
@@ -29,6 +30,12 @@ int64_t count_mappings_below(const char* directory) {
   for (std::string line; std::getline(maps, line);)
     count += line.find(directory) != std::string::npos ? 1 : 0;
   return count;
+}
+
+int64_t count_sleeps() {
+  rusage usage{};
+  getrusage(RUSAGE_THREAD, &usage);
+  return usage.ru_nvcsw;
 }
 
 int64_t heap_bytes() {

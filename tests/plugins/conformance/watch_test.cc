@@ -63,8 +63,10 @@ TEST_F(Watch, FindsALockThatIsHeldOverIo) {
 }
 
 TEST_F(Watch, PassesMutexesAndBackgroundThreads) {
-  for (const char* trait : {"computes-under-lock", "refreshes", "wakes-a-thread"})
+  for (const char* trait :
+       {"computes-under-lock", "refreshes", "wakes-a-thread", "drains-a-pipe", "duplicates-stderr"})
     passes(auth(trait), "authorizer,reload,stalled-backend");
+  passes(auth("runs-a-program"), "stalled-backend");
   passes(auth("starts-a-library"), "authorizer", {"authorizer"});
   passes(storage("runtime"), "stalled-disk");
 }
@@ -100,6 +102,8 @@ TEST_F(Watch, FindsMemoryWithoutABound) {
 TEST_F(Watch, PassesBoundedCachesAndWarnsOfDoubtfulGrowth) {
   passes(auth("caches-some-tokens"), "memory");
   passes(auth("keeps-recent-requests"), "memory");
+  passes(auth("keeps-recent-reloads"), "memory");
+  passes(auth("asks-a-backend"), "memory", {"memory"});
   passes(auth("slow-cache"), "memory", {"memory"});
   passes(transport("none"), "memory");
   passes(transport("keeps-buffer"), "memory", {"memory"});

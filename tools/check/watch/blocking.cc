@@ -1,6 +1,6 @@
 #include "tools/check/watch/blocking.h"
 
-#include <sys/resource.h>
+#include <pthread.h>
 
 #include <algorithm>
 #include <condition_variable>
@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "tools/check/suite.h"
+#include "tools/check/usage.h"
 #include "tools/check/watch/watchdog.h"
 
 namespace quorate::check {
@@ -106,6 +107,9 @@ void before_waiting(std::string_view operation) {
 }
 
 int probe_during_io(const std::function<void()>& work, const std::function<void()>& probe) {
+  // A child of the plugin has no prober to wait for.
+  [[maybe_unused]] static const int registered =
+      pthread_atfork(nullptr, nullptr, [] { is_stalling = false; });
   probe();  // so that it does not wait for a library that `work` initializes
   Stalls& state = stalls();
   std::unique_lock lock(state.mutex);
@@ -137,17 +141,13 @@ int probe_during_io(const std::function<void()>& work, const std::function<void(
 // A busy machine delays a few calls, but does not make a thread sleep.
 void require_prompt_calls(std::string_view method, const std::function<void(int)>& call) {
   constexpr int kCalls = 40;
-  const auto sleeps = [] {
-    rusage usage{};
-    getrusage(RUSAGE_THREAD, &usage);
-    return usage.ru_nvcsw;
-  };
   int blocked = 0;
   for (int i = 0; i < kCalls; ++i) {
-    const auto before = sleeps();
+    const auto before = count_sleeps();
     const auto begin = std::chrono::steady_clock::now();
     call(i);
-    blocked += sleeps() != before || std::chrono::steady_clock::now() - begin > std::chrono::milliseconds(1);
+    blocked +=
+        count_sleeps() != before || std::chrono::steady_clock::now() - begin > std::chrono::milliseconds(1);
     if (blocked >= kCalls * 3 / 4)
       fail("most calls of " + std::string(method) +
            " waited, or took over 1 ms; it runs on the member's loop and must not block");

@@ -6,6 +6,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <netdb.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -26,10 +27,15 @@ namespace {
 using Word = intptr_t;
 using Function = Word(Word, Word, Word, Word, Word, Word);
 
-// 0 for the standard streams, which count as the log.
+// 0 for the standard streams and their duplicates, which count as the log.
 mode_t type_of(Word descriptor) {
   struct stat status {};
   if (static_cast<int>(descriptor) <= STDERR_FILENO || syscall(SYS_fstat, descriptor, &status) != 0) return 0;
+  for (const int stream : {STDOUT_FILENO, STDERR_FILENO}) {
+    struct stat log {};
+    if (syscall(SYS_fstat, stream, &log) == 0 && log.st_dev == status.st_dev && log.st_ino == status.st_ino)
+      return 0;
+  }
   return status.st_mode & S_IFMT;
 }
 
@@ -51,6 +57,10 @@ void on_stream(const char* name, Word stream) {
 
 void on_input(const char* name, Word descriptor, Word flags) {
   const mode_t type = type_of(descriptor);
+  // Draining a wake-up pipe does not wait.
+  if (int ready = 0;
+      type == S_IFIFO && ioctl(static_cast<int>(descriptor), FIONREAD, &ready) == 0 && ready > 0)
+    return;
   const bool has_peer = type == S_IFSOCK || type == S_IFIFO;
   if (type == S_IFREG || (has_peer && (flags & MSG_DONTWAIT) == 0 && is_blocking(descriptor)))
     before_blocking(name);

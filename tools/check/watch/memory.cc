@@ -17,6 +17,8 @@ constexpr uint64_t kQuickCalls = 1024;
 constexpr double kQuickSeconds = 0.002;
 // After kTrialSeconds, a workload is given up if it would not reach its limit within kMaxSeconds.
 constexpr double kTrialSeconds = 1, kMaxSeconds = 30;
+// Calls that wait may be asking a real backend, which must not be flooded.
+constexpr int64_t kMaxWaitingCalls = 2000;
 
 // CPU time, so that a busy machine gets the same verdict. A tenth of the real time counts for calls that
 // wait.
@@ -63,6 +65,7 @@ void require_bounded_memory(const Workload& workload) {
   };
   const int64_t start = heap_after(workload.min_calls);
   const Effort effort;
+  const int64_t sleeps_before = count_sleeps();
   for (Growth peak{calls, 0};;) {
     // Smaller rounds keep a large leak from overshooting its limit by much.
     const int64_t bytes =
@@ -77,7 +80,9 @@ void require_bounded_memory(const Workload& workload) {
     const double fraction = peak.fraction_of(workload.limit);
     if (fraction >= 1)
       fail("memory leaks, or has no bound: " + peak.describe(workload) + ", and still grows");
-    if (seconds > kTrialSeconds && seconds > fraction * kMaxSeconds)
+    const bool most_calls_wait =
+        count_sleeps() - sleeps_before > std::max(kMaxWaitingCalls, static_cast<int64_t>(calls / 2));
+    if (most_calls_wait || (seconds > kTrialSeconds && seconds > fraction * kMaxSeconds))
       return warn(peak.describe(workload) + "; make sure that this growth has a bound");
   }
 }

@@ -18,7 +18,7 @@ struct GrowthLimit {
 inline constexpr GrowthLimit kDistinctInputs = {1'150'000, 128 << 20, 512 << 20};
 // There is nothing new to cache, but a plugin may keep a history of recent calls.
 inline constexpr GrowthLimit kSameInput = {150'000, 20 << 20, 256 << 20};
-// For a reload or a reopen.
+// For a store that is closed and opened again.
 inline constexpr GrowthLimit kRestarts = {1500, 64 << 10, 256 << 20};
 
 struct Workload {

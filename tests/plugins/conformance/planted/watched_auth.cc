@@ -1,11 +1,13 @@
 // An auth plugin whose option `trait` selects a fault of a kind that the checker watches for, or a sound
 // habit that looks similar. watch_test.cc says which is which.
+#include <fcntl.h>
 #include <quorate/plugin/auth_channel.h>
 #include <quorate/plugin/auth_lifecycle.h>
 #include <quorate/plugin/auth_revocation.h>
 #include <quorate/plugin/base64.h>
 #include <quorate/plugin/options.h>
 #include <sys/eventfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <fstream>
@@ -28,6 +30,20 @@ std::string each_byte_as(const char* format, const std::string& secret) {
     out.append(digits, std::snprintf(digits, sizeof digits, format, byte));
   }
   return out;
+}
+
+void run_program() {
+  const pid_t child = fork();
+  if (child == 0) _exit(open("/dev/null", O_RDONLY) < 0);
+  waitpid(child, nullptr, 0);
+}
+
+void drain_pipe() {
+  int ends[2];
+  if (pipe(ends) != 0) return;
+  if (char byte = 0; write(ends[1], &byte, 1) == 1) (void)!read(ends[0], &byte, 1);
+  close(ends[0]);
+  close(ends[1]);
 }
 
 struct Watched final : Counted<Object>,
@@ -89,7 +105,8 @@ struct Watched final : Counted<Object>,
       for (const std::clock_t end = std::clock() + CLOCKS_PER_SEC / 5; std::clock() < end;) continue;
     if (has("reload-resets-counter")) refusals = 0;
     if (has("reload-doubles-counter")) refusals += refusals;
-    if (has("keeps-old-policies")) kept.emplace_back(300, 'p');
+    if (has("keeps-old-policies")) kept.emplace_back(100'000, 'p');
+    if (has("keeps-recent-reloads") && kept.size() < 2000) kept.emplace_back(300, 'r');
     ++version, ++reloads;
     return {};
   }
@@ -102,6 +119,8 @@ struct Watched final : Counted<Object>,
     if (has("logs-decimals")) say(each_byte_as("%d ", text(password)));
     if (has("prints-password")) std::fprintf(stderr, "%.40s\n", text(password).c_str());
     if (has("slow-cache")) usleep(20'000), keep(text(name), SIZE_MAX);
+    if (has("asks-a-backend")) usleep(10), keep(text(name), 20'000);
+    if (has("runs-a-program")) run_program();
     ++refusals;
     completion->reject(Status(Code::kNotFound, why));
   }
@@ -134,6 +153,12 @@ struct Watched final : Counted<Object>,
     if (has("sleeps-once") && is_rare) std::this_thread::sleep_for(std::chrono::microseconds(1));
     if (has("awaits-a-future") && is_rare)
       std::promise<void>().get_future().wait_for(std::chrono::minutes(1));
+    if (has("drains-a-pipe")) drain_pipe();
+    if (has("duplicates-stderr") && is_rare) {
+      const int copy = dup(STDERR_FILENO);
+      (void)!write(copy, "note\n", 5);
+      close(copy);
+    }
     if (has("wakes-a-thread")) (void)!write(wakeup, &decisions, sizeof decisions);
     const std::lock_guard lock(mutex);
     return {};
