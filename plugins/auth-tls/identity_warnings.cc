@@ -15,6 +15,12 @@ void warn_of_uri_rules(const Options& options, plugin::Log* log) {
 }
 
 void warn_of_trust_domains(const Policy* before, const Policy& now, plugin::Log* log) {
+  if (now.trust_domains().is_partly_named() &&
+      (before == nullptr || !before->trust_domains().is_partly_named()))
+    write_log(log, plugin::LogLevel::kWarn,
+              "a root of the bundle names no SPIFFE trust domain, so it can issue any ID; "
+              "if you trust a partner, both its root and yours must name their domains",
+              {{"option", now.options().ca.option}, {"path", now.options().ca.path}});
   const bool has_warned = before != nullptr && before->trust_domains().allows_only_ids();
   if (has_warned || !now.trust_domains().allows_only_ids()) return;
   write_log(log, plugin::LogLevel::kWarn,

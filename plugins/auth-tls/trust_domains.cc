@@ -38,18 +38,22 @@ bool is_signing_certificate(X509* certificate) {
 
 TrustDomains::TrustDomains(const std::vector<x509::Certificate>& roots, bool has_uri_users)
     : has_uri_users_(has_uri_users) {
-  for (const x509::Certificate& root : roots) domains_.merge(domains_of(root.get()));
+  for (const x509::Certificate& root : roots) {
+    std::set<std::string> named = domains_of(root.get());
+    has_plain_root_ = has_plain_root_ || named.empty();
+    domains_.merge(named);
+  }
 }
 
 TrustedNames TrustDomains::trusted_names(const std::vector<x509::Certificate>& chain) const {
   if (domains_.empty()) return {};
   X509* leaf = chain.front().get();
   const std::set<std::string> root_domains = domains_of(chain.back().get());
-  const bool trusts_others = root_domains.empty() || !allows_only_ids();
+  if (root_domains.empty()) return {};
+  const bool trusts_others = !allows_only_ids();
   const auto is_trusted = [&](const std::string& uri) {
     const std::optional<SpiffeId> id = parse_spiffe_id(uri);
     if (!id) return trusts_others;
-    if (root_domains.empty()) return !domains_.contains(id->domain);
     return root_domains.contains(id->domain) && id->has_path && !is_signing_certificate(leaf);
   };
   return {.uris = std::ranges::all_of(x509::alternative_names(leaf).uris, is_trusted),

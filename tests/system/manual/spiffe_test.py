@@ -19,6 +19,7 @@ TOML = README + "roles.alice = ['uri=spiffe://partner.test/app', 'cn=app', 'ou=a
 WEB = "URI:spiffe://example.org/ns/shop/sa/web"
 GUEST = "URI:spiffe://partner.test/guest"
 SEVERAL_DOMAINS = "several SPIFFE trust domains"
+PLAIN_ROOT = "names no SPIFFE trust domain"
 NO_URI_USERS = "add uri to user-from"
 ALLOWED, NO_ROLE, NO_USER = "allowed", "etcdserver: permission denied", "etcdserver: user name is empty"
 
@@ -84,12 +85,13 @@ class Spiffe(unittest.TestCase):
 
     def test_an_id_counts_only_from_its_own_root_and_in_a_leaf(self):
         self.start(self.ours, self.partner, self.plain)
-        for root, outcome in ((self.ours, ALLOWED), (self.partner, NO_USER), (self.plain, NO_USER)):
+        for root, outcome in ((self.ours, ALLOWED), (self.partner, NO_USER), (self.plain, ALLOWED)):
             self.expect(outcome, root, WEB, usage="digitalSignature")
             self.expect(outcome, self.issue(root, "URI:spiffe://example.org", "/O=intermediate", ca=True), WEB)
         self.expect(ALLOWED, self.partner, "URI:spiffe://partner.test/app")
         self.expect(NO_ROLE, self.plain, "URI:spiffe://third.test/app")
-        self.expect(NO_USER, self.plain, "URI:SPIFFE://Example.org/app", "/CN=root")
+        self.expect(NO_USER, self.partner, "URI:SPIFFE://Example.org/app", "/CN=root")
+        self.assertEqual(self.member.log().count(PLAIN_ROOT), 1)
         self.expect(NO_USER, self.ours, WEB, ca=True)
         for usage in ("keyCertSign", "cRLSign"):
             self.expect(NO_USER, self.ours, WEB, usage="digitalSignature," + usage)
@@ -112,7 +114,7 @@ class Spiffe(unittest.TestCase):
         self.expect(ALLOWED, self.ours, None, "/CN=root", ca=True)
         self.expect(ALLOWED, self.ours, None, "/O=database-admins/CN=eve")
         self.expect(NO_USER, self.ours, WEB, "/CN=root", ca=True)
-        self.assertNotRegex(self.member.log(), f"{SEVERAL_DOMAINS}|{NO_URI_USERS}")
+        self.assertNotRegex(self.member.log(), f"{SEVERAL_DOMAINS}|{NO_URI_USERS}|{PLAIN_ROOT}")
 
         self.trust(self.ours, self.partner)
         wait_for(lambda: "reloaded a TLS file" in self.member.log(), "the reload")
