@@ -7,7 +7,6 @@
 #include "host/config/config_urls.h"
 #include "tools/ctl/context.h"
 #include "tools/ctl/member_names.h"
-#include "tools/ctl/members/journal.h"
 #include "tools/ctl/members/replace.h"
 #include "tools/ctl/terminal.h"
 
@@ -166,7 +165,6 @@ int member_add(const Arguments& arguments) {
   const Context context(arguments);
   const auto response = context.call<pb::MemberAddResponse>("Cluster/MemberAdd", request);
   const pb::Member& added = response.member();
-  if (added.islearner()) members::LearnerName(added.id()).write(name);
   context.printer().member_change(
       response,
       member_line(added.id(), added.islearner() ? "added as learner to" : "added to", response.header()) +

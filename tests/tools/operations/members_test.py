@@ -87,21 +87,18 @@ class Members(ClusterTest):
         self.promote("m2")
         self.read_until(self.spawn("member replace m2 --force"), "Added the learner")
 
-    def test_promote_does_not_wait_for_a_mistyped_name(self):
+    def test_promote_fails_for_a_name_that_the_learner_does_not_take(self):
         _, m1 = self.plan(2)
         self.cluster.members.remove(m1)
         self.cluster.__enter__()
-        self.ctl(f"member add m1 --learner --peer-urls={m1.urls['peer']}")
-        self.assertIn('was added as "m1"', self.ctl("member promote typo --wait", code=128))
+        self.ctl(f"member add any --learner --peer-urls={m1.urls['peer']}")
         right = self.spawn("member promote m1 --wait")
-        self.environment["XDG_STATE_HOME"] += "-of-another-user"
         wrong = self.spawn("member promote typo --wait")
         for process in (right, wrong):
-            self.read_until(process, "has not started")
+            self.read_until(process, "no member is named")
         self.cluster.members.append(m1)
         m1.start(JOIN)
         self.assertEqual((right.wait(SECONDS), wrong.wait(SECONDS)), (0, 128))
-        self.assertEqual(list((self.folder / "state/quoratectl").iterdir()), [])
 
     def test_move_leader_to_the_leader_claims_no_transfer(self):
         self.start(1)

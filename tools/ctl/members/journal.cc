@@ -10,19 +10,15 @@
 namespace quorate::ctl::members {
 namespace {
 
-std::filesystem::path state_directory() {
+std::filesystem::path journal_path(uint64_t cluster_id, const std::string& name) {
   const auto variable = [](const char* key) {
     const char* value = getenv(key);
     return std::filesystem::path(value != nullptr ? value : "");
   };
   std::filesystem::path folder = variable("XDG_STATE_HOME");
   if (folder.empty()) folder = variable("HOME") / ".local/state";
-  return folder / "quoratectl";
-}
-
-std::filesystem::path journal_path(uint64_t cluster_id, const std::string& name) {
   const uint32_t hash = plugin::crc32c(reinterpret_cast<const uint8_t*>(name.data()), name.size());
-  return state_directory() / ("replace-" + hex(cluster_id) + "-" + hex(hash));
+  return folder / "quoratectl" / ("replace-" + hex(cluster_id) + "-" + hex(hash));
 }
 
 }  // namespace
@@ -45,29 +41,6 @@ void Journal::write(const Replacement& replacement) const {
 }
 
 void Journal::remove() const {
-  std::error_code ignored;
-  std::filesystem::remove(path_, ignored);
-}
-
-LearnerName::LearnerName(uint64_t id) : path_(state_directory() / ("learner-" + hex(id))) {}
-
-std::string LearnerName::read() const {
-  std::string name;
-  std::getline(std::ifstream(path_), name, '\0');
-  return name;
-}
-
-void LearnerName::write(const std::string& name) const {
-  if (path_.is_relative()) return;  // the user has no home
-  try {
-    make_private_directory(path_.parent_path(), "");
-    write_private_file(path_, name, "");
-  } catch (const std::exception&) {
-    return;
-  }
-}
-
-void LearnerName::remove() const {
   std::error_code ignored;
   std::filesystem::remove(path_, ignored);
 }

@@ -27,18 +27,4 @@ class Journal {
   const std::filesystem::path path_;
 };
 
-// The name under which this user has added a learner, which the cluster learns only when the learner starts.
-// It is a file in the same directory. It serves only to notice a mistyped name, so failures are ignored.
-class LearnerName {
- public:
-  explicit LearnerName(uint64_t id);
-
-  std::string read() const;  // empty: unknown
-  void write(const std::string& name) const;
-  void remove() const;
-
- private:
-  const std::filesystem::path path_;
-};
-
 }  // namespace quorate::ctl::members

@@ -181,15 +181,10 @@ std::string try_promotion(const Context& context, const Cluster& cluster, const 
 
 // The learner that may turn out to have this name when it starts. Throws if there is none.
 const pb::Member& unstarted_learner(const List& list, const std::string& name) {
-  std::string others;
-  for (const pb::Member& member : list.members()) {
-    if (!member.islearner() || !member.name().empty()) continue;
-    const std::string added_as = LearnerName(member.id()).read();
-    if (added_as.empty() || added_as == name) return member;
-    others += join({"; the learner ", hex(member.id()), " was added as ", go_quote(added_as)}, "");
-  }
-  if (others.empty()) throw_unknown(list, name);
-  throw Failure(kBadArguments, "no member is named " + go_quote(name) + others);
+  const pb::Member* learner =
+      find_where(list, [](const pb::Member& one) { return one.islearner() && one.name().empty(); });
+  if (learner == nullptr) throw_unknown(list, name);
+  return *learner;
 }
 
 List await_promotion(const Context& context, const Cluster& cluster, const std::string& text, uint64_t* id) {
@@ -206,7 +201,6 @@ List await_promotion(const Context& context, const Cluster& cluster, const std::
     if (reason.empty()) list = cluster.members();
     return reason;
   });
-  LearnerName(*id).remove();
   return list;
 }
 
@@ -262,7 +256,6 @@ void replace(const Context& context, const std::string& name, const std::vector<
   if (learner == nullptr)
     throw Failure(kError, "the learner has other URLs than requested; see `member list`");
   uint64_t id = learner->id();
-  LearnerName(id).write(name);
   if (learner->islearner() && learner->name().empty())
     print("Added the learner " + hex(id) +
           ". Start it with an empty data directory, and with these lines at the end of "
