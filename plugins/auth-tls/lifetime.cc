@@ -14,6 +14,12 @@ std::string_view public_key_of(const x509::Certificate& certificate) {
   return x509::bytes_of(X509_get0_pubkey_bitstr(certificate.get()));
 }
 
+Lifetime first_to_end(const std::vector<Lifetime>& lifetimes) {
+  Lifetime first = std::ranges::min(lifetimes, {}, &Lifetime::end);
+  first.others_due = std::ranges::min(lifetimes, {}, &Lifetime::due).due();
+  return first;
+}
+
 }  // namespace
 
 Lifetime lifetime_of(const x509::Certificate& certificate) {
@@ -22,10 +28,9 @@ Lifetime lifetime_of(const x509::Certificate& certificate) {
 }
 
 Lifetime lifetime_of(CertificateSpan chain) {
-  Lifetime first = lifetime_of(chain[0]);
-  for (const x509::Certificate& certificate : chain.subspan(1))
-    first = std::ranges::min(first, lifetime_of(certificate), {}, &Lifetime::end);
-  return first;
+  std::vector<Lifetime> all;
+  for (const x509::Certificate& certificate : chain) all.push_back(lifetime_of(certificate));
+  return first_to_end(all);
 }
 
 Lifetime renewed_lifetime(const x509::Certificate& authority, CertificateSpan bundle) {
@@ -47,9 +52,12 @@ Lifetime lifetime_of_bundle(CertificateSpan bundle, CertificateSpan own, int64_t
     const auto depends = [&](const x509::Certificate& certificate) {
       return lifetime_of(certificate).end > all[i].end && has_signed(bundle[i], certificate);
     };
-    if (std::ranges::none_of(all, succeeds) || std::ranges::any_of(own, depends)) needed.push_back(all[i]);
+    // A newer CA may be an unrelated one.
+    const bool may_be_in_use = all[i].end >= now_s && !all[i].is_short();
+    if (may_be_in_use || std::ranges::none_of(all, succeeds) || std::ranges::any_of(own, depends))
+      needed.push_back(all[i]);
   }
-  return std::ranges::min(needed, {}, &Lifetime::end);  // the last to end has no successor
+  return first_to_end(needed);  // the last to end has no successor
 }
 
 bool has_signed(const x509::Certificate& issuer, const x509::Certificate& certificate) {

@@ -123,6 +123,18 @@ class Certificates(ClusterTest):
         self.install("m0.ca", "m0.ca", "ending.crt")
         self.await_findings()
 
+    def test_a_ca_near_its_end_is_hidden_by_no_other_certificate(self):
+        self.start(1)
+        self.issue("ending", "ending", (-2000, 5))
+        self.install("m0.ca", "ending.crt", "old.crt")
+        with self.subTest("an unrelated newer CA"):
+            self.assertIn("m0.ca", self.await_findings("certificate"))
+        self.install("m0.ca", "old.crt")
+        self.await_findings()
+        self.issue("m0", days=(-0.001, 1))
+        self.install("m0.crt", "m0.crt", "ending.crt")
+        self.assertIn("m0.crt", self.await_findings("certificate"))
+
     def test_revocation_lists_are_compared_by_their_serial_numbers(self):
         self.start(3)  # each has a list with a signature of its own
         self.issue("app")

@@ -134,7 +134,9 @@ std::map<std::string, std::string> plugins_of(const Member& member) {
 
 std::optional<Expiry> earliest_of(const std::vector<Expiry>& expiries) {
   if (expiries.empty()) return std::nullopt;
-  return std::ranges::min(expiries, {}, &Expiry::unix_s);
+  Expiry first = std::ranges::min(expiries, {}, &Expiry::unix_s);
+  first.due_unix_s = std::ranges::min(expiries, {}, &Expiry::due_unix_s).due_unix_s;
+  return first;
 }
 
 int percent_of_quota(const Report& report) {
