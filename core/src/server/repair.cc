@@ -154,9 +154,6 @@ void StateRepair::install(Received received) {
                    {api::GrpcCode::kUnavailable,
                     "etcdserver: the request was executed, but a snapshot replaced the data before the "
                     "response was sent"});
-  calls_.for_each([](Call& call) {
-    if (call.stage() == Call::Stage::kProxied) call.on_health();
-  });
 
   replaced_.push_back(
       {std::move(replica_.store), std::exchange(replica_.store_directory, received.directory)});

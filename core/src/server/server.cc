@@ -182,8 +182,7 @@ void Server::end_stalled_calls() {
     if (id == api::MethodId::kLeaseKeepAlive || id == api::MethodId::kHealthWatch ||
         id == api::MethodId::kMaintenanceDefragment)
       return;
-    if (call.stage() == Call::Stage::kProxied) return call.on_health();
-    if (call.stage() == Call::Stage::kApplied) return;
+    if (call.stage() == Call::Stage::kProxied || call.stage() == Call::Stage::kApplied) return;
     if (call.method().kind != api::MethodKind::kUnary) return call.finish(member_is_behind());
     // A younger one may be about to be proxied. The outcome of a write stays unknown.
     if (replica_.now_ns() > call.started_ns() + health.stalled_ns())

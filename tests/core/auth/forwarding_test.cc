@@ -172,7 +172,7 @@ TEST_F(Forwarding, AMemberWithoutALeaderServesAnAdministratorByWhatItKnows) {
   EXPECT_EQ(as("", Id::kMaintenanceHashKV, api::HashKVRequest()), kAnonymous);
 }
 
-TEST_F(Forwarding, AProxiedStreamThatReadsLocallyEndsWithItsPermission) {
+TEST_F(Forwarding, AProxiedStreamAtARecoveredMemberEndsWithItsPermission) {
   for (int i = 0; i < 100; ++i) {
     const std::string key = "k" + std::to_string(i), value(50'000, 'v');
     ASSERT_EQ(as(root, Id::kKVPut, api::PutRequest{.key = key, .value = value}), "");

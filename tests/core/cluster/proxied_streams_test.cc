@@ -73,18 +73,21 @@ TEST_F(ProxiedStreams, MoreThanThereArePermitsCompleteWhenTheMemberRecovers) {
   expect_complete_within(10 * kSecond);
 }
 
-TEST_F(ProxiedStreams, ASlowMemberReadsLocallyOnceItHasTheRevision) {
+TEST_F(ProxiedStreams, ASlowMemberTakesAllPagesFromTheLeader) {
   start(1000, 20'000);
   rig.member(sick_).disk.slow_sync_ns = 1300 * kMs;
   write_until_it_proxies();
   const uint64_t carried = rig.net.bytes_carried();
   open_stream(rig.client());
-  expect_complete_within(2700 * kMs);
-  EXPECT_TRUE(proxies());
-  EXPECT_LT(rig.net.bytes_carried() - carried, 30'000'000u);
+  for (int i = 0; i < 120 && !streams_[0]->ended; ++i) {
+    ASSERT_TRUE(put(leader_, "other", "v"));  // keeps the disk busy
+    rig.time.run_for(100 * kMs);
+  }
+  expect_complete_within(kMs);
+  EXPECT_GT(rig.net.bytes_carried() - carried, 40'000'000u);
 }
 
-TEST_F(ProxiedStreams, OneThatReadsLocallyGoesBackToPagesWhenTheDiskStalls) {
+TEST_F(ProxiedStreams, OneThatWaitsForItsClientSurvivesAStalledDisk) {
   start(1000, 20'000);
   rig.member(sick_).disk.slow_sync_ns = 1300 * kMs;
   write_until_it_proxies();
@@ -93,7 +96,6 @@ TEST_F(ProxiedStreams, OneThatReadsLocallyGoesBackToPagesWhenTheDiskStalls) {
   patient.keepalive_interval_ns = patient.keepalive_timeout_ns = 60 * kSecond;
   open_stream(rig.add_client("slow", patient, plugin::ListenerRole::kClient));
   rig.time.run_for(4 * kSecond);
-  // While it waits for its client, the stream does not choose its source anew.
   rig.net.block(rig.member(sick_).name, "slow");
   rig.time.run_for(kSecond);
   rig.member(sick_).disk.slow_sync_ns = 60 * kSecond;

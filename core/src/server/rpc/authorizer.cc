@@ -346,15 +346,6 @@ Authorizer::Denial Authorizer::check_read(Call& call, std::string_view key, std:
   return denial;
 }
 
-bool Authorizer::allows_read(const Call& call, std::string_view key, std::string_view range_end) {
-  const auth::Identity* identity = call.caller().identity.get();
-  if (state_may_be_stale(call)) return false;
-  if (!replica_.auth.enabled()) return identity == nullptr;
-  const auth::Access access{.level = auth::Level::kUser, .keys = {{key, range_end, false}}};
-  return !auth::check(replica_.auth, replica_.lessor, identity, access) &&
-         !ask_plugins(call, call.method_id(), access);
-}
-
 bool Authorizer::awaits_role_edit(const Call& call, std::string_view key, std::string_view range_end,
                                   bool is_suspended) {
   using Loss = auth::AuthStore::Loss;

@@ -53,9 +53,6 @@ class Authorizer {
   Denial check_also(Call& call, plugin::Buffer request);
   // Whether a stream that is reading these keys may go on.
   Denial check_read(Call& call, std::string_view key, std::string_view range_end);
-  // The same at a member whose users and roles may be older than the stream. So false is no denial, and is
-  // not audited.
-  bool allows_read(const Call& call, std::string_view key, std::string_view range_end);
   // Whether check_read() would deny only because a role's permissions were edited: by the latest change, or
   // with `is_suspended` by an earlier one. Not audited.
   bool awaits_role_edit(const Call& call, std::string_view key, std::string_view range_end,

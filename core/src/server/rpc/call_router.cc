@@ -81,10 +81,6 @@ void CallRouter::wait_to_read(const Call& call, Need need, int64_t revision, Pro
   wait(route(call, need, revision), std::move(done));
 }
 
-bool CallRouter::may_resume_here() const {
-  return parts_.local_reads.are_served() && !parts_.health->must_refuse_streams();
-}
-
 void CallRouter::renew_at_source(int64_t lease, Upstream::Renewed done) {
   QUORATE_ASSERT(facts().is_standby, "only a standby has a source");
   upstream_->renew(lease, std::move(done));

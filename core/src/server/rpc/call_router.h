@@ -77,8 +77,6 @@ class CallRouter {
   // ---- Streams and probes
   // `done` may run before this returns. REQUIRES: a need to read.
   void wait_to_read(const Call& call, Need need, int64_t revision, ProxyableDone done);
-  // Whether a stream that was proxied may read the revisions that this member has applied.
-  bool may_resume_here() const;
   // REQUIRES: the renewal's route is kSource.
   void renew_at_source(int64_t lease, Upstream::Renewed done);
   void wait_for_probe(Upstream::ReadWaiter done);

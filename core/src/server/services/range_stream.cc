@@ -16,11 +16,9 @@ class RangeStreamCall final : public ServerStreamCall {
   // The client has read enough of what is queued.
   void on_writable() noexcept override { sender_.on_writable(); }
 
-  void on_health() override { source_.leave_store(); }
-
   void on_auth_change() override {
-    if (source_.key().empty()) return;    // its request has not been admitted yet
-    if (source_.began_proxied()) return;  // each chunk is authorized, and only the leader denies one
+    if (source_.key().empty()) return;  // its request has not been admitted yet
+    if (source_.is_proxied()) return;   // each page is authorized, and not by this member's stale state
     if (const auto denial = context().authorizer().check_read(*this, source_.key(), source_.range_end()))
       finish(*denial);
   }

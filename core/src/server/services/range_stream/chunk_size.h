@@ -24,7 +24,7 @@ class ChunkSize {
   ChunkSize(std::shared_ptr<uint64_t> responses, uint64_t budget)
       : in_pieces_(std::move(responses)), budget_(budget) {}
 
-  void set_proxied(bool is_proxied) { is_proxied_ = is_proxied; }
+  void set_proxied() { is_proxied_ = true; }
   void on_taken(uint64_t bytes) { taken_bytes_ += bytes; }
   // The stream has to wait for memory or for its caller's limit.
   void reset() { taken_bytes_ = 0; }

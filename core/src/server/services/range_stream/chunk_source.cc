@@ -35,28 +35,17 @@ void ChunkSource::close() {
   on_cursor_read_ = nullptr;
 }
 
-void ChunkSource::leave_store() {
-  if (!began_proxied()) return;
-  reader_ = nullptr;
-  if (on_cursor_read_) std::exchange(on_cursor_read_, nullptr)({.must_retry = true});
-}
-
-// The first page has fixed the revision. A member that is merely slow applies it soon.
-bool ChunkSource::can_read_locally() {
-  ServiceContext& context = stream_.context();
-  return sent_ != 0 && context.store().revision() >= query_.revision && context.router().may_resume_here() &&
-         context.authorizer().allows_read(stream_, key_, range_end_);
+void ChunkSource::begin_proxied() {
+  stream_.set_stage(Call::Stage::kProxied);
+  size_.set_proxied();
 }
 
 const std::shared_ptr<Turns>& ChunkSource::choose(bool is_repeat) {
-  reads_pages_ = began_proxied() && !can_read_locally();
-  size_.set_proxied(reads_pages_);
-  if (reads_pages_)
-    reader_ = nullptr;
-  else if (reader_ == nullptr && sent_ != 0 && (!is_repeat || began_proxied()))
-    reader_ = std::make_shared<ChunkReader>(stream_.context());
   const Limits& limits = stream_.context().limits();
-  return reads_pages_ ? limits.pages : limits.parts;
+  if (is_proxied()) return limits.pages;
+  if (reader_ == nullptr && sent_ != 0 && !is_repeat)
+    reader_ = std::make_shared<ChunkReader>(stream_.context());
+  return limits.parts;
 }
 
 void ChunkSource::read(bool is_repeat, Done done) {
@@ -64,8 +53,7 @@ void ChunkSource::read(bool is_repeat, Done done) {
   if (reader_ != nullptr) return read_cursor(is_repeat, std::move(done));
   query_.interval = api::Interval::of(key_, range_end_);
   query_.max_bytes = query_.limit == 1 ? 0 : size_.max_bytes();
-  if (reads_pages_) return read_page(std::move(done));
-  if (began_proxied()) return done({.must_retry = true});  // it left the store while it waited for a permit
+  if (is_proxied()) return read_page(std::move(done));
   stream_.context().store().range(query_,
                                   [this, done = std::move(done)](const mvcc::RangeResult& result) mutable {
                                     if (!stream_.ended()) done(chunk_of(result));
@@ -149,7 +137,7 @@ bool ChunkSource::accept(const RangeChunk& chunk, uint64_t bytes) {
 
 void ChunkSource::advance(const mvcc::Record& last, uint64_t bytes) {
   key_ = key_of(last) + '\0';
-  if (reads_pages_) query_.limit = size_.next_keys(query_.limit, bytes);
+  if (is_proxied()) query_.limit = size_.next_keys(query_.limit, bytes);
   query_.limit = std::min(query_.limit, limit_ - sent_);
 }
 

@@ -35,11 +35,9 @@ class ChunkSource {
 
   // REQUIRES: the request is valid.
   void open(const api::RangeRequest& request);
-  // The stream keeps that stage while it reads locally, because it can always go back to pages.
-  void begin_proxied() { stream_.set_stage(Call::Stage::kProxied); }
-  bool began_proxied() const { return stream_.stage() == Call::Stage::kProxied; }
-  // The store may hang or be replaced. Such a stream gives up its local read, and chooses again.
-  void leave_store();
+  // All chunks are then pages: a disk that is slow to sync may be slow to read, too.
+  void begin_proxied();
+  bool is_proxied() const { return stream_.stage() == Call::Stage::kProxied; }
   // Cancels a cursor's read, or a page.
   void close();
 
@@ -67,7 +65,6 @@ class ChunkSource {
   int64_t sent() const { return sent_; }
 
  private:
-  bool can_read_locally();
   ChunkReader::Rest rest(bool is_repeat);
   void read_cursor(bool is_repeat, Done on_read);
   void read_page(Done done);
@@ -83,7 +80,6 @@ class ChunkSource {
   uint64_t sent_bytes_ = 0;
   int64_t limit_ = 0, count_ = 0, sent_ = 0, header_revision_ = 0;
   bool is_serializable_ = false;
-  bool reads_pages_ = false;
 };
 
 }  // namespace quorate::server
