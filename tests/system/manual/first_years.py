@@ -244,8 +244,8 @@ class Operator:
         self.admin("quoratectl del /app/log/ --prefix")
         self.backup.sh(block("restore-moment.md", "quoratectl backup list"))
         self.restore_moment()
-        for name, machine in self.members.items():
-            machine.receive(self.files / "members" / name)
+        for machine in self.members.values():
+            shutil.copy(self.files / "restore.env", machine.home)
             shutil.copy(self.backup.home / "backup.db", machine.home)
             assert "left-out" not in machine.sh(block("restore.md", "(set -a"))
             machine.sh(block("restore.md", "systemctl stop"))

@@ -121,17 +121,27 @@ class Files(ShellTest):
     def test_lists_stay_current_and_edits_are_kept(self):
         self.assertNotIn("member add", self.sh("quoratectl setup a=h1 b=h2 --client=app"))
         self.assertIn("member add b", self.sh("quoratectl setup b=h2"))
-        self.sh(r"cd quorate-cluster; sed -i 's/8GiB/9GiB/; s/$/\r/' members/a/*.env; sed -i s/h1/lb/ clients/*/*.env")
-        edited = self.text("clients/app/quoratectl.env")
+        self.sh(r"cd quorate-cluster; sed -i 's/8GiB/9GiB/; s/$/\r/' members/a/*.env")
+        self.sh("sed -i s@,https://h2:2379@@ quorate-cluster/clients/*/*.env")
+        edited, founder = self.text("clients/app/quoratectl.env"), self.text("members/a/quorate.env")
         for words, members in {"c=h3": "a=h1,b=h2,c=h3", "--revoke=b": "a=h1,c=h3", "--move c=h4": "a=h1,c=h4"}.items():
             line = "ETCD_INITIAL_CLUSTER=" + re.sub(r"h\d", r"https://\g<0>:2380", members) + "\n"
-            self.assertEqual(printed(self.sh("quoratectl setup " + words), "On a,"), line)
-            self.assertEqual(re.findall("ETCD_INITIAL_CLUSTER=.*\n", self.text("members/a/quorate.env")), [line])
+            self.assertNotIn("ETCD_INITIAL_CLUSTER=", self.sh("quoratectl setup " + words))
+            self.assertIn(line, self.text("restore.env"))
+            self.assertEqual(self.text("members/a/quorate.env"), founder, "another list is another cluster ID")
         self.assertIn("'https://h1:2379,https://h4:2379'", self.text("admin/quoratectl.env"))
         self.assertEqual(json.loads(self.text("prometheus/quorate-etcd.json")), [{"targets": ["h1:2381", "h4:2381"]}])
         self.assertTrue(self.verifies("ca/peer-ca.crt", "members/c/peer.crt", "-verify_hostname h4"))
         self.assertIn("9GiB", self.text("members/a/quorate.env"))
         self.assertEqual(self.text("clients/app/quoratectl.env"), edited)
+
+    def test_a_restore_of_a_promoted_standby_follows_no_source(self):
+        self.sh("quoratectl setup a=h1; quoratectl setup --standby=dr s=h2")
+        self.assertNotRegex(self.text("restore.env"), "STANDBY|h2")
+        self.sh("quoratectl setup --primary=dr")
+        settings = self.sh("cd quorate-cluster; set -a; . members/s/quorate.env; . ./restore.env; env")
+        self.assertIn("ETCD_INITIAL_CLUSTER=s=https://h2:2380\n", settings)
+        self.assertNotRegex(settings, r"QUORATE_STANDBY_\w+=.")
 
     def test_further_names_reach_later_members(self):
         def covered(host):

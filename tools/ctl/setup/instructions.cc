@@ -55,10 +55,8 @@ void explain_backup(const std::string& folder, const Holder& service) {
 
 void explain_lines(const std::vector<std::string>& lines, const std::vector<Holder>& holders) {
   if (holders[0].is_member()) {
-    const bool is_only_list = lines.size() == 1 && lines[0].starts_with(kMemberList);
     print_line(
-        {"On ", names_of(holders), ", append to /etc/default/quorate",
-         is_only_list ? ". A restore needs this; do not restart:" : ", and restart, one member at a time:"});
+        {"On ", names_of(holders), ", append to /etc/default/quorate, and restart, one member at a time:"});
   } else if (holders[0].is_backup()) {
     print_line({"On ", holders[0].backup_host,
                 ", append to /etc/default/quorate-backup, and restart that service:"});
@@ -103,11 +101,6 @@ void explain_members(Directory& directory, const std::vector<Holder>& members, b
     print("After `member add`:\n");
     for (const Holder& member : members) print_line({"  quoratectl member promote ", member.name, " --wait"});
   }
-  const std::vector<Holder> all = record.members(cluster);
-  if (2 * std::ranges::count_if(all, &Holder::is_founder) <= std::ssize(all))
-    print(
-        "If the cluster has never started, its first members are now too few to start it. Then name all "
-        "members in one call, with a new --dir.\n");
   if (members[0].metrics_port == 0)
     print("It has no port for metrics and probes; --metrics-port adds one.\n");
 }

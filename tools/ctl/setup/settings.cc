@@ -1,6 +1,5 @@
 #include "tools/ctl/setup/settings.h"
 
-#include <algorithm>
 #include <sstream>
 
 #include "tools/ctl/text.h"
@@ -88,16 +87,6 @@ std::map<std::string, std::string> assignments(const std::string& text) {
   return lines;
 }
 
-// True of a list that 0.7.0, which never updated one, wrote for earlier members.
-bool lists_only_members(const Record& record, const std::string& line) {
-  return std::ranges::all_of(split(line, ','), [&](std::string entry) {
-    std::erase(entry, '\'');
-    return std::ranges::any_of(record.holders, [&](const Holder& one) {
-      return entry.ends_with(one.url(one.client_port)) || entry.ends_with(one.url(one.peer_port));
-    });
-  });
-}
-
 // Appends if `old_line` is empty.
 void replace_line(const std::string& old_line, const std::string& new_line, std::string* file) {
   if (old_line.empty())
@@ -125,15 +114,23 @@ std::vector<std::string> update_environment(const Record& before, const Record& 
   for (const auto& [variable, line] : old_lines) new_lines.emplace(variable, variable);
   std::vector<std::string> changed;
   for (const auto& [variable, line] : new_lines) {
-    const std::string& present = file_lines[variable];
-    const bool is_unedited = present.empty() || present == variable || present == old_lines[variable] ||
-                             lists_only_members(before, present);
-    const bool is_stale_list = variable == kMemberList && is_unedited && !present.empty() && present != line;
-    if (line == old_lines[variable] && !is_stale_list) continue;
+    if (line == old_lines[variable] || variable == kMemberList) continue;
     changed.push_back(line);
-    if (is_unedited) replace_line(present, line, file);
+    const std::string& present = file_lines[variable];
+    if (present.empty() || present == variable || present == old_lines[variable])
+      replace_line(present, line, file);
   }
   return changed;
+}
+
+std::string restore_environment(const Record& record) {
+  std::string text = "# For a restore, append this to /etc/default/quorate on every member.\n";
+  text += kMemberList + record.initial_cluster(record.primary) + "\n";
+  // A promoted standby must not follow its old source again.
+  if (record.standbys.contains(record.primary))
+    for (const char* name : {"OF", "TRUSTED_CA_FILE", "CERT_FILE", "KEY_FILE"})
+      text.append("QUORATE_STANDBY_").append(name).append("=\n");
+  return text;
 }
 
 Files prometheus_files(const Record& record) {

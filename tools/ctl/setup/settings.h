@@ -18,8 +18,12 @@ std::string environment(const Record& record, const Holder& holder);
 
 // Returns the lines of a holder's environment that differ between two records, and puts them into `file`,
 // except in place of a line that the operator has edited. A variable that is gone gets an empty value.
+// The member list stays: founders derive the cluster's ID from it, by which others notice that one was wiped.
 std::vector<std::string> update_environment(const Record& before, const Record& after, size_t holder,
                                             std::string* file);
+
+// The lines that a restore of the primary cluster needs, among them its current members.
+std::string restore_environment(const Record& record);
 
 // prometheus.yml, and a list of targets for each of its jobs.
 Files prometheus_files(const Record& record);
