@@ -42,6 +42,11 @@ class HealthSamples final : public plugin::ChannelHealthSink {
     if (renewed_clients_.size() < kMaxClients) renewed_clients_.insert(text(key_id));
   }
 
+  void add_standby_files(const HealthSamples& to_source) {
+    for (const auto& [name, problem] : to_source.problems_)
+      if (problem == plugin::FileProblem::kNotLoaded) problems_[{"standby-of", name.second}] = problem;
+  }
+
   void write_files(telemetry::MetricsWriter* out) const {
     for (const auto& [name, problem] : problems_)
       out->gauge("quorate_tls_file_problem",
@@ -97,8 +102,10 @@ class HealthSamples final : public plugin::ChannelHealthSink {
 
 }  // namespace
 
-void write_channel_health(plugin::Channel* channel, telemetry::MetricsWriter* out) {
-  const HealthSamples samples(channel);
+void write_channel_health(plugin::Channel* channel, plugin::Channel* to_source,
+                          telemetry::MetricsWriter* out) {
+  HealthSamples samples(channel);
+  samples.add_standby_files(HealthSamples(to_source));
   samples.write_files(out);
   samples.write_clients(out);
 }

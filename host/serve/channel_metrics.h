@@ -7,7 +7,9 @@
 
 namespace quorate::host {
 
-void write_channel_health(plugin::Channel* channel, telemetry::MetricsWriter* out);
+// Of a standby's channel `to_source`, it adds the files that cannot be loaded.
+void write_channel_health(plugin::Channel* channel, plugin::Channel* to_source,
+                          telemetry::MetricsWriter* out);
 // The samples of telemetry/root_samples.h.
 void write_certificate_users(plugin::Channel* channel, telemetry::MetricsWriter* out);
 

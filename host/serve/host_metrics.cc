@@ -91,10 +91,11 @@ void write_buffers(const Net& net, MetricsWriter* out) {
 }  // namespace
 
 HostMetrics::HostMetrics(const Plugins* plugins, const HostAuthBackend* auth, plugin::Channel* channel,
-                         const Net* net, const LimitsFile* limits)
+                         plugin::Channel* to_source, const Net* net, const LimitsFile* limits)
     : plugins_(plugins),
       auth_(auth),
       channel_(channel),
+      to_source_(to_source),
       net_(net),
       limits_(limits),
       start_unix_s_(start_time()) {}
@@ -125,7 +126,7 @@ void HostMetrics::write(MetricsWriter* out) {
     CertificateWriter writer(out);
     static_cast<plugin::Certificates*>(certificates)->list(&writer);
   }
-  write_channel_health(channel_, out);
+  write_channel_health(channel_, to_source_, out);
 }
 
 void HostMetrics::write_for_root(MetricsWriter* out) const { write_certificate_users(channel_, out); }

@@ -14,9 +14,9 @@ class Net;
 
 class HostMetrics {
  public:
-  // All are borrowed; `channel` may be null.
-  HostMetrics(const Plugins* plugins, const HostAuthBackend* auth, plugin::Channel* channel, const Net* net,
-              const LimitsFile* limits);
+  // All are borrowed; the channels may be null.
+  HostMetrics(const Plugins* plugins, const HostAuthBackend* auth, plugin::Channel* channel,
+              plugin::Channel* to_source, const Net* net, const LimitsFile* limits);
   void write(telemetry::MetricsWriter* out);
   // The samples of telemetry/root_samples.h.
   void write_for_root(telemetry::MetricsWriter* out) const;
@@ -28,6 +28,7 @@ class HostMetrics {
   const Plugins* plugins_;
   const HostAuthBackend* auth_;
   plugin::Channel* channel_;
+  plugin::Channel* to_source_;
   const Net* net_;
   const LimitsFile* limits_;
   double start_unix_s_;

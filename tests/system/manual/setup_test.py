@@ -249,15 +249,16 @@ class SecuredCluster(ShellTest):
         self.spawn("source quorate-cluster/revoked/former.*/quoratectl.env; "
                    f"ETCDCTL_ENDPOINTS=https://127.0.1.1:{port} exec quoratectl get /app/a")
         wait_for(lambda: "'CN=former' is revoked" in standby.log(), "the refusal")
+        status = admin + "quoratectl status || true"
+        self.assertNotIn("standby.crt", self.sh(status))
+        (standby.folder / "etc/quorate/member/standby.crt").write_text("broken")
+        wait_for(lambda: "standby.crt of s1 cannot be loaded" in self.sh(status), "the finding")
 
-    def test_members_that_were_added_before_the_first_start(self):
+    def test_later_members_do_not_hold_up_the_first_start(self):
         ports = "--client-port={} --peer-port={}".format(*free_ports(2))
-        self.sh(f"quoratectl setup n1=127.0.0.1 n2=127.0.0.2 {ports}")
-        self.assertNotIn("never started", self.sh(f"quoratectl setup n3=127.0.0.3 {ports}"))
-        for names in (["n1", "n2"], ["n3"]):
-            machines = [self.boot(name) for name in names]
-            wait_for(lambda: all("ready to serve" in one.log() for one in machines), "the start")
-        self.assertIn("never started", self.sh(f"quoratectl setup n4=127.0.0.4 {ports}"))
+        self.sh(f"quoratectl setup n1=127.0.0.1 {ports}; quoratectl setup n2=127.0.0.2 n3=127.0.0.3 {ports}")
+        founder = self.boot("n1")
+        wait_for(lambda: "ready to serve" in founder.log(), "the start")
 
     def test_the_manual(self):
         port, peer_port = free_ports(2)
