@@ -94,7 +94,7 @@ class Files(ShellTest):
         self.sh("quoratectl setup n1=a n2=b n3=c --metrics-port=0")  # the fixture has no keys or certificates
         self.sh(f"tar xf '{ROOT}/tests/system/manual/testdata/setup-0.7.0.tar.gz' --no-same-owner")
         self.sh("quoratectl setup --renew-all; quoratectl setup --client=web")
-        self.assertIn("n3=", self.text("members/n1/quorate.env"))  # 0.7.0 added it later
+        self.assertIn("n3=", self.text("restore.env"))  # 0.7.0 added it later
         self.assertIn("--metrics-port adds one", self.sh("quoratectl setup n4=10.0.0.4"))
         self.assertRegex(self.text("admin/quoratectl.env"), "0.3:2379.*0.4:2379")
         self.assertIn('"version": 1', self.text("ca/setup.json"))
