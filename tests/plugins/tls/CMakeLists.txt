@@ -6,5 +6,6 @@ quorate_add_tests(tls WAITS SHARDS 2 TIMEOUT 300
   SMALL_MACHINE)
 target_link_libraries(test_tls PRIVATE quorate_test_pki)
 target_sources(test_tls PRIVATE ../../support/tsan/tls.cc)
-target_sources(test_tls PRIVATE ../../../plugins/auth-tls/lifetime.cc ../../../plugins/auth-tls/seen_clients.cc)
+target_sources(test_tls PRIVATE ../../../plugins/auth-tls/lifetime.cc ../../../plugins/auth-tls/seen_clients.cc
+  ../../../plugins/auth-tls/trust_domains.cc)
 target_link_libraries(test_tls PRIVATE quorate_x509)

@@ -95,8 +95,10 @@ class Files(ShellTest):
         self.sh(f"tar xf '{ROOT}/tests/system/manual/testdata/setup-0.7.0.tar.gz' --no-same-owner")
         self.sh("quoratectl setup --renew-all; quoratectl setup --client=web")
         self.assertIn("n3=", self.text("restore.env"))  # 0.7.0 added it later
-        self.assertIn("--metrics-port adds one", self.sh("quoratectl setup n4=10.0.0.4"))
-        self.assertRegex(self.text("admin/quoratectl.env"), "0.3:2379.*0.4:2379")
+        output = self.sh("quoratectl setup n4=10.0.0.4")
+        self.assertIn("--metrics-port adds one", output)
+        # The endpoints that 0.7.0 left behind look like an operator's edit, so they are only printed.
+        self.assertRegex(printed(output, "Give these endpoints"), "0.3:2379.*0.4:2379")
         self.assertIn('"version": 1', self.text("ca/setup.json"))
         self.assertFalse((self.files / "prometheus").exists())
         output = self.sh("quoratectl setup --metrics-port=2381")
