@@ -93,8 +93,9 @@ class Files(ShellTest):
     def test_a_directory_of_0_7_0_gains_the_new_files_on_request(self):
         self.sh("quoratectl setup n1=a n2=b n3=c --metrics-port=0")  # the fixture has no keys or certificates
         self.sh(f"tar xf '{ROOT}/tests/system/manual/testdata/setup-0.7.0.tar.gz' --no-same-owner")
-        self.sh("quoratectl setup --renew-all; quoratectl setup --client=web")
+        self.sh("quoratectl setup --renew-all")
         self.assertIn("n3=", self.text("restore.env"))  # 0.7.0 added it later
+        self.sh("quoratectl setup --client=web")
         output = self.sh("quoratectl setup n4=10.0.0.4")
         self.assertIn("--metrics-port adds one", output)
         # The endpoints that 0.7.0 left behind look like an operator's edit, so they are only printed.

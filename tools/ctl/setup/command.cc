@@ -5,6 +5,7 @@
 #include <ctime>
 
 #include "tools/ctl/commands.h"
+#include "tools/ctl/setup/files.h"
 #include "tools/ctl/setup/instructions.h"
 #include "tools/ctl/setup/renewal.h"
 #include "tools/ctl/setup/request.h"
@@ -127,6 +128,7 @@ int run(const Arguments& arguments) {
       choose_primary(directory, arguments.text("primary"));
       break;
   }
+  write_files(directory.path(), {{"restore.env", restore_environment(record)}});
   for (const std::string& warning : directory.authorities().warnings())
     print_error("Warning: " + warning + "\n");
   return 0;

@@ -159,7 +159,6 @@ void Directory::revoke(const std::vector<Holder*>& holders) {
 
 Changes Directory::update_settings() {
   Changes changes;
-  write_files(path_, {{"restore.env", restore_environment(record_)}});
   for (size_t i = 0; i < loaded_.holders.size(); ++i) {
     const Holder& holder = record_.holders[i];
     if (holder.revoked_at != 0) continue;
