@@ -144,7 +144,7 @@ QUORATE_WRAP(readlink, on_path(name, a))
 QUORATE_WRAP(rename, on_path(name, a))
 QUORATE_WRAP(unlink, on_path(name, a))
 QUORATE_WRAP(remove, on_path(name, a))
-QUORATE_WRAP(mkdir, on_path(name, a))
+// Not mkdir(): a sanitizer calls it for its log_path, before instrumented code can run.
 QUORATE_WRAP(openat, on_path(name, b))
 QUORATE_WRAP(openat64, on_path(name, b))
 QUORATE_WRAP(fstatat, on_path(name, b))
