@@ -21,6 +21,7 @@ class Checksums(unittest.TestCase):
             return (out / "SHA256SUMS").read_text().split()[1::2]
 
         amd64, arm64 = "quorate_1.0_amd64.deb", "quorate_1.0_arm64.deb"
+        (source / "CMakeLists.txt").touch()
         git("init")
         git("commit", "--allow-empty", "-m", "first")
         (out / arm64).write_text("stale")
