@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <condition_variable>
+#include <future>
 #include <mutex>
 #include <set>
 #include <thread>
@@ -116,11 +117,16 @@ int probe_during_io(const std::function<void()>& work, const std::function<void(
   const int before = state.requested;
   state.limit = before + kMaxStalls;
   is_stalling = is_prober = true;
-  std::thread worker([&] {
+  std::promise<void> probes_ended;
+  std::thread worker([&, ended = probes_ended.get_future()] {
     work();
-    const std::lock_guard ending(state.mutex);
-    is_stalling = false;
-    state.changed.notify_all();
+    {
+      const std::lock_guard ending(state.mutex);
+      is_stalling = false;
+      state.changed.notify_all();
+    }
+    // A probe may end the process, and ThreadSanitizer would report a finished thread as leaked.
+    ended.wait();
   });
   while (is_stalling || state.served < state.requested) {
     state.changed.wait(lock, [&] { return !is_stalling || state.served < state.requested; });
@@ -134,6 +140,7 @@ int probe_during_io(const std::function<void()>& work, const std::function<void(
   is_prober = false;
   const int count = state.requested - before;
   lock.unlock();
+  probes_ended.set_value();
   worker.join();
   return count;
 }
