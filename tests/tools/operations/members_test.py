@@ -1,5 +1,6 @@
 """quoratectl on a cluster whose members change."""
 import shutil
+import time
 import unittest
 
 from fixture import BUILD, SECONDS, Cluster, ClusterTest, wait_until
@@ -86,6 +87,15 @@ class Members(ClusterTest):
         m2.start(JOIN)
         self.promote("m2")
         self.read_until(self.spawn("member replace m2 --force"), "Added the learner")
+
+    def test_a_replacement_waits_for_an_id_that_was_never_removed(self):
+        m0, _, m2 = self.start(3)
+        self.ctl("move-leader m0", self.cluster.members)
+        url = m2.urls["peer"].replace("127.0.0.1", "127.0.0.2")
+        time.sleep(1 - time.time() % 1)  # both additions shall fall into one second
+        added = m0.call("cluster/member/add", {"peerURLs": [url], "isLearner": True})
+        m0.call("cluster/member/remove", {"ID": added["member"]["ID"]})
+        self.read_until(self.spawn(f"member replace m2 --force --peer-urls={url}"), "Added the learner")
 
     def test_promote_fails_for_a_name_that_the_learner_does_not_take(self):
         _, m1 = self.plan(2)

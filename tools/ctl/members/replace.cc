@@ -147,7 +147,13 @@ List exchange_members(const Cluster& cluster, const Replacement& replacement) {
       cluster.remove(replacement.old_id);
       print("Removed the member " + hex(replacement.old_id) + ".\n");
     }
-    if (at_new_urls(list, replacement) == nullptr) list = cluster.add_learner(replacement.peer_urls);
+    try {
+      if (at_new_urls(list, replacement) == nullptr) list = cluster.add_learner(replacement.peer_urls);
+    } catch (const RequestFailure& failure) {
+      // As in etcd, an ID is derived from the URLs and the current second.
+      if (failure.code != client::Code::kNotFound) throw;
+      return "the learner would get the ID of a removed member";
+    }
     return "";
   };
   repeat(step, Clock::now() + std::chrono::minutes(1));
