@@ -191,8 +191,12 @@ export function keysTests() {
       await page.goBack();
       assert.equal(await editor.inputValue(), "unsaved");
       await cluster.first.call("lease/revoke", { ID: 77 });
+      await click(page, "Refresh");
+      await shows(page, "does not exist");
       await click(page, "Save");
       await shows(page, "it has no lease and does not expire");
+      await click(page, "Create it again");
+      await eventually(async () => assert.equal(await valueOf("/draft"), "unsaved"));
     });
   });
 

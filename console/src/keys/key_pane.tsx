@@ -43,11 +43,23 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
   const isWritable = covers(writable, keyRange(name));
   // An edit without the schema would damage these.
   const isEditable = isWritable && value && value.format !== "protobuf" && value.format !== "encrypted";
+  // An open editor stays, with its input, if the key is deleted meanwhile.
+  const [edited, setEdited] = useState<{ read: KeyValue; isSecret: boolean }>();
+  const mayEdit = view === "edit" && (kv ? isEditable : isWritable);
+  if (!mayEdit && edited) setEdited(undefined);
+  if (mayEdit && kv && value && edited?.read !== kv) setEdited({ read: kv, isSecret: value.isSecret });
 
   const body = ({ revision }: { revision: bigint }) => {
     if (view === "history") {
       const onRestore = isWritable ? (old: KeyValue) => setRestoring({ old, read: kv }) : undefined;
       return <History key={revision} name={name} revision={revision} current={kv} onRestore={onRestore} />;
+    }
+    if (edited) {
+      return (
+        <Masked isSecret={edited.isSecret}>
+          <Editor name={name} read={edited.read} />
+        </Masked>
+      );
     }
     if (!kv || !value) {
       return (
@@ -57,12 +69,7 @@ export function KeyPane({ name, view }: { name: Bytes; view?: string }) {
         </Placeholder>
       );
     }
-    if (view !== "edit" || !isEditable) return <ValueView value={value} />;
-    return (
-      <Masked isSecret={value.isSecret}>
-        <Editor name={name} read={kv} />
-      </Masked>
-    );
+    return <ValueView value={value} />;
   };
   return (
     <>
