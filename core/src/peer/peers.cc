@@ -69,7 +69,6 @@ struct Peers::Peer {
   bool bulk_watched = false;  // somebody looks whether it is idle
   uint64_t connected_since_ns = 0;
   uint64_t next_clock_warning_ns = 0;
-  uint64_t last_boot = 0;      // the process ID of its last Hello
   bool confirms_us = false;    // a Welcome has said so, and the control lane has not broken since
   bool was_reached = false;    // since it has these URLs
   bool is_down = false;        // nobody listens there
@@ -130,16 +129,8 @@ void Peers::set(MemberId member, const std::vector<std::string>& urls) {
 void Peers::meet(const Hello& hello) {
   if (auto at = peers_.find(hello.from); at != peers_.end()) {
     // It has come back, perhaps to lead at once: without our answers it could do nothing.
-    Peer& peer = *at->second;
-    const uint64_t last_boot = std::exchange(peer.last_boot, hello.boot);
-    for (Link* link : {peer.control.get(), peer.append.get()}) {
-      // A relay may have accepted an attempt while the member was down, and will never serve it.
-      if (last_boot != 0 && last_boot != hello.boot && !link->is_open()) {
-        link->set_urls({});
-        link->set_urls(peer.urls);
-      }
-      link->hurry(hello.urls);
-    }
+    at->second->control->hurry(hello.urls);
+    at->second->append->hurry(hello.urls);
     return;
   }
   if (hello.urls.empty() || strangers_.size() == kMostStrangers) return;

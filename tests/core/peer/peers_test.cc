@@ -356,21 +356,18 @@ TEST_F(PeersTest, AMemberThatComesBackIsDialledWhenItCalls) {
   }
 }
 
-TEST_F(PeersTest, AnAttemptThatASilentRelayHoldsEndsWhenTheMemberIsBack) {
-  static struct : plugin::CallHandler {
-    void on_call(const plugin::CallInfo&, plugin::ServerWriter* writer,
-                 plugin::StreamReader** out) noexcept override {
-      *out = new Deaf(writer);
-    }
-  } silent;
-  pair();
+TEST_F(PeersTest, TheHelloOfARestartedMemberDoesNotInterruptASlowHandshake) {
+  net.min_delay_ns = net.max_delay_ns = 100 * kMillisecond;
+  start(1), start(2);
+  meet(1, 2);
+  const uint64_t first_ns = until_heard(1, 2, 5 * kSecond);
+  ASSERT_LT(first_ns, 2 * kSecond) << lines();
+  members[1]->peers->set(MemberId(2), {});
   stop(2);
-  net.listen(url_of(2),
-             {"relay", &executor, &silent, {transport.get()}, plugin::ListenerRole::kPeer, limits});
   executor.advance(2 * kSecond);
-  start(2).peers->set(MemberId(1), {url_of(1)});
-  EXPECT_LE(until_heard(1, 2, 5 * kSecond), 30 * kMillisecond) << lines();
-  net.kill("relay");
+  start(2);
+  meet(1, 2);
+  EXPECT_LE(until_heard(1, 2, 5 * kSecond), first_ns + 50 * kMillisecond) << lines();
 }
 
 TEST_F(PeersTest, WrongClusterIsRefusedByName) {
