@@ -94,7 +94,6 @@ TEST_F(Watch, PassesAFingerprintAndTheNamesOfMetadata) {
 TEST_F(Watch, FindsMemoryWithoutABound) {
   finds_growth(auth("caches-all-tokens"), "memory", "distinct wrong tokens");
   finds_growth(auth("keeps-requests"), "memory", "the same tokens");
-  finds_growth(auth("keeps-old-policies"), "memory", "reloads");
   finds_growth(transport("remembers-calls"), "memory", "connections that have ended");
   finds_growth(storage("leaks-memory"), "leaks", "views that were read");
 }
@@ -103,6 +102,7 @@ TEST_F(Watch, PassesBoundedCachesAndWarnsOfDoubtfulGrowth) {
   passes(auth("caches-some-tokens"), "memory");
   passes(auth("keeps-recent-requests"), "memory");
   passes(auth("keeps-recent-reloads"), "memory");
+  passes(auth("keeps-old-policies"), "memory", {"memory"});
   passes(auth("asks-a-backend"), "memory", {"memory"});
   passes(auth("slow-cache"), "memory", {"memory"});
   passes(transport("none"), "memory");

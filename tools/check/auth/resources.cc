@@ -27,7 +27,7 @@ Workloads reload_workloads(const Instance& instance) {
     if (files != nullptr) files->reload(true);
     instance.fail_files(plugin::Code::kOk);
   };
-  return {{"reloads, of which every second cannot read its files", kSameInput, reload}};
+  return {{"reloads, of which every second cannot read its files", kReloads, reload}};
 }
 
 void check_stalled_backend(const Target& target) {

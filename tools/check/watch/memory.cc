@@ -78,11 +78,11 @@ void require_bounded_memory(const Workload& workload) {
     }
     peak = {calls, bytes};
     const double fraction = peak.fraction_of(workload.limit);
-    if (fraction >= 1)
+    if (fraction >= 1 && !workload.limit.only_warns)
       fail("memory leaks, or has no bound: " + peak.describe(workload) + ", and still grows");
     const bool most_calls_wait =
         count_sleeps() - sleeps_before > std::max(kMaxWaitingCalls, static_cast<int64_t>(calls / 2));
-    if (most_calls_wait || (seconds > kTrialSeconds && seconds > fraction * kMaxSeconds))
+    if (fraction >= 1 || most_calls_wait || (seconds > kTrialSeconds && seconds > fraction * kMaxSeconds))
       return warn(peak.describe(workload) + "; make sure that this growth has a bound");
   }
 }

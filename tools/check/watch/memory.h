@@ -13,11 +13,14 @@ namespace quorate::check {
 struct GrowthLimit {
   uint64_t calls;
   int64_t bytes, max_bytes;
+  bool only_warns = false;
 };
 // Leaves room for a cache of 2^20 entries.
 inline constexpr GrowthLimit kDistinctInputs = {1'150'000, 128 << 20, 512 << 20};
 // There is nothing new to cache, but a plugin may keep a history of recent calls.
 inline constexpr GrowthLimit kSameInput = {150'000, 20 << 20, 256 << 20};
+// A member reloads rarely, so a sound plugin may keep each old policy for a grace period.
+inline constexpr GrowthLimit kReloads = {150'000, 20 << 20, 256 << 20, true};
 // For a store that is closed and opened again.
 inline constexpr GrowthLimit kRestarts = {1500, 64 << 10, 256 << 20};
 
