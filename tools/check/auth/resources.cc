@@ -88,7 +88,7 @@ void add_resource_checks(Suite* suite) {
   suite->checks.insert(
       suite->checks.end(),
       {{"stalled-backend", "no call on the loop waits while another thread does I/O", check_stalled_backend},
-       {"memory", "requests and reloads show no clear leak or unbounded cache", check_memory}});
+       {"memory", "requests show no clear leak or unbounded cache", check_memory}});
 }
 
 }  // namespace quorate::check::auth
