@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -115,7 +116,9 @@ void screen_stderr() {
     report->has_verdict = true;
   }
   while (!report->has_verdict) sched_yield();
-  _exit(0);
+  // A verdict joins no thread, and ThreadSanitizer's _exit() would report the finished ones as leaked.
+  syscall(SYS_exit_group, 0);
+  std::abort();
 }
 
 [[noreturn]] void on_terminate() {

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <condition_variable>
-#include <future>
 #include <mutex>
 #include <set>
 #include <thread>
@@ -117,16 +116,11 @@ int probe_during_io(const std::function<void()>& work, const std::function<void(
   const int before = state.requested;
   state.limit = before + kMaxStalls;
   is_stalling = is_prober = true;
-  std::promise<void> probes_ended;
-  std::thread worker([&, ended = probes_ended.get_future()] {
+  std::thread worker([&] {
     work();
-    {
-      const std::lock_guard ending(state.mutex);
-      is_stalling = false;
-      state.changed.notify_all();
-    }
-    // A probe may end the process, and ThreadSanitizer would report a finished thread as leaked.
-    ended.wait();
+    const std::lock_guard ending(state.mutex);
+    is_stalling = false;
+    state.changed.notify_all();
   });
   while (is_stalling || state.served < state.requested) {
     state.changed.wait(lock, [&] { return !is_stalling || state.served < state.requested; });
@@ -140,7 +134,6 @@ int probe_during_io(const std::function<void()>& work, const std::function<void(
   is_prober = false;
   const int count = state.requested - before;
   lock.unlock();
-  probes_ended.set_value();
   worker.join();
   return count;
 }
