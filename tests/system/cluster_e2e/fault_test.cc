@@ -67,7 +67,7 @@ TEST_P(LeaderLoss, WritingGoesOnSoon) {
   Cluster cluster(quorate(), std::vector<ServerSetup>(3));
   ASSERT_TRUE(cluster.start()) << cluster.log();
   Load load(cluster.endpoints(),
-            {.clients = 9, .patience = Millis(150), .pause = Millis(4), .only_puts = true});
+            {.clients = 9, .patience = Millis(150) * kSlowness, .pause = Millis(4), .only_puts = true});
   std::vector<Millis> gaps;
   const int count = rounds(4, 100);
   for (int round = 0; round < count; ++round) {

@@ -107,7 +107,8 @@ TEST(Limits, MembersWithThreeValuesOfEachFlagPassTheLoadTest) {
   for (int i = 0; i < 300; ++i)
     *many.add_failure()->mutable_request_put() = put_request("txn" + std::to_string(i), 10);
   api::TxnRequest large = many;
-  *large.add_failure()->mutable_request_put() = put_request("large", 8 * kMiB);
+  // Under ThreadSanitizer, copying 8 MiB can outlast an election timeout.
+  *large.add_failure()->mutable_request_put() = put_request("large", (kThreadSanitized ? 2 : 8) * kMiB);
   Load load(cluster.endpoints(), {.patience = Millis(10000)});
   // Each member leads in turn, while the one with the highest limits takes what the others would refuse.
   for (size_t leader = 0; leader < cluster.size(); ++leader) {
