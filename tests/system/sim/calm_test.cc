@@ -129,8 +129,13 @@ class Scenario {
   }
 
   void list() {
-    if (dice_.chance(250'000)) return watch(any_member(), 2);  // a replay scans the same records
-    call(any_member(), "KV/Range", api::RangeRequest{.key = "cold/", .range_end = "cold0"},
+    const bool replays = dice_.chance(250'000);
+    const size_t member = any_member();
+    if (replays) {
+      watch(member, 2);  // scans the same records, but bypasses the cache
+      return call(member, "KV/Range", api::RangeRequest{.key = "cold/0"});
+    }
+    call(member, "KV/Range", api::RangeRequest{.key = "cold/", .range_end = "cold0"},
          [this](RemoteCall& made) {
            wire::Arena arena;
            if (made.reply<api::RangeResponse>(arena).kvs.size() != cold_keys_) fail("a list is incomplete");
@@ -214,6 +219,11 @@ TEST(Calm, AFollowerCatchesUpFromTheLeadersDiskAfterAHiccup) {
   Scenario scenario(144);
   EXPECT_EQ(scenario.run(), "") << scenario.logs();
   EXPECT_EQ(scenario.logs().find("snapshot"), std::string::npos);
+}
+
+TEST(Calm, ARunWithReplaysAndNoListMissesTheCache) {
+  Scenario scenario(121);
+  EXPECT_EQ(scenario.run(), "") << scenario.logs();
 }
 
 }  // namespace
