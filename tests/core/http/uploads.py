@@ -16,11 +16,13 @@ BINARY = sys.argv.pop(1)
 THREADS = 4
 BODY = json.dumps({"key": "aw==", "value": "A" * 1_600_000}).encode()
 PAUSE_SECONDS = 4  # twice the time after which a silent client loses memory that others wait for
+# The flag would conflict with this variable, which scripts/soak.d/45-machines sets.
+os.environ["QUORATE_IO_THREADS_EAGER"] = "true"
 
 
 class Uploads(unittest.TestCase):
     def setUp(self):
-        member = Member(BINARY, [f"--io-threads={THREADS}", "--io-threads-eager", f"--memory-bytes={4 << 30}"])
+        member = Member(BINARY, [f"--io-threads={THREADS}", f"--memory-bytes={4 << 30}"])
         self.addCleanup(member.__exit__)
         clients = [http.client.HTTPConnection("127.0.0.1", member.port, timeout=60) for _ in range(11 * THREADS)]
         for client in clients:  # each joins the thread that has the fewest

@@ -4,12 +4,14 @@ usage: vendor_test.py BUILD_FOLDER [TEST...]
 """
 import hashlib
 import json
+import os
 import re
 import signal
 import subprocess
 import sys
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from deployment import ROOT, TIMEOUT, Deployment, Failed, b64, make_certificate, wait_for
 
@@ -116,8 +118,9 @@ class Vendor(unittest.TestCase):
         toml = re.search(r"```toml\n(.*?)```", (ROOT / "plugins/auth-tls/README.md").read_text(), re.S)[1]
         self.assertRaisesRegex(Failed, "need --client-cert-auth", self.configure, toml)
         member.flags.update({"cert-file": cert, "key-file": key, "trusted-ca-file": ca[0], "client-cert-auth": "true",
-                             "listen-client-urls": url, "advertise-client-urls": url,
-                             "io-threads": 1, "io-threads-eager": "true"})
+                             "listen-client-urls": url, "advertise-client-urls": url, "io-threads": 1})
+        # The flag would conflict with this variable, which scripts/soak.d/45-machines sets.
+        self.enterContext(mock.patch.dict(os.environ, QUORATE_IO_THREADS_EAGER="true"))
         self.assertRaisesRegex(Failed, "other domains", self.configure, toml + "roles.a = 'uri=spiffe://example.org*'")
         self.configure(PLANTED + toml.replace("roles.app", "roles.alice"))
         member.start()
