@@ -161,7 +161,7 @@ TEST_F(Attack, SlowLorisInALongField) {
                all.back()->send(script);
              }
              EXPECT_EQ(all.back()->closed_within(Millis(frames == 2 ? 1000 : 15000)), frames == 4);
-             EXPECT_LE(grown_since(before), kWhileOpen);
+             EXPECT_LE(grown_since(before), kWhileOpen + thread_caches());
            });
   }
 }

@@ -140,6 +140,10 @@ void Bystander::run() {
 
 uint64_t io_threads() { return derived("I/O threads"); }
 
+uint64_t thread_caches() {
+  return env_or("QUORATE_IO_THREADS_EAGER", "").empty() ? 0 : 2 * kMiB * io_threads();
+}
+
 void Siege::start(const std::string& engine, std::vector<std::string> flags) {
   flags.emplace_back(
       "--memory-bytes=1073741824");  // the budgets, and so the limits here, grow with the memory
@@ -183,11 +187,9 @@ uint64_t Siege::measure(const std::string& name, const std::function<void()>& as
   Peak peak(server_->process().pid());
   assault();
   const auto ended = Clock::now();
-  // A thread's allocator cache keeps pages in use until the thread stops, which an eager one never does.
-  const uint64_t thread_caches = env_or("QUORATE_IO_THREADS_EAGER", "").empty() ? 0 : 2 * kMiB * io_threads();
   auto back = [&] {
     const Footprint now = footprint();
-    return now.memory <= before_.memory + kNoise + thread_caches && now.sockets <= before_.sockets &&
+    return now.memory <= before_.memory + kNoise + thread_caches() && now.sockets <= before_.sockets &&
            now.threads <= before_.threads + late_threads();
   };
   const bool all_back = wait_until(kPatience, back);

@@ -33,6 +33,8 @@ uint64_t count_of(uint64_t soak, uint64_t quick);
 
 // Of a server on the machine that QUORATE_CPUS describes.
 uint64_t io_threads();
+// A thread's allocator cache keeps pages in use until the thread stops, which an eager one never does.
+uint64_t thread_caches();
 
 struct Footprint {
   uint64_t memory = 0;  // bytes, RssAnon; 0 unless kMeasuresMemory
