@@ -18,8 +18,8 @@ TEST(Package, TheTarballRunsAnywhereAndTheDebHasItsParts) {
   const auto expect_parts = [](const std::string& text, std::initializer_list<const char*> parts) {
     for (const char* part : parts) EXPECT_NE(text.find(part), std::string::npos) << part << "\n" << text;
   };
-  output_of("DPKG_DEB_COMPRESSOR_LEVEL=1 '" QUORATE_SOURCE_DIR "/scripts/package' '" QUORATE_BINARY_DIR
-            "' .");
+  output_of("GZIP=-1 DPKG_DEB_COMPRESSOR_LEVEL=1 '" QUORATE_SOURCE_DIR
+            "/scripts/package' '" QUORATE_BINARY_DIR "' .");
 
   output_of(
       "mkdir 'a b' links && tar -C 'a b' --strip-components=1 -xf *.tar.gz && ln -s '../a b/quorate' "
