@@ -149,6 +149,25 @@ TEST_F(Logins, AFleetIsServedHoweverLongItWaits) {
   for (const CallRef& call : calls) ASSERT_TRUE(call->ok()) << call->text;
 }
 
+TEST_F(Logins, ANewPasswordDoesNotWaitForAFleet) {
+  rig.member(member).auth->delay_ns = kSecond / 4;
+  const auto logins = std::make_shared<int>();
+  for (int i = 0; i < 400; ++i) {
+    server::Caller caller(server::Caller::Origin::kClient);
+    caller.source = std::make_shared<const server::Source>(
+        server::Source{"10.0." + std::to_string(i / 200) + "." + std::to_string(i % 200) + ":1"});
+    server::ask<api::AuthenticateResponse>(
+        static_cast<server::Server&>(*rig.member(member).node).context(), caller, Id::kAuthenticate,
+        api::AuthenticateRequest{.name = "app", .password = password_of("app")}, nullptr,
+        [logins](const api::RpcError& error, const auto&) { *logins += error.ok() ? 1 : 0; });
+  }
+  rig.time.run_for(6 * kSecond);
+  add_user("new");
+  change_password("new");
+  EXPECT_LT(*logins, 200);
+  EXPECT_TRUE(wait([&] { return *logins == 400; }, 60 * kSecond)) << *logins;
+}
+
 TEST_F(Logins, AFloodIsBoundedAndDelaysNoOtherAddress) {
   FakeAuth& backend = *rig.member(member).auth;
   backend.delay_ns = kSecond;

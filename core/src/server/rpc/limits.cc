@@ -13,6 +13,7 @@ constexpr uint32_t kMaxLongReads = 8;
 constexpr uint32_t kMaxLongWrites = 128;
 constexpr uint32_t kMaxParts = 64;
 constexpr uint32_t kMaxPages = 64;
+constexpr uint32_t kMaxPasswordChecks = 4;
 constexpr uint32_t kMaxPasswordHashes = 4;
 constexpr uint32_t kMaxExternalLogins = 16;
 
@@ -36,6 +37,7 @@ Limits::Limits(Replica& replica)
       rewrites(std::make_shared<Turns>(replica.runtime.executor)),
       parts(std::make_shared<Turns>(replica.runtime.executor, kMaxParts)),
       pages(std::make_shared<Turns>(replica.runtime.executor, kMaxPages)),
+      password_checks(std::make_shared<Turns>(replica.runtime.executor, kMaxPasswordChecks)),
       password_hashes(std::make_shared<Turns>(replica.runtime.executor, kMaxPasswordHashes)),
       external_logins(std::make_shared<Turns>(replica.runtime.executor, kMaxExternalLogins)),
       logins(replica.runtime.executor),

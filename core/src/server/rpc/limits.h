@@ -39,8 +39,8 @@ class Limits {
   void drop_waiters();
   // Nothing may wait for one while it holds a permit of the same, also not through an internal call.
   auto semaphores() const {
-    return std::array{&long_reads, &long_writes,     &rewrites,       &parts,
-                      &pages,      &password_hashes, &external_logins};
+    return std::array{&long_reads, &long_writes,     &rewrites,        &parts,
+                      &pages,      &password_checks, &password_hashes, &external_logins};
   }
 
   const Semaphore long_reads;   // read-only transactions that take long
@@ -50,7 +50,10 @@ class Limits {
   // Pages of proxied streams. Each is a call that may be served here after all, and then needs `parts`.
   const Semaphore pages;
 
-  const Semaphore password_hashes;  // passwords that are being hashed or checked
+  const Semaphore password_checks;  // logins whose password is being checked
+  // New passwords that are being hashed. They have a time limit, so they must not queue behind logins, which
+  // have none.
+  const Semaphore password_hashes;
   const Semaphore external_logins;  // passwords that a plugin is verifying
   auth::LoginLimiter logins;
 

@@ -163,7 +163,7 @@ class Login : public std::enable_shared_from_this<Login> {
     // Separate permits, so that a directory that hangs does not hold up the cluster's own users.
     const Limits& limits = context_.limits();
     with_permit(
-        external ? limits.external_logins : limits.password_hashes, call_,
+        external ? limits.external_logins : limits.password_checks, call_,
         [self = shared_from_this(), external](Seat permit) { self->verify(std::move(permit), external); });
   }
 
