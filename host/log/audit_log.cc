@@ -17,6 +17,8 @@ namespace {
 using plugin::LogLevel;
 using plugin::Status;
 
+constexpr mode_t kFileMode = 0600;  // the records say who used which keys
+
 std::string line_of(std::string_view record) {
   const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
   std::string line = "{\"ts\":\"" + timestamp(static_cast<uint64_t>(now.count())) + "\"";
@@ -93,7 +95,7 @@ struct AuditLog::State {
 
   void reopen_file() {
     std::unique_ptr<LogTarget> opened;
-    const Status status = LogTarget::file(path, nullptr, &opened);
+    const Status status = LogTarget::file(path, kFileMode, nullptr, &opened);
     if (status.ok())
       file = std::move(opened);
     else
@@ -112,7 +114,7 @@ AuditLog::AuditLog(size_t max_queued_bytes) : state_(std::make_shared<State>()) 
 }
 
 Status AuditLog::open(const std::string& path, plugin::Ref<plugin::Log> log) {
-  if (Status s = LogTarget::file(path, nullptr, &state_->file); !s.ok()) return s;
+  if (Status s = LogTarget::file(path, kFileMode, nullptr, &state_->file); !s.ok()) return s;
   const std::lock_guard lock(state_->mutex);
   state_->path = path;
   state_->log = std::move(log);

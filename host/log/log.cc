@@ -204,12 +204,14 @@ Status LogSink::open(const LogOptions& options, std::unique_ptr<LogSink>* out) {
     Output::start(made->outputs_.back());
   };
   std::unique_ptr<LogTarget> target;
+  const mode_t mode = options.rotate ? 0600 : 0644;  // as etcd
   bool all_files = true;
   for (const std::string& name : options.outputs) {
     bool is_stdout = name == "stdout";
     bool is_file = !is_stdout && name != "default" && name != "stderr";
-    Status status = is_file ? LogTarget::file(name, options.rotate ? &options.rotation : nullptr, &target)
-                            : LogTarget::duplicate(is_stdout ? STDOUT_FILENO : STDERR_FILENO, name, &target);
+    Status status = is_file
+                        ? LogTarget::file(name, mode, options.rotate ? &options.rotation : nullptr, &target)
+                        : LogTarget::duplicate(is_stdout ? STDOUT_FILENO : STDERR_FILENO, name, &target);
     if (!status.ok()) return status;
     add(std::move(target), options.level);
     all_files = all_files && is_file && !name.starts_with("/dev/");

@@ -67,10 +67,11 @@ Status LogTarget::duplicate(int fd, const std::string& name, std::unique_ptr<Log
   return {};
 }
 
-Status LogTarget::file(const std::string& path, const LogRotation* rotation,
+Status LogTarget::file(const std::string& path, mode_t mode, const LogRotation* rotation,
                        std::unique_ptr<LogTarget>* out) {
   out->reset(new LogTarget);
   (*out)->path_ = path;
+  (*out)->mode_ = mode;
   if (rotation != nullptr) (*out)->rotation_ = std::make_unique<LogRotation>(*rotation);
   return (*out)->open_file();
 }
@@ -81,7 +82,7 @@ LogTarget::~LogTarget() {
 
 Status LogTarget::open_file() {
   // O_NONBLOCK: the open file is ours alone, and may be a FIFO.
-  fd_ = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, 0600);
+  fd_ = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOCTTY | O_NONBLOCK, mode_);
   if (fd_ < 0) return cannot_open(path_);
   struct stat info {};
   size_ = fstat(fd_, &info) == 0 && S_ISREG(info.st_mode) ? static_cast<uint64_t>(info.st_size) : 0;

@@ -1,6 +1,8 @@
 // Where an output's lines go. Internal to log.
 #pragma once
 
+#include <sys/types.h>
+
 #include <atomic>
 #include <memory>
 #include <string>
@@ -17,8 +19,9 @@ class LogTarget {
  public:
   // A duplicate of `fd`, which is named `name`.
   static plugin::Status duplicate(int fd, const std::string& name, std::unique_ptr<LogTarget>* out);
-  // Appends to the file; rotates it if `rotation` is given.
-  static plugin::Status file(const std::string& path, const LogRotation* rotation,
+  // Appends to the file; rotates it if `rotation` is given. A file that it creates gets `mode`, less the
+  // umask.
+  static plugin::Status file(const std::string& path, mode_t mode, const LogRotation* rotation,
                              std::unique_ptr<LogTarget>* out);
   ~LogTarget();
 
@@ -36,6 +39,7 @@ class LogTarget {
   int fd_ = -1;
   bool is_lost_ = false;  // nobody will ever read it
   std::string path_;      // of a file
+  mode_t mode_ = 0;
   std::unique_ptr<LogRotation> rotation_;
   uint64_t size_ = 0;
 };

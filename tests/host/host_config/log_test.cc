@@ -107,12 +107,26 @@ TEST(Sink, WritesToEveryOutputWhatItsLevelLetsPass) {
   EXPECT_EQ(a.rfind("{\"level\":\"error\",\"ts\":\"", 0), 0u) << a;
   EXPECT_NE(a.find("\"caller\":\"part\",\"msg\":\"yes\",\"a\":1}\n"), std::string::npos) << a;
   EXPECT_EQ(std::count(a.begin(), a.end(), '\n'), 1);
-  struct stat info {};
-  ASSERT_EQ(stat((folder / "a.log").c_str(), &info), 0);
-  EXPECT_EQ(info.st_mode & 0777, 0600u);
   std::unique_ptr<LogSink> none;
   plugin::Status status = LogSink::open(to({folder / "no/such/x.log"}), &none);
   EXPECT_NE(std::string(status.text()).find(folder / "no/such/x.log"), std::string::npos) << status.text();
+}
+
+TEST(Sink, ANewFileHasEtcdsMode) {
+  const TempFolder folder;
+  const auto mode_under = [&](mode_t mask, bool rotate) {
+    LogOptions options = to({folder / (std::to_string(mask) + (rotate ? "-rotated.log" : ".log"))});
+    options.rotate = rotate;
+    const mode_t before = umask(mask);
+    open_sink(options);
+    umask(before);
+    struct stat info {};
+    EXPECT_EQ(stat(options.outputs[0].c_str(), &info), 0);
+    return info.st_mode & 0777;
+  };
+  EXPECT_EQ(mode_under(022, false), 0644U);
+  EXPECT_EQ(mode_under(027, false), 0640U);
+  EXPECT_EQ(mode_under(022, true), 0600U);
 }
 
 TEST(Sink, WhyTheProcessEndsIsTheLastLine) {
