@@ -420,8 +420,9 @@ void SocketConnection::look_for_many_calls() {
   is_full_ = open_calls() >= account_->most_calls();
   if (!is_full_) return;
   hub_->log.write(CauseLog::Cause::kMostCalls, now_ns(),
-                  "a connection reached its limit of concurrent calls; further calls wait", remote_,
-                  "if they stay open, raise --max-concurrent-streams");
+                  "a connection reached its limit of concurrent calls; further calls wait, except that "
+                  "transport-tcp has no such limit without --max-concurrent-streams",
+                  remote_, "if they stay open, raise --max-concurrent-streams");
 }
 
 void SocketConnection::sniff(ByteView bytes) {

@@ -142,7 +142,23 @@ void SessionCore::settle() {
   const auto delta = static_cast<int64_t>(held_ - charged_);
   charged_ = held_;
   const bool within = connection_->charge(delta);
-  if (!within && delta > 0 && last_grown_ != nullptr && !closing_) shed(last_grown_);
+  if (within || delta < 0 || closing_) return;
+  if (last_grown_ != nullptr) shed(last_grown_);
+  if (!connection_->charge(0)) shed_largest();
+}
+
+// One read may open many calls, and one flush may find many responses. A heap, because a connection may have
+// tens of thousands of calls. Of equal ones, the newest goes first.
+void SessionCore::shed_largest() {
+  std::vector<Call*> calls;
+  calls.reserve(call_count_);
+  for (Call* call = calls_.front(); call != nullptr; call = call->all.next) calls.push_back(call);
+  const auto rank = [](const Call* call) { return std::pair(call->accounted, call->id); };
+  std::ranges::make_heap(calls, {}, rank);
+  for (; !calls.empty() && !closing_ && !connection_->charge(0); calls.pop_back()) {
+    std::ranges::pop_heap(calls, {}, rank);
+    shed(calls.back());
+  }
 }
 
 void SessionCore::shed(Call* call) {

@@ -129,6 +129,7 @@ class SessionCore {
   void tell_finished();
   void charge_output();
   void shed(Call* call);
+  void shed_largest();
 
   void pull();
   void put_hello();

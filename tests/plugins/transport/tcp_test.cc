@@ -672,6 +672,42 @@ TEST(Tcp, AnswersThatAreNotReadCount) {
   EXPECT_EQ(raw.handler.count, 50u);
 }
 
+TEST(Tcp, CallsThatArriveTogetherStayWithinTheBudget) {
+  constexpr int64_t kBudget = 1 << 20;
+  Raw raw(true);
+  raw.connection->set_budget(kBudget);
+  std::string frames;
+  for (uint32_t id = 1; id <= 3000; ++id) frames += raw.next(kOpen, 0, id, open_payload());
+  ASSERT_TRUE(raw.send(frames));
+  EXPECT_LE(raw.connection->charged(), kBudget);
+  EXPECT_GT(raw.connection->session()->open_calls(), 1000U);
+  EXPECT_EQ(raw.find(kReset, 1), nullptr) << "the newest calls fail";
+  EXPECT_EQ(raw.find(kGoaway), nullptr);
+}
+
+TEST(Tcp, ResponsesOfOneIterationStayWithinTheBudget) {
+  constexpr int64_t kBudget = 4 << 20;
+  Raw raw(true, {}, {}, false);
+  raw.connection->set_budget(kBudget);
+  raw.send(hello({.window_bytes = 1}));
+  for (uint32_t id = 1; id <= 21; ++id) raw.put(kOpen, 0, id, open_payload());
+  for (size_t i = 0; i < 20; ++i) write(raw.handler.calls.at(i)->writer.get(), std::string(1 << 20, 'r'));
+  raw.collect();
+  EXPECT_LE(raw.connection->charged(), kBudget);
+  EXPECT_EQ(raw.connection->session()->open_calls(), 4U);
+  EXPECT_EQ(raw.find(kReset, 21), nullptr) << "a call that holds little goes on";
+}
+
+// The hello names the limit once. A fixed one would make the watches beyond it wait for ever.
+TEST(Tcp, OnlyTheBudgetLimitsTheCallsByDefault) {
+  Raw raw(true);
+  raw.connection->set_budget(24 << 20);
+  std::string frames;
+  for (uint32_t id = 1; id <= 11'000; ++id) frames += raw.next(kOpen, 0, id, open_payload());
+  ASSERT_TRUE(raw.send(frames));
+  EXPECT_EQ(raw.connection->session()->open_calls(), 11'000U);
+}
+
 TEST(Tcp, MetadataThatMayNotTravel) {
   Raw raw(false);
   auto open = [&](Metadata metadata, std::string_view method = "/p.S/M") {
