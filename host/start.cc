@@ -93,6 +93,12 @@ Status predict(const NodeOptions& node, LogSink* log, std::string* verdict) {
   return predict_start({nullptr, &files, &machine().random, log->named("core").get()}, node, is_running);
 }
 
+bool serves_grpc_clients(const PluginsConfig& plugins) {
+  return std::ranges::any_of(plugins.transports, [](const PluginChoice& one) {
+    return one.request.name == "grpc" && std::ranges::count(one.roles, plugin::ListenerRole::kClient) != 0;
+  });
+}
+
 }  // namespace
 
 std::unique_ptr<LogSink> open_log(const Config& config, FlagError* error) {
@@ -133,6 +139,13 @@ FlagError choose_plugins(Config* config, LogSink* log, PluginsConfig* out) {
     log->write(LogLevel::kWarn, kMainCaller,
                "a plugin configuration is ignored; to use it, name it with --plugins or QUORATE_PLUGINS",
                json_fields({{"file", out->ignored}, {"used", out->source}}));
+  if (!serves_grpc_clients(*out))
+    log->write(LogLevel::kWarn, kMainCaller,
+               "transport-grpc does not serve clients, so etcd's clients and quoratectl cannot connect",
+               json_fields({{"file", out->source},
+                            {"action",
+                             "[[transport]] entries replace the default list; also list "
+                             "transport-grpc, and transport-http for JSON, metrics and probes"}}));
   if (const Status s = read_standby_flags(config); !s.ok()) return {1, s.text(), {}};
   add_tls_options(*config, out);
   add_jwt_options(*config, out);
