@@ -38,7 +38,7 @@ inline const char* kind_name(Kind kind) {
 
 enum Capability : uint64_t {
   kCapDeleteRange = 1 << 0,  // storage: WriteOp of kind delete-range
-  kCapCheckpoint = 1 << 1,   // storage: quorate.storage.checkpoint/1
+  kCapCheckpoint = 1 << 1,   // storage: reserved; no interface belongs to it
   kCapPinnedReads = 1 << 2,  // storage: get() and scan() may hand out memory that lives until the view dies
   kCapVolatile = 1 << 3,     // storage: nothing survives the process; core keeps the log instead
   kCapOwnIo = 1 << 4,        // storage: does not use the host's Files (maps files, say)

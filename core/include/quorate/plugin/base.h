@@ -214,8 +214,8 @@ inline const char* code_name(Code code) {
 
 // The root of every object that crosses the boundary, the host's too. Ref-counted [thread-safe]; born with
 // one reference. Released interfaces never grow: a new ability is a new small interface with an id of its
-// own, such as "quorate.storage.checkpoint/1", asked for with query(). Until the first release tag ids end in
-// "/draft".
+// own, such as "quorate.auth.reload/1", asked for with query(). Ids that end in "/draft" are stable too, and
+// keep their names.
 class Object {
  public:
   virtual void retain() noexcept = 0;   // [thread-safe]

@@ -105,7 +105,7 @@ class Clock : public Object {
  public:
   static constexpr const char* kId = "quorate.host.clock/draft";
   virtual uint64_t monotonic_ns() noexcept = 0;  // [thread-safe, no-block] never goes back
-  virtual uint64_t unix_ns() noexcept = 0;       // [thread-safe, no-block] wall clock; display only
+  virtual uint64_t unix_ns() noexcept = 0;  // [thread-safe, no-block] wall clock, as for a token's expiry
 
  protected:
   ~Clock() = default;
