@@ -37,9 +37,9 @@ bool add_extensions(X509* made, X509* issuer, const Subject& subject) {
          add_hosts(made, subject.hosts);
 }
 
-bool add_to_subject(X509* made, const char* field, const std::string& text) {
+bool add_field(X509_NAME* name, const char* field, const std::string& text) {
   return text.empty() ||
-         X509_NAME_add_entry_by_txt(X509_get_subject_name(made), field, MBSTRING_UTF8,
+         X509_NAME_add_entry_by_txt(name, field, MBSTRING_UTF8,
                                     reinterpret_cast<const unsigned char*>(text.c_str()), -1, -1, 0) == 1;
 }
 
@@ -59,14 +59,16 @@ Key new_key() { return {EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_
 Certificate issue(const Subject& subject, const Key& key, const Authority* issuer, int64_t now_s) {
   const Certificate owner(X509_new(), X509_free);
   const Owned<BIGNUM, BN_free> serial(BN_new());
-  if (!key || !owner || !serial) return nullptr;
+  const Owned<X509_NAME, X509_NAME_free> name(X509_NAME_new());
+  if (!key || !owner || !serial || !name) return nullptr;
   X509* made = owner.get();
   const Authority signer = issuer != nullptr ? *issuer : Authority{owner, key};
   const bool is_made = X509_set_version(made, X509_VERSION_3) == 1 &&
                        BN_rand(serial.get(), 127, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&
                        BN_to_ASN1_INTEGER(serial.get(), X509_get_serialNumber(made)) != nullptr &&
-                       add_to_subject(made, "O", issuer == nullptr ? "quorate" : "") &&
-                       add_to_subject(made, "CN", subject.common_name) &&
+                       add_field(name.get(), "O", issuer == nullptr ? "quorate" : "") &&
+                       add_field(name.get(), "CN", subject.common_name) &&
+                       X509_set_subject_name(made, name.get()) == 1 &&
                        X509_set_issuer_name(made, X509_get_subject_name(signer.certificate.get())) == 1 &&
                        X509_set_pubkey(made, key.get()) == 1 &&
                        ASN1_TIME_adj(X509_getm_notBefore(made), now_s, 0, kBackdateSeconds) != nullptr &&

@@ -40,7 +40,8 @@ bool must_not_be_critical(int nid) {
 }
 
 // REQUIRES: one of the two functions above knows the extension.
-bool can_decode(X509_EXTENSION* extension) {
+bool can_decode(const X509* certificate, int index) {
+  auto* extension = X509_get_ext(certificate, index);  // const from OpenSSL 4 on
   void* value = X509V3_EXT_d2i(extension);
   if (value == nullptr) return false;
   ASN1_item_free(static_cast<ASN1_VALUE*>(value), ASN1_ITEM_ptr(X509V3_EXT_get(extension)->it));
@@ -50,14 +51,14 @@ bool can_decode(X509_EXTENSION* extension) {
 std::string find_malformed_extension(const X509* certificate) {
   std::set<std::string_view> seen;
   for (int i = 0; i < extension_count(certificate); ++i) {
-    X509_EXTENSION* extension = X509_get_ext(certificate, i);
+    auto* extension = X509_get_ext(certificate, i);
     const ASN1_OBJECT* oid = X509_EXTENSION_get_object(extension);
     const int nid = OBJ_obj2nid(oid);
     if (!seen.emplace(reinterpret_cast<const char*>(OBJ_get0_data(oid)), OBJ_length(oid)).second)
       return "has the extension '" + oid_text(oid) + "' twice";
     if (must_not_be_critical(nid) && X509_EXTENSION_get_critical(extension) != 0)
       return "marks the extension '" + oid_text(oid) + "' as critical";
-    if ((may_be_critical(nid) || must_not_be_critical(nid)) && !can_decode(extension))
+    if ((may_be_critical(nid) || must_not_be_critical(nid)) && !can_decode(certificate, i))
       return "has a malformed extension '" + oid_text(oid) + "'";
   }
   if (!is_well_formed(alternative_names(certificate))) return "has a malformed subject alternative name";
@@ -127,7 +128,7 @@ std::string find_malformation(const X509* certificate) {
 
 std::string find_unknown_critical_extension(const X509* certificate) {
   for (int i = 0; i < extension_count(certificate); ++i) {
-    X509_EXTENSION* extension = X509_get_ext(certificate, i);
+    auto* extension = X509_get_ext(certificate, i);
     if (X509_EXTENSION_get_critical(extension) == 0) continue;
     const ASN1_OBJECT* oid = X509_EXTENSION_get_object(extension);
     bool is_known = may_be_critical(OBJ_obj2nid(oid));

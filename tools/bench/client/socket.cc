@@ -93,10 +93,11 @@ void write_certificate(const std::string& cert_path, const std::string& key_path
   ASN1_INTEGER_set(X509_get_serialNumber(cert), 1);
   X509_gmtime_adj(X509_getm_notBefore(cert), -3600);
   X509_gmtime_adj(X509_getm_notAfter(cert), 30 * 86400);
-  X509_NAME* name = X509_get_subject_name(cert);
-  X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, reinterpret_cast<const uint8_t*>("quorate-bench"), -1,
-                             -1, 0);
-  require(X509_set_issuer_name(cert, name) == 1 && X509_set_pubkey(cert, key.get()) == 1);
+  const std::shared_ptr<X509_NAME> name(X509_NAME_new(), X509_NAME_free);
+  X509_NAME_add_entry_by_txt(name.get(), "CN", MBSTRING_ASC,
+                             reinterpret_cast<const uint8_t*>("quorate-bench"), -1, -1, 0);
+  require(X509_set_subject_name(cert, name.get()) == 1 && X509_set_issuer_name(cert, name.get()) == 1);
+  require(X509_set_pubkey(cert, key.get()) == 1);
   const std::shared_ptr<X509_EXTENSION> address(
       X509V3_EXT_conf_nid(nullptr, nullptr, NID_subject_alt_name, "IP:127.0.0.1"), X509_EXTENSION_free);
   require(address != nullptr && X509_add_ext(cert, address.get(), -1) == 1);
