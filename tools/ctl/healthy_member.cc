@@ -8,10 +8,14 @@
 namespace quorate::ctl {
 namespace {
 
+// Once one member is healthy, the others get this long to show that they belong to another cluster.
+constexpr std::chrono::seconds kGracePeriod{5};
+
 // Why the member is not healthy, or nothing.
-std::string examine_member(const Context& member, status::Report* report) {
+std::string examine_member(const Context& member, const client::CallOptions& options,
+                           status::Report* report) {
   pb::StatusResponse response;
-  client::Status result = member.try_call("Maintenance/Status", pb::StatusRequest(), response);
+  client::Status result = member.try_call("Maintenance/Status", pb::StatusRequest(), response, options);
   check_login(result);
   if (!result.ok()) return describe(result);
   status::add_status(response, report);
@@ -20,7 +24,7 @@ std::string examine_member(const Context& member, status::Report* report) {
   if (!report->errors.empty()) return status::printable(report->errors[0]);
   if (report->alarms.contains({report->id, "CORRUPT"})) return "it has the alarm CORRUPT";
   result = status::try_read([&](const char* path, const Message& request, Message& answer) {
-    return member.connection()->call(path, request, answer);
+    return member.connection()->call(path, request, answer, options);
   });
   return result.ok() ? "" : describe(result);
 }
@@ -30,9 +34,21 @@ std::string examine_member(const Context& member, status::Report* report) {
 std::string choose_healthy_endpoint(const Context& context, int exit_code) {
   const std::vector<std::string>& endpoints = context.endpoints();
   std::vector<status::Report> reports(endpoints.size());
-  std::vector<std::future<std::string>> problems(endpoints.size());
+  std::stop_source stop;
+  const client::CallOptions options{.stop = stop.get_token()};
+  std::vector<std::shared_future<std::string>> problems(endpoints.size());
   for (size_t i = 0; i < endpoints.size(); ++i)
-    problems[i] = std::async(std::launch::async, examine_member, context.at(endpoints[i]), &reports[i]);
+    problems[i] =
+        std::async(std::launch::async, examine_member, context.at(endpoints[i]), options, &reports[i]);
+  std::vector<std::future<void>> timers(endpoints.size());
+  for (size_t i = 0; i < endpoints.size(); ++i) {
+    timers[i] = std::async(std::launch::async, [problems, i, &stop] {
+      if (!problems[i].get().empty()) return;
+      const auto deadline = std::chrono::steady_clock::now() + kGracePeriod;
+      for (const auto& problem : problems) problem.wait_until(deadline);
+      stop.request_stop();
+    });
+  }
   std::map<uint64_t, std::string> clusters;
   std::string chosen, causes;
   for (size_t i = 0; i < endpoints.size(); ++i) {

@@ -1,5 +1,6 @@
 """quoratectl on a cluster whose members change."""
 import shutil
+import subprocess
 import time
 import unittest
 
@@ -67,6 +68,16 @@ class Members(ClusterTest):
         self.assertIn(f"member at {m0.urls['client']}", self.ctl("snapshot save x.db", [stranger, learner, m0]))
         self.ctl("snapshot status x.db")
         self.read_until(refused, "no member is healthy")
+
+    def test_snapshot_save_does_not_wait_for_a_dead_endpoint(self):
+        m0, dead = self.plan(2)
+        self.cluster.members.remove(dead)
+        self.environment["ETCDCTL_COMMAND_TIMEOUT"] = "10m"
+        save = self.spawn("snapshot save x.db", [dead, m0])
+        with self.assertRaises(subprocess.TimeoutExpired, msg="the five seconds begin with a healthy member"):
+            save.wait(6)
+        self.cluster.__enter__()
+        self.assertIn("Snapshot saved", save.communicate(timeout=SECONDS)[0])
 
     def test_a_replacement_that_was_finished_by_hand_does_not_stop_the_next(self):
         m0, _, m2 = self.start(3)
