@@ -55,7 +55,8 @@ class Commands(Case):
         earlier, path = self.revision(), self.file({})
         with self.proxy(b"/app/0", lambda send: self.put({"/app/0049": "new"}) or send()) as url:
             self.assertEqual(self.ctl("export", "/app/", "--output", path, url=url), "")
-        self.assertEqual(self.err, f"Exported 50 keys at revision {earlier}, and skipped 1 with a lease.\n")
+        self.assertEqual(self.err, f"Exported 50 keys at revision {earlier}, and skipped 1 with a lease. "
+                                   f'The file is "{path}".\n')
         self.assertEqual(self.ctl("export", "/app/", f"--rev={earlier}", "--format=json"), path.read_text())
         self.call("kv/compaction", revision=self.revision())
         self.refused("compacted", "export", "/app/", f"--rev={earlier}", "--output", path, code=1)
@@ -70,6 +71,22 @@ class Commands(Case):
         self.ctl("export", "/app/", "-wjson", "--output", link)
         self.assertTrue(link.is_symlink())
         self.assertIn("# quoratectl export: end", target.read_text())
+
+    def test_export_says_that_o_names_a_file(self):
+        with contextlib.chdir(self.folder):
+            self.ctl("export", "/app/", "-o", "json")
+        self.assertIn('The file is "json"; to choose the format, use --format=json', self.err)
+        self.assertIn("# quoratectl export: end", (self.folder / "json").read_text())
+
+    def test_export_warns_of_keys_beside_its_prefix(self):
+        self.put({"/app": "", "/app/a": "", "/app-secrets/a": ""})
+        self.assertIn("/app-secrets/a", self.ctl("export", "/app"))
+        self.assertIn('1 key outside "/app/", such as "/app-secrets/a"', self.err)
+        for prefix in ("/app/", "/app-", "/app/a", ""):
+            self.ctl("export", prefix)
+            self.assertNotIn("Warning", self.err)
+        for command in ("export", "import"):
+            self.assertIn("literal", self.ctl(command, "--help"))
 
     def test_export_shows_progress_in_a_terminal(self):
         self.put(numbered(50, ""))

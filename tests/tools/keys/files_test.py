@@ -4,6 +4,7 @@ import random
 import shutil
 import subprocess
 import unittest
+from pathlib import Path
 
 from fixture import ETCD, SEED, Case, b64
 
@@ -90,6 +91,26 @@ class Files(Case):
         self.apply('{"k":' * 64 + "1" + "}" * 64)
         self.assertEqual(self.values(), {"/a/x/host": "one", "/a/x/port": "1", "/a/y/host": "one", "/a/y/port": "2",
                                          "/a/z": "one", "/".join("k" * 64): "1"})
+
+    def test_pruning_replaces_no_key_by_unquoted_json(self):
+        record = '{"host":"10.0.0.9","ttl":60}'
+        self.put({"/skydns/web": "old", "/skydns/gone": "old"})
+        for text, flags in ((f"/skydns/web: {record}", []), (f"/skydns:\n  db: &r {record}\n  web: *r", []),
+                            (f"/dns/web: {record}", ["--source-prefix=/dns/", "--dest-prefix=/skydns/"])):
+            self.refused('line .*/web" is a map.*put quotes', "import", "-", "--apply", "--prune=/skydns/", *flags,
+                         stdin=text)
+        self.assertNotIn("Delete", self.ctl("import", "-", stdin=f"/skydns/web: {record}"))
+        for text in (f"/skydns/new: {record}", "/skydns/web:\n  ttl: 60", f'{{"/skydns/web": {record}}}'):
+            self.assertIn("Delete", self.ctl("import", "-", "--prune=/skydns/", stdin=text))
+        self.apply(f"/skydns/web: '{record}'", "--prune=/skydns/")
+        self.assertEqual(self.values(), {"/skydns/web": record})
+
+    def test_the_exports_of_0_8_0(self):
+        for name in ("export-0.8.0.yaml", "export-0.8.0.json"):
+            self.clear()
+            self.ctl("import", Path(__file__).with_name("testdata") / name, "--apply", "--prune=/app/")
+            self.assertEqual(self.values(), {"/app/007": "no", "/app/empty": "", "/app/json": '{"a": [1]}',
+                                             "/app/lines": "one\n two\n", "/app/\udcff": "\0\udcfe", "/app/é": " ü "})
 
     def test_mistakes_are_named_with_their_place(self):
         def chain(count, link):

@@ -31,16 +31,16 @@ Node& Document::add(const Node& node) {
 
 const Node& Document::add_scalar(Node::Kind kind, Place place, std::string_view text) {
   auto* const copy = static_cast<char*>(texts_.allocate(text.size() + 1, 1));
-  return add({kind, place, {copy, text.copy(copy, text.size())}});
+  return add({kind, false, place, {copy, text.copy(copy, text.size())}});
 }
 
 void Document::add_alias(const Node& anchored, Place place) {
-  add({anchored.kind, place, anchored.text, anchored.first_child});
+  add({anchored.kind, anchored.is_flow_map, place, anchored.text, anchored.first_child});
 }
 
-void Document::open(Node::Kind kind, Place place) {
+void Document::open(Node::Kind kind, Place place, bool is_flow_map) {
   check_depth(parents_.size() + 1, place);
-  parents_.push_back({&add({kind, place}), nullptr});
+  parents_.push_back({&add({kind, is_flow_map, place}), nullptr});
 }
 
 const Node& Document::close() {

@@ -10,12 +10,13 @@
 namespace quorate::ctl::keys {
 
 struct Node {
-  enum Kind { kNull, kText, kBase64, kMergeKey, kMap, kList };
+  enum Kind : uint8_t { kNull, kText, kBase64, kMergeKey, kMap, kList };
 
   // The value of this name in a map, or null.
   const Node* find(std::string_view name) const;
 
   Kind kind = kNull;
+  bool is_flow_map = false;  // YAML's {...}
   Place place{};
   std::string_view text{};
   // In a map, names and values alternate. An alias shares the children of its anchor; there are no cycles.
@@ -32,7 +33,7 @@ class Document {
   // For parsers, in the order of the file. Nodes become children of the innermost open map or list.
   const Node& add_scalar(Node::Kind kind, Place place, std::string_view text = {});
   void add_alias(const Node& anchored, Place place);
-  void open(Node::Kind kind, Place place);
+  void open(Node::Kind kind, Place place, bool is_flow_map = false);
   const Node& close();
 
   const Node& root() const;  // throws if the file is empty

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cctype>
 #include <csignal>
 #include <filesystem>
 
@@ -74,6 +75,20 @@ int64_t export_cluster(const Context& context, int64_t revision, const Pattern& 
   return revision;
 }
 
+// Whether the key only shares the first letters of the prefix's last word, as /app-secrets/a does with /app.
+bool is_beside(const std::string& prefix, const std::string& key) {
+  return !prefix.empty() && std::isalnum(static_cast<unsigned char>(prefix.back())) != 0 &&
+         key.size() > prefix.size() && key[prefix.size()] != '/';
+}
+
+// Other tools take the format after -o.
+std::string describe_file(const Arguments& arguments) {
+  const std::string& name = arguments.text("output");
+  const bool is_format = (name == "json" || name == "yaml") && !arguments.given("format");
+  return " The file is " + go_quote(name) +
+         (is_format ? "; to choose the format, use --format=" + name : "") + ".";
+}
+
 int run_export(const Arguments& arguments) {
   if (arguments.given("rev") && (arguments.given("from") || arguments.integer("rev") < 1))
     throw Failure(kBadArguments, "--rev must be above 0, and cannot be combined with --from");
@@ -100,20 +115,29 @@ int run_export(const Arguments& arguments) {
     });
   }
 
-  uint64_t exported = 0, leased = 0;
+  const std::string& prefix = arguments.operands[0];
+  uint64_t exported = 0, leased = 0, beside = 0;
+  std::string first_beside;
   const auto add = [&](const KeyValue& kv) {
     ++(kv.lease() == 0 ? exported : leased);
-    if (kv.lease() == 0) encoder.add(kv.key(), kv.value());
+    if (kv.lease() != 0) return;
+    encoder.add(kv.key(), kv.value());
+    if (is_beside(prefix, kv.key()) && beside++ == 0) first_beside = kv.key();
   };
-  const Pattern pattern(Pattern::for_prefix(arguments.operands[0]));
+  const Pattern pattern(Pattern::for_prefix(prefix));
   const bool shows_progress = file || isatty(STDOUT_FILENO) == 0;
   const int64_t revision =
       context ? export_cluster(*context, arguments.integer("rev"), pattern, add, shows_progress)
               : export_snapshot(arguments, pattern, add, shows_progress);
   encoder.finish();
   if (file) file->commit();
+  if (beside != 0)
+    print_error("Warning: the export has " + restore_keys::count_of(beside, "key") + " outside " +
+                go_quote(prefix + "/") + ", such as " + go_quote(first_beside) +
+                "; end the prefix with a slash to leave such keys out\n");
   print_error("Exported " + restore_keys::count_of(exported, "key") + " at revision " +
-              std::to_string(revision) + ", and skipped " + std::to_string(leased) + " with a lease.\n");
+              std::to_string(revision) + ", and skipped " + std::to_string(leased) + " with a lease." +
+              (file ? describe_file(arguments) : "") + "\n");
   return 0;
 }
 
@@ -124,7 +148,7 @@ Command export_command() {
   using enum FlagType;
   return {"export", "PREFIX", 1, 1, "Write the keys with a prefix as YAML or JSON",
     "The result is one sorted map from key to value, of one revision, which import reads. Keys with a lease are "
-    "skipped. The PREFIX '' selects all keys.",
+    "skipped. The PREFIX is literal: /app also takes /app-secrets/, and '' selects all keys.",
     "quoratectl export /app/ --output=app.yaml\n"
     "quoratectl export /app/ --from=backup.db --format=json",
     {{"output", kPath, "", "Replace this file atomically; only its owner can read it", 'o'},

@@ -51,7 +51,11 @@ void select_and_move(const std::string& from, const std::string& to, Entries* en
   }
 }
 
-Entries read_source(const Arguments& arguments, Document* document) {
+Failure invalid_file(const std::string& path, const InputError& error) {
+  return {kInvalidInput, (path == "-" ? "standard input" : go_quote(path)) + ", " + error.what()};
+}
+
+Entries read_source(const Arguments& arguments, Document* document, FlowMaps* flow_maps) {
   const std::string &path = arguments.operands[0], &pruned = arguments.text("prune");
   FileFormat format = FileFormat::kYamlOrJson;
   if (arguments.given("format"))
@@ -59,10 +63,10 @@ Entries read_source(const Arguments& arguments, Document* document) {
         choose("--format", arguments.text("format"), {"yaml", "json", "etcdctl", "consul"}));
   Entries entries;
   try {
-    entries = read_key_file(path, format, !pruned.empty(), document);
+    entries = read_key_file(path, format, !pruned.empty(), document, flow_maps);
     select_and_move(arguments.text("source-prefix"), destination_of(arguments), &entries);
   } catch (const InputError& error) {
-    throw Failure(kInvalidInput, (path == "-" ? "standard input" : go_quote(path)) + ", " + error.what());
+    throw invalid_file(path, error);
   }
   const auto is_kept = [&](const Entry& entry) { return entry.key.starts_with(pruned) && !entry.has_lease; };
   if (!pruned.empty() && std::ranges::none_of(entries, is_kept))
@@ -83,6 +87,22 @@ void add_entries(const Entries& entries, Plan& plan) {
   }
 }
 
+// JSON that was pasted without quotes reads as a map, and would replace its key by several below it.
+void check_deletions(const Arguments& arguments, const Plan& plan, const FlowMaps& flow_maps) {
+  if (flow_maps.empty()) return;
+  plan.for_each_write([&](const restore_keys::KeyValue& write) {
+    if (!restore_keys::is_deletion(write)) return;
+    const auto map = flow_maps.find(arguments.text("source-prefix") +
+                                    write.key().substr(destination_of(arguments).size()));
+    if (map == flow_maps.end()) return;
+    throw invalid_file(
+        arguments.operands[0],
+        {map->second, "the value of " + go_quote(map->first) +
+                          " is a map, so --prune would delete that key; put quotes around the value "
+                          "to store it as text, or write the map without braces"});
+  });
+}
+
 restore_keys::Advice import_advice() {
   return {.needed_access = "read and write the prefixes of the file's keys, and that of --prune",
           .if_compacted =
@@ -99,7 +119,8 @@ int run_import(const Arguments& arguments) {
   if (context.printer().format() != Printer::Format::kSimple)
     throw Failure(kUnsupported, "import prints only text; leave out --write-out");
   Document document;
-  const Entries entries = read_source(arguments, &document);
+  FlowMaps flow_maps;
+  const Entries entries = read_source(arguments, &document, &flow_maps);
   if (entries.empty()) return print("There is nothing to write.\n"), 0;
 
   check(context.connection()->wait_connected(), kBadConnection);
@@ -111,6 +132,7 @@ int run_import(const Arguments& arguments) {
   Plan plan(cluster, restore_keys::open_spool(arguments), options);
   add_entries(entries, plan);
   plan.finish();
+  check_deletions(arguments, plan, flow_maps);
   plan.print_lists("Create", "Change");
   restore_keys::print_list("Conflict:", plan.conflicts(),
                            " changed since revision " + std::to_string(options.unchanged_since));
@@ -134,7 +156,9 @@ Command import_command() {
     "Prints a plan, and writes only with --apply, in one transaction. If another client changes a key of the plan "
     "meanwhile, nothing is written. Unchanged keys and keys with a lease are skipped.\n\n"
     "FILE is a map from key to value, in which nested maps are paths. The FILE - is standard input. With --format, it "
-    "can be the output of \"etcdctl get -w json\" or \"consul kv export\".",
+    "can be the output of \"etcdctl get -w json\" or \"consul kv export\".\n\n"
+    "Prefixes are literal, so end them with a slash: --source-prefix=/app also takes /app-secrets/, and "
+    "--dest-prefix=/config/app turns server/port into /config/appserver/port.",
     "quoratectl import app.yaml --diff\n"
     "quoratectl import app.yaml --prune=/app/ --apply --unchanged-since=41899\n"
     "quoratectl import consul.json --format=consul --source-prefix=app/ --dest-prefix=/app/",

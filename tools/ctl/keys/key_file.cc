@@ -62,7 +62,8 @@ size_t parse_file(const std::string& path, FileFormat format, bool prunes, Docum
 
 }  // namespace
 
-Entries read_key_file(const std::string& path, FileFormat format, bool prunes, Document* document) {
+Entries read_key_file(const std::string& path, FileFormat format, bool prunes, Document* document,
+                      FlowMaps* flow_maps) {
   const size_t file_bytes = parse_file(path, format, prunes, document);
   const Node* const header = document->root().find("header");
   if (format == FileFormat::kYamlOrJson && header != nullptr && header->find("cluster_id") != nullptr)
@@ -70,7 +71,7 @@ Entries read_key_file(const std::string& path, FileFormat format, bool prunes, D
                      "this looks like the output of `etcdctl get -w json`; add --format=etcdctl");
   Entries entries = format == FileFormat::kEtcdctl  ? entries_of_etcdctl(*document, prunes)
                     : format == FileFormat::kConsul ? entries_of_consul(*document)
-                                                    : entries_of_map(*document, file_bytes);
+                                                    : entries_of_map(*document, file_bytes, flow_maps);
   if (!std::ranges::is_sorted(entries, {}, &Entry::key)) std::ranges::sort(entries, {}, &Entry::key);
   if (const auto twice = std::ranges::adjacent_find(entries, {}, &Entry::key); twice != entries.end())
     throw repeated_key(twice->key, twice[0].place, twice[1].place);

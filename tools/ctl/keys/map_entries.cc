@@ -16,8 +16,9 @@ std::string join_path(std::string_view parent, std::string_view name) {
 
 class Flattener {
  public:
-  Flattener(Document& document, size_t file_bytes)
+  Flattener(Document& document, size_t file_bytes, FlowMaps& flow_maps)
       : document_(document),
+        flow_maps_(flow_maps),
         names_left_(document.node_count() + 1'000'000),
         bytes_left_(2 * file_bytes + (256 << 20)) {}
 
@@ -83,6 +84,7 @@ class Flattener {
       if (value.kind == Node::kNull)
         throw refusal(R"(null; write "" for an empty value, or put quotes around the text)");
       if (value.kind == Node::kList) throw refusal("a list; put quotes around it to store it as text");
+      if (value.is_flow_map) flow_maps_.emplace(key, value.place);
       if (value.kind != Node::kMap)
         entries_.push_back({std::move(key), bytes_of(value), name->place});
       else if (value.first_child != nullptr)
@@ -93,6 +95,7 @@ class Flattener {
   }
 
   Document& document_;
+  FlowMaps& flow_maps_;
   size_t names_left_, bytes_left_;
   Entries entries_;
 };
@@ -105,14 +108,14 @@ InputError repeated_key(std::string_view key, Place one, Place other) {
           "the key " + go_quote(key) + " is repeated from line " + std::to_string(one.line) + "; remove one"};
 }
 
-Entries entries_of_map(Document& document, size_t file_bytes) {
+Entries entries_of_map(Document& document, size_t file_bytes, FlowMaps* flow_maps) {
   const Node& root = document.root();
   if (root.kind == Node::kList)
     throw InputError(root.place,
                      "expected a map, not a list; the output of `consul kv export` needs --format=consul");
   if (root.kind != Node::kMap)
     throw InputError(root.place, "expected a map, with lines such as `/app/color: red`");
-  return Flattener(document, file_bytes).run();
+  return Flattener(document, file_bytes, *flow_maps).run();
 }
 
 }  // namespace quorate::ctl::keys

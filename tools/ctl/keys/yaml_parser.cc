@@ -101,7 +101,8 @@ class YamlParser {
   void open(Node::Kind kind, const yaml_char_t* anchor, const yaml_char_t* tag) {
     if (tag != nullptr && kind_of_tag(string_of(tag)) != Node::kText)
       throw InputError(place(), "a map or list cannot have this tag; remove it");
-    document_.open(kind, place());
+    document_.open(kind, place(),
+                   kind == Node::kMap && event_.data.mapping_start.style == YAML_FLOW_MAPPING_STYLE);
     anchors_.erase(open_anchors_.emplace_back(string_of(anchor)));
   }
 
