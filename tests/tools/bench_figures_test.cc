@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "compare/comparison.h"
+#include "compare/disk.h"
 #include "compare/machine.h"
 #include "growth/growth.h"
 #include "json_output.h"
@@ -119,6 +120,19 @@ TEST(Comparison, WarnsOnlyIfOtherProgramsTakeTheCpus) {
   EXPECT_EQ(busy_warning(before, {before.busy + kSecond / 10, before.total + kSecond / 10}, 0), "");
   const CpuTimes now = CpuTimes::now();
   EXPECT_TRUE(now.busy > 0 && now.busy <= now.total);
+}
+
+TEST(Comparison, WarnsOnlyIfTheDeviceWroteFarMoreThanTheProcess) {
+  const auto warnings_for = [](uint64_t device_mib, uint64_t process_mib) {
+    std::vector<Figure> figures;
+    std::vector<std::string> warnings;
+    add_write_amplification({0, 0}, {device_mib << 20, process_mib << 20}, 1 << 20, figures, warnings);
+    return warnings;
+  };
+  EXPECT_TRUE(warnings_for(500, 100).at(0).starts_with("the device wrote 5.0 times as much"));
+  EXPECT_TRUE(warnings_for(150, 100).empty());
+  EXPECT_TRUE(warnings_for(10, 1).empty());
+  EXPECT_TRUE(warnings_for(500, 0).empty());
 }
 
 TEST(Comparison, NamesStayTextInTheCsvAndTheReport) {

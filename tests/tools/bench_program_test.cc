@@ -734,6 +734,17 @@ TEST_F(Compare, AFailingRunIsReportedAndTheOthersGoOn) {
   EXPECT_TRUE(fs::is_empty(work_));
 }
 
+TEST_F(Compare, NamesTheErrorOfAPutBesideTheCompaction) {
+  write_text(dir_ / "limits.toml", "[[quota]]\nprefix = '/quorate-bench/compaction/'\nkeys = 1\n");
+  Command compare =
+      command("--engines=leveldb --restart=false --server-flag=--limits-file=" + dir_ / "limits.toml");
+  compare.argv.emplace_back("--custom=small=put --total=100");
+  EXPECT_EQ(run(compare, kLimit).code, 0);
+  const std::string warnings = manifest()["workloads"][0]["runs"][0]["warnings"].dump();
+  EXPECT_CONTAINS(warnings, "a put beside the compaction failed");
+  EXPECT_CONTAINS(warnings, "quota");
+}
+
 TEST_F(Compare, CleansUpAfterCtrlC) {
   Process process(command("--engines=leveldb --workloads=put-rate --duration=10m"), dir_ / "log");
   ASSERT_TRUE(wait_until(kLimit, [&] { return fs::exists(out_) && servers() > 0; })) << process.err();

@@ -334,7 +334,8 @@ class Trial {
     const double disk = cluster_.disk_bytes();
     const uint64_t put = sample.put_bytes = workload_->put_bytes - put_before;
     if (put > 0 && written > before.by_process)
-      add_write_amplification(before, {cluster_.device_written_bytes(), written}, members_ * put, figures_);
+      add_write_amplification(before, {cluster_.device_written_bytes(), written}, members_ * put, figures_,
+                              result.warnings);
     add("disk_mib", "Disk, MiB", disk / kMebibyte / members_);
     engine.add_state(sample);
     const uint64_t live = workload_->live_bytes(count_keys());

@@ -50,12 +50,20 @@ void warm_page_cache(const std::string& directory) {
 }
 
 void add_write_amplification(const WrittenBytes& before, const WrittenBytes& after, uint64_t put_bytes,
-                             std::vector<Figure>& figures) {
+                             std::vector<Figure>& figures, std::vector<std::string>& warnings) {
   const double process = after.by_process - before.by_process;
   const bool has_used_device = process > 0 && before.by_device && after.by_device;
   const double device = has_used_device ? *after.by_device - *before.by_device : process;
   figures.push_back({"write_amplification", "Write amplification", device / put_bytes});
   figures.push_back({"process_write_amplification", "Write amplification, by process", process / put_bytes});
+  // The file system's own journal and metadata explain a smaller difference.
+  constexpr double kMaxRatio = 2, kSlackBytes = 16 << 20;
+  if (device > kMaxRatio * process + kSlackBytes)
+    warnings.push_back(
+        format("the device wrote %.1f times as much as the measured processes; if another program was "
+               "writing to it, "
+               "trust only the write amplification by process",
+               device / process));
 }
 
 }  // namespace quorate::bench

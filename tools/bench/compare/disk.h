@@ -22,8 +22,9 @@ struct WrittenBytes {
   uint64_t by_process = 0;            // rounds up to whole cached folios
 };
 
-// Adds both figures of write amplification. The process's count stands in if the device has none.
+// Adds both figures of write amplification. The process's count stands in if the device has none. Warns if
+// the device's count is far above it.
 void add_write_amplification(const WrittenBytes& before, const WrittenBytes& after, uint64_t put_bytes,
-                             std::vector<Figure>& figures);
+                             std::vector<Figure>& figures, std::vector<std::string>& warnings);
 
 }  // namespace quorate::bench

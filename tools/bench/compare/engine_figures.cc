@@ -56,17 +56,18 @@ class PutsDuringCompaction final : public Workload, Call {
     data_.append_put(operation.request, operation.number % data_.keys());
   }
   bool finished(uint64_t) const override { return has_ended_; }
-  bool has_failed() const { return has_failed_; }
+  const std::string& error() const { return error_; }  // of the compaction
 
  private:
   void on_message(std::string_view, uint64_t) override {}
   void on_end(const std::string& error, uint64_t) override {
     has_ended_ = true;
-    has_failed_ = !error.empty();
+    error_ = error;
   }
 
   Dataset data_{"/quorate-bench/compaction/", 8, 1000, 256, 1};
-  bool has_ended_ = false, has_failed_ = false;
+  bool has_ended_ = false;
+  std::string error_;
 };
 
 }  // namespace
@@ -115,8 +116,9 @@ void add_statistic(Sample& sample, const std::string& name, double value) {
 void measure_compaction(Session& session, std::vector<Figure>& figures) {
   PutsDuringCompaction workload;
   const Result result = run(session, workload, {.clients = 16});
-  if (workload.has_failed() || !result.errors.empty())
-    throw Failure("the compaction, or a put beside it, failed");
+  if (!workload.error().empty()) throw Failure("the compaction failed: " + workload.error());
+  if (!result.errors.empty())
+    throw Failure("a put beside the compaction failed: " + result.errors.begin()->first);
   figures.push_back({"compaction_s", "Compaction of the history, s", result.seconds});
   if (result.seconds >= 0.02)
     figures.push_back({"compaction_puts_per_s", "Small puts/s meanwhile", result.rate()});

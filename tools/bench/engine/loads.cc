@@ -326,7 +326,7 @@ Sample measure_engine(const Arguments& arguments) {
                          {"memory_mib", "Memory, MiB", own_figure("/proc/self/status", "RssAnon") / 1024}});
   if (only_writes) {
     add_write_amplification(written_before, written_so_far(directory), keys * entry_bytes(arguments),
-                            sample.figures);
+                            sample.figures, sample.warnings);
     sample.figures.push_back({"disk_mib", "Disk, MiB", allocated_bytes(directory) / 1048576.0});
   } else {
     sample.figures.push_back(
