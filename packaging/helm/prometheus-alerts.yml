@@ -119,12 +119,23 @@ groups:
           summary: "{{ $labels.path }} on {{ $labels.instance }} would fail a restart."
           description: Restart no member until you have corrected what this member's log names.
           runbook_url: file:///usr/share/doc/quorate/docs/operate/runbooks.md#quoratetlsfileunusable
-      # Fewer members trust one of its issuers than list their CAs.
+      # Some member trusts no key of this certificate's chain. PromQL cannot join certificates with members pair by pair,
+      # so there are two tests, each sufficient. Either the members that trust each key add up to less than all members.
+      # Or no key of the chain is trusted by all, and some member trusts no key of any such chain.
       - alert: QuoratePeerCaMissing
         expr: >-
           sum by (job, instance, option) (quorate_tls_peer_issuer_info{job=~".*quorate.*"}
             * on (job, key) group_left count by (job, key) (quorate_tls_peer_authority_info))
           < on (job) group_left count by (job) (count by (job, instance) (quorate_tls_peer_authority_info))
+          or count by (job, instance, option)
+            (quorate_tls_peer_issuer_info{job=~".*quorate.*"} unless on (job, instance, option) (
+              quorate_tls_peer_issuer_info and on (job, key) (count by (job, key) (quorate_tls_peer_authority_info)
+                == on (job) group_left count by (job) (count by (job, instance) (quorate_tls_peer_authority_info)))))
+          and on (job) (quorate_tls_peer_authority_info unless on (job, instance) (
+            quorate_tls_peer_authority_info and on (job, key)
+              (quorate_tls_peer_issuer_info{job=~".*quorate.*"} unless on (job, instance, option) (
+                quorate_tls_peer_issuer_info and on (job, key) (count by (job, key) (quorate_tls_peer_authority_info)
+                  == on (job) group_left count by (job) (count by (job, instance) (quorate_tls_peer_authority_info)))))))
         for: 5m
         labels: {severity: warning}
         annotations:
