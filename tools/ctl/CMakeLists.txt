@@ -16,6 +16,12 @@ set_property(SOURCE commands.cc main.cc
 target_link_libraries(quorate_ctl PRIVATE quorate_client quorate_tools_common quorate_host_offline quorate_console
   nlohmann_json::nlohmann_json ${QUORATE_ZSTD} ${QUORATE_LIBYAML})
 quorate_optimise_less(quorate_ctl)
+# `setup` writes the alert rules, because Prometheus's machine need not have our package.
+set(rules_file ${PROJECT_SOURCE_DIR}/packaging/helm/prometheus-alerts.yml)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${rules_file})
+file(READ ${rules_file} rules)
+configure_file(setup/prometheus_alerts.inc.in generated/prometheus_alerts.inc @ONLY)
+target_include_directories(quorate_ctl PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/generated)
 if(QUORATE_PCH)
   target_precompile_headers(quorate_ctl PRIVATE ${QUORATE_PCH_HEADERS} <chrono> <filesystem> <thread> <rpc.pb.h>)
 endif()

@@ -53,7 +53,8 @@ class Writer(threading.Thread):
 class Operator:
     def __init__(self, network):
         self.network = network
-        self.desk, self.monitor, self.backup = (Machine(network, f"10.0.0.{i}") for i in (100, 101, 5))
+        self.desk, self.backup = (Machine(network, f"10.0.0.{i}") for i in (100, 5))
+        self.monitor = Machine(network, "10.0.0.101", has_package=False)
         self.files = self.desk.home / "quorate-cluster"
         self.members = {}
         self.writer = Writer(self.desk)
@@ -74,7 +75,7 @@ class Operator:
 
     def install_targets(self):
         self.monitor.receive(self.files / "prometheus")
-        self.monitor.sh(block("monitoring.md", "install"))
+        assert "rules found" in self.monitor.sh(block("monitoring.md", "install"))
 
     def append_lines(self, output):
         for name, machine in self.members.items():
@@ -85,9 +86,10 @@ class Operator:
         self.install_targets()
 
     def configure_prometheus(self):
-        self.install_targets()
-        self.monitor.sh("""cp prometheus.yml /etc/prometheus
+        self.monitor.receive(self.files / "prometheus")
+        self.monitor.sh("""install -D -t /etc/prometheus prometheus.yml
             echo 'global: {scrape_interval: 2s, evaluation_interval: 2s}' >>/etc/prometheus/prometheus.yml""")
+        self.install_targets()
 
     def query(self, expression, label):
         output = self.monitor.sh(f"curl -fsS 127.0.0.1:9090/api/v1/query --data-urlencode 'query={expression}'")
@@ -101,6 +103,7 @@ class Operator:
         targets = {f"{one.address}:2381" for one in self.members.values()} | {"10.0.0.5:2382"}
         scraped = self.query(f"up == 1 and timestamp(up) > {since + 4}", "instance")  # and the rules have run since
         assert scraped == targets, scraped
+        assert "QuorateQuorumLost" in self.monitor.sh("curl -fsS 127.0.0.1:9090/api/v1/rules")
         assert self.query("quorate_backup_age_seconds < 20", "job") == {"backup"}
         # Most alerts wait for longer than a stage lasts, so none may even stay pending.
         alerts = self.query('ALERTS or count_over_time(ALERTS{alertstate="firing"}[1h])', "alertname")
@@ -136,6 +139,8 @@ class Operator:
             self.members[f"n{i}"] = Machine(self.network, f"10.0.0.{i}", has_dynamic_user=i == 2)
             self.on_member(f"n{i}", block("clusters.md", "install"))
         eventually(self.check_status)
+        for machine in self.members.values():
+            machine.sh(block("clusters.md", "sed"))
         self.admin(block("clusters.md", "quoratectl setup --client"))
         self.writer.start()
         self.configure_prometheus()

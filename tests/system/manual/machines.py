@@ -5,6 +5,7 @@ The caller must be the first process of private PID, mount and network namespace
 import os
 import shutil
 import subprocess
+import tempfile
 import uuid
 from pathlib import Path
 
@@ -39,14 +40,14 @@ class Network:
         self.machines = []
         run("install", "-D", "-t", self.package / "bin", build / "bin/quorate", build / "bin/quoratectl")
         run("install", "-D", "-t", self.package / "lib/quorate/plugins", *build.glob("lib/quorate/plugins/*.so"))
-        run("install", "-D", "-t", self.package / "share/quorate/monitoring",
-            ROOT / "packaging/helm/prometheus-alerts.yml")
         run("sh", "-ec", "ip link set lo up; ip link add lan up type bridge; ip address add 10.0.9.9/16 dev lan")
 
 
 class Machine:
-    def __init__(self, network, address, has_dynamic_user=False):
+    def __init__(self, network, address, has_dynamic_user=False, has_package=True):
         """`has_dynamic_user`: the unit is the tarball's, and not that of the Debian package."""
+        package = network.package if has_package else Path(tempfile.mkdtemp(dir=network.folder))
+        package.chmod(0o755)
         name = f"machine{len(network.machines)}"
         self.root, cgroup = network.folder / name, network.cgroup / name
         self.home = self.root / "root"
@@ -55,7 +56,7 @@ class Machine:
         self.process = subprocess.Popen(
             ["sh", "-ec", 'echo $$ >"$0/cgroup.procs"; exec "$@"', cgroup, "unshare", "--mount", "--net", "--pid",
              "--uts", "--ipc", "--cgroup", "--kill-child", Path(__file__).with_name("boot-machine"), self.root,
-             network.package], stdin=subprocess.DEVNULL)
+             package], stdin=subprocess.DEVNULL)
         first = cgroup / "init.scope/cgroup.procs"
         wait_for(lambda: first.exists() or self.process.poll() is not None, "systemd")
         self.pid = run("pgrep", "--parent", str(self.process.pid)).strip()

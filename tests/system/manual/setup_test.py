@@ -108,9 +108,48 @@ class Files(ShellTest):
         self.assertIn(printed(output, "On n2,"), self.text("members/n2/quorate.env"))
         self.assertIn("10.0.0.2:2381", self.text("prometheus/quorate-etcd.json"))
         self.assertIn('"version": 2', self.text("ca/setup.json"))
-        self.sh("quoratectl setup --backup=h --standby=dr s1=h; promtool check config --syntax-only */prometheus/*.yml")
+        self.sh("quoratectl setup --backup=h --standby=dr s1=h; promtool check config --syntax-only */*/prometheus.yml")
         [app] = (one for one in json.loads(self.text("ca/setup.json"))["holders"] if one["revoked_at"])
         self.assertIn(app["serials"]["ca"][0], self.sh("openssl crl -text -in */members/s1/revoked.crl"))
+
+    def install_prometheus(self, script):
+        """Returns what the commands print on a machine that lacks our package."""
+        self.sh("mkdir -p etc/prometheus; sed -i s@/etc/@$PWD/etc/@ etc/prometheus/prometheus.yml")
+        return self.sh("cd quorate-cluster/prometheus; " + script.replace("/etc/", f"{self.folder}/etc/"))
+
+    def test_prometheus_gets_the_rules_without_the_package(self):
+        output = self.sh("quoratectl setup a=h")
+        self.assertEqual(self.text("prometheus/prometheus-alerts.yml"),
+                         (ROOT / "packaging/helm/prometheus-alerts.yml").read_text())
+        for script in (printed(output, "(?:The ports|To load|Check that)"), commands("monitoring.md", "install")):
+            self.sh("rm -rf etc; install -D -t etc/prometheus quorate-cluster/prometheus/prometheus.yml")
+            self.assertIn("rules found", self.install_prometheus(script))
+        self.assertNotIn("alert rules", self.sh("quoratectl setup --client=app"))
+
+    def test_every_call_updates_the_rules_also_in_a_directory_of_0_8_0(self):
+        self.sh("quoratectl setup a=h")
+        rules, config = (self.text(f"prometheus/{name}.yml") for name in ("prometheus-alerts", "prometheus"))
+        self.sh(f"""cd quorate-cluster; rm prometheus/prometheus-alerts.yml
+                cp '{ROOT}/tests/system/manual/testdata/prometheus-0.8.0.yml' prometheus/prometheus.yml
+                install -D -t ../etc/prometheus prometheus/prometheus.yml""")
+        output = self.sh("quoratectl setup")
+        self.assertEqual(self.text("prometheus/prometheus.yml"), config)
+        self.assertIn("rules found", self.install_prometheus(printed(output, "(?:To load|Check that)")))
+        self.assertNotIn("/usr/share", (self.folder / "etc/prometheus/prometheus.yml").read_text())
+        for words in ("--renew-all", "--change-ca=trust", "--primary=main"):
+            self.sh("echo outdated >quorate-cluster/prometheus/prometheus-alerts.yml")
+            self.assertIn("alert rules", self.sh("quoratectl setup " + words))
+            self.assertEqual(self.text("prometheus/prometheus-alerts.yml"), rules)
+
+    def test_a_repeated_founding_advises_no_change_of_members(self):
+        for words in ("n1=h1 n2=h2 n3=h3", "--standby=dr s1=i1 s2=i2", "--dir=single a=h"):
+            first, again = self.sh("quoratectl setup " + words), self.sh("quoratectl setup " + words)
+            self.assertNotIn("never started", first)
+            self.assertRegex(again, r"(?s)members.md.*recovery.md.*Only if this cluster has never started.*systemctl")
+            self.assertNotRegex(again, "member (add|replace|promote)")
+            self.assertIn("existing", printed(again, "Once"))
+        self.assertEqual(re.findall(r"member add (\w+)", self.sh("quoratectl setup n1=h1 n2=h2 n4=h4")), ["n4"])
+        self.assertNotIn("never started", self.sh("quoratectl setup n1=h1"))
 
     def test_a_record_of_version_2_is_read(self):
         self.sh("quoratectl setup x=h; quoratectl setup --standby=dr y=i; quoratectl setup --change-ca=trust")
@@ -224,10 +263,13 @@ class SecuredCluster(ShellTest):
     def boot(self, name, appended=""):
         machine = self.site.add(f"machine{len(self.site.services)}")
         self.on(machine, name, commands("clusters.md", "install"))
+        return self.start(machine, appended)
+
+    def start(self, machine, appended="", check=True):
         text = (machine.folder / "etc/default/quorate").read_text() + appended
         variables = re.findall(r"^\w+=.*", text.replace('"', "").replace("/etc/", f"{machine.folder}/etc/"), re.M)
         machine.command = lambda: ["env", f"ETCD_DATA_DIR={machine.data}", *variables, machine.binary]
-        self.site.run(*machine.command(), "--check-config")
+        self.site.run(*machine.command(), "--check-config", check=check)
         machine.start()
         return machine
 
@@ -262,6 +304,31 @@ class SecuredCluster(ShellTest):
         self.sh(f"quoratectl setup n1=127.0.0.1 {ports}; quoratectl setup n2=127.0.0.2 n3=127.0.0.3 {ports}")
         founder = self.boot("n1")
         wait_for(lambda: "ready to serve" in founder.log(), "the start")
+
+    def test_founders_with_empty_disks_form_no_second_cluster(self):
+        ports = "--client-port={} --peer-port={}".format(*free_ports(2))
+        output = self.sh(f"{commands('clusters.md', 'quoratectl setup n1')} {ports}")
+        self.assertEqual(printed(output, "Once").strip(), block("clusters.md", "sed"))
+        machines = {name: self.boot(name) for name in ("n1", "n2", "n3")}
+        wait_for(lambda: all("ready to serve" in one.log() for one in machines.values()), "the start")
+        admin = "source quorate-cluster/admin/quoratectl.env; "
+        self.sh(admin + "quoratectl put kept 1; quoratectl snapshot save x.db")
+        for name, machine in machines.items():
+            self.on(machine, name, printed(output, "Once"))
+        wiped = [machines["n2"], machines["n3"]]
+        for machine in wiped:
+            machine.lose()
+            machine.move_away()
+        for machine in wiped:
+            self.start(machine, check=False)
+        for machine in wiped:
+            self.assertNotEqual(machine.process.wait(TIMEOUT), 0)
+        machines["n1"].stop()
+        for machine in machines.values():
+            machine.move_away()
+            self.start(machine, f"QUORATE_RESTORE_FROM={self.folder}/x.db\n")
+        wait_for(lambda: all("ready to serve" in one.log() for one in machines.values()), "the restore")
+        self.assertEqual(self.sh(admin + "quoratectl get kept"), "kept\n1\n")
 
     def test_the_manual(self):
         port, peer_port = free_ports(2)

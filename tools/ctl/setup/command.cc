@@ -15,11 +15,21 @@
 namespace quorate::ctl::setup {
 namespace {
 
+// One founder that is named again is being replaced. Several, or a cluster's only member, repeat the
+// founding.
+bool is_founding(const Record& record, const Request& request, const Holder& member) {
+  const std::vector<Holder> cluster = record.members(member.cluster);
+  const auto is_named_founder = [&](const Holder& one) {
+    return one.is_founder && request.named.contains(one.name);
+  };
+  return member.is_founder && (cluster.size() == 1 || std::ranges::count_if(cluster, is_named_founder) > 1);
+}
+
 void add(Directory& directory, const Arguments& arguments, bool is_new) {
   const Request request = apply_request(arguments, &directory.record());
   const Changes changes = directory.update_settings();
   directory.save();
-  std::vector<Holder> members, clients;
+  std::vector<Holder> founders, joiners, clients;
   std::vector<Holder*> reissued;
   for (Holder* holder : directory.record().active()) {
     const bool is_named = request.named.contains(holder->name);
@@ -28,7 +38,10 @@ void add(Directory& directory, const Arguments& arguments, bool is_new) {
       reissued.push_back(holder);
     else if (!is_written && is_named)
       print_line({directory.folder_of(*holder), " exists, and its certificates are unchanged."});
-    if (is_named) (holder->is_member() ? members : clients).push_back(*holder);
+    if (is_named && is_founding(directory.record(), request, *holder))
+      founders.push_back(*holder);
+    else if (is_named)
+      (holder->is_member() ? joiners : clients).push_back(*holder);
   }
   if (arguments.boolean("move")) {
     const Holder& member = holder_named(directory.record(), split(arguments.operands[0], '=')[0]);
@@ -38,8 +51,14 @@ void add(Directory& directory, const Arguments& arguments, bool is_new) {
          member.name, " --peer-urls=", member.url(member.peer_port)});
   }
   renew(directory, reissued);
-  if (!members.empty()) explain_members(directory, members, is_new || request.founds_cluster);
+  if (!founders.empty() && !is_new && !request.founds_cluster)
+    print(
+        "If this cluster has ever started, see docs/operate/members.md to replace a member, or "
+        "docs/operate/recovery.md if it has lost its majority.\nOnly if this cluster has never started:\n");
+  if (!founders.empty()) explain_members(directory, founders, true);
+  if (!joiners.empty()) explain_members(directory, joiners, false);
   for (const Holder& client : clients) explain_client(directory, client);
+  if (!founders.empty()) explain_end_of_founding(founders);
   explain_changes(directory, changes);
   if (request.named.empty() && reissued.empty() && changes.lines.empty())
     print("No member's settings have changed.\n");
@@ -86,7 +105,7 @@ Action action_of(const Arguments& arguments) {
   if (!arguments.list("revoke").empty()) actions.push_back(Action::kRevoke);
   if (arguments.given("change-ca") || arguments.given("only")) actions.push_back(Action::kChangeCa);
   if (arguments.given("primary")) actions.push_back(Action::kChoosePrimary);
-  if (actions.size() == 1) return actions[0];
+  if (actions.size() <= 1) return actions.empty() ? Action::kAdd : actions[0];
   throw Failure(kBadArguments,
                 "do one thing at a time: name members or a --client, or --renew, --revoke, --change-ca or "
                 "choose the --primary");
@@ -129,6 +148,7 @@ int run(const Arguments& arguments) {
       break;
   }
   write_files(directory.path(), {{"restore.env", restore_environment(record)}});
+  if (directory.update_rules()) explain_rules(directory, is_new);
   for (const std::string& warning : directory.authorities().warnings())
     print_error("Warning: " + warning + "\n");
   return 0;
@@ -145,7 +165,8 @@ Command command() {
       kAnyNumber,
       "Write the certificates and settings of a secured cluster",
       "The first call writes a folder for each member, the administrator and Prometheus. Later calls add to "
-      "them, renew or revoke. It only writes files, and prints what to copy or change where.",
+      "them, renew or revoke. Every call, also one without arguments, updates the alert rules. It only "
+      "writes files, and prints what to copy or change where.",
       "quoratectl setup n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n"
       "quoratectl setup --client=app\n"
       "quoratectl setup --san=db.example.com,n1=db1.example.com\n"

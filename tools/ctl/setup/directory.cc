@@ -182,4 +182,15 @@ Changes Directory::update_settings() {
   return changes;
 }
 
+bool Directory::update_rules() {
+  const fs::path folder = path_ / "prometheus";
+  if (!fs::exists(folder) || read_if_present(folder / kRulesFile) == alert_rules()) return false;
+  std::string config = read_if_present(folder / "prometheus.yml");
+  const std::string packaged = kPackagedRulesFolder;
+  if (const size_t at = config.find(packaged + "/" + kRulesFile); at != config.npos)
+    write_files(folder, {{"prometheus.yml", config.replace(at, packaged.size(), kPrometheusFolder)}});
+  write_files(folder, {{kRulesFile, alert_rules()}});
+  return true;
+}
+
 }  // namespace quorate::ctl::setup

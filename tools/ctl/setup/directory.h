@@ -33,6 +33,8 @@ class Directory {
   // Carries the changes of record() into the existing folders. Call it once, before anything saves the
   // record.
   Changes update_settings();
+  // Gives the folder for Prometheus, if there is one, this release's alert rules. False: nothing has changed.
+  bool update_rules();
   // Also makes the CAs that the record has gained.
   void save();
 

@@ -105,6 +105,12 @@ void explain_members(Directory& directory, const std::vector<Holder>& members, b
     print("It has no port for metrics and probes; --metrics-port adds one.\n");
 }
 
+void explain_end_of_founding(const std::vector<Holder>& founders) {
+  print_line({"Once `quoratectl status` shows a healthy cluster, run as root on ", names_of(founders),
+              ". Members that lose their disks then cannot found a second cluster. It needs no restart:\n",
+              "  sed -i /^ETCD_INITIAL_CLUSTER_STATE=/s/new/existing/ /etc/default/quorate"});
+}
+
 void explain_client(const Directory& directory, const Holder& client) {
   const std::string folder = directory.folder_of(client);
   if (client.is_backup()) return explain_backup(folder, client);
@@ -135,6 +141,17 @@ void explain_changes(const Directory& directory, const Changes& changes) {
   if (changes.has_new_jobs)
     print_line({"Add what is new in ", directory.path(),
                 "/prometheus/prometheus.yml to Prometheus's configuration."});
+}
+
+void explain_rules(const Directory& directory, bool is_first_call) {
+  print_line({"To load the alert rules, copy ", directory.path(),
+              "/prometheus to Prometheus, and run there:\n", "  install -D -m 644 -t ", kPrometheusFolder,
+              " ", kRulesFile});
+  if (!is_first_call)
+    print_line({"  sed -i 's|", kPackagedRulesFolder, "/", kRulesFile, "|", kPrometheusFolder, "/",
+                kRulesFile, "|' /etc/prometheus/prometheus.yml"});
+  print_line({"Check that this finds the rules in ", kPrometheusFolder, ", and then reload Prometheus:\n",
+              "  promtool check config /etc/prometheus/prometheus.yml"});
 }
 
 void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders) {

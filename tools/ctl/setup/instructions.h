@@ -11,11 +11,14 @@ std::string machine_of(const Holder& holder);
 
 // For folders that are yet to be installed.
 void explain_members(Directory& directory, const std::vector<Holder>& members, bool founds_cluster);
+// For founders whose cluster has become healthy.
+void explain_end_of_founding(const std::vector<Holder>& founders);
 void explain_client(const Directory& directory, const Holder& client);
 
 // For those that are installed.
 void explain_install(const std::vector<Holder*>& holders, const std::string& files);
 void explain_changes(const Directory& directory, const Changes& changes);
+void explain_rules(const Directory& directory, bool is_first_call);
 void explain_revocation(const Directory& directory, const std::vector<Holder*>& holders);
 
 }  // namespace quorate::ctl::setup

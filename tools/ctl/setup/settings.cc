@@ -148,7 +148,7 @@ Files prometheus_files(const Record& record) {
   }
   Files files;
   std::ostringstream config;
-  config << "rule_files:\n  - /usr/share/quorate/monitoring/prometheus-alerts.yml\nscrape_configs:\n";
+  config << "rule_files:\n  - " << kPrometheusFolder << "/" << kRulesFile << "\nscrape_configs:\n";
   for (const auto& [job, targets] : jobs) {
     config << "  - job_name: " << job << "\n    file_sd_configs:\n      - files: [" << kPrometheusFolder
            << "/" << job << ".json]\n";
@@ -156,6 +156,13 @@ Files prometheus_files(const Record& record) {
   }
   files["prometheus.yml"] = config.str();
   return files;
+}
+
+std::string alert_rules() {
+  static constexpr char kRules[] =
+#include "prometheus_alerts.inc"
+      ;
+  return kRules;
 }
 
 }  // namespace quorate::ctl::setup

@@ -10,6 +10,9 @@ using Files = std::map<std::string, std::string>;  // contents by name
 // Where the machine of a member or of the backup service has the files of its folder.
 inline constexpr char kMemberFolder[] = "/etc/quorate/member", kBackupFolder[] = "/etc/quorate/backup";
 inline constexpr char kPrometheusFolder[] = "/etc/prometheus/quorate";
+inline constexpr char kRulesFile[] = "prometheus-alerts.yml";
+// Where our package has that file. The prometheus.yml of 0.8.0 names it there.
+inline constexpr char kPackagedRulesFolder[] = "/usr/share/quorate/monitoring";
 inline constexpr char kMemberList[] = "ETCD_INITIAL_CLUSTER=";
 inline constexpr int64_t kBackupMetricsPort = 2382;
 
@@ -27,5 +30,7 @@ std::string restore_environment(const Record& record);
 
 // prometheus.yml, and a list of targets for each of its jobs.
 Files prometheus_files(const Record& record);
+// The contents of kRulesFile.
+std::string alert_rules();
 
 }  // namespace quorate::ctl::setup
