@@ -39,7 +39,7 @@ struct BorrowedHost final : Borrowed<plugin::HostServices> {
 
 void check_options(const Target& target) {
   const plugin::CheckOptionsFn check = target.descriptor()->check_options;
-  if (check == nullptr) skip("the descriptor has no check_options()");
+  if (check == nullptr) skip_not_offered("the descriptor has no check_options()");
   for (Options fewer = target.options; !fewer.empty();) {
     fewer.pop_back();
     step("check_options() with only some of the options");

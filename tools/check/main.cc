@@ -268,7 +268,7 @@ class OpenPoints {
   void add(const Check& check, const Outcome& outcome) {
     for (const std::string& warning : outcome.warnings) warnings_.emplace(warning, check.name);
     unchecked_.insert(outcome.unchecked.begin(), outcome.unchecked.end());
-    if (outcome.verdict == Outcome::kNotProved)
+    if (outcome.verdict == Outcome::kNotProved || outcome.verdict == Outcome::kNotOffered)
       skipped_.append(skipped_.empty() ? "" : ", ").append(check.name);
   }
 
@@ -291,9 +291,18 @@ class OpenPoints {
   std::string skipped_;
 };
 
+void print_kinds_of_unproved(size_t not_proved, const std::vector<std::string>& still_open) {
+  std::printf("Unproved checks: %zu for what the plugin does not offer, and %zu for what it does",
+              not_proved - still_open.size(), still_open.size());
+  for (size_t i = 0; i < still_open.size(); ++i)
+    std::printf("%s%s", i == 0 ? ": " : ", ", still_open[i].c_str());
+  std::puts(".");
+}
+
 int run_suite(const Invocation& in) {
   const std::string plugin_name = host::full_plugin_name(in.request.kind, in.request.name);
   int proved = 0, not_proved = 0;
+  std::vector<std::string> still_open;  // not proved, although they concern the plugin
   const char* caveat = "";
   OpenPoints open_points;
   for (const Check& check : in.suite.checks) {
@@ -306,8 +315,9 @@ int run_suite(const Invocation& in) {
       std::printf("proved      %s: %s\n", name, check.contract.c_str());
       if (check.name == "power-cuts" && in.target.declares(plugin::kCapOwnIo))
         std::puts("  tested:   the loss of unsynced writes on ext4, but no reordered or torn ones");
-    } else if (outcome.verdict == Outcome::kNotProved) {
+    } else if (outcome.verdict == Outcome::kNotProved || outcome.verdict == Outcome::kNotOffered) {
       ++not_proved;
+      if (outcome.verdict == Outcome::kNotProved) still_open.push_back(check.name);
       if (outcome.why.starts_with(kNeedsRoot))
         caveat =
             " It may still lose data in a power cut or on a full disk: to test that, run this as root on a "
@@ -325,7 +335,9 @@ int run_suite(const Invocation& in) {
     }
   }
   open_points.print(in);
-  std::printf("\n%s passes: %d proved, %d not proved.%s\n", plugin_name.c_str(), proved, not_proved, caveat);
+  std::puts("");
+  if (not_proved != 0) print_kinds_of_unproved(not_proved, still_open);
+  std::printf("%s passes: %d proved, %d not proved.%s\n", plugin_name.c_str(), proved, not_proved, caveat);
   return 0;
 }
 

@@ -193,6 +193,10 @@ void skip(const std::string& why) {
   screen_stderr();
   finish(Outcome::kNotProved, why);
 }
+void skip_not_offered(const std::string& why) {
+  screen_stderr();
+  finish(Outcome::kNotOffered, why);
+}
 
 void refuse(const std::string& why) { finish(Outcome::kRefused, why); }
 

@@ -9,7 +9,7 @@
 namespace quorate::check {
 
 struct Outcome {
-  enum Verdict { kProved, kNotProved, kBroken, kRefused, kInterrupted } verdict = kBroken;
+  enum Verdict { kProved, kNotProved, kNotOffered, kBroken, kRefused, kInterrupted } verdict = kBroken;
   std::string why;
   std::string step;                // the last one that the check named
   std::vector<std::string> calls;  // the last ones that it traced, oldest first

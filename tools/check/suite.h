@@ -101,8 +101,11 @@ Suite auth_suite();
 
 // Ends the check: the contract is broken. Say what was done, what came back, and what must come back.
 [[noreturn]] void fail(const std::string& why);
-// Ends the check as not proved: the plugin lacks the interface, or a setting is missing. Say which.
+// Ends the check as not proved, although it concerns the plugin. Say why, such as which setting is missing.
 [[noreturn]] void skip(const std::string& why);
+// Ends the check as not proved, because it is for an interface or a capability that the plugin does not
+// offer.
+[[noreturn]] void skip_not_offered(const std::string& why);
 // Begins the reason of a skip() that is due to the machine. The last line of the run then mentions it.
 inline constexpr std::string_view kNeedsRoot = "it needs root, a loop device and mkfs.ext4";
 // Ends the run: the plugin cannot be checked with the options that the user gave.

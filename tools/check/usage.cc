@@ -43,11 +43,13 @@ int64_t heap_bytes() {
     return static_cast<int64_t>(sanitizer());
   if (auto* jemalloc = find_function<int(const char*, void*, size_t*, void*, size_t)>("mallctl")) {
     uint64_t epoch = 1;
-    size_t bytes = 0, size = sizeof bytes;
+    size_t bytes = 0, cached = 0, size = sizeof bytes;
     jemalloc("thread.tcache.flush", nullptr, nullptr, nullptr, 0);
     jemalloc("epoch", nullptr, nullptr, &epoch, sizeof epoch);  // refreshes the statistics
     jemalloc("stats.allocated", &bytes, &size, nullptr, 0);
-    return static_cast<int64_t>(bytes);
+    // It counts what other threads have freed into their caches as allocated. Arena 4096 is the sum of all.
+    jemalloc("stats.arenas.4096.tcache_bytes", &cached, &size, nullptr, 0);
+    return static_cast<int64_t>(bytes - cached);
   }
   const struct mallinfo2 info = mallinfo2();
   return static_cast<int64_t>(info.uordblks + info.hblkhd);

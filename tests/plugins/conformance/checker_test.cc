@@ -8,6 +8,7 @@ namespace quorate::check {
 // In this program the harness reports to GoogleTest, which catches exceptions.
 void fail(const std::string& why) { throw std::runtime_error(why); }
 void skip(const std::string& why) { throw std::runtime_error(why); }
+void skip_not_offered(const std::string& why) { skip(why); }
 void refuse(const std::string& why) { fail(why); }
 void step(const std::string&) {}
 void warn(const std::string&) {}

@@ -98,6 +98,10 @@ TEST_F(Watch, FindsMemoryWithoutABound) {
   finds_growth(storage("leaks-memory"), "leaks", "views that were read");
 }
 
+TEST_F(Watch, NamesTheClockByWhichACacheMustExpire) {
+  finds_growth(auth("keeps-requests"), "memory", "must expire by the host's Clock");
+}
+
 TEST_F(Watch, PassesBoundedCachesAndWarnsOfDoubtfulGrowth) {
   passes(auth("caches-some-tokens"), "memory");
   passes(auth("keeps-recent-requests"), "memory");
@@ -105,6 +109,8 @@ TEST_F(Watch, PassesBoundedCachesAndWarnsOfDoubtfulGrowth) {
   passes(auth("keeps-old-policies"), "memory", {"memory"});
   passes(auth("asks-a-backend"), "memory", {"memory"});
   passes(auth("slow-cache"), "memory", {"memory"});
+  passes(auth("slowly-keeps-hashes"), "memory", {"memory"});
+  passes(auth("answers-from-a-pool"), "memory");
   passes(transport("none"), "memory");
   passes(transport("keeps-buffer"), "memory", {"memory"});
 }
@@ -122,6 +128,14 @@ TEST_F(Watch, PassesFiguresThatChangeForAReason) {
   passes(auth("none"), "counters,reload,policy-version");
   passes(storage("sound"), "figures");
   passes(storage("preallocates"), "figures");
+}
+
+TEST_F(Watch, TheSummaryTellsOpenChecksFromInterfacesThatAreNotOffered) {
+  const Ended ended = run_checker(only(auth("none"), "identity,channel,valid-login"));
+  EXPECT_TRUE(
+      ended.out.ends_with("\nUnproved checks: 2 for what the plugin does not offer, and 1 for what it does: "
+                          "valid-login.\nauth-watched passes: 0 proved, 3 not proved.\n"))
+      << ended.out;
 }
 
 TEST_F(Watch, TheReportEndsWithWhatWasNotChecked) {

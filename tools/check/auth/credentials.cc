@@ -218,7 +218,7 @@ struct Requests {
         user(setting(target, "user")),
         password(secret(target, "password")),
         token(tokens != nullptr ? valid_token(target, instance) : "") {
-    if (passwords == nullptr && tokens == nullptr) skip("the plugin offers no verifier");
+    if (passwords == nullptr && tokens == nullptr) skip_not_offered("the plugin offers no verifier");
     step("the valid credentials");
     if (has_login()) require_accepted(of_login = log_in(passwords, user, password));
     if (!token.empty()) require_accepted(of_token = verify(tokens, token));

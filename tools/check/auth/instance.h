@@ -46,7 +46,7 @@ class Instance {
   template <typename Interface>
   Interface* need() const {
     auto* found = find<Interface>();
-    if (found == nullptr) skip(std::string("the plugin does not offer ") + Interface::kId);
+    if (found == nullptr) skip_not_offered(std::string("the plugin does not offer ") + Interface::kId);
     return found;
   }
   plugin::Object* root() const { return root_.get(); }

@@ -34,7 +34,8 @@ void check_stalled_backend(const Target& target) {
   const int64_t threads = count_threads();
   const Instance instance(target);
   const Workloads policies = policy_workloads(target, instance);
-  if (policies.empty() && !has_figures(instance)) skip("the plugin has no method that is marked [no-block]");
+  if (policies.empty() && !has_figures(instance))
+    skip_not_offered("the plugin has no method that is marked [no-block]");
   uint64_t probes = 0;
   const auto probe = [&] {
     for (const Workload& workload : policies) workload.call(probes);
@@ -70,13 +71,14 @@ void check_memory(const Target& target) {
     all.insert(all.end(), more.begin(), more.end());
   if (has_figures(instance))
     all.push_back({"readings of its figures", kSameInput, [&](uint64_t) { instance.observe(); }});
-  if (all.empty()) skip("the plugin has no verifier, identity, authorizer or reload");
+  if (all.empty()) skip_not_offered("the plugin has no verifier, identity, authorizer or reload");
   prepare_secrets_for_flood();
   for (Workload& workload : all) {
     // Lets cached entries expire, but not the valid token, whose workload precedes those with distinct
     // inputs.
     is_token_needed &= workload.limit.calls != kDistinctInputs.calls;
     workload.settle = [=] { advance_clock(!is_token_needed); };
+    workload.advice = "; a cache must expire by the host's Clock, which the checker puts forward";
     require_bounded_memory(workload);
     instance.observe();
   }

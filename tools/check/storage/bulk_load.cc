@@ -12,7 +12,7 @@ using plugin::WriteKind;
 plugin::BulkLoader& open_loader(Subject* subject) {
   subject->must_open();
   auto* loader = static_cast<plugin::BulkLoader*>(subject->store()->query(plugin::BulkLoader::kId));
-  if (loader == nullptr) skip("the store does not offer BulkLoader");
+  if (loader == nullptr) skip_not_offered("the store does not offer BulkLoader");
   return *loader;
 }
 

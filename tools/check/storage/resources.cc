@@ -226,7 +226,7 @@ void check_reclaim(const Target& target) {
   subject.must_open();
   make_garbage(&subject);
   auto* reclaimer = static_cast<plugin::SpaceReclaimer*>(subject.store()->query(plugin::SpaceReclaimer::kId));
-  if (reclaimer == nullptr) skip("the store does not offer SpaceReclaimer");
+  if (reclaimer == nullptr) skip_not_offered("the store does not offer SpaceReclaimer");
   for (uint32_t more = 1, calls = 0; more != 0; ++calls) {
     require(calls < 10'000, "reclaim() never sets *more to 0, so the core would call it without a pause");
     step("reclaim() after 4 MiB were deleted");
@@ -270,7 +270,8 @@ void check_stalled_disk(const Target& target) {
 }
 
 void check_pinned_reads(const Target& target) {
-  if (!target.declares(plugin::kCapPinnedReads)) skip("the plugin does not declare kCapPinnedReads");
+  if (!target.declares(plugin::kCapPinnedReads))
+    skip_not_offered("the plugin does not declare kCapPinnedReads");
   struct Pins final : plugin::ReadSink {
     uint32_t entry(uint64_t, uint32_t, plugin::ByteView, plugin::ByteView value) noexcept override {
       values.emplace_back(value, std::string(value.chars(), value.size));

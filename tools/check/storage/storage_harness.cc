@@ -228,7 +228,8 @@ void require_unchanged(const Listing& before, const Listing& after, const std::s
 }
 
 void needs_durability(const Target& target) {
-  if (target.declares(plugin::kCapVolatile)) skip("the plugin declares kCapVolatile, so it keeps no data");
+  if (target.declares(plugin::kCapVolatile))
+    skip_not_offered("the plugin declares kCapVolatile, so it keeps no data");
 }
 
 void needs_simulated_disk(const Target& target) {

@@ -132,7 +132,8 @@ void check_huge_entries(const Target& target) {
 }
 
 void check_delete_range(const Target& target) {
-  if (!target.declares(plugin::kCapDeleteRange)) skip("the plugin does not declare kCapDeleteRange");
+  if (!target.declares(plugin::kCapDeleteRange))
+    skip_not_offered("the plugin does not declare kCapDeleteRange");
   Subject subject(target);
   subject.must_open();
   Batch puts;
@@ -316,7 +317,8 @@ void check_read_only(const Target& target) {
   subject.must_close();
   const Listing before = list_files(subject.disk(), true);
   const Status opened = subject.open(kKeyspaces, true);
-  if (opened.code() == Code::kUnsupported) skip("open() with read_only returned " + describe(opened));
+  if (opened.code() == Code::kUnsupported)
+    skip_not_offered("open() with read_only returned " + describe(opened));
   require_ok(opened, "open() with read_only");
   require_code(subject.write({{WriteKind::kPut, 0, "k", "w"}}, 2), Code::kInvalid,
                "write() to a read-only store");

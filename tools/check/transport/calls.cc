@@ -164,7 +164,7 @@ void check_long_messages(const Target& target) {
     const Call& call = net.unary("x");
     Call& served = net.server.only_call();
     auto* parts = static_cast<plugin::LongMessage*>(served.server->query(plugin::LongMessage::kId));
-    if (parts == nullptr) skip("the ServerWriter does not offer LongMessage");
+    if (parts == nullptr) skip_not_offered("the ServerWriter does not offer LongMessage");
     step(overruns ? "pieces beyond the size of their message" : "finish() within a message, after a write()");
     parts->begin(overruns ? 9 : 10);
     parts->piece({&half, 1});

@@ -145,7 +145,7 @@ bool speaks_http1(const Plugin& transport) {
 
 void check_http(const Target& target) {
   const Plugin transport(target);
-  if (transport.http() == nullptr) skip("the plugin does not offer HttpTransport");
+  if (transport.http() == nullptr) skip_not_offered("the plugin does not offer HttpTransport");
   if (!speaks_http1(transport))
     skip("the checker has no client for the plugin's HTTP, which is not HTTP/1.1");
   check_requests(transport);

@@ -15,6 +15,9 @@ constexpr uint64_t kMaxRound = 1 << 15;
 // Without any growth, quick calls go on up to one of these, to find a container that grows in large steps.
 constexpr uint64_t kQuickCalls = 1024;
 constexpr double kQuickSeconds = 0.002;
+// In fewer calls, a leak of a few bytes each is within the noise. Slow calls get kMinSeconds to reach this.
+constexpr uint64_t kMinCalls = 128;
+constexpr double kMinSeconds = 0.05;
 // After kTrialSeconds, a workload is given up if it would not reach its limit within kMaxSeconds.
 constexpr double kTrialSeconds = 1, kMaxSeconds = 30;
 // Calls that wait may be asking a real backend, which must not be flooded.
@@ -73,17 +76,21 @@ void require_bounded_memory(const Workload& workload) {
     const double seconds = effort.seconds();
     if (bytes <= peak.bytes + workload.noise_bytes + peak.bytes / 256) {
       // A vector grows only when its size has doubled.
-      if (calls >= 2 * peak.calls && (calls >= kQuickCalls || seconds > kQuickSeconds)) return;
+      if (calls < 2 * peak.calls) continue;
+      if (calls >= kQuickCalls || (calls >= kMinCalls && seconds > kQuickSeconds)) return;
+      if (seconds > kMinSeconds)
+        return note_unchecked("small leaks in " + workload.what + ", which are slow");
       continue;
     }
     peak = {calls, bytes};
     const double fraction = peak.fraction_of(workload.limit);
     if (fraction >= 1 && !workload.limit.only_warns)
-      fail("memory leaks, or has no bound: " + peak.describe(workload) + ", and still grows");
+      fail("memory leaks, or has no bound: " + peak.describe(workload) + ", and still grows" +
+           workload.advice);
     const bool most_calls_wait =
         count_sleeps() - sleeps_before > std::max(kMaxWaitingCalls, static_cast<int64_t>(calls / 2));
     if (fraction >= 1 || most_calls_wait || (seconds > kTrialSeconds && seconds > fraction * kMaxSeconds))
-      return warn(peak.describe(workload) + "; make sure that this growth has a bound");
+      return warn(peak.describe(workload) + "; make sure that this growth has a bound" + workload.advice);
   }
 }
 

@@ -31,10 +31,11 @@ struct Workload {
   std::function<void()> settle = {};   // optional: lets the plugin free memory before each measurement
   int64_t noise_bytes = 128;           // growth that means nothing
   uint64_t min_calls = 2;              // in the first round
+  std::string advice = {};             // ends each message about growth
 };
 
 // Fails the check if the heap's growth passes the limit. Only warns if the calls are too slow to find that
-// out. The checker itself must keep nothing of a call.
+// out, and notes if they are too slow to show a small leak. The checker itself must keep nothing of a call.
 void require_bounded_memory(const Workload& workload);
 
 // 64 letters and digits, which differ for each number.

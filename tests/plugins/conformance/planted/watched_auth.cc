@@ -10,9 +10,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <condition_variable>
 #include <fstream>
 #include <future>
 #include <list>
+#include <optional>
+#include <set>
 #include <thread>
 
 namespace {
@@ -45,6 +48,45 @@ void drain_pipe() {
   close(ends[0]);
   close(ends[1]);
 }
+
+// Its threads take turns, and free what the caller has allocated.
+class Pool {
+ public:
+  Pool() {
+    for (size_t i = 0; i < kThreads; ++i)
+      threads_.emplace_back([this, i](const std::stop_token& stop) { work(i, stop); });
+  }
+
+  void answer(std::string token, Completion* completion) {
+    const std::lock_guard lock(mutex_);
+    jobs_.push_back({std::move(token), Ref<Completion>::share(completion)});
+    ready_.notify_all();
+  }
+
+ private:
+  static constexpr size_t kThreads = 8;
+  struct Job {
+    std::string token;
+    Ref<Completion> completion;
+  };
+
+  void work(size_t number, const std::stop_token& stop) {
+    std::unique_lock lock(mutex_);
+    while (ready_.wait(lock, stop, [&] { return !jobs_.empty() && answered_ % kThreads == number; })) {
+      usleep(10);
+      jobs_.front().completion->reject(Status(Code::kNotFound));
+      jobs_.pop_front();
+      ++answered_;
+      ready_.notify_all();
+    }
+  }
+
+  std::mutex mutex_;
+  std::condition_variable_any ready_;
+  std::list<Job> jobs_;
+  size_t answered_ = 0;
+  std::vector<std::jthread> threads_;
+};
 
 struct Watched final : Counted<Object>,
                        AuthSetup,
@@ -83,6 +125,7 @@ struct Watched final : Counted<Object>,
   Status load() noexcept override {
     if (std::string value; has("logs-its-key") && key.read(files, &value).ok()) say("key " + value);
     say("reading " + key.path);
+    if (has("answers-from-a-pool")) pool.emplace();
     if (has("wakes-a-thread")) wakeup = eventfd(0, 0);
     if (trait.starts_with("refreshes"))
       refresher = std::jthread([this](const std::stop_token& stop) {
@@ -135,6 +178,12 @@ struct Watched final : Counted<Object>,
     if (has("keeps-recent-requests")) keep("request", 10'000);
     if (has("caches-all-tokens") && token.size == 64) keep(text(token) + text(token), SIZE_MAX);
     if (has("caches-some-tokens") && token.size == 64) keep(text(token) + text(token), 50'000);
+    if (has("slowly-keeps-hashes") && token.size == 64) {
+      usleep(20'000);
+      const std::lock_guard lock(mutex);
+      hashes.insert(std::hash<std::string>()(text(token)));
+    }
+    if (has("answers-from-a-pool")) return pool->answer(text(token), completion);
     completion->reject(Status(Code::kNotFound));
   }
 
@@ -184,6 +233,8 @@ struct Watched final : Counted<Object>,
   std::atomic<uint64_t> refusals{0}, reloads{0}, version{0};
   std::mutex mutex;
   std::list<std::string> kept;
+  std::set<size_t> hashes;
+  std::optional<Pool> pool;
   std::jthread refresher;
 };
 
