@@ -68,14 +68,15 @@ TEST(AuthCheck, ProvesTheTemplate) {
   write_text(dir / "password", "\xef\xbb\xbfwonderland\r\n");
   Words arguments = {"file=" QUORATE_SOURCE_DIR "/docs/examples/auth-plugin/users.txt",
                      "roles.app=developers,robots"};
-  EXPECT_EQ(proved(built_here("auth-file"), arguments),
-            "interfaces options logins-complete unknown-users unknown-tokens memory");
+  EXPECT_EQ(
+      proved(built_here("auth-file"), arguments),
+      "interfaces options logins-complete unknown-users unknown-tokens counters stalled-backend memory");
   arguments.insert(arguments.end(), {"--user=alice", "--password-file=" + dir / "password",
                                      "--token=example-token-do-not-use"});
   EXPECT_EQ(proved(built_here("auth-file"), arguments),
             "interfaces options logins-complete valid-login unknown-users wrong-passwords unknown-tokens "
             "valid-token "
-            "concurrency backend-errors memory");
+            "concurrency backend-errors counters reload stalled-backend memory");
   arguments.emplace_back("--user=bob");
   EXPECT_PRED2(has, proved(built_here("auth-file"), arguments),
                "auth-file breaks the contract \"valid-login\"");

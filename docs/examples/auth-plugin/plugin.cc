@@ -2,12 +2,16 @@
 #include <crypt.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <quorate/plugin/auth_lifecycle.h>
 #include <quorate/plugin/auth_revocation.h>
+#include <quorate/plugin/options.h>
 
 #include <algorithm>
+#include <atomic>
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <set>
 #include <sstream>
 #include <string>
@@ -41,28 +45,24 @@ std::vector<std::string> names_in(const std::string& list) {
 
 struct Options {
   std::string file;
-  std::map<std::string, std::vector<std::string>> roles_by_group;
+  plugin::Secret pepper;
+  std::map<std::string, std::vector<std::string>> groups_by_role;
 };
 
-// The host may pass any subset of the options, so a missing one is reported by create().
-Status parse_options(plugin::View<plugin::Option> given, Options* out) {
-  for (const plugin::Option& option : given) {
-    const std::string key = text_of(option.key), value = text_of(option.value);
-    if (key == "file") {
-      out->file = value;
-    } else if (key.starts_with("roles.") && key != "roles.") {
-      for (const std::string& group : names_in(value)) out->roles_by_group[group].push_back(key.substr(6));
-    } else {
-      return Status(Code::kInvalid, "unknown option '" + key + "'; known: file, roles.ROLE");
-    }
-  }
-  return {};
+// The host may pass any subset of the options, so a missing one is reported by create(). With `host`, the
+// table resolves relative paths, and hides the secret from --check-config.
+Status parse_options(plugin::View<plugin::Option> given, plugin::HostServices* host, Options* out) {
+  return plugin::OptionTable()
+      .path("file", &out->file)
+      .secret("pepper", &out->pepper)
+      .lists("roles", &out->groups_by_role)
+      .apply(given, host);
 }
 
 // ---- Hashes
 
 bool password_matches(const std::string& password, const std::string& hash) {
-  if (password.empty() || password.find('\0') != std::string::npos) return false;  // crypt() stops at a NUL
+  if (password.find('\0') != std::string::npos) return false;  // crypt() stops at a NUL
   const auto scratch = std::make_unique<crypt_data>();
   const char* computed = crypt_rn(password.c_str(), hash.c_str(), scratch.get(), sizeof(crypt_data));
   return computed != nullptr && std::strlen(computed) == hash.size() &&
@@ -137,19 +137,27 @@ Status read_accounts(plugin::Files* files, const std::string& path, Accounts* ou
 
 // ---- The plugin
 
-// The verifiers run on several of the host's worker threads at once, and may block. This class needs no lock,
-// because it reads the file for each request and changes nothing.
+// The verifiers run on several of the host's worker threads at once, and may block. They read the file for
+// each request, as they would ask a backend.
 class FilePlugin final : public plugin::Counted<plugin::Object>,
                          public plugin::AuthSetup,
+                         public plugin::AuthReload,
+                         public plugin::AuthCounters,
                          public plugin::PasswordVerifier,
                          public plugin::TokenVerifier {
  public:
   FilePlugin(Options options, plugin::Files* files, plugin::Clock* clock)
-      : options_(std::move(options)), files_(files), clock_(clock) {}
+      : options_(std::move(options)), files_(files), clock_(clock) {
+    for (const auto& [role, lists] : options_.groups_by_role)
+      for (const std::string& list : lists)
+        for (const std::string& group : names_in(list)) roles_by_group_[group].push_back(role);
+  }
 
   void* query(const char* id) noexcept override {
     const std::string_view wanted = id;
     if (wanted == AuthSetup::kId) return static_cast<AuthSetup*>(this);
+    if (wanted == AuthReload::kId) return static_cast<AuthReload*>(this);
+    if (wanted == AuthCounters::kId) return static_cast<AuthCounters*>(this);
     if (wanted == PasswordVerifier::kId) return static_cast<PasswordVerifier*>(this);
     if (wanted == TokenVerifier::kId) return static_cast<TokenVerifier*>(this);
     return nullptr;
@@ -159,8 +167,22 @@ class FilePlugin final : public plugin::Counted<plugin::Object>,
   Status load() noexcept override {
     return plugin::guarded([&] {
       Accounts accounts;
-      return read_accounts(files_, options_.file, &accounts);
+      std::string pepper;
+      if (Status s = read_accounts(files_, options_.file, &accounts); !s.ok()) return s;
+      if (Status s = options_.pepper.read(files_, &pepper); !s.ok()) return s;
+      const std::lock_guard lock(mutex_);
+      pepper_ = std::move(pepper);
+      return Status();
     });
+  }
+
+  // After SIGHUP, beside requests. If it fails, the old secret stays.
+  Status reload() noexcept override { return load(); }
+
+  // Runs on the member's loop, so it must not wait for a lock that is held over I/O.
+  void counters(plugin::CounterSink* sink) noexcept override {
+    constexpr std::string_view kName = "accounts_without_role";
+    sink->counter({kName.data(), kName.size()}, accounts_without_role_);
   }
 
   // kNotFound passes the request to the next plugin. kInvalid refuses it.
@@ -170,7 +192,7 @@ class FilePlugin final : public plugin::Counted<plugin::Object>,
       if (Status s = read_accounts(files_, options_.file, &accounts); !s.ok()) return s;
       const auto user = accounts.users.find(text_of(name));
       if (user == accounts.users.end()) return Status(Code::kNotFound, "no such user");
-      if (!password_matches(text_of(password), user->second.hash))
+      if (password.empty() || !password_matches(text_of(password) + pepper(), user->second.hash))
         return Status(Code::kInvalid, "wrong password");
       return accept(user->second, 0, completion);
     });
@@ -195,13 +217,21 @@ class FilePlugin final : public plugin::Counted<plugin::Object>,
   }
 
  private:
+  std::string pepper() const {
+    const std::lock_guard lock(mutex_);
+    return pepper_;
+  }
+
   // The host takes a principal's groups for the names of roles, `root` included. So pass only mapped ones.
-  Status accept(const Account& account, uint64_t expires_unix_s, Completion* completion) const {
+  Status accept(const Account& account, uint64_t expires_unix_s, Completion* completion) {
     std::set<std::string> roles;
     for (const std::string& group : account.groups)
-      if (const auto mapped = options_.roles_by_group.find(group); mapped != options_.roles_by_group.end())
+      if (const auto mapped = roles_by_group_.find(group); mapped != roles_by_group_.end())
         roles.insert(mapped->second.begin(), mapped->second.end());
-    if (roles.empty()) return Status(Code::kInvalid, "none of the account's groups is mapped to a role");
+    if (roles.empty()) {
+      ++accounts_without_role_;
+      return Status(Code::kInvalid, "none of the account's groups is mapped to a role");
+    }
     std::vector<ByteView> views;
     views.reserve(roles.size());
     for (const std::string& role : roles) views.emplace_back(role.data(), role.size());
@@ -215,17 +245,22 @@ class FilePlugin final : public plugin::Counted<plugin::Object>,
 
   const Options options_;
   plugin::Files* const files_;
-  plugin::Clock* const clock_;
+  plugin::Clock* const clock_;  // for every expiry, so that tests can put it forward
+  std::map<std::string, std::vector<std::string>> roles_by_group_;
+  std::atomic<uint64_t> accounts_without_role_{0};
+  mutable std::mutex mutex_;
+  std::string pepper_;  // guarded by mutex_
 };
 
 // Must not read files or start threads.
 Status create(plugin::HostServices* host, plugin::View<plugin::Option> given, plugin::Object** out) noexcept {
   return plugin::guarded([&] {
     Options options;
-    if (Status s = parse_options(given, &options); !s.ok()) return s;
+    if (Status s = parse_options(given, host, &options); !s.ok()) return s;
     if (options.file.empty()) return Status(Code::kInvalid, "the option file is missing");
-    if (options.roles_by_group.empty()) return Status(Code::kInvalid, "the option roles.ROLE is missing");
-    options.file = std::filesystem::absolute(options.file).lexically_normal();  // as Files takes paths
+    if (options.groups_by_role.empty()) return Status(Code::kInvalid, "the option roles.ROLE is missing");
+    for (std::string* path : {&options.file, &options.pepper.path})  // as Files takes them
+      if (!path->empty()) *path = std::filesystem::absolute(*path).lexically_normal();
     auto* files = plugin::service<plugin::Files>(host);
     auto* clock = plugin::service<plugin::Clock>(host);
     if (files == nullptr || clock == nullptr)
@@ -238,10 +273,11 @@ Status create(plugin::HostServices* host, plugin::View<plugin::Option> given, pl
 Status check_options(plugin::View<plugin::Option> given) noexcept {
   return plugin::guarded([&] {
     Options options;
-    return parse_options(given, &options);
+    return parse_options(given, nullptr, &options);
   });
 }
 
 }  // namespace
 
-QUORATE_PLUGIN(kAuth, "file", "1.0.0", 0, create, check_options);
+// kNeedsAbi11: options may be lists.
+QUORATE_PLUGIN(kAuth, "file", "1.0.0", 0, create, check_options, plugin::kNeedsAbi11);

@@ -10,6 +10,9 @@ cd "$work"
 install -D -m 644 "$plugin" "build/${plugin##*/}"
 install -m 644 "$source/plugins.toml" "$source/users.txt" .
 echo 'root = "Domain Admins"' >>plugins.toml
+# alice's hash is that of "wonderland", which a password and this pepper can make together.
+echo land >pepper.txt
+sed -i 's/^# pepper-file/pepper-file/' plugins.toml
 
 "$quorate" --plugins plugins.toml --listen-client-urls unix://client:0 --advertise-client-urls unix://client:0 \
   --listen-peer-urls unix://peer:0 --initial-advertise-peer-urls unix://peer:0 \
@@ -37,7 +40,7 @@ expect header call auth/role/grant \
   '{"name":"app","perm":{"permType":"READWRITE","key":"L2FwcC8=","range_end":"L2FwcDA="}}'
 expect header call auth/enable '{}'
 
-alice=$(login alice wonderland | sed 's/.*"token":"\([^"]*\)".*/\1/')
+alice=$(login alice wonder | sed 's/.*"token":"\([^"]*\)".*/\1/')
 for token in "$alice" example-token-do-not-use; do
   expect revision put /app/key "$token"
   expect 'permission denied' put /other "$token"
@@ -46,23 +49,37 @@ expect 'authentication failed' login alice guess
 expect 'authentication failed' login deploy example-token-do-not-use
 expect 'invalid auth token' put /app/key guess
 
+# SIGHUP reads the secret again.
+reload() {
+  echo "$1" >pepper.txt
+  kill -HUP "$server"
+  until [[ $(grep -c 'reloaded.*auth-file' log) == "$2" ]]; do
+    if ((SECONDS > 120)); then cat log && exit 1; fi
+    sleep 0.1
+  done
+}
+reload derland 1
+expect '"token"' login alice won
+reload land 2
+
 # As a Windows editor saves it: a byte order mark, CRLF, and no final newline.
 printf '\xef\xbb\xbf%s' "$(grep -v '^#' "$source/users.txt" | sed 's/$/\r/')" >users.txt
-expect '"token"' login alice wonderland
+expect '"token"' login alice wonder
 
 # A group that is not mapped grants nothing, even if a role has its name.
 sed 's/developers/root/' "$source/users.txt" >users.txt
-expect 'authentication failed' login alice wonderland
+expect 'authentication failed' login alice wonder
+expect 'accounts_without_role"} 1' curl -sS -m 30 --noproxy '*' --unix-socket client:0 localhost/metrics
 
 # A group's name may have spaces.
 sed 's/developers/Domain Users/' "$source/users.txt" >users.txt
-expect 'authentication failed' login alice wonderland
+expect 'authentication failed' login alice wonder
 sed 's/developers/staff, Domain Admins /' "$source/users.txt" >users.txt
-expect '"token"' login alice wonderland
+expect '"token"' login alice wonder
 
 echo 'user alice wonderland developers' >users.txt
-expect 'users.txt:1: not a strong password hash' login alice wonderland
+expect 'users.txt:1: not a strong password hash' login alice wonder
 
 : >users.txt
-expect 'authentication failed' login alice wonderland
+expect 'authentication failed' login alice wonder
 echo passed

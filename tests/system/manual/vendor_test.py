@@ -18,6 +18,7 @@ from deployment import ROOT, TIMEOUT, Deployment, Failed, b64, make_certificate,
 BUILD = Path(sys.argv.pop(1)).resolve()
 SECTION = "[[auth]]\nplugin = '{0}'\npath = '{1}/lib{0}.so'\n[auth.options]\n"
 TEMPLATE = SECTION.format("auth-file", BUILD / "tests/plugins")
+UNMARKED = SECTION.format("auth-freeze", BUILD / "tests/system/manual")  # it marks no option as a secret
 PLANTED = SECTION.format("auth-planted", BUILD / "tests/plugins/conformance/plugins")
 
 
@@ -79,9 +80,10 @@ class Vendor(unittest.TestCase):
         printed = self.configure(
             "[storage]\nplugin = 'storage-rocksdb'\noptions.block_cache = '9MiB'\n"
             + PLANTED + "frozen = 'canary'\nfault = 'none'\n"
-            + TEMPLATE + f"file = '{ROOT}/docs/examples/auth-plugin/users.txt'\nroles.a = '90210777'\nroles.b = 7")
+            + TEMPLATE + f"file = '{ROOT}/docs/examples/auth-plugin/users.txt'\nroles.a = 'b'\npepper = 'canary'\n"
+            + UNMARKED + "prefixes = '90210777'\nexcept-roles = 7")
         self.assertNotRegex(printed, "canary|90210777")
-        for line in ('frozen = "(hidden)"', 'fault = "none"', 'roles.b = "7"', '"9MiB"'):
+        for line in ('frozen = "(hidden)"', 'fault = "none"', 'roles.a = "b"', 'except-roles = "7"', '"9MiB"'):
             self.assertIn(line, printed)
         ldap = "[[auth]]\nplugin = 'auth-ldap'\noptions.url = 'ldaps://u:canary@127.0.0.1:1'"
         for toml, error in ((PLANTED + "frozen = canary", "needs quotes"), (ldap, "is not ldaps")):
@@ -89,6 +91,14 @@ class Vendor(unittest.TestCase):
                 self.configure(toml)
             self.assertNotIn("canary", str(refusal.exception))
         self.assertRaisesRegex(Failed, "set either", self.configure, PLANTED + "frozen = 'a'\nfrozen-file = 'b'")
+
+    def test_transports_without_grpc_get_a_warning(self):
+        warning = "etcd's clients and quoratectl cannot connect"
+        toml = re.search(r"```toml\n(.*?)```", (ROOT / "plugins/transport-tcp/README.md").read_text(), re.S)[1]
+        self.assertNotIn(warning, self.configure(toml))
+        self.assertIn(warning, self.configure("[[transport]]\nplugin = 'transport-tcp'"))
+        self.member.start()
+        wait_for(lambda: warning in self.member.log(), "the warning")
 
     def test_reload_counters_and_stop(self):
         member, policy = self.member, self.folder / "policy"
