@@ -98,6 +98,14 @@ class Spiffe(unittest.TestCase):
         for rest in ("", "/", ".test/app"):
             self.expect(NO_USER, self.ours, "URI:spiffe://example.org" + rest)
 
+    def test_an_intermediate_for_another_domain_must_be_in_the_bundle(self):
+        intermediate = self.issue(self.partner, "URI:spiffe://example.org", "/O=intermediate", ca=True)
+        self.start(self.partner)
+        self.expect(NO_USER, intermediate, WEB)
+        self.trust(intermediate)  # its file also has the root
+        wait_for(lambda: "reloaded a TLS file" in self.member.log(), "the reload")
+        self.expect(ALLOWED, intermediate, WEB)
+
     def test_roots_of_several_domains_vouch_for_no_other_name(self):
         self.start(self.ours, self.partner, self.plain, user_from='["cn", "dns", "uri"]')
         for root, outcome in ((self.ours, NO_USER), (self.partner, NO_USER), (self.plain, ALLOWED)):
