@@ -4,6 +4,8 @@ target_include_directories(quorate_test_support PUBLIC ${PROJECT_SOURCE_DIR}/tes
 target_link_libraries(quorate_test_support PUBLIC quorate_fault_files quorate_host_bridge GTest::gtest GTest::gmock)
 # Where the plugins are that a NodeRig and a ClusterRig load.
 target_compile_definitions(quorate_test_support PRIVATE QUORATE_BINARY_DIR="${PROJECT_BINARY_DIR}")
+set_property(SOURCE case_selection.cc
+  PROPERTY COMPILE_DEFINITIONS QUORATE_SOAK_CASES="${PROJECT_SOURCE_DIR}/tests/soak-cases.txt")
 
 set(test_headers <chrono> <deque> <filesystem> <fstream> <mutex> <random> <thread> <gtest/gtest.h>)
 

@@ -7,6 +7,8 @@ namespace quorate::test {
 // colons.
 //   --only=PATTERNS, --except=PATTERNS
 //   --shard=I/N   of the cases that remain, the I-th of every N
+//   --soak-cases  only those of tests/soak-cases.txt. Otherwise they need QUORATE_SOAK, or a filter that
+//   names them
 // Unlike GoogleTest's variables, flags do not reach the programs that a test starts.
 void select_cases(int argc, char** argv);
 
