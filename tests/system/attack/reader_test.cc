@@ -52,7 +52,7 @@ class Readers : public Siege {
     auto since = std::chrono::steady_clock::now();
     wait_until(Millis(10'000), [&] {
       const auto now = std::chrono::steady_clock::now();
-      const uint64_t memory = footprint().memory;
+      const uint64_t memory = grown_since(0);
       if (memory > most + kMiB / 2) {
         most = memory;
         since = now;
@@ -239,6 +239,7 @@ TEST_P(WideWindows, OfManyWhoReadNothing) {
     all.set_range_end(size + "~");
     for (const std::string method : {"KV/RangeStream", "KV/Range"}) {
       for (uint32_t calls : {1, 10}) {
+        if (calls == 1 && count_of(1, 0) == 0) continue;
         attack("100 x " + std::to_string(calls) + " x 20 MB of " + size +
                    " records, never read, a window of 2 GiB: " + method,
                32 * kMiB, [&] { ask_without_reading(method, all, calls, INT32_MAX, rest, 100); });
@@ -399,6 +400,7 @@ TEST_F(Readers, ThousandsOfAnswersAtATime) {
   const auto rest = [] { std::this_thread::sleep_for(Millis(2000)); };
   for (const auto& [what, method, request] : questions) {
     for (uint32_t connections : {1, 20}) {
+      if (connections == 1 && request != &many && count_of(1, 0) == 0) continue;
       attack(std::to_string(connections) + " x " + std::to_string(10'000 / connections) + " x " + what +
                  ", never read: " + method,
              32 * kMiB,
@@ -476,7 +478,7 @@ TEST_F(Readers, OrdersOfManyKeys) {
 // Neither their order nor their deletion is in memory as a whole.
 TEST_F(Readers, OneAnswerOfVeryManyKeys) {
   using Range = api::RangeRequest;
-  const auto keys = static_cast<int>(count_of(1'000'000, kMeasuresMemory ? 400'000 : 100'000));
+  const auto keys = static_cast<int>(count_of(1'000'000, kMeasuresMemory ? 300'000 : 100'000));
   const auto restart = [this] {  // what the writes have left would be freed within the measure
     ASSERT_EQ(server_->stop(), 0);
     ASSERT_TRUE(server_->start()) << server_->log();

@@ -37,13 +37,24 @@ uint64_t number_after(const std::string& line) { return std::stoull(line.substr(
 
 double mib(uint64_t bytes) { return static_cast<double>(bytes) / static_cast<double>(kMiB); }
 
+// Reads only /proc/PID/status. Counting sockets takes a system call for each.
+Footprint memory_and_threads(pid_t pid) {
+  Footprint f;
+  std::ifstream status("/proc/" + std::to_string(pid) + "/status");
+  for (std::string line; std::getline(status, line);) {
+    if (kMeasuresMemory && line.starts_with("RssAnon:")) f.memory = number_after(line) * 1024;
+    if (line.starts_with("Threads:")) f.threads = number_after(line);
+  }
+  return f;
+}
+
 // The highest that a process's memory gets.
 class Peak {
  public:
   explicit Peak(pid_t pid)
       : thread_([this, pid] {
           while (!stop_) {
-            highest_ = std::max(highest_.load(), Footprint::of(pid).memory);
+            highest_ = std::max(highest_.load(), memory_and_threads(pid).memory);
             std::this_thread::sleep_for(Millis(2));
           }
         }) {}
@@ -65,13 +76,8 @@ class Peak {
 uint64_t count_of(uint64_t soak, uint64_t quick) { return env_or("QUORATE_SOAK", "").empty() ? quick : soak; }
 
 Footprint Footprint::of(pid_t pid) {
-  Footprint f;
+  Footprint f = memory_and_threads(pid);
   const std::string proc = "/proc/" + std::to_string(pid);
-  std::ifstream status(proc + "/status");
-  for (std::string line; std::getline(status, line);) {
-    if (kMeasuresMemory && line.starts_with("RssAnon:")) f.memory = number_after(line) * 1024;
-    if (line.starts_with("Threads:")) f.threads = number_after(line);
-  }
   std::error_code gone;
   for (auto it = std::filesystem::directory_iterator(proc + "/fd", gone);
        !gone && it != std::filesystem::directory_iterator(); it.increment(gone)) {
@@ -131,8 +137,8 @@ void Bystander::run() {
       error_ = "round " + std::to_string(number) + ": " + problem;
       return;
     }
-    ++rounds_;
-    std::this_thread::sleep_for(Millis(10));
+    // The first rounds warm the server up, and a test waits for them.
+    std::this_thread::sleep_for(Millis(++rounds_ < 50 ? 10 : count_of(10, 50)));
   }
 }
 
@@ -161,7 +167,7 @@ void Siege::TearDown() {
 }
 
 uint64_t Siege::grown_since(uint64_t memory) {
-  const uint64_t now = footprint().memory;
+  const uint64_t now = memory_and_threads(server_->process().pid()).memory;
   return now > memory ? now - memory : 0;
 }
 
