@@ -230,15 +230,16 @@ export function keysTests() {
     });
   });
 
-  it("lists 20,000 leases once, and then polls only the rows that it shows", () =>
+  it("lists thousands of leases once, and then polls only the rows that it shows", () =>
     withCluster({}, async ({ first }) => {
+      const leases = process.env.QUORATE_SOAK ? 20_000 : 2_000;
       let granted = 0;
       const grant = async () => {
-        while (granted < 20_000) await first.call("lease/grant", { ID: ++granted, TTL: 3600 });
+        while (granted < leases) await first.call("lease/grant", { ID: ++granted, TTL: 3600 });
       };
       await Promise.all(Array.from({ length: 64 }, grant));
       await withPage(`${first.url}/console/#/leases`, async (page) => {
-        await shows(page, "20,000 leases");
+        await shows(page, `${leases.toLocaleString("en-US")} leases`);
         let [lists, rows] = [0, 0];
         page.on("request", (request) => {
           if (request.url().endsWith("/lease/leases")) lists++;
@@ -252,7 +253,7 @@ export function keysTests() {
         await eventually(() => assert(rows >= 120));
         assert.equal(lists, 0);
         await click(page, "Refresh");
-        await shows(page, "19,999 leases");
+        await shows(page, `${(leases - 1).toLocaleString("en-US")} leases`);
         assert.equal(lists, 1);
       });
     }));

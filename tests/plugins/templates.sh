@@ -3,6 +3,7 @@
 # it, runs its tests (quorate-plugin-check among them), and serves etcdctl with it. Uses nothing of the source tree.
 #
 # usage: templates.sh PREFIX [storage] [auth] [authorizer] [transport] [raft]
+#   STORAGE_CHECKS  the checker runs only these on the storage template
 set -euo pipefail
 prefix=$(realpath -- "$1")
 shift
@@ -31,7 +32,12 @@ build() { # KIND
   (umask 000 && cmake --build build) # the linker makes a file that everybody can write
   readelf -SW build/lib*.so >sections
   grep -qF .quorate.checksum sections || [[ -n ${UNSEALED:-} ]] || die "the plugin has no checksum"
-  ctest --test-dir build --verbose --no-tests=error | tee results
+  if [[ $1 == storage && -n ${STORAGE_CHECKS:-} ]]; then
+    ctest --test-dir build --output-on-failure --no-tests=error --exclude-regex contracts
+    "$prefix/bin/quorate-plugin-check" storage build/lib*.so --only="$STORAGE_CHECKS" | tee results
+  else
+    ctest --test-dir build --verbose --no-tests=error | tee results
+  fi
   grep -q " passes: " results || die "the template's tests did not run quorate-plugin-check"
 }
 

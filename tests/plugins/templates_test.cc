@@ -30,6 +30,12 @@ TEST_P(Template, BuildsPassesAndServesFromAMovedPrefix) {
 
   Command command{{QUORATE_SOURCE_DIR "/tests/plugins/templates.sh", moved, GetParam()}};
   if (plugin::this_sanitizer()[0] != 0) command.env = {"UNSEALED=1"};
+  // The soak optimises them as the guide does, and runs the checks that repeat thousands of operations.
+  if (env_or("QUORATE_SOAK", "").empty()) {
+    command.env.insert(command.env.end(),
+                       {"CMAKE_BUILD_TYPE=None",
+                        "STORAGE_CHECKS=create,options,reads,scan-order,marks,reopen,synced-writes"});
+  }
   const Ended ended = run(command, std::chrono::minutes(15));
   EXPECT_EQ(ended.code, 0) << ended.out << ended.err;
   EXPECT_NE(ended.out.find("the " + GetParam() + " template passed"), std::string::npos);

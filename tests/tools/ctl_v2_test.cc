@@ -134,6 +134,7 @@ void expect_output_of_etcdctl(const std::string& path) {
   ASSERT_GT(script.lines.size(), 50u);
   const Transcript expected = ScriptRun(etcdctl(), etcd_34()).play(script);
   for (const ServerKind* kind : {&etcd_34(), &quorate()}) {
+    if (!kind->ours && env_or("QUORATE_SOAK", "").empty()) continue;  // a process for each line
     const auto differences = compare(script.name, expected, ScriptRun(kQuoratectl, *kind).play(script));
     EXPECT_TRUE(differences.empty()) << describe(differences, "etcdctl", "quoratectl on " + kind->label);
   }

@@ -352,7 +352,7 @@ struct Comparison {
 TEST(Secrecy, ForbiddenKeysDoNotChangeResponses) {
   const uint64_t first = std::stoull(env_or("QUORATE_SEED", "1"));
   const uint64_t seeds =
-      std::stoull(env_or("QUORATE_ROUNDS", env_or("QUORATE_SOAK", "").empty() ? "60" : "5000"));
+      std::stoull(env_or("QUORATE_ROUNDS", env_or("QUORATE_SOAK", "").empty() ? "30" : "5000"));
   for (uint64_t seed = first; seed < first + seeds; ++seed) {
     std::string difference;
     ASSERT_NO_THROW(difference = Comparison(seed, false).difference()) << "QUORATE_SEED=" << seed;

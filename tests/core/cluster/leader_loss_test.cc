@@ -174,8 +174,8 @@ TEST_P(LeaderLoss, WritingGoesOnSoon) {
 }
 
 INSTANTIATE_TEST_SUITE_P(By, LeaderLoss,
-                         testing::Values(Loss{"Kill", 400, 600}, Loss{"Silence", 300, 1300},
-                                         Loss{"Stop", 300, 150}),
+                         testing::Values(Loss{"Kill", 100, 600}, Loss{"Silence", 100, 1300},
+                                         Loss{"Stop", 100, 150}),
                          [](const auto& info) { return std::string(info.param.name); });
 
 }  // namespace

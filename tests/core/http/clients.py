@@ -99,7 +99,9 @@ class Etcd3gw(MemberTest):
 
 class WebSocket(MemberTest):
     def test_watch(self):
-        ws = websocket.create_connection(f"ws://127.0.0.1:{self.member.port}/v3/watch", timeout=60)
+        # The library validates UTF-8 in Python, byte by byte. recv() decodes it anyway.
+        ws = websocket.create_connection(f"ws://127.0.0.1:{self.member.port}/v3/watch", timeout=60,
+                                         skip_utf8_validation=True)
         self.addCleanup(ws.close)
         ws.send(json.dumps({"create_request": {"key": b64(b"a"), "range_end": b64(b"b"), "prev_kv": True}}))
         self.assertTrue(json.loads(ws.recv())["result"]["created"])

@@ -468,7 +468,7 @@ TEST_P(StoreModel, AnswersLikeTheModel) {
   bool soak = std::getenv("QUORATE_SOAK") != nullptr;
   uint64_t first = 1;
   if (const char* seed = std::getenv("QUORATE_SEED")) first = std::strtoull(seed, nullptr, 10);
-  uint64_t runs = soak ? 100 : 12;
+  uint64_t runs = soak ? 100 : 8;
   for (uint64_t seed = first; seed < first + runs; ++seed) {
     SCOPED_TRACE("QUORATE_SEED=" + std::to_string(seed));
     Scenario(seed * 1000 + GetParam().keys, GetParam()).run(soak ? 4000 : 1200);

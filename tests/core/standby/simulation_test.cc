@@ -1,6 +1,6 @@
 // Promotions under load, with faults at random points. One seed is one run.
 //   QUORATE_SEED        the first seed
-//   QUORATE_SIM_SEEDS   how many (200; 30 under a sanitizer; 10,000 in a soak run)
+//   QUORATE_SIM_SEEDS   how many (50; 30 under a sanitizer; 10,000 in a soak run)
 #include "core/standby/two_clusters.h"
 #include "support/cluster/history.h"
 #include "support/process.h"
@@ -260,7 +260,7 @@ class Simulation : TwoClusters {
 };
 
 TEST(StandbySim, FaultsDuringAPromotionLeaveOneWritableClusterWithEveryWrite) {
-  const uint64_t usual = !env_or("QUORATE_SOAK", "").empty() ? 10'000 : kSanitized ? 30 : 200;
+  const uint64_t usual = !env_or("QUORATE_SOAK", "").empty() ? 10'000 : kSanitized ? 30 : 50;
   const uint64_t first = std::stoull(env_or("QUORATE_SEED", "1"));
   const uint64_t seeds = std::stoull(env_or("QUORATE_SIM_SEEDS", std::to_string(usual)));
   std::map<std::string, int> seen;

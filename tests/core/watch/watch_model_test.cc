@@ -20,8 +20,8 @@ constexpr uint64_t kSecond = 1000 * kMillisecond;
 const std::string kNul(1, '\0');
 
 uint64_t seeds() {
-  if (plugin::this_sanitizer()[0] != 0) return 10;  // each takes ten times as long
-  return std::getenv("QUORATE_SOAK") != nullptr ? 250 : 20;
+  if (plugin::this_sanitizer()[0] != 0) return 4;  // each takes ten times as long
+  return std::getenv("QUORATE_SOAK") != nullptr ? 250 : 8;
 }
 
 class World {

@@ -20,9 +20,10 @@ namespace quorate::test {
 
 struct LoadOptions {
   int clients = 6;
-  int keys = 12;           // few, so that clients meet
-  Millis patience{1000};   // of a call
-  Millis pause{3};         // between two calls of a client
+  int keys = 12;          // few, so that clients meet
+  Millis patience{1000};  // of a call
+  // Between two calls of a client.
+  Millis pause{env_or("QUORATE_SOAK", "").empty() ? 15 : 3};
   bool only_puts = false;  // each its own key: how long writing stops is all that is asked
   uint64_t seed = 1;
 };

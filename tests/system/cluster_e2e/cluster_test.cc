@@ -82,12 +82,12 @@ TEST(Cluster, RollingRestart) {
   EXPECT_EQ(check_cluster(cluster, load), "") << cluster.log();
 }
 
-TEST(Cluster, GrowsToSevenAndShrinksBack) {
+TEST(Cluster, GrowsAndShrinksBack) {
   Cluster cluster(quorate(), std::vector<ServerSetup>(1));
   ASSERT_TRUE(cluster.start()) << cluster.log();
-  Load load(cluster.endpoints(), {.patience = Millis(10000), .pause = Millis(10)});
+  Load load(cluster.endpoints(), {.patience = Millis(10000), .pause = Millis(kSoak ? 10 : 30)});
   ASSERT_TRUE(load.progress()) << cluster.log();
-  for (size_t size = 2; size <= 7; ++size) {
+  for (size_t size = 2; size <= (kSoak ? 7 : 5); ++size) {
     // Every other one as is advised: as a learner first.
     ASSERT_EQ(cluster.add({}, size % 2 == 0), "");
     if (size % 2 == 0) {

@@ -1,8 +1,8 @@
 // Three members of each disk engine under a steady load: their disk, memory and descriptors stop growing. The
 // clusters run side by side. scripts/soak.d/60-steady-state runs the long form.
 //
-//   QUORATE_STEADY_MINUTES  length of the long form, on the engines' default options (default: the short
-//   form) QUORATE_STEADY_ENGINES  default: "rocksdb leveldb lmdb"
+//   QUORATE_STEADY_MINUTES  length of the long form, on the engines' default options (default: short form)
+//   QUORATE_STEADY_ENGINES  default: "rocksdb leveldb lmdb"; in the short form, "rocksdb"
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
@@ -208,7 +208,8 @@ void run_quarter(std::list<Trial>& trials, const Form& form) {
 TEST(SteadyState, DiskMemoryAndDescriptorsStayFlat) {
   const Form form = chosen_form();
   std::list<Trial> trials;
-  std::istringstream engines(env_or("QUORATE_STEADY_ENGINES", "rocksdb leveldb lmdb"));
+  std::istringstream engines(
+      env_or("QUORATE_STEADY_ENGINES", form.is_long ? "rocksdb leveldb lmdb" : "rocksdb"));
   for (std::string engine; engines >> engine;)
     ASSERT_NO_FATAL_FAILURE(trials.emplace_back(engine, form).start());
   ASSERT_FALSE(trials.empty());

@@ -35,7 +35,7 @@ constexpr uint64_t kSlowness = kSanitized ? 10 : 1;
 int rounds() {
   const std::string given = env_or("QUORATE_ROUNDS", "");
   if (!given.empty()) return std::stoi(given);
-  return static_cast<int>((env_or("QUORATE_SOAK", "").empty() ? 40 : 150) / (kSlowness == 1 ? 1 : 5));
+  return static_cast<int>((env_or("QUORATE_SOAK", "").empty() ? 15 : 150) / (kSlowness == 1 ? 1 : 5));
 }
 
 class KillLoop : public testing::TestWithParam<std::string> {};

@@ -208,7 +208,7 @@ class Scenario {
 };
 
 TEST(Calm, AHealthyClusterKeepsItsLeaderAndServesEveryCall) {
-  for (const uint64_t seed : seeds(100, 15)) {
+  for (const uint64_t seed : seeds(35, 15)) {
     Scenario scenario(seed);
     ASSERT_EQ(scenario.run(), "") << "QUORATE_SEED=" << seed << "\n" << scenario.logs();
   }

@@ -225,7 +225,12 @@ class Crossing {
 
 TEST(Crossing, EveryOperationMeetsEveryCondition) {
   int failures = 0;
-  for (const uint64_t seed : seeds(pairs(), pairs() / 4)) {
+  std::vector<uint64_t> sample = seeds(pairs(), pairs() / 4);
+  // By default each operation meets each condition once: alternately on a leader and on a follower.
+  if (sample.size() == pairs() && std::getenv("QUORATE_SIM_SEEDS") == nullptr &&
+      std::getenv("QUORATE_SEED") == nullptr)
+    std::erase_if(sample, [](uint64_t seed) { return seed / 2 % 2 != seed % 2; });
+  for (const uint64_t seed : sample) {
     Crossing crossing(seed);
     const std::string problem = crossing.run();
     if (problem.empty()) continue;

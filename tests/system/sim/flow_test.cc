@@ -255,7 +255,7 @@ class Scenario {
 
 TEST(Flow, ClientsThatReadAreServedBesideFrozenOnes) {
   Coverage coverage;
-  const std::vector<uint64_t> all = seeds(100, 20);
+  const std::vector<uint64_t> all = seeds(50, 20);
   for (const uint64_t seed : all) ASSERT_EQ(Scenario(seed, &coverage).run(), "") << "QUORATE_SEED=" << seed;
   if (all.size() < 20) return;
   EXPECT_GT(coverage.seeds_with_waits, all.size() / 2);

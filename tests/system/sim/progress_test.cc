@@ -191,7 +191,7 @@ class Scenario {
 };
 
 TEST(Progress, AHealthyMajorityCommitsAndKeepsItsLeases) {
-  for (const uint64_t seed : seeds(210, 35)) {
+  for (const uint64_t seed : seeds(70, 35)) {
     Scenario scenario(seed);
     ASSERT_EQ(scenario.run(), "") << "QUORATE_SEED=" << seed << "\n" << scenario.logs();
   }

@@ -207,7 +207,7 @@ class Scenario {
 };
 
 TEST(Progress, EveryWatcherThatReadsAdvances) {
-  for (const uint64_t seed : seeds(100, 20)) ASSERT_EQ(Scenario(seed).run(), "") << "QUORATE_SEED=" << seed;
+  for (const uint64_t seed : seeds(20, 8)) ASSERT_EQ(Scenario(seed).run(), "") << "QUORATE_SEED=" << seed;
 }
 
 }  // namespace

@@ -8,6 +8,8 @@ namespace quorate::test {
 
 using namespace std::chrono_literals;
 
+static const bool kIsSoak = !env_or("QUORATE_SOAK", "").empty();
+
 int64_t steady_ns() { return std::chrono::steady_clock::now().time_since_epoch().count(); }
 
 Clients::Clients(const client::Client& client, const std::string& name, bool only_puts)
@@ -59,14 +61,14 @@ void Clients::use_keys(const std::string& name, uint64_t seed) {
       const std::lock_guard lock(mutex_);
       if (operation.revision != 0 || !operation.changes.empty()) history.push_back(std::move(operation));
     }
-    std::this_thread::sleep_for(3ms);
+    std::this_thread::sleep_for(kIsSoak ? 3ms : 15ms);
   }
 }
 
 // The TTL is short, so that a lock which a fault has left behind ends soon.
 void Clients::use_locks() {
   while (!is_stopped_) {
-    std::this_thread::sleep_for(10ms);
+    std::this_thread::sleep_for(kIsSoak ? 10ms : 50ms);
     const auto session = client::Session::open(client_, 8s);
     if (!check(session.status())) continue;
     if (auto lock = client::Lock::acquire(*session, "lock", {30s}); check(lock.status())) {

@@ -51,7 +51,7 @@ TEST(Examples, BuildAgainstThePackageAndSurviveALeaderKill) {
   test::Process bob = start("election", {"bob"});
   ASSERT_TRUE(eventually([&] { return must(client.get(KeyRange::prefix("scheduler/"))).count == 2; }));
 
-  constexpr size_t kRounds = 100, kItems = 300;
+  constexpr size_t kRounds = 40, kItems = 100;
   std::vector<std::string> push = {"push"};
   std::string items;
   for (size_t i = 0; i < kItems; ++i) items.append(push.emplace_back(std::to_string(i))).append("\n");
