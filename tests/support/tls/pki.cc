@@ -82,9 +82,11 @@ Credential Credential::make(const CertificateSpec& spec, const Credential* issue
   const Credential& signer = issuer != nullptr ? *issuer : made;
   X509_set_version(x, X509_VERSION_3);
   ASN1_INTEGER_set(X509_get_serialNumber(x), ++serial);
-  X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_UTF8,
+  const std::shared_ptr<X509_NAME> name(X509_NAME_new(), X509_NAME_free);
+  X509_NAME_add_entry_by_txt(name.get(), "CN", MBSTRING_UTF8,
                              reinterpret_cast<const unsigned char*>(spec.common_name.data()),
                              static_cast<int>(spec.common_name.size()), -1, 0);
+  X509_set_subject_name(x, name.get());
   X509_set_issuer_name(x, X509_get_subject_name(signer.certificate.get()));
   X509_time_adj_ex(X509_getm_notBefore(x), spec.from_days, 0, nullptr);
   X509_time_adj_ex(X509_getm_notAfter(x), spec.until_days, 0, nullptr);
