@@ -148,12 +148,14 @@ void SessionCore::settle() {
 }
 
 // One read may open many calls, and one flush may find many responses. A heap, because a connection may have
-// tens of thousands of calls. Of equal ones, the newest goes first.
+// tens of thousands of calls. Of calls of about the same size, the newest goes first, so that a burst of
+// small ones does not end the connection's watches.
 void SessionCore::shed_largest() {
   std::vector<Call*> calls;
   calls.reserve(call_count_);
   for (Call* call = calls_.front(); call != nullptr; call = call->all.next) calls.push_back(call);
-  const auto rank = [](const Call* call) { return std::pair(call->accounted, call->id); };
+  constexpr uint64_t kSizeStep = 4096;
+  const auto rank = [](const Call* call) { return std::pair(call->accounted / kSizeStep, call->id); };
   std::ranges::make_heap(calls, {}, rank);
   for (; !calls.empty() && !closing_ && !connection_->charge(0); calls.pop_back()) {
     std::ranges::pop_heap(calls, {}, rank);

@@ -676,8 +676,8 @@ TEST(Tcp, CallsThatArriveTogetherStayWithinTheBudget) {
   constexpr int64_t kBudget = 1 << 20;
   Raw raw(true);
   raw.connection->set_budget(kBudget);
-  std::string frames;
-  for (uint32_t id = 1; id <= 3000; ++id) frames += raw.next(kOpen, 0, id, open_payload());
+  std::string frames = raw.next(kOpen, 0, 1, open_payload("/p.S/AStreamThatHoldsALittleMore"));
+  for (uint32_t id = 2; id <= 3000; ++id) frames += raw.next(kOpen, 0, id, open_payload());
   ASSERT_TRUE(raw.send(frames));
   EXPECT_LE(raw.connection->charged(), kBudget);
   EXPECT_GT(raw.connection->session()->open_calls(), 1000U);
