@@ -36,6 +36,8 @@ Status prepare_new_member(Config* config, bool has_identity, LogSink* log) {
   }
   Config effective = *config;
   if (!config->values.text("restore-from").empty()) effective.node.join_existing = false;
+  // A cluster's only founder that has lost its log needs no list: it knows the members that were added since.
+  if (has_identity && config->initial_cluster.size() == 1) effective.node.join_existing = false;
   return check_bootstrap(effective, {.log = log});
 }
 

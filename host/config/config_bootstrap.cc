@@ -112,7 +112,7 @@ Status check_bootstrap(const Config& config, const NameWait& wait) {
   if (config.initial_cluster.size() == 1)
     return invalid(
         "--initial-cluster: lists only this member; with --initial-cluster-state=existing it must also list "
-        "the running members, as `member add` prints them");
+        "the running members, as `member add` prints them. If there are none, use --restore-from");
   return {};
 }
 

@@ -391,7 +391,7 @@ TEST(Bootstrap, OfOneThatJoins) {
        "to one of the names there"},
       {{"--name=a", existing},
        "--initial-cluster: lists only this member; with --initial-cluster-state=existing it must also list "
-       "the running members, as `member add` prints them"},
+       "the running members, as `member add` prints them. If there are none, use --restore-from"},
   });
 }
 
