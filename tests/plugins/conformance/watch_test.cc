@@ -102,6 +102,12 @@ TEST_F(Watch, NamesTheClockByWhichACacheMustExpire) {
   finds_growth(auth("keeps-requests"), "memory", "must expire by the host's Clock");
 }
 
+TEST_F(Watch, SendsASlowBackendFewWrongPasswords) {
+  Words command = auth("locks-the-account");
+  command.insert(command.end(), {"--user=alice", "--password=a long valid password"});
+  passes(command, "memory");
+}
+
 TEST_F(Watch, PassesBoundedCachesAndWarnsOfDoubtfulGrowth) {
   passes(auth("caches-some-tokens"), "memory");
   passes(auth("keeps-recent-requests"), "memory");

@@ -362,6 +362,7 @@ Workloads credential_workloads(const Target& target, const Instance& instance) {
     log_in(passwords, user, distinct_text(number));
     log_in(passwords, user, password);
   });
+  if (has_login) all.back().may_lock_account = true;
   add(passwords != nullptr, "logins of distinct unknown users", kDistinctInputs,
       [=](uint64_t number) { log_in(passwords, distinct_name(number), kWrongPassword); });
   add(issuer != nullptr, "tokens issued for distinct users", kDistinctInputs, [=](uint64_t number) {

@@ -78,7 +78,7 @@ void require_bounded_memory(const Workload& workload) {
       // A vector grows only when its size has doubled.
       if (calls < 2 * peak.calls) continue;
       if (calls >= kQuickCalls || (calls >= kMinCalls && seconds > kQuickSeconds)) return;
-      if (seconds > kMinSeconds)
+      if (seconds > (workload.may_lock_account ? kQuickSeconds : kMinSeconds))
         return note_unchecked("small leaks in " + workload.what + ", which are slow");
       continue;
     }

@@ -31,6 +31,7 @@ struct Workload {
   std::function<void()> settle = {};   // optional: lets the plugin free memory before each measurement
   int64_t noise_bytes = 128;           // growth that means nothing
   uint64_t min_calls = 2;              // in the first round
+  bool may_lock_account = false;       // so it gets no further calls only to find a small leak
   std::string advice = {};             // ends each message about growth
 };
 

@@ -164,6 +164,10 @@ struct Watched final : Counted<Object>,
     if (has("slow-cache")) usleep(20'000), keep(text(name), SIZE_MAX);
     if (has("asks-a-backend")) usleep(10), keep(text(name), 20'000);
     if (has("runs-a-program")) run_program();
+    if (has("locks-the-account") && text(name) == "alice" && password.size == 64) {
+      usleep(2000);
+      if (++wrong_passwords > 64) std::abort();
+    }
     ++refusals;
     completion->reject(Status(Code::kNotFound, why));
   }
@@ -230,7 +234,7 @@ struct Watched final : Counted<Object>,
   Log* log = nullptr;
   int wakeup = -1;
   uint64_t decisions = 0;
-  std::atomic<uint64_t> refusals{0}, reloads{0}, version{0};
+  std::atomic<uint64_t> refusals{0}, wrong_passwords{0}, reloads{0}, version{0};
   std::mutex mutex;
   std::list<std::string> kept;
   std::set<size_t> hashes;
