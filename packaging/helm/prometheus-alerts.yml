@@ -122,6 +122,7 @@ groups:
       # Some member trusts no key of this certificate's chain. PromQL cannot join certificates with members pair by pair,
       # so there are two tests, each sufficient. Either the members that trust each key add up to less than all members.
       # Or no key of the chain is trusted by all, and some member trusts no key of any such chain.
+      # Both can miss two gaps at once, which quoratectl status finds.
       - alert: QuoratePeerCaMissing
         expr: >-
           sum by (job, instance, option) (quorate_tls_peer_issuer_info{job=~".*quorate.*"}

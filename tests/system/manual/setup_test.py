@@ -148,8 +148,10 @@ class Files(ShellTest):
             self.assertRegex(again, r"(?s)members.md.*recovery.md.*Only if this cluster has never started.*systemctl")
             self.assertNotRegex(again, "member (add|replace|promote)")
             self.assertIn("existing", printed(again, "Once"))
-        self.assertEqual(re.findall(r"member add (\w+)", self.sh("quoratectl setup n1=h1 n2=h2 n4=h4")), ["n4"])
-        self.assertNotIn("never started", self.sh("quoratectl setup n1=h1"))
+        output = self.sh("quoratectl setup n1=h1 n2=h2 n3=h3 n4=h4")
+        self.assertEqual(re.findall(r"member add \w+|never started", output), ["member add n4", "never started"])
+        for words in ("n1=h1", "n1=h1 n2=h2"):
+            self.assertIn("member replace n1", self.sh("quoratectl setup " + words))
 
     def test_a_record_of_version_2_is_read(self):
         self.sh("quoratectl setup x=h; quoratectl setup --standby=dr y=i; quoratectl setup --change-ca=trust")
@@ -245,6 +247,7 @@ class Files(ShellTest):
                              "--standby=../x s=h": "no name", "--standby=dr a=h1": "is taken",
                              "--standby=dr s=h --client=standby-dr": "share the user", "--primary=x": "no members",
                              "--backup=h:1": "not an IP address", "--change-ca=retire": "begin with",
+                             "--revoke=": "one thing", "--renew=": "one thing", "--days=30": "one thing",
                              "--change-ca=x": "stages", "--change-ca=trust --renew-all": "one thing"}.items():
             self.fails("quoratectl setup " + words, error)
         self.assertEqual(self.contents(), before)
@@ -449,6 +452,21 @@ class PlainCluster(ShellTest):
         self.assertNotIn("left-out", self.site.run(*rehearsal, "--initial-cluster=" + n2.flags["initial-cluster"]))
         self.site.form([n1])
         self.assertIn(warning, n1.log())
+
+    def test_the_only_founder_repairs_a_lost_log_after_the_founding(self):
+        [n1] = self.start(1)
+        n1.put("/a")
+        n1.flags["initial-cluster-state"] = "existing"
+        for name in ("n2", "n3"):
+            member = self.site.add(name)
+            self.join(member, self.sh(f"quoratectl member add {name} --learner --peer-urls={member.peer_url}"))
+            self.sh(f"quoratectl member promote {name} --wait")
+        n1.stop()
+        n1.move_away("member/wal")
+        n1.start()
+        wait_for(lambda: n1.is_healthy() or not n1.is_running(), "the repair")
+        self.assertTrue(n1.is_running(), n1.log())
+        self.assertEqual(n1.keys(), {"/a": "v"})
 
     def test_the_term_of_a_restored_single_member_does_not_go_back(self):
         [member] = self.start(1)

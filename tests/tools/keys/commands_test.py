@@ -82,6 +82,9 @@ class Commands(Case):
         self.put({"/app": "", "/app/a": "", "/app-secrets/a": ""})
         self.assertIn("/app-secrets/a", self.ctl("export", "/app"))
         self.assertIn('1 key outside "/app/", such as "/app-secrets/a"', self.err)
+        self.put({"/é2/a": ""})
+        self.ctl("export", "/é")
+        self.assertIn("1 key outside", self.err)
         for prefix in ("/app/", "/app-", "/app/a", ""):
             self.ctl("export", prefix)
             self.assertNotIn("Warning", self.err)

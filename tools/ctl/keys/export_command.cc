@@ -77,8 +77,8 @@ int64_t export_cluster(const Context& context, int64_t revision, const Pattern& 
 
 // Whether the key only shares the first letters of the prefix's last word, as /app-secrets/a does with /app.
 bool is_beside(const std::string& prefix, const std::string& key) {
-  return !prefix.empty() && std::isalnum(static_cast<unsigned char>(prefix.back())) != 0 &&
-         key.size() > prefix.size() && key[prefix.size()] != '/';
+  const auto last = static_cast<unsigned char>(prefix.empty() ? '/' : prefix.back());
+  return (std::isalnum(last) != 0 || last >= 0x80) && key.size() > prefix.size() && key[prefix.size()] != '/';
 }
 
 // Other tools take the format after -o.

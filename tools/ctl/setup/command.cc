@@ -15,14 +15,13 @@
 namespace quorate::ctl::setup {
 namespace {
 
-// One founder that is named again is being replaced. Several, or a cluster's only member, repeat the
-// founding.
+// Whether the call names all founders of the member's cluster. Otherwise a named founder is being replaced,
+// as is the only founder of a cluster that has grown.
 bool is_founding(const Record& record, const Request& request, const Holder& member) {
-  const std::vector<Holder> cluster = record.members(member.cluster);
-  const auto is_named_founder = [&](const Holder& one) {
-    return one.is_founder && request.named.contains(one.name);
-  };
-  return member.is_founder && (cluster.size() == 1 || std::ranges::count_if(cluster, is_named_founder) > 1);
+  std::vector<Holder> founders = record.members(member.cluster);
+  const size_t others = std::erase_if(founders, [](const Holder& one) { return !one.is_founder; });
+  return member.is_founder && (founders.size() > 1 || others == 0) &&
+         std::ranges::all_of(founders, [&](const Holder& one) { return request.named.contains(one.name); });
 }
 
 void add(Directory& directory, const Arguments& arguments, bool is_new) {
@@ -51,12 +50,12 @@ void add(Directory& directory, const Arguments& arguments, bool is_new) {
          member.name, " --peer-urls=", member.url(member.peer_port)});
   }
   renew(directory, reissued);
+  if (!joiners.empty()) explain_members(directory, joiners, false);
   if (!founders.empty() && !is_new && !request.founds_cluster)
     print(
         "If this cluster has ever started, see docs/operate/members.md to replace a member, or "
         "docs/operate/recovery.md if it has lost its majority.\nOnly if this cluster has never started:\n");
   if (!founders.empty()) explain_members(directory, founders, true);
-  if (!joiners.empty()) explain_members(directory, joiners, false);
   for (const Holder& client : clients) explain_client(directory, client);
   if (!founders.empty()) explain_end_of_founding(founders);
   explain_changes(directory, changes);
@@ -105,7 +104,10 @@ Action action_of(const Arguments& arguments) {
   if (!arguments.list("revoke").empty()) actions.push_back(Action::kRevoke);
   if (arguments.given("change-ca") || arguments.given("only")) actions.push_back(Action::kChangeCa);
   if (arguments.given("primary")) actions.push_back(Action::kChoosePrimary);
-  if (actions.size() <= 1) return actions.empty() ? Action::kAdd : actions[0];
+  if (actions.size() == 1) return actions[0];
+  // A bare call updates the alert rules. One with `--revoke=$UNSET` must not pass for that.
+  const auto is_given = [&](const Flag& flag) { return flag.name != "dir" && arguments.given(flag.name); };
+  if (actions.empty() && std::ranges::none_of(arguments.command->flags, is_given)) return Action::kAdd;
   throw Failure(kBadArguments,
                 "do one thing at a time: name members or a --client, or --renew, --revoke, --change-ca or "
                 "choose the --primary");
