@@ -1,6 +1,6 @@
 // Whole clusters under faults: one seed is one run. The oracle is tested by lying to it.
 //   QUORATE_SEED        the first seed
-//   QUORATE_SIM_SEEDS   how many (25; 20 under a sanitizer; 5,000 in a soak run)
+//   QUORATE_SIM_SEEDS   how many (27; 20 under a sanitizer; 5,000 in a soak run)
 #include <gtest/gtest.h>
 
 #include <cstdio>
@@ -10,35 +10,27 @@
 
 #include "check.h"
 #include "report.h"
-#include "support/sanitizer.h"
+#include "seeds.h"
 
 namespace quorate::sim {
 namespace {
-
-uint64_t number(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
-constexpr uint64_t kSeeds = test::kSanitized ? 20 : 25;
-constexpr uint64_t kSoakSeeds = 5000;
 
 // Distribution of a run: 60 virtual seconds with 17 operations a second (32 % puts, 20 % transactions of up
 // to 4 operations, 25 % ranges, 8 % deletes, the rest compactions, leases, watches, alarms and hashes) and a
 // fault every 1.5 to 5 seconds; then everything is healed. Seven runs in ten have 3 members, two have 5, one
 // has 1. Every 100th seed, from 20 on, runs twice and must do the same.
 TEST(Sim, NoSeedBreaksAPromise) {
-  const uint64_t first = number("QUORATE_SEED", 1);
-  const uint64_t last =
-      first + number("QUORATE_SIM_SEEDS", std::getenv("QUORATE_SOAK") != nullptr ? kSoakSeeds : kSeeds);
-  uint64_t seed = first;
+  std::vector<uint64_t> all = seeds(25, 20, 5000);
+  if (all.size() == 25 && all[0] == 1)
+    all.insert(all.end(), {33, 50});  // the first that find mutants 63 and 21
+  auto seed = all.begin();
   bool twin = false;
   std::map<uint64_t, uint64_t> traces;
   Ledger ledger;
   auto next = [&]() -> std::optional<Plan> {
-    if (seed == last || ledger.failed.size() >= 10) return std::nullopt;
-    if (seed % 100 == 20 && !std::exchange(twin, !twin)) return make_plan(seed);
-    return make_plan(seed++);
+    if (seed == all.end() || ledger.failed.size() >= 10) return std::nullopt;
+    if (*seed % 100 == 20 && !std::exchange(twin, !twin)) return make_plan(*seed);
+    return make_plan(*seed++);
   };
   run_all(next, [&](const Finished& f) {
     ledger.add(f);
@@ -53,7 +45,7 @@ TEST(Sim, NoSeedBreaksAPromise) {
   const std::vector<std::string> sites = all_sites();
   EXPECT_GE(sites.size(), 40u);
   EXPECT_EQ(std::set(sites.begin(), sites.end()).size(), sites.size()) << "two sites have one name";
-  if (last - first < 500) return;
+  if (all.size() < 500) return;
   for (const auto& [name, count] : ledger.counts) EXPECT_GT(count, 0u) << name << " never happens";
   for (const std::string what : {"site auth: served", "site auth: denied"}) {
     EXPECT_GT(ledger.counts[what], 0u) << what;
