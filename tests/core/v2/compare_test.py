@@ -281,7 +281,7 @@ class Random(Pair):
         self.outcomes.add(self.check(f"expiry of {key}", polls)["action"])
 
     def test_requests(self):
-        total = 20_000 if os.environ.get("QUORATE_SOAK") else 1500
+        total = 20_000 if os.environ.get("QUORATE_SOAK") else 4000
         for number in range(total):
             self.run_round()
             if number % 25 == 0:
