@@ -4,6 +4,8 @@
 // the process.
 //
 // Sanitizers have their own, which find more.
+#include "system/sim/heap.h"
+
 #include <malloc.h>
 #include <sys/mman.h>
 
@@ -80,6 +82,8 @@ void* from_malloc(size_t bytes) {
 }  // namespace
 
 void* operator new(size_t bytes) {
+  ++quorate::sim::allocated.blocks;
+  quorate::sim::allocated.bytes += bytes;
   if (bytes > kLargest) return from_malloc(bytes);
   const size_t number = number_of(bytes);
   Size& size = sizes[number];
