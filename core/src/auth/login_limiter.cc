@@ -43,22 +43,22 @@ std::shared_ptr<LoginLimiter::Queue> LoginLimiter::queue_of(const Attempt& attem
   std::shared_ptr<Queue> queue = known.lock();
   if (queue == nullptr) {
     const uint32_t permits = external ? kExternalPermits : kLocalPermits;
-    known = queue = std::make_shared<Queue>(executor_, repeats ? 1 : permits);
+    known = queue = std::make_shared<Queue>(*executor_, repeats ? 1 : permits);
   }
   return queue;
 }
 
-void LoginLimiter::on_failure(const Attempt& attempt, Seat permit) {
+void LoginLimiter::on_failure(const Attempt& attempt, Permit permit) {
   const uint64_t now = now_ns();
   if (!passwords_.has_failed(attempt.of_password, now)) names_.charge(attempt.of_name, now);
   passwords_.charge(attempt.of_password, now);
   if (!addresses_.is_used_up(attempt.address, now)) return addresses_.charge(attempt.address, now);
-  if (permit.held()) executor_->at(now + kDelayNs, [permit = std::move(permit)] {});
+  if (permit) executor_->at(now + kDelayNs, [permit = std::move(permit)] {});
 }
 
 void LoginLimiter::drop_waiters() {
   for (const auto& [key, known] : queues_) {
-    if (const std::shared_ptr<Queue> queue = known.lock()) queue->forget();
+    if (const std::shared_ptr<Queue> queue = known.lock()) queue->drop_waiters();
   }
 }
 

@@ -19,7 +19,7 @@
 #include <string_view>
 
 #include "quorate/runtime.h"
-#include "runtime/turns.h"
+#include "runtime/semaphore.h"
 
 namespace quorate::auth {
 
@@ -39,8 +39,8 @@ class LoginLimiter {
     std::string of_password;  // with the address and the name
   };
 
-  struct Queue : Turns {
-    using Turns::Turns;
+  struct Queue : Semaphore {
+    using Semaphore::Semaphore;
     uint64_t last_success_ns = 0;  // when a password that had waited here was right
   };
   uint64_t last_plugin_verdict_ns = 0;  // when a plugin last found a password right or wrong
@@ -52,7 +52,7 @@ class LoginLimiter {
   // plugin, which may hang without holding up the cluster's own users.
   std::shared_ptr<Queue> queue_of(const Attempt& attempt, bool external);
   // The password was wrong. `permit` is that of queue_of(), if the attempt holds one.
-  void on_failure(const Attempt& attempt, Seat permit);
+  void on_failure(const Attempt& attempt, Permit permit);
   void on_success(const Attempt& attempt) { passwords_.forget(attempt.of_password); }
   // Drops whatever waits for a permit.
   void drop_waiters();

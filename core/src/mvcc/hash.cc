@@ -7,7 +7,7 @@
 #include "mvcc/read/parallel_hash.h"
 #include "mvcc/read/revision_set.h"
 #include "mvcc/store_impl.h"
-#include "runtime/turns.h"
+#include "runtime/semaphore.h"
 
 namespace quorate::mvcc {
 namespace {
@@ -43,11 +43,13 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     result_.compacted = store_.state.compacted;
     // Nothing may go that is there now: a pin at the compacted revision holds back later compactions.
     pin_ = store_.pins.pin(std::max<int64_t>(result_.compacted, 0));
-    store_.hash_permit().take(store_.scope().guard([self = shared_from_this(), this] { begin(); }));
+    store_.hash_permit().acquire(1, store_.scope().guard([self = shared_from_this(), this](Permit permit) {
+      permit_ = std::move(permit);
+      begin();
+    }));
   }
 
   void begin() {
-    has_turn_ = true;
     if (wanted_ && !wanted_()) return give_up();
     writer_.flush();
     writer_.when_written_or_full([self = shared_from_this(), this](bool written) {
@@ -326,15 +328,12 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
     pin_.release();
     add_bump();
     done_(result_);
-    give_back_turn();
+    permit_.release();
   }
   void give_up() {
     pin_.release();
     done_ = nullptr;
-    give_back_turn();
-  }
-  void give_back_turn() {
-    if (std::exchange(has_turn_, false)) store_.hash_permit().give_back();
+    permit_.release();
   }
 
   ReadContext& store_;
@@ -342,7 +341,7 @@ class HashOp final : public plugin::ReadSink, public std::enable_shared_from_thi
   bool everything_;
   UniqueFunction<void(const Store::Hash&)> done_;
   UniqueFunction<bool()> wanted_;  // empty: it is
-  bool has_turn_ = false;
+  Permit permit_;
   Store::Hash result_;
   ReadPins::Pin pin_;
   RevisionSet keep_;

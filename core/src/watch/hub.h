@@ -46,7 +46,7 @@ class Hub {
 
   uint64_t watchers() const { return index_.size(); }
   uint64_t unsynced() const { return catch_up_.unsynced(); }
-  const Turns& large_reads() const { return large_.reads(); }
+  const Semaphore& large_reads() const { return large_.reads(); }
   uint64_t sent_events() const { return rounds_.sent_events(); }
   uint64_t pending_events() const { return rounds_.pending_events(); }  // that the next round sends
   int64_t lag() const { return catch_up_.lag(); }  // revisions that the slowest watcher has not been given

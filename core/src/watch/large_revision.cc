@@ -22,7 +22,7 @@ LargeRevision::Shared::Shared(Executor& executor, const Options& options, EventS
       options_(options),
       source_(source),
       rounds_(rounds),
-      reads_(std::make_shared<Turns>(&executor, kLargeReads)) {}
+      reads_(std::make_shared<Semaphore>(executor, kLargeReads)) {}
 
 LargeRevision::LargeRevision(Shared& shared, Stream& stream, Watcher& watcher, int64_t revision)
     : shared_(shared),
@@ -56,13 +56,11 @@ void LargeRevision::ask() {
     next_ = shared->next;
     return send_part(shared->bytes);
   }
-  if (!seat_.held()) {
-    const std::shared_ptr<Turns>& turns = shared_.reads_;
-    auto seated = answer([](LargeRevision& self, Seat seat) {
-      self.seat_ = std::move(seat);
-      self.ask();
-    });
-    return turns->take([turns, seated = std::move(seated)] { seated(Seat(turns)); });
+  if (!permit_) {
+    return shared_.reads_->acquire(1, answer([](LargeRevision& self, Permit permit) {
+                                     self.permit_ = std::move(permit);
+                                     self.ask();
+                                   }));
   }
   shared_.source_.store().history(
       at_, kPartBytes, watcher_.previous,
@@ -93,7 +91,7 @@ void LargeRevision::on_history(mvcc::Store::History history) {
 }
 
 void LargeRevision::measure(const mvcc::Store::History& history) {
-  seat_ = Seat();
+  permit_.release();
   shared_.rounds_.count_events(
       history.events.size());  // here, since a part may be read again while it is sent
   const uint64_t before = size_;
@@ -137,7 +135,7 @@ void LargeRevision::send_part(plugin::Buffer part) {
   if (part.size() > left_ || (is_last && part.size() != left_)) return fail(mvcc::ReadError::kCompacted, {});
   part_ = std::move(part);
   offer();
-  seat_ = Seat();
+  permit_.release();
 }
 
 bool LargeRevision::is_full() const {
@@ -216,7 +214,7 @@ void LargeRevision::next_part() {
 }
 
 void LargeRevision::fail(mvcc::ReadError error, std::string_view text) {
-  seat_ = Seat();
+  permit_.release();
   // Where nothing of it was sent yet, the hub tells the watcher what it cannot have.
   const bool is_unsent = !sending_ || (watcher_.fragment && left_ == size_ && !is_begun_);
   if (is_unsent && error == mvcc::ReadError::kCompacted) return stream_.end_large(revision_);

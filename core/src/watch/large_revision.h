@@ -12,7 +12,7 @@
 
 #include "mvcc/store.h"
 #include "runtime/in_pieces.h"
-#include "runtime/turns.h"
+#include "runtime/semaphore.h"
 #include "watch/kept_parts.h"
 #include "watch/send_rounds.h"
 
@@ -24,8 +24,8 @@ class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
   class Shared {
    public:
     Shared(Executor& executor, const Options& options, EventSource& source, SendRounds& rounds);
-    ~Shared() { reads_->forget(); }
-    const Turns& reads() const { return *reads_; }
+    ~Shared() { reads_->drop_waiters(); }
+    const Semaphore& reads() const { return *reads_; }
 
    private:
     friend class LargeRevision;
@@ -33,7 +33,7 @@ class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
     const Options& options_;
     EventSource& source_;
     SendRounds& rounds_;
-    const std::shared_ptr<Turns> reads_;  // a part may have megabytes
+    const std::shared_ptr<Semaphore> reads_;  // a part may have megabytes
     KeptParts kept_parts_;
   };
 
@@ -83,7 +83,7 @@ class LargeRevision : public std::enable_shared_from_this<LargeRevision> {
   uint64_t sent_ = 0;      // of it, or of what it was when it was let go of
   const InPieces in_pieces_;
   TimerId release_timer_ = 0;
-  Seat seat_;  // to read a part
+  Permit permit_;  // to read a part
   KeptParts::Ref kept_;
 };
 

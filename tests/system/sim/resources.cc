@@ -57,8 +57,8 @@ std::string held_by_server(server::ServiceContext& context) {
   context.calls().for_each([&](server::Call& open) { call = open.method().path; });
   if (!call.empty()) return "a call of " + call;
   const server::Limits& limits = context.limits();
-  for (const server::Limits::Semaphore* semaphore : limits.semaphores())
-    if (!(*semaphore)->is_idle()) return "a permit for calls";
+  for (const Semaphore* semaphore : limits.semaphores())
+    if (!semaphore->is_idle()) return "a permit for calls";
   if (limits.kept_records->used() != 0 || limits.kept_requests->used() != 0) return "memory for slow clients";
   if (*limits.piecewise_responses != 0 || *limits.keep_alive_streams != 0) return "a response or a stream";
   if (context.hub().watchers() != 0 || !context.hub().large_reads().is_idle())

@@ -10,9 +10,9 @@ void ReadContext::end_callbacks() {
   bulk_.end_callbacks();
   scans_.end_callbacks();
   slices_->forget();
-  sort_permits_->forget();
-  hash_permit_.forget();
-  usage_permit_.forget();
+  sort_permits_->drop_waiters();
+  hash_permit_->drop_waiters();
+  usage_permit_->drop_waiters();
 }
 
 ReadError ReadContext::check_revision(int64_t* revision) const {

@@ -12,7 +12,7 @@
 #include "mvcc/read/recent_counts.h"
 #include "mvcc/read/recent_ranges.h"
 #include "mvcc/slices.h"
-#include "runtime/turns.h"
+#include "runtime/semaphore.h"
 
 namespace quorate::mvcc {
 
@@ -69,9 +69,9 @@ class ReadContext : public ReadSources {
   RecentRanges& recent_ranges() { return recent_ranges_; }
   RecentCounts& recent_counts() { return recent_counts_; }
   // Semaphores for the reads that take much memory.
-  const std::shared_ptr<Turns>& sort_permits() { return sort_permits_; }
-  Turns& hash_permit() { return hash_permit_; }
-  Turns& usage_permit() { return usage_permit_; }
+  const std::shared_ptr<Semaphore>& sort_permits() { return sort_permits_; }
+  Semaphore& hash_permit() { return *hash_permit_; }
+  Semaphore& usage_permit() { return *usage_permit_; }
 
  private:
   static constexpr uint32_t kMaxSorts = 4;  // at a time, of about a MiB each
@@ -91,8 +91,9 @@ class ReadContext : public ReadSources {
       kMaxBulkCharge};
   ReadQueue scans_{runtime.executor, &engine, &progress_, std::max(kScanThreads, options.worker_threads / 2)};
   const std::shared_ptr<Slices> slices_ = std::make_shared<Slices>(runtime.executor);
-  const std::shared_ptr<Turns> sort_permits_ = std::make_shared<Turns>(runtime.executor, kMaxSorts);
-  Turns hash_permit_{runtime.executor}, usage_permit_{runtime.executor};
+  const std::shared_ptr<Semaphore> sort_permits_ = std::make_shared<Semaphore>(*runtime.executor, kMaxSorts);
+  const std::shared_ptr<Semaphore> hash_permit_ = std::make_shared<Semaphore>(*runtime.executor, 1);
+  const std::shared_ptr<Semaphore> usage_permit_ = std::make_shared<Semaphore>(*runtime.executor, 1);
 };
 
 }  // namespace quorate::mvcc

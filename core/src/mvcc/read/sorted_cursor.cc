@@ -35,23 +35,19 @@ void SortedCursor::next(uint64_t max_bytes, UniqueFunction<void(const Fetched&)>
 // A cursor that waits has no list, so it starts again.
 void SortedCursor::acquire_permits(uint32_t permits) {
   drop_list();
-  auto begin = [self = self(), permits] {
-    self->permits_ = permits;
+  auto begin = [self = self()](Permit granted) {
+    self->permits_ = std::move(granted);
     self->permits_since_ns_ = self->executor_->clock().monotonic_ns();
     if (self->wanted()) self->make_list();
   };
-  semaphore_->take(store_.scope().guard(std::move(begin)), permits);
-}
-
-void SortedCursor::release_permits(uint32_t but) {
-  if (permits_ > but) semaphore_->give_back(std::exchange(permits_, but) - but);
+  semaphore_->acquire(permits, store_.scope().guard(std::move(begin)));
 }
 
 void SortedCursor::make_list() {
   list_from_ = is_measured_ ? read_ : totals_.records;
   const uint64_t wanted = query_.limit > 0 ? static_cast<uint64_t>(query_.limit - list_from_) : INT64_MAX;
   list_ = Stretch(behind_, wanted, list_capacity(), query_.target != SortTarget::kValue);
-  if (permits_ != 0) list_.reserve(store_.index.entries());
+  if (permits_) list_.reserve(store_.index.entries());
   value_bytes_ = listable_bytes_ = 0;
   listable_ = 0;
   only_count_ = looked_at_all_ = false;
@@ -85,8 +81,8 @@ void SortedCursor::look() {
   const Looked result = look_at_slice([this] { return list_.full(); }, take);
   if (result != Looked::kPaused) return result == Looked::kEnough ? begin_count() : looked();
   // Only now does the list outlast a loop iteration. So a sort of a few keys, as for a lock, never waits.
-  if (!few_ && permits_ == 0)
-    return acquire_permits(store_.index.entries() > kManyKeys ? semaphore_->all() : 1);
+  if (!few_ && !permits_)
+    return acquire_permits(store_.index.entries() > kManyKeys ? semaphore_->capacity() : 1);
   if (list_.full()) return sort();
   go_on([this] { look(); });
 }
@@ -122,7 +118,8 @@ void SortedCursor::sort() {
 }
 
 void SortedCursor::sort_values() {
-  if (permits_ < semaphore_->all() && value_bytes_ > kValueBytes) return acquire_permits(semaphore_->all());
+  if (permits_.count() < semaphore_->capacity() && value_bytes_ > kValueBytes)
+    return acquire_permits(semaphore_->capacity());
   auto values = std::make_shared<ValueOrder>(&store_, position_, query_.order == SortOrder::kDescend,
                                              static_cast<uint64_t>(list_from_) + list_.needed(looked_at_all_),
                                              [this] { return wanted(); });
@@ -151,7 +148,7 @@ void SortedCursor::sorted() {
   }
   list_.finish();
   QUORATE_ASSERT(!list_.items().empty() || list_from_ == 0, "an order goes on where it was left");
-  if (store_.index.entries() <= kManyKeys) release_permits(list_.items().size() <= kScanSlice ? 0 : 1);
+  if (store_.index.entries() <= kManyKeys) permits_.shrink(list_.items().size() <= kScanSlice ? 0 : 1);
   if (is_measured_) return list_.items().empty() ? gathered() : serve();
   totals_.more = query_.limit > 0 && listable_ > query_.limit;
   if (totals_.more && query_.target == SortTarget::kValue && std::ssize(list_.items()) < query_.limit)
@@ -190,7 +187,7 @@ void SortedCursor::size_list() {
 
 void SortedCursor::drop_list() {
   list_ = Stretch();
-  release_permits();
+  permits_.release();
 }
 
 void SortedCursor::gather_rest() {
@@ -207,7 +204,7 @@ void SortedCursor::gather_rest() {
 void SortedCursor::shrink() {
   if (read_ == 0) ahead_ = std::vector<FoundKey>();
   const uint64_t held_ns = executor_->clock().monotonic_ns() - permits_since_ns_;
-  if (permits_ != 0 && semaphore_->wanted() && held_ns > kMaxPermitNs) drop_list();
+  if (permits_ && semaphore_->waiters() != 0 && held_ns > kMaxPermitNs) drop_list();
 }
 
 uint64_t SortedCursor::shrink_after(uint64_t idle_ns) {

@@ -13,7 +13,6 @@ namespace quorate::mvcc {
 class SortedCursor final : public Cursor {
  public:
   SortedCursor(ReadContext* store, const RangeQuery& query, Revision position, ReadError refused);
-  ~SortedCursor() override { release_permits(); }
 
   void next(uint64_t max_bytes, UniqueFunction<void(const Fetched&)> done) override;
 
@@ -38,7 +37,6 @@ class SortedCursor final : public Cursor {
   void size_list();
   void drop_list();
   void acquire_permits(uint32_t permits);
-  void release_permits(uint32_t but = 0);
 
   const bool few_;  // only the beginning of the order is wanted, so the list stays short
   Stretch list_;
@@ -49,8 +47,8 @@ class SortedCursor final : public Cursor {
   uint64_t listable_bytes_ = 0;  // their size in a response
   uint64_t value_bytes_ = 0;     // of their records
   bool looked_at_all_ = false;
-  const std::shared_ptr<Turns> semaphore_;
-  uint32_t permits_ = 0;  // 0 if the list is short, or does not outlast a loop iteration
+  const std::shared_ptr<Semaphore> semaphore_;
+  Permit permits_;  // empty if the list is short, or does not outlast a loop iteration
   uint64_t permits_since_ns_ = 0;
 };
 

@@ -3,7 +3,7 @@
 
 #include "mvcc/store_impl.h"
 #include "mvcc/usage/tree.h"
-#include "runtime/turns.h"
+#include "runtime/semaphore.h"
 
 namespace quorate::mvcc {
 
@@ -19,7 +19,8 @@ class UsageScan final : public std::enable_shared_from_this<UsageScan> {
         wanted_(std::move(wanted)) {}
 
   void start() {
-    store_.usage_permit().take(store_.scope().guard([self = shared_from_this()] {
+    store_.usage_permit().acquire(1, store_.scope().guard([self = shared_from_this()](Permit permit) {
+      self->permit_ = std::move(permit);
       self->revision_ = self->store_.state.revision;
       self->slice();
     }));
@@ -30,7 +31,7 @@ class UsageScan final : public std::enable_shared_from_this<UsageScan> {
   static constexpr int64_t kSliceCost = 32'000, kKeyCost = 16;
 
   void slice() {
-    if (!wanted_()) return store_.usage_permit().give_back();
+    if (!wanted_()) return permit_.release();
     budget_ = kSliceCost;
     std::optional<std::string> rest;
     store_.index.scan(api::Interval::of(next_key_, end_), [&](const KeyEntry& entry) {
@@ -41,7 +42,7 @@ class UsageScan final : public std::enable_shared_from_this<UsageScan> {
       next_key_ = std::move(*rest);
       return store_.post_slice([self = shared_from_this()] { self->slice(); });
     }
-    store_.usage_permit().give_back();
+    permit_.release();
     Usage usage = std::move(tree_).finish();
     usage.revision = revision_;
     done_(usage);
@@ -91,6 +92,7 @@ class UsageScan final : public std::enable_shared_from_this<UsageScan> {
   std::string next_key_;
   UniqueFunction<void(const Usage&)> done_;
   UniqueFunction<bool()> wanted_;
+  Permit permit_;
   UsageTree tree_{query_};
   int64_t revision_ = 0;
   int64_t budget_ = 0;

@@ -32,14 +32,14 @@ bool adds_data(const raft::Entry& entry) {
 }  // namespace
 
 Limits::Limits(Replica& replica)
-    : long_reads(std::make_shared<Turns>(replica.runtime.executor, kMaxLongReads)),
-      long_writes(std::make_shared<Turns>(replica.runtime.executor, kMaxLongWrites)),
-      rewrites(std::make_shared<Turns>(replica.runtime.executor)),
-      parts(std::make_shared<Turns>(replica.runtime.executor, kMaxParts)),
-      pages(std::make_shared<Turns>(replica.runtime.executor, kMaxPages)),
-      password_checks(std::make_shared<Turns>(replica.runtime.executor, kMaxPasswordChecks)),
-      password_hashes(std::make_shared<Turns>(replica.runtime.executor, kMaxPasswordHashes)),
-      external_logins(std::make_shared<Turns>(replica.runtime.executor, kMaxExternalLogins)),
+    : long_reads(std::make_shared<Semaphore>(*replica.runtime.executor, kMaxLongReads)),
+      long_writes(std::make_shared<Semaphore>(*replica.runtime.executor, kMaxLongWrites)),
+      rewrites(std::make_shared<Semaphore>(*replica.runtime.executor, 1)),
+      parts(std::make_shared<Semaphore>(*replica.runtime.executor, kMaxParts)),
+      pages(std::make_shared<Semaphore>(*replica.runtime.executor, kMaxPages)),
+      password_checks(std::make_shared<Semaphore>(*replica.runtime.executor, kMaxPasswordChecks)),
+      password_hashes(std::make_shared<Semaphore>(*replica.runtime.executor, kMaxPasswordHashes)),
+      external_logins(std::make_shared<Semaphore>(*replica.runtime.executor, kMaxExternalLogins)),
       logins(replica.runtime.executor),
       // The largest record fits beside another, so that it is not read again for each piece.
       kept_records(plugin::make<flow::Budget>(
@@ -83,7 +83,7 @@ void Limits::check_applied(const raft::Entry& entry) {
 }
 
 void Limits::drop_waiters() {
-  for (const Semaphore* semaphore : semaphores()) (*semaphore)->forget();
+  for (Semaphore* semaphore : semaphores()) semaphore->drop_waiters();
   logins.drop_waiters();
 }
 

@@ -12,7 +12,7 @@
 #include "flow/retry_queue.h"
 #include "flow/wait_stats.h"
 #include "raft/message.h"
-#include "runtime/turns.h"
+#include "runtime/semaphore.h"
 
 namespace quorate::server {
 
@@ -20,7 +20,6 @@ struct Replica;
 
 class Limits {
  public:
-  using Semaphore = std::shared_ptr<Turns>;
   using Counter = std::shared_ptr<uint64_t>;
 
   static constexpr uint64_t kLeaseBytes = 64;  // of the quota
@@ -39,22 +38,23 @@ class Limits {
   void drop_waiters();
   // Nothing may wait for one while it holds a permit of the same, also not through an internal call.
   auto semaphores() const {
-    return std::array{&long_reads, &long_writes,     &rewrites,        &parts,
-                      &pages,      &password_checks, &password_hashes, &external_logins};
+    return std::array{long_reads.get(), long_writes.get(),     rewrites.get(),        parts.get(),
+                      pages.get(),      password_checks.get(), password_hashes.get(), external_logins.get()};
   }
 
-  const Semaphore long_reads;   // read-only transactions that take long
-  const Semaphore long_writes;  // transactions that write and find much, until their response begins
-  const Semaphore rewrites;     // small requests that write large values again
-  const Semaphore parts;        // parts of large responses that are being read
+  const std::shared_ptr<Semaphore> long_reads;  // read-only transactions that take long
+  const std::shared_ptr<Semaphore>
+      long_writes;  // transactions that write and find much, until their response begins
+  const std::shared_ptr<Semaphore> rewrites;  // small requests that write large values again
+  const std::shared_ptr<Semaphore> parts;     // parts of large responses that are being read
   // Pages of proxied streams. Each is a call that may be served here after all, and then needs `parts`.
-  const Semaphore pages;
+  const std::shared_ptr<Semaphore> pages;
 
-  const Semaphore password_checks;  // logins whose password is being checked
+  const std::shared_ptr<Semaphore> password_checks;  // logins whose password is being checked
   // New passwords that are being hashed. They have a time limit, so they must not queue behind logins, which
   // have none.
-  const Semaphore password_hashes;
-  const Semaphore external_logins;  // passwords that a plugin is verifying
+  const std::shared_ptr<Semaphore> password_hashes;
+  const std::shared_ptr<Semaphore> external_logins;  // passwords that a plugin is verifying
   auth::LoginLimiter logins;
 
   const Counter piecewise_responses = std::make_shared<uint64_t>();  // see InPieces

@@ -147,10 +147,10 @@ void LongAnswer::op(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_
 }
 
 void LongAnswer::txn(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
-                     TxnOutcome outcome, Seat seat) {
+                     TxnOutcome outcome, Permit permit) {
   std::vector<AnswerOp> ops;
   collect(std::move(outcome), &ops);
-  start(context, std::move(call), revision, std::move(ops), nullptr, std::move(seat));
+  start(context, std::move(call), revision, std::move(ops), nullptr, std::move(permit));
 }
 
 // ---- Sending it
@@ -173,10 +173,11 @@ LongAnswer::~LongAnswer() {
 // The call keeps the answer, until it ends; whatever comes back later finds nobody. `measured`: the cursor of
 // its only read, if that is known.
 void LongAnswer::start(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
-                       std::vector<AnswerOp> ops, std::shared_ptr<mvcc::RangeCursor> measured, Seat seat) {
+                       std::vector<AnswerOp> ops, std::shared_ptr<mvcc::RangeCursor> measured,
+                       Permit permit) {
   if (call->ended()) return;
   auto self = std::make_shared<LongAnswer>(context, std::move(call), revision, std::move(ops));
-  self->seat_ = std::move(seat);
+  self->permit_ = std::move(permit);
   self->call_->answer_slowly([self] { self->on_writable(); });
   if (measured == nullptr) {
     self->hold();
@@ -253,18 +254,18 @@ void LongAnswer::begin(flow::Grant grant) {
     ops_ = std::vector<AnswerOp>();
   }
   if (!call_->keep_request(weakly([](LongAnswer& self) { self.begin(); }))) {
-    seat_ = Seat();
+    permit_.release();
     return;
   }
   if (!call_->admit_response(plan_.size(), weakly([](LongAnswer& self) { self.begin(); }))) {
-    seat_ = Seat();
+    permit_.release();
     return rest(true);
   }
   rest(false);
   const bool room = call_->may_send({plan_.size()}, grant);
   at_once_ = message_ == nullptr || (room && plan_.size() <= kPartBytes);
   if (at_once_ && !room) {
-    seat_ = Seat();
+    permit_.release();
     return call_->reserve({plan_.size()}, {Call::no_room(plan_.size())},
                           [weak = weak_from_this()](flow::Grant granted) {
                             if (auto self = weak.lock()) self->begin(std::move(granted));
@@ -333,7 +334,7 @@ uint64_t LongAnswer::part_bytes() const {
 
 // From the engine it may take a while, and thousands may find that there is room at the same time: they take
 // seats. But not those in another order than that of the keys, which wait for each other (mvcc's own turns).
-void LongAnswer::read(bool again, Seat seat) {
+void LongAnswer::read(bool again, Permit permit) {
   if (!at_once_ && !call_->may_send({kPartBytes}, grant_)) {
     let_go_ = again;
     return wait_for_memory();
@@ -341,20 +342,17 @@ void LongAnswer::read(bool again, Seat seat) {
   const AnswerRead& asked = *plan_.parts()[at_].read;
   // A sort may wait for another whose response needs this memory.
   if (!again && !asked.is_in_order_of_keys()) grant_ = {};
-  if (!seat.held() && asked.is_in_order_of_keys()) {
-    const std::shared_ptr<Turns>& parts = context_.limits().parts;
-    const uint32_t seats = seats_for(asked);
-    if (!parts->take_now(seats)) {
-      return parts->take(
-          [parts, seats, weak = weak_from_this(), again] {
-            Seat taken(parts, seats);
-            if (auto self = weak.lock()) self->read(again, std::move(taken));
-          },
-          seats);
+  if (!permit && asked.is_in_order_of_keys()) {
+    Semaphore& parts = *context_.limits().parts;
+    std::optional<Permit> free = parts.try_acquire(seats_for(asked));
+    if (!free) {
+      return parts.acquire(seats_for(asked), [weak = weak_from_this(), again](Permit granted) {
+        if (auto self = weak.lock()) self->read(again, std::move(granted));
+      });
     }
-    seat = Seat(parts, seats);
+    permit = std::move(*free);
   }
-  auto done = [weak = weak_from_this(), again, seat = std::move(seat)](const mvcc::Fetched& fetched) {
+  auto done = [weak = weak_from_this(), again, permit = std::move(permit)](const mvcc::Fetched& fetched) {
     if (auto self = weak.lock()) self->received(fetched, again);
   };
   if (cursor_ == nullptr) {
@@ -414,7 +412,7 @@ plugin::Buffer LongAnswer::Lent::copy(uint64_t from, uint64_t size) const {
 // Gives the transport as much as it should have. Copies, so that the rest of a large record is not held by
 // its first bytes; and no more of it, since a client that reads nothing takes little.
 void LongAnswer::offer(const Lent& bytes) {
-  const Seat over = std::move(seat_);
+  const Permit over = std::move(permit_);
   flow::Grant grant = std::move(grant_);
   const uint64_t before = sent_;
   for (int pieces = 0; sent_ < bytes.size(); ++pieces) {
@@ -454,7 +452,7 @@ void LongAnswer::wait_for_client() {
 // Other calls hold what the client's connection may have: it reads them first, however long it takes.
 void LongAnswer::wait_for_memory() {
   grant_ = {};  // only a closing connection refuses one
-  seat_ = Seat();
+  permit_.release();
   rest(true);
   call_->reserve({call_->turn_bytes(kPartBytes)}, {}, [weak = weak_from_this()](flow::Grant grant) {
     const auto self = weak.lock();

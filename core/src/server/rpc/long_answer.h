@@ -15,7 +15,7 @@
 
 #include "mvcc/store.h"
 #include "runtime/in_pieces.h"
-#include "runtime/turns.h"
+#include "runtime/semaphore.h"
 #include "server/rpc/call.h"
 #include "server/state/txn.h"
 #include "wire/writer.h"
@@ -90,13 +90,13 @@ class AnswerPlan {
 class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
  public:
   // Answer the call, in its own time: only the client's patience limits it. To a Range whose records were
-  // left to a cursor, and to what an entry has done. `seat` is given back when the client has the first
+  // left to a cursor, and to what an entry has done. `permit` is given back when the client has the first
   // bytes.
   static void range(ServiceContext& context, plugin::Ref<UnaryCall> call, const mvcc::RangeQuery& query,
                     const mvcc::RangeResult& result);
   static void op(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision, OpOutcome outcome);
   static void txn(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision, TxnOutcome outcome,
-                  Seat seat);
+                  Permit permit);
 
   LongAnswer(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
              std::vector<AnswerOp> ops);
@@ -105,7 +105,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
  private:
   static void start(ServiceContext& context, plugin::Ref<UnaryCall> call, int64_t revision,
                     std::vector<AnswerOp> ops, std::shared_ptr<mvcc::RangeCursor> measured = nullptr,
-                    Seat seat = Seat());
+                    Permit permit = Permit());
   void hold();
   template <typename F>
   auto weakly(F f);
@@ -117,7 +117,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   void step();
   void send_text(size_t end);
   uint64_t part_bytes() const;
-  void read(bool again, Seat seat = Seat());
+  void read(bool again, Permit permit = Permit());
   void received(const mvcc::Fetched& fetched, bool again);
   // Records with their heads; of the store, or ready_.
   struct Lent {
@@ -157,7 +157,7 @@ class LongAnswer : public std::enable_shared_from_this<LongAnswer> {
   std::optional<flow::Reservation> kept_;  // ready_, while the client does not read
   flow::Grant grant_;                      // from a wait for memory until the next pieces
   bool waiting_ = false;
-  Seat seat_;  // until the client is given something
+  Permit permit_;  // until the client is given something
   const InPieces in_pieces_;
 };
 

@@ -19,11 +19,10 @@ api::ResponseHeader header_of(ServiceContext& context) {
 }
 
 // Runs `work` with a permit, unless the call ends or the node stops while it waits.
-void with_permit(const Limits::Semaphore& semaphore, Ref<UnaryCall> call, UniqueFunction<void(Seat)> work) {
+void with_permit(Semaphore& semaphore, Ref<UnaryCall> call, UniqueFunction<void(Permit)> work) {
   auto alive = call->context().weak();
-  semaphore->take(
-      [semaphore, alive = std::move(alive), call = std::move(call), work = std::move(work)]() mutable {
-        Seat permit(semaphore);
+  semaphore.acquire(
+      1, [alive = std::move(alive), call = std::move(call), work = std::move(work)](Permit permit) mutable {
         if (!alive.expired() && !call->ended()) work(std::move(permit));
       });
 }
@@ -79,8 +78,8 @@ void hash_and_propose(ServiceContext& context, const Ref<UnaryCall>& call, Chang
   if (context.auth_backend() == nullptr)
     return call->finish(api::unimplemented("this node cannot hash passwords"));
   // The password lies in the call's message.
-  with_permit(context.limits().password_hashes, call,
-              [&context, call, change, password = request.password](Seat permit) {
+  with_permit(*context.limits().password_hashes, call,
+              [&context, call, change, password = request.password](Permit permit) {
                 context.auth_backend()->hash_password(
                     password, [alive = context.weak(), call, change, permit = std::move(permit)](
                                   const Status& status, const std::string& hash) {
@@ -130,8 +129,7 @@ class Login : public std::enable_shared_from_this<Login> {
     call_->charge(sizeof(Login) + call_->message().size());
     call_->writer().request(0);
     // Only the call owns it meanwhile, so it is freed when its client leaves.
-    of_address->take([of_address, weak = weak_from_this(), external] {
-      Seat permit(of_address);
+    of_address->acquire(1, [weak = weak_from_this(), external](Permit permit) {
       if (const auto self = weak.lock(); self && !self->is_over()) self->queue(std::move(permit), external);
     });
   }
@@ -156,18 +154,18 @@ class Login : public std::enable_shared_from_this<Login> {
     return true;
   }
 
-  void queue(Seat address_permit, bool external) {
+  void queue(Permit address_permit, bool external) {
     if (is_limited()) return;  // by the logins that this one has waited for
     if (times_out(queue_->last_success_ns)) return;
     address_permit_ = std::move(address_permit);
     // Separate permits, so that a directory that hangs does not hold up the cluster's own users.
     const Limits& limits = context_.limits();
     with_permit(
-        external ? limits.external_logins : limits.password_checks, call_,
-        [self = shared_from_this(), external](Seat permit) { self->verify(std::move(permit), external); });
+        external ? *limits.external_logins : *limits.password_checks, call_,
+        [self = shared_from_this(), external](Permit permit) { self->verify(std::move(permit), external); });
   }
 
-  void verify(Seat permit, bool external) {
+  void verify(Permit permit, bool external) {
     if (external && times_out(context_.limits().logins.last_plugin_verdict_ns)) return;
     call_->restart_time_limit();
     permit_ = std::move(permit);
@@ -186,14 +184,14 @@ class Login : public std::enable_shared_from_this<Login> {
 
   void verified(const Status& status, Principal principal) {
     if (alive_.expired()) return;
-    const Seat permit = std::move(permit_);
+    const Permit permit = std::move(permit_);
     const bool is_wrong = status.code() == Code::kInvalid || status.code() == Code::kNotFound;
     if (status.ok()) queue_->last_success_ns = context_.now_ns();
     if (principal.external && (status.ok() || is_wrong))
       context_.limits().logins.last_plugin_verdict_ns = context_.now_ns();
     // A wrong password counts even if the client has not waited for the response.
     if (is_wrong) return refuse(api::rpc_error(Error::kAuthFailed));
-    address_permit_ = Seat();
+    address_permit_.release();
     if (!status.ok()) return fail("cannot verify the password", status);
     if (call_->ended()) return;
     if (!principal.external) {
@@ -253,7 +251,7 @@ class Login : public std::enable_shared_from_this<Login> {
   std::shared_ptr<auth::LoginLimiter::Queue> queue_;
   std::string password_hash_;  // of a user of the cluster
   Principal principal_;
-  Seat address_permit_, permit_;
+  Permit address_permit_, permit_;
 };
 
 // ---- Reads

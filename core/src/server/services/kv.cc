@@ -85,8 +85,8 @@ const OpOutcome* failed_range(const TxnOutcome& txn) {
   return nullptr;
 }
 
-// `seat`: of one that finds much, until its client has been given the first of it.
-void answer_txn(ServiceContext& context, UnaryCall& call, TxnOutcome outcome, Seat seat) {
+// `permit`: of one that finds much, until its client has been given the first of it.
+void answer_txn(ServiceContext& context, UnaryCall& call, TxnOutcome outcome, Permit permit) {
   if (const OpOutcome* failed = failed_range(outcome))
     return call.finish(context.to_error(failed->found.error, ""));
   call.usage().scanned_keys += outcome.compared_keys;
@@ -97,7 +97,7 @@ void answer_txn(ServiceContext& context, UnaryCall& call, TxnOutcome outcome, Se
   if (!collect_records(outcome, &versions) || !fit_at_once(call, versions, &size) ||
       buggify("server: a transaction's answer in parts")) {
     return LongAnswer::txn(context, plugin::Ref<UnaryCall>::share(&call), revision, std::move(outcome),
-                           std::move(seat));
+                           std::move(permit));
   }
   answer_with_records(context, call, revision, std::move(versions), size,
                       [txn = std::make_shared<TxnOutcome>(std::move(outcome))](
@@ -166,20 +166,21 @@ uint64_t plan_bytes(const UnaryCall& call) { return 16 * call.message().size(); 
 // compares, it looks at a little of it in each turn of the loop, and holds a little.
 class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
  public:
-  // `seat`: to take long; it may have none yet.
-  ReadTxn(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat = Seat(), flow::Grant grant = {})
+  // `permit`: to take long; it may have none yet.
+  ReadTxn(ServiceContext& context, plugin::Ref<UnaryCall> call, Permit permit = Permit(),
+          flow::Grant grant = {})
       : context_(context),
         store_(context.store()),
         call_(std::move(call)),
         state_(store_.view()),
-        seat_(std::move(seat)),
+        permit_(std::move(permit)),
         grant_(std::move(grant)) {}
 
   // Of those that find much few begin at a time, and none whose client has much to read already.
   void start() {
     if (!decode_txn(context_, *call_, arena_, &txn_)) return;
     if (finds_much(txn_)) {
-      if (!seat_.held()) return wait_for_turn();
+      if (!permit_) return wait_for_turn();
       if (!call_->try_plan(plan_bytes(*call_))) return wait_for_plan();
       if (!call_->may_send({kPartBytes}, grant_)) return wait_for_memory();
     }
@@ -204,39 +205,41 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
     // What it found and has not read yet may go with the view.
     if (store_.compacted() > state_->revision()) return wait_for_turn();
     grant_ = {};
-    answer_txn(context_, *call_, std::move(outcome_), std::move(seat_));
+    answer_txn(context_, *call_, std::move(outcome_), std::move(permit_));
   }
   void later() {
-    if (!seat_.held()) {
-      if (!context_.limits().long_reads->take_now()) return wait_for_turn();
-      seat_ = Seat(context_.limits().long_reads);
+    if (!permit_) {
+      std::optional<Permit> permit = context_.limits().long_reads->try_acquire(1);
+      if (!permit) return wait_for_turn();
+      permit_ = std::move(*permit);
     }
     context_.runtime().executor->post([self = shared_from_this()] { self->go_on(); });
   }
   // Thousands may come at once. Whoever waits has nothing but its request.
   auto begin_anew() {
-    return [weak = context_.weak(), store = &store_, call = call_](bool seated, flow::Grant grant) {
+    return [weak = context_.weak(), store = &store_, call = call_](Permit permit, flow::Grant grant) {
       const std::shared_ptr<ServiceContext> context = weak.lock();
       if (context == nullptr) return;
-      auto txn = std::make_shared<ReadTxn>(
-          *context, call, seated ? Seat(context->limits().long_reads) : Seat(), std::move(grant));
+      auto txn = std::make_shared<ReadTxn>(*context, call, std::move(permit), std::move(grant));
       if (call->ended()) return;
       if (&context->store() != store) return call->finish(api::rpc_error(api::Error::kLeaderChanged));
       txn->start();
     };
   }
   void wait_for_turn() {
-    context_.limits().long_reads->take(
-        [again = begin_anew(), grant = std::move(grant_)]() mutable { again(true, std::move(grant)); });
+    context_.limits().long_reads->acquire(
+        1, [again = begin_anew(), grant = std::move(grant_)](Permit permit) mutable {
+          again(std::move(permit), std::move(grant));
+        });
   }
   void wait_for_plan() {
-    seat_ = Seat();
-    call_->reserve_plan(plan_bytes(*call_), {}, [again = begin_anew()] { again(false, {}); });
+    permit_.release();
+    call_->reserve_plan(plan_bytes(*call_), {}, [again = begin_anew()] { again({}, {}); });
   }
   void wait_for_memory() {
-    seat_ = Seat();
+    permit_.release();
     call_->reserve({kPartBytes}, {},
-                   [again = begin_anew()](flow::Grant grant) { again(false, std::move(grant)); });
+                   [again = begin_anew()](flow::Grant grant) { again({}, std::move(grant)); });
   }
   void fetched(const mvcc::Store::Fetched& fetched) {
     if (fetched.error != mvcc::ReadError::kNone)
@@ -259,31 +262,29 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
   TxnOutcome outcome_;
   std::optional<Execution> execution_;
   bool fetched_before_ = false;
-  Seat seat_;
+  Permit permit_;
   flow::Grant grant_;
 };
 
-void propose_put(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat) {
+void propose_put(ServiceContext& context, plugin::Ref<UnaryCall> call, Permit permit) {
   context.requests().propose(EntryKind::kPut, std::move(call),
-                             [&context, seat = std::move(seat)](UnaryCall& c, Outcome& outcome) {
+                             [&context, permit = std::move(permit)](UnaryCall& c, Outcome& outcome) {
                                answer_put(context, c, outcome);
                              });
 }
 
-void propose_txn(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat) {
+void propose_txn(ServiceContext& context, plugin::Ref<UnaryCall> call, Permit permit) {
   context.requests().propose(EntryKind::kTxn, std::move(call),
-                             [&context, seat = std::move(seat)](UnaryCall& c, Outcome& outcome) mutable {
+                             [&context, permit = std::move(permit)](UnaryCall& c, Outcome& outcome) mutable {
                                c.set_stage(Call::Stage::kApplied);
-                               answer_txn(context, c, std::move(outcome.txn), std::move(seat));
+                               answer_txn(context, c, std::move(outcome.txn), std::move(permit));
                              });
 }
 
 // Of those that find much few are under way at a time, and of a crowd each client has one: what it finds has
 // to be kept until the client has read it. Other answers that it reads slowly do not keep it from writing.
 void propose_in_turn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
-  const std::shared_ptr<Turns>& turns = context.limits().long_writes;
-  turns->take([weak = context.weak(), turns, call = std::move(call)] {
-    Seat seat(turns);
+  context.limits().long_writes->acquire(1, [weak = context.weak(), call = std::move(call)](Permit permit) {
     const std::shared_ptr<ServiceContext> context = weak.lock();
     if (context == nullptr || call->ended()) return;
     auto again = [weak, call] {
@@ -292,7 +293,7 @@ void propose_in_turn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
     const Call::WaitLimit limit{api::rpc_error(api::Error::kTimeout)};
     if (!call->try_plan(plan_bytes(*call))) return call->reserve_plan(plan_bytes(*call), limit, again);
     if (!call->may_send({})) return call->reserve({}, limit, [again](flow::Grant) { again(); });
-    propose_txn(*context, call, std::move(seat));
+    propose_txn(*context, call, std::move(permit));
   });
 }
 
@@ -305,20 +306,20 @@ uint64_t rewritten(const mvcc::Store& store, const api::TxnRequest& txn) {
   return sum_of_puts(txn, [&store](const api::PutRequest& r) { return rewritten(store, r); });
 }
 
-using Propose = void (*)(ServiceContext&, plugin::Ref<UnaryCall>, Seat);
+using Propose = void (*)(ServiceContext&, plugin::Ref<UnaryCall>, Permit);
 
 // One at a time, and when the engine has most of what was written before: a connection may send thousands of
 // them in a packet, each of which makes megabytes. An engine that stands still refuses them by itself.
-void propose_rewrite(ServiceContext& context, plugin::Ref<UnaryCall> call, Seat seat, Propose propose) {
+void propose_rewrite(ServiceContext& context, plugin::Ref<UnaryCall> call, Permit permit, Propose propose) {
   constexpr uint64_t kFew = 40u << 20;  // a little more than the engine may have before it syncs
   const mvcc::Store& store = context.store();
   if (store.retained_bytes() <= kFew || store.engine_state() != mvcc::EngineState::kHealthy)
-    return propose(context, std::move(call), std::move(seat));
+    return propose(context, std::move(call), std::move(permit));
   UnaryCall& waits = *call;
   waits.retry(*context.limits().rewrite_waiters, flow::WaitReason::kEngine,
               api::rpc_error(api::Error::kRequestTooManyRequests),
-              [&context, call = std::move(call), seat = std::move(seat), propose]() mutable {
-                propose_rewrite(context, std::move(call), std::move(seat), propose);
+              [&context, call = std::move(call), permit = std::move(permit), propose]() mutable {
+                propose_rewrite(context, std::move(call), std::move(permit), propose);
               });
 }
 
@@ -331,11 +332,9 @@ bool rewrites_much(ServiceContext& context, const plugin::Ref<UnaryCall>& call, 
     call->finish(api::rpc_error(api::Error::kRequestTooLarge));
     return true;
   }
-  const std::shared_ptr<Turns>& turns = context.limits().rewrites;
-  turns->take([weak = context.weak(), turns, call, propose] {
-    Seat seat(turns);
+  context.limits().rewrites->acquire(1, [weak = context.weak(), call, propose](Permit permit) {
     const std::shared_ptr<ServiceContext> context = weak.lock();
-    if (context != nullptr && !call->ended()) propose_rewrite(*context, call, std::move(seat), propose);
+    if (context != nullptr && !call->ended()) propose_rewrite(*context, call, std::move(permit), propose);
   });
   return true;
 }
@@ -366,7 +365,7 @@ void put(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   if (!context.limits().within_quota(cost(request)))
     return call->finish(api::rpc_error(api::Error::kNoSpace));
   if (rewrites_much(context, call, rewritten(context.store(), request), propose_put)) return;
-  propose_put(context, std::move(call), Seat());
+  propose_put(context, std::move(call), Permit());
 }
 
 void remove(ServiceContext& context, plugin::Ref<UnaryCall> call) {
@@ -398,7 +397,7 @@ void txn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
     return call->finish(api::rpc_error(api::Error::kNoSpace));
   if (rewrites_much(context, call, rewritten(context.store(), request), propose_txn)) return;
   if (finds_much(request)) return propose_in_turn(context, std::move(call));
-  propose_txn(context, std::move(call), Seat());
+  propose_txn(context, std::move(call), Permit());
 }
 
 void compact(ServiceContext& context, plugin::Ref<UnaryCall> call) {

@@ -85,17 +85,17 @@ class RangeStreamCall final : public ServerStreamCall {
     if (ended() || !keep_request([this, keep = plugin::Ref<Call>::share(this)] { next(); })) return;
     if (const plugin::Buffer kept = sender_.kept_record(); !kept.empty())
       return give_large({kept.data(), kept.size()}, grant);
-    const std::shared_ptr<Turns>& parts = source_.choose(sender_.is_in_pieces());
-    if (parts->take_now()) return read(Seat(parts), std::move(grant));
-    parts->take([this, parts, keep = plugin::Ref<Call>::share(this), grant = std::move(grant)]() mutable {
-      read(Seat(parts), std::move(grant));
-    });
+    Semaphore& parts = source_.choose(sender_.is_in_pieces());
+    if (std::optional<Permit> permit = parts.try_acquire(1))
+      return read(std::move(*permit), std::move(grant));
+    parts.acquire(1, [this, keep = plugin::Ref<Call>::share(this), grant = std::move(grant)](
+                         Permit permit) mutable { read(std::move(permit), std::move(grant)); });
   }
 
-  // `seat`: thousands may look for their first chunk at the same time.
-  void read(Seat seat, flow::Grant grant) {
+  // `permit`: thousands may look for their first chunk at the same time.
+  void read(Permit permit, flow::Grant grant) {
     if (ended()) return;
-    auto done = [this, keep = plugin::Ref<Call>::share(this), seat = std::move(seat),
+    auto done = [this, keep = plugin::Ref<Call>::share(this), permit = std::move(permit),
                  grant = std::move(grant)](const RangeChunk& result) mutable {
       chunk(result, std::move(grant));
     };

@@ -40,12 +40,12 @@ void ChunkSource::begin_proxied() {
   size_.set_proxied();
 }
 
-const std::shared_ptr<Turns>& ChunkSource::choose(bool is_repeat) {
+Semaphore& ChunkSource::choose(bool is_repeat) {
   const Limits& limits = stream_.context().limits();
-  if (is_proxied()) return limits.pages;
+  if (is_proxied()) return *limits.pages;
   if (reader_ == nullptr && sent_ != 0 && !is_repeat)
     reader_ = std::make_shared<ChunkReader>(stream_.context());
-  return limits.parts;
+  return *limits.parts;
 }
 
 void ChunkSource::read(bool is_repeat, Done done) {

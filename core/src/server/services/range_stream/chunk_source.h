@@ -9,7 +9,7 @@
 #include <string>
 
 #include "api/messages.h"
-#include "runtime/turns.h"
+#include "runtime/semaphore.h"
 #include "server/rpc/call.h"
 #include "server/services/range_stream/chunk_reader.h"
 #include "server/services/range_stream/chunk_size.h"
@@ -43,7 +43,7 @@ class ChunkSource {
 
   // ---- Reading. `is_repeat`: only the record of the last chunk is needed, once more.
   // Chooses where the next chunk comes from. Returns the semaphore of such reads.
-  const std::shared_ptr<Turns>& choose(bool is_repeat);
+  Semaphore& choose(bool is_repeat);
   // `done` may run within the call, and must keep the stream alive.
   void read(bool is_repeat, Done done);
   void read_ahead();
