@@ -1,5 +1,6 @@
 #include "mvcc/reclaim_timer.h"
 
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -23,7 +24,7 @@ void ReclaimTimer::start() {
 
 void ReclaimTimer::end_callbacks() {
   if (timer_ != 0) runtime_.executor->cancel(std::exchange(timer_, 0));
-  alive_.reset();
+  scope_.close();
 }
 
 void ReclaimTimer::schedule(uint64_t delay_ns) {
@@ -31,9 +32,7 @@ void ReclaimTimer::schedule(uint64_t delay_ns) {
     timer_ = 0;
     // A handle would keep a failed engine from being reopened.
     if (engine_.state() != EngineState::kHealthy) return schedule(kIntervalNs);
-    engine_.with_engine([this, alive = std::weak_ptr<bool>(alive_)](EngineSession::Handle handle) {
-      if (!alive.expired()) step(std::move(handle));
-    });
+    engine_.with_engine(scope_.guard([this](EngineSession::Handle handle) { step(std::move(handle)); }));
   });
 }
 
@@ -50,19 +49,19 @@ void ReclaimTimer::step(EngineSession::Handle handle) {
   runtime_.executor->offload(
       Lane::kRead,
       [job, reclaimer, live = live_bytes_] { job->status = reclaimer->reclaim(live, &job->more); },
-      [this, job, alive = std::weak_ptr<bool>(alive_)] {
-        job->handle = EngineSession::Handle();
-        if (alive.expired()) return;
-        if (!job->status.ok()) {
-          log_warn(runtime_.log,
-                   std::string("cannot reclaim disk space; retrying later: ") + job->status.text());
-          return schedule(kRetryNs);
-        }
-        // Also when idle: the engine's own compactions change its size without a write.
-        engine_.refresh_disk_size([this, job, alive] {
-          if (!alive.expired()) schedule(job->more != 0 ? 0 : kIntervalNs);
-        });
+      [job, done = scope_.guard([this, job] { on_step_done(job->status, job->more != 0); })]() mutable {
+        job->handle = EngineSession::Handle();  // on the loop, also if the timer is gone
+        done();
       });
+}
+
+void ReclaimTimer::on_step_done(const plugin::Status& status, bool has_more) {
+  if (!status.ok()) {
+    log_warn(runtime_.log, std::string("cannot reclaim disk space; retrying later: ") + status.text());
+    return schedule(kRetryNs);
+  }
+  // Also when idle: the engine's own compactions change its size without a write.
+  engine_.refresh_disk_size(scope_.guard([this, has_more] { schedule(has_more ? 0 : kIntervalNs); }));
 }
 
 }  // namespace quorate::mvcc

@@ -3,10 +3,10 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 
 #include "mvcc/engine_session.h"
 #include "quorate/runtime.h"
+#include "runtime/scope.h"
 
 namespace quorate::mvcc {
 
@@ -29,11 +29,12 @@ class ReclaimTimer {
  private:
   void schedule(uint64_t delay_ns);
   void step(EngineSession::Handle handle);
+  void on_step_done(const plugin::Status& status, bool has_more);
 
   const Runtime runtime_;
   EngineSession& engine_;
   const uint64_t& live_bytes_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Scope scope_{runtime_.executor};
   TimerId timer_ = 0;
 };
 

@@ -217,9 +217,7 @@ void Server::sweep_v2_keys() {
         sweeping_v2_keys_ = false;
         if (outcome.error || !replica_.v2.has_expired(now)) return;
         // One entry removes a limited number.
-        replica_.runtime.executor->post([this, alive = context_.weak()] {
-          if (!alive.expired()) sweep_v2_keys();
-        });
+        replica_.runtime.executor->post(context_.scope().guard([this] { sweep_v2_keys(); }));
       },
       true);
   if (error) sweeping_v2_keys_ = false;

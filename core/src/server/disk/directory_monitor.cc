@@ -1,5 +1,6 @@
 #include "server/disk/directory_monitor.h"
 
+#include <memory>
 #include <utility>
 
 #include "runtime/posix_pins.h"
@@ -17,9 +18,7 @@ void DirectoryMonitor::tick() {
   // A defragmentation can occupy the bulk lane for minutes.
   runtime_.executor->offload(
       Lane::kRead, [pins, status] { *status = pins->verify(); },
-      [this, alive = std::weak_ptr(alive_), status] {
-        if (!alive.expired()) on_result(*status);
-      });
+      scope_.guard([this, status] { on_result(*status); }));
 }
 
 void DirectoryMonitor::on_result(const plugin::Status& status) {

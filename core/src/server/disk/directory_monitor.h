@@ -5,10 +5,10 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <string>
 
 #include "quorate/runtime.h"
+#include "runtime/scope.h"
 
 namespace quorate::server {
 
@@ -26,7 +26,7 @@ class DirectoryMonitor {
 
   const Runtime runtime_;
   const std::function<void(const std::string&)> on_change_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Scope scope_{runtime_.executor};
   uint64_t next_ns_ = 0;
   bool is_checking_ = false, is_lost_ = false;
 };

@@ -3,15 +3,11 @@
 #include <algorithm>
 
 #include "base/buggify.h"
+#include "base/durations.h"
 #include "server/state/applier.h"
 #include "telemetry/log.h"
 
 namespace quorate::server {
-namespace {
-
-constexpr uint64_t kSecond = 1'000'000'000;
-
-}  // namespace
 
 void LeaseCheckpointer::on_leading() {
   pending_ = {};

@@ -59,25 +59,25 @@ void LeaderClient::attempt(const std::shared_ptr<Request>& request) {
   if (!member || buggify("server: the leader is asked later"))
     return retry_after(request, kRetryAfterRefusalNs);
   if (request->is_idempotent) retry_after(request, kRetryAfterSilenceNs);
-  const auto on_response = [this, alive = std::weak_ptr<bool>(alive_),
-                            request](const LeaderAnswer& response) {
-    if (alive.expired() || !request->done) return;
+  auto on_response = scope_.guard([this, request](const LeaderAnswer& response) {
+    if (!request->done) return;
     if (response.kind == LeaderAnswer::Kind::kNotLeader) return retry_after(request, kRetryAfterRefusalNs);
     // A deposed leader's read barrier expires together with the request, and either may be first.
     const bool lacks_leader = request->is_idempotent && !parts_.raft.leader() &&
                               response.error == api::rpc_error(api::Error::kTimeout);
     finish(*request, lacks_leader ? failed_with(api::Error::kNoLeader) : response);
-  };
+  });
   if (member == parts_.raft.id()) {
     if (std::exchange(request->is_served_locally, true)) return;
-    return parts_.serve_locally(request->call, [request, on_response](const LeaderAnswer& response) {
+    return parts_.serve_locally(request->call, [request, on_response](const LeaderAnswer& response) mutable {
       request->is_served_locally = false;
       on_response(response);
     });
   }
   // The control lane may be stuck behind a large write, and a follower's append lane is idle.
   const plugin::Lane lane = request->remote_calls++ % 2 == 0 ? plugin::Lane::kControl : plugin::Lane::kAppend;
-  const auto on_reply = [request, on_response](const api::RpcError& error, const plugin::Buffer& reply) {
+  const auto on_reply = [request, on_response](const api::RpcError& error,
+                                               const plugin::Buffer& reply) mutable {
     --request->remote_calls;
     LeaderAnswer response;
     if (error.ok() && decode(reply, &response)) return on_response(response);
@@ -91,13 +91,12 @@ void LeaderClient::attempt(const std::shared_ptr<Request>& request) {
 void LeaderClient::retry_after(const std::shared_ptr<Request>& request, uint64_t pause_ns) {
   parts_.executor.cancel(request->timer);
   const uint64_t due_ns = std::min(now_ns() + pause_ns, request->deadline_ns);
-  request->timer = parts_.executor.at(due_ns, [this, alive = std::weak_ptr<bool>(alive_), request] {
-    if (alive.expired()) return;
+  request->timer = parts_.executor.at(due_ns, scope_.guard([this, request] {
     request->timer = 0;
     if (now_ns() < request->deadline_ns) return attempt(request);
     const bool lacks_leader = request->is_idempotent && !parts_.raft.leader();
     finish(*request, failed_with(lacks_leader ? api::Error::kNoLeader : api::Error::kTimeout));
-  });
+  }));
 }
 
 void LeaderClient::finish(Request& request, const LeaderAnswer& response) {

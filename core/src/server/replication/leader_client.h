@@ -11,6 +11,7 @@
 #include "peer/link.h"
 #include "quorate/runtime.h"
 #include "raft/raft.h"
+#include "runtime/scope.h"
 #include "server/replication/leader_call.h"
 
 namespace quorate::server {
@@ -51,7 +52,7 @@ class LeaderClient {
 
   const Parts parts_;
   bool is_stopped_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Scope scope_{&parts_.executor};
 };
 
 }  // namespace quorate::server

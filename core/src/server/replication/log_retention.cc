@@ -193,10 +193,9 @@ void LogRetention::read(const raft::EntriesWanted& wanted) {
   const uint64_t bytes =
       buggify("server: retained entries are read batch by batch", 900'000) ? 1 : kReadBytes;
   wal_.read({wanted.first, wanted.last, wanted.term}, cursor, bytes,
-            [this, alive = std::weak_ptr<bool>(alive_), wanted](const plugin::Status& status,
-                                                                wal::ReadResult result) {
-              if (!alive.expired()) on_read(wanted, status, std::move(result));
-            });
+            scope_.guard([this, wanted](const plugin::Status& status, wal::ReadResult result) {
+              on_read(wanted, status, std::move(result));
+            }));
 }
 
 void LogRetention::on_read(const raft::EntriesWanted& wanted, const plugin::Status& status,

@@ -11,6 +11,7 @@
 
 #include "quorate/runtime.h"
 #include "raft/raft.h"
+#include "runtime/scope.h"
 #include "wal/wal.h"
 
 namespace quorate::server {
@@ -75,7 +76,7 @@ class LogRetention {
   std::map<MemberId, Term>
       absent_;  // for which the log was retained in that term, since they last replicated
   TimerId timer_ = 0;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Scope scope_{runtime_.executor};
 };
 
 }  // namespace quorate::server

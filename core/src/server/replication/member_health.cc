@@ -3,14 +3,13 @@
 #include <algorithm>
 
 #include "base/buggify.h"
+#include "base/durations.h"
 #include "server/replication/snapshots.h"
 
 namespace quorate::server {
 namespace {
 
 namespace rules = health_rules;
-
-constexpr uint64_t kSecond = 1'000'000'000;
 
 template <typename Predicate>
 bool holds_for_majority(const raft::Config& config, const Predicate& predicate) {

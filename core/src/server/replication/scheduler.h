@@ -5,12 +5,12 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 
 #include "api/errors.h"
 #include "base/assert.h"
 #include "quorate/runtime.h"
+#include "runtime/scope.h"
 
 namespace quorate::server {
 
@@ -28,9 +28,7 @@ class Scheduler {
   void schedule() {
     if (is_pending_) return;
     is_pending_ = true;
-    executor_.defer([this, alive = std::weak_ptr<bool>(alive_)] {
-      if (!alive.expired()) step_();
-    });
+    executor_.defer(scope_.guard([this] { step_(); }));
   }
   // The step has taken all of Raft's output.
   void on_drained() {
@@ -50,7 +48,7 @@ class Scheduler {
   Task step_;
   bool is_pending_ = false;
   MaybeError stop_error_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Scope scope_{&executor_};
 };
 
 }  // namespace quorate::server

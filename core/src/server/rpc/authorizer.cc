@@ -209,15 +209,14 @@ void Authorizer::ask_leader(std::unique_ptr<Pending> pending) {
   Call& call = *pending->call;
   const bool is_identified = replica_.auth.enabled() && !identify(call, pending->is_admission);
   const plugin::Buffer request = pending->request;
-  request_decision(call, is_identified, request,
-                   [this, alive = call.context().weak(),
-                    pending = std::move(pending)](std::optional<Decision> decision) mutable {
-                     if (alive.expired() || pending->call->ended()) return;
-                     if (!decision) return decide(std::move(pending));
-                     if (decision->identity) pending->call->set_identity(std::move(decision->identity));
-                     const Expanded expanded(replica_, *pending->call, pending->request);
-                     conclude(*pending, expanded.access, std::move(decision->denial));
-                   });
+  auto decided = [this, pending = std::move(pending)](std::optional<Decision> decision) mutable {
+    if (pending->call->ended()) return;
+    if (!decision) return decide(std::move(pending));
+    if (decision->identity) pending->call->set_identity(std::move(decision->identity));
+    const Expanded expanded(replica_, *pending->call, pending->request);
+    conclude(*pending, expanded.access, std::move(decision->denial));
+  };
+  request_decision(call, is_identified, request, call.context().scope().guard(std::move(decided)));
 }
 
 void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwise) {
@@ -235,9 +234,9 @@ void Authorizer::after_barrier(std::unique_ptr<Pending> pending, Denial otherwis
 void Authorizer::verify_token(std::unique_ptr<Pending> pending) {
   Call& call = *pending->call;
   const std::shared_ptr<const Credentials> credentials = call.caller().credentials;
-  auto verified = [this, alive = call.context().weak(), pending = std::move(pending)](
-                      const plugin::Status& status, Principal principal) mutable {
-    if (alive.expired() || pending->call->ended()) return;
+  auto verified = [this, pending = std::move(pending)](const plugin::Status& status,
+                                                       Principal principal) mutable {
+    if (pending->call->ended()) return;
     if (status.ok()) {
       pending->token_principal = std::move(principal);
     } else {
@@ -251,7 +250,8 @@ void Authorizer::verify_token(std::unique_ptr<Pending> pending) {
     }
     decide(std::move(pending));
   };
-  replica_.environment.auth->verify_token(credentials->token, std::move(verified));
+  replica_.environment.auth->verify_token(credentials->token,
+                                          call.context().scope().guard(std::move(verified)));
 }
 
 // Sets the caller's identity, as far as that needs no waiting. An anonymous caller gets none, and no denial.

@@ -293,9 +293,9 @@ void StreamCall::decide(plugin::Buffer message) {
 void StreamCall::on_decided(plugin::Buffer message, const std::optional<api::RpcError>& denial) {
   if (has_backlog()) {
     context().runtime().executor->defer(
-        [self = plugin::Ref<StreamCall>::share(this), alive = context().weak()] {
-          if (!alive.expired() && !self->ended()) self->decide(self->pop_backlog());
-        });
+        context().scope().guard([self = plugin::Ref<StreamCall>::share(this)] {
+          if (!self->ended()) self->decide(self->pop_backlog());
+        }));
     return denial ? on_denied(std::move(message), *denial) : on_request(std::move(message));
   }
   deciding_ = false;

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <deque>
 
+#include "base/durations.h"
 #include "peer/methods.h"
 #include "server/rpc/own_call.h"
 #include "server/rpc/pieces.h"
@@ -13,7 +14,6 @@
 namespace quorate::server {
 namespace {
 
-constexpr uint64_t kSecond = 1'000'000'000;
 constexpr uint64_t kMaxIdleNs = 300 * kSecond, kMaxIdleOverBudgetNs = 5 * kSecond;
 constexpr uint64_t kMaxGatherNs = kSecond / 10;
 
@@ -51,17 +51,17 @@ api::RpcError response_lost() {
 class Receiver : public std::enable_shared_from_this<Receiver> {
  public:
   Receiver(UnaryCall& call, MemberId sender, Part handle)
-      : call_(call), context_(call.context().weak()), sender_(sender), handle_(handle) {}
+      : call_(call), is_context_alive_(call.context().scope().alive()), sender_(sender), handle_(handle) {}
   Receiver(const Receiver&) = delete;
   ~Receiver() {
-    const auto context = context_.lock();
-    if (context == nullptr || received_ == handle_.bytes || context->admin().stopping()) return;
+    if (is_context_alive_.expired() || received_ == handle_.bytes) return;
+    ServiceContext& context = call_.context();
+    if (context.admin().stopping()) return;
     // Not from within the transport's call that has ended the client's.
-    context->runtime().executor->post([weak = context_, sender = sender_, id = handle_.id] {
-      if (const auto alive = weak.lock())
-        alive->admin().call_member(sender, peer::kResponseMethod, encode({id, 0}), kSecond,
-                                   [](const api::RpcError&, const plugin::Buffer&) {});
-    });
+    context.runtime().executor->post(context.scope().guard([&context, sender = sender_, id = handle_.id] {
+      context.admin().call_member(sender, peer::kResponseMethod, encode({id, 0}), kSecond,
+                                  [](const api::RpcError&, const plugin::Buffer&) {});
+    }));
   }
 
   void begin(flow::Grant grant = {}) {
@@ -124,7 +124,7 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
 
   UnaryCall& call_;
   const plugin::Ref<UnaryCall> keeps_call_ = plugin::Ref<UnaryCall>::share(&call_);
-  const std::weak_ptr<ServiceContext> context_;
+  const std::weak_ptr<bool> is_context_alive_;  // the call may outlive its node
   const MemberId sender_;
   const Part handle_;
   uint64_t received_ = 0;

@@ -11,7 +11,8 @@ bool has_run(const MemberInfo& info) { return !info.client_urls.empty() || !info
 }  // namespace
 
 ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby& standby)
-    : replica_(replica),
+    : scope_(replica.runtime.executor),
+      replica_(replica),
       standby_(standby),
       calls_(*replica.runtime.executor),
       limits_(replica),

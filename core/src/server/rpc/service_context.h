@@ -1,7 +1,7 @@
 // Everything that the handler of an RPC may use. Raft, the log and the links to other members stay behind
 // CallRouter, Requests and Admin.
 //
-// [loop] Owned by the Server. A callback that may run after the node is gone holds weak().
+// [loop] Owned by the Server. A callback that may run after the node is gone is guarded by scope().
 #pragma once
 
 #include <functional>
@@ -11,6 +11,7 @@
 #include "api/ids.h"
 #include "quorate/options.h"
 #include "quorate/sha256.h"
+#include "runtime/scope.h"
 #include "server/replication/slow_log.h"
 #include "server/rpc/admin.h"
 #include "server/rpc/authorizer.h"
@@ -53,7 +54,7 @@ class ServiceContext {
   LockCleaner& lock_cleaner() { return lock_cleaner_; }
   StreamRecheck& recheck() { return recheck_; }
   Standby& standby() { return standby_; }
-  std::weak_ptr<ServiceContext> weak() const { return self_; }
+  const Scope& scope() const { return scope_; }
 
   const Runtime& runtime() const;
   const NodeOptions& options() const;
@@ -88,7 +89,7 @@ class ServiceContext {
   api::RpcError to_error(mvcc::ReadError error, const std::string& text) const;
 
  private:
-  const std::shared_ptr<ServiceContext> self_{this, [](ServiceContext*) {}};
+  const Scope scope_;
   Replica& replica_;
   Standby& standby_;
   MetricsSource metrics_source_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/durations.h"
 #include "quorate/plugin/auth_revocation.h"
 #include "server/replication/replica.h"
 #include "server/rpc/service_context.h"
@@ -10,7 +11,6 @@
 namespace quorate::server {
 namespace {
 
-constexpr uint64_t kRecheckSecondNs = 1'000'000'000;
 // New requests wait for a verifier's threads behind at most this many.
 constexpr size_t kMaxRechecks = 8;
 constexpr size_t kVisitsPerTurn = 16;
@@ -101,7 +101,7 @@ void StreamRecheck::verify_due() {
     auto verified = [this, &token = entry->second](const plugin::Status& status, const Principal& principal) {
       --verifying_;
       token.is_pending = false;
-      token.due_ns = replica_.now_ns() + kRecheckSecondNs;
+      token.due_ns = replica_.now_ns() + kSecond;
       const bool is_refused =
           status.code() == plugin::Code::kInvalid || status.code() == plugin::Code::kNotFound;
       if (status.ok()) accept(token, principal);
@@ -118,10 +118,10 @@ void StreamRecheck::accept(Token& token, const Principal& principal) {
     end_calls(token, roles_have_changed());
     token.principal = principal;
   }
-  const uint64_t unix_ns = replica_.runtime.executor->clock().unix_ns(), unix_s = unix_ns / kRecheckSecondNs;
+  const uint64_t unix_ns = replica_.runtime.executor->clock().unix_ns(), unix_s = unix_ns / kSecond;
   const uint64_t expires_s = std::clamp(principal.expires_unix_s, unix_s + 1, unix_s + kMaxSeconds);
-  token.due_ns = replica_.now_ns() + (expires_s * kRecheckSecondNs - unix_ns);
-  token.give_up_ns = token.due_ns + plugin::kRecheckGraceSeconds * kRecheckSecondNs;
+  token.due_ns = replica_.now_ns() + (expires_s * kSecond - unix_ns);
+  token.give_up_ns = token.due_ns + plugin::kRecheckGraceSeconds * kSecond;
 }
 
 void StreamRecheck::end_calls(Token& token, const api::RpcError& error) {

@@ -20,11 +20,10 @@ api::ResponseHeader header_of(ServiceContext& context) {
 
 // Runs `work` with a permit, unless the call ends or the node stops while it waits.
 void with_permit(Semaphore& semaphore, Ref<UnaryCall> call, UniqueFunction<void(Permit)> work) {
-  auto alive = call->context().weak();
-  semaphore.acquire(
-      1, [alive = std::move(alive), call = std::move(call), work = std::move(work)](Permit permit) mutable {
-        if (!alive.expired() && !call->ended()) work(std::move(permit));
-      });
+  const Scope& scope = call->context().scope();
+  semaphore.acquire(1, scope.guard([call = std::move(call), work = std::move(work)](Permit permit) mutable {
+    if (!call->ended()) work(std::move(permit));
+  }));
 }
 
 // ---- Changes
@@ -81,14 +80,14 @@ void hash_and_propose(ServiceContext& context, const Ref<UnaryCall>& call, Chang
   with_permit(*context.limits().password_hashes, call,
               [&context, call, change, password = request.password](Permit permit) {
                 context.auth_backend()->hash_password(
-                    password, [alive = context.weak(), call, change, permit = std::move(permit)](
-                                  const Status& status, const std::string& hash) {
-                      if (alive.expired() || call->ended()) return;
+                    password, context.scope().guard([call, change, permit = std::move(permit)](
+                                                        const Status& status, const std::string& hash) {
+                      if (call->ended()) return;
                       if (status.ok()) return propose_without_password<Request>(call, change, hash);
                       const bool is_input = status.code() == Code::kInvalid;
                       call->finish({is_input ? api::GrpcCode::kInvalidArgument : api::GrpcCode::kUnavailable,
                                     std::string("etcdserver: ") + status.text()});
-                    });
+                    }));
               });
 }
 
@@ -99,7 +98,6 @@ class Login : public std::enable_shared_from_this<Login> {
   // The request's views point into the call's message.
   Login(Ref<UnaryCall> call, const api::AuthenticateRequest& request)
       : context_(call->context()),
-        alive_(context_.weak()),
         call_(std::move(call)),
         name_(request.name),
         password_(request.password),
@@ -129,14 +127,13 @@ class Login : public std::enable_shared_from_this<Login> {
     call_->charge(sizeof(Login) + call_->message().size());
     call_->writer().request(0);
     // Only the call owns it meanwhile, so it is freed when its client leaves.
-    of_address->acquire(1, [weak = weak_from_this(), external](Permit permit) {
-      if (const auto self = weak.lock(); self && !self->is_over()) self->queue(std::move(permit), external);
-    });
+    of_address->acquire(1, context_.scope().guard([weak = weak_from_this(), external](Permit permit) {
+      if (const auto self = weak.lock(); self && !self->call_->ended())
+        self->queue(std::move(permit), external);
+    }));
   }
 
  private:
-  bool is_over() const { return alive_.expired() || call_->ended(); }
-
   bool is_limited() {
     if (context_.limits().logins.allows(attempt_)) return false;
     refuse({api::GrpcCode::kResourceExhausted,
@@ -171,19 +168,20 @@ class Login : public std::enable_shared_from_this<Login> {
     permit_ = std::move(permit);
     AuthBackend& backend = *context_.auth_backend();
     if (external) {
-      return backend.verify_password(name_, password_,
-                                     [self = shared_from_this()](const Status& status, Principal principal) {
-                                       principal.external = true;
-                                       self->verified(status, std::move(principal));
-                                     });
+      return backend.verify_password(
+          name_, password_,
+          context_.scope().guard([self = shared_from_this()](const Status& status, Principal principal) {
+            principal.external = true;
+            self->verified(status, std::move(principal));
+          }));
     }
-    backend.check_password(password_, password_hash_, [self = shared_from_this()](const Status& status) {
-      self->verified(status, {.name = std::string(self->name_)});
-    });
+    backend.check_password(password_, password_hash_,
+                           context_.scope().guard([self = shared_from_this()](const Status& status) {
+                             self->verified(status, {.name = std::string(self->name_)});
+                           }));
   }
 
   void verified(const Status& status, Principal principal) {
-    if (alive_.expired()) return;
     const Permit permit = std::move(permit_);
     const bool is_wrong = status.code() == Code::kInvalid || status.code() == Code::kNotFound;
     if (status.ok()) queue_->last_success_ns = context_.now_ns();
@@ -207,10 +205,11 @@ class Login : public std::enable_shared_from_this<Login> {
   void issue_by_plugin() {
     principal_.auth_revision = context_.auth().revision();
     context_.auth_backend()->issue_token(
-        principal_, [self = shared_from_this()](const Status& status, const std::string& token) {
-          if (self->is_over()) return;
+        principal_,
+        context_.scope().guard([self = shared_from_this()](const Status& status, const std::string& token) {
+          if (self->call_->ended()) return;
           status.ok() ? self->succeed(token) : self->fail("cannot issue a token", status);
-        });
+        }));
   }
 
   void issue_simple() {
@@ -243,7 +242,6 @@ class Login : public std::enable_shared_from_this<Login> {
   }
 
   ServiceContext& context_;
-  const std::weak_ptr<ServiceContext> alive_;
   const Ref<UnaryCall> call_;
   const std::string_view name_, password_;
   const auth::LoginLimiter::Attempt attempt_;

@@ -217,14 +217,13 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
   }
   // Thousands may come at once. Whoever waits has nothing but its request.
   auto begin_anew() {
-    return [weak = context_.weak(), store = &store_, call = call_](Permit permit, flow::Grant grant) {
-      const std::shared_ptr<ServiceContext> context = weak.lock();
-      if (context == nullptr) return;
-      auto txn = std::make_shared<ReadTxn>(*context, call, std::move(permit), std::move(grant));
-      if (call->ended()) return;
-      if (&context->store() != store) return call->finish(api::rpc_error(api::Error::kLeaderChanged));
-      txn->start();
-    };
+    return context_.scope().guard(
+        [&context = context_, store = &store_, call = call_](Permit permit, flow::Grant grant) {
+          auto txn = std::make_shared<ReadTxn>(context, call, std::move(permit), std::move(grant));
+          if (call->ended()) return;
+          if (&context.store() != store) return call->finish(api::rpc_error(api::Error::kLeaderChanged));
+          txn->start();
+        });
   }
   void wait_for_turn() {
     context_.limits().long_reads->acquire(
@@ -234,12 +233,13 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
   }
   void wait_for_plan() {
     permit_.release();
-    call_->reserve_plan(plan_bytes(*call_), {}, [again = begin_anew()] { again({}, {}); });
+    call_->reserve_plan(plan_bytes(*call_), {},
+                        [again = begin_anew()]() mutable { again(Permit(), flow::Grant()); });
   }
   void wait_for_memory() {
     permit_.release();
     call_->reserve({kPartBytes}, {},
-                   [again = begin_anew()](flow::Grant grant) { again({}, std::move(grant)); });
+                   [again = begin_anew()](flow::Grant grant) mutable { again(Permit(), std::move(grant)); });
   }
   void fetched(const mvcc::Store::Fetched& fetched) {
     if (fetched.error != mvcc::ReadError::kNone)
@@ -284,17 +284,15 @@ void propose_txn(ServiceContext& context, plugin::Ref<UnaryCall> call, Permit pe
 // Of those that find much few are under way at a time, and of a crowd each client has one: what it finds has
 // to be kept until the client has read it. Other answers that it reads slowly do not keep it from writing.
 void propose_in_turn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
-  context.limits().long_writes->acquire(1, [weak = context.weak(), call = std::move(call)](Permit permit) {
-    const std::shared_ptr<ServiceContext> context = weak.lock();
-    if (context == nullptr || call->ended()) return;
-    auto again = [weak, call] {
-      if (const auto context = weak.lock()) propose_in_turn(*context, call);
-    };
-    const Call::WaitLimit limit{api::rpc_error(api::Error::kTimeout)};
-    if (!call->try_plan(plan_bytes(*call))) return call->reserve_plan(plan_bytes(*call), limit, again);
-    if (!call->may_send({})) return call->reserve({}, limit, [again](flow::Grant) { again(); });
-    propose_txn(*context, call, std::move(permit));
-  });
+  context.limits().long_writes->acquire(
+      1, context.scope().guard([&context, call = std::move(call)](Permit permit) {
+        if (call->ended()) return;
+        auto again = [&context, call] { propose_in_turn(context, call); };
+        const Call::WaitLimit limit{api::rpc_error(api::Error::kTimeout)};
+        if (!call->try_plan(plan_bytes(*call))) return call->reserve_plan(plan_bytes(*call), limit, again);
+        if (!call->may_send({})) return call->reserve({}, limit, [again](flow::Grant) { again(); });
+        propose_txn(context, call, std::move(permit));
+      }));
 }
 
 // Bytes of values that are written again because a put keeps them.
@@ -332,10 +330,9 @@ bool rewrites_much(ServiceContext& context, const plugin::Ref<UnaryCall>& call, 
     call->finish(api::rpc_error(api::Error::kRequestTooLarge));
     return true;
   }
-  context.limits().rewrites->acquire(1, [weak = context.weak(), call, propose](Permit permit) {
-    const std::shared_ptr<ServiceContext> context = weak.lock();
-    if (context != nullptr && !call->ended()) propose_rewrite(*context, call, std::move(permit), propose);
-  });
+  context.limits().rewrites->acquire(1, context.scope().guard([&context, call, propose](Permit permit) {
+    if (!call->ended()) propose_rewrite(context, call, std::move(permit), propose);
+  }));
   return true;
 }
 

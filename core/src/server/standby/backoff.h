@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <cstdint>
 
-namespace quorate::server::standby {
+#include "base/durations.h"
 
-inline constexpr uint64_t kMillisecond = 1'000'000, kSecond = 1'000'000'000;
+namespace quorate::server::standby {
 
 // `first_ns` after one failure, and twice as much after each further one.
 inline uint64_t backoff_ns(uint64_t first_ns, int failures, uint64_t max_ns) {

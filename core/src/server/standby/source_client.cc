@@ -115,7 +115,7 @@ SourceClient::~SourceClient() {
 }
 
 Ref<SourceCall> SourceClient::make_call(SourceCall::Options options) {
-  auto call = plugin::make<SourceCall>(this, alive_, std::move(options));
+  auto call = plugin::make<SourceCall>(this, scope_.alive(), std::move(options));
   if (call->options_.deadline_ns == 0) return call;
   call->timer_ = executor_->at(call->options_.deadline_ns, [call] {
     call->timer_ = 0;

@@ -151,7 +151,6 @@ class SourceClient {
   const StandbyOptions& options_;
   uint64_t cluster_, member_ = 0;
   std::map<std::string, uint64_t> foreign_urls_;
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
   Scope scope_{executor_};
   Scope handshake_{executor_};  // reset with the connection
   std::shared_ptr<Connection> connection_;

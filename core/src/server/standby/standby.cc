@@ -116,7 +116,7 @@ void Standby::tick() {
     for (const std::string& problem : now)
       log_warn(replica_.runtime.log, "the standby needs attention", {{"reason", problem}});
     parts_->logged_problems = now;
-    parts_->next_log_ns = replica_.now_ns() + 10 * standby::kSecond;
+    parts_->next_log_ns = replica_.now_ns() + 10 * kSecond;
   }
 }
 
@@ -177,7 +177,7 @@ void Standby::describe(wire::Arena& arena, api::StandbyResponse* out) const {
   out->has_v2_keys = replica_.v2.nodes() != 0;
   if (!parts_ || !state.is_standby()) return;
   out->source_revision = parts_->forwarder.source_revision();
-  out->lag_ms = parts_->forwarder.lag_ns() / standby::kMillisecond;
+  out->lag_ms = parts_->forwarder.lag_ns() / kMillisecond;
 }
 
 std::vector<std::string> Standby::why_no_leader() const {
@@ -213,7 +213,7 @@ void Standby::write_metrics(telemetry::MetricsWriter* out) const {
   if (!state.is_standby()) return;
   const standby::Forwarder& forwarder = parts_->forwarder;
   out->gauge("quorate_standby_lag_seconds", "Time since this member last had all of the source's revisions.",
-             static_cast<double>(forwarder.lag_ns()) / standby::kSecond);
+             static_cast<double>(forwarder.lag_ns()) / kSecond);
   out->gauge("quorate_standby_lag_revisions", "Revisions that the source has reported and this member lacks.",
              std::max<int64_t>(forwarder.source_revision() - replica_.store->revision(), 0));
   out->gauge("quorate_standby_last_comparison_timestamp_seconds",

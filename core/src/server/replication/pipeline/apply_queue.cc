@@ -70,11 +70,10 @@ void ApplyQueue::run_soon() {
   if (is_single_member(parts_.raft)) return run(0);
   parts_.reads.release(applied());
   if ((committed_.empty() && !sliced_) || std::exchange(is_run_posted_, true)) return;
-  parts_.scheduler.executor().post([this, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
+  parts_.scheduler.executor().post(scope_.guard([this] {
     is_run_posted_ = false;
     run(0);
-  });
+  }));
 }
 
 void ApplyQueue::run(uint64_t yielded_ns) {
@@ -107,12 +106,11 @@ void ApplyQueue::yield() {
   QUORATE_ASSERT(!has_yielded_, "nothing is applied after a yield");
   has_yielded_ = true;
   const uint64_t since_ns = parts_.scheduler.now_ns();
-  parts_.scheduler.executor().post([this, alive = std::weak_ptr<bool>(alive_), since_ns] {
-    if (alive.expired()) return;
+  parts_.scheduler.executor().post(scope_.guard([this, since_ns] {
     has_yielded_ = false;
     run(parts_.scheduler.now_ns() - since_ns);
     parts_.scheduler.schedule();
-  });
+  }));
 }
 
 // Reads the records that decide the next entry's outcome. Returns whether they are there already.

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "runtime/scope.h"
 #include "server/replication/pipeline/proposals.h"
 #include "server/replication/pipeline/read_barriers.h"
 #include "server/replication/slow_log.h"
@@ -110,7 +111,7 @@ class ApplyQueue {
   bool is_run_posted_ = false;
   bool has_yielded_ = false;
   bool is_established_leader_ = false;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Scope scope_{&parts_.scheduler.executor()};
 };
 
 }  // namespace quorate::server

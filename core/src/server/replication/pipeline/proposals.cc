@@ -160,9 +160,8 @@ void Proposals::forward(std::vector<Waiters::Marked> batch, Index applied) {
     call.entries.push_back(std::move(marked.entry));
   }
   forwarded_bytes_ += bytes;
-  auto on_reply = [this, alive = std::weak_ptr<bool>(alive_), bytes, requests = std::move(requests)](
-                      const api::RpcError& error, const plugin::Buffer& reply) {
-    if (alive.expired()) return;
+  auto on_reply = [this, bytes, requests = std::move(requests)](const api::RpcError& error,
+                                                                const plugin::Buffer& reply) {
     QUORATE_ASSERT(forwarded_bytes_ >= bytes, "each batch gets one response");
     forwarded_bytes_ -= bytes;
     if (parts_.scheduler.stop_error()) return;
@@ -174,7 +173,7 @@ void Proposals::forward(std::vector<Waiters::Marked> batch, Index applied) {
   constexpr uint64_t kNsPerByte = 1'000'000'000 / (64 << 10);
   const uint64_t timeout_ns = std::min(kForwardTimeoutNs + forwarded_bytes_ * kNsPerByte, parts_.timeout_ns);
   parts_.leader.call(peer::kProposeMethod, encode(call), parts_.scheduler.now_ns() + timeout_ns,
-                     std::move(on_reply));
+                     scope_.guard(std::move(on_reply)));
 }
 
 // `response` is null if none has come. A refusal concerns only this attempt: a request that was sent before

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "flow/retry_queue.h"
+#include "runtime/scope.h"
 #include "server/replication/leader_client.h"
 #include "server/replication/member_health.h"
 #include "server/replication/scheduler.h"
@@ -93,7 +94,7 @@ class Proposals {
   uint64_t forwarded_bytes_ = 0;    // without a response
   uint64_t forward_after_ns_ = 0;
   Term applied_term_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  Scope scope_{&parts_.scheduler.executor()};
 };
 
 }  // namespace quorate::server
