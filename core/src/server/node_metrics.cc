@@ -123,7 +123,7 @@ void write_raft(const Replica& replica, MetricsWriter* out) {
 }
 
 void write_store(const Replica& replica, ServiceContext& context, MetricsWriter* out) {
-  const Limits& limits = context.limits();
+  const StorageQuota& quota = context.storage_quota();
   const mvcc::Store& store = *replica.store;
   replica.metrics->store.write(out);
   out->counter("etcd_mvcc_txn_total", "Transactions applied from the log.",
@@ -139,8 +139,8 @@ void write_store(const Replica& replica, ServiceContext& context, MetricsWriter*
   out->gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of the records that are not compacted.",
              in_use);
   out->gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.", store.is_compacting_engine());
-  out->gauge("etcd_server_quota_backend_bytes", "The storage quota; negative: none.", limits.quota());
-  out->gauge("quorate_quota_used_bytes", "What counts against the storage quota.", limits.quota_used());
+  out->gauge("etcd_server_quota_backend_bytes", "The storage quota; negative: none.", quota.limit());
+  out->gauge("quorate_quota_used_bytes", "What counts against the storage quota.", quota.used());
   const DiskHealth& health = replica.member_health->disks();
   for (const DiskHealth::Disk* disk : {&health.wal(), &health.engine()})
     out->gauge("quorate_disk_delay_seconds", "The longest wait for the disk in the last few seconds.",

@@ -60,7 +60,7 @@ ApplyQueue::Events Server::apply_events() {
     standby_.on_applied();
     if (!replica_.cluster->alone()) {
       repair_.self_check().applied(entry.index, replica_.store->state_hash());
-      if (gate_.caught_up()) context_.limits().check_applied(entry);
+      if (gate_.caught_up()) context_.storage_quota().on_applied(entry);
     }
     replica_.pipeline->on_applied(entry.index);
   };

@@ -1,4 +1,4 @@
-// What bounds a node's clients: the storage quota, and the semaphores and counters that bound memory.
+// What bounds a node's clients: the semaphores, budgets and counters that limit memory and CPU time.
 //
 // [loop] Semaphores and counters are shared pointers, since a call that holds one may outlive the node.
 #pragma once
@@ -11,7 +11,6 @@
 #include "flow/budget.h"
 #include "flow/retry_queue.h"
 #include "flow/wait_stats.h"
-#include "raft/message.h"
 #include "runtime/semaphore.h"
 
 namespace quorate::server {
@@ -22,18 +21,8 @@ class Limits {
  public:
   using Counter = std::shared_ptr<uint64_t>;
 
-  static constexpr uint64_t kLeaseBytes = 64;  // of the quota
+  explicit Limits(const Replica& replica);
 
-  explicit Limits(Replica& replica);
-
-  // In bytes; negative: there is none.
-  int64_t quota() const;
-  uint64_t quota_used() const;
-  // Whether a write of that cost fits under the quota. If not, the NOSPACE alarm is proposed.
-  bool within_quota(uint64_t cost);
-  // Members may have different quotas, and another one may have admitted this entry. As in etcd, the smallest
-  // quota holds for all.
-  void check_applied(const raft::Entry& entry);
   // Drops whatever waits for a semaphore.
   void drop_waiters();
   // Nothing may wait for one while it holds a permit of the same, also not through an internal call.
@@ -69,10 +58,6 @@ class Limits {
   flow::WaitStats waits;
   // No watch waits for a permission beyond this time.
   uint64_t watches_suspended_until_ns = 0;
-
- private:
-  Replica& replica_;
-  bool alarm_proposed_ = false;
 };
 
 }  // namespace quorate::server

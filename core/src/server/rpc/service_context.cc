@@ -16,6 +16,7 @@ ServiceContext::ServiceContext(Replica& replica, HandlerTable handlers, Standby&
       standby_(standby),
       calls_(*replica.runtime.executor),
       limits_(replica),
+      storage_quota_(replica),
       load_(replica),
       quotas_(replica),
       local_reads_({replica.store, replica.v2, replica.reads}),

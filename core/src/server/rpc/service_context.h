@@ -24,6 +24,7 @@
 #include "server/rpc/prefix_quotas.h"
 #include "server/rpc/reply.h"
 #include "server/rpc/requests.h"
+#include "server/rpc/storage_quota.h"
 #include "server/rpc/stream_recheck.h"
 #include "telemetry/node_metrics.h"
 
@@ -45,6 +46,7 @@ class ServiceContext {
   CallRouter& router() { return router_; }
   LocalReads& local_reads() { return local_reads_; }
   Limits& limits() { return limits_; }
+  StorageQuota& storage_quota() { return storage_quota_; }
   ClientLoad& load() { return load_; }
   PrefixQuotas& quotas() { return quotas_; }
   Admin& admin() { return admin_; }
@@ -96,6 +98,7 @@ class ServiceContext {
   HeaderWriter header_;
   CallRegistry calls_;
   Limits limits_;
+  StorageQuota storage_quota_;
   ClientLoad load_;
   PrefixQuotas quotas_;
   LocalReads local_reads_;

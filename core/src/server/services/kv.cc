@@ -359,7 +359,7 @@ void put(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   if (!decode_call(*call, arena, &request)) return;
   if (auto error = check_put(request)) return call->finish(api::rpc_error(*error));
   if (!context.quotas().admit(*call, request, put)) return;
-  if (!context.limits().within_quota(cost(request)))
+  if (!context.storage_quota().admit(cost(request)))
     return call->finish(api::rpc_error(api::Error::kNoSpace));
   if (rewrites_much(context, call, rewritten(context.store(), request), propose_put)) return;
   propose_put(context, std::move(call), Permit());
@@ -390,7 +390,7 @@ void txn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   }
   if (!context.quotas().admit(*call, request, txn)) return;
   const uint64_t needed = cost(request);
-  if (needed > 0 && !context.limits().within_quota(needed))
+  if (needed > 0 && !context.storage_quota().admit(needed))
     return call->finish(api::rpc_error(api::Error::kNoSpace));
   if (rewrites_much(context, call, rewritten(context.store(), request), propose_txn)) return;
   if (finds_much(request)) return propose_in_turn(context, std::move(call));

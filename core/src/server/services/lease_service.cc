@@ -12,7 +12,7 @@ void grant(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   api::LeaseGrantRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (request.TTL > lease::kMaxTtlSeconds) return call->finish(api::rpc_error(api::Error::kLeaseTTLTooLarge));
-  if (!context.limits().within_quota(Limits::kLeaseBytes))
+  if (!context.storage_quota().admit(StorageQuota::kLeaseBytes))
     return call->finish(api::rpc_error(api::Error::kNoSpace));
   // What the proposer decides goes into the log, so that every member does the same with it.
   if (request.ID == 0) {

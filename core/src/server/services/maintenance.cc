@@ -89,7 +89,7 @@ plugin::Buffer encoded_status(ServiceContext& context) {
   // Beside the records, the node's own small state: a page, about.
   response.dbSizeInUse = static_cast<int64_t>(context.store().logical_size() + 4096);
   response.dbSize = std::max(response.dbSize, response.dbSizeInUse);
-  response.dbSizeQuota = context.limits().quota();
+  response.dbSizeQuota = context.storage_quota().limit();
   response.leader = context.admin().leader().value;
   response.raftIndex = context.admin().commit_index().value;
   response.raftTerm = context.term();

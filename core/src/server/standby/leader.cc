@@ -14,8 +14,9 @@ constexpr uint64_t kLostAfterNs = 5 * kSecond;
 
 }  // namespace
 
-Leader::Leader(Replica& replica, RevisionWaiters& revisions, const Limits& limits, const SourceView& view)
-    : session_(replica, revisions), limits_(limits), view_(view), scope_(replica.runtime.executor) {}
+Leader::Leader(Replica& replica, RevisionWaiters& revisions, const StorageQuota& quota,
+               const SourceView& view)
+    : session_(replica, revisions), quota_(quota), view_(view), scope_(replica.runtime.executor) {}
 
 void Leader::on_state() {
   const StandbyState& state = session_.state();
@@ -102,9 +103,8 @@ void Leader::start(Request given) {
 // ---- Checks
 
 void Leader::check_self(Request& request) const {
-  const int64_t quota = limits_.quota();
-  if (quota >= 0 && static_cast<int64_t>(limits_.quota_used()) >= quota) {
-    request.blockers.push_back("the data exceeds the standby's quota of " + std::to_string(quota) +
+  if (quota_.is_used_up()) {
+    request.blockers.push_back("the data exceeds the standby's quota of " + std::to_string(quota_.limit()) +
                                " bytes; raise --quota-backend-bytes");
   } else if (session_.replica.alarms.active(api::AlarmType::kNoSpace)) {
     request.blockers.emplace_back("the standby has a NOSPACE alarm; run `quoratectl alarm disarm` on it");

@@ -7,7 +7,7 @@
 #include <list>
 
 #include "api/messages_standby.h"
-#include "server/rpc/limits.h"
+#include "server/rpc/storage_quota.h"
 #include "server/standby/comparison.h"
 #include "server/standby/fence.h"
 #include "server/standby/source_view.h"
@@ -23,7 +23,7 @@ class Leader {
   using AskConsent = UniqueFunction<void(UniqueFunction<void(const std::string& blocker)>)>;
 
   // All outlive it. REQUIRES: replica.can_reach_source().
-  Leader(Replica& replica, RevisionWaiters& revisions, const Limits& limits, const SourceView& view);
+  Leader(Replica& replica, RevisionWaiters& revisions, const StorageQuota& quota, const SourceView& view);
 
   // To be called at first, and when the standby's state has changed.
   void on_state();
@@ -77,7 +77,7 @@ class Leader {
   void finish(const Shared& request, const std::string& blocker = {});
 
   Session session_;
-  const Limits& limits_;
+  const StorageQuota& quota_;
   const SourceView& view_;
   Scope scope_;  // reset when the standby stops following
   std::unique_ptr<Following> following_;

@@ -90,8 +90,8 @@ void Standby::update_leader() {
       has_work && replica_.apply_queue->is_established_leader() && replica_.can_reach_source();
   if (is_wanted == (parts_->leader != nullptr)) return;
   if (is_wanted) {
-    parts_->leader =
-        std::make_unique<standby::Leader>(replica_, parts_->revisions, context_.limits(), parts_->view);
+    parts_->leader = std::make_unique<standby::Leader>(replica_, parts_->revisions, context_.storage_quota(),
+                                                       parts_->view);
     return parts_->leader->on_state();
   }
   parts_->leader.reset();

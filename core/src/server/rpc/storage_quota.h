@@ -1,0 +1,46 @@
+// The limit on the size of the data (--quota-backend-bytes), and the NOSPACE alarm that enforces it.
+//
+// A member checks a write against its own quota before it proposes the write. If the write does not fit, the
+// member refuses it and proposes the alarm. Once the alarm is applied, every member refuses whatever adds
+// data, until an operator disarms it. The apply thus depends on the log alone, and never on a member's flags.
+//
+// Writes that are in flight are not counted, so the data may exceed the quota by those.
+//
+// [loop] Borrows its parts.
+#pragma once
+
+#include <cstdint>
+
+#include "raft/message.h"
+
+namespace quorate::server {
+
+struct Replica;
+
+class StorageQuota {
+ public:
+  // What one lease counts for.
+  static constexpr uint64_t kLeaseBytes = 64;
+
+  explicit StorageQuota(Replica& replica) : replica_(replica) {}
+
+  // Returns the quota in bytes, or a negative number if there is none.
+  int64_t limit() const;
+  uint64_t used() const;
+  bool is_used_up() const { return !fits(0); }
+
+  // Returns whether a write that adds `bytes` fits. If it does not, this proposes the alarm.
+  bool admit(uint64_t bytes);
+  // Proposes the alarm if the entry has filled this member's quota. A member with a larger quota may have
+  // admitted it, and as in etcd the smallest quota holds for all.
+  void on_applied(const raft::Entry& entry);
+
+ private:
+  bool fits(uint64_t bytes) const { return limit() < 0 || static_cast<int64_t>(used() + bytes) < limit(); }
+  void propose_alarm();
+
+  Replica& replica_;
+  bool is_alarm_in_flight_ = false;
+};
+
+}  // namespace quorate::server
