@@ -26,6 +26,7 @@
 #include "server/rpc/requests.h"
 #include "server/rpc/storage_quota.h"
 #include "server/rpc/stream_recheck.h"
+#include "server/rpc/write_admission.h"
 #include "telemetry/node_metrics.h"
 
 namespace quorate::watch {
@@ -43,6 +44,7 @@ class ServiceContext {
   ServiceContext& operator=(const ServiceContext&) = delete;
 
   Requests& requests() { return requests_; }
+  WriteAdmission& writes() { return writes_; }
   CallRouter& router() { return router_; }
   LocalReads& local_reads() { return local_reads_; }
   Limits& limits() { return limits_; }
@@ -105,6 +107,7 @@ class ServiceContext {
   Authorizer authorizer_;
   CallRouter router_;
   Requests requests_;
+  WriteAdmission writes_{*this};
   Admin admin_;
   Dispatcher dispatcher_;
   LockCleaner lock_cleaner_{*this};

@@ -1,5 +1,4 @@
 // The KV service. etcd-surface §1.3.
-#include "server/services/kv/large_txn.h"
 #include "server/services/kv/range_read.h"
 #include "server/services/kv/read_txn.h"
 #include "server/services/kv/responses.h"
@@ -10,78 +9,6 @@
 namespace quorate::server {
 
 namespace kv {
-namespace {
-
-void propose_put(ServiceContext& context, plugin::Ref<UnaryCall> call, Permit permit) {
-  context.requests().propose(EntryKind::kPut, std::move(call),
-                             [permit = std::move(permit)](UnaryCall& c, Outcome& outcome) mutable {
-                               respond_put(c, outcome, std::move(permit));
-                             });
-}
-
-void propose_txn(ServiceContext& context, plugin::Ref<UnaryCall> call, Permit permit) {
-  context.requests().propose(EntryKind::kTxn, std::move(call),
-                             [permit = std::move(permit)](UnaryCall& c, Outcome& outcome) mutable {
-                               respond_txn(c, outcome, std::move(permit));
-                             });
-}
-
-// Of those that find much few are under way at a time, and of a crowd each client has one: what it finds has
-// to be kept until the client has read it. Other answers that it reads slowly do not keep it from writing.
-void propose_in_turn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
-  context.limits().long_writes->acquire(
-      1, context.scope().guard([&context, call = std::move(call)](Permit permit) {
-        if (call->ended()) return;
-        auto again = [&context, call] { propose_in_turn(context, call); };
-        const Call::WaitLimit limit{api::rpc_error(api::Error::kTimeout)};
-        if (!call->try_plan(plan_bytes(*call))) return call->reserve_plan(plan_bytes(*call), limit, again);
-        if (!call->may_send({})) return call->reserve({}, limit, [again](flow::Grant) { again(); });
-        propose_txn(context, call, std::move(permit));
-      }));
-}
-
-// Bytes of values that are written again because a put keeps them.
-uint64_t rewritten(const mvcc::Store& store, const api::PutRequest& r) {
-  const auto live = r.ignore_value ? store.get(r.key) : std::nullopt;
-  return live ? live->record_size : 0;
-}
-uint64_t rewritten(const mvcc::Store& store, const api::TxnRequest& txn) {
-  return sum_of_puts(txn, [&store](const api::PutRequest& r) { return rewritten(store, r); });
-}
-
-using Propose = void (*)(ServiceContext&, plugin::Ref<UnaryCall>, Permit);
-
-// One at a time, and when the engine has most of what was written before: a connection may send thousands of
-// them in a packet, each of which makes megabytes. An engine that stands still refuses them by itself.
-void propose_rewrite(ServiceContext& context, plugin::Ref<UnaryCall> call, Permit permit, Propose propose) {
-  constexpr uint64_t kFew = 40u << 20;  // a little more than the engine may have before it syncs
-  const mvcc::Store& store = context.store();
-  if (store.retained_bytes() <= kFew || store.engine_state() != mvcc::EngineState::kHealthy)
-    return propose(context, std::move(call), std::move(permit));
-  UnaryCall& waits = *call;
-  waits.retry(*context.limits().rewrite_waiters, flow::WaitReason::kEngine,
-              api::rpc_error(api::Error::kRequestTooManyRequests),
-              [&context, call = std::move(call), permit = std::move(permit), propose]() mutable {
-                propose_rewrite(context, std::move(call), std::move(permit), propose);
-              });
-}
-
-// Whether it was taken care of: it rewrites much.
-bool rewrites_much(ServiceContext& context, const plugin::Ref<UnaryCall>& call, uint64_t bytes,
-                   Propose propose) {
-  constexpr uint64_t kMuch = 64u << 10, kMost = 16u << 20;
-  if (bytes <= kMuch) return false;
-  if (bytes > std::max(kMost, 2 * max_request_bytes(context.options(), call->caller()))) {
-    call->finish(api::rpc_error(api::Error::kRequestTooLarge));
-    return true;
-  }
-  context.limits().rewrites->acquire(1, context.scope().guard([&context, call, propose](Permit permit) {
-    if (!call->ended()) propose_rewrite(context, call, std::move(permit), propose);
-  }));
-  return true;
-}
-
-}  // namespace
 
 void range(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   wire::Arena arena;
@@ -100,11 +27,7 @@ void put(ServiceContext& context, plugin::Ref<UnaryCall> call) {
   api::PutRequest request;
   if (!decode_call(*call, arena, &request)) return;
   if (auto error = check_put(request)) return call->finish(api::rpc_error(*error));
-  if (!context.quotas().admit(*call, request, put)) return;
-  if (!context.storage_quota().admit(cost(request)))
-    return call->finish(api::rpc_error(api::Error::kNoSpace));
-  if (rewrites_much(context, call, rewritten(context.store(), request), propose_put)) return;
-  propose_put(context, std::move(call), Permit());
+  context.writes().submit(std::move(call), request, /*restart=*/put, respond_put);
 }
 
 void remove(ServiceContext& context, plugin::Ref<UnaryCall> call) {
@@ -124,13 +47,7 @@ void txn(ServiceContext& context, plugin::Ref<UnaryCall> call) {
     const Need need = is_serializable(request) ? Need::kSerializableRead : Need::kKeyRead;
     return context.router().serve(std::move(call), need, ReadTxn::serve);
   }
-  if (!context.quotas().admit(*call, request, txn)) return;
-  const uint64_t needed = cost(request);
-  if (needed > 0 && !context.storage_quota().admit(needed))
-    return call->finish(api::rpc_error(api::Error::kNoSpace));
-  if (rewrites_much(context, call, rewritten(context.store(), request), propose_txn)) return;
-  if (finds_much(request)) return propose_in_turn(context, std::move(call));
-  propose_txn(context, std::move(call), Permit());
+  context.writes().submit(std::move(call), request, /*restart=*/txn, respond_txn);
 }
 
 void compact(ServiceContext& context, plugin::Ref<UnaryCall> call) {

@@ -1,8 +1,6 @@
 #include "server/services/kv/read_txn.h"
 
 #include "base/assert.h"
-#include "server/rpc/pieces.h"
-#include "server/services/kv/large_txn.h"
 #include "server/services/kv/responses.h"
 #include "server/services/kv/txn_request.h"
 
@@ -16,52 +14,32 @@ api::RpcError store_was_replaced() { return api::rpc_error(api::Error::kLeaderCh
 
 void ReadTxn::serve(UnaryCall& call) {
   call.set_stage(Call::Stage::kReading);
-  std::make_shared<ReadTxn>(call, Permit(), flow::Grant())->start();
+  std::make_shared<ReadTxn>(call, LargeTxnGate::Pass())->start();
 }
 
-ReadTxn::ReadTxn(UnaryCall& call, Permit permit, flow::Grant grant)
+ReadTxn::ReadTxn(UnaryCall& call, LargeTxnGate::Pass pass)
     : call_(plugin::Ref<UnaryCall>::share(&call)),
       store_(call.context().store()),
       view_(store_.view()),
-      permit_(std::move(permit)),
-      grant_(std::move(grant)) {}
+      pass_(std::move(pass)) {}
+
+LargeTxnGate ReadTxn::gate() const { return LargeTxnGate::for_reads(call_->context().limits()); }
 
 // Returns the continuation of a wait. It does not keep this object.
-auto ReadTxn::restart() {
-  return call_->context().scope().guard([call = call_, store = &store_](Permit permit, flow::Grant grant) {
-    if (call->ended()) return;
+LargeTxnGate::Retry ReadTxn::restart() const {
+  return [call = call_, store = &store_](LargeTxnGate::Pass pass) {
     if (&call->context().store() != store) return call->finish(store_was_replaced());
-    std::make_shared<ReadTxn>(*call, std::move(permit), std::move(grant))->start();
-  });
+    std::make_shared<ReadTxn>(*call, std::move(pass))->start();
+  };
 }
 
 void ReadTxn::start() {
   QUORATE_ASSERT(!execution_, "a restart makes a new object");
   if (!decode_txn(*call_, arena_, &request_)) return;
-  if (finds_much(request_)) {
-    if (!permit_) return wait_for_permit();
-    if (!call_->try_plan(plan_bytes(*call_))) {
-      permit_.release();
-      return call_->reserve_plan(plan_bytes(*call_), {},
-                                 [again = restart()]() mutable { again(Permit(), flow::Grant()); });
-    }
-    if (!call_->may_send({kPartBytes}, grant_)) {
-      permit_.release();
-      return call_->reserve({kPartBytes}, {}, [again = restart()](flow::Grant grant) mutable {
-        again(Permit(), std::move(grant));
-      });
-    }
-  }
+  if (LargeTxnGate::is_large(request_) && !gate().enter(*call_, pass_, restart())) return;
   execution_.emplace(*view_, call_->context().lessor(), compared_values_, /*answer=*/true, store_.compacted(),
                      request_, &outcome_);
   run_slice();
-}
-
-void ReadTxn::wait_for_permit() {
-  call_->context().limits().long_reads->acquire(
-      1, [again = restart(), grant = std::move(grant_)](Permit permit) mutable {
-        again(std::move(permit), std::move(grant));
-      });
 }
 
 void ReadTxn::run_slice() {
@@ -80,17 +58,13 @@ void ReadTxn::run_slice() {
   }
   if (const auto error = execution_->error()) return call_->finish(api::rpc_error(*error));
   // After such a compaction only the view keeps the records that the response needs, and the view ends here.
-  if (store_.compacted() > view_->revision()) return wait_for_permit();
-  grant_ = {};
-  send_txn_response(*call_, std::move(outcome_), std::move(permit_));
+  if (store_.compacted() > view_->revision()) return gate().wait_for_permit(*call_, pass_, restart());
+  pass_.grant = {};
+  send_txn_response(*call_, std::move(outcome_), std::move(pass_.permit));
 }
 
 void ReadTxn::post_next_slice() {
-  if (!permit_) {
-    std::optional<Permit> permit = call_->context().limits().long_reads->try_acquire(1);
-    if (!permit) return wait_for_permit();
-    permit_ = std::move(*permit);
-  }
+  if (!gate().try_acquire_permit(pass_)) return gate().wait_for_permit(*call_, pass_, restart());
   call_->context().runtime().executor->post([self = shared_from_this()] { self->run_slice(); });
 }
 

@@ -4,8 +4,9 @@
 // iteration of the loop, so other requests run in between.
 //
 // Most transactions finish in their first slice, and wait for nothing. One that is large, or needs a second
-// slice, must hold a permit. Thousands may want one at the same time, so a transaction that has to wait keeps
-// only its request: the object is destroyed, and a new one starts from the beginning after the wait.
+// slice, must hold a permit of the LargeTxnGate. Thousands may want one at the same time, so a transaction
+// that has to wait keeps only its request: the object is destroyed, and a new one starts from the beginning
+// after the wait.
 //
 // [loop] It owns itself, through the callback that continues it.
 #pragma once
@@ -13,8 +14,8 @@
 #include <memory>
 #include <optional>
 
-#include "runtime/semaphore.h"
 #include "server/rpc/call.h"
+#include "server/rpc/large_txn_gate.h"
 #include "server/state/txn.h"
 #include "wire/arena.h"
 
@@ -26,12 +27,12 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
   static void serve(UnaryCall& call);
 
   // Only for std::make_shared.
-  ReadTxn(UnaryCall& call, Permit permit, flow::Grant grant);
+  ReadTxn(UnaryCall& call, LargeTxnGate::Pass pass);
 
  private:
   void start();
-  auto restart();
-  void wait_for_permit();
+  LargeTxnGate gate() const;
+  LargeTxnGate::Retry restart() const;
   void run_slice();
   void post_next_slice();
   void on_fetched(const mvcc::Fetched& fetched);
@@ -45,8 +46,7 @@ class ReadTxn : public std::enable_shared_from_this<ReadTxn> {
   TxnOutcome outcome_;
   std::optional<Execution> execution_;
   bool has_fetched_ = false;
-  Permit permit_;
-  flow::Grant grant_;
+  LargeTxnGate::Pass pass_;
 };
 
 }  // namespace quorate::server::kv
