@@ -272,7 +272,7 @@ void StateRepair::set_health(StateHealth health, Index index) {
                          : "local state is invalid; rejecting clients until a snapshot is installed";
   log_at(replica_.runtime.log, health == StateHealth::kGood ? LogLevel::kWarn : LogLevel::kError, text,
          {{"index", index}});
-  calls_.for_each([](Call& call) { call.on_health(); });
+  calls_.for_each_stream([](StreamCall& call) { call.on_health(); });
   if (health == StateHealth::kGood) return;
   calls_.finish_if([](const Call& call) { return !served_with_invalid_state(call.method().id); },
                    member_is_repairing());

@@ -116,7 +116,7 @@ void Server::on_auth_changed() {
   const bool may_resume = replica_.now_ns() < context_.limits().watches_suspended_until_ns;
   const bool may_revoke = has_plugin || auth.may_have_revoked(since);
   if (!may_resume && !may_revoke) return;
-  context_.calls().for_each([&](Call& call) {
+  context_.calls().for_each_stream([&](StreamCall& call) {
     const auth::Identity* identity = call.caller().identity.get();
     if (call.has_suspended_watches() || (may_revoke && (has_plugin || identity == nullptr ||
                                                         auth.may_have_revoked(since, identity->principal))))

@@ -5,10 +5,11 @@
 namespace quorate::test {
 namespace {
 
-class RecheckedCall final : public server::Call {
+class RecheckedCall final : public server::StreamCall {
  public:
-  using Call::Call;
-  void on_message(plugin::Buffer) noexcept override {}
+  using StreamCall::StreamCall;
+  void on_request(plugin::Buffer) override {}
+  void on_requests_end() override {}
   void on_auth_change() override { ++checks; }
 
   int checks = 0;

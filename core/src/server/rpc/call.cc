@@ -21,7 +21,7 @@ Call::Call(const NewCall& call)
       connection_(call.info.connection),
       method_(call.method.id) {
   if (call.caller.origin != Caller::Origin::kClient || call.caller.credentials || call.caller.identity)
-    waits().caller = call.caller;
+    extras_.get_or_create().caller = call.caller;
   std::string_view api_version;
   for (const plugin::Header& h : call.info.metadata) {
     std::string_view name(h.name.chars(), h.name.size);
@@ -71,7 +71,7 @@ void Call::end(const api::RpcError& result) {
   if (DeadlineHook::is_linked()) DeadlineHook::unlink();
   if (OpenHook::is_linked()) OpenHook::unlink();
   ended_now();
-  if (waits_ != nullptr) waits_->release();
+  if (extras_.exists()) extras_->flow.release();
   if (stays_open_ && connection_ != nullptr) flow::account_of(connection_)->keep_calls(-1);
   context_.calls().on_ended();
 }
@@ -87,12 +87,6 @@ void Call::send(plugin::Buffer message) {
   if (ended_) return;
   count_sent(message.size());
   writer_->write({&message, 1});
-}
-
-bool Call::has_much_queued() {
-  const uint64_t mark =
-      (connection_ != nullptr ? *connection_->info().limits : plugin::TransportLimits()).send_mark;
-  return mark != 0 && writer_->queued_bytes() > mark / 2;
 }
 
 void Call::finish(const api::RpcError& error) {
@@ -141,19 +135,8 @@ std::string_view Call::remote() const {
 }
 
 void Call::remember_remote() {
-  if (!caller().source) waits().caller.source = std::make_shared<const Source>(Source{std::string(remote())});
-}
-
-void Call::push_backlog(plugin::Buffer message) {
-  if (!has_backlog()) waits().backlog = std::make_unique<std::deque<plugin::Buffer>>();
-  waits_->backlog->push_back(std::move(message));
-}
-
-plugin::Buffer Call::pop_backlog() {
-  plugin::Buffer message = std::move(waits_->backlog->front());
-  waits_->backlog->pop_front();
-  if (waits_->backlog->empty()) waits_->backlog.reset();
-  return message;
+  if (!caller().source)
+    extras_.get_or_create().caller.source = std::make_shared<const Source>(Source{std::string(remote())});
 }
 
 void Call::on_end(const plugin::End& how) noexcept {
@@ -193,7 +176,7 @@ void UnaryCall::on_outcome(Outcome& outcome) {
 bool UnaryCall::admit_response(uint64_t bytes, UniqueFunction<void()> again) {
   if (context().load().may_respond(*this, &usage_, bytes)) return true;
   if (!again && usage_.kind == CallUsage::Kind::kWrite) return true;
-  if (again) writer().request(0);  // the next call may be a renewal
+  if (again) release_slot();  // the next call may be a renewal
   context().load().hold_response(plugin::Ref<Call>::share(this), &usage_, bytes, std::move(again));
   return false;
 }
@@ -230,9 +213,9 @@ void UnaryCall::reply(plugin::Buffer message, plugin::Buffer shared) {
 }
 
 void UnaryCall::pass_on(const plugin::Buffer& shared, uint64_t sent) {
-  if (!keep_request([this, shared, sent] { pass_on(shared, sent); })) return;
+  if (!flow().keep_request([this, shared, sent] { pass_on(shared, sent); })) return;
   while (!ended() && sent < shared.size()) {
-    if (has_much_queued()) {
+    if (flow().has_much_queued()) {
       // Called by the transport, from within its own calls: it goes on in a turn of its own.
       return answer_slowly([this, shared, sent] {
         context().runtime().executor->post(
@@ -283,6 +266,18 @@ void StreamCall::on_message(plugin::Buffer message) noexcept {
   // Only keep-alives have credit for several messages, and they take a few bytes each.
   if (message.size() >= kLargeRequest) return finish(api::rpc_error(api::Error::kRequestTooLarge));
   push_backlog(std::move(message));
+}
+
+void StreamCall::push_backlog(plugin::Buffer message) {
+  if (!has_backlog()) extras().get_or_create().backlog = std::make_unique<std::deque<plugin::Buffer>>();
+  extras()->backlog->push_back(std::move(message));
+}
+
+plugin::Buffer StreamCall::pop_backlog() {
+  plugin::Buffer message = std::move(extras()->backlog->front());
+  extras()->backlog->pop_front();
+  if (extras()->backlog->empty()) extras()->backlog.reset();
+  return message;
 }
 
 void StreamCall::decide(plugin::Buffer message) {

@@ -7,7 +7,6 @@
 #include <boost/intrusive/list.hpp>
 #include <boost/intrusive/set.hpp>
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,10 +14,9 @@
 
 #include "api/errors.h"
 #include "api/methods.h"
-#include "flow/retry_queue.h"
-#include "flow/wait_stats.h"
 #include "quorate/base/function.h"
 #include "quorate/plugin/transport.h"
+#include "server/rpc/call_flow.h"
 #include "server/rpc/call_usage.h"
 #include "server/rpc/caller.h"
 #include "server/rpc/quota_hold.h"
@@ -30,6 +28,7 @@ struct RpcMetrics;
 namespace quorate::server {
 
 class ServiceContext;
+class StreamCall;
 
 using AutoUnlink = boost::intrusive::link_mode<boost::intrusive::auto_unlink>;
 using DeadlineHook = boost::intrusive::set_base_hook<AutoUnlink, boost::intrusive::tag<struct DeadlineTag>,
@@ -51,9 +50,9 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
 
   const api::Method& method() const { return api::method(method_); }
   api::MethodId method_id() const { return method_; }
-  const Caller& caller() const { return waits_ != nullptr ? waits_->caller : kAnonymousClient; }
+  const Caller& caller() const { return extras_.exists() ? extras_->caller : kAnonymousClient; }
   void set_identity(std::shared_ptr<const auth::Identity> identity) {
-    waits().caller.identity = std::move(identity);
+    extras_.get_or_create().caller.identity = std::move(identity);
   }
   // The AuthStore::generation() that its request was last checked against.
   bool authorized_at(uint64_t generation) const {
@@ -84,43 +83,19 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   // For the metrics: a message that was given to writer() or long_message(), and not to send().
   void count_sent(uint64_t bytes);
 
-  // What follows waits until the client has read some of it: on_writable() says when.
-  bool has_much_queued();
-
-  // ---- Waiting (call_waits.cc). A call has one wait at a time, which its end cancels. Callbacks run in a
-  // later task, and only while the call is open.
-  struct WaitLimit {
-    std::optional<api::RpcError> error;  // ends the call after 6 s; without it, the client's deadline does
-  };
-
-  // Whether a response may be produced now. If not, wait with reserve(), and pass the grant here.
-  bool may_send(flow::Demand demand, const flow::Grant& grant = {});
-  // The same, regardless of the responses that wait.
-  bool would_allow(uint64_t bytes, const flow::Grant& grant = {});
-  // A response that can never fit ends the call. REQUIRES: may_send() or would_allow() has refused.
-  void reserve(flow::Demand demand, WaitLimit limit, UniqueFunction<void(flow::Grant)> then,
-               flow::Place place = flow::Place::kBack);
-  // How much to reserve for the next pieces of a long response.
-  uint64_t turn_bytes(uint64_t min_bytes) const;
-  static api::RpcError no_room(uint64_t bytes);
-
-  // Memory for the outline of a response, until the call ends. REQUIRES, to wait: try_plan() has refused.
-  bool try_plan(uint64_t bytes);
-  void reserve_plan(uint64_t bytes, WaitLimit limit, Task then);
-
-  // For a call whose length clients decide from now on: moves a large request into the budget for those.
-  // False: `then` follows, or the call ends after 6 s.
-  bool keep_request(Task then);
-
-  // Runs `again` when the queue is woken. After 6 s of waiting, ends the call with `otherwise`.
-  void retry(flow::RetryQueue& queue, flow::WaitReason reason, api::RpcError otherwise, Task again);
-
-  // Memory that the call takes until its end, beside what the transport knows of.
-  void charge(uint64_t bytes);
+  // Memory and waits.
+  CallFlow flow() { return {*this, extras_}; }
+  // A transport works on a limited number of a connection's calls at a time. This call is about to wait for
+  // long, perhaps for a later call, and so no longer counts among them.
+  void release_slot() { writer_->request(0); }
+  // What it keeps of its request.
+  virtual uint64_t request_size() const { return 0; }
 
   // Its time is over. Unary calls that wait for the cluster get etcd's own time-out, too: whichever comes
   // first.
   void expire();
+  // The server's own time limit counts no more; the client's does.
+  void forget_limit();
   uint64_t started_ns() const { return started_ns_; }
   uint64_t deadline_ns() const { return deadline_ns_; }
 
@@ -131,17 +106,8 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
 
   // It is being answered bit by bit, from the store as it is.
   virtual bool answers_slowly() const { return false; }
-  // The member has begun to serve, or has stopped to: for who watches just that.
-  virtual void on_health() {}
-  // Its caller may have lost a permission: for a stream that goes on reading keys.
-  virtual void on_auth_change() {}
-  // The same for a few of its watches, from the id `first` on. Returns where to go on; none: it is done.
-  virtual std::optional<int64_t> check_some_watches(int64_t /*first*/) {
-    on_auth_change();
-    return std::nullopt;
-  }
-  // It needs on_auth_change() also for a change that only grants.
-  virtual bool has_suspended_watches() const { return false; }
+  // Null unless it is a StreamCall.
+  virtual StreamCall* as_stream() { return nullptr; }
   // Whether StreamRecheck verifies its token.
   bool is_rechecked() const { return is_rechecked_; }
   void set_rechecked() { is_rechecked_ = true; }
@@ -160,49 +126,14 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   telemetry::RpcMetrics* metrics() const;
   // From now on the server's own time limit counts, too: as in etcd, once the request is there.
   void limit_time();
-  // It counts no more; the client's does.
-  void forget_limit();
-  // It is not going to end by itself, and leaves its place among the client's calls to another.
-  void stay_open();
-  // What it keeps of its request.
-  virtual uint64_t request_size() const { return 0; }
   // The client went away, or finish() was called. Last chance to let go of what the call holds.
   virtual void ended_now() {}
-  // A stream's messages that arrived while an earlier one was being authorized.
-  bool has_backlog() const { return waits_ != nullptr && waits_->backlog != nullptr; }
-  void push_backlog(plugin::Buffer message);
-  plugin::Buffer pop_backlog();
+  Lazy<CallExtras>& extras() { return extras_; }
+  // It is not going to end by itself, and leaves its place among the client's calls to another.
+  void stay_open();
 
  private:
-  struct Wait;
-  struct WaitDeleter {
-    void operator()(Wait* wait) const;
-  };
-  // What only those need that wait for their clients: a watch is a call, and there may be very many.
-  struct Waits {
-    void release() {
-      wait.reset();
-      wait_for_request.reset();
-      memory = {};
-      plan = {};
-    }
-    std::unique_ptr<Wait, WaitDeleter> wait, wait_for_request;
-    uint64_t give_up_ns = 0;  // of waits with a limit; 0: there was none since the last response
-    flow::Reservation memory, plan;
-    flow::Reservation request;                            // as long as the call has its request
-    Caller caller{Caller::Origin::kClient};               // unless it is an anonymous client
-    std::unique_ptr<std::deque<plugin::Buffer>> backlog;  // null: empty
-  };
-  Waits& waits() {
-    if (waits_ == nullptr) waits_ = std::make_unique<Waits>();
-    return *waits_;
-  }
   void end(const api::RpcError& result);
-  flow::Waiter* begin_wait(flow::WaitReason reason, flow::Demand demand, WaitLimit limit,
-                           UniqueFunction<void(flow::Reservation)> then);
-  bool try_keep_request();
-  void wait_to_keep_request(Task then);
-  void on_request_kept(flow::Reservation memory);
 
   static const Caller kAnonymousClient;
   ServiceContext& context_;
@@ -212,7 +143,7 @@ class Call : public plugin::Counted<plugin::StreamReader>, public DeadlineHook, 
   plugin::Connection* connection_;    // borrowed from the transport until on_end; may be null
   uint64_t clients_deadline_ns_ = 0;  // 0: none
   uint64_t deadline_ns_ = 0;          // the nearest of all
-  std::unique_ptr<Waits> waits_;
+  Lazy<CallExtras> extras_;
   // Packed, with StreamCall's flags, into eight bytes: the next size class of the allocator is 32 bytes
   // larger.
   uint32_t auth_generation_ = 0;
@@ -297,6 +228,19 @@ class StreamCall : public Call {
   // at its end instead.
   virtual void count_request(const CallUsage& usage);
 
+  StreamCall* as_stream() final { return this; }
+  // The member has begun to serve, or has stopped to: for who watches just that.
+  virtual void on_health() {}
+  // Its caller may have lost a permission: for a stream that goes on reading keys.
+  virtual void on_auth_change() {}
+  // The same for a few of its watches, from the id `first` on. Returns where to go on; none: it is done.
+  virtual std::optional<int64_t> check_some_watches(int64_t /*first*/) {
+    on_auth_change();
+    return std::nullopt;
+  }
+  // It needs on_auth_change() also for a change that only grants.
+  virtual bool has_suspended_watches() const { return false; }
+
  protected:
   // Passes a message to the Dispatcher. REQUIRES: no other is being decided.
   void decide(plugin::Buffer message);
@@ -306,6 +250,11 @@ class StreamCall : public Call {
   virtual void on_requests_end() = 0;
 
  private:
+  // Messages that arrived while an earlier one was being authorized.
+  bool has_backlog() { return extras().exists() && extras()->backlog != nullptr; }
+  void push_backlog(plugin::Buffer message);
+  plugin::Buffer pop_backlog();
+
   bool deciding_ : 1 = false;
   bool half_close_pending_ : 1 = false;
 };

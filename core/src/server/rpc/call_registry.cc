@@ -27,6 +27,12 @@ void CallRegistry::for_each(const std::function<void(Call&)>& visit) {
   }
 }
 
+void CallRegistry::for_each_stream(const std::function<void(StreamCall&)>& visit) {
+  for_each([&](Call& call) {
+    if (StreamCall* stream = call.as_stream()) visit(*stream);
+  });
+}
+
 void CallRegistry::finish_if(const std::function<bool(const Call&)>& matches, const api::RpcError& error) {
   for_each([&](Call& call) {
     if (matches(call)) call.finish(error);

@@ -22,6 +22,7 @@ class CallRegistry {
   bool empty() const { return open_.empty(); }
   // Visits the calls that are open now, oldest first. `visit` may end any of them.
   void for_each(const std::function<void(Call&)>& visit);
+  void for_each_stream(const std::function<void(StreamCall&)>& visit);
   // Ends the calls that match with `error`.
   void finish_if(const std::function<bool(const Call&)>& matches, const api::RpcError& error);
   // Runs `task` once, as soon as no call is open.

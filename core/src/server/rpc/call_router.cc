@@ -70,7 +70,7 @@ void CallRouter::wait(Route route, ProxyableDone done) {
 void CallRouter::on_leader(plugin::Ref<UnaryCall> call, uint64_t timeout_ns, Work work) {
   serve(std::move(call), Need::kOtherRead, [this, timeout_ns, work = std::move(work)](UnaryCall& c) mutable {
     c.take_long({});
-    c.writer().request(0);
+    c.release_slot();
     if (parts_.raft->is_leader()) return work(c);
     if (c.caller().is_forwarded()) return c.finish(api::rpc_error(api::Error::kLeaderChanged));
     relay(plugin::Ref<UnaryCall>::share(&c), timeout_ns);

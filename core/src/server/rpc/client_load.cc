@@ -118,7 +118,7 @@ void ClientLoad::attempt(std::unique_ptr<Waiting> waiting) {
   // A transport admits few calls of a connection at a time, and the next may be a renewal.
   if (has_memory && !waiting->memory) {
     waiting->memory = waiting_memory_->try_reserve(bytes);
-    waiting->call->writer().request(0);
+    waiting->call->release_slot();
   }
   const bool is_allowed = verdict.is_allowed;
   if (is_allowed) ++delayed_;

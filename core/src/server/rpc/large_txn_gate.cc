@@ -27,7 +27,7 @@ LargeTxnGate LargeTxnGate::for_writes(const Limits& limits) {
   return {*limits.long_writes, {.send_bytes = 0, .has_time_limit = true, .keeps_grant = false}};
 }
 
-Call::WaitLimit LargeTxnGate::wait_limit() const {
+WaitLimit LargeTxnGate::wait_limit() const {
   if (!policy_.has_time_limit) return {};
   return {api::rpc_error(api::Error::kTimeout)};
 }
@@ -40,17 +40,18 @@ bool LargeTxnGate::enter(UnaryCall& call, Pass& pass, Retry retry) const {
   }
   // A range of ten bytes in the request becomes about 170 bytes of the outline.
   const uint64_t plan_bytes = 16 * call.message().size();
-  if (!call.try_plan(plan_bytes)) {
+  if (!call.flow().try_plan(plan_bytes)) {
     pass.permit.release();
-    call.reserve_plan(plan_bytes, wait_limit(), [retry = std::move(retry)]() mutable { retry({}); });
+    call.flow().wait_for_plan(plan_bytes, wait_limit(), [retry = std::move(retry)]() mutable { retry({}); });
     return false;
   }
-  if (!call.may_send({policy_.send_bytes}, pass.grant)) {
+  if (!call.flow().may_send({policy_.send_bytes}, pass.grant)) {
     pass.permit.release();
-    call.reserve({policy_.send_bytes}, wait_limit(),
-                 [retry = std::move(retry), keeps_grant = policy_.keeps_grant](flow::Grant grant) mutable {
-                   retry({.grant = keeps_grant ? std::move(grant) : flow::Grant()});
-                 });
+    call.flow().wait_to_send(
+        {policy_.send_bytes}, wait_limit(),
+        [retry = std::move(retry), keeps_grant = policy_.keeps_grant](flow::Grant grant) mutable {
+          retry({.grant = keeps_grant ? std::move(grant) : flow::Grant()});
+        });
     return false;
   }
   return true;

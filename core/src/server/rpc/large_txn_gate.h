@@ -59,7 +59,7 @@ class LargeTxnGate {
     bool keeps_grant;
   };
   LargeTxnGate(Semaphore& permits, Policy policy) : permits_(permits), policy_(policy) {}
-  Call::WaitLimit wait_limit() const;
+  WaitLimit wait_limit() const;
 
   Semaphore& permits_;
   const Policy policy_;

@@ -253,7 +253,7 @@ void LongAnswer::begin(flow::Grant grant) {
     plan_.shrink();
     ops_ = std::vector<AnswerOp>();
   }
-  if (!call_->keep_request(weakly([](LongAnswer& self) { self.begin(); }))) {
+  if (!call_->flow().keep_request(weakly([](LongAnswer& self) { self.begin(); }))) {
     permit_.release();
     return;
   }
@@ -262,20 +262,20 @@ void LongAnswer::begin(flow::Grant grant) {
     return rest(true);
   }
   rest(false);
-  const bool room = call_->may_send({plan_.size()}, grant);
+  const bool room = call_->flow().may_send({plan_.size()}, grant);
   at_once_ = message_ == nullptr || (room && plan_.size() <= kPartBytes);
   if (at_once_ && !room) {
     permit_.release();
-    return call_->reserve({plan_.size()}, {Call::no_room(plan_.size())},
-                          [weak = weak_from_this()](flow::Grant granted) {
-                            if (auto self = weak.lock()) self->begin(std::move(granted));
-                          });
+    return call_->flow().wait_to_send({plan_.size()}, {response_does_not_fit(plan_.size())},
+                                      [weak = weak_from_this()](flow::Grant granted) {
+                                        if (auto self = weak.lock()) self->begin(std::move(granted));
+                                      });
   }
-  if (message_ == nullptr) call_->charge(plan_.size());  // others look whether there is room meanwhile
+  if (message_ == nullptr) call_->flow().charge(plan_.size());  // others look whether there is room meanwhile
   if (at_once_) {
     whole_ = wire::Writer(plan_.size());
   } else {
-    call_->writer().request(0);
+    call_->release_slot();
     message_->begin(plan_.size());
   }
   step();
@@ -335,7 +335,7 @@ uint64_t LongAnswer::part_bytes() const {
 // From the engine it may take a while, and thousands may find that there is room at the same time: they take
 // seats. But not those in another order than that of the keys, which wait for each other (mvcc's own turns).
 void LongAnswer::read(bool again, Permit permit) {
-  if (!at_once_ && !call_->may_send({kPartBytes}, grant_)) {
+  if (!at_once_ && !call_->flow().may_send({kPartBytes}, grant_)) {
     let_go_ = again;
     return wait_for_memory();
   }
@@ -394,7 +394,8 @@ void LongAnswer::received(const mvcc::Fetched& fetched, bool again) {
     whole_.append({encoded.chars(), encoded.size()});
     return later(&LongAnswer::step);
   }
-  if (size > kPartBytes && sent_ == 0 && !call_->has_much_queued() && call_->may_send({size}, grant_)) {
+  if (size > kPartBytes && sent_ == 0 && !call_->flow().has_much_queued() &&
+      call_->flow().may_send({size}, grant_)) {
     message_->piece({&encoded, 1});
     return offer({});
   }
@@ -420,9 +421,9 @@ void LongAnswer::offer(const Lent& bytes) {
       keep_or_let_go(bytes);
       return later(&LongAnswer::go_on);
     }
-    const bool is_full = call_->has_much_queued();
+    const bool is_full = call_->flow().has_much_queued();
     // Two at a time: it may have to be read again for the next ones.
-    if (is_full || (pieces % 2 == 0 && !call_->may_send({kPartBytes}, grant))) {
+    if (is_full || (pieces % 2 == 0 && !call_->flow().may_send({kPartBytes}, grant))) {
       keep_or_let_go(bytes);
       return is_full ? wait_for_client() : wait_for_memory();
     }
@@ -435,7 +436,7 @@ void LongAnswer::offer(const Lent& bytes) {
   ready_ = plugin::Buffer();
   kept_.reset();
   // What comes last goes out as the client reads, without our help.
-  if (call_->has_much_queued() && !nearly_done()) return wait_for_client();
+  if (call_->flow().has_much_queued() && !nearly_done()) return wait_for_client();
   later(&LongAnswer::step);
 }
 
@@ -454,12 +455,13 @@ void LongAnswer::wait_for_memory() {
   grant_ = {};  // only a closing connection refuses one
   permit_.release();
   rest(true);
-  call_->reserve({call_->turn_bytes(kPartBytes)}, {}, [weak = weak_from_this()](flow::Grant grant) {
-    const auto self = weak.lock();
-    if (self == nullptr) return;
-    self->grant_ = std::move(grant);
-    self->go_on();
-  });
+  call_->flow().wait_to_send({call_->flow().bytes_to_wait_for(kPartBytes)}, {},
+                             [weak = weak_from_this()](flow::Grant grant) {
+                               const auto self = weak.lock();
+                               if (self == nullptr) return;
+                               self->grant_ = std::move(grant);
+                               self->go_on();
+                             });
 }
 
 // While its client does not read.

@@ -1,5 +1,5 @@
 // In what pieces an answer goes out that is not in memory as a whole. How far ahead of its client:
-// Call::has_much_queued().
+// CallFlow::has_much_queued().
 #pragma once
 
 #include <cstdint>

@@ -123,8 +123,8 @@ bool PrefixQuotas::check_near_limit(UnaryCall& call, const mvcc::UsageSums& used
   flow::RetryQueue& waiters = *state.in_flight->waiters;
   if (!quota.enforce || (!exceeds(quota, possible, is_new_key) && !waiters.has_waiters_ahead())) return true;
   // Those writes may fail or take another branch, so they are no reason to refuse this one.
-  call.retry(waiters, flow::WaitReason::kQuota, api::rpc_error(api::Error::kTimeout),
-             [retry, call = plugin::Ref<UnaryCall>::share(&call)] { retry(call->context(), call); });
+  call.flow().retry(waiters, flow::WaitReason::kQuota, api::rpc_error(api::Error::kTimeout),
+                    [retry, call = plugin::Ref<UnaryCall>::share(&call)] { retry(call->context(), call); });
   return false;
 }
 

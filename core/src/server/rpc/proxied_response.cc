@@ -65,15 +65,16 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
   }
 
   void begin(flow::Grant grant = {}) {
-    if (!call_.keep_request([again = later(&Receiver::begin)] { again({}); })) return;
+    if (!call_.flow().keep_request([again = later(&Receiver::begin)] { again({}); })) return;
     if (!call_.admit_response(handle_.bytes)) return;  // the leader would not keep it for long
     if (plugin::LongMessage* message = call_.long_message()) {
-      call_.writer().request(0);
+      call_.release_slot();
       message->begin(handle_.bytes);
-    } else if (call_.may_send({handle_.bytes}, grant)) {
-      call_.charge(handle_.bytes);
+    } else if (call_.flow().may_send({handle_.bytes}, grant)) {
+      call_.flow().charge(handle_.bytes);
     } else {
-      return call_.reserve({handle_.bytes}, {Call::no_room(handle_.bytes)}, later(&Receiver::begin));
+      return call_.flow().wait_to_send({handle_.bytes}, {response_does_not_fit(handle_.bytes)},
+                                       later(&Receiver::begin));
     }
     request_part({});
   }
@@ -95,11 +96,12 @@ class Receiver : public std::enable_shared_from_this<Receiver> {
     // Parts grow with what the client has taken.
     uint64_t bytes = std::clamp(2 * received_, 2 * kPartBytes, ProxiedResponses::kMaxPartBytes);
     if (call_.long_message() != nullptr) {
-      waits_for_client_ = call_.has_much_queued();
+      waits_for_client_ = call_.flow().has_much_queued();
       if (waits_for_client_) return;
-      if (!call_.may_send({bytes}, grant)) bytes = std::max(kPartBytes, grant.bytes());
-      if (!call_.may_send({bytes}, grant))
-        return call_.reserve({call_.turn_bytes(bytes)}, {}, later(&Receiver::request_part));
+      if (!call_.flow().may_send({bytes}, grant)) bytes = std::max(kPartBytes, grant.bytes());
+      if (!call_.flow().may_send({bytes}, grant))
+        return call_.flow().wait_to_send({call_.flow().bytes_to_wait_for(bytes)}, {},
+                                         later(&Receiver::request_part));
     }
     call_.context().admin().call_member(sender_, peer::kResponseMethod, encode({handle_.id, bytes}),
                                         kMaxIdleNs,

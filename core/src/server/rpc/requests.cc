@@ -52,7 +52,7 @@ void Requests::propose_here(EntryKind kind, plugin::Buffer request, plugin::Ref<
   if (refusal ? *refusal == api::rpc_error(api::Error::kRequestTooManyRequests)
               : proposals.postponed().has_waiters_ahead()) {
     // The engine is behind, and usually catches up soon.
-    return call->retry(
+    return call->flow().retry(
         proposals.postponed(), flow::WaitReason::kEngine, api::rpc_error(api::Error::kRequestTooManyRequests),
         [this, kind, request = std::move(request), call, answer = std::move(answer)]() mutable {
           propose(kind, std::move(request), std::move(call), std::move(answer));
@@ -82,7 +82,7 @@ void Requests::admit_next_call(UnaryCall& call) {
   constexpr uint64_t kCallBytes = 4096;
   if (!replica_.cluster->is_distant() || call.message().size() >= kCallBytes) return;
   const size_t waiting = replica_.proposals->size() + replica_.reads->size();
-  if (waiting * kCallBytes < replica_.options.budget.proposals()) call.writer().request(0);
+  if (waiting * kCallBytes < replica_.options.budget.proposals()) call.release_slot();
 }
 
 void Requests::when_applied(Index index, Task task) {

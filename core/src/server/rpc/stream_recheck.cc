@@ -158,8 +158,9 @@ void StreamRecheck::make_visits() {
     } else if (waits_for_lock(call.method_id())) {
       if (const auto denial = call.context().authorizer().check_lock(static_cast<UnaryCall&>(call)))
         call.finish(*denial);
-    } else if (const std::optional<int64_t> next = call.check_some_watches(visit.first_watch)) {
-      visits_.push_back({std::move(visit.call), nullptr, *next});
+    } else if (StreamCall* stream = call.as_stream()) {
+      if (const std::optional<int64_t> next = stream->check_some_watches(visit.first_watch))
+        visits_.push_back({std::move(visit.call), nullptr, *next});
     }
   }
   schedule_visits();

@@ -71,11 +71,11 @@ void WriteAdmission::wait_for_engine(Write write, Permit permit) {
   if (store.retained_bytes() <= kMaxUnsyncedBytes || store.engine_state() != mvcc::EngineState::kHealthy)
     return propose(std::move(write), std::move(permit));
   UnaryCall& call = *write.call;
-  call.retry(*context_.limits().rewrite_waiters, flow::WaitReason::kEngine,
-             api::rpc_error(api::Error::kRequestTooManyRequests),
-             [this, write = std::move(write), permit = std::move(permit)]() mutable {
-               wait_for_engine(std::move(write), std::move(permit));
-             });
+  call.flow().retry(*context_.limits().rewrite_waiters, flow::WaitReason::kEngine,
+                    api::rpc_error(api::Error::kRequestTooManyRequests),
+                    [this, write = std::move(write), permit = std::move(permit)]() mutable {
+                      wait_for_engine(std::move(write), std::move(permit));
+                    });
 }
 
 void WriteAdmission::pass_gate(Write write, LargeTxnGate::Pass pass) {

@@ -122,10 +122,10 @@ class Login : public std::enable_shared_from_this<Login> {
                      "etcdserver: too many logins from this address are waiting; try again later"},
                     false);
     // It waits as long as its client does, and holds up no other call of the connection.
-    if (!call_->keep_request([self = shared_from_this()] { self->start(); })) return;
+    if (!call_->flow().keep_request([self = shared_from_this()] { self->start(); })) return;
     call_->take_long(shared_from_this());
-    call_->charge(sizeof(Login) + call_->message().size());
-    call_->writer().request(0);
+    call_->flow().charge(sizeof(Login) + call_->message().size());
+    call_->release_slot();
     // Only the call owns it meanwhile, so it is freed when its client leaves.
     of_address->acquire(1, context_.scope().guard([weak = weak_from_this(), external](Permit permit) {
       if (const auto self = weak.lock(); self && !self->call_->ended())

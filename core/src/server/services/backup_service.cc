@@ -92,10 +92,10 @@ class SnapshotCall final : public ServerStreamCall {
   void admit(const flow::Grant& grant = {}) {
     const auto self = plugin::Ref<SnapshotCall>::share(this);
     if (ended()) return;
-    if (!may_send({kMemoryBytes}, grant))
-      return reserve({kMemoryBytes}, {no_room(kMemoryBytes)},
-                     [self](flow::Grant granted) { self->admit(granted); });
-    charge(kMemoryBytes);
+    if (!flow().may_send({kMemoryBytes}, grant))
+      return flow().wait_to_send({kMemoryBytes}, {response_does_not_fit(kMemoryBytes)},
+                                 [self](flow::Grant granted) { self->admit(granted); });
+    flow().charge(kMemoryBytes);
     context().store().freeze([self](const plugin::Status& status,
                                     mvcc::Store::Frozen frozen) { self->start(status, std::move(frozen)); },
                              {});
@@ -131,7 +131,7 @@ class SnapshotCall final : public ServerStreamCall {
 
   void pump() {
     if (ended() || !job_ || std::exchange(pumping_, true)) return;
-    while (!ended() && !queue_.empty() && !has_much_queued()) {
+    while (!ended() && !queue_.empty() && !flow().has_much_queued()) {
       send(std::move(queue_.front()));
       queue_.pop_front();
       restart_stall_timer();

@@ -74,8 +74,8 @@ std::string encode_leases(const std::vector<lease::LeaseId>& leases) {
 // takes.
 bool comes_later(UnaryCall& call, uint64_t size, flow::Grant& grant,
                  UniqueFunction<void(flow::Grant)> again) {
-  if (size == 0 || call.long_message() != nullptr || call.may_send({size}, grant)) return false;
-  call.reserve({size}, {}, std::move(again), flow::give_up(grant));
+  if (size == 0 || call.long_message() != nullptr || call.flow().may_send({size}, grant)) return false;
+  call.flow().wait_to_send({size}, {}, std::move(again), flow::give_up(grant));
   return true;
 }
 
@@ -240,12 +240,12 @@ class KeepAliveCall final : public StreamCall {
   // its leases must live.
   void ask_for_more() {
     constexpr uint64_t kLittle = 2048;  // bytes; some fifty answers
-    const bool is_full = has_much_queued();
-    const bool is_read = writer().queued_bytes() <= kLittle || (!is_full && would_allow(kPartBytes));
+    const bool is_full = flow().has_much_queued();
+    const bool is_read = writer().queued_bytes() <= kLittle || (!is_full && flow().would_allow(kPartBytes));
     if (is_read && held_back_ == 0) return writer().request(1);
     if (held_back_++ != 0 || is_full) return;
     // Renewals never wait behind lists.
-    reserve(
+    flow().wait_to_send(
         {.headroom = kPartBytes}, {}, [this](flow::Grant) { on_writable(); }, flow::Place::kFront);
   }
   // Of a crowd each has fewer under way.

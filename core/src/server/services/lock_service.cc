@@ -148,7 +148,7 @@ class Contender final : public Work<Contender> {
         campaigns_(value.has_value()),
         value_(value.value_or("")) {
     lease_ = lease;
-    call_->charge(call_->message().size() + name_.size());
+    call_->flow().charge(call_->message().size() + name_.size());
   }
   ~Contender() {
     if (watch_) watch_->cancel();
@@ -259,7 +259,7 @@ class Contender final : public Work<Contender> {
   }
   // Until the key that was there at that revision is gone.
   void wait_for(std::string_view key, int64_t revision) {
-    call_->writer().request(0);  // who is before this one may have to leave on the same connection
+    call_->release_slot();  // who is before this one may have to leave on the same connection
     wire::Arena arena;
     api::WatchCreateRequest create{.key = key, .start_revision = revision + 1};
     create.filters.push_back(arena, api::WatchCreateRequest::FilterType::kNoPut);
@@ -421,11 +421,11 @@ class ObserveCall final : public ServerStreamCall {
       return finish(api::undecodable_stream_message(wire::text_of(error)));
     prefix_ = below(request.name);
     prefix_end_ = api::prefix_end(prefix_);
-    writer().request(0);  // who will lead may have to ask on the same connection
+    release_slot();  // who will lead may have to ask on the same connection
     observe();
   }
   void observe() {
-    if (keep_request([this, keep = plugin::Ref<Call>::share(this)] { observe(); })) look();
+    if (flow().keep_request([this, keep = plugin::Ref<Call>::share(this)] { observe(); })) look();
   }
   void look() {
     const plugin::Ref<Call> keep = plugin::Ref<Call>::share(this);

@@ -82,7 +82,7 @@ class RangeStreamCall final : public ServerStreamCall {
   }
 
   void next(flow::Grant grant = {}) {
-    if (ended() || !keep_request([this, keep = plugin::Ref<Call>::share(this)] { next(); })) return;
+    if (ended() || !flow().keep_request([this, keep = plugin::Ref<Call>::share(this)] { next(); })) return;
     if (const plugin::Buffer kept = sender_.kept_record(); !kept.empty())
       return give_large({kept.data(), kept.size()}, grant);
     Semaphore& parts = source_.choose(sender_.is_in_pieces());
@@ -114,7 +114,7 @@ class RangeStreamCall final : public ServerStreamCall {
     if (sender_.is_in_pieces()) return give_large(result.records.front(), grant);
     const uint64_t size = encoded_size(result.records);
     const bool is_large = sender_.needs_pieces(result, size), done = source_.is_last(result);
-    if (size > ChunkSize::kMaxBytes && result.records.size() > 1 && !may_send({size}, grant)) {
+    if (size > ChunkSize::kMaxBytes && result.records.size() > 1 && !flow().may_send({size}, grant)) {
       size_.reset();
       return read_fewer();
     }
@@ -147,7 +147,7 @@ class RangeStreamCall final : public ServerStreamCall {
     if (!usage_) return true;
     const uint64_t total = usage_->response_bytes + bytes;
     if (context().load().may_respond(*this, &*usage_, total)) return true;
-    writer().request(0);
+    release_slot();
     context().load().hold_response(plugin::Ref<Call>::share(this), &*usage_, total, [this] { next(); });
     return false;
   }

@@ -57,7 +57,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
 
   void begin(const plugin::Buffer& message) override {
     if (!decode(*this, message, &request_)) return;
-    charge(sizeof(WatchCall) + 2 * request_.path.size());
+    flow().charge(sizeof(WatchCall) + 2 * request_.path.size());
     stay_open();
     context().local_reads().wait([self = Ref<WatchCall>::share(this)](const ProxyableResult& result) {
       if (self->ended()) return;
@@ -113,7 +113,7 @@ class WatchCall final : public ServerStreamCall, private v2::Watcher {
       const v2::Event* event = watchers().find(*next);
       if (event == nullptr)
         return finish({api::GrpcCode::kUnavailable, "etcdserver: the watcher is too slow"});
-      if (has_much_queued()) break;
+      if (flow().has_much_queued()) break;
       context().load().add(*this, request_.path, {.bytes = event->json.size(), .events = 1});
       send(event->json);
       if (!request_.stream) return finish_ok();

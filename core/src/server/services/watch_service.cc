@@ -107,7 +107,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     if (ended() || long_message() != nullptr) return true;
     if (late().waits_for_room) return false;
     const flow::Demand demand{size, size <= kLittle ? size : std::min(size + kLeft, kMaxRoom)};
-    if (may_send(demand, grant())) return true;
+    if (flow().may_send(demand, grant())) return true;
     wait_for_memory(demand);
     return false;
   }
@@ -144,7 +144,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     if (late_ != nullptr && late_->left != 0) return true;  // begin() has reserved it
     const bool is_little = bytes <= kLittle && writer().queued_bytes() <= kLittle;
     const uint64_t wanted = is_little ? bytes : room_for(bytes);
-    if (may_send({std::min(bytes, wanted), wanted}, grant())) return true;
+    if (flow().may_send({std::min(bytes, wanted), wanted}, grant())) return true;
     wait_for_memory(is_little ? flow::Demand{bytes, bytes} : turn_for(bytes));
     return false;
   }
@@ -152,8 +152,8 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     if (late_ != nullptr) late_->grant = {};
   }
   bool takes_only_pieces(uint64_t bytes) override {
-    return !ended() && !would_allow(room_for(bytes), grant()) && long_message() != nullptr &&
-           would_allow(kRoomForSmall, grant());
+    return !ended() && !flow().would_allow(room_for(bytes), grant()) && long_message() != nullptr &&
+           flow().would_allow(kRoomForSmall, grant());
   }
   bool charge(int64_t bytes) override {
     if (bytes > 0) stay_open();
@@ -191,7 +191,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
     const uint64_t until_ns = context().now_ns() + kGraceNs;
     late().suspended[id] = context().limits().watches_suspended_until_ns = until_ns;
     if (std::exchange(late_->last_check_ns, until_ns) == until_ns) return true;
-    context().runtime().executor->at(until_ns, [call = plugin::Ref<Call>::share(this)] {
+    context().runtime().executor->at(until_ns, [call = plugin::Ref<StreamCall>::share(this)] {
       if (!call->ended() && call->has_suspended_watches()) call->on_auth_change();
     });
     return true;
@@ -205,7 +205,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
   // Where events can go out in pieces, they wait only for the first ones. Those too must leave some memory.
   flow::Demand turn_for(uint64_t bytes) {
     const uint64_t most = long_message() != nullptr ? kRoomForSmall : room_for(bytes);
-    const uint64_t turn = std::min(turn_bytes(bytes), most);
+    const uint64_t turn = std::min(flow().bytes_to_wait_for(bytes), most);
     return {turn, std::clamp(turn + kLeft, most, kMaxRoom)};
   }
   void wait_for_memory(flow::Demand demand) {
@@ -215,7 +215,7 @@ class WatchCall final : public StreamCall, public watch::StreamSink {
       late_->grant = std::move(granted);
       stream_->on_writable();
     };
-    reserve(demand, {}, again, flow::give_up(late_->grant));
+    flow().wait_to_send(demand, {}, again, flow::give_up(late_->grant));
   }
   const flow::Grant& grant() const {
     static const flow::Grant none;

@@ -181,7 +181,7 @@ bool Forwarder::involves_leases(const UnaryCall& call) const {
 }
 
 void Forwarder::forward(Ref<UnaryCall> call, Task run_locally) {
-  call->charge(call->message().size());
+  call->flow().charge(call->message().size());
   const auto forward = std::make_shared<Forward>(Forward{call, std::move(run_locally), deadline_ns()});
   const auto then_send = [this, forward](const Failure& failure) {
     failure ? forward->call->finish(*failure) : send(forward);

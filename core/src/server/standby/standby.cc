@@ -66,7 +66,7 @@ void Standby::announce(const StandbyState& before) {
           {"revision", replica_.store->revision()},
           LogField::if_present("cause", state.cause)});
   if (state.role == StandbyRole::kBroken) {
-    context_.calls().for_each([](Call& call) { call.on_health(); });
+    context_.calls().for_each_stream([](StreamCall& call) { call.on_health(); });
     context_.calls().finish_if([](const Call& call) { return !served_by_broken_standby(call.method().id); },
                                standby_is_broken(state));
   }

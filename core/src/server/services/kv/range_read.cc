@@ -18,10 +18,10 @@ void respond_range(UnaryCall& call, const mvcc::RangeQuery& query, const mvcc::R
   const uint64_t size = is_large ? result.bytes : encoded_size(result.records);
   if (!call.admit_response(size)) return;
   if (is_large) return LongAnswer::range(context, plugin::Ref<UnaryCall>::share(&call), query, result);
-  if (!call.may_send({size}, grant)) {
+  if (!call.flow().may_send({size}, grant)) {
     // The client must first read other responses, however long that takes.
     auto read_again = [&call, query](flow::Grant next) { read_with_grant(call, query, std::move(next)); };
-    return call.reserve({size}, {}, std::move(read_again), flow::give_up(grant));
+    return call.flow().wait_to_send({size}, {}, std::move(read_again), flow::give_up(grant));
   }
   call.reply(encode_range(context.header(), result.current_revision, context.term(), result.records,
                           result.more, result.count));

@@ -22,7 +22,8 @@ std::optional<NeededRecords> records_of_small_response(UnaryCall& call, const Op
   if (!collect_records(outcome, &needed.versions)) return std::nullopt;
   for (const mvcc::KeyVersion& version : needed.versions)
     needed.bytes += version.record_size + kFieldOverhead;
-  if (needed.bytes > kMostAtOnce || needed.versions.size() > kMaxRecords || !call.may_send({needed.bytes}) ||
+  if (needed.bytes > kMostAtOnce || needed.versions.size() > kMaxRecords ||
+      !call.flow().may_send({needed.bytes}) ||
       !call.context().load().may_respond(call, &call.usage(), needed.bytes))
     return std::nullopt;
   return needed;
@@ -109,7 +110,7 @@ void respond_delete(UnaryCall& call, Outcome& outcome) {
 void respond_compaction(UnaryCall& call, const Outcome& outcome, bool is_physical) {
   if (!is_physical) return send_header_only(call, outcome.revision);
   call.take_long({});  // after a million deletes it takes many seconds
-  call.writer().request(0);
+  call.release_slot();
   call.context().store().when_scrubbed([call = plugin::Ref<UnaryCall>::share(&call),
                                         revision = outcome.revision] { send_header_only(*call, revision); });
 }

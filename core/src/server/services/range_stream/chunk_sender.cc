@@ -23,13 +23,14 @@ struct Envelope {
 }  // namespace
 
 bool ChunkSender::has_memory(uint64_t bytes, flow::Grant& grant) {
-  if (stream_.may_send({bytes}, grant)) return true;
-  stream_.reserve({is_in_pieces() ? stream_.turn_bytes(bytes) : bytes}, {}, resume_, flow::give_up(grant));
+  if (stream_.flow().may_send({bytes}, grant)) return true;
+  stream_.flow().wait_to_send({is_in_pieces() ? stream_.flow().bytes_to_wait_for(bytes) : bytes}, {}, resume_,
+                              flow::give_up(grant));
   return false;
 }
 
 bool ChunkSender::is_writable() {
-  waits_for_client_ = stream_.has_much_queued();
+  waits_for_client_ = stream_.flow().has_much_queued();
   return !waits_for_client_;
 }
 
