@@ -1,7 +1,7 @@
 #include "server/services/kv/range_read.h"
 
 #include "base/buggify.h"
-#include "server/rpc/long_answer.h"
+#include "server/rpc/long_response/long_response.h"
 #include "server/rpc/service_context.h"
 
 namespace quorate::server::kv {
@@ -17,7 +17,7 @@ void respond_range(UnaryCall& call, const mvcc::RangeQuery& query, const mvcc::R
   const bool is_large = result.cursor != nullptr;
   const uint64_t size = is_large ? result.bytes : encoded_size(result.records);
   if (!call.admit_response(size)) return;
-  if (is_large) return LongAnswer::range(context, plugin::Ref<UnaryCall>::share(&call), query, result);
+  if (is_large) return LongResponse::send(call, query, result);
   if (!call.flow().may_send({size}, grant)) {
     // The client must first read other responses, however long that takes.
     auto read_again = [&call, query](flow::Grant next) { read_with_grant(call, query, std::move(next)); };

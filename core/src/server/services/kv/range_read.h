@@ -8,8 +8,8 @@
 
 namespace quorate::server::kv {
 
-// Reads the range and responds. A large result becomes a LongAnswer. A small one for which the connection has
-// no memory is dropped, and read again after the wait, so that a waiting call holds only its request.
+// Reads the range and responds. A large result becomes a LongResponse. A small one for which the connection
+// has no memory is dropped, and read again after the wait, so that a waiting call holds only its request.
 // REQUIRES: the call has been routed here, and the query's interval points into the call's message.
 void read_range(UnaryCall& call, const mvcc::RangeQuery& query);
 

@@ -1,7 +1,7 @@
 #include "server/services/kv/responses.h"
 
 #include "base/buggify.h"
-#include "server/rpc/long_answer.h"
+#include "server/rpc/long_response/long_response.h"
 #include "server/rpc/service_context.h"
 
 namespace quorate::server::kv {
@@ -84,8 +84,7 @@ void send_op_response(UnaryCall& call, int64_t revision, OpOutcome& outcome) {
   call.set_stage(Call::Stage::kApplied);
   call.usage().scanned_keys += scanned_keys(outcome);
   std::optional<NeededRecords> needed = records_of_small_response(call, outcome);
-  if (!needed)
-    return LongAnswer::op(call.context(), plugin::Ref<UnaryCall>::share(&call), revision, std::move(outcome));
+  if (!needed) return LongResponse::send(call, revision, describe_response(outcome));
   send_small_response(call, revision, std::move(*needed),
                       [op = std::make_shared<OpOutcome>(std::move(outcome))](
                           RecordCursor& records, wire::Writer& out) { encode_op_body(*op, records, out); });
@@ -123,8 +122,7 @@ void send_txn_response(UnaryCall& call, TxnOutcome outcome, Permit permit) {
   const int64_t revision = outcome.revision;
   std::optional<NeededRecords> needed = records_of_small_response(call, outcome);
   if (!needed || buggify("server: a transaction's answer in parts"))
-    return LongAnswer::txn(call.context(), plugin::Ref<UnaryCall>::share(&call), revision, std::move(outcome),
-                           std::move(permit));
+    return LongResponse::send(call, revision, describe_response(outcome), std::move(permit));
   send_small_response(call, revision, std::move(*needed),
                       [txn = std::make_shared<TxnOutcome>(std::move(outcome))](
                           RecordCursor& records, wire::Writer& out) { encode_txn_body(*txn, records, out); });

@@ -1,6 +1,6 @@
 // Responds to a KV call whose operations have run. A small response is encoded at once, as soon as its
 // records have been fetched. One that is large, or for which the connection has no memory now, becomes a
-// LongAnswer.
+// LongResponse.
 //
 // The functions for writes share one signature, so that a handler can name them as its continuation. Their
 // permit is the one that the write was admitted with, and is empty for most writes.
