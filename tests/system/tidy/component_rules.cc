@@ -1,4 +1,7 @@
 // See docs/adr/0031-replication-components.md.
+#include <algorithm>
+#include <cctype>
+
 #include "system/tidy/rules.h"
 
 namespace quorate::tidy {
@@ -76,6 +79,33 @@ void check_owners(const File& file, Findings* findings) {
   }
 }
 
+// See docs/adr/0050-handlers-only-handle.md.
+void check_kv_handlers(const File& file, Findings* findings) {
+  constexpr size_t kLineLimit = 150;
+  std::string text = file.content;
+  std::ranges::transform(text, text.begin(),
+                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  size_t number = 0;
+  for (const std::string_view line : lines_of(text)) {
+    if (++number == kLineLimit)
+      findings->push_back({file.path, number, "components", "move what is not a handler to services/kv/"});
+    for (const char* word : {"permit", "grant", "limit", "quota"}) {
+      if (line.find(word) != line.npos)
+        findings->push_back({file.path, number, "components", std::string("a handler must name no ") + word});
+    }
+  }
+}
+
+void check_removed_classes(const File& file, Findings* findings) {
+  const std::string code = code_of(file.content);
+  size_t number = 0;
+  for (const std::string_view line : lines_of(code)) {
+    ++number;
+    if (names(line, "Turns") || names(line, "Seat"))
+      findings->push_back({file.path, number, "components", "use Semaphore and Permit"});
+  }
+}
+
 }  // namespace
 
 Findings check_components(const Tree& tree) {
@@ -83,6 +113,8 @@ Findings check_components(const Tree& tree) {
   for (const File& file : tree.files) {
     if (is_cpp(file.path) && starts_with(file.path, "core/src/flow/")) check_flow(file, &findings);
     if (is_cpp(file.path)) check_owners(file, &findings);
+    if (is_cpp(file.path) && starts_with(file.path, "core/")) check_removed_classes(file, &findings);
+    if (file.path == "core/src/server/services/kv.cc") check_kv_handlers(file, &findings);
     if (!is_component(file.path)) continue;
     const std::string code = code_of(file.content);
     size_t number = 0;

@@ -93,6 +93,21 @@ TEST(Components, HandlersChooseNoRoute) {
   EXPECT_TRUE(accepts(check_components, "core/src/server/rpc/a.cc", "relay(call); e = member_is_behind();"));
 }
 
+TEST(Components, KvHandlersStayShortAndLeaveAdmissionToOthers) {
+  const char* file = "core/src/server/services/kv.cc";
+  for (const char* code : {"Permit p;", "flow::Grant g;", "c.limits();", "// the quota"})
+    EXPECT_TRUE(refuses(check_components, file, code)) << code;
+  EXPECT_TRUE(refuses(check_components, file, std::string(150, '\n'), 150));
+  EXPECT_TRUE(accepts(check_components, file, std::string(149, '\n')));
+  EXPECT_TRUE(accepts(check_components, "core/src/server/services/kv/a.cc", "Permit p;"));
+}
+
+TEST(Components, HoldPermitsInOneWay) {
+  for (const char* code : {"Turns turns;", "Seat seat;"})
+    EXPECT_TRUE(refuses(check_components, "core/src/mvcc/a.h", code)) << code;
+  EXPECT_TRUE(accepts(check_components, "core/src/mvcc/a.h", "// Turns a key into bytes."));
+}
+
 TEST(Components, OfWatchesHaveFriendsOnlyInTheirOwnFile) {
   const char* file = "core/src/watch/a.h";
   for (const char* code : {"Hub& hub;", "friend class B;\nclass B;", "friend void f();"})
